@@ -303,7 +303,9 @@ void Daemon::drain() {
         bool& draining;
         ~Drained() { draining = false; }
     } const drained{draining_};
-    while (!effects_.empty()) {
+    // The electorate changes between effects, when the resolver has seen the core's latest state.
+    while (!effects_.empty() || follow_electorate()) {
+        if (effects_.empty()) continue;
         Effect effect = std::move(effects_.front());
         effects_.pop_front();
         std::visit([this](auto& e) { carry_out(e); }, effect);

@@ -4,6 +4,7 @@
 /// (architecture.md, A node's tasks). Everything here belongs to the Runtime's thread except what says
 /// otherwise.
 #include "cluster/failure/local_load.hpp"
+#include "cluster/protocol/electorate.hpp"
 #include "common/callbacks.hpp"
 #include "common/tick_schedule.hpp"
 #include "lease/lease_keeper.hpp"
@@ -252,6 +253,8 @@ private:
 
     // --- daemon_resolver.cpp: the resolver
     void make_resolver();
+    /// One step of the exchange between resolver, core and ownership lease. False: nothing was due.
+    bool follow_electorate();
     void tell_resolver(const effect::Publish& published);
     void tick_resolver();
     void tell_resolver_health(const Now& now);
@@ -282,6 +285,8 @@ private:
     ClusterCore core_;
     std::vector<std::shared_ptr<QuorumObserver>> quorum_observers_;
     std::shared_ptr<ProviderStrategy> provider_strategy_; ///< of DaemonConfig::downing_provider
+    bool keeps_electorate_ = false;
+    std::optional<LeaderMandate> mandate_; ///< as the core has it
     std::optional<SbrRuntime> resolver_;
     ClusterEventBus bus_;
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <functional>
 #include <muster/cluster/state/gossip_check.hpp>
-#include <muster/cluster/state/gossip_limits.hpp>
 #include <muster/wire/frame_table.hpp>
 #include <utility>
 
@@ -27,8 +26,6 @@ void fields(Fields& f, Like<ElectorateEntry> auto& entry) {
     f("node", entry.node)("status", entry.status)("up_number", entry.up_number)("roles", entry.roles);
     f.check(entry.status <= ElectorStatus::Incompatible, "this is no status of an elector");
     f.check(std::cmp_less_equal(entry.up_number, up_number_max), "an up number is at most 2^30");
-    const auto is_data_center = [](const std::string& role) { return role.starts_with(DC_ROLE_PREFIX); };
-    f.check(std::ranges::count_if(entry.roles, is_data_center) <= 1, "an elector has one data center");
 }
 
 template <class Fields>

@@ -12,6 +12,7 @@
 #include "failure_reports.hpp"
 #include "gossip_exchange.hpp"
 #include "gossip_sender.hpp"
+#include "introduction.hpp"
 #include "joining.hpp"
 #include "known_versions.hpp"
 #include "leadership.hpp"
@@ -111,6 +112,7 @@ struct ClusterCore::Impl {
     std::vector<UniqueAddress> excused() const;
     ConvergenceReport report() const;
     void tick_leader_actions(const Now& now, Effects& out);
+    void follow_mandate(const LeaderMandate& mandate);
     void lead_without_convergence(const Now& now, Effects& out);
     /// §9.3. True when something changed; it is published then.
     bool actions_on_convergence(const Now& now, Effects& out);
@@ -211,6 +213,7 @@ struct ClusterCore::Impl {
     ExitGrace exit_grace{core, links, *health};
     NonVotingWatch non_voting{core, heartbeats, *health};
     Leadership leadership{core, &exit_grace};
+    Introduction introduction{core, links, heartbeats};
     Leaving leaving{core, links, sender};
     ClusterIdentity identity{core, joining.seeds()};
     SplitWatch split_watch{core, joining.seeds(), links, identity};

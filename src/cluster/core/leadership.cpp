@@ -56,13 +56,20 @@ LeaderActionInputs Leadership::inputs(std::vector<UniqueAddress> expired) const 
     return inputs;
 }
 
+bool Leadership::may_act(std::span<const UniqueAddress> excused) const {
+    const MembershipState& state = *core_.membership();
+    return mandate_ ? may_act_under(*mandate_, state, excused) : state.convergence(excused);
+}
+
 std::optional<Leadership::Step> Leadership::act(std::vector<UniqueAddress> expired, WallTime now,
-                                                Effects& out) {
+                                                Effects& out, std::span<const UniqueAddress> excused) {
     const LeaderActionInputs inputs = this->inputs(std::move(expired));
     LeaderActions actions = core_.membership()->leader_actions(inputs);
     std::erase_if(actions.removed, [this](const UniqueAddress& node) {
         return grace_ != nullptr && !sorted_contains(exiting_confirmed_, node) && grace_->spares(node);
     });
+    if (mandate_) restrict_to(*mandate_, *core_.membership(), excused, actions);
+    if (std::ranges::count(actions.changed, MemberStatus::Up, &Member::status) != 0) joiner_ticks_ = 0;
     Step step{apply_actions(actions, inputs.expired_tombstones, now, core_.gossip()), {}};
     if (step.next.version_id() == core_.gossip().version_id()) return std::nullopt;
     for (const Member& m : actions.changed)
@@ -75,22 +82,24 @@ std::optional<Leadership::Step> Leadership::act(std::vector<UniqueAddress> expir
 
 void Leadership::note_convergence(Effects& out) {
     if (not_converged_ticks_ >= stuck_log_first) log(out, LogLevel::Info, "cluster.leader.acts_again");
-    not_converged_ticks_ = 0;
+    not_converged_ticks_ = joiner_ticks_ = 0;
 }
 
 Leadership::Wait Leadership::wait(Effects& out) {
     const ClusterSettings& settings = core_.settings();
     Wait result;
     ++not_converged_ticks_;
-    const auto waited = settings.leader_actions_interval * static_cast<std::int64_t>(not_converged_ticks_);
+    LeaderActions actions;
+    actions.changed = core_.membership()->joining_to_weakly_up(inputs({}));
+    joiner_ticks_ = actions.changed.empty() ? 0 : joiner_ticks_ + 1;
+    // WeaklyUp passes /ready. If it came before the vote, a rollout would end electors faster than it adds
+    // them.
+    const std::uint64_t ticks = has_electorate() ? joiner_ticks_ : not_converged_ticks_;
+    const auto waited = settings.leader_actions_interval * static_cast<std::int64_t>(ticks);
     if (settings.allow_weakly_up_members && waited >= *settings.allow_weakly_up_members &&
-        !core_.is_preparing_for_shutdown()) {
-        LeaderActions actions;
-        actions.changed = core_.membership()->joining_to_weakly_up(inputs({}));
-        if (!actions.changed.empty()) {
-            log_actions(actions, out);
-            result.weakly_up = core_.gossip().update(actions.changed);
-        }
+        !actions.changed.empty()) {
+        log_actions(actions, out);
+        result.weakly_up = core_.gossip().update(actions.changed);
     }
     result.is_stuck = not_converged_ticks_ == stuck_log_first || not_converged_ticks_ % stuck_log_every == 0;
     return result;

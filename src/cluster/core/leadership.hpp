@@ -3,6 +3,7 @@
 /// The leader's work (protocol.md §8, §9): when it may act, what it does, and what it waits for.
 #include "core_state.hpp"
 #include "exit_grace.hpp"
+#include "mandate.hpp"
 #include <cstdint>
 #include <muster/cluster/core/report.hpp>
 #include <muster/cluster/protocol/effects.hpp>
@@ -34,8 +35,15 @@ public:
         Gossip next;
         std::vector<UniqueAddress> exiting; ///< became Exiting by it, in member order
     };
-    /// §9.3, under convergence only. nullopt: nothing to do.
-    std::optional<Step> act(std::vector<UniqueAddress> expired, WallTime now, Effects& out);
+    void follow(const LeaderMandate& mandate) { mandate_ = mandate; }
+    /// Nothing if the resolver keeps no electorate.
+    const std::optional<LeaderMandate>& mandate() const noexcept { return mandate_; }
+    bool has_electorate() const noexcept { return mandate_ && mandate_->electorate->is_in_force; }
+    /// With convergence, or with an electorate once the reachable members have converged (§9.5).
+    bool may_act(std::span<const UniqueAddress> excused) const;
+    /// §9.3, only if may_act(). nullopt: nothing to do.
+    std::optional<Step> act(std::vector<UniqueAddress> expired, WallTime now, Effects& out,
+                            std::span<const UniqueAddress> excused = {});
     /// A tick of the leader with convergence.
     void note_convergence(Effects& out);
     struct Wait {
@@ -59,6 +67,8 @@ private:
     const ExitGrace* grace_;
     std::vector<UniqueAddress> exiting_confirmed_; ///< sorted
     std::uint64_t not_converged_ticks_ = 0;
+    std::uint64_t joiner_ticks_ = 0; ///< of those, the last ones in which a joiner waited and none became Up
+    std::optional<LeaderMandate> mandate_;
 };
 
 } // namespace muster

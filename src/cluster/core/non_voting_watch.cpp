@@ -32,13 +32,17 @@ std::vector<UniqueAddress> NonVotingWatch::overdue(Since& since, const std::vect
 
 std::vector<UniqueAddress> NonVotingWatch::missing_members() const {
     const MembershipState& state = *core_.membership();
-    // While a voting member is unreachable, the accusers may be the ones that are cut off.
-    if (first_non_voting(core_.gossip()) == nullptr || !state.convergence_blocking_unreachable().empty())
-        return {};
+    if (first_non_voting(core_.gossip()) == nullptr) return {};
+    // While a voting member is unreachable, the accusers may be the ones that are cut off. With an electorate
+    // that state can last, so the records of the reachable members count, and the leader needs a quorum.
+    const std::vector<UniqueAddress> unreachable = state.convergence_blocking_unreachable();
+    if (!unreachable.empty() && !has_electorate_) return {};
     std::set<std::string_view> with_voters;
     for (const Member& member : core_.gossip().members())
         if (member.is_voting()) with_voters.insert(member.data_center());
-    const Reachability records = state.dc_reach_excl_downed();
+    const Reachability records = state.dc_reach_excl_downed().filter([&](const Reachability::Record& record) {
+        return !std::ranges::binary_search(unreachable, record.observer);
+    });
     std::vector<UniqueAddress> missing;
     for (const Member& member : core_.gossip().members()) {
         if (member.is_voting() || member.status() == MemberStatus::Down) continue;

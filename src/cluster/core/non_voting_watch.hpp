@@ -21,6 +21,7 @@ public:
         : core_(core), heartbeats_(heartbeats), health_(health) {}
 
     void set_patience(Duration patience) noexcept;
+    void set_has_electorate(bool has_electorate) noexcept { has_electorate_ = has_electorate; }
 
     /// On a voting member, at each leader tick: the non-voting members that a leader downs.
     std::vector<Member> lost_members(Instant now);
@@ -38,6 +39,7 @@ private:
     const CoreState& core_;
     const HeartbeatMonitor& heartbeats_;
     const LocalHealth& health_;
+    bool has_electorate_ = false;
     Duration patience_ = std::chrono::seconds{20};
     Since missing_;     ///< non-voting members
     Since silent_;      ///< voting members that this node monitors

@@ -25,7 +25,7 @@ void ClusterCore::Impl::finish_eager(const Now& now, Effects& out) {
 void ClusterCore::Impl::look_and_forward(const Now& now, Effects& out) {
     if (eager.begin_look()) {
         // Each action takes a member one status further, so this ends; no ticks are counted here.
-        while (eager.is_leader() && state->convergence(excused()) && actions_on_convergence(now, out)) {
+        while (eager.is_leader() && leadership.may_act(excused()) && actions_on_convergence(now, out)) {
         }
         for (const UniqueAddress& node : admission.take_welcomes())
             if (is_member(node)) sender.send_welcome(node, out);

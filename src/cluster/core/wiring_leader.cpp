@@ -23,6 +23,9 @@ ConvergenceReport ClusterCore::Impl::report() const {
         });
     }
     joining.explain_wait(r);
+    for (const UniqueAddress& monitor : introduction.awaited())
+        r.leader_waits_for.push_back("this node must reach " + monitor.address().host_port() +
+                                     " to become Up");
     return r;
 }
 
@@ -31,6 +34,7 @@ void ClusterCore::Impl::tick_leader_actions(const Now& now, Effects& out) {
     admission.expire_unproven(now, out);
     if (!is_initialized()) return;
     tombstones.tick(gossip(), now, out);
+    introduction.tick(now.monotonic, out);
     if (settings.eager.eager_gossip) apply_acks(now, out);
     settings.voting ? down_non_voting(now, out) : tick_as_non_voting(now, out);
     if (core.is_stopped()) return;
@@ -49,7 +53,14 @@ void ClusterCore::Impl::tick_leader_actions(const Now& now, Effects& out) {
     shutdown_self_when_down(out);
 }
 
+void ClusterCore::Impl::follow_mandate(const LeaderMandate& mandate) {
+    leadership.follow(mandate);
+    non_voting.set_has_electorate(leadership.has_electorate());
+    if (is_initialized() && eager.is_leader()) eager.look_again();
+}
+
 void ClusterCore::Impl::lead_without_convergence(const Now& now, Effects& out) {
+    if (leadership.may_act(excused())) actions_on_convergence(now, out);
     // Who cannot be reached holds up convergence; the others need not talk about that for as long.
     if (settings.eager.eager_gossip && unseen_gossip_targets(*state).empty()) settling.announce(out);
     const Leadership::Wait wait = leadership.wait(out);
@@ -60,7 +71,7 @@ void ClusterCore::Impl::lead_without_convergence(const Now& now, Effects& out) {
 }
 
 bool ClusterCore::Impl::actions_on_convergence(const Now& now, Effects& out) {
-    const auto step = leadership.act(tombstones.expired(), now.wall, out);
+    const auto step = leadership.act(tombstones.expired(), now.wall, out, excused());
     if (!step) return false;
     // Before the local change rule: the state in which self is Exiting is not even seen by self, so that its
     // own removal waits for its exiting tasks.

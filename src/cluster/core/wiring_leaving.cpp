@@ -9,7 +9,8 @@ namespace muster {
 
 void ClusterCore::Impl::leave(const Address& node, const Now& now, Effects& out) {
     if (!is_initialized()) return;
-    switch (leaving.hold(node)) {
+    // A leaver keeps its vote until a decree releases it, so with an electorate it endangers no quorum.
+    switch (leadership.has_electorate() ? Leaving::Hold::No : leaving.hold(node)) {
     case Leaving::Hold::No: return change_to_leaving(node, now, out);
     case Leaving::Hold::GoesOn: return;
     case Leaving::Hold::Begins: break;

@@ -45,7 +45,9 @@ void ClusterCore::Impl::tick_as_non_voting(const Now& now, Effects& out) {
 
 void ClusterCore::Impl::down_non_voting(const Now& now, Effects& out) {
     const std::vector<Member> members = non_voting.lost_members(now.monotonic);
-    if (members.empty() || !state->is_leader(self) || !state->convergence(excused())) return;
+    if (members.empty() || !state->is_leader(self)) return;
+    const std::optional<LeaderMandate>& mandate = leadership.mandate();
+    if (!state->convergence(excused()) && !(mandate && mandate->has_quorum)) return;
     count(out, "cluster.non_voting.downed", members.size());
     log(out, LogLevel::Warning, "cluster.non_voting.downed", {},
         {{"members", std::to_string(members.size())},

@@ -79,11 +79,13 @@ struct SbrElectorateInfo {
     bool operator==(const SbrElectorateInfo&) const = default;
 };
 
-/// What the resolver allows the leader to do (protocol.md §9.5).
+/// What the resolver allows the leader to do (protocol.md §9.5), and what the ownership lease counts by.
 struct LeaderMandate {
     SbrElectoratePtr electorate = std::make_shared<const SbrElectorate>();
     /// The decree for which this node has sent Accept; null if there is none.
     std::shared_ptr<const SbrDecree> proposed{};
+    /// `electorate` may have been superseded, so this node's grants no longer count for it (§23.1).
+    bool has_accepted_decree = false;
     /// The electorate stays suspended, so the leader acts on convergence alone.
     bool is_unrestricted = false;
     /// The members that nobody accuses are a quorum.

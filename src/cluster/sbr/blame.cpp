@@ -2,6 +2,7 @@
 #include <muster/cluster/sbr/blame.hpp>
 
 #include "base/sorted_vector.hpp"
+#include "cluster/state/voters.hpp"
 #include "joiner_count.hpp"
 #include "vertex_cover.hpp"
 #include <algorithm>
@@ -93,9 +94,35 @@ std::vector<UniqueAddress> ends_of(std::span<const Suspicion> suspicions,
     return sorted_unique(std::move(ends));
 }
 
+/// Takes the suspicions between a joiner and an established member out of `suspicions`. Each result has the
+/// joiner as its subject.
+std::vector<Suspicion> take_those_of_joiners(const SbrModel& model, std::vector<Suspicion>& suspicions) {
+    std::vector<Suspicion> taken;
+    std::erase_if(suspicions, [&](const Suspicion& s) {
+        const bool is_about_joiner = is_joiner(*model.find(s.subject));
+        if (is_about_joiner == is_joiner(*model.find(s.observer))) return false;
+        taken.push_back(is_about_joiner ? s : Suspicion{s.subject, s.observer});
+        return true;
+    });
+    return taken;
+}
+
+/// `sick` and the joiners that have a broken link to any other established member.
+std::vector<UniqueAddress> with_blamed_joiners(std::vector<UniqueAddress> sick,
+                                               std::span<const Suspicion> about_joiners) {
+    for (const Suspicion& s : about_joiners)
+        if (!sorted_contains(sick, s.observer)) sorted_insert(sick, s.subject);
+    return sick;
+}
+
 /// Whether the members who certainly stay without these are more than half of all.
 bool is_majority_without(const SbrModel& model, std::span<const UniqueAddress> sick,
                          std::span<const UniqueAddress> lost, SbrJoiners joiners) {
+    if (model.electorate()) {
+        std::vector<UniqueAddress> gone;
+        std::ranges::set_union(sick, lost, std::back_inserter(gone));
+        return 2 * model.split_from(std::move(gone)).reachable_members().size() > model.members().size();
+    }
     const auto certain = model.members({.not_possibly_exiting = true});
     const auto left = std::ranges::count_if(certain, [&](const Member& m) {
         const UniqueAddress& node = m.unique_address();
@@ -223,6 +250,12 @@ Blame blame_counting(SbrJoiners joiners, const SbrModel& model, std::vector<Uniq
 
     std::vector<Suspicion> all = open;
     std::ranges::copy_if(also, std::back_inserter(all), is_open);
+    // With an electorate a joiner has yet to prove itself, so its links cost no established member.
+    std::vector<Suspicion> about_joiners;
+    if (model.electorate()) {
+        about_joiners = take_those_of_joiners(model, open);
+        take_those_of_joiners(model, all);
+    }
     const auto accusers = accusers_of(result.lost, explain);
     // Who is the only one that cannot reach somebody may be at fault for that, too.
     for (const auto& [subject, observers] : accusers)
@@ -233,6 +266,7 @@ Blame blame_counting(SbrJoiners joiners, const SbrModel& model, std::vector<Uniq
     for (const UniqueAddress& node : most_suspected(before)) known.push_back(node.address());
     known = sorted_unique(std::move(known));
     std::vector<UniqueAddress> sick = fewest_of(model, most_suspected(all, model.informed(), known), open);
+    sick = with_blamed_joiners(std::move(sick), about_joiners);
 
     // The word of a sick member about somebody else counts as little as that of one who is gone.
     const auto missed_by_others_than = [&](std::span<const UniqueAddress> discredited) {
@@ -250,6 +284,11 @@ Blame blame_counting(SbrJoiners joiners, const SbrModel& model, std::vector<Uniq
     if (result.leaves_majority && !sick.empty()) {
         result.sick = std::move(sick);
         result.lost = std::move(missed);
+    } else if (model.electorate()) {
+        // No few members explain the failures. They all answer and hold up no change, so they stay.
+        result.sick = with_blamed_joiners({}, about_joiners);
+        result.lost = missed_by_others_than(result.sick);
+        result.leaves_majority = is_majority_without(model, result.sick, result.lost, joiners);
     } else {
         result.sick = ends_of(unexplained, downable);
         result.lost = missed_by_others_than({});
@@ -284,8 +323,11 @@ DowningVerdict verdict_on(const DowningStrategy& strategy, const SbrModel& model
     if (blame.sick.empty() && blame.lost.empty()) {
         indirect.decision = DowningDecision::Stay;
         indirect.acquire_delay = {};
-        indirect.rule =
-            "every failure involves a member that is already Down, so the resolver waits for its removal";
+        indirect.rule = model.electorate() && model.downed() == 0
+                            ? "all members still exchange gossip, and no minority explains the broken links, "
+                              "so nobody is downed"
+                            : "every failure involves a member that is already Down, so the resolver waits "
+                              "for its removal";
         return indirect;
     }
     if (!blame.lost.empty()) {

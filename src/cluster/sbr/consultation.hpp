@@ -5,6 +5,7 @@
 #include "early_verdict.hpp"
 #include "failure_history.hpp"
 #include "poll.hpp"
+#include "reconfiguration.hpp"
 #include "roll_call.hpp"
 #include "vote.hpp"
 #include <algorithm>
@@ -68,10 +69,26 @@ public:
     std::vector<UniqueAddress> stop(std::span<const UniqueAddress> nodes, const UniqueAddress& self,
                                     Effects& out);
 
+    // --- the electorate (protocol.md §15.12)
+    void keep_electorate(const UniqueAddress& self);
+    /// Null unless this node keeps an electorate.
+    Reconfiguration* reconfiguration() noexcept { return reconfiguration_ ? &*reconfiguration_ : nullptr; }
+    const Reconfiguration* reconfiguration() const noexcept {
+        return reconfiguration_ ? &*reconfiguration_ : nullptr;
+    }
+    /// Renews the plan, and puts its decree to the vote.
+    std::optional<SbrResolution> reconfigure(const Reconfiguration::Situation& at, WallTime wall,
+                                             Effects& out);
+    LeaderMandate mandate() const;
+
 private:
+    void on_sync_request(const VoteRequest& request, const SbrModel& model, Effects& out);
+    /// After a message of the exchange of versions.
+    void follow_sync(const UniqueAddress& from);
+    void enter_latest_version();
     /// The vote, told what this node wants now. The resolver's own verdict goes before an early one.
     Vote& updated_vote();
-    std::optional<SbrResolution> resolve(Vote::Chosen chosen, const Electors& electors);
+    std::optional<SbrResolution> resolve(Vote::Chosen chosen, const Electors& electors, Effects& out);
 
     Instant listens_until_ = Instant::min();
     Poll poll_;
@@ -79,6 +96,7 @@ private:
     EarlyVerdict early_;
     FailureHistory history_;
     RollCall roll_call_;
+    std::optional<Reconfiguration> reconfiguration_;
     std::vector<UniqueAddress> failed_probes_; ///< sorted
     std::optional<SbrResolution> proposed_;
     Instant proposed_at_{}; ///< first

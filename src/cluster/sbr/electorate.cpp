@@ -2,6 +2,7 @@
 #include "electorate.hpp"
 
 #include "base/sorted_vector.hpp"
+#include "cluster/state/voters.hpp"
 #include <algorithm>
 #include <muster/cluster/sbr/blame.hpp>
 
@@ -52,6 +53,7 @@ bool could_absent_reach(const FailoverCount& count, const SbrModel& partition) {
 bool is_quorum_for(const DowningStrategy& strategy, const SbrModel& model,
                    std::span<const UniqueAddress> voters, std::span<const UniqueAddress> proposers) {
     SbrModel partition = partition_of(model, voters);
+    if (model.electorate()) return strategy.decide(partition).decision == DowningDecision::DownUnreachable;
     assume_changes_are_unknown(partition);
     if (const auto count = strategy.failover_count()) {
         if (count->quorum_size == 0)
@@ -72,11 +74,9 @@ bool is_decided_by_vote(const DowningStrategy& strategy) noexcept {
 
 bool is_quorum(const DowningStrategy& strategy, const SbrModel& model,
                std::span<const UniqueAddress> voters) {
-    // Convergence does not wait for a joining member, so its view of the electorate may be arbitrarily old.
+    // Convergence does not wait for a joining member, so its view of the statuses may be arbitrarily old.
     const Member* const self = model.find(model.self());
-    if (self == nullptr || self->status() == MemberStatus::Joining ||
-        self->status() == MemberStatus::WeaklyUp)
-        return false;
+    if (self == nullptr || (is_joiner(*self) && !model.electorate())) return false;
     return is_quorum_for(strategy, model, voters, std::span(&model.self(), 1));
 }
 

@@ -38,6 +38,8 @@ void FailureHistory::observe(const SbrModel& model, Instant now) {
         absences_.try_emplace(node, Absence{now});
         if (sorted_contains(model.seen_by(), node)) on_heard(node, now);
     }
+    std::erase_if(newcomers_,
+                  [&](const auto& item) { return absences_.empty() || model.find(item.first) == nullptr; });
     observe_records(model.reachability(), now);
     if (ages_.size() > records_max || model.all_unreachable_down_or_exiting()) forget_withdrawn();
 }
@@ -47,6 +49,22 @@ void FailureHistory::on_heard(const UniqueAddress& member, Instant now) {
     if (found == absences_.end()) return;
     found->second.first_heard = found->second.first_heard.value_or(now);
     found->second.last_heard = now;
+}
+
+void FailureHistory::on_up(const UniqueAddress& member, Instant now) {
+    if (!absences_.empty()) newcomers_.try_emplace(member, now);
+}
+
+bool FailureHistory::is_first_witness(const SbrModel& model, Duration patience, Instant now) const {
+    if (newcomers_.empty()) return false;
+    for (const Member& member : model.all_members()) {
+        const UniqueAddress& node = member.unique_address();
+        if (!leader_status.contains(member.status()) || model.is_unreachable(node)) continue;
+        if (node == model.self()) return true;
+        const auto newcomer = newcomers_.find(node);
+        if (newcomer == newcomers_.end() || now - newcomer->second > patience) return false;
+    }
+    return false;
 }
 
 void FailureHistory::observe_records(const Reachability& table, Instant now) {

@@ -50,7 +50,11 @@ public:
     /// To be called after each change of `model`.
     void observe(const SbrModel& model, Instant now);
     void on_heard(const UniqueAddress& member, Instant now);
+    void on_up(const UniqueAddress& member, Instant now);
 
+    /// Whether this node would lead but for members that became Up during the present failures, less than
+    /// `patience` ago. Their timers have started late, so in a crash loop they would never decide.
+    bool is_first_witness(const SbrModel& model, Duration patience, Instant now) const;
     DowningGrounds grounds(const SbrModel& model, const Times& times) const;
 
 private:
@@ -77,7 +81,8 @@ private:
                                 bool is_informed, const Times& times);
     static bool is_lost(const Absence& absence, Testimony testimony, const Times& times);
 
-    std::map<UniqueAddress, Absence> absences_; ///< of the unreachable members
+    std::map<UniqueAddress, Absence> absences_;  ///< of the unreachable members
+    std::map<UniqueAddress, Instant> newcomers_; ///< when each became Up, while a member was unreachable
     Reachability table_;
     std::vector<Suspicion> standing_; ///< the records of table_, sorted
     std::map<Suspicion, RecordAge> ages_;

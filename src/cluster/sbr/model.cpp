@@ -2,6 +2,7 @@
 #include <muster/cluster/sbr/model.hpp>
 
 #include "base/sorted_vector.hpp"
+#include "cluster/protocol/electorate.hpp"
 #include <algorithm>
 #include <iterator>
 #include <muster/cluster/sbr/strategy.hpp>
@@ -25,6 +26,19 @@ bool counts(MemberStatus status, SbrCounting counting) noexcept {
     if (is_down_or_exiting(status)) return false;
     if (is_joining(status)) return counting.possibly_up;
     return !(counting.not_possibly_exiting && status == MemberStatus::Leaving);
+}
+
+/// An elector as a strategy reads it. It shares the memory of `known`, the member in the gossip, if there is
+/// one.
+Member elector_of(const ElectorateEntry& entry, const Member* known, std::string_view data_center) {
+    const auto up_number = static_cast<std::int32_t>(entry.up_number);
+    if (known != nullptr && known->status() == MemberStatus::Up && known->up_number() == up_number)
+        return *known;
+    if (known != nullptr) return known->with_same_identity(entry.node, MemberStatus::Up, up_number);
+    std::vector<std::string> roles = entry.roles;
+    std::erase_if(roles, [](const std::string& role) { return role.starts_with(DC_ROLE_PREFIX); });
+    roles.push_back(dc_role(data_center));
+    return {entry.node, MemberStatus::Up, std::move(roles), up_number};
 }
 
 } // namespace
@@ -83,7 +97,7 @@ std::size_t SbrModel::remove(std::span<const Member> members) {
         if (!is_ignored(member)) gone.push_back(member.unique_address());
     gone = sorted_unique(std::move(gone));
     const auto is_gone = [&](const UniqueAddress& node) { return sorted_contains(gone, node); };
-    if (downed_count_) keep_counting(gone);
+    if (downed_count_ && !electorate_) keep_counting(gone);
     std::erase_if(members_, [&](const Member& member) { return is_gone(member.unique_address()); });
     std::erase_if(unreachable_, is_gone);
     return gone.size();
@@ -108,6 +122,17 @@ void SbrModel::settle_removals() noexcept {
                sorted_contains(seen_by_, member.unique_address());
     };
     if (!removed_.empty() && std::ranges::all_of(members_, knows)) removed_.clear();
+}
+
+void SbrModel::set_electorate(std::shared_ptr<const SbrElectorate> electorate) {
+    electorate_ = electorate && electorate->is_in_force ? std::move(electorate) : nullptr;
+    electors_.clear();
+    if (!electorate_) return;
+    removed_.clear();
+    electors_.reserve(electorate_->entries.size());
+    for (const ElectorateEntry& entry : electorate_->entries)
+        if (entry.status == ElectorStatus::Voting)
+            electors_.push_back(elector_of(entry, find(entry.node), self_data_center_));
 }
 
 void SbrModel::set_reachability(const Reachability& reachability) {
@@ -194,6 +219,8 @@ bool SbrModel::is_departed(const UniqueAddress& node) const noexcept {
 
 bool SbrModel::is_unreachable(const UniqueAddress& node) const noexcept {
     if (sorted_contains(unreachable_, node)) return true;
+    if (electorate_ && (find(node) == nullptr || is_departed(node)))
+        return electorate_->has(node, ElectorStatus::Voting);
     if (!downed_count_) return false;
     if (const Member* member = find(node)) return member->status() == MemberStatus::Down;
     const auto place = std::lower_bound(removed_.begin(), removed_.end(), node, by_node);
@@ -201,6 +228,7 @@ bool SbrModel::is_unreachable(const UniqueAddress& node) const noexcept {
 }
 
 bool SbrModel::is_lost(const Member& member) const noexcept {
+    if (electorate_) return is_unreachable(member.unique_address());
     return (downed_count_ && member.status() == MemberStatus::Down) ||
            sorted_contains(unreachable_, member.unique_address());
 }
@@ -215,6 +243,10 @@ std::size_t SbrModel::downed() const noexcept {
 template <class Keep>
 std::vector<Member> SbrModel::select(SbrCounting counting, Keep keep) const {
     std::vector<Member> selected;
+    if (electorate_) {
+        std::copy_if(electors_.begin(), electors_.end(), std::back_inserter(selected), keep);
+        return selected;
+    }
     const auto is_counted = [&](const Member& member) {
         const bool is_downed = downed_count_ && member.status() == MemberStatus::Down;
         return (is_downed || counts(member.status(), counting)) && !is_departed(member.unique_address());

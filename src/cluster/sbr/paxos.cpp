@@ -13,10 +13,12 @@ bool Acceptor::prepare(const Ballot& ballot) noexcept {
     return true;
 }
 
-bool Acceptor::accept(const Ballot& ballot, std::span<const UniqueAddress> nodes) {
+bool Acceptor::accept(const Ballot& ballot, std::span<const UniqueAddress> nodes,
+                      std::shared_ptr<const SbrDecree> proposed) {
     if (!prepare(ballot)) return false;
     accepted = ballot;
     value.assign(nodes.begin(), nodes.end());
+    decree = std::move(proposed);
     return true;
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/sorted_vector.hpp"
 #include "electorate.hpp"
+#include "electorate_sync.hpp"
 #include <algorithm>
 #include <muster/cluster/sbr/runtime.hpp>
 #include <utility>
@@ -116,9 +117,11 @@ void RollCall::ask(Call& call, const SbrModel& model, std::size_t deputy_count, 
     if (call.rounds_to_all > 0 || asked.empty() || sorted_contains(asked, model.self()))
         asked = model.downable();
     sorted_erase(asked, model.self());
+    const auto electorate = electorate_info_of(model);
     for (const UniqueAddress& node : asked)
         out.emplace_back(effect::Send{
-            node, VoteRequest{model.self(), node, VotePhase::Poll, {round_, kind_roll_call}, {}}});
+            node,
+            VoteRequest{model.self(), node, VotePhase::Poll, {round_, kind_roll_call}, {}, electorate}});
     out.emplace_back(effect::Count{sbr_code::roll_call_requests, asked.size()});
 }
 

@@ -2,6 +2,7 @@
 #include "vote.hpp"
 
 #include "base/sorted_vector.hpp"
+#include "decrees.hpp"
 #include "electorate.hpp"
 #include <algorithm>
 #include <iterator>
@@ -37,14 +38,27 @@ bool is_staying(const SbrModel& model) noexcept {
     return self != nullptr && may_carry_out(*self);
 }
 
-Hash128 electorate_of(const SbrModel& model) noexcept {
+Hash128 statuses_digest(const SbrModel& model) noexcept {
     Hash128 sum;
     for (const Member& member : model.all_members()) sum += member.content_hash();
     for (const Member& member : model.removed_members()) sum += member.content_hash();
     return sum;
 }
 
+std::shared_ptr<const SbrElectorateInfo> info_with(const ElectorateId& id, const SbrDecree* decree) {
+    SbrElectorateInfo info{id};
+    if (decree != nullptr) info.decree = *decree;
+    return std::make_shared<const SbrElectorateInfo>(std::move(info));
+}
+
+std::shared_ptr<const SbrDecree> decree_in(const std::shared_ptr<const SbrElectorateInfo>& info) {
+    if (!info || !info->decree) return nullptr;
+    return {info, &*info->decree};
+}
+
 constexpr unsigned back_off_doublings_max = 3;
+/// Below every ballot that begins with phase 1, whose proposer is a hash.
+constexpr Ballot first_ballot{1, 0};
 
 } // namespace
 
@@ -55,34 +69,82 @@ bool Vote::is_in_range(const Ballot& ballot) const noexcept {
            ballot.round <= std::max(acceptor_.promised.round, highest_round_) + round_step_max;
 }
 
+/// A message without a version belongs to a vote on Downs alone.
+bool Vote::is_of_this_instance(const SbrElectorateInfo* info) const noexcept {
+    return info == nullptr ? !is_in_force() : electorate_ && info->id == electorate_->id;
+}
+
+void Vote::enter(SbrElectoratePtr electorate, bool is_author) {
+    highest_round_ = std::max(highest_round_, acceptor_.promised.round);
+    // From one suspended version to the next, the votes on Downs go on.
+    if (is_in_force() || electorate->is_in_force) acceptor_ = {};
+    acceptor_.decree.reset();
+    electorate_ = std::move(electorate);
+    owns_first_ballot_ = is_author && is_in_force();
+    decreed_downs_ = electorate_->nodes_with(ElectorStatus::Down);
+
+    proposal_.reset();
+    wanted_decree_.reset();
+    unanimous_.clear();
+    ticks_incomplete_ = preemptions_ = ticks_to_skip_ = 0;
+}
+
 void Vote::on_request(const VoteRequest& request, Effects& out) {
-    if (!is_in_range(request.ballot)) {
+    std::shared_ptr<const SbrDecree> decree = decree_in(request.electorate);
+    const bool lacks_value = request.phase == VotePhase::Accept && is_in_force() && !decree;
+    if (!is_in_range(request.ballot) || !is_of_this_instance(request.electorate.get()) || lacks_value) {
         out.emplace_back(effect::Count{sbr_code::votes_ignored});
         return;
     }
     VoteReply reply{request.to, request.from, request.phase, request.ballot, {}, {}, {}};
-    const bool is_granted = request.phase == VotePhase::Prepare
-                                ? acceptor_.prepare(request.ballot)
-                                : acceptor_.accept(request.ballot, sorted_unique(request.nodes));
+    const bool is_granted =
+        request.phase == VotePhase::Prepare
+            ? acceptor_.prepare(request.ballot)
+            : acceptor_.accept(request.ballot, sorted_unique(request.nodes), std::move(decree));
     if (!is_granted) out.emplace_back(effect::Count{sbr_code::votes_ignored});
     reply.promised = acceptor_.promised;
-    if (is_granted && request.phase == VotePhase::Prepare) {
+
+    const bool is_promise = is_granted && request.phase == VotePhase::Prepare;
+    if (is_promise) {
         reply.accepted = acceptor_.accepted;
         reply.nodes = acceptor_.value;
     }
+    if (request.electorate || (is_promise && acceptor_.decree))
+        reply.electorate = info_with(electorate_->id, is_promise ? acceptor_.decree.get() : nullptr);
     out.emplace_back(effect::Send{request.from, std::move(reply)});
 }
 
 bool Vote::must_complete(const SbrModel& model) {
-    if (not_yet_downed(model, acceptor_.value).empty()) {
+    if (!acceptor_.decree && not_yet_downed(model, acceptor_.value).empty()) {
         ticks_incomplete_ = 0;
         return false;
     }
-    return proposal_.has_value() || (is_staying(model) && ++ticks_incomplete_ > ticks_before_takeover(model));
+    const bool may_propose = is_staying(model) || acceptor_.decree != nullptr;
+    return proposal_.has_value() || (may_propose && ++ticks_incomplete_ > ticks_before_takeover(model));
+}
+
+/// The proposer of a decree may fail before its gossip has the Downs.
+Vote::Chosen Vote::overdue_downs(const SbrModel& model) {
+    Chosen nodes = not_yet_downed(model, decreed_downs_);
+    ticks_undowned_ = nodes.empty() ? 0 : ticks_undowned_ + 1;
+    return !nodes.empty() && ticks_undowned_ > ticks_before_takeover(model) ? nodes : Chosen{};
+}
+
+void Vote::want_decree(std::optional<SbrDecree> decree, std::vector<UniqueAddress> unanimous) {
+    wanted_decree_ = std::move(decree);
+    unanimous_ = std::move(unanimous);
+    if (!proposal_ || !wanted_decree_) return;
+    proposal_->own_decree = wanted_decree_;
+    if (proposal_->unanimous != unanimous_) proposal_.reset();
+}
+
+Vote::Chosen Vote::hasten(const Electors& electors, WallTime now, Effects& out) {
+    return wanted_decree_ && !proposal_ && ticks_to_skip_ == 0 ? begin(electors, now, out) : Chosen{};
 }
 
 Vote::Chosen Vote::tick(const Electors& electors, WallTime now, Effects& out) {
-    if (!must_complete(electors.model) && wanted_.empty()) {
+    if (Chosen nodes = overdue_downs(electors.model); !nodes.empty()) return nodes;
+    if (!must_complete(electors.model) && wanted_.empty() && !wanted_decree_) {
         proposal_.reset();
         preemptions_ = ticks_to_skip_ = 0;
         return {};
@@ -91,43 +153,85 @@ Vote::Chosen Vote::tick(const Electors& electors, WallTime now, Effects& out) {
         --ticks_to_skip_;
         return {};
     }
-    if (proposal_ && proposal_->is_chosen) return {};
-    if (!proposal_) begin(electors.model, now, out);
-    send_requests(electors.model, out);
+    if (!proposal_ || proposal_->unanimous != unanimous_) return begin(electors, now, out);
+    if (proposal_->is_chosen) return {};
+    send_requests(unanswered(electors.model), electors.model, out);
     return advance(electors, out);
 }
 
-void Vote::begin(const SbrModel& model, WallTime now, Effects& out) {
+Vote::Chosen Vote::begin(const Electors& electors, WallTime now, Effects& out) {
     // Members that joined after the last vote have seen no round. The clock keeps theirs above it.
     const auto seconds = static_cast<std::uint64_t>(std::max<std::int64_t>(now.ms / 1000, 0));
-    const Ballot ballot{std::max({acceptor_.promised.round, highest_round_, seconds}) + 1, id_};
+    Ballot ballot{std::max({acceptor_.promised.round, highest_round_, seconds}) + 1, id_};
+    // A verdict always begins with phase 1, so that it can be withdrawn until a quorum has answered.
+    const bool skips_prepare = owns_first_ballot_ && acceptor_.promised == Ballot{} && wanted_.empty();
+    if (skips_prepare) ballot = first_ballot;
+
     acceptor_.prepare(ballot);
-    proposal_ = Proposal{ballot, VotePhase::Prepare, {model.self()}, 0, acceptor_.accepted, acceptor_.value};
-    out.emplace_back(effect::Count{sbr_code::votes_started});
-    out.emplace_back(
-        effect::Log{LogLevel::Info,
-                    sbr_code::vote,
-                    {},
-                    {{"round", std::to_string(ballot.round)}, {"to_down", std::to_string(wanted_.size())}}});
+    proposal_ = Proposal{.ballot = ballot,
+                         .voters = {electors.model.self()},
+                         .found = acceptor_.accepted,
+                         .value = acceptor_.value,
+                         .decree = acceptor_.decree,
+                         .own_decree = wanted_decree_,
+                         .unanimous = unanimous_};
+    if (!wanted_decree_ || !wanted_.empty()) {
+        out.emplace_back(effect::Count{sbr_code::votes_started});
+        out.emplace_back(effect::Log{
+            LogLevel::Info,
+            sbr_code::vote,
+            {},
+            {{"round", std::to_string(ballot.round)}, {"to_down", std::to_string(wanted_.size())}}});
+    }
+    if (skips_prepare) return begin_accept(electors, out);
+    send_requests(unanswered(electors.model), electors.model, out);
+    return advance(electors, out);
 }
 
-void Vote::send_requests(const SbrModel& model, Effects& out) const {
+std::vector<UniqueAddress> Vote::unanswered(const SbrModel& model) const {
+    const auto is_asked = [&](const UniqueAddress& node) {
+        if (!proposal_->unanimous.empty()) return sorted_contains(proposal_->unanimous, node);
+        if (is_in_force()) return electorate_->has(node, ElectorStatus::Voting);
+        // A joiner or an Exiting member may run 0.7.0, and would accept the ballot without its decree.
+        const Member& member = *model.find(node);
+        return proposal_->phase == VotePhase::Prepare || !proposal_->decree ||
+               (member.up_number() != Member::never_up && member.status() != MemberStatus::Exiting);
+    };
+    std::vector<UniqueAddress> nodes = voting_members(model);
+    std::erase_if(nodes, [&](const UniqueAddress& node) {
+        return sorted_contains(proposal_->voters, node) || !is_asked(node);
+    });
+    return nodes;
+}
+
+void Vote::send_requests(std::span<const UniqueAddress> nodes, const SbrModel& model, Effects& out) const {
     VoteRequest request{model.self(), model.self(), proposal_->phase, proposal_->ballot, {}};
     if (proposal_->phase == VotePhase::Accept) request.nodes = proposal_->value;
-    for (const UniqueAddress& node : voting_members(model)) {
-        if (sorted_contains(proposal_->voters, node)) continue;
+    const std::shared_ptr<const SbrDecree> decree = proposed_decree();
+    if (is_in_force() || decree || !proposal_->unanimous.empty())
+        request.electorate = info_with(electorate_->id, decree.get());
+    for (const UniqueAddress& node : nodes) {
         request.to = node;
         out.emplace_back(effect::Send{node, request});
     }
 }
 
+void Vote::repeat_to(const UniqueAddress& node, const SbrModel& model, Effects& out) const {
+    if (proposal_ && sorted_contains(unanswered(model), node)) send_requests({&node, 1}, model, out);
+}
+
+std::shared_ptr<const SbrDecree> Vote::proposed_decree() const {
+    return proposal_ && proposal_->phase == VotePhase::Accept ? proposal_->decree : nullptr;
+}
+
 Vote::Chosen Vote::on_reply(const VoteReply& reply, const Electors& electors, Effects& out) {
     const bool is_awaited = proposal_ && !proposal_->is_chosen && reply.ballot == proposal_->ballot &&
-                            reply.phase == proposal_->phase &&
+                            reply.phase == proposal_->phase && is_of_this_instance(reply.electorate.get()) &&
                             !sorted_contains(proposal_->voters, reply.from) && is_in_range(reply.promised) &&
                             reply.promised >= reply.ballot && reply.accepted <= reply.promised;
     if (!is_awaited) {
-        out.emplace_back(effect::Count{sbr_code::votes_ignored});
+        // Every decree has replies beyond its quorum.
+        if (!reply.electorate) out.emplace_back(effect::Count{sbr_code::votes_ignored});
         return {};
     }
     if (reply.promised > reply.ballot) {
@@ -138,11 +242,16 @@ Vote::Chosen Vote::on_reply(const VoteReply& reply, const Electors& electors, Ef
     if (reply.phase == VotePhase::Prepare && reply.accepted > proposal_->found) {
         proposal_->found = reply.accepted;
         proposal_->value = sorted_unique(reply.nodes);
+        proposal_->decree = decree_in(reply.electorate);
     }
     return proposal_->voters.size() < proposal_->next_count ? Chosen{} : advance(electors, out);
 }
 
 bool Vote::has_quorum(const Electors& electors) {
+    if (!proposal_->unanimous.empty()) {
+        proposal_->next_count = proposal_->unanimous.size();
+        return std::ranges::includes(proposal_->voters, proposal_->unanimous);
+    }
     // A count costs O(members), so large clusters count at geometric intervals, and at the last expected
     // reply.
     const std::size_t count = proposal_->voters.size();
@@ -152,29 +261,62 @@ bool Vote::has_quorum(const Electors& electors) {
 }
 
 Vote::Chosen Vote::advance(const Electors& electors, Effects& out) {
-    const SbrModel& model = electors.model;
-    // The acceptances of one electorate are no quorum of another.
-    if (proposal_->phase == VotePhase::Accept && proposal_->electorate != electorate_of(model))
+    // Where quorums follow from statuses, the acceptances of one view are no quorum of another.
+    const bool counts_statuses = !is_in_force() && proposal_->unanimous.empty();
+    if (counts_statuses && proposal_->phase == VotePhase::Accept &&
+        proposal_->statuses != statuses_digest(electors.model))
         proposal_.reset();
     if (!proposal_ || !has_quorum(electors)) return {};
-    if (proposal_->phase == VotePhase::Prepare) {
-        proposal_->value = value_to_propose(model, proposal_->value, wanted_);
-        if (!acceptor_.accept(proposal_->ballot, proposal_->value)) {
-            back_off(acceptor_.promised, out);
-            return {};
-        }
-        proposal_->phase = VotePhase::Accept;
-        proposal_->electorate = electorate_of(model);
-        proposal_->voters = {model.self()};
-        send_requests(model, out);
-        if (!has_quorum(electors)) return {};
+    return proposal_->phase == VotePhase::Prepare ? begin_accept(electors, out) : conclude(electors.model);
+}
+
+/// A value that phase 1 has found may have been chosen, so it goes before this node's own. False: there is
+/// nothing to propose.
+bool Vote::choose_value(const SbrModel& model) {
+    Proposal& proposal = *proposal_;
+    if (proposal.decree) return true;
+    if (!is_in_force()) {
+        proposal.value = value_to_propose(model, proposal.value, wanted_);
+        if (!proposal.own_decree || !not_yet_downed(model, proposal.value).empty()) return true;
+    } else if (!wanted_.empty()) {
+        proposal.own_decree = decree_downing(model.self(), wanted_);
     }
+    if (proposal.own_decree) proposal.decree = std::make_shared<const SbrDecree>(*proposal.own_decree);
+    return proposal.decree != nullptr;
+}
+
+Vote::Chosen Vote::begin_accept(const Electors& electors, Effects& out) {
+    const SbrModel& model = electors.model;
+    if (!choose_value(model)) {
+        proposal_.reset();
+        return {};
+    }
+    if (!acceptor_.accept(proposal_->ballot, proposal_->value, proposal_->decree)) {
+        back_off(acceptor_.promised, out);
+        return {};
+    }
+    proposal_->phase = VotePhase::Accept;
+    proposal_->statuses = statuses_digest(model);
+    proposal_->voters = {model.self()};
+    send_requests(unanswered(model), model, out);
+    return has_quorum(electors) ? conclude(model) : Chosen{};
+}
+
+Vote::Chosen Vote::conclude(const SbrModel& model) {
     proposal_->is_chosen = true;
-    if (!is_staying(model)) return {};
-    Chosen chosen = not_yet_downed(model, proposal_->value);
+    std::vector<UniqueAddress> nodes;
+    if (proposal_->decree) {
+        chosen_decree_ = *proposal_->decree;
+        for (const ElectorateEntry& entry : chosen_decree_->entries)
+            if (entry.status == ElectorStatus::Down) nodes.push_back(entry.node);
+    } else if (is_staying(model)) {
+        nodes = proposal_->value;
+    } else {
+        return {};
+    }
     proposal_.reset();
     preemptions_ = 0;
-    return chosen;
+    return not_yet_downed(model, nodes);
 }
 
 /// The preempted proposer waits ever longer, so that its rival can finish.

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// One member's part in the vote on a resolver's decision, as acceptor and proposer (protocol.md §15.10).
+/// One member's part in a vote, as acceptor and proposer.
+///
+/// While an electorate is in force, each of its versions is one instance of Paxos, whose value is a decree
+/// (protocol.md §15.12). Otherwise the value is a set of members to down (§15.10), or the decree that ends
+/// the suspension. Both use one acceptor, which orders the last vote of one kind and the first of the other.
 #include "paxos.hpp"
 #include <cstdint>
 #include <muster/cluster/protocol/effects.hpp>
@@ -8,6 +12,7 @@
 #include <muster/cluster/sbr/strategy.hpp>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 namespace muster {
@@ -37,6 +42,22 @@ public:
     void on_request(const VoteRequest& request, Effects& out);
     Chosen on_reply(const VoteReply& reply, const Electors& electors, Effects& out);
 
+    // --- with an electorate
+    /// Begins the instance of this version. Its author owns the first ballot, which needs no phase 1.
+    void enter(SbrElectoratePtr electorate, bool is_author);
+    const SbrElectoratePtr& electorate() const noexcept { return electorate_; }
+    /// Sets the decree that this node wants, and the members that must all agree if no quorum can.
+    void want_decree(std::optional<SbrDecree> decree, std::vector<UniqueAddress> unanimous);
+    /// Proposes the wanted decree without waiting for a tick.
+    Chosen hasten(const Electors& electors, WallTime now, Effects& out);
+    /// Repeats the open request to a member that has only now got this version.
+    void repeat_to(const UniqueAddress& node, const SbrModel& model, Effects& out) const;
+    /// The caller announces it, and calls enter() before any other input.
+    std::optional<SbrDecree> take_chosen_decree() { return std::exchange(chosen_decree_, std::nullopt); }
+    /// The decree for which this node has sent Accept, or null.
+    std::shared_ptr<const SbrDecree> proposed_decree() const;
+    bool has_accepted_decree() const noexcept { return acceptor_.decree != nullptr; }
+
 private:
     struct Proposal {
         Ballot ballot;
@@ -45,26 +66,44 @@ private:
         std::size_t next_count = 0;        ///< the number of voters at which to look for a quorum again
         Ballot found;                      ///< the highest accepted ballot among the promises
         std::vector<UniqueAddress> value;  ///< Prepare: accepted in `found`. Accept: proposed
-        Hash128 electorate{};              ///< Accept: the members and their statuses when phase 1 ended
-        bool is_chosen = false;            ///< and left to the other acceptors to carry out
+        std::shared_ptr<const SbrDecree> decree{}; ///< likewise
+        std::optional<SbrDecree> own_decree{};     ///< the last that was wanted since the proposal began
+        std::vector<UniqueAddress> unanimous{};    ///< not empty: these must agree, in place of a quorum
+        Hash128 statuses{};                        ///< Accept: of the members, when phase 1 ended
+        bool is_chosen = false;                    ///< and left to the other acceptors to carry out
     };
 
+    bool is_in_force() const noexcept { return electorate_ && electorate_->is_in_force; }
+    bool is_of_this_instance(const SbrElectorateInfo* info) const noexcept;
     bool is_in_range(const Ballot& ballot) const noexcept;
     bool must_complete(const SbrModel& model);
-    void begin(const SbrModel& model, WallTime now, Effects& out);
-    void send_requests(const SbrModel& model, Effects& out) const;
+    Chosen overdue_downs(const SbrModel& model);
+    Chosen begin(const Electors& electors, WallTime now, Effects& out);
+    std::vector<UniqueAddress> unanswered(const SbrModel& model) const;
+    void send_requests(std::span<const UniqueAddress> nodes, const SbrModel& model, Effects& out) const;
     bool has_quorum(const Electors& electors);
     Chosen advance(const Electors& electors, Effects& out);
+    bool choose_value(const SbrModel& model);
+    Chosen begin_accept(const Electors& electors, Effects& out);
+    Chosen conclude(const SbrModel& model);
     void back_off(const Ballot& rival, Effects& out);
 
     std::uint64_t id_;
     Acceptor acceptor_;
     std::vector<UniqueAddress> wanted_;
     std::optional<Proposal> proposal_;
-    std::uint64_t highest_round_ = 0;  ///< of the rivals that preempted this node
+    std::uint64_t highest_round_ = 0;  ///< of the rivals that preempted this node, and of earlier instances
     std::size_t ticks_incomplete_ = 0; ///< for which the accepted value has not been carried out
     unsigned preemptions_ = 0;         ///< in a row
     unsigned ticks_to_skip_ = 0;
+
+    SbrElectoratePtr electorate_; ///< null: this node keeps none
+    bool owns_first_ballot_ = false;
+    std::optional<SbrDecree> wanted_decree_;
+    std::vector<UniqueAddress> unanimous_;
+    std::optional<SbrDecree> chosen_decree_;
+    std::vector<UniqueAddress> decreed_downs_; ///< of electorate_; sorted
+    std::size_t ticks_undowned_ = 0;           ///< for which the gossip has lacked one of them
 };
 
 } // namespace muster

@@ -36,4 +36,11 @@ bool has_decision_about_voter(const Gossip& theirs, const Gossip& own) {
     return std::ranges::any_of(theirs.members(), is_ahead) || std::ranges::any_of(own.members(), is_removed);
 }
 
+bool have_reachable_converged(const MembershipState& state, std::span<const UniqueAddress> excused) {
+    if (state.convergence(excused)) return true;
+    const std::vector<UniqueAddress> unreachable = state.convergence_blocking_unreachable(excused);
+    return !unreachable.empty() && std::ranges::includes(unreachable, state.convergence_unseen(excused)) &&
+           state.is_reachable_excluding_downed_observers(state.self);
+}
+
 } // namespace muster

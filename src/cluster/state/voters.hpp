@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Queries that tell voting members from non-voting ones (protocol.md §24).
-#include <muster/cluster/state/gossip.hpp>
+#include <muster/cluster/state/membership.hpp>
 
 namespace muster {
 
@@ -20,5 +20,13 @@ bool has_change_by_voter(const Gossip& theirs, const Gossip& own) noexcept;
 /// Whether `theirs` knows a decision about a voting member that `own` lacks: its up number, exit, Down or
 /// removal. These change the quorums.
 bool has_decision_about_voter(const Gossip& theirs, const Gossip& own);
+
+inline bool is_joiner(const Member& member) noexcept {
+    return member.status() == MemberStatus::Joining || member.status() == MemberStatus::WeaklyUp;
+}
+
+/// Whether only unreachable members keep `state` from converging, and its own node is not among them
+/// (protocol.md §9.5). `excused` is as for MembershipState::convergence().
+bool have_reachable_converged(const MembershipState& state, std::span<const UniqueAddress> excused);
 
 } // namespace muster

@@ -79,7 +79,7 @@ void Holder::grant_self(const View& view, Instant now) {
     const bool has_stalled = due_ != Instant::max() && now - due_ >= length_ - interval();
     if (has_stalled && !view.peers().empty()) distrusts_until_ = now + distrust_length;
     if (due_ == Instant::max() || now >= due_) due_ = now + interval();
-    note_grant(view.self(), now + asked_length());
+    note_grant(view.self(), now + asked_length(), view.grants_from_version());
 }
 
 /// A relay asks the other one, too, which may reach a quorum that it cannot.
@@ -124,25 +124,25 @@ void Holder::on_round_of(const UniqueAddress& from, bool is_failing, const View&
     if (fallback_.on_round_of(from, is_failing, view, interval(), now)) ask_relays(view, now, out);
 }
 
-void Holder::on_grant(const UniqueAddress& from, Instant asked_at, Duration length, const View& view,
-                      Instant now, Outbox& out) {
-    if (is_released_ || asked_at > now || asked_at <= now - lease_length) return;
-    round_trip_ = std::max(round_trip_, now - asked_at);
-    note_grant(from, asked_at + length);
+void Holder::on_grant(const UniqueAddress& from, const Grant& grant, const View& view, Instant now,
+                      Outbox& out) {
+    if (is_released_ || grant.asked_at > now || grant.asked_at <= now - lease_length) return;
+    round_trip_ = std::max(round_trip_, now - grant.asked_at);
+    note_grant(from, grant.asked_at + grant.length, grant.from_version);
     if (fresh_grants_ >= count_at_) count_grants(view, now, out);
 }
 
-void Holder::note_grant(const UniqueAddress& grantor, Instant until) {
-    Instant& end = grants_.try_emplace(grantor, Instant::min()).first->second;
-    if (end <= counted_until_ && until > counted_until_) ++fresh_grants_;
-    end = std::max(end, until);
+void Holder::note_grant(const UniqueAddress& grantor, Instant until, std::uint64_t from_version) {
+    Granted& latest = grants_[grantor];
+    if (latest.until <= counted_until_ && until > counted_until_) ++fresh_grants_;
+    if (until > latest.until) latest = {until, from_version};
 }
 
 void Holder::count_grants(const View& view, Instant now, Outbox& out) {
     extend_direct_lease(view, now, out);
     counted_until_ = std::max(now, direct_until_);
-    fresh_grants_ = static_cast<std::size_t>(
-        std::ranges::count_if(grants_, [this](const auto& grant) { return grant.second > counted_until_; }));
+    fresh_grants_ = static_cast<std::size_t>(std::ranges::count_if(
+        grants_, [this](const auto& grant) { return grant.second.until > counted_until_; }));
     // The next quorum is probably as large as the last. If it is much smaller, the next renewal finds it.
     const std::size_t step = 1 + view.voters() / counts_per_round;
     const std::size_t expected = direct_until_ > now ? quorum_size_ - std::min(quorum_size_, step) : 0;
@@ -152,14 +152,15 @@ void Holder::count_grants(const View& view, Instant now, Outbox& out) {
 /// The lease ends at the latest time until which a sufficient set of members has granted.
 void Holder::extend_direct_lease(const View& view, Instant now, Outbox& out) {
     std::vector<Instant> times;
-    for (const auto& [grantor, end] : grants_)
-        if (end > std::max(now, direct_until_)) times.push_back(end);
+    for (const auto& [grantor, grant] : grants_)
+        if (grant.until > std::max(now, direct_until_)) times.push_back(grant.until);
     times = sorted_unique(std::move(times));
     std::vector<UniqueAddress> grantors;
     for (; !times.empty(); times.pop_back()) {
         grantors.clear();
-        for (const auto& [grantor, end] : grants_)
-            if (end >= times.back()) grantors.push_back(grantor);
+        for (const auto& [grantor, grant] : grants_)
+            if (grant.until >= times.back() && grant.from_version <= view.electorate()->id.version)
+                grantors.push_back(grantor);
         const bool is_alone = grantors.size() == 1 && grantors.front() == view.self();
         if (!(is_alone && now < distrusts_until_) && view.suffice(grantors)) break;
     }

@@ -18,8 +18,12 @@ public:
     void release() noexcept;
     void on_members_changed(const View& view, Instant now, Outbox& out);
     void on_time(const View& view, Instant now, Outbox& out);
-    void on_grant(const UniqueAddress& from, Instant asked_at, Duration length, const View& view, Instant now,
-                  Outbox& out);
+    struct Grant {
+        Instant asked_at;
+        Duration length;
+        std::uint64_t from_version = 0; ///< View::grants_from_version() of the grantor
+    };
+    void on_grant(const UniqueAddress& from, const Grant& grant, const View& view, Instant now, Outbox& out);
     void on_relay_renew(const UniqueAddress& from, Instant asked_at, const View& view, Instant now,
                         Outbox& out);
     void on_relay_grant(const UniqueAddress& from, Instant asked_at, Duration length, const View& view,
@@ -37,6 +41,11 @@ public:
     Instant due() const noexcept { return due_; }
 
 private:
+    struct Granted {
+        Instant until = Instant::min();
+        std::uint64_t from_version = 0;
+    };
+
     bool is_relaying(Instant now) const noexcept { return now < relays_until_; }
     bool is_needed(Instant now) const noexcept { return !is_released_ && (is_wanted_ || is_relaying(now)); }
     Duration interval() const noexcept { return length_ / renewals_per_lease; }
@@ -50,7 +59,7 @@ private:
     void ask_relays(const View& view, Instant now, Outbox& out);
     void start_round(const View& view, Instant now, Outbox& out);
     void ask_unasked(const View& view, Instant now, Outbox& out);
-    void note_grant(const UniqueAddress& grantor, Instant until);
+    void note_grant(const UniqueAddress& grantor, Instant until, std::uint64_t from_version);
     void count_grants(const View& view, Instant now, Outbox& out);
     void extend_direct_lease(const View& view, Instant now, Outbox& out);
 
@@ -73,7 +82,7 @@ private:
     std::size_t fresh_grants_ = 0;             ///< members with such a grant
     std::size_t count_at_ = 0;                 ///< so many of them are worth a count
     std::size_t quorum_size_ = 0;              ///< the grantors of the direct lease
-    std::map<UniqueAddress, Instant> grants_;  ///< by grantor: the end of its latest grant
+    std::map<UniqueAddress, Granted> grants_;  ///< by grantor: its latest grant
     std::map<UniqueAddress, Instant> waiting_; ///< requests to relay, until the own lease is renewed
 };
 

@@ -56,7 +56,7 @@ bool Ledger::on_handed_over(const UniqueAddress& from, const Message& message, c
     if (is_release)
         sender.has_handed_over_all = true;
     else
-        sender.handed_over_at_up = message.members;
+        sender.handed_over_at = message.members;
     forget_coverage();
     return true;
 }
@@ -76,7 +76,7 @@ std::vector<FormerLease> Ledger::records(Instant own_lease_until, Instant now) c
 
 void Ledger::on_events(const View& before, const MembershipState& after, std::span<const ClusterEvent> events,
                        Instant now) {
-    Change change{.before = before.shared_state(), .at = now, .up = youngest_up(after, events)};
+    Change change{.before = before.shared_state(), .at = now, .name = youngest_up(after, events)};
     bool has_exits = false;
     for (const ClusterEvent& event : events) {
         const Member* const member = member_of(event);
@@ -87,11 +87,48 @@ void Ledger::on_events(const View& before, const MembershipState& after, std::sp
         }
         has_exits = has_exits || std::holds_alternative<MemberExited>(event);
         if (std::holds_alternative<MemberUp>(event) && member->unique_address() == after.self)
-            change.is_own_up = true;
+            change.is_first_known = true;
     }
-    if (change.is_own_up && !after.latest().tombstones().empty())
+    if (change.is_first_known && !after.latest().tombstones().empty())
         unknown_until_ = now + std::max(grant_length, before.is_margin_rule() ? removal_margin_ : Duration{});
-    if (change.up != 0 || has_exits || !change.removed.empty()) add_change(std::move(change), before, now);
+    if (before.electorate()->is_in_force) {
+        // Statuses change no quorum then.
+        if (change.removed.empty()) return;
+        return add_change({.before = change.before,
+                           .at = now,
+                           .electorate = before.electorate(),
+                           .removed = std::move(change.removed)},
+                          before, now);
+    }
+    if (change.name != 0 || has_exits || !change.removed.empty()) add_change(std::move(change), before, now);
+}
+
+void Ledger::on_electorate(const SbrElectoratePtr& before, const View& view, Instant now) {
+    const SbrElectorate& after = *view.electorate();
+    const bool is_next = after.id.version == before->id.version + 1;
+    if (is_next && before->is_in_force) note_outvoted(before, view);
+    // No lease is renewed under a version that has ended, so this change waits for no convergence.
+    add_change({.before = view.shared_state(),
+                .at = now,
+                .converged_at = now,
+                .electorate = before->is_in_force ? before : nullptr,
+                .name = name_of_change(after),
+                .is_first_known = !is_next && !view.has_self_joined(),
+                .skips_versions = !is_next && view.has_self_joined()},
+               view, now);
+}
+
+void Ledger::note_outvoted(const SbrElectoratePtr& before, const View& view) {
+    std::vector<UniqueAddress> downed = view.electorate()->nodes_with(ElectorStatus::Down);
+    std::erase_if(downed, [&](const UniqueAddress& node) { return before->has(node, ElectorStatus::Down); });
+    if (downed.empty()) return;
+
+    std::vector<UniqueAddress> absent = downed;
+    for (const ElectorateEntry& entry : before->entries)
+        if (view.find(entry.node) == nullptr) sorted_insert(absent, entry.node);
+    const bool is_outvoted = view.keeps_quorum_without(before, absent);
+    for (const UniqueAddress& node : downed)
+        if (view.find(node) != nullptr) members_[node].is_outvoted = is_outvoted;
 }
 
 void Ledger::on_removed(const MemberRemoved& removal, const View& before, Instant now) {
@@ -100,6 +137,7 @@ void Ledger::on_removed(const MemberRemoved& removal, const View& before, Instan
     if (const auto member = members_.extract(node)) static_cast<Account&>(former) = member.mapped();
     former.granted_until = std::max(former.granted_until, inherited_until_);
     former.is_over = former.is_over || removal.process_ended;
+    former.removed_at = now;
     former.margin_until =
         now + std::max<Duration>(removal.removal_margin, before.is_margin_rule() ? Duration{} : grant_length);
     const Member* const self = before.find(before.self());
@@ -122,13 +160,34 @@ void Ledger::forget_coverage() noexcept {
 }
 
 void Ledger::on_converged(Instant now) {
+    unaware_.clear();
+    converge_up_to(Instant::max(), now);
+}
+
+void Ledger::on_seen(const MembershipState& state, Instant now) {
+    const Gossip& gossip = state.latest();
+    if (unaware_.empty()) {
+        const auto has_converged = [](const auto& former) { return former.second.converged_at.has_value(); };
+        if (std::ranges::all_of(formers_, has_converged)) return converge_up_to(Instant::min(), now);
+        unaware_since_ = now;
+        for (const Member& member : gossip.members())
+            if (takes_part(state, member) && has_joined(member)) unaware_.push_back(member.unique_address());
+    }
+    std::erase_if(unaware_, [&](const UniqueAddress& node) {
+        return !gossip.has_member(node) || gossip.seen_by(node);
+    });
+    converge_up_to(unaware_.empty() ? unaware_since_ : Instant::min(), now);
+}
+
+/// Also forgets what no lease can rest on any more.
+void Ledger::converge_up_to(Instant changed_at, Instant now) {
     for (auto& [node, former] : formers_)
-        if (!former.converged_at) former.converged_at = now;
+        if (!former.converged_at && former.removed_at <= changed_at) former.converged_at = now;
     std::erase_if(formers_, [now](const auto& entry) {
         return now > std::max(entry.second.margin_until, last_grant_until(entry.second.converged_at, now));
     });
     for (Change& change : changes_)
-        if (!change.converged_at) change.converged_at = now;
+        if (!change.converged_at && change.at <= changed_at) change.converged_at = now;
     std::erase_if(changes_, [&](const Change& change) {
         return now > last_grant_until(change.converged_at, now) &&
                (change.is_margin_checked || !has_holders(change));
@@ -147,10 +206,29 @@ bool Ledger::has_holders(const Change& change) const {
 void Ledger::check_margin(Change& change, const View& view, Instant now) {
     if (change.is_margin_checked || !has_holders(change)) return;
     change.is_margin_checked = true;
-    if (!view.keeps_quorum_without(*change.before, change.removed)) return;
-    for (const UniqueAddress& node : change.removed)
-        if (const auto former = formers_.find(node); former != formers_.end())
+    const bool keeps_quorum = view.keeps_quorum_without(*change.before, change.removed);
+    for (const UniqueAddress& node : change.removed) {
+        const auto former = formers_.find(node);
+        if (former != formers_.end() && former->second.is_outvoted.value_or(keeps_quorum))
             former->second.margin_until = std::min(former->second.margin_until, now);
+    }
+}
+
+bool Ledger::is_covered(const Change& change, std::span<const UniqueAddress> lost, const View& view) {
+    if (change.skips_versions) return lost.empty();
+    if (!change.electorate) {
+        const auto was_member = [&](const UniqueAddress& node) {
+            return change.before->latest().has_member(node);
+        };
+        return std::ranges::none_of(lost, was_member) || view.keeps_quorum_without(*change.before, lost);
+    }
+    // A takeover asks no joiner for its records, although it may be an elector.
+    std::vector<UniqueAddress> absent = change.electorate->nodes_with(ElectorStatus::Voting);
+    std::erase_if(absent, [&](const UniqueAddress& node) {
+        const Member* const member = view.find(node);
+        return member != nullptr ? has_joined(*member) : !sorted_contains(lost, node);
+    });
+    return absent.empty() || view.keeps_quorum_without(change.electorate, absent);
 }
 
 /// A relayed lease ends with the lease of its relay, which may be any member whose records are lost.
@@ -174,11 +252,11 @@ Instant Ledger::unrecorded_until(const View& view, bool is_oldest, Instant now) 
     // Without quorums no view is covered, and the margin stands in for that of the latest removal.
     bool is_left_to_margin = view.is_margin_rule();
     for (Change& change : changes_ | std::views::reverse) {
-        // Records that were handed over when a member became Up are complete for all views before that.
+        // Records that were handed over at a change are complete for all views before that.
         std::erase_if(lost, [&](const UniqueAddress& node) {
-            return change.up != 0 && formers_.at(node).handed_over_at_up == change.up;
+            return change.name != 0 && formers_.at(node).handed_over_at == change.name;
         });
-        if (change.is_own_up && is_oldest && std::ranges::any_of(lost, is_older))
+        if (change.is_first_known && is_oldest && std::ranges::any_of(lost, is_older))
             until = std::max(until, change.at + grant_length); // the views before this node joined
         if (!change.removed.empty() && std::exchange(is_left_to_margin, false)) continue;
 
@@ -186,12 +264,7 @@ Instant Ledger::unrecorded_until(const View& view, bool is_oldest, Instant now) 
         const Instant end =
             has_holders(change) ? last_grant_until(change.converged_at, now) : change.at + grant_length;
         if (end <= std::max(until, now)) continue;
-        const auto was_member = [&](const UniqueAddress& node) {
-            return change.before->latest().has_member(node);
-        };
-        if (!change.is_covered)
-            change.is_covered =
-                std::ranges::none_of(lost, was_member) || view.keeps_quorum_without(*change.before, lost);
+        if (!change.is_covered) change.is_covered = is_covered(change, lost, view);
         if (!*change.is_covered) until = end;
     }
     return until;

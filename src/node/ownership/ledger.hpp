@@ -2,10 +2,11 @@
 #pragma once
 /// What a member remembers of its grants, and so of the leases of removed members (protocol.md §23.2).
 ///
-/// A *record* says until when a grant to one holder lasts. A *change* makes a member Up or Exiting, or
-/// removes one, and so ends a view. A removed member's records are *lost*, unless it has *handed them over*.
-/// A view is *covered* if its members whose records are not lost are a quorum of it. Every lease of a covered
-/// view is in the records of some member. For any other view the ledger assumes the longest grant.
+/// A *record* says until when a grant to one holder lasts. A *change* ends a view: it is a removal, a new
+/// version of the electorate or, without one, a member that becomes Up or Exiting. A removed member's records
+/// are *lost*, unless it has *handed them over*. A view is *covered* if its members whose records are not
+/// lost are a quorum of it. Every lease of a covered view is in the records of some member. For any other
+/// view the ledger assumes the longest grant.
 #include "message.hpp"
 #include "view.hpp"
 #include <map>
@@ -28,8 +29,13 @@ public:
     /// `events` lead from the view `before` to `after`.
     void on_events(const View& before, const MembershipState& after, std::span<const ClusterEvent> events,
                    Instant now);
+    /// `view` has the version that has replaced `before`.
+    void on_electorate(const SbrElectoratePtr& before, const View& view, Instant now);
     /// All members know of the changes so far, so none grants to a removed member any more.
     void on_converged(Instant now);
+    /// For a state without convergence. A change also converges when each member has seen some version with
+    /// it, or has been removed.
+    void on_seen(const MembershipState& state, Instant now);
 
     /// For a Release or a Records. An entry for the key zero stands for all holders that have none.
     std::vector<FormerLease> records(Instant own_lease_until, Instant now) const;
@@ -39,11 +45,14 @@ private:
     /// What is known of a member, before and after its removal.
     struct Account {
         Instant granted_until = Instant::min();
-        bool is_over = false;                ///< it has released its lease, or its process has ended
-        bool has_handed_over_all = false;    ///< with its Release
-        std::uint64_t handed_over_at_up = 0; ///< the Message::members of its latest Records
+        bool is_over = false;             ///< it has released its lease, or its process has ended
+        bool has_handed_over_all = false; ///< with its Release
+        std::uint64_t handed_over_at = 0; ///< the Message::members of its latest Records
+        /// Whether a quorum has taken its vote, or only those whom an operator has left. Nothing if unknown.
+        std::optional<bool> is_outvoted{};
     };
     struct Former : Account {
+        Instant removed_at{};
         Instant margin_until{}; ///< void once its removal is known to have left a quorum
         bool is_older = false;  ///< than this node
         std::optional<Instant> converged_at{};
@@ -52,8 +61,10 @@ private:
         std::shared_ptr<const MembershipState> before;
         Instant at;
         std::optional<Instant> converged_at{};
-        std::uint64_t up = 0; ///< youngest_up()
-        bool is_own_up = false;
+        SbrElectoratePtr electorate{};        ///< of `before`; null if none was in force
+        std::uint64_t name = 0;               ///< in Records: youngest_up() or name_of_change()
+        bool is_first_known = false;          ///< this node was not there for the views before it
+        bool skips_versions = false;          ///< this node has missed some electorates
         std::vector<UniqueAddress> removed{}; ///< sorted
         bool is_margin_checked = false;
         std::optional<bool> is_covered{}; ///< of `before`, until the next removal or hand-over
@@ -61,7 +72,10 @@ private:
 
     void on_removed(const MemberRemoved& removal, const View& before, Instant now);
     void add_change(Change change, const View& view, Instant now);
+    void note_outvoted(const SbrElectoratePtr& before, const View& view);
+    void converge_up_to(Instant changed_at, Instant now);
     void forget_coverage() noexcept;
+    static bool is_covered(const Change& change, std::span<const UniqueAddress> lost, const View& view);
     bool has_holders(const Change& change) const;
     void check_margin(Change& change, const View& view, Instant now);
     Instant recorded_until(Instant now) const;
@@ -70,7 +84,9 @@ private:
     Duration removal_margin_;
     std::map<UniqueAddress, Account> members_;
     std::map<UniqueAddress, Former> formers_;
-    std::vector<Change> changes_;              ///< oldest first
+    std::vector<Change> changes_;        ///< oldest first
+    std::vector<UniqueAddress> unaware_; ///< of the changes before unaware_since_
+    Instant unaware_since_{};
     Instant inherited_until_ = Instant::min(); ///< records that others have handed over, for any member
     Instant forgotten_until_ = Instant::min(); ///< of the views beyond `changes_max`
     Instant unknown_until_ = Instant::min();   ///< of members that were removed before this node joined
@@ -78,5 +94,9 @@ private:
 
 /// Names the youngest member that `events` make Up, the same on every node; 0 if there is none.
 std::uint64_t youngest_up(const MembershipState& state, std::span<const ClusterEvent> events);
+/// Names the change that has led to `electorate`. Never 0.
+inline std::uint64_t name_of_change(const SbrElectorate& electorate) noexcept {
+    return electorate.id.digest | 1U;
+}
 
 } // namespace muster::ownership

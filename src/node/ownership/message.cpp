@@ -34,6 +34,7 @@ std::string Message::encode() const {
         words.insert(words.end(), {former.node.high, former.node.low,
                                    former.is_over ? former_is_over : word_of(former.remaining)});
     if (is_failing) words.push_back(1);
+    if (electorate != 0) words.push_back(electorate);
     std::string bytes(words.size() * word_bytes, '\0');
     std::byte* out = std::as_writable_bytes(std::span{bytes}).data();
     for (const std::uint64_t word : words) out = wire::put_question(out, word);
@@ -65,6 +66,7 @@ std::optional<Message> Message::decode(std::span<const std::byte> bytes) {
     }
     const std::size_t end = head_words + message.formers.size() * former_words;
     message.is_failing = message.kind == Kind::Renew && end < words && word(end) == 1;
+    if (message.kind == Kind::Grant && end < words) message.electorate = word(end);
     return message;
 }
 

@@ -33,14 +33,15 @@ struct Message {
         Records = 9,      ///< hands over the sender's records of grants, when a member has become Up
     };
     Kind kind{};
-    Uid to{};                           ///< a restarted process must not use its predecessor's grants
-    std::uint64_t epoch_max = 0;        ///< the highest epoch that the sender knows
-    Instant asked_at{};                 ///< of a renewal, by the holder's clock; a grant echoes it
-    Duration length{};                  ///< of the lease, from `asked_at`; 0 in Renew and Grant: 5 s
-    std::uint64_t epoch = 0;            ///< of a claim and its answer
-    std::uint64_t members = 0;          ///< Claim: View::digest() to wait for, or 0; Records: youngest_up()
+    Uid to{};                    ///< a restarted process must not use its predecessor's grants
+    std::uint64_t epoch_max = 0; ///< the highest epoch that the sender knows
+    Instant asked_at{};          ///< of a renewal, by the holder's clock; a grant echoes it
+    Duration length{};           ///< of the lease, from `asked_at`; 0 in Renew and Grant: 5 s
+    std::uint64_t epoch = 0;     ///< of a claim and its answer
+    std::uint64_t members = 0;   ///< Claim: View::digest() to wait for, or 0; Records: names the change
     std::vector<FormerLease> formers{}; ///< ClaimGranted; in Release and Records: Ledger::records()
     bool is_failing = false;            ///< Renew: the sender's rounds find no quorum, so it cannot relay
+    std::uint64_t electorate = 0;       ///< Grant: the lowest version of the electorate for which it counts
 
     bool operator==(const Message&) const = default;
     bool is_grant() const noexcept { return kind == Kind::Grant || kind == Kind::RelayGrant; }

@@ -27,6 +27,8 @@ public:
     /// False: the lease is forfeited, and this node must down itself (protocol.md §15.11, rule 6).
     bool on_published(std::shared_ptr<const MembershipState> state, std::span<const ClusterEvent> events,
                       bool has_converged, const SbrModel* model, Instant now);
+    /// For every change of the resolver's mandate, once its model has the electorate.
+    void on_mandate(const LeaderMandate& mandate, Instant now);
     /// False if the message is ignored: it is for another incarnation, or its sender has no say.
     bool on_message(const UniqueAddress& from, const Message& message, Instant now);
     /// Does what is due, and returns the next result of a call. Call it until it returns nothing.
@@ -48,7 +50,7 @@ private:
     Duration short_length_;
     Claims claims_;
     Outbox out_;
-    std::uint64_t owed_at_up_ = 0; ///< not 0: the Records to send, as soon as leases are in use
+    std::uint64_t owed_records_ = 0; ///< not 0: the Records to send, as soon as leases are in use
     bool may_be_downed_early_ = false;
     bool is_released_ = false;
     bool is_in_use_ = false; ///< in this data center; otherwise a leave sends nothing

@@ -43,6 +43,7 @@ public:
     /// False: the node must down itself.
     [[nodiscard]] bool on_published(const effect::Publish& published, bool has_converged,
                                     const SbrModel* model);
+    void on_mandate(const LeaderMandate& mandate);
     void on_tell(const ReceivedTell& tell);
     /// As wire::GrantEndpoint.
     bool attach(wire::GrantChannel& channel) noexcept;

@@ -22,6 +22,13 @@ void View::set(std::shared_ptr<const MembershipState> state, const SbrModel* mod
     digest_.reset();
 }
 
+void View::set_mandate(const LeaderMandate& mandate) {
+    electorate_ = mandate.electorate;
+    // Beside nodes of 0.7.0 the members need not hold the same suspended version.
+    grants_from_version_ = electorate_->is_in_force ? electorate_->id.version : 0;
+    if (mandate.has_accepted_decree) grants_from_version_ = electorate_->id.version + 1;
+}
+
 const Member* View::find(const UniqueAddress& node) const noexcept {
     const Member* const member = state_->latest().find(node);
     return member != nullptr && takes_part(*state_, *member) ? member : nullptr;
@@ -90,8 +97,9 @@ bool View::suffice(std::span<const UniqueAddress> grantors) const {
     if (!strategy_ || model_ == nullptr) return true;
     if (!has_self_joined()) return false;
     // All members together intersect every side, even if the strategy would keep none.
-    const bool is_everybody =
-        grantors.size() == model_->all_members().size() && model_->removed_members().empty();
+    const bool is_everybody = grantors.size() == model_->all_members().size() &&
+                              model_->removed_members().empty() &&
+                              std::ranges::includes(grantors, electorate_->nodes_with(ElectorStatus::Voting));
     return is_everybody || is_quorum(*strategy_, *model_, grantors);
 }
 
@@ -115,6 +123,24 @@ bool View::keeps_quorum_without(const MembershipState& state, std::span<const Un
     model.count_downed();
     model.add_new(members);
     return is_quorum(*strategy_, model, staying);
+}
+
+bool View::keeps_quorum_without(const SbrElectoratePtr& electorate,
+                                std::span<const UniqueAddress> absent) const {
+    std::vector<Member> staying;
+    std::vector<UniqueAddress> voters;
+    for (const ElectorateEntry& entry : electorate->entries) {
+        if (entry.status != ElectorStatus::Voting || sorted_contains(absent, entry.node)) continue;
+        std::vector<std::string> roles = entry.roles;
+        roles.push_back(dc_role(state_->self_data_center));
+        staying.emplace_back(entry.node, MemberStatus::Up, std::move(roles));
+        voters.push_back(entry.node);
+    }
+    if (!strategy_ || voters.empty()) return false;
+    SbrModel model{voters.front(), state_->self_data_center};
+    model.add_new(staying);
+    model.set_electorate(electorate);
+    return is_quorum(*strategy_, model, voters);
 }
 
 bool View::loses_majority(std::span<const ClusterEvent> events) const {

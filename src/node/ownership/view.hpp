@@ -2,6 +2,7 @@
 #pragma once
 /// The ownership lease's times, and the membership of one data center as the lease needs it (protocol.md
 /// §23).
+#include "cluster/protocol/electorate.hpp"
 #include <memory>
 #include <muster/cluster/sbr/strategy.hpp>
 #include <muster/cluster/state/membership.hpp>
@@ -41,7 +42,13 @@ public:
 
     /// `model` is the resolver's, null without one. It must live until the next call.
     void set(std::shared_ptr<const MembershipState> state, const SbrModel* model) noexcept;
+    void set_mandate(const LeaderMandate& mandate);
 
+    /// Not in force if the resolver keeps none.
+    const SbrElectoratePtr& electorate() const noexcept { return electorate_; }
+    /// The lowest version of the electorate for which a grant of this node counts. A quorum has accepted the
+    /// decree that ends a version, so no lease can be renewed under a version that has ended.
+    std::uint64_t grants_from_version() const noexcept { return grants_from_version_; }
     const MembershipState& state() const noexcept { return *state_; }
     const std::shared_ptr<const MembershipState>& shared_state() const noexcept { return state_; }
     const UniqueAddress& self() const noexcept { return state_->self; }
@@ -70,6 +77,9 @@ public:
     /// Whether the members of `state` other than `removed` (sorted) intersect every quorum of it. `state` may
     /// be an earlier one.
     bool keeps_quorum_without(const MembershipState& state, std::span<const UniqueAddress> removed) const;
+    /// Whether the electors other than `absent` (sorted) are a quorum of `electorate`.
+    bool keeps_quorum_without(const SbrElectoratePtr& electorate,
+                              std::span<const UniqueAddress> absent) const;
     /// Whether `events` remove a majority without a vote, because processes have ended. A decision of that
     /// majority is then known to nobody.
     bool loses_majority(std::span<const ClusterEvent> events) const;
@@ -78,6 +88,8 @@ private:
     std::shared_ptr<const DowningStrategy> strategy_;
     std::shared_ptr<const MembershipState> state_ = std::make_shared<const MembershipState>();
     const SbrModel* model_ = nullptr;
+    SbrElectoratePtr electorate_ = std::make_shared<const SbrElectorate>();
+    std::uint64_t grants_from_version_ = 0;
     std::size_t voters_ = 0; ///< of all data centers
     // Computed on demand, once per state.
     mutable std::optional<std::vector<UniqueAddress>> relays_;

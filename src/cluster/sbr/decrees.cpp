@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "decrees.hpp"
+
+#include "base/sorted_vector.hpp"
+#include "cluster/state/voters.hpp"
+#include "electorate.hpp"
+#include <algorithm>
+#include <functional>
+#include <muster/cluster/state/gossip_check.hpp>
+
+namespace muster {
+namespace {
+
+bool has_been_removed(const DecreeBasis& basis, const UniqueAddress& node) {
+    return sorted_contains(basis.removed, node) || basis.state.latest().is_tombstoned(node);
+}
+
+bool is_on_its_way_out(const DecreeBasis& basis, const Member& member) {
+    return remove_unreachable.contains(member.status()) ||
+           sorted_contains(basis.departed, member.unique_address());
+}
+
+std::vector<std::string> counted_roles(const SbrSettings& settings, const Member& member) {
+    std::vector<std::string> roles;
+    for (const std::string& role : member.borrowed_roles())
+        if (role == settings.role || settings.weights.contains(role)) roles.push_back(role);
+    return roles;
+}
+
+/// A decree under construction.
+class Draft {
+public:
+    explicit Draft(const DecreeBasis& basis)
+        : basis_(basis), accusations_(basis.state.dc_reach_excl_downed()), decree_{basis.state.self} {
+        for (const Member& member : basis.model.all_members())
+            if (member.up_number() != Member::never_up)
+                last_up_number_ = std::max(last_up_number_, static_cast<std::uint32_t>(member.up_number()));
+        for (const ElectorateEntry& entry : basis.electorate.entries)
+            last_up_number_ = std::max(last_up_number_, entry.up_number);
+    }
+
+    void drop_ended_members() {
+        for (const ElectorateEntry& entry : basis_.electorate.entries) {
+            const bool is_obsolete = entry.status == ElectorStatus::Incompatible;
+            if (!is_obsolete && !has_been_removed(basis_, entry.node)) continue;
+            decree_.erased.push_back(entry.node);
+            is_needed_ = is_needed_ || entry.status == ElectorStatus::Voting;
+        }
+        for (const Member& member : basis_.model.all_members()) {
+            const UniqueAddress& node = member.unique_address();
+            if (member.status() == MemberStatus::Down && !is_released(node)) put({node, ElectorStatus::Down});
+            if (member.status() == MemberStatus::Exiting &&
+                basis_.electorate.has(node, ElectorStatus::Voting))
+                put({node, ElectorStatus::Leaving});
+        }
+    }
+
+    /// Also the members that lost their vote while they were silent, and are back.
+    void add_electors() {
+        for (const Member& member : basis_.model.all_members()) {
+            const UniqueAddress& node = member.unique_address();
+            if (basis_.electorate.find(node) != nullptr || !may_be_elector(member)) continue;
+
+            const bool is_new = member.up_number() == Member::never_up;
+            if (is_new) last_up_number_ = std::min<std::uint32_t>(last_up_number_ + 1, up_number_max);
+            const std::uint32_t age =
+                is_new ? last_up_number_ : static_cast<std::uint32_t>(member.up_number());
+            const ElectorateEntry entry{node, ElectorStatus::Voting, age,
+                                        counted_roles(basis_.settings, member)};
+            put(entry);
+            if (is_new) drop_silent_elector_like(entry);
+        }
+    }
+
+    /// An unreachable leaver may not have handed over, so it is left to the resolver.
+    void release_leavers() {
+        for (const Member& member : basis_.model.all_members()) {
+            const UniqueAddress& node = member.unique_address();
+            if (member.status() != MemberStatus::Leaving || is_released(node)) continue;
+            if (is_accused(node) && !is_on_its_way_out(basis_, member)) continue;
+
+            put({node, ElectorStatus::Leaving});
+            if (const ElectorateEntry* const entry = basis_.electorate.find(node))
+                drop_silent_elector_like(*entry);
+        }
+    }
+
+    /// Whether the members that have seen the gossip would be a quorum after this decree.
+    bool keeps_a_quorum() const {
+        SbrModel model = basis_.model;
+        model.set_electorate(std::make_shared<const SbrElectorate>(basis_.electorate.after(decree_)));
+        return is_quorum(basis_.strategy, model, basis_.state.latest().seen_nodes());
+    }
+
+    /// The entries of removed members alone are not worth a vote, unless they were electors.
+    bool is_needed() const noexcept { return is_needed_; }
+    const SbrDecree& decree() const noexcept { return decree_; }
+
+private:
+    bool is_accused(const UniqueAddress& node) const {
+        return node != basis_.state.self && !accusations_.is_reachable(node);
+    }
+
+    bool is_released(const UniqueAddress& node) const {
+        return basis_.electorate.has(node, ElectorStatus::Leaving) ||
+               basis_.electorate.has(node, ElectorStatus::Down);
+    }
+
+    bool may_be_elector(const Member& member) const {
+        const UniqueAddress& node = member.unique_address();
+        if (is_joiner(member)) return sorted_contains(basis_.ready, node) && !is_accused(node);
+        return member.status() != MemberStatus::Leaving && !is_on_its_way_out(basis_, member) &&
+               basis_.state.latest().seen_by(node) && !sorted_contains(basis_.incompatible, node);
+    }
+
+    void put(const ElectorateEntry& entry) {
+        const auto place = std::ranges::lower_bound(decree_.entries, entry.node, {}, &ElectorateEntry::node);
+        decree_.entries.insert(place, entry);
+        sorted_erase(decree_.erased, entry.node);
+        is_needed_ = true;
+    }
+
+    /// So neither a crash loop nor a series of leaves raises the share of the silent electors.
+    void drop_silent_elector_like(const ElectorateEntry& changed) {
+        const ElectorateEntry* youngest = nullptr;
+        for (const Reachability::Record& record : accusations_.records()) {
+            const ElectorateEntry* const entry = basis_.electorate.find(record.subject);
+            if (entry == nullptr || entry->status != ElectorStatus::Voting || entry->roles != changed.roles)
+                continue;
+            if (shows_silence(record) && !is_changed(entry->node) &&
+                (youngest == nullptr || entry->up_number > youngest->up_number))
+                youngest = entry;
+        }
+        if (youngest != nullptr) sorted_insert(decree_.erased, youngest->node);
+    }
+
+    /// A joiner that accuses a member may be at fault itself.
+    bool shows_silence(const Reachability::Record& record) const {
+        const Gossip& gossip = basis_.state.latest();
+        return record.status != ReachabilityStatus::Reachable && !gossip.seen_by(record.subject) &&
+               !is_joiner(*gossip.find(record.observer));
+    }
+
+    bool is_changed(const UniqueAddress& node) const {
+        return sorted_contains(decree_.erased, node) || find_entry(decree_.entries, node) != nullptr;
+    }
+
+    const DecreeBasis& basis_;
+    Reachability accusations_;
+    SbrDecree decree_;
+    std::uint32_t last_up_number_ = 0;
+    bool is_needed_ = false;
+};
+
+/// Whether an entry still lets a leader act without convergence. The rules of 0.7.0 do not allow for that.
+bool has_open_mandate(const DecreeBasis& basis) {
+    return std::ranges::any_of(basis.electorate.entries, [&](const ElectorateEntry& entry) {
+        if (entry.status == ElectorStatus::Incompatible) return false;
+        const Member* const member = basis.model.find(entry.node);
+        if (member == nullptr) return !has_been_removed(basis, entry.node);
+        return entry.status == ElectorStatus::Voting ? is_joiner(*member)
+                                                     : member->status() != MemberStatus::Exiting;
+    });
+}
+
+SbrDecree decree_suspending(const DecreeBasis& basis) {
+    SbrDecree decree{.author = basis.state.self, .is_in_force = false};
+    for (const UniqueAddress& node : basis.incompatible)
+        decree.entries.push_back({node, ElectorStatus::Incompatible});
+    for (const ElectorateEntry& entry : basis.electorate.entries)
+        if (!sorted_contains(basis.incompatible, entry.node)) decree.erased.push_back(entry.node);
+    return decree;
+}
+
+std::optional<SbrDecree> decree_on_convergence(const DecreeBasis& basis) {
+    const bool is_in_force = basis.electorate.is_in_force;
+    const bool must_suspend = !basis.incompatible.empty();
+    if (!is_in_force && must_suspend) return decree_suspending(basis);
+
+    Draft draft{basis};
+    draft.drop_ended_members();
+    draft.add_electors();
+    draft.release_leavers();
+    if (draft.is_needed() || !is_in_force) return draft.decree();
+    if (must_suspend && !has_open_mandate(basis)) return decree_suspending(basis);
+    return std::nullopt;
+}
+
+/// Takes as many changes as leave a quorum that answers.
+std::optional<SbrDecree> decree_without_convergence(const DecreeBasis& basis) {
+    Draft least{basis};
+    least.drop_ended_members();
+    Draft with_joiners = least;
+    with_joiners.add_electors();
+    Draft with_leavers = with_joiners;
+    if (basis.is_unrest_lasting) with_leavers.release_leavers();
+
+    for (const Draft* const draft : {&with_leavers, &with_joiners, &least})
+        if (draft->is_needed() && draft->keeps_a_quorum()) return draft->decree();
+    return std::nullopt;
+}
+
+} // namespace
+
+bool stays_suspended(const DecreeBasis& basis) {
+    const auto is_admitted = [&](const UniqueAddress& node) {
+        return basis.model.find(node)->up_number() != Member::never_up ||
+               basis.electorate.has(node, ElectorStatus::Incompatible);
+    };
+    return !basis.electorate.is_in_force && std::ranges::any_of(basis.incompatible, is_admitted);
+}
+
+std::optional<SbrDecree> next_decree(const DecreeBasis& basis) {
+    if (stays_suspended(basis)) return std::nullopt;
+    if (basis.state.convergence(basis.departed)) return decree_on_convergence(basis);
+    if (basis.electorate.is_in_force && have_reachable_converged(basis.state, basis.departed))
+        return decree_without_convergence(basis);
+    return std::nullopt;
+}
+
+std::vector<UniqueAddress> unanimous_voters(const DecreeBasis& basis) {
+    if (!basis.state.convergence(basis.departed)) return {};
+    for (const UniqueAddress& elector : basis.electorate.nodes_with(ElectorStatus::Voting))
+        if (basis.model.find(elector) == nullptr && !has_been_removed(basis, elector)) return {};
+
+    std::vector<UniqueAddress> voters;
+    for (const Member& member : basis.model.all_members()) {
+        const UniqueAddress& node = member.unique_address();
+        if (is_on_its_way_out(basis, member) || sorted_contains(basis.incompatible, node)) continue;
+        // A joiner too must ignore the ended electors, or it could still learn a decree from one of them.
+        if (!basis.state.latest().seen_by(node)) return {};
+        voters.push_back(node);
+    }
+    return voters;
+}
+
+SbrDecree decree_downing(const UniqueAddress& author, std::span<const UniqueAddress> nodes) {
+    SbrDecree decree{author};
+    for (const UniqueAddress& node : nodes) decree.entries.push_back({node, ElectorStatus::Down});
+    return decree;
+}
+
+} // namespace muster

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "electorate_sync.hpp"
+
+#include <algorithm>
+#include <muster/ensure.hpp>
+#include <string>
+#include <utility>
+
+namespace muster {
+namespace {
+
+/// The kind of poll, after those of the roll call. Its round is the sender's version, or 0 with a snapshot.
+constexpr std::uint64_t kind_sync = 4;
+
+std::shared_ptr<const SbrElectorateInfo> shared_info(SbrElectorateInfo info) {
+    return std::make_shared<const SbrElectorateInfo>(std::move(info));
+}
+
+} // namespace
+
+std::shared_ptr<const SbrElectorateInfo> electorate_info_of(const SbrModel& model) {
+    return model.electorate() ? shared_info({model.electorate()->id}) : nullptr;
+}
+
+bool ElectorateSync::owns(const Ballot& ballot) noexcept { return ballot.proposer == kind_sync; }
+
+ElectorateSync::Peer ElectorateSync::peer(const UniqueAddress& node) const {
+    if (node == self_) return {.id = electorate_->id, .is_heard = is_heard_, .is_asked = true};
+    const auto found = peers_.find(node);
+    Peer peer = found == peers_.end() ? Peer{} : found->second;
+    peer.is_incompatible = peer.is_incompatible || electorate_->has(node, ElectorStatus::Incompatible);
+    return peer;
+}
+
+SbrElectorateInfo ElectorateSync::own_info(bool with_snapshot) const {
+    SbrElectorateInfo info{.id = electorate_->id, .is_heard = is_heard_};
+    if (with_snapshot) info.snapshot = *electorate_;
+    return info;
+}
+
+void ElectorateSync::announce(const SbrDecree& decree, const SbrModel& model, Effects& out) {
+    const auto info = shared_info({.id = electorate_->id, .decree = decree, .is_heard = is_heard_});
+    adopt(electorate_->after(decree), decree.author == self_, out);
+    out.emplace_back(effect::Count{"cluster.sbr.electorate.decrees"});
+
+    const Ballot ballot{electorate_->id.version, kind_sync};
+    for (const Member& member : model.all_members()) {
+        const UniqueAddress& node = member.unique_address();
+        const bool is_down =
+            member.status() == MemberStatus::Down || electorate_->has(node, ElectorStatus::Down);
+        if (node == self_ || is_down || peer(node).is_incompatible) continue;
+        out.emplace_back(effect::Send{node, VoteRequest{self_, node, VotePhase::Poll, ballot, {}, info}});
+    }
+}
+
+void ElectorateSync::ask(const UniqueAddress& node, Effects& out) {
+    Peer& peer = peers_[node];
+    peer.is_asked = true;
+    // A transport of the application's own may not tell a node of 0.7.0 to skip the field.
+    const bool is_compatible = peer.id.has_value() || electorate_->has(node, ElectorStatus::Voting);
+    const auto info = is_compatible ? shared_info(own_info(false)) : nullptr;
+    const Ballot ballot{electorate_->id.version, kind_sync};
+    out.emplace_back(effect::Send{node, VoteRequest{self_, node, VotePhase::Poll, ballot, {}, info}});
+}
+
+void ElectorateSync::send_snapshot(const UniqueAddress& node, Effects& out) const {
+    const auto info = shared_info(own_info(true));
+    out.emplace_back(effect::Send{node, VoteRequest{self_, node, VotePhase::Poll, {0, kind_sync}, {}, info}});
+}
+
+void ElectorateSync::compare_with(const VoteRequest& request, Effects& out) {
+    if (!request.electorate) {
+        if (electorate_->is_in_force && !peer(request.from).is_incompatible) ask(request.from, out);
+    } else if (request.electorate->id < electorate_->id) {
+        send_snapshot(request.from, out);
+    } else if (request.electorate->id > electorate_->id) {
+        peers_[request.from].id = request.electorate->id;
+        ask(request.from, out);
+    }
+}
+
+void ElectorateSync::on_request(const VoteRequest& request, const SbrModel& model, Effects& out) {
+    const SbrElectorateInfo* const info = request.electorate.get();
+    if (info != nullptr) take(request.from, *info, model, out);
+
+    const std::uint64_t version = electorate_->id.version;
+    const bool is_behind =
+        info != nullptr && !info->decree ? info->id < electorate_->id : request.ballot.round < version;
+    VoteReply reply{self_, request.from, VotePhase::Poll, request.ballot, {}, {}, {}};
+    reply.electorate = shared_info(own_info(is_behind));
+    out.emplace_back(effect::Send{request.from, std::move(reply)});
+}
+
+void ElectorateSync::on_reply(const VoteReply& reply, const SbrModel& model, Effects& out) {
+    if (!reply.electorate) {
+        peers_[reply.from].is_incompatible = true;
+        return;
+    }
+    const SbrElectorateInfo& info = *reply.electorate;
+    take(reply.from, info, model, out);
+
+    // The reply to a poll of an earlier version may have crossed the announcement of this one.
+    if (info.id < electorate_->id && reply.ballot.round == electorate_->id.version)
+        send_snapshot(reply.from, out);
+}
+
+void ElectorateSync::take(const UniqueAddress& from, const SbrElectorateInfo& info, const SbrModel& model,
+                          Effects& out) {
+    Peer& peer = peers_[from];
+    peer.id = std::max(peer.id.value_or(info.id), info.id);
+    peer.is_heard = peer.is_heard || info.is_heard;
+
+    // A unanimous vote does not ask these members, so what only they know must stay unknown.
+    if (model.find(from)->status() == MemberStatus::Exiting || model.is_departed(from)) return;
+    if (info.decree && info.id == electorate_->id && info.id.version < SbrElectorate::version_max) {
+        adopt(electorate_->after(*info.decree), info.decree->author == self_, out);
+        peer.id = std::max(*peer.id, electorate_->id);
+    } else if (info.snapshot && info.snapshot->id > electorate_->id) {
+        out.emplace_back(effect::Count{"cluster.sbr.electorate.snapshots"});
+        adopt(*info.snapshot, false, out);
+    }
+}
+
+void ElectorateSync::adopt(SbrElectorate electorate, bool is_author, Effects& out) {
+    MUSTER_ENSURE(electorate.id > electorate_->id, "the version of the electorate only rises");
+    const auto electors =
+        std::ranges::count(electorate.entries, ElectorStatus::Voting, &ElectorateEntry::status);
+    const bool is_switched = electorate.is_in_force != electorate_->is_in_force;
+    out.emplace_back(effect::Log{is_switched ? LogLevel::Info : LogLevel::Debug,
+                                 "cluster.sbr.electorate",
+                                 {},
+                                 {{"version", std::to_string(electorate.id.version)},
+                                  {"state", electorate.is_in_force ? "in force" : "suspended"},
+                                  {"electors", std::to_string(electors)}}});
+    electorate_ = std::make_shared<const SbrElectorate>(std::move(electorate));
+    is_author_ = is_author;
+}
+
+} // namespace muster

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "reconfiguration.hpp"
+
+#include "base/sorted_vector.hpp"
+#include "cluster/state/voters.hpp"
+#include "electorate.hpp"
+#include <algorithm>
+#include <utility>
+
+namespace muster {
+namespace {
+
+/// A joiner that is ready waits this long for those that came with it. Each batch may change the leader.
+constexpr Duration joiner_batch_wait = std::chrono::milliseconds{500};
+
+/// A leaver waits out a brief pause of another member, which would miss its hand-over.
+Duration leaver_wait(const SbrSettings& settings) noexcept { return settings.stable_after / 4; }
+
+std::vector<UniqueAddress> unaccused_members(const DecreeBasis& basis) {
+    const Reachability accusations = basis.state.dc_reach_excl_downed();
+    std::vector<UniqueAddress> nodes = basis.model.downable();
+    std::erase_if(nodes, [&](const UniqueAddress& node) {
+        return node != basis.state.self && !accusations.is_reachable(node);
+    });
+    return nodes;
+}
+
+} // namespace
+
+void Reconfiguration::on_events(std::span<const ClusterEvent> events) {
+    is_due_ = true;
+    for (const ClusterEvent& event : events) {
+        if (const auto* const changed = std::get_if<LeaderChanged>(&event)) leader_ = changed->to;
+        if (const auto* const removal = std::get_if<MemberRemoved>(&event)) {
+            sync_.forget(removal->member.unique_address());
+            sorted_insert(removed_, removal->member.unique_address());
+        }
+    }
+}
+
+void Reconfiguration::on_tick() noexcept {
+    has_ticked_ = needs_ticks_;
+    is_due_ = is_due_ || needs_ticks_;
+}
+
+void Reconfiguration::look(const Situation& at, Effects& out) {
+    is_due_ = needs_ticks_ = false;
+    plan_ = {};
+    const SbrElectorate& electorate = *sync_.electorate();
+    std::erase_if(removed_, [&](const UniqueAddress& node) { return electorate.find(node) == nullptr; });
+
+    const Member* const self = at.model.find(at.state.self);
+    if (self != nullptr && self->status() != MemberStatus::Down && leader_) {
+        // An incompatible joiner leads if all others have ended, and cannot suspend the electorate itself.
+        if (*leader_ == at.state.self || (electorate.is_in_force && sync_.peer(*leader_).is_incompatible))
+            lead(at, out);
+        else
+            follow(*leader_, *self, out);
+    }
+    has_ticked_ = false;
+}
+
+void Reconfiguration::follow(const UniqueAddress& leader, const Member& self, Effects& out) {
+    ready_since_.reset();
+    const SbrElectorate& electorate = *sync_.electorate();
+    const ElectorateSync::Peer peer = sync_.peer(leader);
+    if (peer.is_incompatible) return;
+
+    if (is_joiner(self) && electorate.find(self.unique_address()) == nullptr) {
+        const Report report{leader, electorate.id, sync_.is_heard(), peer.id.has_value()};
+        if (std::exchange(reported_, report) != report) sync_.ask(leader, out);
+    } else if (electorate.is_in_force && !peer.id && electorate.find(leader) == nullptr) {
+        needs_ticks_ = true;
+        if (has_ticked_) sync_.ask(leader, out);
+    }
+}
+
+void Reconfiguration::lead(const Situation& at, Effects& out) {
+    const SbrElectorate& electorate = *sync_.electorate();
+    DecreeBasis basis{at.settings, at.strategy, at.model, at.state, electorate};
+    basis.removed = removed_;
+    basis.is_unrest_lasting = at.unrest_since && at.now - *at.unrest_since >= leaver_wait(at.settings);
+    const Census census = poll_members(basis, out);
+    needs_ticks_ = needs_ticks_ || at.unrest_since.has_value();
+    if (awaits_more_joiners(basis, census, at.now)) basis.ready.clear();
+
+    if (stays_suspended(basis)) {
+        // A member that has missed the suspension would not vote with a node of 0.7.0.
+        const auto has_been_up = [&](const UniqueAddress& node) { return !is_joiner(*at.model.find(node)); };
+        plan_.is_unrestricted = census.is_current || std::ranges::any_of(basis.incompatible, has_been_up);
+        return;
+    }
+    // Members ignore the proposals of an Exiting one.
+    if (at.state.self_status() == MemberStatus::Exiting ||
+        !have_reachable_converged(at.state, basis.departed))
+        return;
+
+    plan_.has_quorum = electorate.is_in_force && is_quorum(at.strategy, at.model, unaccused_members(basis));
+    if (!plan_.has_quorum && census.is_complete) plan_.unanimous = unanimous_voters(basis);
+    if (plan_.has_quorum || !plan_.unanimous.empty()) plan_.decree = next_decree(basis);
+}
+
+Reconfiguration::Census Reconfiguration::poll_members(DecreeBasis& basis, Effects& out) {
+    const SbrElectorate& electorate = basis.electorate;
+    Census census;
+    for (const Member& member : basis.model.all_members()) {
+        const UniqueAddress& node = member.unique_address();
+        if (basis.model.is_departed(node)) basis.departed.push_back(node);
+        if (basis.model.is_departed(node) || remove_unreachable.contains(member.status())) continue;
+
+        const ElectorateSync::Peer peer = sync_.peer(node);
+        if (peer.is_incompatible) {
+            basis.incompatible.push_back(node);
+            continue;
+        }
+        const bool is_listed = electorate.find(node) != nullptr;
+        const bool is_current = peer.id == electorate.id;
+        const bool is_waiting = is_joiner(member) && !is_listed;
+        census.is_complete = census.is_complete && (is_listed || peer.id.has_value());
+        census.is_current = census.is_current && is_current;
+
+        if (is_current && is_waiting && peer.is_heard) basis.ready.push_back(node);
+        if (is_current && (!is_waiting || peer.is_heard)) continue;
+        census.has_unready = census.has_unready || (is_waiting && !basis.model.is_unreachable(node));
+        needs_ticks_ = true;
+        // Nothing waits for the answer of an elector, so a leader that is soon replaced need not ask it.
+        const bool is_due = has_ticked_ || (!peer.is_asked && !is_listed);
+        const bool is_accused = !basis.state.latest().reachability().is_reachable(basis.state.self, node);
+        if (is_due && !is_accused && node != basis.state.self) sync_.ask(node, out);
+    }
+    return census;
+}
+
+bool Reconfiguration::awaits_more_joiners(const DecreeBasis& basis, const Census& census, Instant now) {
+    if (basis.ready.empty()) {
+        ready_since_.reset();
+        return false;
+    }
+    ready_since_ = ready_since_.value_or(now);
+    return census.has_unready && now - *ready_since_ < joiner_batch_wait;
+}
+
+} // namespace muster

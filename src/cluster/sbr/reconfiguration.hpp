@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Decides when the electorate changes (protocol.md §15.12).
+///
+/// A joiner reports to the leader that it is ready. The leader finds out which version each member holds, and
+/// plans the next decree. Nothing here affects which decree is chosen; Vote does that.
+#include "decrees.hpp"
+#include "electorate_sync.hpp"
+#include <muster/time.hpp>
+
+namespace muster {
+
+class Reconfiguration {
+public:
+    struct Situation {
+        const SbrSettings& settings;
+        const DowningStrategy& strategy;
+        const SbrModel& model;
+        const MembershipState& state;
+        std::optional<Instant> unrest_since;
+        Instant now;
+    };
+    /// Empty unless this node leads.
+    struct Plan {
+        std::optional<SbrDecree> decree{};
+        /// Not empty: these members have to agree, in place of a quorum.
+        std::vector<UniqueAddress> unanimous{};
+        bool is_unrestricted = false; ///< as in LeaderMandate
+        bool has_quorum = false;      ///< likewise
+    };
+
+    explicit Reconfiguration(const UniqueAddress& self) : sync_(self) {}
+
+    ElectorateSync& sync() noexcept { return sync_; }
+    const ElectorateSync& sync() const noexcept { return sync_; }
+    const Plan& plan() const noexcept { return plan_; }
+
+    void on_events(std::span<const ClusterEvent> events);
+    void on_tick() noexcept;
+    /// Something that the plan rests on has changed.
+    void invalidate() noexcept { is_due_ = true; }
+    /// Whether look() has work.
+    bool is_due() const noexcept { return is_due_; }
+    /// Sends the polls that are due, and renews the plan.
+    void look(const Situation& at, Effects& out);
+
+private:
+    /// What a joiner has last told its leader.
+    struct Report {
+        UniqueAddress leader;
+        ElectorateId id;
+        bool is_heard = false;
+        bool is_leader_known = false;
+
+        bool operator==(const Report&) const = default;
+    };
+    /// The members as the leader's polls show them.
+    struct Census {
+        bool is_complete = true;  ///< each has answered
+        bool is_current = true;   ///< each that is compatible holds this version
+        bool has_unready = false; ///< a reachable joiner is still to become ready
+    };
+
+    void follow(const UniqueAddress& leader, const Member& self, Effects& out);
+    void lead(const Situation& at, Effects& out);
+    Census poll_members(DecreeBasis& basis, Effects& out);
+    bool awaits_more_joiners(const DecreeBasis& basis, const Census& census, Instant now);
+
+    ElectorateSync sync_;
+    Plan plan_;
+    std::optional<UniqueAddress> leader_;
+    std::optional<Report> reported_;
+    std::vector<UniqueAddress> removed_; ///< sorted; only those that the electorate still lists
+    std::optional<Instant> ready_since_; ///< of the first joiner of the next batch
+    bool is_due_ = true;
+    bool has_ticked_ = false; ///< since the last look
+    bool needs_ticks_ = false;
+};
+
+} // namespace muster
