@@ -23,7 +23,8 @@ bool allows_change(const LeaderMandate& mandate, const Member& changed, bool has
         // With convergence the promotion travels beside the vote, which saves the joiner a round trip.
         return mandate.electorate->has(node, ElectorStatus::Voting) ||
                (has_converged && is_proposed_as_elector(mandate, node));
-    case MemberStatus::Exiting: return mandate.electorate->has(node, ElectorStatus::Leaving);
+    case MemberStatus::Exiting:
+        return mandate.lets_leavers_exit && mandate.electorate->has(node, ElectorStatus::Leaving);
     default: return has_converged;
     }
 }

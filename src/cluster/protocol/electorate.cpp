@@ -13,7 +13,9 @@ std::uint64_t digest_after(const ElectorateId& id, const SbrDecree& decree) {
     Hasher hasher{"muster.electorate"};
     hasher.add(id.digest).add(decree.author.key()).add(std::uint64_t{decree.is_in_force});
     for (const ElectorateEntry& entry : decree.entries)
-        hasher.add(entry.node.key()).add(static_cast<std::uint64_t>(entry.status));
+        hasher.add(entry.node.key())
+            .add(static_cast<std::uint64_t>(entry.status))
+            .add(std::uint64_t{entry.up_number});
     for (const UniqueAddress& node : decree.erased) hasher.add(node.key());
     return hasher.finish().low;
 }

@@ -90,6 +90,8 @@ struct LeaderMandate {
     bool is_unrestricted = false;
     /// The members that nobody accuses are a quorum.
     bool has_quorum = false;
+    /// A quorum of `electorate` holds it, and so no longer needs the members with a Leaving entry.
+    bool lets_leavers_exit = false;
 
     bool operator==(const LeaderMandate&) const = default;
 };

@@ -11,6 +11,17 @@
 namespace muster {
 namespace {
 
+/// A member that has missed a removal must not make that node an elector again. So without convergence the
+/// entries of removed members stay, up to this many beyond the number of members.
+constexpr std::size_t removed_entries_max = 256;
+
+/// 0 if the tombstone has expired.
+std::int64_t removal_time_ms(const Gossip& gossip, const UniqueAddress& node) {
+    const auto tombstones = gossip.tombstones();
+    const auto found = std::ranges::lower_bound(tombstones, node, {}, &Tombstone::node);
+    return found != tombstones.end() && found->node == node ? found->removed_at.ms : 0;
+}
+
 bool has_been_removed(const DecreeBasis& basis, const UniqueAddress& node) {
     return sorted_contains(basis.removed, node) || basis.state.latest().is_tombstoned(node);
 }
@@ -39,13 +50,23 @@ public:
             last_up_number_ = std::max(last_up_number_, entry.up_number);
     }
 
-    void drop_ended_members() {
+    /// Erases the entries of removed members, except the latest `kept`.
+    void forget_removed(std::size_t kept) {
+        std::vector<std::pair<std::int64_t, UniqueAddress>> removed; // with the time of the removal
         for (const ElectorateEntry& entry : basis_.electorate.entries) {
-            const bool is_obsolete = entry.status == ElectorStatus::Incompatible;
-            if (!is_obsolete && !has_been_removed(basis_, entry.node)) continue;
-            decree_.erased.push_back(entry.node);
-            is_needed_ = is_needed_ || entry.status == ElectorStatus::Voting;
+            if (entry.status == ElectorStatus::Incompatible)
+                decree_.erased.push_back(entry.node);
+            else if (has_been_removed(basis_, entry.node))
+                removed.emplace_back(removal_time_ms(basis_.state.latest(), entry.node), entry.node);
         }
+        std::ranges::sort(removed, std::greater{});
+        for (std::size_t i = kept; i < removed.size(); ++i) sorted_insert(decree_.erased, removed[i].second);
+    }
+
+    void drop_ended_members() {
+        for (const ElectorateEntry& entry : basis_.electorate.entries)
+            if (entry.status == ElectorStatus::Voting && has_been_removed(basis_, entry.node))
+                put({entry.node, ElectorStatus::Down});
         for (const Member& member : basis_.model.all_members()) {
             const UniqueAddress& node = member.unique_address();
             if (member.status() == MemberStatus::Down && !is_released(node)) put({node, ElectorStatus::Down});
@@ -92,7 +113,7 @@ public:
         return is_quorum(basis_.strategy, model, basis_.state.latest().seen_nodes());
     }
 
-    /// The entries of removed members alone are not worth a vote, unless they were electors.
+    /// Erasing the entries of removed members is not worth a vote of its own.
     bool is_needed() const noexcept { return is_needed_; }
     const SbrDecree& decree() const noexcept { return decree_; }
 
@@ -108,9 +129,8 @@ private:
 
     bool may_be_elector(const Member& member) const {
         const UniqueAddress& node = member.unique_address();
-        if (is_joiner(member)) return sorted_contains(basis_.ready, node) && !is_accused(node);
-        return member.status() != MemberStatus::Leaving && !is_on_its_way_out(basis_, member) &&
-               basis_.state.latest().seen_by(node) && !sorted_contains(basis_.incompatible, node);
+        if (!sorted_contains(basis_.ready, node) || member.status() == MemberStatus::Leaving) return false;
+        return is_joiner(member) ? !is_accused(node) : basis_.state.latest().seen_by(node);
     }
 
     void put(const ElectorateEntry& entry) {
@@ -157,7 +177,7 @@ bool has_open_mandate(const DecreeBasis& basis) {
     return std::ranges::any_of(basis.electorate.entries, [&](const ElectorateEntry& entry) {
         if (entry.status == ElectorStatus::Incompatible) return false;
         const Member* const member = basis.model.find(entry.node);
-        if (member == nullptr) return !has_been_removed(basis, entry.node);
+        if (member == nullptr) return entry.status == ElectorStatus::Voting;
         return entry.status == ElectorStatus::Voting ? is_joiner(*member)
                                                      : member->status() != MemberStatus::Exiting;
     });
@@ -175,9 +195,15 @@ SbrDecree decree_suspending(const DecreeBasis& basis) {
 std::optional<SbrDecree> decree_on_convergence(const DecreeBasis& basis) {
     const bool is_in_force = basis.electorate.is_in_force;
     const bool must_suspend = !basis.incompatible.empty();
-    if (!is_in_force && must_suspend) return decree_suspending(basis);
+    // An incompatible member that is no joiner, or that leads, does not wait for a decree.
+    const auto may_act = [&](const UniqueAddress& node) {
+        return !is_joiner(*basis.model.find(node)) || basis.state.is_leader(node);
+    };
+    if ((!is_in_force && must_suspend) || std::ranges::any_of(basis.incompatible, may_act))
+        return decree_suspending(basis);
 
     Draft draft{basis};
+    draft.forget_removed(0);
     draft.drop_ended_members();
     draft.add_electors();
     draft.release_leavers();
@@ -189,6 +215,7 @@ std::optional<SbrDecree> decree_on_convergence(const DecreeBasis& basis) {
 /// Takes as many changes as leave a quorum that answers.
 std::optional<SbrDecree> decree_without_convergence(const DecreeBasis& basis) {
     Draft least{basis};
+    least.forget_removed(removed_entries_max + basis.model.all_members().size());
     least.drop_ended_members();
     Draft with_joiners = least;
     with_joiners.add_electors();

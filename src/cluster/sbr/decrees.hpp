@@ -18,7 +18,8 @@ struct DecreeBasis {
     const SbrModel& model;
     const MembershipState& state;
     const SbrElectorate& electorate;
-    /// The joiners that hold `electorate` and have reached their monitors.
+    /// The members without an entry that have reported this version; joiners only if they have reached their
+    /// monitors.
     std::vector<UniqueAddress> ready{};
     /// The members that keep no electorate, and are neither Down nor Exiting.
     std::vector<UniqueAddress> incompatible{};

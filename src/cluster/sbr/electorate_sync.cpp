@@ -49,6 +49,7 @@ void ElectorateSync::announce(const SbrDecree& decree, const SbrModel& model, Ef
         const bool is_down =
             member.status() == MemberStatus::Down || electorate_->has(node, ElectorStatus::Down);
         if (node == self_ || is_down || peer(node).is_incompatible) continue;
+        peers_[node].is_asked = true;
         out.emplace_back(effect::Send{node, VoteRequest{self_, node, VotePhase::Poll, ballot, {}, info}});
     }
 }
@@ -134,6 +135,7 @@ void ElectorateSync::adopt(SbrElectorate electorate, bool is_author, Effects& ou
                                   {"electors", std::to_string(electors)}}});
     electorate_ = std::make_shared<const SbrElectorate>(std::move(electorate));
     is_author_ = is_author;
+    for (auto& [node, peer] : peers_) peer.is_asked = false;
 }
 
 } // namespace muster

@@ -21,7 +21,7 @@ public:
         std::optional<ElectorateId> id{};
         bool is_incompatible = false;
         bool is_heard = false; ///< by its monitors
-        bool is_asked = false;
+        bool is_asked = false; ///< since this node has its version
     };
 
     explicit ElectorateSync(UniqueAddress self) : self_(std::move(self)) {}

@@ -25,6 +25,19 @@ std::vector<UniqueAddress> unaccused_members(const DecreeBasis& basis) {
     return nodes;
 }
 
+bool has_released_leaver(const DecreeBasis& basis) {
+    return std::ranges::any_of(basis.model.all_members(), [&](const Member& member) {
+        return member.status() == MemberStatus::Leaving &&
+               basis.electorate.has(member.unique_address(), ElectorStatus::Leaving);
+    });
+}
+
+/// Whether the version would outlive the leavers, from whom nobody learns it once they are Exiting.
+bool is_held_by_quorum(const DecreeBasis& basis, std::span<const UniqueAddress> holders) {
+    return std::ranges::includes(holders, basis.electorate.nodes_with(ElectorStatus::Voting)) ||
+           is_quorum(basis.strategy, basis.model, holders);
+}
+
 } // namespace
 
 void Reconfiguration::on_events(std::span<const ClusterEvent> events) {
@@ -82,7 +95,11 @@ void Reconfiguration::lead(const Situation& at, Effects& out) {
     basis.is_unrest_lasting = at.unrest_since && at.now - *at.unrest_since >= leaver_wait(at.settings);
     const Census census = poll_members(basis, out);
     needs_ticks_ = needs_ticks_ || at.unrest_since.has_value();
-    if (awaits_more_joiners(basis, census, at.now)) basis.ready.clear();
+    if (electorate.is_in_force && awaits_more_joiners(basis, census, at.now)) basis.ready.clear();
+    if (has_released_leaver(basis)) {
+        plan_.lets_leavers_exit = is_held_by_quorum(basis, census.holders);
+        plan_.awaits_reports = !plan_.lets_leavers_exit;
+    }
 
     if (stays_suspended(basis)) {
         // A member that has missed the suspension would not vote with a node of 0.7.0.
@@ -96,12 +113,14 @@ void Reconfiguration::lead(const Situation& at, Effects& out) {
         return;
 
     plan_.has_quorum = electorate.is_in_force && is_quorum(at.strategy, at.model, unaccused_members(basis));
-    if (!plan_.has_quorum && census.is_complete) plan_.unanimous = unanimous_voters(basis);
+    if (!plan_.has_quorum && (electorate.is_in_force ? census.is_complete : census.is_current))
+        plan_.unanimous = unanimous_voters(basis);
     if (plan_.has_quorum || !plan_.unanimous.empty()) plan_.decree = next_decree(basis);
 }
 
 Reconfiguration::Census Reconfiguration::poll_members(DecreeBasis& basis, Effects& out) {
     const SbrElectorate& electorate = basis.electorate;
+    const bool has_leaver = has_released_leaver(basis);
     Census census;
     for (const Member& member : basis.model.all_members()) {
         const UniqueAddress& node = member.unique_address();
@@ -119,12 +138,16 @@ Reconfiguration::Census Reconfiguration::poll_members(DecreeBasis& basis, Effect
         census.is_complete = census.is_complete && (is_listed || peer.id.has_value());
         census.is_current = census.is_current && is_current;
 
-        if (is_current && is_waiting && peer.is_heard) basis.ready.push_back(node);
-        if (is_current && (!is_waiting || peer.is_heard)) continue;
+        if (is_current) census.holders.push_back(node);
+        if (is_current && (!is_waiting || peer.is_heard)) {
+            if (!is_listed) basis.ready.push_back(node);
+            continue;
+        }
         census.has_unready = census.has_unready || (is_waiting && !basis.model.is_unreachable(node));
         needs_ticks_ = true;
-        // Nothing waits for the answer of an elector, so a leader that is soon replaced need not ask it.
-        const bool is_due = has_ticked_ || (!peer.is_asked && !is_listed);
+        // Only a leaver waits for the answer of an elector, so a leader that is soon replaced need not ask
+        // it.
+        const bool is_due = has_ticked_ || (!peer.is_asked && (!is_listed || has_leaver));
         const bool is_accused = !basis.state.latest().reachability().is_reachable(basis.state.self, node);
         if (is_due && !is_accused && node != basis.state.self) sync_.ask(node, out);
     }

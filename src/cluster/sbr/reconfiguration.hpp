@@ -25,8 +25,10 @@ public:
         std::optional<SbrDecree> decree{};
         /// Not empty: these members have to agree, in place of a quorum.
         std::vector<UniqueAddress> unanimous{};
-        bool is_unrestricted = false; ///< as in LeaderMandate
-        bool has_quorum = false;      ///< likewise
+        bool is_unrestricted = false;   ///< as in LeaderMandate
+        bool has_quorum = false;        ///< likewise
+        bool lets_leavers_exit = false; ///< likewise
+        bool awaits_reports = false;    ///< of the electors, before the leavers may exit
     };
 
     explicit Reconfiguration(const UniqueAddress& self) : sync_(self) {}
@@ -56,9 +58,10 @@ private:
     };
     /// The members as the leader's polls show them.
     struct Census {
-        bool is_complete = true;  ///< each has answered
-        bool is_current = true;   ///< each that is compatible holds this version
-        bool has_unready = false; ///< a reachable joiner is still to become ready
+        bool is_complete = true;              ///< each has answered
+        bool is_current = true;               ///< each that is compatible holds this version
+        bool has_unready = false;             ///< a reachable joiner is still to become ready
+        std::vector<UniqueAddress> holders{}; ///< of this version; sorted
     };
 
     void follow(const UniqueAddress& leader, const Member& self, Effects& out);

@@ -119,8 +119,10 @@ bool Vote::must_complete(const SbrModel& model) {
         ticks_incomplete_ = 0;
         return false;
     }
-    const bool may_propose = is_staying(model) || acceptor_.decree != nullptr;
-    return proposal_.has_value() || (may_propose && ++ticks_incomplete_ > ticks_before_takeover(model));
+    if (proposal_) return true;
+    // No lease is renewed while a quorum holds an open decree, so that is taken over a tick earlier.
+    if (acceptor_.decree) return ++ticks_incomplete_ >= ticks_before_takeover(model);
+    return is_staying(model) && ++ticks_incomplete_ > ticks_before_takeover(model);
 }
 
 /// The proposer of a decree may fail before its gossip has the Downs.
