@@ -72,6 +72,12 @@ bool is_decided_by_vote(const DowningStrategy& strategy) noexcept {
            name == "keep-oldest" || name == "keep-referee";
 }
 
+bool allows_electorate(const SbrSettings& settings, const DowningStrategy& strategy) noexcept {
+    // Fast failover downs members without a vote, and its safety rests on convergence.
+    return is_decided_by_vote(strategy) && settings.indirect == SbrSettings::Indirect::Blamed &&
+           !settings.dry_run && !settings.fast_failover;
+}
+
 bool is_quorum(const DowningStrategy& strategy, const SbrModel& model,
                std::span<const UniqueAddress> voters) {
     // Convergence does not wait for a joining member, so its view of the statuses may be arbitrarily old.

@@ -3,6 +3,7 @@
 /// Who must accept a resolver's decision (protocol.md §15.10).
 /// Every `model` here counts Down members (SbrModel::count_downed).
 #include <muster/cluster/sbr/model.hpp>
+#include <muster/cluster/sbr/settings.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
 #include <span>
 #include <vector>
@@ -12,6 +13,9 @@ namespace muster {
 /// Whether the strategy's decisions are put to a vote. The others have a lease, keep nobody, or are the
 /// application's own.
 bool is_decided_by_vote(const DowningStrategy& strategy) noexcept;
+
+/// Whether a resolver with these settings can count by an electorate (protocol.md §15.12).
+bool allows_electorate(const SbrSettings& settings, const DowningStrategy& strategy) noexcept;
 
 /// Whether `voters` (sorted) are a quorum for a proposal of model.self(): the strategy would keep them as one
 /// side of a partition, whatever status changes the other members know of.
