@@ -280,8 +280,12 @@ bool Vote::choose_value(const SbrModel& model) {
     if (!is_in_force()) {
         proposal.value = value_to_propose(model, proposal.value, wanted_);
         if (!proposal.own_decree || !not_yet_downed(model, proposal.value).empty()) return true;
-    } else if (!wanted_.empty()) {
-        proposal.own_decree = decree_downing(model.self(), wanted_);
+    } else {
+        // A verdict is renewed only at a tick, and another decree may have carried it out since.
+        std::vector<UniqueAddress> nodes = not_yet_downed(model, wanted_);
+        std::erase_if(nodes,
+                      [this](const UniqueAddress& node) { return sorted_contains(decreed_downs_, node); });
+        if (!nodes.empty()) proposal.own_decree = decree_downing(model.self(), nodes);
     }
     if (proposal.own_decree) proposal.decree = std::make_shared<const SbrDecree>(*proposal.own_decree);
     return proposal.decree != nullptr;
