@@ -11,8 +11,8 @@
 namespace muster {
 namespace {
 
-/// A member that has missed a removal must not make that node an elector again. So without convergence the
-/// entries of removed members stay, up to this many beyond the number of members.
+/// A member that has missed a removal must not make that node an elector again. So until all have seen it,
+/// the entries of removed members stay, up to this many beyond the number of members.
 constexpr std::size_t removed_entries_max = 256;
 
 /// 0 if the tombstone has expired.
@@ -29,6 +29,13 @@ bool has_been_removed(const DecreeBasis& basis, const UniqueAddress& node) {
 bool is_on_its_way_out(const DecreeBasis& basis, const Member& member) {
     return remove_unreachable.contains(member.status()) ||
            sorted_contains(basis.departed, member.unique_address());
+}
+
+/// Unlike convergence, this waits for the joiners too.
+bool have_all_seen(const DecreeBasis& basis) {
+    return std::ranges::all_of(basis.model.all_members(), [&](const Member& member) {
+        return is_on_its_way_out(basis, member) || basis.state.latest().seen_by(member.unique_address());
+    });
 }
 
 std::vector<std::string> counted_roles(const SbrSettings& settings, const Member& member) {
@@ -50,8 +57,9 @@ public:
             last_up_number_ = std::max(last_up_number_, entry.up_number);
     }
 
-    /// Erases the entries of removed members, except the latest `kept`.
-    void forget_removed(std::size_t kept) {
+    void forget_removed() {
+        const std::size_t kept =
+            have_all_seen(basis_) ? 0 : removed_entries_max + basis_.model.all_members().size();
         std::vector<std::pair<std::int64_t, UniqueAddress>> removed; // with the time of the removal
         for (const ElectorateEntry& entry : basis_.electorate.entries) {
             if (entry.status == ElectorStatus::Incompatible)
@@ -203,19 +211,19 @@ std::optional<SbrDecree> decree_on_convergence(const DecreeBasis& basis) {
         return decree_suspending(basis);
 
     Draft draft{basis};
-    draft.forget_removed(0);
+    draft.forget_removed();
     draft.drop_ended_members();
     draft.add_electors();
     draft.release_leavers();
     if (draft.is_needed() || !is_in_force) return draft.decree();
-    if (must_suspend && !has_open_mandate(basis)) return decree_suspending(basis);
+    if (must_suspend && have_all_seen(basis) && !has_open_mandate(basis)) return decree_suspending(basis);
     return std::nullopt;
 }
 
 /// Takes as many changes as leave a quorum that answers.
 std::optional<SbrDecree> decree_without_convergence(const DecreeBasis& basis) {
     Draft least{basis};
-    least.forget_removed(removed_entries_max + basis.model.all_members().size());
+    least.forget_removed();
     least.drop_ended_members();
     Draft with_joiners = least;
     with_joiners.add_electors();

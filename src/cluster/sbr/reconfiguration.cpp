@@ -67,13 +67,14 @@ void Reconfiguration::look(const Situation& at, Effects& out) {
         // An incompatible joiner leads if all others have ended, and cannot suspend the electorate itself.
         if (*leader_ == at.state.self || (electorate.is_in_force && sync_.peer(*leader_).is_incompatible))
             lead(at, out);
-        else
-            follow(*leader_, *self, out);
+        else if (const Member* const leading = at.model.find(*leader_))
+            follow(*leading, *self, out);
     }
     has_ticked_ = false;
 }
 
-void Reconfiguration::follow(const UniqueAddress& leader, const Member& self, Effects& out) {
+void Reconfiguration::follow(const Member& leading, const Member& self, Effects& out) {
+    const UniqueAddress& leader = leading.unique_address();
     ready_since_.reset();
     const SbrElectorate& electorate = *sync_.electorate();
     const ElectorateSync::Peer peer = sync_.peer(leader);
@@ -84,7 +85,9 @@ void Reconfiguration::follow(const UniqueAddress& leader, const Member& self, Ef
         if (std::exchange(reported_, report) != report) sync_.ask(leader, out);
     } else if (electorate.is_in_force && !peer.id && electorate.find(leader) == nullptr) {
         needs_ticks_ = true;
-        if (has_ticked_) sync_.ask(leader, out);
+        // A leader that is Up without an entry has usually overtaken the announcement of its decree.
+        if (has_ticked_ || (!peer.is_asked && leading.up_number() == Member::never_up))
+            sync_.ask(leader, out);
     }
 }
 

@@ -64,7 +64,7 @@ private:
         std::vector<UniqueAddress> holders{}; ///< of this version; sorted
     };
 
-    void follow(const UniqueAddress& leader, const Member& self, Effects& out);
+    void follow(const Member& leading, const Member& self, Effects& out);
     void lead(const Situation& at, Effects& out);
     Census poll_members(DecreeBasis& basis, Effects& out);
     bool awaits_more_joiners(const DecreeBasis& basis, const Census& census, Instant now);

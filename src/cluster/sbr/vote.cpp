@@ -315,7 +315,8 @@ Vote::Chosen Vote::conclude(const SbrModel& model) {
         chosen_decree_ = *proposal_->decree;
         for (const ElectorateEntry& entry : chosen_decree_->entries)
             if (entry.status == ElectorStatus::Down) nodes.push_back(entry.node);
-    } else if (is_staying(model)) {
+    } else if (is_staying(model) || !proposal_->unanimous.empty()) {
+        // A leaver that needs unanimity cannot exit before a decree, which waits for its Downs to converge.
         nodes = proposal_->value;
     } else {
         return {};
