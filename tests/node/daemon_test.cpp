@@ -140,7 +140,7 @@ TEST(Daemon, ALeaveThatNobodyLetsGoMarksItselfDownAndSaysSo) {
     EXPECT_TRUE(seen == nullptr || seen->status() == MemberStatus::Down) << "somebody answered, so it knows";
 }
 
-TEST(Daemon, ANodeThatIsDownedWhileItsLeaveIsHeldHasNotLeft) {
+TEST(Daemon, ANodeThatIsDownedWhileItsLeaveWaitsForAQuorumHasNotLeft) {
     World world;
     world.start_all(3);
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
@@ -154,7 +154,7 @@ TEST(Daemon, ANodeThatIsDownedWhileItsLeaveIsHeldHasNotLeft) {
         EXPECT_TRUE(left->has_error() && left->error() == Errc::closed) << when;
         world.network.run_for(1s);
     }
-    EXPECT_EQ(lone.log->count("cluster.leave.held"), 1U);
+    EXPECT_EQ(lone.log->count("cluster.exiting"), 0U);
     EXPECT_EQ(lone.stopped, ShutdownReason::Downed);
 }
 

@@ -93,10 +93,7 @@ void ElectorateSync::on_request(const VoteRequest& request, const SbrModel& mode
 }
 
 void ElectorateSync::on_reply(const VoteReply& reply, const SbrModel& model, Effects& out) {
-    if (!reply.electorate) {
-        peers_[reply.from].is_incompatible = true;
-        return;
-    }
+    if (!reply.electorate) return note_incompatible(reply.from);
     const SbrElectorateInfo& info = *reply.electorate;
     take(reply.from, info, model, out);
 

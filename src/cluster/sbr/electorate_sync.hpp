@@ -31,6 +31,7 @@ public:
     bool is_author() const noexcept { return is_author_; }
     Peer peer(const UniqueAddress& node) const;
     void forget(const UniqueAddress& node) { peers_.erase(node); }
+    void note_incompatible(const UniqueAddress& node) { peers_[node].is_incompatible = true; }
     bool is_heard() const noexcept { return is_heard_; }
     void set_heard(bool is_heard) noexcept { is_heard_ = is_heard; }
 

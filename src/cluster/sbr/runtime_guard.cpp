@@ -89,9 +89,14 @@ DowningVerdict SbrRuntime::verdict_when_unstable(const Now& now) const {
 bool SbrRuntime::is_unstable(const Now& now) {
     const std::optional<Duration> time = guard_time(now);
     // The other members act on their deadline by the roll call alone.
-    if (time && spares_quorum())
+    if (time && spares_quorum()) {
+        // With an electorate the removal follows at once, so an earlier verdict brings the shards back
+        // sooner.
+        const Duration wait =
+            model_.electorate() ? std::min<Duration>(*time, settings_.stable_after * 3 / 2) : *time;
         return is_deciding() && !model_.all_unreachable_down_or_exiting() &&
-               now.monotonic - guard_start(now) > *time;
+               now.monotonic - guard_start(now) > wait;
+    }
     if (changes_.count == 0) return false;
     if (!time) {
         // Keeps old changes out of later records.
