@@ -32,11 +32,10 @@ public:
                 }
             });
     }
-    Registration claim(Epoch floor, bool takes_over, SyncFunction<void(Epoch)> function) const {
+    Registration claim(ownership::Claims::Call call, SyncFunction<void(Epoch)> function) const {
         auto callback = guard(std::move(function));
-        service_->post([floor, takes_over, callback](ownership::Service& service) {
-            service.add_call(std::min(floor, floor_max), takes_over, callback);
-        });
+        call.floor = std::min(call.floor, floor_max);
+        service_->post([call, callback](ownership::Service& service) { service.add_call(call, callback); });
         return Registration{std::move(callback)};
     }
 
@@ -57,11 +56,18 @@ Registration OwnershipLease::on_change(SyncFunction<void(bool)> callback) const 
 }
 
 Registration OwnershipLease::raise_epoch(Epoch floor, SyncFunction<void(Epoch)> callback) const {
-    return share_->claim(floor, false, std::move(callback));
+    return share_->claim({.floor = floor}, std::move(callback));
 }
 
 Registration OwnershipLease::take_over(Epoch floor, SyncFunction<void(Epoch)> callback) const {
-    return share_->claim(floor, true, std::move(callback));
+    return share_->claim({.floor = floor, .takes_over = true}, std::move(callback));
+}
+
+Registration OwnershipLease::take_over_from(std::vector<UniqueAddress> holders, Epoch floor,
+                                            SyncFunction<void(Epoch)> callback) const {
+    return share_->claim(
+        {.floor = floor, .takes_over = true, .scope = ownership::Claims::Scope{std::move(holders)}},
+        std::move(callback));
 }
 
 } // namespace muster

@@ -42,6 +42,12 @@ public:
     /// As raise_epoch(), but also waits until no removed member has a valid lease. That covers every removal
     /// in the snapshot at the time of the callback, including those before this node joined.
     Registration take_over(Epoch floor, SyncFunction<void(Epoch)> callback) const;
+    /// As take_over(), but it also completes while members keep dying. It covers only the removals before
+    /// this call, and `holders`: each of those replies as a member, or is removed and has no valid lease.
+    /// Once those leases have run out, it waits for no other unreachable member, provided that a quorum
+    /// records the epoch (protocol.md §23.3).
+    Registration take_over_from(std::vector<UniqueAddress> holders, Epoch floor,
+                                SyncFunction<void(Epoch)> callback) const;
 
 private:
     class Share;

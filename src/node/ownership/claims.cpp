@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "claims.hpp"
 
+#include "base/sorted_vector.hpp"
 #include <algorithm>
 
 namespace muster::ownership {
@@ -47,6 +48,9 @@ void Claims::on_members_changed(bool has_removals, const View& view, Ledger& led
                                 Outbox& out) {
     std::erase_if(accepted_, [&](const auto& claim) { return view.find(claim.first) == nullptr; });
     answer_waiting(view, ledger, now, out);
+    const auto is_removed = [&](const UniqueAddress& node) { return view.find(node) == nullptr; };
+    for (Call& call : calls_)
+        if (call.scope && std::erase_if(call.scope->holders, is_removed) != 0) call.scope->removed_by = now;
     if (has_removals) round_.reset(); // the answers so far do not cover them
     if (!round_ || round_->members == 0 || round_->members == view.digest()) return;
     round_->repeat_at = Instant::min();
@@ -84,6 +88,7 @@ void Claims::answer_waiting(const View& view, Ledger& ledger, Instant now, Outbo
 void Claims::on_answer(const UniqueAddress& from, const Message& answer) {
     if (!round_ || round_->epoch != answer.epoch || round_->missing.erase(from) == 0) return;
     round_->is_refused = round_->is_refused || answer.kind == Message::Kind::ClaimRefused;
+    round_->answered.push_back(from);
     round_->add(answer.formers);
 }
 
@@ -97,15 +102,39 @@ void Claims::Round::add(std::span<const FormerLease> leases) {
 
 void Claims::start_round(const Call& call, std::uint64_t spread, const View& view, WallTime now) {
     epoch_max_ = std::max({epoch_max_, call.floor, epoch_by_clock(now)}) + 1 + spread;
-    round_ = Round{.call = call.id, .epoch = epoch_max_};
+    const bool is_past_leases = round_ && round_->call == call.id && round_->is_past_leases;
+    round_ = Round{.call = call.id, .epoch = epoch_max_, .is_past_leases = is_past_leases};
     // The members that have joined intersect every quorum, and a joiner that never answers must not block.
     for (const Member& peer : view.peers())
         if (has_joined(peer)) round_->missing.insert(peer.unique_address());
 }
 
+/// Such a call needs nobody's records, so it goes before a round that may wait for an unreachable member.
+void Claims::hasten_call_past_leases(const View& view, Ledger& ledger, const Now& now) {
+    if (!view.electorate()->is_in_force || (round_ && round_->is_past_leases)) return;
+    const auto call = std::ranges::find_if(calls_, [&](const Call& one) {
+        return one.scope && now.monotonic >= one.scope->removed_by + grant_length &&
+               ledger.have_leases_ended(one.scope->removed_by, view, now.monotonic);
+    });
+    if (call == calls_.end()) return;
+    round_ = Round{.call = call->id, .is_past_leases = true};
+    start_round(*call, 0, view, now.wall);
+}
+
+bool Claims::has_enough_answers(const Round& round, const Call& call, const View& view) {
+    if (round.missing.empty() || !round.is_past_leases || !call.scope) return round.missing.empty();
+    const Reachability records = view.state().dc_reach_excl_downed();
+    for (const UniqueAddress& node : round.missing)
+        if (records.is_reachable(node) || std::ranges::count(call.scope->holders, node) != 0) return false;
+    std::vector<UniqueAddress> answered = round.answered;
+    answered.push_back(view.self());
+    return view.suffice(sorted_unique(std::move(answered)));
+}
+
 std::optional<Claims::Progress> Claims::advance(const View& view, Ledger& ledger, const Now& now,
                                                 Outbox& out) {
     if (calls_.empty() || !view.has_self_joined()) return std::nullopt;
+    hasten_call_past_leases(view, ledger, now);
     const auto call = std::ranges::find_if(calls_, [&](const Call& one) {
         return round_ ? one.id == round_->call : one.not_before <= now.monotonic;
     });
@@ -117,11 +146,12 @@ std::optional<Claims::Progress> Claims::advance(const View& view, Ledger& ledger
     }
     // Two members that refuse each other's claim would otherwise do so again.
     if (!round_ || round_->is_refused) start_round(*call, round_ ? rank_in(view) : 0, view, now.wall);
-    if (!round_->missing.empty()) {
+    const bool needs_records = call->takes_over && !round_->is_past_leases;
+    if (!has_enough_answers(*round_, *call, view)) {
         if (now.monotonic < round_->repeat_at) return std::nullopt;
         round_->repeat_at = now.monotonic + round_->repeat_after;
         round_->repeat_after = std::min(2 * round_->repeat_after, repeat_after_max);
-        round_->members = call->takes_over ? view.digest() : 0;
+        round_->members = needs_records ? view.digest() : 0;
         for (const UniqueAddress& node : round_->missing)
             out.push_back(
                 {node, {.kind = Message::Kind::Claim, .epoch = round_->epoch, .members = round_->members}});
@@ -129,7 +159,7 @@ std::optional<Claims::Progress> Claims::advance(const View& view, Ledger& ledger
     }
     refusals_ = 0;
     Progress progress{.call = call->id};
-    if (call->takes_over) round_->add(ledger.former_leases(view, now.monotonic));
+    if (needs_records) round_->add(ledger.former_leases(view, now.monotonic));
     for (const auto& [node, former] : round_->formers)
         progress.remaining = std::max(progress.remaining, former.remaining);
     if (progress.remaining > Duration{}) {

@@ -10,11 +10,17 @@ namespace muster::ownership {
 /// A value; time is passed in. Senders are members.
 class Claims {
 public:
+    /// The leases that a takeover has to outlast, if not those of all removed members.
+    struct Scope {
+        std::vector<UniqueAddress> holders; ///< they reply, or their removal moves `removed_by`
+        Instant removed_by{};
+    };
     struct Call {
         std::uint64_t id = 0;
         std::uint64_t floor = 0;
         bool takes_over = false; ///< waits for the leases of removed members
         Instant not_before = Instant::min();
+        std::optional<Scope> scope{};
     };
     struct Progress {
         std::uint64_t call = 0;
@@ -22,7 +28,7 @@ public:
         Duration remaining{};
     };
 
-    void add(Call call) { calls_.push_back(call); }
+    void add(Call call) { calls_.push_back(std::move(call)); }
     void cancel(std::uint64_t call);
     void note_epoch(std::uint64_t epoch) noexcept { epoch_max_ = std::max(epoch_max_, epoch); }
     /// A wait may have become shorter.
@@ -47,8 +53,10 @@ private:
         Instant repeat_at = Instant::min();
         Duration repeat_after = renewal_interval;
         bool is_refused = false;
+        bool is_past_leases = false;       ///< those of the call's scope had run out before it began
         std::optional<Instant> retry_at{}; ///< after a refusal
         std::set<UniqueAddress> missing{};
+        std::vector<UniqueAddress> answered{};
         std::map<Hash128, FormerLease> formers{};
 
         void add(std::span<const FormerLease> leases);
@@ -59,6 +67,8 @@ private:
         std::uint64_t members = 0; ///< not 0: the answer waits for this digest
     };
     void start_round(const Call& call, std::uint64_t spread, const View& view, WallTime now);
+    void hasten_call_past_leases(const View& view, Ledger& ledger, const Now& now);
+    static bool has_enough_answers(const Round& round, const Call& call, const View& view);
     void answer_waiting(const View& view, Ledger& ledger, Instant now, Outbox& out);
 
     std::uint64_t epoch_max_ = 0;

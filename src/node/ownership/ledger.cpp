@@ -89,8 +89,10 @@ void Ledger::on_events(const View& before, const MembershipState& after, std::sp
         if (std::holds_alternative<MemberUp>(event) && member->unique_address() == after.self)
             change.is_first_known = true;
     }
-    if (change.is_first_known && !after.latest().tombstones().empty())
-        unknown_until_ = now + std::max(grant_length, before.is_margin_rule() ? removal_margin_ : Duration{});
+    if (change.is_first_known && !after.latest().tombstones().empty()) {
+        unknown_margin_until_ = now + std::max(grant_length, removal_margin_);
+        unknown_until_ = before.is_margin_rule() ? unknown_margin_until_ : now + grant_length;
+    }
     if (before.electorate()->is_in_force) {
         // Statuses change no quorum then.
         if (change.removed.empty()) return;
@@ -138,6 +140,8 @@ void Ledger::on_removed(const MemberRemoved& removal, const View& before, Instan
     former.granted_until = std::max(former.granted_until, inherited_until_);
     former.is_over = former.is_over || removal.process_ended;
     former.removed_at = now;
+    // A relay renews only under a version with the Down entry, and then passes nothing on to that member.
+    if (former.is_outvoted.value_or(false)) former.converged_at = now;
     former.margin_until =
         now + std::max<Duration>(removal.removal_margin, before.is_margin_rule() ? Duration{} : grant_length);
     const Member* const self = before.find(before.self());
@@ -168,7 +172,7 @@ void Ledger::on_seen(const MembershipState& state, Instant now) {
     const Gossip& gossip = state.latest();
     if (unaware_.empty()) {
         const auto has_converged = [](const auto& former) { return former.second.converged_at.has_value(); };
-        if (std::ranges::all_of(formers_, has_converged)) return converge_up_to(Instant::min(), now);
+        if (std::ranges::all_of(formers_, has_converged)) return converge_up_to(now, now);
         unaware_since_ = now;
         for (const Member& member : gossip.members())
             if (takes_part(state, member) && has_joined(member)) unaware_.push_back(member.unique_address());
@@ -268,6 +272,16 @@ Instant Ledger::unrecorded_until(const View& view, bool is_oldest, Instant now) 
         if (!*change.is_covered) until = end;
     }
     return until;
+}
+
+bool Ledger::have_leases_ended(Instant removed_by, const View& view, Instant now) {
+    for (Change& change : changes_) check_margin(change, view, now);
+    const auto has_ended = [&](const auto& entry) {
+        const Former& former = entry.second;
+        return former.removed_at > removed_by || former.is_over ||
+               now >= std::max(former.margin_until, last_grant_until(former.converged_at, now));
+    };
+    return now >= unknown_margin_until_ && std::ranges::all_of(formers_, has_ended);
 }
 
 std::vector<FormerLease> Ledger::former_leases(const View& view, Instant now) {

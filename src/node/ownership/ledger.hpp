@@ -40,6 +40,9 @@ public:
     /// For a Release or a Records. An entry for the key zero stands for all holders that have none.
     std::vector<FormerLease> records(Instant own_lease_until, Instant now) const;
     std::vector<FormerLease> former_leases(const View& view, Instant now);
+    /// Whether no member that was removed by `removed_by` can have a lease, whatever the others have
+    /// recorded.
+    bool have_leases_ended(Instant removed_by, const View& view, Instant now);
 
 private:
     /// What is known of a member, before and after its removal.
@@ -87,9 +90,10 @@ private:
     std::vector<Change> changes_;        ///< oldest first
     std::vector<UniqueAddress> unaware_; ///< of the changes before unaware_since_
     Instant unaware_since_{};
-    Instant inherited_until_ = Instant::min(); ///< records that others have handed over, for any member
-    Instant forgotten_until_ = Instant::min(); ///< of the views beyond `changes_max`
-    Instant unknown_until_ = Instant::min();   ///< of members that were removed before this node joined
+    Instant inherited_until_ = Instant::min();      ///< records that others have handed over, for any member
+    Instant forgotten_until_ = Instant::min();      ///< of the views beyond `changes_max`
+    Instant unknown_until_ = Instant::min();        ///< of members that were removed before this node joined
+    Instant unknown_margin_until_ = Instant::min(); ///< the same, if their removal has left no quorum
 };
 
 /// Names the youngest member that `events` make Up, the same on every node; 0 if there is none.

@@ -21,7 +21,7 @@ public:
     /// Ends the lease for good, and tells the members, so that no successor waits for it. The node grants no
     /// more leases.
     void release();
-    void add_call(Claims::Call call) { claims_.add(call); }
+    void add_call(Claims::Call call) { claims_.add(std::move(call)); }
     void cancel_call(std::uint64_t call) { claims_.cancel(call); }
     /// For every published state. `model` is the resolver's after these events, null without one.
     /// False: the lease is forfeited, and this node must down itself (protocol.md §15.11, rule 6).

@@ -38,7 +38,7 @@ public:
     void add_share();
     void remove_share();
     void add_observer(std::shared_ptr<Callback<bool>> observer);
-    void add_call(std::uint64_t floor, bool takes_over, std::shared_ptr<Callback<std::uint64_t>> callback);
+    void add_call(Claims::Call wanted, std::shared_ptr<Callback<std::uint64_t>> callback);
 
     /// False: the node must down itself.
     [[nodiscard]] bool on_published(const effect::Publish& published, bool has_converged,

@@ -36,7 +36,8 @@ const Member* View::find(const UniqueAddress& node) const noexcept {
 
 bool View::is_live(const UniqueAddress& node) const noexcept {
     const Member* const member = find(node);
-    return member != nullptr && member->status() != MemberStatus::Down;
+    return member != nullptr && member->status() != MemberStatus::Down &&
+           !electorate_->has(node, ElectorStatus::Down);
 }
 
 bool View::has_self_joined() const noexcept { return is_live(self()) && has_joined(*find(self())); }

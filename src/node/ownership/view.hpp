@@ -54,7 +54,7 @@ public:
     const UniqueAddress& self() const noexcept { return state_->self; }
     /// Null unless `node` is a voting member of this data center.
     const Member* find(const UniqueAddress& node) const noexcept;
-    /// Whether `node` is a member of this data center and not Down.
+    /// Whether `node` is a member of this data center, and Down neither by status nor by a decree.
     bool is_live(const UniqueAddress& node) const noexcept;
     bool has_self_joined() const noexcept;
     std::size_t voters() const noexcept { return voters_; }

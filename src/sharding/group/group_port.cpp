@@ -139,10 +139,11 @@ bool ShardGroup::Impl::has_lease() {
 }
 
 void ShardGroup::Impl::take_over(sharding::Epoch floor) {
-    takeover_ = lease_->take_over(floor, input([](Impl& self, OwnershipLease::Epoch epoch) {
-                                      self.update_members();
-                                      self.core_->on_takeover(epoch);
-                                  }));
+    takeover_ = lease_->take_over_from(core_->former_participants(), floor,
+                                       input([](Impl& self, OwnershipLease::Epoch epoch) {
+                                           self.update_members();
+                                           self.core_->on_takeover(epoch);
+                                       }));
 }
 
 void ShardGroup::Impl::call_begin(ShardStart start, bool is_unlent) {

@@ -84,6 +84,7 @@ Instant GroupCore::tend(Instant now) {
 }
 
 void GroupCore::advance(Instant now) {
+    if (roster_.is_holding_back()) roster_.tend_hold(standings_.is_any_host_leaving(), now);
     standings_.publish();
     if (survey_) answer_survey();
     joins_.tend(now);
@@ -238,6 +239,14 @@ std::vector<UniqueAddress> GroupCore::hosts() const {
     std::vector<UniqueAddress> all;
     for (const auto& [id, entry] : roster_.entries())
         if (entry.is_host()) all.push_back(entry.member.unique_address());
+    return all;
+}
+
+std::vector<UniqueAddress> GroupCore::former_participants() const {
+    std::vector<UniqueAddress> all;
+    for (const auto& [id, entry] : roster_.entries())
+        if (entry.ended_instance != 0 && entry.member.is_voting())
+            all.push_back(entry.member.unique_address());
     return all;
 }
 

@@ -19,7 +19,10 @@ public:
     /// `members`: those of the own data center.
     void on_members(std::span<const Member> members, Instant now);
     /// The members that a reachable member finds unreachable.
-    void on_accused(std::set<NodeId> accused) { standings_.set_accused(std::move(accused)); }
+    void on_accused(std::set<NodeId> accused) {
+        roster_.set_accused(accused);
+        standings_.set_accused(std::move(accused));
+    }
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs) {
         return roster_.on_greeting(from, theirs);
     }
@@ -94,6 +97,9 @@ public:
     std::optional<UniqueAddress> owner(Shard shard) const { return outages_.owner(shard); }
     /// The participants that may run shards, including this node.
     std::vector<UniqueAddress> hosts() const;
+    /// The members that are gone for this group. That news may have come from another process at their
+    /// address.
+    std::vector<UniqueAddress> former_participants() const;
     /// The other hosts that have named this kind and are not leaving, ascending by NodeId.
     std::vector<UniqueAddress> peers(HostKind kind) const;
     Epoch epoch() const noexcept { return standings_.epoch(); }

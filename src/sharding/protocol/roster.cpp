@@ -15,6 +15,9 @@ constexpr unsigned greeting_doublings_max = 3;
 /// A joiner is normally Up within this time, and then has to greet only once.
 constexpr std::chrono::seconds early_greeting_after{1};
 
+/// A node that has stayed up for this long is in no crash loop, and takes part although members keep dying.
+constexpr std::chrono::seconds hold_back_max{60};
+
 /// Two newcomers that differ wait this long for a running host to refuse one of them.
 constexpr std::chrono::seconds rival_wait{1};
 
@@ -129,10 +132,31 @@ void Roster::on_prepared(const HostTraits& traits, Instant now) {
     advance_phase(now);
 }
 
+void Roster::set_accused(const std::set<NodeId>& accused) {
+    if (phase_ < Phase::Greeting) accused_ = accused;
+}
+
+bool Roster::holds_back(Instant now) {
+    const auto is_silent_voter = [this](NodeId node) {
+        const auto found = entries_.find(node);
+        return node != self() && found != entries_.end() && found->second.member.is_voting() &&
+               !found->second.has_replied;
+    };
+    if (std::ranges::none_of(accused_, is_silent_voter)) return false;
+    if (hold_until_ == Instant::max()) hold_until_ = now + hold_back_max;
+    return now < hold_until_;
+}
+
+void Roster::tend_hold(bool is_needed, Instant now) {
+    if (is_needed) hold_until_ = now;
+    advance_phase(now);
+}
+
 void Roster::advance_phase(Instant now) {
     const Entry* const own = find(self_);
     if (own && phase_ < Phase::Greeting) {
-        const Phase next = has_been_up(own->member) && traits_ ? Phase::Greeting : Phase::Early;
+        const Phase next =
+            has_been_up(own->member) && traits_ && !holds_back(now) ? Phase::Greeting : Phase::Early;
         if (std::exchange(phase_, next) != next) start_greeting(now);
     }
     check_ready();
@@ -275,6 +299,7 @@ void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant
     }
     // While two incarnations are members, the reply may be the other one's.
     const bool counts = outcome.has_replied && !entry->shares_address;
+    entry->has_replied = entry->has_replied || counts;
     if (entry->is_greeted_early && phase_ != Phase::Early) {
         if (entry->must_reply) greet_at(*entry, now);
         if (counts && outcome.profile && matches(*outcome.profile)) admit(*entry, *outcome.profile);
@@ -415,7 +440,8 @@ void Roster::flush(Instant now) {
 Instant Roster::next_due() const {
     if (is_silent()) return Instant::max();
     const Instant flush_due = flushes_.empty() ? Instant::max() : flushes_.begin()->first;
-    return std::min({flush_due, greetings_.next_due(), early_greeting_at_});
+    return std::min({flush_due, greetings_.next_due(), early_greeting_at_,
+                     is_holding_back() ? hold_until_ : Instant::max()});
 }
 
 void Roster::say_goodbye() {

@@ -6,7 +6,9 @@
 /// later one has greeted the earlier one. So all ready participants know each other.
 /// Of two nodes that are to greet each other, one skips its greeting if the other's arrives first.
 /// Before it is Up a node greets *early*, only to learn routes. Those greetings count for nothing else.
-/// Non-voting members are greeted until they reply, but readiness does not wait for them.
+/// A node that is Up *holds back*, and stays early, while an accused member does not reply. It could not
+/// become ready then, and every survey would wait for it. Non-voting members are greeted until they reply,
+/// but readiness does not wait for them.
 #include "greeting_queue.hpp"
 #include "port.hpp"
 #include "shared_channel.hpp"
@@ -49,6 +51,7 @@ public:
         /// While a greeting is under way: the participant's instance at its start, or 0.
         std::optional<std::uint64_t> greeted_instance;
         bool is_greeted_early = false; ///< by that greeting
+        bool has_replied = false;      ///< to any greeting
     };
     struct Admitted {};
     struct Dismissed {
@@ -70,6 +73,11 @@ public:
     /// `members`: those of the own data center.
     MemberChanges on_members(std::span<const Member> members, Instant now);
     void on_prepared(const HostTraits& traits, Instant now);
+    /// Before on_members() for the same state.
+    void set_accused(const std::set<NodeId>& accused);
+    bool is_holding_back() const noexcept { return phase_ == Phase::Early && hold_until_ != Instant::max(); }
+    /// `is_needed`: a host waits for a successor, so the hold ends now.
+    void tend_hold(bool is_needed, Instant now);
     /// The reply to a greeting.
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs);
     void on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now);
@@ -130,6 +138,7 @@ private:
     bool gives_way_to(const Entry& other);
     /// How another host differs from this one, if it does.
     std::optional<std::string> conflict_with(const Profile& theirs) const;
+    bool holds_back(Instant now);
     void advance_phase(Instant now);
     void start_greeting(Instant now);
     void start_early_greeting_if_due(Instant now);
@@ -156,6 +165,8 @@ private:
     Phase phase_ = Phase::Outside;
     Instant phase_since_{};
     Instant early_greeting_at_ = Instant::max(); ///< in the phase Early, until it has greeted
+    Instant hold_until_ = Instant::max();        ///< set when this node first holds back
+    std::set<NodeId> accused_;                   ///< only until this node greets
     std::optional<HostTraits> traits_ = settings_.traits;
     std::map<NodeId, Entry> entries_; ///< all members
     std::vector<const Entry*> by_age_;

@@ -122,6 +122,13 @@ bool Standings::are_hosts_ready() const {
     });
 }
 
+bool Standings::is_any_host_leaving() const {
+    return std::ranges::any_of(roster_.entries(), [this](const auto& one) {
+        const Standing* const standing = one.second.is_host() ? of(one.first) : nullptr;
+        return standing != nullptr && standing->is_leaving && !accused_.contains(one.first);
+    });
+}
+
 std::vector<Placement::Host> Standings::hosts() const {
     std::vector<Placement::Host> all;
     for (const auto& [id, peer] : peers_) {

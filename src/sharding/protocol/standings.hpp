@@ -47,6 +47,7 @@ public:
     bool is_complete() const;
     /// Whether the standing of every host says that it is ready.
     bool are_hosts_ready() const;
+    bool is_any_host_leaving() const;
     /// The ready hosts.
     std::vector<Placement::Host> hosts() const;
     /// The oldest ready host that is neither accused nor leaving.
