@@ -106,13 +106,18 @@ bool is_among_oldest(const MembershipState& state, const OldestPerDc& oldest) {
 }
 
 /// If the oldest are all Down, the others stand in: their removal may need the other data centers (§8).
+/// A joiner also stands in for unreachable ones, or it would never learn of an outage or its end (§13).
 bool gossips_across(const MembershipState& state, const OldestPerDc& oldest) {
     if (is_among_oldest(state, oldest)) return true;
-    const auto is_down = [](const Member& m) { return m.status() == MemberStatus::Down; };
     const Member* self = state.latest().find(state.self);
+    if (self == nullptr || !self->is_voting() || self->status() == MemberStatus::Down) return false;
+    const bool is_joiner = status_set(MemberStatus::Joining, MemberStatus::WeaklyUp).contains(self->status());
+    const auto is_absent = [&](const Member& m) {
+        return m.status() == MemberStatus::Down ||
+               (is_joiner && !state.latest().reachability().is_reachable(m.unique_address()));
+    };
     const auto own = oldest.find(state.self_data_center);
-    return self != nullptr && self->is_voting() && !is_down(*self) && own != oldest.end() &&
-           std::ranges::all_of(own->second, is_down);
+    return own != oldest.end() && std::ranges::all_of(own->second, is_absent);
 }
 
 /// The valid ones of the oldest of the first data center that has any, oldest first.

@@ -2,27 +2,14 @@
 // Why the cluster is not converged, and what its leader waits for.
 #include <muster/cluster/core/report.hpp>
 
+#include "data_center_outage.hpp"
 #include "leadership.hpp"
+#include "listed.hpp"
 #include <algorithm>
 #include <map>
 
 namespace muster {
 namespace {
-
-constexpr std::size_t listed_max = 10;
-
-/// "a, b, c and 7 more": a report about a thousand nodes stays one line.
-template <class Range, class Text>
-std::string listed(const Range& items, Text text) {
-    std::string out;
-    std::size_t n = 0;
-    for (const auto& item : items) {
-        if (n == listed_max) break;
-        out += (n++ == 0 ? "" : ", ") + text(item);
-    }
-    if (items.size() > listed_max) out += " and " + std::to_string(items.size() - listed_max) + " more";
-    return out;
-}
 
 std::string short_name(const UniqueAddress& node) { return node.address().host_port(); }
 
@@ -111,6 +98,7 @@ void Leadership::explain_waiting(ConvergenceReport& r, std::vector<UniqueAddress
         std::ranges::any_of(actions.changed, [](const Member& m) { return m.status() == MemberStatus::Up; });
     const std::string until_converged = r.converged ? "" : " for convergence";
     const auto say = [&](std::string text) { r.leader_waits_for.push_back(std::move(text)); };
+    if (const auto outage = outage_of_joiner(*core_.membership())) return say(outage->advice());
     if (joins != 0 && core_.is_preparing_for_shutdown()) {
         say(numbered(joins, "joining member") + " cannot be admitted: the cluster is preparing for shutdown");
     } else if (joins != 0 && !would_admit) {

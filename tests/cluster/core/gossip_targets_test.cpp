@@ -121,6 +121,19 @@ TEST(GossipTargets, YoungerMembersGossipAcrossIfTheOldestAreAllDown) {
     EXPECT_EQ(targets(MemberStatus::Down), (Names{"e"}));
 }
 
+TEST(GossipTargets, AJoinerGossipsAcrossIfTheOldestAreUnreachable) {
+    const auto targets = [](const Member& self) {
+        auto s = state(
+            "c",
+            gossip({in_dc("a", "dc1", Up, 1), self, in_dc("e", "dc2", Up, 1)}, {}, unreachable({{"c", "a"}})),
+            "dc1");
+        s.cross_dc_connections = 1;
+        return hosts(gossip_candidates(s, {false, false}, Names{"dc2"}));
+    };
+    EXPECT_EQ(targets(in_dc("c", "dc1", MemberStatus::Joining, Member::never_up)), (Names{"e"}));
+    EXPECT_EQ(targets(in_dc("c", "dc1", Up, 2)), Names{});
+}
+
 TEST(GossipTargets, ALoneNodeOfItsDataCenterGossipsAcrossEvenWithProbabilityZero) {
     const auto s = state("i", gossip({in_dc("i", "dc4"), in_dc("e", "dc2")}), "dc4");
     auto settings = ClusterSettings::classic();
