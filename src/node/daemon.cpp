@@ -145,7 +145,8 @@ std::vector<PeerHealth> Daemon::peers() const {
 ConvergenceReport Daemon::report() const {
     if (ended_) return {};
     ConvergenceReport report = core_.not_converged_report();
-    if (resolver_) report.resolver_waits_for = resolver_->decision_wait(runtime_.now());
+    if (resolver_ && !outage_wait_.is_waiting(*core_.state(), runtime_.monotonic_now()))
+        report.resolver_waits_for = resolver_->decision_wait(runtime_.now());
     if (config_.sbr && config_.sbr->failover_after.count() > 0) {
         const std::string why = EarlyVerdict::why_inactive(resolver_->model());
         report.failover_after =

@@ -3,6 +3,7 @@
 /// The running node: waits, feeds the pure values of cluster/, and carries out their effects
 /// (architecture.md, A node's tasks). Everything here belongs to the Runtime's thread except what says
 /// otherwise.
+#include "cluster/core/data_center_outage.hpp"
 #include "cluster/failure/local_load.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include "common/callbacks.hpp"
@@ -338,6 +339,7 @@ private:
     std::chrono::milliseconds removal_margin_;
     std::vector<UniqueFunction<void()>> settle_waiters_;
     net::TimerSlot settle_timer_;
+    OutageWait outage_wait_;
     std::vector<UniqueAddress> departed_;      ///< as told to the resolver
     std::set<UniqueAddress> without_sessions_; ///< at most 1 024 more than there are members
 
