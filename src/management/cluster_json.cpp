@@ -3,6 +3,7 @@
 
 #include "base/address_text.hpp"
 #include "base/utf8.hpp"
+#include "cluster/core/data_center_outage.hpp"
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>
@@ -159,7 +160,7 @@ json::object reachability_json(const MembershipState& state) {
     return {{"selfNode", text_of(state.self)}, {"rows", std::move(rows)}};
 }
 
-json::object why_json(const ConvergenceReport& report) {
+json::object why_json(const ConvergenceReport& report, const MembershipState& state) {
     json::object why{{"converged", report.converged},
                      {"selfIsLeader", report.self_is_leader},
                      {"notSeen", texts_of(report.not_seen)},
@@ -187,6 +188,12 @@ json::object why_json(const ConvergenceReport& report) {
                                      {"advice", to_utf8(hold.advice)},
                                      {"terminating", hold.is_terminating}});
     if (!holds.empty()) why["bootstrapHolds"] = std::move(holds);
+    json::array outages;
+    for (const DataCenterOutage& outage : data_center_outages(state))
+        outages.push_back(json::object{{"dataCenter", to_utf8(outage.data_center)},
+                                       {"members", texts_of(outage.old_members)},
+                                       {"advice", to_utf8(outage.advice())}});
+    if (!outages.empty()) why["dataCenterOutages"] = std::move(outages);
     why["report"] = to_utf8(report.to_string());
     return why;
 }

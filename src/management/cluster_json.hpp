@@ -28,7 +28,7 @@ const Member* find_member(const MembershipState& state, std::string_view address
 
 /// Who sees whom: one entry for each row of the table.
 boost::json::object reachability_json(const MembershipState& state);
-boost::json::object why_json(const ConvergenceReport& report);
+boost::json::object why_json(const ConvergenceReport& report, const MembershipState& state);
 boost::json::object peers_json(std::span<const PeerHealth> peers);
 boost::json::object workers_json(std::span<const WorkerStatus> workers);
 boost::json::array loops_json(std::span<const ClusterDaemonHandle::LoopStatus> loops);

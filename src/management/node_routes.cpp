@@ -99,10 +99,10 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
     router.add({Method::Get, "/", Permission::Open, "The status page", "text/html", {}, serve_status_page});
     get("/cluster/why", "Why the cluster has not converged", "Why",
         [&daemon](const Request&, const std::string&, Responder answer) {
-            daemon.not_converged_report(
-                [answer = std::move(answer)](const ConvergenceReport& report) mutable {
-                    answer(json_response(why_json(report)));
-                });
+            daemon.not_converged_report([answer = std::move(answer), state = daemon.snapshot().state](
+                                            const ConvergenceReport& report) mutable {
+                answer(json_response(why_json(report, *state)));
+            });
         });
     get("/cluster/decisions", "The resolver's latest decisions, oldest first", "Decisions",
         [&daemon](const Request&, const std::string&, Responder answer) {

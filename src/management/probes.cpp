@@ -2,6 +2,7 @@
 #include "probes.hpp"
 
 #include "callbacks.hpp"
+#include "cluster/core/data_center_outage.hpp"
 #include <algorithm>
 #include <muster/sharding/shard_group.hpp>
 #include <utility>
@@ -90,7 +91,9 @@ std::vector<std::string> Probes::not_ready() const {
         failing.push_back(snapshot.joined || snapshot.stopped
                               ? "the node's own status is " + std::string{to_string(status)}
                               : "the node has not joined a cluster yet");
-    if (ready_needs_quorum_ && quorum_->lost)
+    if (const auto outage = outage_of_joiner(*snapshot.state))
+        failing.push_back(outage->advice());
+    else if (ready_needs_quorum_ && quorum_->lost)
         failing.emplace_back("the node is on the losing side of a partition");
     // The node's protocol pauses meanwhile, so it would not notice a partition or its own removal.
     for (const auto& loop : daemon_.loop_statuses())

@@ -37,6 +37,8 @@ void find_owner(ClusterDaemonHandle& daemon, std::weak_ptr<void> route, const st
 void add_key_routes(Router& router, ClusterDaemonHandle& daemon);
 /// /cluster/entity-shapes.
 void add_shape_routes(Router& router, ClusterDaemonHandle& daemon);
+/// /cluster/data-centers.
+void add_data_center_route(Router& router, ClusterDaemonHandle& daemon);
 /// /cluster/metadata.
 void add_metadata_route(Router& router, ClusterDaemonHandle& daemon);
 /// /cluster/versions.

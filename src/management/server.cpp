@@ -60,6 +60,7 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
           writes(r.metrics().counter("management.writes")), turns(std::make_shared<net::TurnQueue>(r)),
           probes(std::make_shared<Probes>(r, daemon, options)) {
         add_cluster_routes(router, daemon, options);
+        add_data_center_route(router, daemon);
         add_node_routes(router, r, daemon, options);
         add_activity_route(router, r, daemon, access);
         add_shard_routes(router, r, daemon);

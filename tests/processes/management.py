@@ -85,6 +85,35 @@ def up(url):
 
 
 @test
+def a_rebuilt_data_center_names_the_command_that_lets_it_come_up(c):
+    flags = (*with_writes(c), "--cross-dc-heartbeat-interval", "500ms", "--cross-dc-acceptable-pause", "3s")
+    addresses = c.form(4, *flags, per_node=lambda i: ("--dc", "east" if i < 2 else "west"))
+    east, old = addresses[:2], addresses[2:]
+    new = [f"127.0.0.1:{port}" for port in mp.free_ports(2)]
+    urls = [url_of(c, east[0])]
+    command = ("down", "--data-center", "west")
+    assert muster(c, "down", urls=urls)[0] == 2
+    assert muster(c, *command, old[0], urls=urls)[0] == 2
+    code, _, err = muster(c, *command, urls=urls)
+    assert code == 1 and "still reachable" in err, err
+
+    def names_outage(address):
+        lines = muster(c, "status", urls=[url_of(c, address)])[1].splitlines()
+        return any(all(part in line for part in ("Outage: west", *old, " ".join(command))) for line in lines)
+
+    for address in old:
+        c.nodes[address].signal(signal.SIGKILL)
+    wait_until("east names the outage", lambda: all(map(names_outage, east)))
+    for address in new:
+        c.start(address, east, *flags, "--dc", "west")
+    wait_until("the new nodes name it", lambda: all(map(names_outage, new)))
+    code, out, err = muster(c, *command, "--wait", urls=urls)
+    assert code == 0 and "Downing 2 members" in out, out + err
+    assert all(ask(f"{urls[0]}/cluster/members/{address}")[0] == 404 for address in old)
+    c.agree(east + new)
+
+
+@test
 def every_answer_follows_its_schema_while_a_member_dies_leaves_and_comes_back(c):
     addresses = c.form(5, *with_writes(c))
     urls = {a: url_of(c, a) for a in addresses}

@@ -114,6 +114,7 @@ MusterExit show_status(Client& client, const MusterOptions& options) {
     const auto shards = look(client, "/cluster/shards", trouble);
     const auto workers = look(client, "/cluster/workers", trouble);
     boost::json::array problems = status_problems(report, shards, workers);
+    add_outages(problems, parsed(why->body));
     if (!trouble.empty())
         problems.push_back({{"cause", "Incomplete report"}, {"name", members->url}, {"text", trouble}});
     print(options.json ? fmt::format("{{\"members\":{},\"why\":{},\"problems\":{}}}\n", members->body,
@@ -181,6 +182,19 @@ MusterExit change_member(Client& client, const MusterOptions& options) {
     return waited ? MusterExit::Done : fail(waited.error());
 }
 
+MusterExit down_data_center(Client& client, const MusterOptions& options) {
+    const auto answer =
+        client.put("/cluster/data-centers/" + percent_encoded(options.data_center), "operation=down");
+    const MusterExit done = show(answer, options, message_view);
+    if (done != MusterExit::Done || !options.wait) return done;
+    const boost::json::value downed = parsed(answer->body);
+    std::vector<Condition> gone;
+    for (const boost::json::value& member : list_at(downed, "members"))
+        gone.push_back({Condition::Kind::Gone, text_of(member), 0});
+    const auto waited = wait_for(client, gone, options.wait_timeout);
+    return waited ? MusterExit::Done : fail(waited.error());
+}
+
 MusterExit log_level(Client& client, const MusterOptions& options) {
     if (options.argument.empty()) return show(client.get("/log-level"), options, log_levels_view);
     std::string form = "level=" + percent_encoded(options.argument);
@@ -200,6 +214,7 @@ MusterExit run_once(Client& client, const MusterOptions& options) {
     if (options.command == "log-level") return log_level(client, options);
     if (options.command == "prepare-shutdown")
         return show(client.put("/cluster/", "operation=prepare-for-full-shutdown"), options, message_view);
+    if (!options.data_center.empty()) return down_data_center(client, options);
     return change_member(client, options);
 }
 

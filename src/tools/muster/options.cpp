@@ -41,7 +41,8 @@ constexpr Command commands[] = {
     {"metrics", "print the metrics in Prometheus text format", "FILTER",
      "print only lines that contain this text"},
     {"config", "show the effective settings and their sources"},
-    {"down", "mark a member as Down", "ADDRESS", "host:port or a full address", true},
+    {"down", "mark a member as Down, or the members of a data center that has stopped", "ADDRESS",
+     "host:port or a full address"},
     {"leave", "make a member leave gracefully; default: the contacted node", "ADDRESS",
      "host:port or a full address"},
     {"prepare-shutdown", "prepare the whole cluster for shutdown"},
@@ -177,6 +178,11 @@ void add_commands(CLI::App& app, MusterOptions& options) {
     app.get_subcommand("log-level")
         ->add_option("--prefix", options.prefix,
                      "apply only to log codes with this prefix, such as transport or cluster.sbr");
+    app.get_subcommand("down")
+        ->add_option(
+            "--data-center", options.data_center,
+            "confirm that this data center has stopped, and down all its members that do not respond")
+        ->type_name("NAME");
     for (const char* const name : {"down", "leave"})
         app.get_subcommand(name)->add_flag("--wait", options.wait,
                                            "wait until the member is removed, up to --timeout");
@@ -213,6 +219,8 @@ void add_common(CLI::App& app, MusterOptions& options, Raw& raw) {
 
 void apply(const CLI::App& app, const Raw& raw, MusterOptions& options) {
     if (options.command == "entity") check_entity_arguments(options);
+    if (options.command == "down" && options.argument.empty() == options.data_center.empty())
+        throw CLI::ValidationError("down", "give either an ADDRESS or --data-center NAME");
     if (options.client.urls.empty()) options.client.urls = urls_of_environment();
     bool wants_tls = false;
     for (const std::string& url : options.client.urls) {

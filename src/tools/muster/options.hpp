@@ -29,9 +29,10 @@ struct Condition {
 struct MusterOptions {
     Client::Options client;
     std::string command;
-    std::string argument; ///< an address, a level, a filter or a type
-    std::string key;      ///< owner, entity
-    std::string prefix;   ///< log-level
+    std::string argument;    ///< an address, a level, a filter or a type
+    std::string key;         ///< owner, entity
+    std::string prefix;      ///< log-level
+    std::string data_center; ///< down, in place of an address
     struct {
         std::string action;
         std::string from; ///< percent-encoded

@@ -45,6 +45,13 @@ boost::json::array status_problems(const boost::json::value& activity, const boo
     return problems;
 }
 
+void add_outages(boost::json::array& problems, const boost::json::value& why) {
+    for (const boost::json::value& outage : list_at(why, "dataCenterOutages"))
+        problems.insert(problems.begin(), boost::json::object{{"cause", "Outage"},
+                                                              {"name", text_at(outage, "dataCenter")},
+                                                              {"text", text_at(outage, "advice")}});
+}
+
 std::string status_problems_view(const boost::json::array& problems, bool coloured) {
     std::string text;
     for (const boost::json::value& problem : problems) {

@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+/// A data center that is rebuilt: its new nodes wait, and one request clears its old members.
+#include "http_client.hpp"
+
+#include <boost/json/parse.hpp>
+#include <gmock/gmock.h>
+#include <muster/node/shards.hpp>
+
+namespace muster::test {
+namespace {
+
+/// Default settings. The three nodes of data center east include the seeds.
+class RebuiltSite : public testing::Test, protected World {
+protected:
+    using Nodes = std::vector<SimNode*>;
+
+    SimNode* start_in(const std::string& data_center, std::size_t host) {
+        RemoteAdapterConfig settings = config(host);
+        settings.daemon.sbr = resolver;
+        settings.daemon.cluster.multi_dc.self_data_center = data_center;
+        return &start(host, std::move(settings));
+    }
+    Nodes add(const std::string& data_center, std::size_t count) {
+        Nodes added;
+        while (added.size() < count) {
+            add_host();
+            added.push_back(start_in(data_center, hosts.size() - 1));
+        }
+        return added;
+    }
+    /// The nodes of west join one by one, so the first is the oldest.
+    void form(std::size_t in_west) {
+        east = add("east", 3);
+        while (west.size() < in_west) {
+            west.push_back(add("west", 1).front());
+            ASSERT_TRUE(run_until([&] { return agree(all()); }));
+        }
+        network.run_for(10s);
+    }
+    static void kill(const Nodes& some) {
+        for (SimNode* const node : some) node->kill();
+    }
+    void cut(const Nodes& left, const Nodes& right) {
+        for (const SimNode* const a : left)
+            for (const SimNode* const b : right) World::cut({a->host}, {b->host});
+    }
+    /// New nodes of west that cannot reach its old ones.
+    Nodes add_cut_off(std::size_t count) {
+        Nodes added = add("west", count);
+        cut(added, west);
+        return added;
+    }
+    std::pair<int, std::string> ask(SimNode* node, const std::string& request) {
+        if (!servers.contains(node))
+            servers.emplace(node, management::ManagementServer::start(*node->runtime, node->daemon(),
+                                                                      ManagedWorld::with_writes())
+                                      .value());
+        const HttpClient client(*this, node->host, servers.at(node).local(), request);
+        EXPECT_TRUE(run_until([&] { return client.closed(); }));
+        return {client.status(), client.body()};
+    }
+    std::pair<int, std::string> down(SimNode* node, const std::string& name = "west",
+                                     std::string_view form = "operation=down") {
+        return ask(node, get("/cluster/data-centers/" + name, ManagedWorld::write_token, "PUT", form));
+    }
+    bool keep_waiting(const Nodes& some) {
+        network.run_for(150s);
+        return std::ranges::all_of(some, [](const SimNode* node) {
+            return !node->stopped && node->snapshot().self_status() == MemberStatus::WeaklyUp;
+        });
+    }
+    bool agree_with_east(Nodes some) {
+        some.insert(some.end(), east.begin(), east.end());
+        return run_until([&] { return agree(some); }, 90s);
+    }
+    static auto answer_with(int status, const std::string& text) {
+        return testing::Pair(status, testing::HasSubstr(text));
+    }
+
+    SbrSettings resolver;
+    Nodes east;
+    Nodes west;
+    std::map<SimNode*, management::ManagementServer> servers;
+};
+
+TEST_F(RebuiltSite, NewNodesWaitAndNameTheOldMembersAndTheCommand) {
+    form(3);
+    kill(west);
+    const Nodes fresh = add("west", 3);
+    ASSERT_TRUE(keep_waiting(fresh));
+
+    const auto advice = testing::AllOf(testing::HasSubstr(address_of(3).host_port()),
+                                       testing::HasSubstr(address_of(5).host_port()),
+                                       testing::HasSubstr("muster down --data-center west"));
+    for (SimNode* const node : fresh) {
+        std::vector<std::string> lines;
+        for (const auto& record : node->log->records())
+            if (record.code == "cluster.data_center.waiting") lines.push_back(record.to_line());
+        EXPECT_THAT(lines, testing::ElementsAre(advice, advice, advice)) << "once a minute";
+        EXPECT_THAT(ask(node, get("/ready", ManagedWorld::write_token)), testing::Pair(500, advice));
+    }
+    for (SimNode* const node : {east[0], fresh[0]}) {
+        const auto why = boost::json::parse(ask(node, get("/cluster/why")).second);
+        EXPECT_THAT(std::string{why.at("dataCenterOutages").at(0).at("advice").as_string()}, advice);
+        EXPECT_FALSE(why.as_object().contains("resolverWaitsFor"));
+    }
+    EXPECT_EQ(ask(east[0], get("/ready")).first, 200);
+
+    EXPECT_THAT(down(east[2]), answer_with(200, "Downing 3 members"));
+    EXPECT_TRUE(agree_with_east(fresh));
+    EXPECT_EQ(ask(fresh[0], get("/ready")).first, 200);
+    EXPECT_EQ(down(east[2]).first, 409) << "a repeated command spares the new members";
+}
+
+TEST_F(RebuiltSite, ShardsWaitForTheCommandAndThenForTheMargin) {
+    form(3);
+    kill(west);
+    const Nodes fresh = add("west", 3);
+    std::size_t begun = 0;
+    const auto begin = [&begun](std::size_t, const std::string&) { ++begun; };
+    const auto end = [](std::size_t) { return std::string{}; };
+    std::vector<Shards> shards;
+    shards.reserve(fresh.size());
+    for (SimNode* const node : fresh)
+        shards.push_back(Shards::start(*node->node, "lots", 6, {begin, end}).value());
+    ASSERT_TRUE(keep_waiting(fresh));
+
+    ASSERT_EQ(down(fresh[1]).first, 200);
+    network.run_for(resolver.stable_after - 1s);
+    EXPECT_EQ(fresh[0]->snapshot().self_status(), MemberStatus::Up);
+    EXPECT_EQ(begun, 0U);
+    EXPECT_TRUE(run_until([&] { return begun >= 6; }));
+}
+
+TEST_F(RebuiltSite, MayHaveMoreMembersThanOtherSitesMonitor) {
+    form(8);
+    kill(west);
+    const Nodes fresh = add("west", 3);
+    ASSERT_TRUE(keep_waiting(fresh));
+    EXPECT_THAT(down(east[0]), answer_with(200, "Downing 8 members"));
+    EXPECT_TRUE(agree_with_east(fresh));
+}
+
+TEST_F(RebuiltSite, NeedsNoCommandAtItsOldAddressesHoweverSlowlyTheyReturn) {
+    form(8);
+    kill(west);
+    Nodes fresh;
+    while (fresh.size() < west.size()) {
+        network.run_for(45s);
+        fresh.push_back(start_in("west", east.size() + fresh.size()));
+    }
+    EXPECT_TRUE(agree_with_east(fresh));
+}
+
+TEST_F(RebuiltSite, TheCommandAlsoClearsANewNodeThatHasDied) {
+    resolver.failover_after = 3s;
+    form(3);
+    kill(west);
+    const Nodes fresh = add("west", 3);
+    ASSERT_TRUE(keep_waiting(fresh));
+    fresh[0]->kill();
+    ASSERT_TRUE(keep_waiting({fresh[1], fresh[2]}));
+    EXPECT_THAT(down(fresh[2]), answer_with(200, "Downing 4 members"));
+    EXPECT_TRUE(agree_with_east({fresh[1], fresh[2]}));
+}
+
+TEST_F(RebuiltSite, ANewNodeThatLeavesStopsAlone) {
+    form(3);
+    kill(west);
+    const Nodes fresh = add("west", 3);
+    ASSERT_TRUE(keep_waiting(fresh));
+    fresh[0]->daemon().leave(fresh[0]->address());
+    ASSERT_TRUE(keep_waiting({fresh[1], fresh[2]}));
+    EXPECT_EQ(down(east[0]).first, 200);
+    EXPECT_TRUE(agree_with_east({fresh[1], fresh[2]}));
+    EXPECT_TRUE(run_until([&] { return fresh[0]->stopped.has_value(); }));
+}
+
+TEST_F(RebuiltSite, NewNodesJoinOldMembersThatWereOnlyCutOff) {
+    form(3);
+    cut(east, west);
+    ASSERT_TRUE(keep_waiting(add_cut_off(2)));
+    heal();
+    EXPECT_TRUE(run_until([&] { return agree(all()); }, 120s));
+}
+
+TEST_F(RebuiltSite, AJoinerThatIsCutOffFromALivingSiteStopsAndCannotDownIt) {
+    form(3);
+    cut({east[2]}, west); // one observer proves nothing
+    network.run_for(30s);
+    SimNode* const joiner = add_cut_off(1).front();
+    ASSERT_TRUE(run_until([&] { return joiner->snapshot().joined; }));
+    cut({joiner}, east); // so it cannot hear that west has downed it
+    network.run_for(20s);
+    EXPECT_THAT(down(joiner), answer_with(409, "is still reachable"));
+    EXPECT_TRUE(run_until([&] { return joiner->stopped.has_value(); }, 35s));
+}
+
+TEST_F(RebuiltSite, TheCommandRefusesASiteThatAThirdOneReaches) {
+    const Nodes north = add("north", 2);
+    form(3);
+    cut(east, west);
+    network.run_for(40s);
+    EXPECT_THAT(down(east[0]), answer_with(409, "is still reachable"));
+    kill(north);
+    kill(west);
+    network.run_for(40s);
+    EXPECT_EQ(down(east[0]).first, 200);
+}
+
+TEST_F(RebuiltSite, TheCommandRefusesIfAMemberRepliesThatNoOtherSiteMonitors) {
+    form(6);
+    cut(east, {west.begin(), west.end() - 1});
+    network.run_for(40s);
+    EXPECT_THAT(down(east[0]), answer_with(409, west.back()->address().host_port() + " has replied"));
+    heal();
+    EXPECT_TRUE(agree_with_east(west));
+}
+
+TEST_F(RebuiltSite, TheCommandRefusesBadRequestsAndHealthySites) {
+    form(1);
+    EXPECT_EQ(down(east[0], "south").first, 404);
+    EXPECT_EQ(down(east[0], "west", "operation=leave").first, 400);
+    EXPECT_EQ(down(east[0], "east").first, 409);
+    EXPECT_EQ(down(east[0]).first, 409);
+    EXPECT_TRUE(agree_with_east(west));
+}
+
+} // namespace
+} // namespace muster::test
