@@ -89,6 +89,10 @@ struct Resolver::State {
         std::deque<Question> queue;
     };
     using Asker = Waiter<std::vector<Endpoint>>;
+    struct Pending {
+        Instant since;
+        std::vector<Asker*> askers;
+    };
 
     State(Runtime& r, std::size_t max, Lookup l)
         : queue_max(max), lookup(std::move(l)), names(r.metrics().counter("net.resolve.names")),
@@ -115,7 +119,7 @@ struct Resolver::State {
         return std::min(count, threads_max);
     }
     void answer(const Question& question, const Addresses& found) {
-        const std::vector<Asker*> waiting = std::move(asked.extract(question).mapped());
+        const std::vector<Asker*> waiting = std::move(asked.extract(question).mapped().askers);
         if (waiting.empty()) late.add();
         if (found && remembered.put(question.host, *found, question.by)) forgotten.add();
         for (Asker* asker : waiting) asker->complete(found);
@@ -131,7 +135,7 @@ struct Resolver::State {
     Counter& forgotten;
 
     // The Runtime's thread only.
-    std::map<Question, std::vector<Asker*>> asked; ///< in a lane or being looked up, and who waits for it
+    std::map<Question, Pending> asked; ///< in a lane or being looked up, and who waits for it
     RememberedNames remembered{remembered_max};
 
     std::mutex mutex; ///< of everything below
@@ -148,17 +152,17 @@ class Resolver::Ticket {
 public:
     Ticket(State& state, const Question& question, State::Asker& asker)
         : state_(state), question_(question), asker_(asker) {
-        state_.asked.at(question_).push_back(&asker_);
+        state_.asked.at(question_).askers.push_back(&asker_);
     }
     Ticket(const Ticket&) = delete;
     Ticket& operator=(const Ticket&) = delete;
     ~Ticket() {
         const auto asked = state_.asked.find(question_);
         if (asked == state_.asked.end()) return;
-        std::erase(asked->second, &asker_);
+        std::erase(asked->second.askers, &asker_);
         // A known name waits on, since who asked has its last addresses. Strangers could fill their lane with
         // names for which nobody waits any more.
-        if (question_.by != NamedBy::Stranger || !asked->second.empty()) return;
+        if (question_.by != NamedBy::Stranger || !asked->second.askers.empty()) return;
         const std::lock_guard lock(state_.mutex);
         if (std::erase(state_.strangers_names.queue, question_) != 0) state_.asked.erase(asked);
     }
@@ -206,7 +210,7 @@ result<void> Resolver::ask(const std::shared_ptr<State>& state, const Question& 
             return started;
         }
     }
-    state->asked.try_emplace(question);
+    state->asked.try_emplace(question, State::Pending{state->runtime->monotonic_now(), {}});
     state->names.add();
     state->changed.notify_all();
     return {};
@@ -277,9 +281,14 @@ Task<Resolver::Addresses> Resolver::resolve(std::string host, std::uint16_t port
         co_return Error{Errc::cancelled, "resolve", {}, {}};
 
     const std::shared_ptr<State> state = state_;
-    if (state->remembered.find(host))
-        deadline = std::min(deadline, state->runtime->monotonic_now() + patience);
     Question question{host, by};
+    if (state->remembered.find(host)) {
+        // Patience counts from the start of the lookup, so one that hangs delays no later caller.
+        const auto pending = state->asked.find(question);
+        const Instant since =
+            pending == state->asked.end() ? state->runtime->monotonic_now() : pending->second.since;
+        deadline = std::min(deadline, since + patience);
+    }
     auto fresh = look_up(state, std::move(question), deadline);
     auto found = co_await std::move(fresh);
     if (!found && found.error() != Errc::cancelled) {

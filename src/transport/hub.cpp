@@ -198,6 +198,10 @@ std::vector<std::shared_ptr<LiveLink>> Hub::mute_links(const UniqueAddress& peer
     return links;
 }
 
+bool Hub::is_connected(const UniqueAddress& peer) {
+    return std::ranges::any_of(links_of(peer), [](const auto& link) { return link->is_open(); });
+}
+
 void Hub::peer_stops(const UniqueAddress& node) {
     if (const auto there = table_.find(node.address())) there->resident().stops(node);
 }
@@ -227,6 +231,7 @@ void Hub::note_quarantine(const UniqueAddress& node, bool harmless) {
 void Hub::expect(const UniqueAddress& node) {
     if (quarantine_of(node) != Quarantined::No) return;
     if (const auto there = table_.find(node.address())) there->expect(node);
+    names_.add(node);
 }
 
 void Hub::renew_incarnation(Uid uid) {
@@ -253,6 +258,7 @@ void Hub::shutdown(Instant deadline, UniqueFunction<void()> done) {
     acceptor_.close_listener();
     claims_.stop();
     renewal_.stop();
+    names_.stop();
     table_.close();
     for (const auto& association : table_.all()) {
         association->shut_down();
@@ -276,6 +282,7 @@ net::Task<void> Hub::finish(std::shared_ptr<Hub> hub, Instant deadline, UniqueFu
     };
     const net::TimerId timer = hub->runtime.schedule(deadline, std::move(late));
     co_await hub->claims_.join();
+    co_await hub->names_.join();
     co_await hub->tasks.join();
     hub->runtime.cancel(timer);
     hub->tasks.cancel(); // nothing starts any more
@@ -322,6 +329,7 @@ void Hub::abandon() {
     leave_neighbours();
     claims_.stop();
     renewal_.stop();
+    names_.stop();
     table_.close();
     for (const auto& association : table_.all()) association->shut_down();
     drop_all();
@@ -335,6 +343,7 @@ void Hub::abandon() {
 
 net::Task<void> Hub::outlive(std::shared_ptr<Hub> hub) {
     co_await hub->claims_.join();
+    co_await hub->names_.join();
     co_await hub->tasks.join();
 }
 

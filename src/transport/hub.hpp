@@ -9,6 +9,7 @@
 #include "transport/connecting/acceptor.hpp"
 #include "transport/connecting/claim_check.hpp"
 #include "transport/connecting/link_renewal.hpp"
+#include "transport/connecting/name_prefetch.hpp"
 #include "transport/connecting/same_host.hpp"
 #include <chrono>
 #include <memory>
@@ -92,6 +93,7 @@ private:
 
     void answered_at_its_address(const UniqueAddress& node) override;
     std::vector<std::shared_ptr<LiveLink>> mute_links(const UniqueAddress& peer, Instant since) override;
+    bool is_connected(const UniqueAddress& peer) override;
 
     void runs(Association& association) override { table_.runs(association); }
     void rests(Association& association) override { table_.rests(association); }
@@ -119,6 +121,7 @@ private:
     AssociationTable table_{*this, association_services_};
     MessageRoutes routes_{*this, table_, acceptor_};
     LinkRenewal renewal_{*this};
+    NamePrefetch names_{*this};
     std::shared_ptr<Neighbours> neighbours_; ///< from start() until drop_all()
     bool abandoned_ = false;
 };

@@ -14,7 +14,7 @@ muster_transport_sources = files(
   'receiving/lane_delivery.cpp', 'receiving/receive_budget.cpp', 'receiving/session_input.cpp',
   'receiving/tell_delivery.cpp',
   'connecting/acceptor.cpp', 'connecting/claim_check.cpp', 'connecting/connections.cpp', 'connecting/dialler.cpp',
-  'connecting/callback_reader.cpp',
+  'connecting/callback_reader.cpp', 'connecting/name_prefetch.cpp',
   'connecting/greeting.cpp', 'connecting/live_link.cpp', 'connecting/same_host.cpp', 'connecting/side_channel.cpp',
   'association/association.cpp', 'association/association_table.cpp', 'association/link_writer.cpp',
   'association/loopback.cpp', 'association/message_routes.cpp', 'association/stream_watch.cpp',

@@ -204,6 +204,25 @@ TEST_P(ResolverOfItsOwn, ANameKeepsItsAddressesWhileLookupsFail) {
     run(body());
 }
 
+TEST_P(ResolverOfItsOwn, ALookupThatHangsDelaysNoLaterCaller) {
+    auto body = [&]() -> Task<void> {
+        for (const bool stuck : {false, true}) {
+            server_->get_stuck(stuck);
+            auto found = co_await resolver().resolve("slow", 80, Instant::max());
+            EXPECT_TRUE(found.has_value());
+        }
+        constexpr int callers = 20;
+        const Instant began = runtime().monotonic_now();
+        for (int i = 0; i < callers; ++i) {
+            auto found = co_await resolver().resolve("slow", 80, Instant::max());
+            EXPECT_TRUE(found.has_value());
+        }
+        EXPECT_LT(runtime().monotonic_now() - began, callers * Resolver::patience);
+        server_->get_stuck(false);
+    };
+    run(body());
+}
+
 TEST_P(ResolverOfItsOwn, AllWhoAskForANameShareOneLookup) {
     auto body = [&]() -> Task<void> {
         TaskGroup group(runtime());

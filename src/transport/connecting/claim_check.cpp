@@ -75,7 +75,15 @@ net::Task<void> ClaimCheck::dial_once(std::shared_ptr<Context> keep, UniqueAddre
     --probes_;
     if (stopped_ || keep->cancelled()) co_return;
     if (answer.from) observer_.answered_at_its_address(*answer.from);
-    if (answer.is_refused) context_.reporter.link(node, LinkEvent::ReconnectRefused);
+    if (answer.is_refused) {
+        // A firewall may refuse new connections to a live peer, and the report would fail all asks to it.
+        if (observer_.is_connected(node)) {
+            auto listened = co_await context_.runtime.sleep_for(context_.stretched(word_awaited));
+            if (!listened || stopped_ || keep->cancelled()) co_return;
+            if (observer_.is_connected(node) && observer_.mute_links(node, began).empty()) co_return;
+        }
+        context_.reporter.link(node, LinkEvent::ReconnectRefused);
+    }
     if (answer.from != node || observer_.mute_links(node, began).empty()) co_return;
     auto waited = co_await context_.runtime.sleep_for(context_.stretched(word_awaited));
     if (!waited || stopped_ || keep->cancelled()) co_return;

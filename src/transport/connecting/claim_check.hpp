@@ -22,6 +22,7 @@ public:
     virtual void answered_at_its_address(const UniqueAddress& node) = 0;
     /// The links with `peer` on which nothing comes from it, as of `since` (Link::is_mute).
     virtual std::vector<std::shared_ptr<LiveLink>> mute_links(const UniqueAddress& peer, Instant since) = 0;
+    virtual bool is_connected(const UniqueAddress& peer) = 0;
 
 protected:
     ~ClaimObserver() = default;
@@ -48,7 +49,7 @@ public:
     /// as `node` without living there is told so.
     void prove(const UniqueAddress& node);
     /// Dials `node`'s address once, besides all questions. The reporter then says ReconnectRefused of it, or
-    /// who answered.
+    /// who answered. A refusal is not reported if `node` still sends on an open link.
     void probe(const UniqueAddress& node);
     /// Dials `address` once for a handshake that is silent. The observer learns who answered. False: too many
     /// are under way, the dial budget is spent, or none can be made.

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Looks up the host name of each member when it joins (runtime.md, DNS). The Runtime keeps the last answer,
+/// so the first dial to a member succeeds even if the name server has failed in the meantime.
+#include "transport/common/context.hpp"
+#include <memory>
+#include <muster/net/task_group.hpp>
+#include <set>
+
+namespace muster::transport {
+
+/// Runs one lookup at a time, which leaves the resolver's other threads to dials. Runtime's thread.
+class NamePrefetch {
+public:
+    /// Of each set below. As many names as the resolver keeps.
+    static constexpr std::size_t members_max = 4096;
+    /// A name without an address is tried again after this time, while its address is a member's or a seed's.
+    static constexpr std::chrono::seconds retry_after{30};
+
+    explicit NamePrefetch(Context& context);
+
+    /// Once for each incarnation, because a restart may move a name. Ignores literal addresses.
+    void add(const UniqueAddress& member);
+    void stop();
+    net::Task<void> join() { return lookups_.join(); }
+
+private:
+    void start_lookups();
+    void retry();
+    net::Task<void> look_up_waiting(std::shared_ptr<Context> keep);
+
+    Context& context_;
+    std::set<UniqueAddress> added_; ///< emptied when full, which only repeats some lookups
+    std::set<Address> waiting_; ///< when it and failed_ are full together, a member is counted and skipped
+    std::set<Address> failed_;
+    DeadlineTimer retry_timer_;
+    net::TaskGroup lookups_;
+    bool is_running_ = false;
+};
+
+} // namespace muster::transport
