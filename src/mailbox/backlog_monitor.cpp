@@ -150,6 +150,9 @@ std::string BacklogMonitor::problems_json() const {
         kind.rest.name = fmt::format("{} more", kind.queues - shown_max);
         put(backlog_problem(kind.rest, "on " + address_, words_of(which).weight - 0.5));
     }
+    if (!dial_problem_.empty()) // a cause, so it weighs as much as a store that is unavailable
+        put(fmt::format(R"({{"cause":"New connections fail","weight":1e9,"name":"network","text":{}}})",
+                        backlog_json_string(dial_problem_)));
     return fmt::format(R"({{"problems":[{}]}})", rows);
 }
 

@@ -34,6 +34,8 @@ public:
     // The node's loop.
     /// For a queue whose owner has a timer, and samples it at least once in a tick_interval.
     void add(Backlog sample);
+    /// Why tells to members without a connection wait, for problems_json(). Empty: new connections work.
+    void set_dial_problem(std::string text) noexcept { dial_problem_ = std::move(text); }
     /// This node's report for /cluster/activity: an object with the table "problems".
     std::string problems_json() const;
     /// Takes this node's share out of the gauges.
@@ -55,6 +57,7 @@ private:
     // The node's loop.
     std::vector<Probe> probes_;
     BacklogTable table_;
+    std::string dial_problem_;
     /// The nodes of a Runtime share its gauges, so each adds its own changes.
     std::int64_t gauged_queues_ = 0;
     std::int64_t gauged_bytes_ = 0;

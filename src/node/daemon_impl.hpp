@@ -234,6 +234,7 @@ private:
     void publish_stats();
     void measure_tombstones();
     void measure_identity();
+    void report_failing_dials();
     void measure_convergence(const std::vector<ClusterEvent>& events);
 
     // --- daemon_tasks.cpp: the coroutines that wait

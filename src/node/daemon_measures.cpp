@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a node tells of its state by metrics (metrics.md).
 #include "daemon_impl.hpp"
+#include <fmt/format.h>
+#include <muster/cluster/failure/heartbeat_monitor.hpp>
 
 namespace muster {
 
@@ -24,6 +26,17 @@ void Daemon::measure_identity() {
     if (!id) return;
     // Prometheus stores a double, which holds 53 bits exactly.
     runtime_.metrics().gauge("cluster.identity").set(static_cast<std::int64_t>(id->number >> 11U));
+}
+
+void Daemon::report_failing_dials() {
+    const std::vector<UniqueAddress>& members = core_.heartbeats().undialable();
+    std::string text;
+    if (!members.empty())
+        text = fmt::format("{} cannot dial {} of the members whose heartbeats it receives, such as {}; check "
+                           "DNS, firewall rules, the connection tracking table and the limit of open files",
+                           core_.self().address().host_port(), members.size(),
+                           members.front().address().host_port());
+    messaging().port()->backlogs->set_dial_problem(std::move(text));
 }
 
 void Daemon::measure_convergence(const std::vector<ClusterEvent>& events) {

@@ -89,6 +89,7 @@ TickSchedule Daemon::tick_schedule() {
     schedule.add(start + join_tick_interval(), [this] {
         if (!core_.is_joined()) feed([&](const Now& now, Effects& out) { core_.tick_join(now, out); });
         measure_identity();
+        report_failing_dials();
         loop_monitor_.sample();
         return join_tick_interval();
     });

@@ -28,6 +28,9 @@ ask_allocation_tests = executable('muster-ask-allocation-tests',
   objects: muster_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_node, muster_runtime, gtest, threads])
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
 test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
+test('failing-dials', executable('muster-failing-dials-tests', files('failing_dials_test.cpp'), objects: world_objects,
+    cpp_args: test_args, dependencies: [node_world, muster_runtime, gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'node', timeout: 600)
 # Tests of the ownership lease: its values, and whole nodes in the simulated world.
 ownership_tests = executable('muster-ownership-tests',
   files('ownership/fallback_test.cpp', 'ownership/lease_test.cpp', 'ownership/values_test.cpp'),

@@ -3,6 +3,7 @@
 /// The wiring of ClusterCore: which subject is asked in which order, and what follows from its answer. It has
 /// no state but its subjects'; they are classes of their own (architecture.md, The rooms of the core).
 #include "admission.hpp"
+#include "control_probes.hpp"
 #include "core_state.hpp"
 #include "dial_budget.hpp"
 #include "eager_gossip.hpp"
@@ -23,6 +24,7 @@
 #include "quarantine.hpp"
 #include "reaper.hpp"
 #include "record_batch.hpp"
+#include "second_opinion.hpp"
 #include "settling.hpp"
 #include "split_watch.hpp"
 #include "tombstones.hpp"
@@ -153,6 +155,8 @@ struct ClusterCore::Impl {
     void say_who_is_silent(const Now& now, Effects& out);
     void on_record_batch_timer(const Now& now, Effects& out);
     bool may_accuse() const;
+    /// Records what the detectors say, except for the members that the control probes excuse.
+    void record_detectors(const Now& now, Effects& out);
     /// Lets heartbeats, quarantines and bookkeeping follow what was just published.
     void follow_events(const std::vector<ClusterEvent>& events, const Now& now, Effects& out);
     void on_removed(const UniqueAddress& node, MemberStatus previous, Effects& out);
@@ -203,6 +207,8 @@ struct ClusterCore::Impl {
     Evidence evidence{core, links, heartbeats};
     FailureReports reports{core, links, evidence};
     Prober prober{core, links, heartbeats, *health, dials};
+    ControlProbes controls{core, links, heartbeats, *health};
+    SecondOpinion second_opinion{core, links, heartbeats};
     PeerBooks books;
     KnownVersions versions;
     GossipSender sender{core, books, versions};

@@ -59,7 +59,7 @@ std::vector<Member> NonVotingWatch::lost_members(Instant now) {
     return lost;
 }
 
-std::optional<std::string> NonVotingWatch::cut_off(Instant now) {
+std::optional<std::string> NonVotingWatch::cut_off(Instant now, const std::vector<UniqueAddress>& excused) {
     const MembershipState& state = *core_.membership();
     const Reachability records = state.dc_reach_excl_downed();
     bool has_voter = false;
@@ -71,7 +71,7 @@ std::optional<std::string> NonVotingWatch::cut_off(Instant now) {
             continue;
         has_voter = true;
         const UniqueAddress& node = member.unique_address();
-        if (!heartbeats_.is_watched(node)) continue;
+        if (!heartbeats_.is_watched(node) || std::ranges::binary_search(excused, node)) continue;
         ++monitored;
         if (heartbeats_.is_available(member, now)) continue;
         silent.push_back(node);

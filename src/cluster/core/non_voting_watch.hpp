@@ -26,7 +26,8 @@ public:
     /// On a voting member, at each leader tick: the non-voting members that a leader downs.
     std::vector<Member> lost_members(Instant now);
     /// On a non-voting member, at each leader tick: why it has to stop, if it has.
-    std::optional<std::string> cut_off(Instant now);
+    /// `excused`: the voting members whose silence proves nothing (§12.12), sorted.
+    std::optional<std::string> cut_off(Instant now, const std::vector<UniqueAddress>& excused);
 
 private:
     using Since = std::map<UniqueAddress, Instant>;

@@ -3,13 +3,14 @@
 
 #include "base/milliseconds.hpp"
 #include "emit.hpp"
+#include <algorithm>
 #include <string>
 #include <utility>
 
 namespace muster {
 
 std::optional<Reachability> reap(const CoreState& core, const HeartbeatMonitor& heartbeats, const Now& now,
-                                 Effects& out) {
+                                 Effects& out, std::span<const UniqueAddress> withheld) {
     const UniqueAddress& self = core.self();
     const Gossip& gossip = core.gossip();
     Reachability table = gossip.reachability();
@@ -17,6 +18,7 @@ std::optional<Reachability> reap(const CoreState& core, const HeartbeatMonitor& 
         const Member* m = gossip.find(node);
         if (m == nullptr || node == self || !table.is_reachable(self, node)) continue;
         if (heartbeats.mutual() != nullptr && core.membership()->is_unreachable_for_enough(node)) continue;
+        if (std::ranges::binary_search(withheld, node)) continue;
         table = table.unreachable(self, node);
         const bool expected = m->status() == MemberStatus::Exiting;
         count(out, "cluster.reaper.unreachable");

@@ -6,13 +6,15 @@
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <optional>
+#include <span>
 
 namespace muster {
 
 /// The table to install as a local change, with who is newly accused or taken back by `self`, counted and
-/// logged. nullopt: nothing changed. For a member that is not alone.
+/// logged. nullopt: nothing changed. For a member that is not alone. The members in `withheld`, which is
+/// sorted, get no new record.
 std::optional<Reachability> reap(const CoreState& core, const HeartbeatMonitor& heartbeats, const Now& now,
-                                 Effects& out);
+                                 Effects& out, std::span<const UniqueAddress> withheld = {});
 
 /// A node that has stalled has heard from nobody, so its next reaper round would accuse everybody.
 class ReaperGrace {

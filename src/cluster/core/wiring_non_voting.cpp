@@ -31,6 +31,7 @@ void ClusterCore::Impl::stop_as_cut_off(std::string reason, const Now& now, Effe
 
 void ClusterCore::Impl::tick_as_non_voting(const Now& now, Effects& out) {
     if (!is_member(self) || remove_unreachable.contains(self_status())) return;
+    controls.look({}, now, out);
     if (self_status() == MemberStatus::Leaving) {
         // No count depends on this step, so it need not wait for a leader.
         const bool begins = core.begin_exiting_tasks();
@@ -38,7 +39,7 @@ void ClusterCore::Impl::tick_as_non_voting(const Now& now, Effects& out) {
         change(gossip().update(std::span{&exiting, 1}), now, out);
         if (begins) run_exiting_tasks(out);
         sender.burst(out);
-    } else if (auto reason = non_voting.cut_off(now.monotonic)) {
+    } else if (auto reason = non_voting.cut_off(now.monotonic, controls.withheld())) {
         stop_as_cut_off(*std::move(reason), now, out);
     }
 }

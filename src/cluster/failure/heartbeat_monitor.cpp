@@ -222,6 +222,16 @@ bool HeartbeatMonitor::release(const UniqueAddress& node, Instant now) {
     return true;
 }
 
+void HeartbeatMonitor::ping(const UniqueAddress& node, const Now& now, Effects& out) {
+    if (!mutual_) {
+        // A ring ignores the reply to a Beat, so its detectors record no short interval.
+        out.emplace_back(effect::Send{Destination(node), Beat{self_, 1, 0, 0, true}});
+        return;
+    }
+    mutual_->ping(node, now.monotonic, out);
+    mutual_->arm(now, out);
+}
+
 void HeartbeatMonitor::mark_dead(const UniqueAddress& node) {
     if (mutual_) mutual_->mark_dead(node);
     if (own_.is_active(node))

@@ -98,7 +98,13 @@ TEST(SilenceWhereLinksHaveToBeMade, OfWhoWasNeverHeardIsPutDownToItsConnectionAt
     world.run_for(seconds{10});
     EXPECT_EQ(world.living_members().size(), 4U);
     EXPECT_TRUE(world.gossip(0).reachability().records().empty()) << world.describe();
-    world.run_for(seconds{10});
+    for (int second = 0; second < 10; ++second) {
+        world.run_for(seconds{1});
+        world.input(1, [&](ClusterCore& core, const Now& now, Effects& out) { // its control probes succeed
+            core.on_link(world.node(0).core->self(), LinkEvent::Answered, now, out);
+            core.on_link(world.node(2).core->self(), LinkEvent::Answered, now, out);
+        });
+    }
     EXPECT_FALSE(world.gossip(0).reachability().records().empty()) << "but not for ever";
 }
 

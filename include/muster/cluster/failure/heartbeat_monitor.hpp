@@ -17,6 +17,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace muster {
@@ -70,6 +71,13 @@ public:
     bool watch(const UniqueAddress& node, Instant now);
     /// Ends watch(), unless `node` has become a neighbour or ring receiver. False if nothing changed.
     bool release(const UniqueAddress& node, Instant now);
+
+    /// Sends any member an extra heartbeat, to which it replies at once.
+    void ping(const UniqueAddress& node, const Now& now, Effects& out);
+    /// The members whose heartbeats arrive although new connections to them fail, as of the last round of
+    /// control probes (protocol.md §12.12). In UniqueAddress order.
+    const std::vector<UniqueAddress>& undialable() const noexcept { return undialable_; }
+    void set_undialable(std::vector<UniqueAddress> nodes) noexcept { undialable_ = std::move(nodes); }
 
     /// protocol.md §12.7, for nodes this one monitors (is_active); others are ignored.
     void mark_dead(const UniqueAddress& node);
@@ -125,6 +133,7 @@ private:
     HeartbeatSender sender_;
     std::shared_ptr<LocalHealth> health_;
     std::optional<MutualHeartbeats> mutual_;
+    std::vector<UniqueAddress> undialable_;
     bool started_ = false;
     std::int64_t sequence_nr_ = 0;
     std::int64_t cross_sequence_nr_ = 0;

@@ -57,6 +57,8 @@ public:
 
     /// A node that is not monitored is available.
     bool is_available(const UniqueAddress& node) const noexcept;
+    /// Whether it has echoed a heartbeat since this node began to monitor it.
+    bool was_heard(const UniqueAddress& node) const noexcept;
     /// In UniqueAddress order.
     std::vector<UniqueAddress> unavailable() const;
     /// The neighbours, former ones that were silent and have not been heard since, and those of watch(). In
@@ -72,6 +74,9 @@ public:
     bool watch(const UniqueAddress& node, Instant now);
     /// Ends watch(), unless `node` has become a neighbour. False if it stays monitored, or was not.
     bool release(const UniqueAddress& node);
+
+    /// Sends any member a Beat that asks for a reply.
+    void ping(const UniqueAddress& node, Instant now, Effects& out);
 
     // --- evidence (protocol.md §12.7)
     void mark_dead(const UniqueAddress& node);
@@ -110,6 +115,7 @@ private:
         bool is_silent = false;    ///< confirmed
         bool is_dead = false;      ///< proven
         bool awaits_link = false;  ///< its first sign of life may take longer
+        bool was_heard = false;
 
         bool is_available() const noexcept { return !is_silent && !is_dead; }
     };

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Tests an accusation that only one member makes (protocol.md §12.12).
+///
+/// A member that accepts no new connection looks healthy to its monitors, whose connections are open. A
+/// single record about it looks like one broken link, which may cost the healthy end. So a few other members
+/// dial it too, and their records put the blame on it.
+#include "core_state.hpp"
+#include "peer_links.hpp"
+#include <map>
+#include <muster/cluster/failure/heartbeat_monitor.hpp>
+#include <muster/cluster/protocol/effects.hpp>
+#include <vector>
+
+namespace muster {
+
+class SecondOpinion {
+public:
+    /// How many of the members that do not monitor the accused one take part.
+    static constexpr std::size_t members_max = 16;
+
+    SecondOpinion(const CoreState& core, const PeerLinks& links, HeartbeatMonitor& heartbeats) noexcept
+        : core_(core), links_(links), heartbeats_(heartbeats) {}
+
+    /// At each round of the reaper: monitors the disputed members on demand.
+    void look(Instant now, Effects& out);
+    /// The members that exactly one other has accused for alone-after, as of look(). Sorted.
+    const std::vector<UniqueAddress>& disputed() const noexcept { return disputed_; }
+
+private:
+    bool takes_part(const UniqueAddress& accused) const;
+
+    const CoreState& core_;
+    const PeerLinks& links_;
+    HeartbeatMonitor& heartbeats_;
+    std::map<UniqueAddress, Instant> accused_since_; ///< the members with exactly one accuser
+    std::vector<UniqueAddress> disputed_;
+};
+
+} // namespace muster
