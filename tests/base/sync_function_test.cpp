@@ -3,7 +3,6 @@
 #include <muster/sync_function.hpp>
 
 #include <gtest/gtest.h>
-#include <muster/unique_function.hpp>
 
 namespace {
 
@@ -27,7 +26,9 @@ ScheduledTask schedule_task(std::coroutine_handle<>& /*scheduled*/) { co_return;
 
 TEST(CoroutineCheck, AcceptsATaskThatTheProgramSchedules) {
     std::coroutine_handle<> scheduled;
-    muster::UniqueFunction<void()> callback = [&scheduled] { return schedule_task(scheduled); };
+    const auto schedule = [&scheduled] { return schedule_task(scheduled); };
+    muster::detail::refuse_coroutine<decltype(schedule)>();
+    const muster::SyncFunction<void()> callback = schedule;
     callback();
     ASSERT_TRUE(scheduled);
     scheduled.resume();

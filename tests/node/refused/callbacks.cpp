@@ -29,13 +29,12 @@ struct Broker : Actor<Broker, Quote> {
 };
 constexpr std::chrono::seconds patience{1};
 
-void handlers(Node& node, Topics& topics, const Topics::SharedMailbox& mailbox) {
+void handlers(Node& node, Topics& topics) {
     (void)node.receive("/a", COROUTINE(const Delivery&));
     (void)node.receive("/a", COROUTINE(const Delivery&), on_worker());
     (void)node.dispatcher().receive("/a", COROUTINE(const auto&));
     (void)topics.subscribe("a", COROUTINE(const Delivery&));
     (void)topics.subscribe("a", COROUTINE(const Delivery&), on_worker());
-    (void)mailbox.subscribe("a", COROUTINE(const Delivery&));
 }
 
 void callbacks(Node& node, const ActorAddress& to) {
