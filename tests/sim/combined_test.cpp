@@ -77,6 +77,44 @@ TEST(CombinedScenario, ARolloutToNewAddressesReplacesEveryNodeBesideAllWorkloads
         EXPECT_NE(scene.find(line), std::string::npos) << line;
 }
 
+Scenario with_crash_loop(Duration length) {
+    Scenario s = orchestrated({{.at = 15s,
+                                .kind = Kind::CrashLoop,
+                                .nodes = {4},
+                                .others = {},
+                                .length = length,
+                                .amount = Duration{8s}.count(),
+                                .new_address = true}});
+    s.fault_time = length + 20s;
+    s.tells_per_second = 0;
+    return s;
+}
+
+TEST(CombinedScenario, ACrashLoopOfTenMinutesCostsNoMemberAndKeepsNoShardAway) {
+    Scenario s = with_crash_loop(10min);
+    s.bank = Scenario::Bank{};
+    const Outcome outcome = run(s);
+    EXPECT_EQ(outcome.broken, std::nullopt) << outcome.detail;
+}
+
+TEST(CombinedScenario, CatchesDeadMembersThatStayAndShardsWithoutAnOwner) {
+    Scenario s = with_crash_loop(2min);
+    s.unstable_guard = false; // each crash then puts the verdict off
+    EXPECT_EQ(run(s).broken, "dead-not-removed");
+    s.bank = Scenario::Bank{};
+    EXPECT_EQ(run(s).broken, "shard-ownerless");
+}
+
+TEST(CombinedScenario, CatchesAHealthyMemberThatIsDowned) {
+    Scenario s = orchestrated(
+        {{15s, Kind::Partition, {5, 6, 7}, {3, 4}, 60s, 0}, {15s, Kind::Start, {5, 6, 7}, {}, {}, 0}});
+    s.nodes = 8;
+    s.fault_time = 80s;
+    EXPECT_EQ(run(s).broken, std::nullopt);
+    s.fast_failover = true; // without an electorate, newcomers need not prove themselves
+    EXPECT_EQ(run(s).broken, "healthy-downed");
+}
+
 TEST(CombinedScenario, TheFaultsOfAnOrchestratorNeedOne) {
     Scenario s = orchestrated({{15s, Kind::Rollout, {3}, {}, 1s, 0}});
     s.orchestrated = false;
@@ -92,10 +130,11 @@ TEST(ServiceExcuses, CoverOnlyTheNodesOfAFaultWhileAMajorityIsLeftAndExpire) {
 
     excuses.meet({0s, Kind::Partition, {3, 4}, {}, 1s, 0});
     EXPECT_TRUE(excuses.is_at_risk(4));
+    EXPECT_FALSE(excuses.may_be_downed(4)) << "the cut is brief";
     EXPECT_FALSE(excuses.is_at_risk(0));
     EXPECT_EQ(excuses.ownerless_max(world.now()), 45s);
     excuses.meet({0s, Kind::Crash, {2}, {}, 1s, 0});
-    EXPECT_TRUE(excuses.is_at_risk(0));
+    EXPECT_TRUE(excuses.may_be_downed(0));
 
     world.run_for(1s + recovery_time(s));
     EXPECT_TRUE(excuses.must_serve(0) && excuses.must_serve(4));

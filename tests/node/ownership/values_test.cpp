@@ -33,12 +33,25 @@ protected:
         return {node(i), status, {std::string{detail::failover_role}}, age};
     }
     void publish(const std::vector<ClusterEvent>& events) {
-        auto gossip = Gossip::from_parts(members_, {}, {}, {}, {});
+        auto gossip = Gossip::from_parts(members_, {}, accusations, {}, {});
         auto state = std::make_shared<const MembershipState>(
             node(0), "default", std::make_shared<const Gossip>(std::move(gossip).value()));
         model_ = SbrModel::from_state(*state);
         model_.count_downed();
+        model_.set_electorate(mandate_.electorate);
         protocol.on_published(std::move(state), events, converges, &model_, now);
+    }
+    /// Makes the next version of the electorate, in which `nodes` have `status`.
+    void decree(const std::vector<std::size_t>& nodes, ElectorStatus status) {
+        SbrDecree change{node(0)};
+        for (const std::size_t i : nodes) change.entries.push_back({node(i), status});
+        mandate_ = {.electorate = std::make_shared<const SbrElectorate>(mandate_.electorate->after(change))};
+        model_.set_electorate(mandate_.electorate);
+        protocol.on_mandate(mandate_, now);
+    }
+    void accept_decree() {
+        mandate_.has_accepted_decree = true;
+        protocol.on_mandate(mandate_, now);
     }
     void down(std::size_t i) {
         std::ranges::replace(members_, member(i, MemberStatus::Up), member(i, MemberStatus::Down));
@@ -96,11 +109,13 @@ protected:
 
     Instant now{};
     bool converges = true;
+    Reachability accusations;
     std::vector<std::size_t> elders; ///< older than member 0
     Protocol protocol;
 
 private:
     std::vector<Member> members_;
+    LeaderMandate mandate_;
     SbrModel model_{node(0), "default"};
     std::uint64_t epoch_ = 0;
 };
@@ -111,6 +126,85 @@ TEST_F(OwnershipProtocol, GrantsNothingToADownMemberANonMemberOrForAnotherIncarn
     down(4);
     EXPECT_TRUE(receive(4, {.kind = Kind::Renew}).empty());
     EXPECT_TRUE(receive(7, {.kind = Kind::Renew}).empty());
+}
+
+/// All five members are the electors of version 1, and the gossip never converges.
+class OwnershipWithElectorate : public OwnershipProtocol {
+protected:
+    OwnershipWithElectorate() {
+        decree({0, 1, 2, 3, 4}, ElectorStatus::Voting);
+        now += 1h;
+        converges = false;
+    }
+    /// Member 4 is voted down while member 3 is silent, and this node takes over.
+    void take_over_from(std::vector<UniqueAddress> holders) {
+        decree({4}, ElectorStatus::Down);
+        accusations = accusations.unreachable(node(0), node(3));
+        remove({4});
+        protocol.add_call({.id = 1, .takes_over = true, .scope = Claims::Scope{std::move(holders), now}});
+    }
+    /// Whether the takeover is complete once `members` have granted its claim.
+    bool completes_with(const std::vector<std::size_t>& members) {
+        protocol.advance({now, {}});
+        const std::uint64_t epoch = protocol.take_outbox(now).at(0).message.epoch;
+        for (const std::size_t i : members) receive(i, {.kind = Kind::ClaimGranted, .epoch = epoch});
+        return protocol.advance({now, {}}).value_or(Claims::Progress{}).epoch != 0;
+    }
+};
+
+TEST_F(OwnershipWithElectorate, AGrantCountsForNoVersionThatItsGrantorHasVotedToEnd) {
+    EXPECT_EQ(receive(1, {.kind = Kind::Renew}).at(0).message.electorate, 1U);
+    accept_decree();
+    const std::string bytes = receive(1, {.kind = Kind::Renew}).at(0).message.encode();
+    EXPECT_EQ(Message::decode(std::as_bytes(std::span{bytes})).value_or(Message{}).electorate, 2U);
+}
+
+TEST_F(OwnershipWithElectorate, AHolderCountsAGrantOnlyOnceItHasThatVersion) {
+    protocol.set_wanted(true, now);
+    for (const std::size_t i : {1, 2, 3}) receive(i, {.kind = Kind::Grant, .asked_at = now, .electorate = 2});
+    EXPECT_EQ(protocol.valid_until(), Instant::min());
+    decree({4}, ElectorStatus::Leaving);
+    EXPECT_EQ(protocol.valid_until(), now + lease_length);
+}
+
+TEST_F(OwnershipWithElectorate, ADownEntryEndsTheGrantsBeforeTheGossipHasIt) {
+    decree({4}, ElectorStatus::Down);
+    EXPECT_TRUE(receive(4, {.kind = Kind::Renew}).empty());
+    EXPECT_TRUE(receive(4, {.kind = Kind::RelayRenew}).empty());
+}
+
+TEST_F(OwnershipWithElectorate, ARemovedQuorumOfAnEarlierVersionCostsOneGrantLength) {
+    decree({2, 3, 4}, ElectorStatus::Leaving);
+    decree({2, 3, 4}, ElectorStatus::Down);
+    remove({2, 3, 4});
+    EXPECT_EQ(wait(), grant_length);
+}
+
+TEST_F(OwnershipWithElectorate, AQuorumThatAnOperatorDownsCostsTheMargin) {
+    decree({2, 3, 4}, ElectorStatus::Down);
+    remove({2, 3, 4});
+    EXPECT_EQ(wait(), margin);
+}
+
+TEST_F(OwnershipWithElectorate, ATakeoverNeedsOnlyAQuorumOnceTheLeasesHaveRunOut) {
+    take_over_from({});
+    now += grant_length - 1ms;
+    EXPECT_FALSE(completes_with({1, 2}));
+    now += 1ms;
+    EXPECT_TRUE(completes_with({1, 2}));
+}
+
+TEST_F(OwnershipWithElectorate, ATakeoverWaitsForASilentMemberThatMayHoldItsWork) {
+    take_over_from({node(3)});
+    now += 1min;
+    EXPECT_FALSE(completes_with({1, 2}));
+}
+
+TEST_F(OwnershipWithElectorate, ANodeThatIsCutOffCompletesNoTakeover) {
+    accusations = accusations.unreachable(node(0), node(1)).unreachable(node(0), node(2));
+    take_over_from({});
+    now += 1min;
+    EXPECT_FALSE(completes_with({}));
 }
 
 class OwnershipUnderKeepOldest : public OwnershipProtocol {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "excuses.hpp"
 
+#include "../promises.hpp"
 #include <algorithm>
 
 namespace muster::sim {
@@ -13,10 +14,27 @@ constexpr Duration graceful_hand_over_max = 5s;
 constexpr Duration early_takeover_max = 6500ms;
 /// From the restart at the same address, which proves that the predecessor has ended.
 constexpr Duration takeover_after_restart_max = 10s;
+constexpr std::int64_t harmless_loss_permille = 50;
+constexpr Duration harmless_delay = 100ms;
 
 } // namespace
 
+bool Excuses::costs_no_member(const Fault& fault) const {
+    const Duration tolerated =
+        s_.failover_after != 0s ? spared_by_early_verdicts(s_) : s_.stable_after - outage_headroom;
+    switch (fault.kind) {
+    case Fault::Kind::Pause:
+    case Fault::Kind::Partition: return fault.length <= tolerated;
+    case Fault::Kind::Lossy: return fault.amount <= harmless_loss_permille;
+    case Fault::Kind::Slow: return Duration{fault.amount} <= harmless_delay;
+    default: return false;
+    }
+}
+
 void Excuses::meet(const Fault& fault) {
+    is_harmless_ = world_.now() >= calm_from_ && costs_no_member(fault);
+    calm_from_ = std::max(calm_from_, world_.now() + fault.length + recovery_time(s_));
+
     using enum Fault::Kind;
     switch (fault.kind) {
     case Start:
@@ -61,7 +79,8 @@ void Excuses::meet_outage(const Fault& fault) {
     if (std::ranges::all_of(fault.nodes, [this](std::size_t node) { return world_[node].lives == 0; }))
         return;
     extend(at_risk_, fault.others, fault.length);
-    extend(absent_, fault.others, fault.length);
+    // One broken link costs only one of its ends.
+    if (fault.others.size() > 1) extend(absent_, fault.others, fault.length);
     lose(fault.nodes, fault.length);
 }
 

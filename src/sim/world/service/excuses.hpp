@@ -21,8 +21,10 @@ public:
     void meet(const Fault& fault);
 
     std::size_t center_of(std::size_t node) const { return replicas_.replica_on(node) % s_.data_centers; }
-    /// Whether the node may be downed now.
+    /// Whether the node may fail to serve now.
     bool is_at_risk(std::size_t node) const;
+    /// The same, unless the only recent fault is one that costs no member.
+    bool may_be_downed(std::size_t node) const { return !is_harmless_ && is_at_risk(node); }
     /// Whether the data center may be unable to decide now.
     bool may_lack_quorum(std::size_t center) const;
     /// Whether the node is Up, and must exchange messages with every other such node.
@@ -40,6 +42,7 @@ private:
     bool holds(const Expiries& expiries, std::size_t key) const;
     void extend(Expiries& expiries, const std::vector<std::size_t>& keys, Duration fault_length);
     void allow_takeover(Duration fault_length, Duration takes);
+    bool costs_no_member(const Fault& fault) const;
     void meet_outage(const Fault& fault);
     void lose(const std::vector<std::size_t>& nodes, Duration fault_length);
     void lose_quorum(std::size_t center, Duration fault_length);
@@ -49,6 +52,8 @@ private:
     World& world_;
     const Scenario& s_;
     const Replicas& replicas_;
+    Instant calm_from_ = Instant::min(); ///< all faults so far are over, and so is the recovery
+    bool is_harmless_ = false;
     Expiries at_risk_;                ///< by machine
     Expiries absent_;                 ///< by machine: it may count against a quorum
     Expiries undialable_;             ///< by machine

@@ -20,7 +20,7 @@ std::shared_ptr<void> MemberWorkload::start(std::size_t node) {
 
 void MemberWorkload::check_end(std::size_t node) {
     if (is_finished_ || world_[node].end != End::Stopped) return;
-    if (leavers_.contains(node) || excuses_.is_at_risk(node)) return;
+    if (leavers_.contains(node) || excuses_.may_be_downed(node)) return;
     world_.checker().report(
         "healthy-downed", fmt::format("node {} stopped ({})", node, to_string(world_[node].reason.value())));
 }
