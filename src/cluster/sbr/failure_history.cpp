@@ -75,10 +75,12 @@ void FailureHistory::observe_records(const Reachability& table, Instant now) {
     std::ranges::set_symmetric_difference(before, standing_, std::back_inserter(changed));
     for (const Suspicion& record : changed) {
         RecordAge& age = ages_[record];
-        if (sorted_contains(before, record))
-            age.earlier += now - age.changed;
-        else if (now - age.changed > WithdrawnSuspicions::remembered)
+        if (sorted_contains(before, record)) {
+            age.last_span = now - age.changed;
+            age.earlier += age.last_span;
+        } else if (now - age.changed > WithdrawnSuspicions::remembered) {
             age.earlier = {};
+        }
         age.changed = now;
     }
 }
@@ -91,6 +93,18 @@ void FailureHistory::forget_withdrawn() {
 bool FailureHistory::is_lasting(const Suspicion& standing, const Times& times) const {
     const RecordAge& age = ages_.at(standing);
     return age.earlier + (times.now - age.changed) >= times.stable_after;
+}
+
+/// Links that no minority explains cost nobody. They heal one by one, and the last few must cost nobody
+/// either.
+bool FailureHistory::is_healing(const SbrModel& model, const Times& times) const {
+    return model.electorate() && std::ranges::any_of(ages_, [&](const auto& item) {
+               const auto& [record, age] = item;
+               return age.last_span >= times.stable_after &&
+                      times.now - age.changed < times.stable_after / 2 &&
+                      !sorted_contains(standing_, record) && model.find(record.observer) != nullptr &&
+                      model.find(record.subject) != nullptr;
+           });
 }
 
 FailureHistory::Contact FailureHistory::contact_with(const Absence& absence,
@@ -162,7 +176,7 @@ DowningGrounds FailureHistory::grounds(const SbrModel& model, const Times& times
             grounds.has_new_links = true;
         has_lasting_link = has_lasting_link || lasts;
     }
-    if (!has_lasting_link && !grounds.broken_links.empty()) {
+    if (!grounds.broken_links.empty() && (!has_lasting_link || is_healing(model, times))) {
         grounds.broken_links.clear();
         grounds.has_new_links = true;
     }

@@ -65,8 +65,9 @@ private:
     };
     enum class Contact : std::uint8_t { Silent, Uncertain, Heard };
     struct RecordAge {
-        Duration earlier{}; ///< for which it stood before `changed`
-        Instant changed{};  ///< when it was last written or withdrawn
+        Duration earlier{};   ///< for which it stood before `changed`
+        Instant changed{};    ///< when it was last written or withdrawn
+        Duration last_span{}; ///< for which it stood before its last withdrawal
     };
     /// The standing records of witnesses about one member.
     struct Testimony {
@@ -77,6 +78,7 @@ private:
     void observe_records(const Reachability& table, Instant now);
     void forget_withdrawn();
     bool is_lasting(const Suspicion& standing, const Times& times) const;
+    bool is_healing(const SbrModel& model, const Times& times) const;
     static Contact contact_with(const Absence& absence, std::optional<Instant> accused_again,
                                 bool is_informed, const Times& times);
     static bool is_lost(const Absence& absence, Testimony testimony, const Times& times);
