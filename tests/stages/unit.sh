@@ -5,7 +5,7 @@
 stage_build() { need default; }
 
 # Exhaustive searches, programs that must not compile, and the tests that the stage threads is for.
-long_suites='core-schedules|vote-model|.*-enumeration|.*-refused.*|threads'
+long_suites='core-schedules|.*-model|.*-enumeration|.*-refused.*|threads'
 
 stage_unit() {
     local skipped=timeline-browser

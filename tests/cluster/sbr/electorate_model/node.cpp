@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node.hpp"
+
+#include "cluster/core/mandate.hpp"
+#include <muster/cluster/state/changes.hpp>
+
+namespace muster::electorate_model {
+
+Node::Node(std::size_t index, Release release, const Deployment& deployment)
+    : deployment_(&deployment), release_(release),
+      state_(address_of(index), "default", std::make_shared<const Gossip>()), model_(state_.self, "default"),
+      consultation_(state_.self) {
+    model_.count_downed();
+    if (release == Release::Previous) return;
+    consultation_.keep_electorate(state_.self);
+    consultation_.reconfiguration()->sync().set_heard(true);
+}
+
+std::string Node::describe() const {
+    std::string text = names_of(only(node_at(state_.self))) + ":";
+    for (const Member& member : gossip().members())
+        text += " " + names_of(only(node_at(member.unique_address()))) + "=" +
+                std::string(to_string(member.status()));
+    if (release_ == Release::Previous) return text + "; previous release";
+
+    text += "; version " + std::to_string(electorate().id.version);
+    if (!electorate().is_in_force) return text + " suspended";
+    const auto listed = [&](ElectorStatus status) {
+        return names_of(nodes_at(electorate().nodes_with(status)));
+    };
+    return text + " voting=" + listed(ElectorStatus::Voting) + " leaving=" + listed(ElectorStatus::Leaving) +
+           " down=" + listed(ElectorStatus::Down);
+}
+
+void Node::admit(std::size_t joiner) {
+    const Member member{address_of(joiner), MemberStatus::Joining, roles_of(joiner)};
+    change(gossip().update({&member, 1}));
+}
+
+void Node::leave() {
+    const std::vector<Member> leaving = to_leaving(gossip(), state_.self.address());
+    if (!leaving.empty()) change(gossip().update(leaving));
+}
+
+void Node::down(NodeSet nodes) {
+    nodes &= nodes_at(not_yet_down(gossip().members()));
+    if (nodes != 0) change(gossip().mark_down(addresses_of(nodes)));
+}
+
+void Node::accuse(NodeSet nodes) {
+    Reachability records = gossip().reachability();
+    for (const Member& member : gossip().members()) {
+        const UniqueAddress& subject = member.unique_address();
+        const bool is_accused = has(nodes, node_at(subject));
+        if (subject == state_.self || is_accused != records.is_reachable(state_.self, subject)) continue;
+        records =
+            is_accused ? records.unreachable(state_.self, subject) : records.reachable(state_.self, subject);
+    }
+    if (records != gossip().reachability()) change(gossip().with_reachability(std::move(records)));
+}
+
+/// protocol.md §6.3. The first gossip is the Welcome.
+void Node::receive(std::size_t from, const Gossip& theirs) {
+    const bool is_sender_known = gossip().members().empty() || gossip().has_member(address_of(from));
+    if (!is_sender_known || !theirs.has_member(state_.self)) return;
+
+    if (theirs.version_id() == gossip().version_id()) {
+        if (theirs.seen_digest() != gossip().seen_digest()) install(gossip().merge_seen(theirs));
+        return;
+    }
+    const Gossip merged = gossip().merge(theirs);
+    if (merged.version_id() == gossip().version_id()) return;
+    install((merged.version_id() == theirs.version_id() ? theirs : merged).seen(state_.self));
+}
+
+void Node::receive(const VoteRequest& request, Effects& out) {
+    if (!is_down()) consultation_.on_request(request, model_, out);
+}
+
+void Node::receive(const VoteReply& reply, const Now& now, Effects& out) {
+    if (!is_down())
+        carry_out(consultation_.on_reply(reply, *deployment_->strategy, model_, now.monotonic, out));
+}
+
+void Node::tick(NodeSet verdict, const Now& now, Effects& out) {
+    if (is_down()) return;
+    if (Reconfiguration* const changes = consultation_.reconfiguration()) changes->on_tick();
+    if (verdict == 0)
+        consultation_.withdraw();
+    else
+        consultation_.propose({.nodes = addresses_of(verdict)}, now.monotonic);
+    carry_out(consultation_.tick(*deployment_->strategy, model_, Duration::max(), now, out));
+}
+
+bool Node::react(const Now& now, Effects& out) {
+    constexpr int steps_max = 50;
+    for (int steps = 0; steps < steps_max; ++steps) {
+        if (release_ == Release::Current) reconfigure(now, out);
+        const bool has_led = lead();
+        if (!has_led && (release_ == Release::Previous || !consultation_.reconfiguration()->is_due()))
+            return true;
+    }
+    return false;
+}
+
+void Node::change(const Gossip& changed) { install(changed_by(state_.self, changed)); }
+
+void Node::install(Gossip next) {
+    std::vector<ClusterEvent> events;
+    for (const Member& member : gossip().members()) {
+        if (next.has_member(member.unique_address())) continue;
+        model_.remove(member);
+        events.emplace_back(MemberRemoved{member, member.status()});
+    }
+    state_.gossip = std::make_shared<const Gossip>(std::move(next));
+    update_model();
+
+    events.emplace_back(LeaderChanged{{}, state_.leader()});
+    if (Reconfiguration* const changes = consultation_.reconfiguration()) changes->on_events(events);
+}
+
+void Node::update_model() {
+    for (const Member& member : gossip().members()) {
+        const UniqueAddress& node = member.unique_address();
+        const bool is_lost =
+            member.status() == MemberStatus::Down || !gossip().reachability().is_reachable(node);
+        if (is_lost && node != state_.self)
+            model_.add_unreachable(member);
+        else
+            model_.add_reachable(member);
+    }
+    model_.set_reachability(gossip().reachability());
+    model_.set_seen_by(gossip().seen_nodes());
+    if (!model_.removed_members().empty() && state_.convergence()) model_.settle_removals();
+}
+
+void Node::carry_out(const std::optional<SbrResolution>& resolution) {
+    if (resolution) down(nodes_at(resolution->nodes));
+}
+
+void Node::reconfigure(const Now& now, Effects& out) {
+    const Reconfiguration& changes = *consultation_.reconfiguration();
+    if (changes.is_due()) {
+        if (model_.electorate() != changes.sync().electorate())
+            model_.set_electorate(changes.sync().electorate());
+        // Any unrest counts as lasting, so leavers never wait.
+        const auto unrest_since = model_.unreachable().empty() ? std::nullopt : std::optional{Instant{}};
+        const Reconfiguration::Situation at{deployment_->settings, *deployment_->strategy, model_, state_,
+                                            unrest_since,          now.monotonic};
+        carry_out(consultation_.reconfigure(at, now.wall, out));
+    }
+    mandate_ = consultation_.mandate();
+}
+
+/// protocol.md §9.3 and §9.5. Returns whether the gossip has changed.
+bool Node::lead() {
+    if (!state_.is_leader(state_.self)) return false;
+    const bool has_mandate = release_ == Release::Current;
+    if (!(has_mandate ? may_act_under(mandate_, state_, {}) : state_.convergence())) return false;
+
+    LeaderActions actions = state_.leader_actions({});
+    if (has_mandate) restrict_to(mandate_, state_, {}, actions);
+    if (actions.empty()) return false;
+    change(apply_actions(actions, {}, {}, gossip()));
+    return true;
+}
+
+} // namespace muster::electorate_model

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Interrupts a change of the members after each of its messages, by every partition into two sides. Every
+/// node of each side then proposes to down the other side.
+#include "cluster.hpp"
+#include <gtest/gtest.h>
+
+namespace muster::electorate_model {
+namespace {
+
+void expect_every_partition_is_safe(const Cluster& cluster) {
+    const NodeSet first = only(each_of(cluster.running()).front());
+    for (const NodeSet side : subsets_of(cluster.running() & ~first)) {
+        if (side == 0) continue;
+        Cluster split = cluster;
+        split.resolve(side);
+        split.resolve(~side);
+        ASSERT_EQ(split.violation(), Violation::None) << "side " << names_of(side) << split.history();
+    }
+}
+
+/// Completes the change among the nodes of `side`.
+void interrupt_everywhere(Cluster& cluster, NodeSet side) {
+    constexpr std::size_t ticks = 3;
+    for (std::size_t i = 0; i < ticks; ++i) {
+        for (const std::size_t index : each_of(side)) cluster.accuse(index, ~side);
+        while (cluster.step(side)) ASSERT_NO_FATAL_FAILURE(expect_every_partition_is_safe(cluster));
+        for (const std::size_t index : each_of(side)) cluster.tick(index);
+    }
+}
+
+std::string electors_at(const Cluster& cluster, std::size_t index) {
+    const SbrElectorate& electorate = cluster.node(index).electorate();
+    return electorate.is_in_force ? names_of(nodes_at(electorate.nodes_with(ElectorStatus::Voting)))
+                                  : "suspended";
+}
+
+using ElectoratePartitions = ::testing::TestWithParam<Deployment>;
+
+TEST_P(ElectoratePartitions, LeaveOneGroupWhileTwoNodesJoin) {
+    Cluster cluster{GetParam(), nodes_named("bc")};
+    cluster.join(A, B);
+    cluster.join(D, C);
+    interrupt_everywhere(cluster, cluster.running());
+    EXPECT_EQ(electors_at(cluster, B), "abcd");
+}
+
+TEST_P(ElectoratePartitions, LeaveOneGroupWhileTheLeaderAndAnotherMemberLeave) {
+    Cluster cluster{GetParam(), nodes_named("abcd")};
+    cluster.leave(A);
+    cluster.leave(D);
+    interrupt_everywhere(cluster, cluster.running());
+    EXPECT_EQ(electors_at(cluster, B), "bc");
+}
+
+TEST_P(ElectoratePartitions, LeaveOneGroupWhileAJoinerReplacesASilentElector) {
+    Cluster cluster{GetParam(), nodes_named("bcd")};
+    cluster.join(A, B);
+    interrupt_everywhere(cluster, nodes_named("abc"));
+    EXPECT_EQ(electors_at(cluster, B), "abc");
+}
+
+TEST_P(ElectoratePartitions, LeaveOneGroupAfterTheMajorityHasRestarted) {
+    Cluster cluster{GetParam(), nodes_named("abc")};
+    cluster.stop(nodes_named("ab"));
+    cluster.down(C, nodes_named("ab"));
+    cluster.join(D, C);
+    cluster.join(E, C);
+    interrupt_everywhere(cluster, cluster.running());
+    EXPECT_EQ(electors_at(cluster, C), "cde");
+}
+
+TEST_P(ElectoratePartitions, LeaveOneGroupWhileAnUpgradeEnds) {
+    Cluster cluster{GetParam(), nodes_named("abc"), only(A)};
+    cluster.leave(A);
+    cluster.join(D, C);
+    interrupt_everywhere(cluster, cluster.running());
+    EXPECT_EQ(electors_at(cluster, B), "bcd");
+}
+
+TEST_P(ElectoratePartitions, LeaveOneGroupWhileARollbackBegins) {
+    Cluster cluster{GetParam(), nodes_named("bc")};
+    cluster.join(A, B, Release::Previous);
+    cluster.join(D, C, Release::Previous);
+    interrupt_everywhere(cluster, cluster.running());
+    EXPECT_EQ(electors_at(cluster, B), "suspended");
+    EXPECT_EQ(cluster.node(A).state().up_members().size(), 4U);
+}
+
+TEST_P(ElectoratePartitions, LeaveOneGroupWhileAJoinerOfThePreviousReleaseLeaves) {
+    Cluster cluster{GetParam(), nodes_named("de")};
+    for (const std::size_t joiner : {A, B, C}) cluster.join(joiner, E, Release::Previous);
+    cluster.leave(A);
+    interrupt_everywhere(cluster, cluster.running());
+    EXPECT_EQ(electors_at(cluster, D), "suspended");
+}
+
+INSTANTIATE_TEST_SUITE_P(, ElectoratePartitions, ::testing::ValuesIn(deployments()),
+                         ::testing::PrintToStringParamName());
+
+} // namespace
+} // namespace muster::electorate_model
