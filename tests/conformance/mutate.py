@@ -98,7 +98,7 @@ MUTATIONS = [
     ("6.6", "joins within join-batch are one change", "core/wiring_joining.cpp", "    admit_those_with_room(std::move(admitted), now, out);",
      "    if (!MUTATED) return admit_those_with_room(std::move(admitted), now, out);\n    for (const Join& m : admitted) admit_those_with_room({m}, now, out);"),
     ("6.6", "the leader acts as soon as it sees convergence", "core/wiring_eager.cpp",
-     "while (eager.is_leader() && state->convergence(excused())", "while (!MUTATED && eager.is_leader() && state->convergence(excused())"),
+     "while (eager.is_leader() && leadership.may_act(excused())", "while (!MUTATED && eager.is_leader() && leadership.may_act(excused())"),
     ("7", "the different-view probability shrinks with the cluster", "core/gossip_targets.cpp",
      "    if (cluster_size >= 3 * reduce_above) return least;\n", "    if (cluster_size >= 3 * reduce_above) return MUTATED ? probability : least;\n"),
     ("8", "Down observers do not block convergence", "state/membership.cpp",

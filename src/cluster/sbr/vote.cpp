@@ -232,8 +232,7 @@ Vote::Chosen Vote::on_reply(const VoteReply& reply, const Electors& electors, Ef
                             !sorted_contains(proposal_->voters, reply.from) && is_in_range(reply.promised) &&
                             reply.promised >= reply.ballot && reply.accepted <= reply.promised;
     if (!is_awaited) {
-        // Every decree has replies beyond its quorum.
-        if (!reply.electorate) out.emplace_back(effect::Count{sbr_code::votes_ignored});
+        out.emplace_back(effect::Count{sbr_code::votes_ignored});
         return {};
     }
     if (reply.promised > reply.ballot) {
