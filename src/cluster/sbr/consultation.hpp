@@ -80,6 +80,8 @@ public:
     std::optional<SbrResolution> reconfigure(const Reconfiguration::Situation& at, WallTime wall,
                                              Effects& out);
     LeaderMandate mandate() const;
+    /// Whether `nodes` (sorted) may be a quorum by the rules of 0.7.0, and follow those rules.
+    bool may_outvote_this_side(std::span<const UniqueAddress> nodes, const Electors& electors) const;
 
 private:
     void on_sync_request(const VoteRequest& request, const SbrModel& model, Effects& out);
@@ -87,7 +89,7 @@ private:
     void follow_sync(const UniqueAddress& from);
     void enter_latest_version();
     /// The vote, told what this node wants now. The resolver's own verdict goes before an early one.
-    Vote& updated_vote();
+    Vote& updated_vote(const Electors& electors);
     std::optional<SbrResolution> resolve(Vote::Chosen chosen, const Electors& electors, Effects& out);
 
     Instant listens_until_ = Instant::min();

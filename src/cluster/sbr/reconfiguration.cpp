@@ -61,6 +61,7 @@ void Reconfiguration::look(const Situation& at, Effects& out) {
     plan_ = {};
     const SbrElectorate& electorate = *sync_.electorate();
     std::erase_if(removed_, [&](const UniqueAddress& node) { return electorate.find(node) == nullptr; });
+    note_unlisted_leader(at);
 
     const Member* const self = at.model.find(at.state.self);
     if (self != nullptr && self->status() != MemberStatus::Down && leader_) {
@@ -71,6 +72,27 @@ void Reconfiguration::look(const Situation& at, Effects& out) {
             follow(*leading, *self, out);
     }
     has_ticked_ = false;
+}
+
+/// A joiner leads if it leaves before it is Up, or if no member is Up. One of 0.7.0 then acts on convergence,
+/// so only on a version that this node has seen too.
+void Reconfiguration::note_unlisted_leader(const Situation& at) {
+    const SbrElectorate& electorate = *sync_.electorate();
+    if (!electorate.is_in_force) return unlisted_leaders_.clear();
+    const auto is_harmless = [&](const Member& member) {
+        return is_joiner(member) || electorate.find(member.unique_address()) != nullptr;
+    };
+    if (may_be_bypassed() && at.state.convergence() &&
+        std::ranges::all_of(at.model.all_members(), is_harmless))
+        unlisted_leaders_.clear();
+
+    const Member* const leading = leader_ ? at.model.find(*leader_) : nullptr;
+    if (leading != nullptr && leading->up_number() == Member::never_up &&
+        electorate.find(leading->unique_address()) == nullptr &&
+        at.state.convergence_blocking_unreachable().empty())
+        sorted_insert(unlisted_leaders_, leading->unique_address());
+    std::erase_if(unlisted_leaders_,
+                  [this](const UniqueAddress& node) { return sync_.peer(node).id.has_value(); });
 }
 
 void Reconfiguration::follow(const Member& leading, const Member& self, Effects& out) {

@@ -36,6 +36,8 @@ public:
     ElectorateSync& sync() noexcept { return sync_; }
     const ElectorateSync& sync() const noexcept { return sync_; }
     const Plan& plan() const noexcept { return plan_; }
+    /// Whether a node of 0.7.0 may have led, and made members Up that count by statuses.
+    bool may_be_bypassed() const noexcept { return !unlisted_leaders_.empty(); }
 
     void on_events(std::span<const ClusterEvent> events);
     void on_tick() noexcept;
@@ -65,6 +67,7 @@ private:
     };
 
     void follow(const Member& leading, const Member& self, Effects& out);
+    void note_unlisted_leader(const Situation& at);
     void lead(const Situation& at, Effects& out);
     Census poll_members(DecreeBasis& basis, Effects& out);
     bool awaits_more_joiners(const DecreeBasis& basis, const Census& census, Instant now);
@@ -73,8 +76,9 @@ private:
     Plan plan_;
     std::optional<UniqueAddress> leader_;
     std::optional<Report> reported_;
-    std::vector<UniqueAddress> removed_; ///< sorted; only those that the electorate still lists
-    std::optional<Instant> ready_since_; ///< of the first joiner of the next batch
+    std::vector<UniqueAddress> removed_;          ///< sorted; only those that the electorate still lists
+    std::vector<UniqueAddress> unlisted_leaders_; ///< sorted; not known to be compatible
+    std::optional<Instant> ready_since_;          ///< of the first joiner of the next batch
     bool is_due_ = true;
     bool has_ticked_ = false; ///< since the last look
     bool needs_ticks_ = false;

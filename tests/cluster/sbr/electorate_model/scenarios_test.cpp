@@ -81,7 +81,7 @@ TEST(ElectorateScenario, AVerdictWhoseMemberIsAlreadyDownIsNotDecreedAgainAndAga
     EXPECT_EQ(cluster.node(D).state().self_status(), MemberStatus::Up);
 }
 
-TEST(ElectorateLimit, AJoinerOfThePreviousReleaseThatLeadsCanMakeASecondQuorum) {
+TEST(ElectorateScenario, AJoinerOfThePreviousReleaseThatLeadsMakesNoSecondQuorum) {
     Cluster cluster = cluster_of("d");
     for (const std::size_t joiner : {A, B, C}) cluster.join(joiner, D, Release::Previous);
     cluster.leave(A);
@@ -91,7 +91,8 @@ TEST(ElectorateLimit, AJoinerOfThePreviousReleaseThatLeadsCanMakeASecondQuorum) 
     cluster.resolve(nodes_named("bc"));
     cluster.resolve(only(D));
     EXPECT_EQ(names_of(cluster.node(B).group()), "bc");
-    EXPECT_EQ(names_of(cluster.node(D).group()), "d");
+    EXPECT_NE(names_of(cluster.node(D).group()), "d");
+    EXPECT_EQ(cluster.violation(), Violation::None) << cluster.history();
 }
 
 TEST(ElectorateLimit, UnanimityWaitsForAnElectorThatNoGossipHas) {
