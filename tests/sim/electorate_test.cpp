@@ -140,6 +140,17 @@ TEST_F(LastingConditions, PromotionKeepsPaceWithARolloutThatKillsAtOnce) {
     expect_survivors({0, 18, 19});
 }
 
+TEST_F(LastingConditions, ThreeMembersOutliveADeathEveryFiveSecondsIfEachIsReplaced) {
+    form({0, 1, 2});
+    for (std::size_t dead = 0; dead < 40; ++dead) {
+        world_.power_off(dead);
+        seed_ = dead + 2;
+        start(dead + 3);
+        world_.run_for(5s);
+    }
+    expect_survivors({40, 41, 42});
+}
+
 TEST_F(LastingConditions, LeaversCountUntilTheyAreOutOfTheElectorate) {
     form(nodes_from(0, 14));
     for (const std::size_t frozen : nodes_from(10, 4)) world_.power_off(frozen);
