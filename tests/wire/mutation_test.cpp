@@ -4,6 +4,7 @@
 #include "../fuzz/check.hpp"
 #include "../support/source_path.hpp"
 #include "base/split_mix64.hpp"
+#include "cluster/protocol/electorate.hpp"
 #include "golden_case.hpp"
 #include "samples.hpp"
 
@@ -100,6 +101,38 @@ TEST(Mutation, NoBytesMakeTheFrameDecoderFailOtherThanWithAnError) {
     std::erase_if(seeds, [](const Bytes& seed) { return seed.size() > long_frame; });
     ASSERT_GT(seeds.size(), 60U);
     mutate_all(seeds, 200, fuzz::check_frame_body);
+}
+
+SbrElectorateInfo sample_electorate() {
+    using samples::node;
+    const SbrDecree decree{node(1),
+                           true,
+                           {{node(1), ElectorStatus::Voting, 7, {"backend"}}, {node(2), ElectorStatus::Down}},
+                           {node(3), node(4)}};
+    return {{5, 99}, decree, SbrElectorate{}.after(decree), true};
+}
+
+Bytes vote_with(SbrElectorateInfo info) {
+    VoteRequest request{samples::node(1), samples::node(2), VotePhase::Accept, {7, 300}, {}};
+    request.electorate = std::make_shared<const SbrElectorateInfo>(std::move(info));
+    return body_of(encode_frame(ClusterMessage{request})->bytes());
+}
+
+TEST(Mutation, AnElectorateComesBackWholeAndNoBytesMakeItFailOtherThanWithAnError) {
+    const Bytes body = vote_with(sample_electorate());
+    const ClusterFrame frame = decode_frame(Slice::copy_of(body)).value();
+    EXPECT_TRUE(*std::get<VoteRequest>(std::get<ClusterMessage>(frame)).electorate == sample_electorate());
+    mutate_all({body}, 2000, fuzz::check_frame_body);
+}
+
+TEST(Mutation, AnElectorateOutOfOrderOrOutOfRangeIsRefused) {
+    std::vector<SbrElectorateInfo> wrong(5, sample_electorate());
+    std::ranges::reverse(wrong[0].decree->entries);
+    std::ranges::reverse(wrong[1].decree->erased);
+    std::ranges::reverse(wrong[2].snapshot->entries);
+    wrong[3].snapshot->entries[0].up_number = ~std::uint32_t{0};
+    wrong[4].id.version = SbrElectorate::version_max + 1;
+    for (const SbrElectorateInfo& info : wrong) EXPECT_FALSE(decode_frame(Slice::copy_of(vote_with(info))));
 }
 
 TEST(Mutation, NoBytesMakeTheArchiveFailOtherThanWithAnError) {
