@@ -144,23 +144,30 @@ bool View::keeps_quorum_without(const SbrElectoratePtr& electorate,
     return is_quorum(*strategy_, model, voters);
 }
 
-bool View::loses_majority(std::span<const ClusterEvent> events) const {
+bool View::loses_majority(const MembershipState& after, std::span<const ClusterEvent> events) const {
     const auto counts = [this](const Member& member) {
         return takes_part(*state_, member) && member.up_number() != Member::never_up;
     };
-    std::vector<UniqueAddress> removed;
+    std::vector<UniqueAddress> gone;
     bool has_any_ended = false;
+    const auto add_gone = [&](const Member& member, const Gossip& gossip) {
+        gone.push_back(member.unique_address());
+        has_any_ended =
+            has_any_ended || gossip.reachability().status(gone.back()) == ReachabilityStatus::Terminated;
+    };
     for (const ClusterEvent& event : events) {
         const auto* const removal = std::get_if<MemberRemoved>(&event);
         if (removal == nullptr || !counts(removal->member)) continue;
-        removed.push_back(removal->member.unique_address());
-        has_any_ended =
-            has_any_ended || removal->process_ended ||
-            state_->latest().reachability().status(removed.back()) == ReachabilityStatus::Terminated;
+        add_gone(removal->member, state_->latest());
+        has_any_ended = has_any_ended || removal->process_ended;
     }
+    // A decree takes the votes of these members before their removal, and the lease could be renewed then.
+    for (const Member& member : after.latest().members())
+        if (member.status() == MemberStatus::Down && counts(member)) add_gone(member, after.latest());
+
     return has_any_ended &&
-           2 * std::ssize(removed) > std::ranges::count_if(state_->latest().members(), counts) &&
-           !keeps_quorum_without(*state_, sorted_unique(removed));
+           2 * std::ssize(gone) > std::ranges::count_if(state_->latest().members(), counts) &&
+           !keeps_quorum_without(*state_, sorted_unique(gone));
 }
 
 } // namespace muster::ownership

@@ -80,9 +80,9 @@ public:
     /// Whether the electors other than `absent` (sorted) are a quorum of `electorate`.
     bool keeps_quorum_without(const SbrElectoratePtr& electorate,
                               std::span<const UniqueAddress> absent) const;
-    /// Whether `events` remove a majority without a vote, because processes have ended. A decision of that
-    /// majority is then known to nobody.
-    bool loses_majority(std::span<const ClusterEvent> events) const;
+    /// Whether a majority is Down in `after` or removed by `events`, because processes have ended. A decision
+    /// of that majority is then known to nobody.
+    bool loses_majority(const MembershipState& after, std::span<const ClusterEvent> events) const;
 
 private:
     std::shared_ptr<const DowningStrategy> strategy_;

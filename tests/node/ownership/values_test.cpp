@@ -89,7 +89,7 @@ protected:
         for (const std::size_t i : removed)
             events.emplace_back(
                 MemberRemoved{member(i, MemberStatus::Removed), MemberStatus::Down, 0s, true});
-        return protocol.view().loses_majority(events);
+        return protocol.view().loses_majority(protocol.view().state(), events);
     }
     /// The messages that `message` causes.
     Outbox receive(std::size_t from, Message message) {
