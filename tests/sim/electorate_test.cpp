@@ -220,6 +220,24 @@ TEST_F(LastingConditions, BrokenLinksThatNoMinorityExplainsCostNobody) {
     expect_survivors(nodes_from(0, 6));
 }
 
+TEST_F(LastingConditions, AJoinerComesUpAlthoughEveryMemberHasABrokenLink) {
+    form(nodes_from(0, 6));
+    for (const std::size_t node : {0U, 2U, 4U}) cut({node}, {node + 1});
+    world_.run_for(30s);
+    EXPECT_TRUE(comes_up(6, 10s));
+}
+
+TEST_F(LastingConditions, RarePausesDoNotAddUpDuringACrashLoop) {
+    form(nodes_from(0, 5));
+    for (int pause = 0; pause < 6; ++pause) world_.after(15s + pause * 35s, [this] { world_.pause(4, 8s); });
+    for (const std::size_t process : nodes_from(5, 22)) {
+        start(process);
+        world_.run_for(10s);
+        world_.crash(process);
+    }
+    expect_survivors(nodes_from(0, 5));
+}
+
 TEST_F(LastingConditions, TheElectorateIsSuspendedWhileAnIncompatibleVoterIsAMember) {
     incompatible_ = {3};
     form({0, 1, 2});

@@ -2,6 +2,7 @@
 #include "control_probes.hpp"
 
 #include "base/sorted_vector.hpp"
+#include "cluster/state/voters.hpp"
 #include "emit.hpp"
 #include <algorithm>
 #include <string>
@@ -73,9 +74,12 @@ void ControlProbes::look(std::span<const UniqueAddress> disputed, const Now& now
         std::erase_if(round_->unanswered, [&](const auto& node) { return !sorted_contains(heard, node); });
         const bool has_passed =
             round_->unanswered.empty() && round_->has_reply && now.monotonic >= recovers_at_;
+        const auto needs_one_reply = [&](const UniqueAddress& node) {
+            const Member* const member = core_.gossip().find(node);
+            return std::ranges::binary_search(disputed, node) || (member != nullptr && is_joiner(*member));
+        };
         for (const UniqueAddress& node : round_->suspects)
-            if (has_passed || (round_->has_reply && std::ranges::binary_search(disputed, node)))
-                sorted_insert(accusable_, node);
+            if (has_passed || (round_->has_reply && needs_one_reply(node))) sorted_insert(accusable_, node);
         // A late node lets each round run out, which limits its dials.
         if (now.monotonic >= round_->ends || (has_passed && health_.level() == 0)) {
             if (!round_->unanswered.empty())

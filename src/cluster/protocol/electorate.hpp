@@ -88,7 +88,7 @@ struct LeaderMandate {
     bool has_accepted_decree = false;
     /// The electorate stays suspended, so the leader acts on convergence alone.
     bool is_unrestricted = false;
-    /// The members that nobody accuses are a quorum.
+    /// The members that are not accused, or have seen the gossip, are a quorum.
     bool has_quorum = false;
     /// A quorum of `electorate` holds it, and so no longer needs the members with a Leaving entry.
     bool lets_leavers_exit = false;

@@ -114,6 +114,18 @@ public:
         }
     }
 
+    /// A joiner's entry predicts its age. It is wrong if others were promoted first.
+    void correct_ages() {
+        for (const ElectorateEntry& entry : basis_.electorate.entries) {
+            const Member* const member = basis_.model.find(entry.node);
+            if (entry.status != ElectorStatus::Voting || member == nullptr ||
+                member->up_number() == Member::never_up || is_changed(entry.node))
+                continue;
+            const auto age = static_cast<std::uint32_t>(member->up_number());
+            if (age != entry.up_number) put({entry.node, entry.status, age, entry.roles});
+        }
+    }
+
     /// Whether the members that have seen the gossip would be a quorum after this decree.
     bool keeps_a_quorum() const {
         SbrModel model = basis_.model;
@@ -215,6 +227,7 @@ std::optional<SbrDecree> decree_on_convergence(const DecreeBasis& basis) {
     draft.drop_ended_members();
     draft.add_electors();
     draft.release_leavers();
+    if (basis.strategy.name() == "keep-oldest") draft.correct_ages();
     if (draft.is_needed() || !is_in_force) return draft.decree();
     if (must_suspend && have_all_seen(basis) && !has_open_mandate(basis)) return decree_suspending(basis);
     return std::nullopt;

@@ -31,7 +31,7 @@ void DowningGrounds::inform(SbrModel& model) const {
     for (const UniqueAddress& node : heard) model.note_informed(node);
 }
 
-void FailureHistory::observe(const SbrModel& model, Instant now) {
+void FailureHistory::observe(const SbrModel& model, Duration stable_after, Instant now) {
     std::erase_if(absences_,
                   [&](const auto& item) { return !sorted_contains(model.unreachable(), item.first); });
     for (const UniqueAddress& node : model.unreachable()) {
@@ -40,7 +40,9 @@ void FailureHistory::observe(const SbrModel& model, Instant now) {
     }
     std::erase_if(newcomers_,
                   [&](const auto& item) { return absences_.empty() || model.find(item.first) == nullptr; });
-    observe_records(model.reachability(), now);
+    // With an electorate the failures of others may never end, and rare pauses must not add up meanwhile.
+    const Duration remembered = model.electorate() ? stable_after : Duration{WithdrawnSuspicions::remembered};
+    observe_records(model.reachability(), remembered, now);
     if (ages_.size() > records_max || model.all_unreachable_down_or_exiting()) forget_withdrawn();
 }
 
@@ -67,7 +69,7 @@ bool FailureHistory::is_first_witness(const SbrModel& model, Duration patience, 
     return false;
 }
 
-void FailureHistory::observe_records(const Reachability& table, Instant now) {
+void FailureHistory::observe_records(const Reachability& table, Duration remembered, Instant now) {
     if (table == table_) return;
     table_ = table;
     const std::vector<Suspicion> before = std::exchange(standing_, suspicions_of(table));
@@ -78,7 +80,7 @@ void FailureHistory::observe_records(const Reachability& table, Instant now) {
         if (sorted_contains(before, record)) {
             age.last_span = now - age.changed;
             age.earlier += age.last_span;
-        } else if (now - age.changed > WithdrawnSuspicions::remembered) {
+        } else if (now - age.changed > remembered) {
             age.earlier = {};
         }
         age.changed = now;

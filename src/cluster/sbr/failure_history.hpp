@@ -48,7 +48,7 @@ public:
     static constexpr std::size_t records_max = WithdrawnSuspicions::rows_max;
 
     /// To be called after each change of `model`.
-    void observe(const SbrModel& model, Instant now);
+    void observe(const SbrModel& model, Duration stable_after, Instant now);
     void on_heard(const UniqueAddress& member, Instant now);
     void on_up(const UniqueAddress& member, Instant now);
 
@@ -75,7 +75,7 @@ private:
         bool is_lasting = false;
     };
 
-    void observe_records(const Reachability& table, Instant now);
+    void observe_records(const Reachability& table, Duration remembered, Instant now);
     void forget_withdrawn();
     bool is_lasting(const Suspicion& standing, const Times& times) const;
     bool is_healing(const SbrModel& model, const Times& times) const;

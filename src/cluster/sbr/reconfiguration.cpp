@@ -16,11 +16,13 @@ constexpr Duration joiner_batch_wait = std::chrono::milliseconds{500};
 /// A leaver waits out a brief pause of another member, which would miss its hand-over.
 Duration leaver_wait(const SbrSettings& settings) noexcept { return settings.stable_after / 4; }
 
-std::vector<UniqueAddress> unaccused_members(const DecreeBasis& basis) {
+/// An accused member that has seen the gossip has only lost some links.
+std::vector<UniqueAddress> live_members(const DecreeBasis& basis) {
     const Reachability accusations = basis.state.dc_reach_excl_downed();
     std::vector<UniqueAddress> nodes = basis.model.downable();
     std::erase_if(nodes, [&](const UniqueAddress& node) {
-        return node != basis.state.self && !accusations.is_reachable(node);
+        return node != basis.state.self && !accusations.is_reachable(node) &&
+               !basis.state.latest().seen_by(node);
     });
     return nodes;
 }
@@ -137,7 +139,7 @@ void Reconfiguration::lead(const Situation& at, Effects& out) {
         !have_reachable_converged(at.state, basis.departed))
         return;
 
-    plan_.has_quorum = electorate.is_in_force && is_quorum(at.strategy, at.model, unaccused_members(basis));
+    plan_.has_quorum = electorate.is_in_force && is_quorum(at.strategy, at.model, live_members(basis));
     if (!plan_.has_quorum && (electorate.is_in_force ? census.is_complete : census.is_current))
         plan_.unanimous = unanimous_voters(basis);
     if (plan_.has_quorum || !plan_.unanimous.empty()) plan_.decree = next_decree(basis);

@@ -4,6 +4,25 @@
 #include <algorithm>
 
 namespace muster {
+namespace {
+
+/// An accused member may take itself for the leader beside the one that the others follow. If all are
+/// accused, the first of them acts.
+bool is_undisputed_leader(const MembershipState& state) {
+    const Reachability accusations = state.dc_reach_excl_downed();
+    if (accusations.is_reachable(state.self)) return true;
+
+    const Member* first = nullptr;
+    for (const Member& member : state.latest().members()) {
+        if (!member.is_voting() || !state.is_own_dc(member) || !leader_status.contains(member.status()))
+            continue;
+        if (accusations.is_reachable(member.unique_address())) return false;
+        if (first == nullptr) first = &member;
+    }
+    return first != nullptr && first->unique_address() == state.self;
+}
+
+} // namespace
 
 const Member* first_non_voting(const Gossip& gossip) noexcept {
     const auto members = gossip.members();
@@ -40,7 +59,7 @@ bool have_reachable_converged(const MembershipState& state, std::span<const Uniq
     if (state.convergence(excused)) return true;
     const std::vector<UniqueAddress> unreachable = state.convergence_blocking_unreachable(excused);
     return !unreachable.empty() && std::ranges::includes(unreachable, state.convergence_unseen(excused)) &&
-           state.is_reachable_excluding_downed_observers(state.self);
+           is_undisputed_leader(state);
 }
 
 } // namespace muster

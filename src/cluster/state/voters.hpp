@@ -25,7 +25,7 @@ inline bool is_joiner(const Member& member) noexcept {
     return member.status() == MemberStatus::Joining || member.status() == MemberStatus::WeaklyUp;
 }
 
-/// Whether only unreachable members keep `state` from converging, and its own node is not among them
+/// Whether only unreachable members keep `state` from converging, and its own node may lead the rest
 /// (protocol.md §9.5). `excused` is as for MembershipState::convergence().
 bool have_reachable_converged(const MembershipState& state, std::span<const UniqueAddress> excused);
 

@@ -107,6 +107,10 @@ void Claims::start_round(const Call& call, std::uint64_t spread, const View& vie
     // The members that have joined intersect every quorum, and a joiner that never answers must not block.
     for (const Member& peer : view.peers())
         if (has_joined(peer)) round_->missing.insert(peer.unique_address());
+    if (!is_past_leases || !call.scope) return;
+    // This node may not know yet that a named holder has become Up.
+    for (const UniqueAddress& holder : call.scope->holders)
+        if (holder != view.self() && view.find(holder) != nullptr) round_->missing.insert(holder);
 }
 
 /// Such a call needs nobody's records, so it goes before a round that may wait for an unreachable member.
