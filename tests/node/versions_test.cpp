@@ -93,6 +93,8 @@ protected:
         config.daemon.join_settings["transport.frame-bytes-max"] =
             std::to_string(config.transport.frame_bytes_max);
         config.daemon.random_seed = 1001;
+        // A recording cannot answer the poll that an electorate begins with. A dry run keeps none.
+        config.daemon.sbr->dry_run = true;
         net::RuntimeOptions options;
         options.log_sink = std::make_shared<MemoryLogSink>();
         runtime_ = world_.network.make_runtime(world_.hosts[0], std::move(options));

@@ -73,12 +73,12 @@ TEST_P(BesideADeadMember, ALeaverThatHasNotNoticedTheDeathLosesAFewSeconds) {
     expect_served(client, 3s, orphans);
 }
 
-TEST_P(BesideADeadMember, ANewNodeReachesTheRunningShardsWhenItIsWeaklyUp) {
+TEST_P(BesideADeadMember, ANewNodeReachesTheRunningShardsWhenItIsUp) {
     kill();
     wait_until_accused();
     const std::size_t joiner = join();
-    ASSERT_TRUE(world->run_until(
-        [&] { return (*world)[joiner].snapshot().self_status() == MemberStatus::WeaklyUp; }, 15s));
+    ASSERT_TRUE(
+        world->run_until([&] { return (*world)[joiner].snapshot().self_status() == MemberStatus::Up; }, 15s));
     for (std::size_t shard = 0; shard < options.count; ++shard) {
         if (std::ranges::count(orphans, shard) != 0) continue;
         EXPECT_TRUE(get(type(joiner), shard, 500ms)) << shard;

@@ -176,12 +176,19 @@ TEST(NewerVersion, WhatStandsBehindTheLastFieldIsSkippedFromANewerPeerOnly) {
     EXPECT_FALSE(decode_frame(body)) << "a peer of this version has nothing to say there";
 }
 
+/// The bytes that follow such a message are read as that field.
+bool omits_last_field(const ClusterMessage& message) {
+    if (const auto* request = std::get_if<VoteRequest>(&message)) return !request->electorate;
+    const auto* reply = std::get_if<VoteReply>(&message);
+    return reply != nullptr && !reply->electorate;
+}
+
 TEST(NewerVersion, NothingIsSkippedInFramesThatAreNotExtendedThatWay) {
     for (const ClusterFrame& frame : samples::frames()) {
         const auto* message = std::get_if<ClusterMessage>(&frame);
         const bool carries_gossip = message != nullptr && (std::holds_alternative<Welcome>(*message) ||
                                                            std::holds_alternative<GossipEnvelope>(*message));
-        const bool grows = (message != nullptr && !carries_gossip) ||
+        const bool grows = (message != nullptr && !carries_gossip && !omits_last_field(*message)) ||
                            std::holds_alternative<Goodbye>(frame) || std::holds_alternative<Define>(frame) ||
                            std::holds_alternative<Credit>(frame) || std::holds_alternative<Proof>(frame);
         const Slice body = body_in(*encode_frame(frame));

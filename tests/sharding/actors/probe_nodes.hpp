@@ -275,6 +275,7 @@ protected:
     std::map<std::size_t, Actors<Probe>> types;
 };
 
+// NOLINTNEXTLINE(readability-identifier-naming): named like gMock's own matchers
 MATCHER_P2(FailsWith, code, text, "") {
     return !arg && arg.error() == code && testing::Matches(text)(arg.error().message());
 }
