@@ -325,10 +325,18 @@ TEST_F(EarlyVote, NeedsTheSettingOnEveryMember) {
     EXPECT_EQ(v.last_trigger('a'), SbrTrigger::Stable);
 }
 
-TEST_F(EarlyVote, SparesAMemberThatAccusesAnother) {
+TEST_F(EarlyVote, IgnoresWhomASilentMemberHasAccused) {
+    v.split("abc");
+    v.lose("abc", "de");
+    v['a'].tell(0, ReachabilityChanged{rows({{"a", "d"}, {"a", "e"}, {"b", "e"}, {"e", "d"}})});
+    v.run_until(1500);
+    EXPECT_EQ(v.downed_by('a'), "de");
+}
+
+TEST_F(EarlyVote, SparesAMemberThatStillGetsGossip) {
     cut_off_e();
-    v['a'].tell(0, ReachabilityChanged{rows({{"a", "e"}, {"b", "e"}, {"e", "a"}})});
-    expect_held_until(19'000, "accuses others");
+    v['a'].tell(0, SeenChanged{false, nodes("abcde")});
+    expect_held_until(19'000, "still gets gossip");
 }
 
 TEST_F(EarlyVote, SparesAMemberThatAnswersThePoll) {
