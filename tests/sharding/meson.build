@@ -11,7 +11,7 @@ test('sharding', executable('muster-sharding-tests',
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
   protocol: 'gtest', suite: 'sharding', timeout: 240)
 test('shard-moves', executable('muster-move-tests',
-    files('shards_test.cpp', 'availability_test.cpp', 'failover_after_test.cpp', 'placed_entities_test.cpp'),
+    files('shards_test.cpp', 'availability_test.cpp', 'crash_loop_test.cpp', 'failover_after_test.cpp', 'placed_entities_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
   protocol: 'gtest', suite: 'sharding', timeout: 300, priority: 10)
 test('actors', executable('muster-actor-tests',

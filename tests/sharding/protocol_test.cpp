@@ -358,12 +358,13 @@ TEST(ShardPlacementRules, EqualsOwnerOfAfterAnySequenceOfChanges) {
 TEST(ShardMessageCodec, KeepsItsBytes) {
     using namespace std::string_literals;
     EXPECT_EQ(encode(Profile{1, 300, ShardPlacement::Sticky, true, 5}),
-              "\x01\xac\x02\x01\x01\x05\x00\x00\x00\x00\x00\x00\x00\x00"s);
+              "\x01\xac\x02\x01\x01\x05\x00\x00\x00\x00\x00\x00\x00\x00\x00"s);
     EXPECT_EQ(encode(Profile{1, 2, ShardPlacement::Balanced, true, 5, false, true}),
-              "\x01\x02\x02\x01\x05\x00\x01\x00\x00\x00\x00\x00\x00"s);
+              "\x01\x02\x02\x01\x05\x00\x01\x00\x00\x00\x00\x00\x00\x00"s);
     const std::string of_0_5_0 = "\x01\x02\x02\x01\x05\x00\x01\x00\x03\x00\x00"s;
     EXPECT_FALSE(decode_profile(of_0_5_0).value().takes_hints);
     EXPECT_EQ(decode_profile(of_0_5_0 + "\x01\x09").value().awaited, NodeId{9});
+    EXPECT_TRUE(decode_profile(of_0_5_0 + "\x01\x09\x01").value().sees_crash_loop);
     EXPECT_EQ(encode(Message{Hints{{{1, {2, 3}, {2, 0}, NodeId{9}}}, true}}),
               "\x1c\x01\x01\x02\x03\x02\x00\x09\x01"s);
     EXPECT_EQ(encode(Message{MarkRequest{{4}}}), "\x1d\x01\x04"s);

@@ -111,7 +111,8 @@ public:
         }
         bool has_lease() override { return true; }
         void take_over(Epoch floor) override {
-            later([this, floor] {
+            later([this, floor, number = ++takeovers] {
+                if (number != takeovers) return;
                 const auto withholds = [](const auto& one) { return one->is_displaced && !one->is_stopped; };
                 if (std::ranges::any_of(world_.nodes, withholds)) return take_over(floor);
                 update_members();
@@ -230,6 +231,7 @@ public:
         bool misses_gossip = false;
         bool is_leaving = false;
         bool is_stopped = false;
+        std::size_t takeovers = 0;
         bool is_displaced = false; ///< cut off, while a process without the group has its address
     };
 

@@ -249,7 +249,8 @@ void ShardGroup::Impl::update_members() {
                                          .state_bytes_max = options_.state_bytes_max,
                                          .placed_as = extras_.placed_as,
                                          .weight = static_cast<std::uint32_t>(options_.weight),
-                                         .traits = is_host() ? traits_ : sharding::HostTraits{}};
+                                         .traits = is_host() ? traits_ : sharding::HostTraits{},
+                                         .has_restarted_often = sharding::has_restarted_often(*state)};
         core_.emplace(std::move(settings), options_.role, state->self, *this);
     }
     core_->on_accused(accused_in(*state));

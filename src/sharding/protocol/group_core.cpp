@@ -245,7 +245,7 @@ std::vector<UniqueAddress> GroupCore::hosts() const {
 std::vector<UniqueAddress> GroupCore::former_participants() const {
     std::vector<UniqueAddress> all;
     for (const auto& [id, entry] : roster_.entries())
-        if (entry.ended_instance != 0 && entry.member.is_voting())
+        if (entry.ended_instance != entry.harmless_instance && entry.member.is_voting())
             all.push_back(entry.member.unique_address());
     return all;
 }

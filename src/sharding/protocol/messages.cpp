@@ -149,7 +149,7 @@ template <class Value>
 auto optional_fields_of(Value& v) {
     using T = std::remove_const_t<Value>;
     if constexpr (std::is_same_v<T, Profile>)
-        return std::tie(v.takes_hints, v.awaited);
+        return std::tie(v.takes_hints, v.awaited, v.sees_crash_loop);
     else if constexpr (std::is_same_v<T, Standing>)
         return std::tie(v.is_sending);
     else if constexpr (std::is_same_v<T, Offer> || std::is_same_v<T, SurveyReply>)

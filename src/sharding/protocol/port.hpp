@@ -18,6 +18,7 @@ struct GroupSettings {
     std::uint32_t weight = 1;
     /// Absent: the node only sends, until GroupCore::on_prepared().
     std::optional<HostTraits> traits = HostTraits{};
+    bool has_restarted_often = false; ///< so it asks the others whether it is in a crash loop
 };
 
 /// Failures that are logged and counted.
@@ -101,6 +102,7 @@ public:
 
     virtual bool has_lease() = 0;
     /// Leads to GroupCore::on_takeover() with an epoch above `floor`.
+    /// Cancels a takeover that is under way.
     virtual void take_over(Epoch floor) = 0;
     /// Whether a key still runs here although its shard has moved on (internals/actors.md, Loans).
     virtual bool runs_lent_keys() { return false; }

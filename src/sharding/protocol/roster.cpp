@@ -96,6 +96,7 @@ Roster::MemberChanges Roster::on_members(std::span<const Member> members, Instan
         const auto at = next++;
         if (std::ranges::binary_search(present, at->first)) continue;
         changes.has_lost_voter = changes.has_lost_voter || at->second.member.is_voting();
+        if (at->second.member.is_voting()) crash_loops_.on_removed(at->second.member, now);
         dismiss(at->second);
         awaited_voters_.erase(at->first);
         greetings_.cancel(at->first);
@@ -136,13 +137,32 @@ void Roster::set_accused(const std::set<NodeId>& accused) {
     if (phase_ < Phase::Greeting) accused_ = accused;
 }
 
+/// False if no other host could run the shards meanwhile.
+bool Roster::may_be_in_crash_loop() const {
+    if (!settings_.is_host || !settings_.has_restarted_often) return false;
+    return std::ranges::any_of(entries_, [this](const auto& item) {
+        const auto& [id, entry] = item;
+        if (id == self() || accused_.contains(id)) return false;
+        if (is_in_crash_loop_) return entry.is_host();
+        return entry.member.is_voting() && has_been_up(entry.member) && !entry.has_replied && !entry.profile;
+    });
+}
+
+void Roster::note_crash_loop() {
+    if (phase_ != Phase::Early || !settings_.is_host || !settings_.has_restarted_often) return;
+    if (std::exchange(is_in_crash_loop_, true)) return;
+    port_.report(Incident::HostFailing, {Errc::closed, "shard group " + settings_.name,
+                                         "the last two processes at this address ended without a leave, so "
+                                         "this host takes shards only after a minute"});
+}
+
 bool Roster::holds_back(Instant now) {
     const auto is_silent_voter = [this](NodeId node) {
         const auto found = entries_.find(node);
         return node != self() && found != entries_.end() && found->second.member.is_voting() &&
                !found->second.has_replied;
     };
-    if (std::ranges::none_of(accused_, is_silent_voter)) return false;
+    if (std::ranges::none_of(accused_, is_silent_voter) && !may_be_in_crash_loop()) return false;
     if (hold_until_ == Instant::max()) hold_until_ = now + hold_back_max;
     return now < hold_until_;
 }
@@ -158,6 +178,7 @@ void Roster::advance_phase(Instant now) {
         const Phase next =
             has_been_up(own->member) && traits_ && !holds_back(now) ? Phase::Greeting : Phase::Early;
         if (std::exchange(phase_, next) != next) start_greeting(now);
+        if (is_holding_back() && early_greeting_at_ != Instant::max()) early_greeting_at_ = now;
     }
     check_ready();
 }
@@ -240,6 +261,8 @@ void Roster::dismiss(Entry& entry) {
     const NodeId id = id_of(entry.member.unique_address());
     events_.push_back({id, Dismissed{entry.member.unique_address(), entry.is_host()}});
     if (entry.takes_part()) note_change(entry);
+    if (entry.profile->is_early && entry.harmless_instance == entry.ended_instance)
+        entry.harmless_instance = entry.profile->instance;
     entry.ended_instance = entry.profile->instance;
     entry.profile.reset();
     std::exchange(entry.channel, nullptr)->close();
@@ -285,7 +308,9 @@ Greeted Roster::on_greeting(const UniqueAddress& from, const Profile& theirs) {
         refuse(from, theirs);
         return {.has_replied = true};
     }
-    return {true, own_profile()};
+    Profile own = own_profile();
+    own.sees_crash_loop = settings_.is_host && is_ready() && crash_loops_.is_looping(from.address());
+    return {true, own};
 }
 
 void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now) {
@@ -300,6 +325,7 @@ void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant
     // While two incarnations are members, the reply may be the other one's.
     const bool counts = outcome.has_replied && !entry->shares_address;
     entry->has_replied = entry->has_replied || counts;
+    if (counts && outcome.profile && outcome.profile->sees_crash_loop) note_crash_loop();
     if (entry->is_greeted_early && phase_ != Phase::Early) {
         if (entry->must_reply) greet_at(*entry, now);
         if (counts && outcome.profile && matches(*outcome.profile)) admit(*entry, *outcome.profile);

@@ -7,8 +7,9 @@
 /// Of two nodes that are to greet each other, one skips its greeting if the other's arrives first.
 /// Before it is Up a node greets *early*, only to learn routes. Those greetings count for nothing else.
 /// A node that is Up *holds back*, and stays early, while an accused member does not reply. It could not
-/// become ready then, and every survey would wait for it. Non-voting members are greeted until they reply,
-/// but readiness does not wait for them.
+/// become ready then, and every survey would wait for it. So does a host in a crash loop.
+/// Non-voting members are greeted until they reply, but readiness does not wait for them.
+#include "crash_loops.hpp"
 #include "greeting_queue.hpp"
 #include "port.hpp"
 #include "shared_channel.hpp"
@@ -41,7 +42,8 @@ public:
         bool shares_address = false;    ///< with another incarnation that is a member
         std::optional<Profile> profile; ///< set for a participant
         std::uint64_t ended_instance = 0;
-        bool differs = false; ///< by its last greeting, so it is refused
+        std::uint64_t harmless_instance = 0; ///< up to this one, all have ended early and so held no shard
+        bool differs = false;                ///< by its last greeting, so it is refused
         /// Of a participant.
         std::shared_ptr<SharedChannel> channel;
         Instant flush_at = Instant::max(); ///< when the channel has work
@@ -138,6 +140,8 @@ private:
     bool gives_way_to(const Entry& other);
     /// How another host differs from this one, if it does.
     std::optional<std::string> conflict_with(const Profile& theirs) const;
+    bool may_be_in_crash_loop() const;
+    void note_crash_loop();
     bool holds_back(Instant now);
     void advance_phase(Instant now);
     void start_greeting(Instant now);
@@ -167,6 +171,8 @@ private:
     Instant early_greeting_at_ = Instant::max(); ///< in the phase Early, until it has greeted
     Instant hold_until_ = Instant::max();        ///< set when this node first holds back
     std::set<NodeId> accused_;                   ///< only until this node greets
+    CrashLoops crash_loops_;
+    bool is_in_crash_loop_ = false; ///< as a host has replied
     std::optional<HostTraits> traits_ = settings_.traits;
     std::map<NodeId, Entry> entries_; ///< all members
     std::vector<const Entry*> by_age_;

@@ -28,8 +28,11 @@ public:
     }
     /// Whether shards may be created. If not, a takeover is under way afterwards.
     bool clear() {
-        if (!is_cleared_ && !std::exchange(is_under_way_, true)) port_.take_over(highest_ >> own_bits);
-        return is_cleared_;
+        if (is_cleared_ || (is_under_way_ && !is_stale_)) return is_cleared_;
+        is_under_way_ = true;
+        is_stale_ = false;
+        port_.take_over(highest_ >> own_bits);
+        return false;
     }
 
     void note_epoch(Epoch epoch) noexcept { highest_ = std::max(highest_, epoch); }

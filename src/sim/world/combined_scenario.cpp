@@ -223,11 +223,11 @@ constexpr std::array all_conditions{
     Condition{"no-new-connections", InCi::On, &ConditionDrawing::no_new_connections, 16},
     Condition{"firewalled-joiners", InCi::On, &ConditionDrawing::firewalled_joiners, 4},
     Condition{"site-rebuilt", InCi::On, &ConditionDrawing::site_rebuilt, 6, true},
-    Condition{"crash-loop", InCi::Off, &ConditionDrawing::crash_loop},
+    Condition{"crash-loop", InCi::On, &ConditionDrawing::crash_loop},
     Condition{"restart-in-gap", InCi::Off, &ConditionDrawing::restart_in_gap},
     Condition{"watcher-restart", InCi::Off, &ConditionDrawing::watcher_restart},
     Condition{"reboot", InCi::Off, &ConditionDrawing::reboot},
-    Condition{"dead-accuser", InCi::Off, &ConditionDrawing::dead_accuser, 5},
+    Condition{"dead-accuser", InCi::On, &ConditionDrawing::dead_accuser, 5},
 };
 
 void use_default_settings(Scenario& s) {

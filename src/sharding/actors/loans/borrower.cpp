@@ -72,9 +72,13 @@ void Borrower::on_relay_reply(const Handle& handle, const result<Answer>& answer
         answer ? answer->from.uid().value == handle.loan.uid : answer.error() == Errc::not_found;
     if ((is_holder && !(reply && reply->is_known)) || !is_member(handle.loan)) {
         // The turn may run on until the holder's lease has expired.
-        return host_.context().takeovers->after_next([loop = host_.loop().shared_from_this(), this, handle] {
-            loop->call([this, handle] { lose(handle); });
-        });
+        std::vector<UniqueAddress> holders;
+        if (const auto holder = ActorAddress::parse(handle.loan.holder))
+            holders.emplace_back(holder->node(), Uid{handle.loan.uid});
+        return host_.context().takeovers->after_next(std::move(holders),
+                                                     [loop = host_.loop().shared_from_this(), this, handle] {
+                                                         loop->call([this, handle] { lose(handle); });
+                                                     });
     }
     PendingWork& pending = cell->pending();
     Borrow& borrow = pending.borrow.value();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "census.hpp"
 
+#include "base/sorted_vector.hpp"
 #include "sharding/actors/common/back_off.hpp"
 #include "sharding/actors/common/callback_asker.hpp"
 #include <algorithm>
@@ -14,8 +15,9 @@ constexpr BackOff census_back_off{std::chrono::milliseconds{100}, std::chrono::m
 
 } // namespace
 
-void Takeovers::after_next(UniqueFunction<void()> done) {
-    node_.post([self = shared_from_this(), done = std::move(done)]() mutable {
+void Takeovers::after_next(std::vector<UniqueAddress> holders, UniqueFunction<void()> done) {
+    node_.post([self = shared_from_this(), holders = std::move(holders), done = std::move(done)]() mutable {
+        for (const UniqueAddress& holder : holders) sorted_insert(self->next_holders_, holder);
         self->next_.push_back(std::move(done));
         if (self->current_.empty()) self->start();
     });
@@ -23,12 +25,13 @@ void Takeovers::after_next(UniqueFunction<void()> done) {
 
 void Takeovers::start() {
     current_ = std::exchange(next_, {});
-    takeover_ = lease_.take_over(0, [weak = weak_from_this()](OwnershipLease::Epoch) {
-        const auto self = weak.lock();
-        if (!self) return;
-        for (auto& done : std::exchange(self->current_, {})) done();
-        if (!self->next_.empty()) self->start();
-    });
+    takeover_ = lease_.take_over_from(std::exchange(next_holders_, {}), 0,
+                                      [weak = weak_from_this()](OwnershipLease::Epoch) {
+                                          const auto self = weak.lock();
+                                          if (!self) return;
+                                          for (auto& done : std::exchange(self->current_, {})) done();
+                                          if (!self->next_.empty()) self->start();
+                                      });
 }
 
 Census::Census(std::shared_ptr<ShardGroup::Impl> group, std::string control_path,
@@ -86,7 +89,8 @@ void Census::on_reply(const UniqueAddress& host, unsigned failures, const result
 void Census::on_host_done() {
     if (--hosts_left_ > 0) return;
     // A host that was removed meanwhile has not replied.
-    takeovers_->after_next([weak = weak_from_this()] {
+    auto holders = group_->core() ? group_->core()->former_participants() : std::vector<UniqueAddress>{};
+    takeovers_->after_next(std::move(holders), [weak = weak_from_this()] {
         if (const auto self = weak.lock()) self->finish();
     });
 }

@@ -12,8 +12,9 @@ class Takeovers : public std::enable_shared_from_this<Takeovers> {
 public:
     explicit Takeovers(const ClusterDaemonHandle& node) : node_(node), lease_(node) {}
 
-    /// Calls `done` on the node's loop once no member that is removed by now has a lease. Any thread.
-    void after_next(UniqueFunction<void()> done);
+    /// Calls `done` on the node's loop once no member that is removed by now has a lease. Each of `holders`
+    /// has then answered, or is removed and has no lease either. Any thread.
+    void after_next(std::vector<UniqueAddress> holders, UniqueFunction<void()> done);
 
 private:
     void start();
@@ -23,6 +24,7 @@ private:
     // The node's loop.
     std::vector<UniqueFunction<void()>> current_;
     std::vector<UniqueFunction<void()>> next_;
+    std::vector<UniqueAddress> next_holders_; ///< sorted
     Registration takeover_;
 };
 
