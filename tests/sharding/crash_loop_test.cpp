@@ -36,6 +36,17 @@ TEST_F(HostInACrashLoop, LeavesItsShardsToTheOthersUntilItHasStayedUp) {
     EXPECT_FALSE(shards_on(4).empty());
 }
 
+TEST_F(HostInACrashLoop, DelaysItsShardsByTwoLeasesAtMost) {
+    form(5);
+    for (int life = 0; life < 2; ++life) {
+        crash_and_restart(4);
+        world->run_for(2s); // so it dies just before the takeover is complete
+    }
+    world->crash(4);
+    world->run_for(1500ms);
+    EXPECT_EQ(shards_on_hosts_before(4), options.count);
+}
+
 TEST_F(HostInACrashLoop, TakesTheShardsOfALeaver) {
     form(2);
     for (int life = 0; life < 5; ++life) crash_and_restart(1);

@@ -49,8 +49,11 @@ void Claims::on_members_changed(bool has_removals, const View& view, Ledger& led
     std::erase_if(accepted_, [&](const auto& claim) { return view.find(claim.first) == nullptr; });
     answer_waiting(view, ledger, now, out);
     const auto is_removed = [&](const UniqueAddress& node) { return view.find(node) == nullptr; };
-    for (Call& call : calls_)
-        if (call.scope && std::erase_if(call.scope->holders, is_removed) != 0) call.scope->removed_by = now;
+    for (Call& call : calls_) {
+        if (!call.scope || std::erase_if(call.scope->holders, is_removed) == 0) continue;
+        call.scope->removed_by = now;
+        call.scope->leases_end = Instant::max();
+    }
     if (has_removals) round_.reset(); // the answers so far do not cover them
     if (!round_ || round_->members == 0 || round_->members == view.digest()) return;
     round_->repeat_at = Instant::min();
@@ -117,7 +120,9 @@ void Claims::start_round(const Call& call, std::uint64_t spread, const View& vie
 void Claims::hasten_call_past_leases(const View& view, Ledger& ledger, const Now& now) {
     if (!view.electorate()->is_in_force || (round_ && round_->is_past_leases)) return;
     const auto call = std::ranges::find_if(calls_, [&](const Call& one) {
-        return one.scope && now.monotonic >= one.scope->removed_by + grant_length &&
+        if (!one.scope) return false;
+        if (now.monotonic >= one.scope->leases_end) return true;
+        return now.monotonic >= one.scope->removed_by + grant_length &&
                ledger.have_leases_ended(one.scope->removed_by, view, now.monotonic);
     });
     if (call == calls_.end()) return;
@@ -168,6 +173,7 @@ std::optional<Claims::Progress> Claims::advance(const View& view, Ledger& ledger
         progress.remaining = std::max(progress.remaining, former.remaining);
     if (progress.remaining > Duration{}) {
         call->not_before = now.monotonic + progress.remaining; // then a new round confirms it
+        if (call->scope) call->scope->leases_end = std::min(call->scope->leases_end, call->not_before);
     } else {
         progress.epoch = round_->epoch;
         calls_.erase(call);

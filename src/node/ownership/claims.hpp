@@ -14,6 +14,7 @@ public:
     struct Scope {
         std::vector<UniqueAddress> holders; ///< they reply, or their removal moves `removed_by`
         Instant removed_by{};
+        Instant leases_end = Instant::max(); ///< of those removals, once all members have replied
     };
     struct Call {
         std::uint64_t id = 0;

@@ -36,7 +36,7 @@ void GroupCore::on_members(std::span<const Member> members, Instant now) {
     was_member_ = was_member_ || status != MemberStatus::Removed;
     // Only now: a removed node sees no members, and halt() asks who remains.
     const Roster::MemberChanges changes = roster_.on_members(members, now);
-    if (changes.has_lost_voter) takeover_.on_removal();
+    if (changes.has_lost_holder) takeover_.on_removal();
     for (const Roster::Entry* const entry : changes.added) joins_.on_member_added(*entry, now);
 }
 
@@ -245,8 +245,7 @@ std::vector<UniqueAddress> GroupCore::hosts() const {
 std::vector<UniqueAddress> GroupCore::former_participants() const {
     std::vector<UniqueAddress> all;
     for (const auto& [id, entry] : roster_.entries())
-        if (entry.ended_instance != entry.harmless_instance && entry.member.is_voting())
-            all.push_back(entry.member.unique_address());
+        if (entry.ended_instance != 0 && entry.may_have_hosted) all.push_back(entry.member.unique_address());
     return all;
 }
 

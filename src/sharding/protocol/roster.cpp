@@ -87,6 +87,7 @@ Roster::MemberChanges Roster::on_members(std::span<const Member> members, Instan
         const bool has_come_up = has_been_up(member) && (is_new || !has_been_up(entry.member));
         entry.member = member;
         present.push_back(entry.id);
+        if (is_new) entry.may_have_hosted = member.is_voting() && !is_ready();
         if (is_new) changes.added.push_back(&entry);
         if (greets_early && has_come_up && entry.id != self()) greet_at(entry, now);
     }
@@ -95,7 +96,7 @@ Roster::MemberChanges Roster::on_members(std::span<const Member> members, Instan
     for (auto next = entries_.begin(); next != entries_.end();) {
         const auto at = next++;
         if (std::ranges::binary_search(present, at->first)) continue;
-        changes.has_lost_voter = changes.has_lost_voter || at->second.member.is_voting();
+        changes.has_lost_holder = changes.has_lost_holder || at->second.may_have_hosted;
         if (at->second.member.is_voting()) crash_loops_.on_removed(at->second.member, now);
         dismiss(at->second);
         awaited_voters_.erase(at->first);
@@ -248,6 +249,7 @@ void Roster::admit(Entry& entry, const Profile& profile) {
     }
     entry.profile->is_early = profile.is_early;
     entry.profile->traits = profile.traits;
+    entry.may_have_hosted = entry.may_have_hosted || entry.is_host();
     if (entry.takes_part()) note_change(entry);
 }
 
@@ -261,8 +263,6 @@ void Roster::dismiss(Entry& entry) {
     const NodeId id = id_of(entry.member.unique_address());
     events_.push_back({id, Dismissed{entry.member.unique_address(), entry.is_host()}});
     if (entry.takes_part()) note_change(entry);
-    if (entry.profile->is_early && entry.harmless_instance == entry.ended_instance)
-        entry.harmless_instance = entry.profile->instance;
     entry.ended_instance = entry.profile->instance;
     entry.profile.reset();
     std::exchange(entry.channel, nullptr)->close();

@@ -42,8 +42,9 @@ public:
         bool shares_address = false;    ///< with another incarnation that is a member
         std::optional<Profile> profile; ///< set for a participant
         std::uint64_t ended_instance = 0;
-        std::uint64_t harmless_instance = 0; ///< up to this one, all have ended early and so held no shard
-        bool differs = false;                ///< by its last greeting, so it is refused
+        /// False for a member that came after this node was ready, and has not greeted it as a host since.
+        bool may_have_hosted = false;
+        bool differs = false; ///< by its last greeting, so it is refused
         /// Of a participant.
         std::shared_ptr<SharedChannel> channel;
         Instant flush_at = Instant::max(); ///< when the channel has work
@@ -69,7 +70,7 @@ public:
 
     struct MemberChanges {
         std::vector<const Entry*> added;
-        bool has_lost_voter = false;
+        bool has_lost_holder = false;
     };
 
     /// `members`: those of the own data center.
