@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // New connections fail while open ones work (protocol.md §12.12).
+#include "transport/connecting/name_prefetch.hpp"
 #include "wire/service_path.hpp"
 #include <algorithm>
 #include <deque>
@@ -316,6 +317,42 @@ TEST(MemberNames, AreResolvedOnceAtTheJoinAndAgainAfterAFailure) {
     ASSERT_TRUE(world.run_until([&] { return metric("transport.prefetch.failed") == 1; }, 1s));
     world.network.set_name("h2", {world.network.address(world.hosts[2], 0)});
     EXPECT_TRUE(world.run_until([&] { return metric("transport.prefetch.resolved") == 2; }, 31s));
+}
+
+/// A node whose only lasting peer is at the host "old".
+struct OneAcquaintance final : TransportHandler {
+    void on_message(const UniqueAddress&, ClusterMessage, Instant) override {}
+    void on_link(const UniqueAddress&, LinkEvent) override {}
+    void on_connect_refused(const Address&) override {}
+    void on_quarantined_by(const UniqueAddress&) override {}
+    bool is_acquainted(const Address& address) const override { return address.host == "old"; }
+};
+
+TEST(MemberNames, OfLongLivedMembersAreResolvedAgainUnderChurn) {
+    const auto member = [](const std::string& host) {
+        return UniqueAddress{Address::remote("akka.tcp", "test", host, 2551), Uid{1}};
+    };
+    sim::Network network{{.seed = 1}};
+    network.add_host("old");
+    const auto runtime = network.make_runtime(network.add_host("self"), {});
+    OneAcquaintance node;
+    const auto context =
+        std::make_shared<transport::Context>(*runtime, TcpTransportOptions{}, nullptr, member("self"));
+    context->reporter.start(node);
+    transport::NamePrefetch names{*context};
+    const auto add = [&](const std::string& host) {
+        runtime->post([&] { names.add(member(host)); });
+        network.run_for(1s);
+    };
+
+    add("old");
+    constexpr std::int64_t departed = 2 * transport::NamePrefetch::refresh_after_additions;
+    for (std::int64_t i = 0; i < departed; ++i) add("gone-" + std::to_string(i));
+    add("old");
+    EXPECT_EQ(runtime->metrics().value("transport.prefetch.resolved"), 3)
+        << "at its join and in two refreshes";
+    EXPECT_EQ(runtime->metrics().value("transport.prefetch.failed"), departed) << "each only once";
+    network.run_for(transport::NamePrefetch::retry_after);
 }
 
 } // namespace

@@ -12,16 +12,28 @@ NamePrefetch::NamePrefetch(Context& context)
 void NamePrefetch::add(const UniqueAddress& member) {
     const Address& address = member.address();
     if (!address.host || net::Endpoint::parse(*address.host, 0)) return;
-    if (lookups_.stopping() || address == context_.identity.address() || added_.contains(member)) return;
+    if (lookups_.stopping() || address == context_.identity.address()) return;
+    if (const auto known = added_.find(address); known != added_.end() && known->second == member.uid())
+        return;
+
+    if (++additions_ % refresh_after_additions == 0) refresh();
+    if (enqueue(address)) added_.insert_or_assign(address, member.uid());
+    start_lookups();
+}
+
+void NamePrefetch::refresh() {
+    std::erase_if(added_, [this](const auto& entry) { return !context_.reporter.acquainted(entry.first); });
+    for (const auto& [address, uid] : added_) enqueue(address);
+}
+
+bool NamePrefetch::enqueue(const Address& address) {
+    if (waiting_.contains(address)) return true;
     if (waiting_.size() + failed_.size() >= members_max) {
         context_.runtime.metrics().counter("transport.prefetch.skipped").add();
-        return;
+        return false;
     }
-
-    if (added_.size() == members_max) added_.clear();
-    added_.insert(member);
     waiting_.insert(address);
-    start_lookups();
+    return true;
 }
 
 void NamePrefetch::stop() {
