@@ -112,8 +112,7 @@ void Dialling::opened(const UniqueAddress& peer, LinkEvent as, Instant now, Dial
     state_ = State::Active;
     end_dial_once(out);
     established_ = now;
-    failing_since_.reset();
-    unanswered_since_.reset();
+    forget_outage();
     failures_ = 0;
     probes_left_ = 0;
     met(peer, out);
@@ -141,16 +140,22 @@ void Dialling::link_ended(std::optional<LinkEnd> lost, Instant now) noexcept {
 
 void Dialling::rested(DiallingActions& out) {
     state_ = State::Idle;
+    forget_outage();
+    end_dial_once(out);
+}
+
+void Dialling::forget_outage() noexcept {
     failing_since_.reset();
     unanswered_since_.reset();
-    end_dial_once(out);
 }
 
 // --- what becomes known about the address
 
 void Dialling::seen_alive(const UniqueAddress& peer, Instant now, DiallingActions& out) {
     met(peer, out);
-    // An attempt that began during an outage may still time out, which must not prolong the back-off.
+    // An attempt that began during an outage may still time out, which must neither drop the tells that
+    // are queued by then nor prolong the back-off.
+    failing_since_.reset();
     if (state_ == State::Connecting) failures_ = 0;
     // At rest, too: what failed before it rested must not hold up the first answer to a process that has just
     // started.
@@ -162,6 +167,7 @@ void Dialling::seen_alive(const UniqueAddress& peer, Instant now, DiallingAction
 /// `peer` is the incarnation at the address now, whoever was there before.
 void Dialling::met(const UniqueAddress& peer, DiallingActions& out) {
     if (resident_.known() == peer) return;
+    forget_outage();
     // Tells accepted while the link led to the former incarnation were meant for that one.
     if (resident_.known() && !MUSTER_MUTANT(stale_tells_kept) && !MUSTER_MUTANT(uid_not_compared))
         out.emplace_back(action::DropStaleTells{});
@@ -184,7 +190,9 @@ void Dialling::quarantined_answered(const UniqueAddress& node, DiallingActions& 
 }
 
 void Dialling::expect(const UniqueAddress& node, DiallingActions& out) {
-    if (resident_.is_blocked() && resident_.known() != node) met(node, out);
+    if (resident_.known() == node) return;
+    forget_outage();
+    if (resident_.is_blocked()) met(node, out);
 }
 
 void Dialling::queued(Purpose purpose) noexcept {

@@ -91,7 +91,7 @@ public:
     bool quarantine(const UniqueAddress& node, DiallingActions& out);
     /// `node`, which is quarantined, answered at the address.
     void quarantined_answered(const UniqueAddress& node, DiallingActions& out);
-    /// Another incarnation than a quarantined one is a member.
+    /// `node` is a new member: neither the quarantine nor the outage of a predecessor applies to it.
     void expect(const UniqueAddress& node, DiallingActions& out);
     /// A message was queued. For a seed this shortens the backoff.
     void queued(Purpose purpose) noexcept;
@@ -124,6 +124,8 @@ private:
     bool is_routine() const noexcept { return purpose_ == Purpose::SeedContact && failures_ > 0; }
     void ended(Duration life_min, Instant now) noexcept;
     void opened(const UniqueAddress& peer, LinkEvent as, Instant now, DiallingActions& out);
+    /// The limits on how long tells wait for a connection count from the next attempt.
+    void forget_outage() noexcept;
     void end_dial_once(DiallingActions& out);
     void met(const UniqueAddress& peer, DiallingActions& out);
     Duration backoff(std::uint32_t failures);

@@ -205,6 +205,40 @@ TEST_F(DiallingOf, GivesUpTheTellsToWhoIsUnreachableForLong) {
     EXPECT_FALSE(drops_tells(failed(false), Counted::tells_unreachable)) << "and begins anew";
 }
 
+/// `first` has been silent beyond all limits, and an attempt is under way.
+class OldDial : public DiallingOf {
+protected:
+    void SetUp() override {
+        seen_alive(first);
+        dialling.begin();
+        next(true);
+        failed(false);
+        now += limits.unreachable_after + limits.waiting_for_answer;
+        ASSERT_EQ(next(true), Step::Dial);
+        ASSERT_TRUE(dialling.unanswered(now));
+    }
+    bool failure_drops_tells() { return drops_tells(failed(false), Counted::tells_unreachable); }
+};
+
+TEST_F(OldDial, DropsNoTellsOfAPeerThatIsBack) {
+    seen_alive(first);
+    EXPECT_FALSE(failure_drops_tells());
+    now += limits.unreachable_after;
+    EXPECT_TRUE(failure_drops_tells()) << "a new outage has the same limit";
+}
+
+TEST_F(OldDial, IsNotHeldAgainstASuccessorThatConnects) {
+    seen_alive(second);
+    EXPECT_FALSE(dialling.unanswered(now));
+    EXPECT_FALSE(failure_drops_tells());
+}
+
+TEST_F(OldDial, IsNotHeldAgainstASuccessorThatJoinsThroughAnotherNode) {
+    input([&](DiallingActions& out) { dialling.expect(second, out); });
+    EXPECT_FALSE(dialling.unanswered(now));
+    EXPECT_FALSE(failure_drops_tells());
+}
+
 TEST_F(DiallingOf, SaysWhenNobodyHasAnsweredForTooLongToWait) {
     dialling.begin();
     next(true);
