@@ -71,8 +71,7 @@ result<ActorAddress> ActorAddress::of_incarnation(const UniqueAddress& incarnati
     if (path.starts_with(reserved_path_front))
         return Error{Errc::invalid_argument, fmt::format("actor path \"{}\"", shown(path)),
                      "use the plain_path() of an actor: paths below /temp/ask/ are reserved"};
-    return of(incarnation.address(),
-              fmt::format("{}{}{}", incarnation_path_front, incarnation.uid().value, path));
+    return of(incarnation.address(), incarnation_path(incarnation.uid(), path));
 }
 
 std::optional<Uid> ActorAddress::uid() const noexcept {

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The path of an actor of one incarnation: "/temp/ask/uid/UID/user/x" (wire.md, Incarnation paths).
+#include <array>
 #include <charconv>
 #include <muster/address.hpp>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace muster {
@@ -16,6 +18,16 @@ struct IncarnationPath {
     Uid uid;
     std::string_view path; ///< begins with '/'
 };
+
+/// `path` on the incarnation with this uid, and on no other process at its address.
+inline std::string incarnation_path(Uid uid, std::string_view path) {
+    std::array<char, 20> digits{};
+    char* const end = std::to_chars(digits.data(), digits.data() + digits.size(), uid.value).ptr;
+    std::string text;
+    text.reserve(incarnation_path_front.size() + digits.size() + path.size());
+    text.append(incarnation_path_front).append(digits.data(), end).append(path);
+    return text;
+}
 
 /// `text` has no address in front. Nothing for other paths.
 inline std::optional<IncarnationPath> parse_incarnation_path(std::string_view text) noexcept {

@@ -159,6 +159,12 @@ void Directory::on_failed(const UniqueAddress& node, std::uint64_t id, Instant n
     peer->backoff = std::min(2 * peer->backoff, backoff_max);
 }
 
+/// By address, because the incarnations at one address share the transport's queue.
+void Directory::on_session_ended(const Address& address, Instant now) {
+    for (const auto& [node, peer] : peers_)
+        if (peer.in_flight != 0 && node.address() == address) on_failed(node, peer.in_flight, now);
+}
+
 std::vector<Directory::Send> Directory::take_sends(Instant now) {
     std::vector<Send> sends;
     for (auto& [node, peer] : peers_) {

@@ -82,6 +82,8 @@ public:
     /// The peer runs no directory. It greets this node when it starts one.
     void on_absent(const UniqueAddress& node, std::uint64_t id);
     void on_failed(const UniqueAddress& node, std::uint64_t id, Instant now);
+    /// Tells to `address` were dropped, so the update in flight counts as failed.
+    void on_session_ended(const Address& address, Instant now);
 
     std::vector<Send> take_sends(Instant now);
     std::optional<Instant> next_retry() const;

@@ -2,6 +2,7 @@
 #include <muster/sharding/topics.hpp>
 
 #include "base/fork.hpp"
+#include "base/incarnation_path.hpp"
 #include "base/setting_limits.hpp"
 #include "catch_up.hpp"
 #include "confirmations.hpp"
@@ -101,6 +102,10 @@ public:
                                                if (const auto self = weak.lock()) self->on_member(event);
                                            }},
                                            ClusterEventBus::InitialState::Events);
+        sessions_ = node.on_session_ended(directory_input([](Impl& self, const SessionEnd& end) {
+            if (const auto now = self.runtime_now())
+                self.directory_.on_session_ended(end.peer.address(), *now);
+        }));
         node.on_stopped([weak](const auto&...) {
             if (const auto self = weak.lock()) self->inlet_->subscribers().close_queues();
         });
@@ -124,6 +129,7 @@ public:
     void stop() noexcept {
         // First, so that a peer's update fails as not_found and does not wait for its timeout.
         updates_.end();
+        sessions_.end();
         members_.unsubscribe();
         inlet_->stop();
         services_.on_exit(std::string{topic_directory_path}, {});
@@ -368,9 +374,10 @@ private:
                 if (const auto self = weak.lock())
                     self->with_progress(peer, [&] { self->on_answer(peer, id, answer); });
             };
+            const std::string path = incarnation_path(send.to.uid(), topic_directory_path);
             // On the node's loop, also if a worker has subscribed.
             services_.ask(
-                ActorAddress::of(send.to.address(), topic_directory_path).value(),
+                ActorAddress::of(send.to.address(), path).value(),
                 directory_tell(topic_update_manifest, bytes), topic_update_timeout,
                 detail::pending_completion<result<Answer>>(std::move(on_answer), services_.executor()));
         }
@@ -396,6 +403,7 @@ private:
     std::shared_ptr<topics::Inlet> inlet_;
     std::shared_ptr<topics::Confirmations> confirmations_;
     Registration updates_;
+    Registration sessions_;
     SubscriptionHandle members_;
 
     mutable std::mutex mutex_;

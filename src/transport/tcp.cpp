@@ -127,8 +127,7 @@ bool is_own_tell(std::string_view path, const Tell& tell) noexcept {
     if (!tell.priority && !has_own_manifest) [[likely]]
         return false;
     return tell.payload.size() <= own_payload_bytes_max &&
-           wire::path_of(path).starts_with(wire::ask_path_front) &&
-           !wire::path_of(path).starts_with(incarnation_path_front) &&
+           without_incarnation(wire::path_of(path)).starts_with(wire::ask_path_front) &&
            (has_own_manifest || !wire::is_ask_path(path));
 }
 

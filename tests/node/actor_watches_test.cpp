@@ -209,12 +209,6 @@ TEST_F(WatchTables, GiveOneNoticeForARepeatedEnd) {
     EXPECT_FALSE(watches.has_unanswered());
 }
 
-TEST_F(WatchTables, RefuseWhenAReleasedPeerHasNoHandlerForThem) {
-    add();
-    EXPECT_TRUE(watches.on_unsupported(peer));
-    EXPECT_EQ(notices(), ActorFates{ActorFate::Refused});
-}
-
 TEST_F(WatchTables, RefuseWhenAReachablePeerNeverAnswers) {
     add();
     for (unsigned round = 0; round < ActorWatches::silent_rounds_max; ++round) {

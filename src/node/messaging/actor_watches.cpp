@@ -86,13 +86,6 @@ void ActorWatches::finish_all(Peer& peer, ActorFate fate) {
     peer.silent_rounds = 0;
 }
 
-bool ActorWatches::on_unsupported(const UniqueAddress& node) {
-    const auto peer = peers_.find(node);
-    if (peer == peers_.end() || peer->second.has_answered) return false;
-    finish_all(peer->second, ActorFate::Refused);
-    return true;
-}
-
 // --- being watched
 
 WatchMessage ActorWatches::accept(const UniqueAddress& from, const WatchMessage& watch,

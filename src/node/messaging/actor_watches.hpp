@@ -69,13 +69,12 @@ public:
     /// False if the message has to wait.
     using Send = std::function<bool(const UniqueAddress&, const WatchMessage&)>;
 
-    explicit ActorWatches(std::size_t max = watches_max) noexcept : max_(max) {}
+    explicit ActorWatches(std::size_t max = watches_max, std::uint64_t first_id = 1) noexcept
+        : max_(max), next_id_(first_id) {}
 
     void add(const std::shared_ptr<ActorWatch>& watch, const UniqueAddress& node);
     void cancel(const ActorWatch& watch);
     void receive(const UniqueAddress& from, const WatchMessage& message, const HandlerOf& handler_of);
-    /// The peer has no handler at watch_path. False if no Watch waits for its answer.
-    bool on_unsupported(const UniqueAddress& node);
     void on_handler_ended(std::uint64_t handler, const std::string& reason);
     /// No further tell of this incarnation will be delivered.
     void on_removed(const UniqueAddress& node);
@@ -115,7 +114,7 @@ private:
     void release(const UniqueAddress& from, Peer& peer, std::uint64_t id);
 
     std::size_t max_;
-    std::uint64_t next_id_ = 1;
+    std::uint64_t next_id_;
     std::map<UniqueAddress, Peer> peers_;
     std::set<std::tuple<std::uint64_t, UniqueAddress, std::uint64_t>> by_handler_; ///< with peer and id
     std::map<UniqueAddress, std::list<WatchMessage>> unsent_;                      ///< no list is empty

@@ -181,16 +181,18 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
             return static_cast<void>(delivery.reply(text(version())));
         if (path == activity_path && port && delivery.is_question())
             return static_cast<void>(delivery.reply(text(port->backlogs->problems_json())));
-        const bool is_probe = is_service_path(path);
         const bool is_stale = path.starts_with(incarnation_path_front);
-        if (port && !is_probe) (is_stale ? port->for_other_incarnation : port->unhandled).add();
+        const std::string_view plain = without_incarnation(path);
+        const bool is_internal = is_service_path(plain) || (is_stale && plain == watch_path);
+        if (port && (is_stale || !is_internal))
+            (is_stale ? port->for_other_incarnation : port->unhandled).add();
         // The watch of a node that is not yet known as a member is repeated, so it must not fail.
         if (delivery.is_question() && path != watch_path) {
             constexpr char nobody = static_cast<char>(AskFailure::NoRecipient);
             static_cast<void>(delivery.reply(ask_failed_manifest, payload_of({&nobody, 1})));
         }
         try {
-            if (!is_probe) show_dead_letter(delivery);
+            if (!is_internal) show_dead_letter(delivery);
         } catch (...) {
             failures.note(path);
         }

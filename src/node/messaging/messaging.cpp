@@ -57,7 +57,7 @@ Messaging::Messaging(net::Runtime& runtime, std::vector<net::Runtime*> workers,
     : workers_(std::move(workers)), dispatcher_(dispatcher_of(std::move(sink))),
       sender_(std::make_shared<Sender>(transport)),
       port_(make_port(runtime, workers_, {std::move(gate), &transport, sender_.get(), {}}, config, random)),
-      watches_(std::make_shared<WatchService>(runtime, port_)),
+      watches_(std::make_shared<WatchService>(runtime, port_, random)),
       monitor_(std::make_shared<WorkerMonitor>(runtime, port_, config.worker_timeout)) {
     std::vector<std::shared_ptr<Outlet>> outlets;
     outlets.reserve(workers_.size());
@@ -174,7 +174,6 @@ std::uint64_t Messaging::open_ask(const ActorAddress& to, Instant deadline, Asks
 }
 
 void Messaging::on_answer(std::uint64_t number, const ReceivedTell& tell) const {
-    if (number == 0 && tell.manifest == ask_failed_manifest && watches_->on_watch_tell(tell)) return;
     const std::size_t loop = LoopMessaging::loop_of_ask(number);
     if (loop == 0 || loop >= loops().size()) return loops().front()->answer(number, tell, *port_);
     loops()[loop]->answers()->put_from_loop(tell, port_->origin_of(tell));

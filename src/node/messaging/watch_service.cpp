@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "watch_service.hpp"
 
+#include "base/incarnation_path.hpp"
 #include "node/common/callbacks.hpp"
 #include "outlet.hpp"
 
@@ -190,15 +191,11 @@ void WatchService::on_life_ended(std::uint64_t id, std::string reason) {
 
 bool WatchService::on_watch_tell(const ReceivedTell& tell) {
     if (!tell.from) return false;
-    if (tell.manifest == ask_failed_manifest) {
-        if (!actor_watches_.on_unsupported(*tell.from)) return false;
-    } else {
-        const auto message = WatchMessage::decode(tell.payload);
-        // A member that leaves still sends notices after its removal, until it is quarantined.
-        if (!message || !(port_->is_member(*tell.from) || actor_watches_.knows(*tell.from))) return false;
-        actor_watches_.receive(*tell.from, *message,
-                               [this](std::string_view path) { return watched_handler(path); });
-    }
+    const auto message = WatchMessage::decode(tell.payload);
+    // A member that leaves still sends notices after its removal, until it is quarantined.
+    if (!message || !(port_->is_member(*tell.from) || actor_watches_.knows(*tell.from))) return false;
+    actor_watches_.receive(*tell.from, *message,
+                           [this](std::string_view path) { return watched_handler(path); });
     tend_actor_watches();
     return true;
 }
@@ -210,10 +207,8 @@ bool WatchService::send_watch_message(const UniqueAddress& to, const WatchMessag
         port_->node.transport->traffic(to.address()).has_large_tells)
         return false;
     const std::string payload = message.encode();
-    Tell tell{.target_path = watch_path, .manifest = "muster.watch", .payload = payload_of(payload)};
-    // No ask has the number 0. A released node reports there that it has no such handler.
-    const std::string failures = port_->ask_front + '0';
-    if (message.kind == WatchMessage::Kind::Watch) tell.sender_path = failures;
+    const std::string path = incarnation_path(to.uid(), watch_path);
+    const Tell tell{.target_path = path, .manifest = "muster.watch", .payload = payload_of(payload)};
     return port_->node.transport->tell(to.address(), tell) != TellResult::Full;
 }
 

@@ -12,8 +12,10 @@ namespace muster {
 /// The Runtime's thread, except where a comment says otherwise.
 class WatchService : public std::enable_shared_from_this<WatchService> {
 public:
-    WatchService(net::Runtime& runtime, std::shared_ptr<Delivery::Port> port) noexcept
-        : runtime_(runtime), port_(std::move(port)) {}
+    /// The ids of watches start at `random`, because a node of 0.7.0 also sends this process the notices for
+    /// its predecessor.
+    WatchService(net::Runtime& runtime, std::shared_ptr<Delivery::Port> port, std::uint64_t random) noexcept
+        : runtime_(runtime), port_(std::move(port)), actor_watches_(ActorWatches::watches_max, random / 2) {}
 
     /// As ClusterDaemonHandle::watch. The callback runs on `loop`, and must not throw. Any thread.
     Registration watch_actor(const ActorAddress& actor, ActorWatch::Callback callback, LoopMessaging& loop);

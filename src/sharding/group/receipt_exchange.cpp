@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "receipt_exchange.hpp"
 
+#include "base/incarnation_path.hpp"
 #include <muster/net/runtime.hpp>
 
 namespace muster::sharding {
@@ -22,7 +23,9 @@ void ReceiptExchange::remove_peer(NodeId peer) {
 }
 
 bool ReceiptExchange::send_segment(const UniqueAddress& to, const std::string& segment) const {
-    return node_.tell(to.address(), {.target_path = control_path_,
+    // Instances and offsets start again in each process, so a successor could take the segment for its own.
+    const std::string path = incarnation_path(to.uid(), control_path_);
+    return node_.tell(to.address(), {.target_path = path,
                                      .manifest = segment_manifest,
                                      .payload = payload_of(segment),
                                      .priority = true}) != TellResult::Full;

@@ -224,9 +224,9 @@ constexpr std::array all_conditions{
     Condition{"firewalled-joiners", InCi::On, &ConditionDrawing::firewalled_joiners, 4},
     Condition{"site-rebuilt", InCi::On, &ConditionDrawing::site_rebuilt, 6, true},
     Condition{"crash-loop", InCi::On, &ConditionDrawing::crash_loop},
-    Condition{"restart-in-gap", InCi::Off, &ConditionDrawing::restart_in_gap},
-    Condition{"watcher-restart", InCi::Off, &ConditionDrawing::watcher_restart},
-    Condition{"reboot", InCi::Off, &ConditionDrawing::reboot},
+    Condition{"restart-in-gap", InCi::On, &ConditionDrawing::restart_in_gap},
+    Condition{"watcher-restart", InCi::On, &ConditionDrawing::watcher_restart},
+    Condition{"reboot", InCi::On, &ConditionDrawing::reboot},
     Condition{"dead-accuser", InCi::On, &ConditionDrawing::dead_accuser, 5},
 };
 

@@ -149,7 +149,7 @@ protected:
             for (const Tell& own :
                  {Tell{.target_path = "/temp/ask/0", .manifest = "muster.ownership", .priority = true},
                   Tell{.target_path = "/temp/ask/muster/topics", .priority = true},
-                  Tell{.target_path = "/temp/ask/watch", .manifest = "muster.watch"},
+                  Tell{.target_path = "/temp/ask/uid/-7/temp/ask/watch", .manifest = "muster.watch"},
                   Tell{.target_path = "/temp/ask/9", .manifest = "muster.ask.failed"}})
                 EXPECT_EQ(a.transport->tell(b.address(), own), TellResult::Queued);
         });
