@@ -88,6 +88,7 @@ SqliteConnection::SqliteConnection(const std::string& path, bool may_create) {
                                      SQLITE_OPEN_READWRITE | (may_create ? SQLITE_OPEN_CREATE : 0), nullptr);
     connection_.reset(opened);
     if (code != SQLITE_OK) throw SqliteError{opened};
+    open_file_ = std::make_unique<SqliteOpenFile>(path);
     sqlite3_busy_handler(opened, retry_every_millisecond, nullptr);
 }
 

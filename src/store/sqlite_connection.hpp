@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// One connection of SQLite, with its prepared statements. Its functions throw SqliteError.
+#include "sqlite_open_file.hpp"
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -61,6 +62,7 @@ public:
     bool roll_back() noexcept;
 
 private:
+    std::unique_ptr<SqliteOpenFile> open_file_;     ///< outlives connection_
     std::unique_ptr<SqliteConnection> lock_holder_; ///< for checkpoints
     std::unique_ptr<sqlite3, decltype(&sqlite3_close)> connection_{nullptr, sqlite3_close};
     std::map<const char*, std::unique_ptr<sqlite3_stmt, decltype(&sqlite3_finalize)>> statements_;

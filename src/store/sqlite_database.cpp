@@ -13,6 +13,12 @@ namespace {
 /// A batch ends with the call whose rows reach this size, as in PostgreSQL.
 constexpr std::size_t row_bytes_max = std::size_t{8} << 20;
 
+Error open_at_fork(std::string store_name) {
+    return Error{Errc::not_supported, std::move(store_name),
+                 "the file was open at fork(), so SQLite cannot lock it in this process; call daemon() or "
+                 "fork() before you open the store, or call exec in the child"};
+}
+
 class SqliteDatabase final : public Database {
 public:
     explicit SqliteDatabase(std::string path)
@@ -27,6 +33,7 @@ public:
     std::optional<Failure> connect(const std::stop_token& /*stop*/) override {
         // Commits to a deleted file would succeed, and be lost.
         if (connection_ && !connection_->has_moved()) return std::nullopt;
+        if (SqliteOpenFile::is_inherited(path_)) return Failure{Cause::Refused, open_at_fork(name_)};
         std::optional<Failure> problem;
         try {
             connection_.emplace(path_, !schema_id_);
@@ -153,7 +160,9 @@ result<std::unique_ptr<Database>> make_sqlite_database(std::string_view location
     const auto path = std::filesystem::absolute(location.substr(sqlite_prefix.size()), problem);
     if (problem)
         return from_errno(problem.value(), "entity store " + std::string{location}, "use an absolute path");
-    return std::unique_ptr<Database>{std::make_unique<SqliteDatabase>(path.string())};
+    std::unique_ptr<Database> database = std::make_unique<SqliteDatabase>(path.string());
+    if (SqliteOpenFile::is_inherited(path.string())) return open_at_fork(database->name());
+    return database;
 }
 
 } // namespace muster::store

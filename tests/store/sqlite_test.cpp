@@ -5,12 +5,14 @@
 #include "../support/forked.hpp"
 #include "checkpoint_spy.hpp"
 #include "queue_calls.hpp"
+#include "store/database.hpp"
 #include "store/postgres_schema.hpp"
 #include "store/sqlite_connection.hpp"
 #include "store/sqlite_schema.hpp"
 #include <filesystem>
 #include <fstream>
 #include <muster/sharding/memory_entity_store.hpp>
+#include <muster/store/open.hpp>
 #include <sys/fsuid.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -100,6 +102,52 @@ TEST_F(SqliteFile, FailsTheCallsOfAForkedChildAndServesTheParent) {
     EXPECT_EQ(muster::test::end_of(child), 0);
     may_go_on.set_value();
     EXPECT_THAT(save_now(*store, owner(1), 2, "of the parent"), Succeeds());
+}
+
+/// The parent's connection has no thread, because a sanitizer's allocator does not expect a fork beside one.
+class SqliteAfterFork : public testing::Test {
+protected:
+    /// Null if that fails.
+    static std::unique_ptr<Database> connect_to(SqliteSite& to) {
+        auto database = make_sqlite_database(to.location());
+        if (!database || (*database)->connect({})) return nullptr;
+        return std::move(*database);
+    }
+    static bool holds_in_child(const std::function<bool()>& condition) {
+        return muster::test::end_of(muster::test::fork_child([&] { return condition() ? 0 : 1; })) == 0;
+    }
+    static bool is_refused(SqliteSite& at) {
+        const auto opened = open_entity_store(at.location());
+        return !opened && opened.error() == Errc::not_supported &&
+               opened.error().advice.find("before you open the store") != std::string::npos;
+    }
+
+    SqliteSite site;
+    SqliteSite other;
+    std::unique_ptr<Database> of_parent = connect_to(site);
+};
+
+TEST_F(SqliteAfterFork, AFileThatWasOpenIsRefusedUnderAnyNameAndInAGrandchild) {
+    EXPECT_NE(connect_to(site), nullptr) << "a second connection, whose end leaves the file open";
+    fs::create_symlink(site.path(), other.path());
+    EXPECT_TRUE(holds_in_child([this] { return is_refused(site); }));
+    EXPECT_TRUE(holds_in_child([this] { return is_refused(other); }));
+    EXPECT_TRUE(holds_in_child([this] { return holds_in_child([this] { return is_refused(site); }); }));
+    EXPECT_NE(connect_to(site), nullptr);
+}
+
+TEST_F(SqliteAfterFork, APathThatLeadsToThatFileOnlyLaterIsRefusedThen) {
+    EXPECT_TRUE(holds_in_child([this] {
+        const auto database = make_sqlite_database(other.location()).value();
+        fs::create_symlink(site.path(), other.path());
+        const auto failure = database->connect({});
+        return failure && failure->error == Errc::not_supported;
+    }));
+}
+
+TEST_F(SqliteAfterFork, AFileThatWasClosedOpens) {
+    ASSERT_NE(connect_to(other), nullptr);
+    EXPECT_TRUE(holds_in_child([this] { return connect_to(other) != nullptr; }));
 }
 
 TEST_F(SqliteFile, AFrozenWriterIsReportedAndOutlasted) {

@@ -12,7 +12,8 @@ namespace muster {
 /// password. Its destructor waits up to 250 ms for each thread. One that is stuck ends later, as may a `done`
 /// that it runs.
 ///
-/// Errors: invalid_argument for an empty, unknown or malformed location; those of starting a thread.
+/// Errors: invalid_argument for an empty, unknown or malformed location; not_supported in a forked child for
+/// an SQLite file that was open at the fork; those of starting a thread.
 result<std::shared_ptr<EntityStore>> open_entity_store(std::string_view location);
 
 } // namespace muster
