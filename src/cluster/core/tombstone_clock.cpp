@@ -12,6 +12,14 @@ bool lives(const Member& m) noexcept {
     return m.status() != MemberStatus::Down && m.status() != MemberStatus::Exiting;
 }
 
+/// From 0 to `limit`. Removal times are not validated, so their signed difference could overflow.
+Duration wall_time_between(WallTime from, WallTime to, Duration limit) {
+    if (to <= from) return {};
+    const std::uint64_t ms = static_cast<std::uint64_t>(to.ms) - static_cast<std::uint64_t>(from.ms);
+    if (std::cmp_greater(ms, limit / std::chrono::milliseconds{1})) return limit;
+    return std::chrono::milliseconds{static_cast<std::int64_t>(ms)};
+}
+
 } // namespace
 
 void DataCenterWatch::observe(const Gossip& gossip) {
@@ -91,6 +99,18 @@ void TombstoneClock::follow(const Gossip& gossip) {
     }
     while (known != entries_.end()) keep_gone(std::move(*known++));
     entries_ = std::move(next);
+}
+
+void TombstoneClock::inherit(const Gossip& gossip, WallTime now, Duration age_max) {
+    entries_.clear();
+    const auto tombstones = gossip.tombstones();
+    if (tombstones.empty()) return;
+
+    // Both this node's clock and that of the latest removal must say that the time has passed.
+    const WallTime latest = std::ranges::max_element(tombstones, {}, &Tombstone::removed_at)->removed_at;
+    const WallTime until = std::min(now, latest);
+    for (const Tombstone& t : tombstones)
+        entries_.push_back({t.node, counted_ - wall_time_between(t.removed_at, until, age_max)});
 }
 
 std::vector<UniqueAddress> TombstoneClock::older_than(Duration age) const {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// How long this node has known each tombstone, by its own monotonic clock and only while all data centers
-/// could be reached (protocol.md §2, Tombstones). Wall clocks of other machines take no part.
+/// could be reached (protocol.md §2, Tombstones). Wall clocks only estimate the ages at this node's join.
 #include <map>
 #include <muster/cluster/protocol/settings.hpp>
 #include <muster/cluster/state/gossip.hpp>
@@ -56,6 +56,9 @@ public:
     void step(Instant now, bool is_counting);
     /// Tombstones not known so far begin at age 0. Those that are gone are forgotten after `echo`.
     void follow(const Gossip& gossip);
+    /// Follows the first gossip of a member. Its tombstones begin at the ages that their removal times
+    /// suggest, up to `age_max`. From age 0, none would expire in a cluster whose nodes restart often.
+    void inherit(const Gossip& gossip, WallTime now, Duration age_max);
     /// The tombstones of the gossip followed last that have at least this age; sorted.
     std::vector<UniqueAddress> older_than(Duration age) const;
     std::size_t size() const noexcept { return entries_.size(); }

@@ -19,6 +19,10 @@ Duration step_max(const ClusterSettings& settings) {
     return std::max<Duration>(std::chrono::seconds{10}, 3 * Duration(settings.leader_actions_interval));
 }
 
+/// Removal times may be wrong, and say nothing of partitions. So a node counts the last part of every age
+/// itself, which lets the removal reach all data centers: an hour of the default day.
+Duration inherited_age_max(Duration prune_after) { return prune_after - prune_after / 24; }
+
 } // namespace
 
 Tombstones::Tombstones(const ClusterSettings& settings)
@@ -38,7 +42,10 @@ void Tombstones::on_published(const Gossip& before, const Gossip& after, const N
                               "forget-data-center"}});
         clock_.step(now.monotonic, data_centers_.are_all_reachable());
     }
-    if (before.tombstones().data() != after.tombstones().data()) clock_.follow(after);
+    if (before.members().empty())
+        clock_.inherit(after, now.wall, inherited_age_max(prune_after_));
+    else if (before.tombstones().data() != after.tombstones().data())
+        clock_.follow(after);
 }
 
 void Tombstones::tick(const Gossip& gossip, const Now& now, Effects& out) {

@@ -30,7 +30,7 @@ public:
     /// names those.
     result<void> forget_data_center(std::string_view name, Effects& out);
 
-    /// Known for prune-gossip-tombstones-after; sorted.
+    /// As old as prune-gossip-tombstones-after; sorted.
     std::vector<UniqueAddress> expired() const { return clock_.older_than(prune_after_); }
     /// Data centers of which no member is left, and whose last ones did not leave. Sorted.
     const std::set<std::string, std::less<>>& lost() const noexcept { return data_centers_.lost(); }

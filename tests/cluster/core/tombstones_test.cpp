@@ -5,6 +5,7 @@
 
 #include "subject_support.hpp"
 #include <gtest/gtest.h>
+#include <limits>
 
 namespace muster::testing {
 namespace {
@@ -49,6 +50,54 @@ TEST(Tombstones, StandStillWhileADataCenterIsLostUntilItIsForgotten) {
     ASSERT_TRUE(tombstones.forget_data_center("west", out).has_value());
     for (int s = 21; s <= 30; ++s) tombstones.tick(removed, at(seconds{s}), out);
     EXPECT_EQ(tombstones.expired(), std::vector{b});
+}
+
+/// A node that joins at `now` a cluster that has removed b and c. Tombstones last 240 s.
+struct JoinerWithTombstones {
+    JoinerWithTombstones(WallTime b_removed, WallTime c_removed, WallTime now,
+                         const Gossip& rest = all_up({a}))
+        : gossip(rest.remove(std::vector{b}, b_removed).remove(std::vector{c}, c_removed)) {
+        Now joined = at();
+        joined.wall = now;
+        tombstones.on_published(Gossip{}, gossip, joined, out);
+        tombstones.check(gossip);
+    }
+    /// Absent if it outlasts an hour.
+    std::optional<int> seconds_until_b_expires() {
+        for (int s = 0; s <= 3600; ++s) {
+            tombstones.tick(gossip, at(seconds{s}), out);
+            if (std::ranges::count(tombstones.expired(), b) != 0) return s;
+        }
+        return std::nullopt;
+    }
+
+    Gossip gossip;
+    Tombstones tombstones{pruning_after(seconds{240})};
+    Effects out;
+};
+
+TEST(InheritedTombstones, KeepTheAgeThatTheyHadAtTheJoin) {
+    JoinerWithTombstones joiner({0}, {100'000}, {100'000});
+    EXPECT_EQ(joiner.seconds_until_b_expires(), 140);
+    EXPECT_EQ(joiner.tombstones.expired(), std::vector{b});
+}
+
+TEST(InheritedTombstones, AreNoOlderForOneClockThatIsAhead) {
+    EXPECT_EQ(JoinerWithTombstones({0}, {100'000}, {900'000}).seconds_until_b_expires(), 140);
+    EXPECT_EQ(JoinerWithTombstones({0}, {900'000}, {100'000}).seconds_until_b_expires(), 140);
+    EXPECT_EQ(JoinerWithTombstones({900'000}, {0}, {100'000}).seconds_until_b_expires(), 240);
+}
+
+TEST(InheritedTombstones, LastATwentyFourthOfTheirTimeWhateverTheClocksSay) {
+    using Limits = std::numeric_limits<std::int64_t>;
+    JoinerWithTombstones joiner({Limits::min()}, {Limits::max()}, {Limits::max()});
+    EXPECT_EQ(joiner.seconds_until_b_expires(), 10);
+}
+
+TEST(InheritedTombstones, DoNotExpireWhileADataCenterIsUnreachable) {
+    const Gossip cut =
+        gossip_of({up(a, 1), of_west(d, MemberStatus::Up)}, {a}, Reachability{}.unreachable(a, d));
+    EXPECT_EQ(JoinerWithTombstones({0}, {900'000}, {900'000}, cut).seconds_until_b_expires(), std::nullopt);
 }
 
 TEST(Tombstones, AnotherIncarnationKnowsOfNone) {
