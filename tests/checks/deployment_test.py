@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks the numbers in the shipped Kubernetes Deployments against each other, and that every alert has an action."""
-import math
+"""Checks that no shipped deployment can bootstrap beside a survivor, and that every alert has an action."""
 import pathlib
 import re
 import sys
@@ -9,29 +8,29 @@ import unittest
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / 'src'
 MANIFESTS = [SOURCE / 'deploy/kubernetes/deployment.yaml', SOURCE / 'examples/bank/deploy/kubernetes.yaml']
-
-
-def safe_expectations(manifest):
-    """The values of bootstrap-expect that the replicas can reach, and that two sides of a rollout cannot."""
-    replicas = int(re.search(r'replicas: (\d+)', manifest)[1])
-    given = re.search(r'maxSurge: "?(\d+)(%?)', manifest)
-    amount, percent = given.groups() if given else ('25', '%')
-    surge = math.ceil(replicas * int(amount) / 100) if percent else int(amount)
-    return list(range((replicas + surge) // 2 + 1, replicas + 1))
+FIXED_MACHINES = [SOURCE / 'deploy/debian/node.toml', SOURCE / 'examples/bank/deploy/bank.toml',
+                  SOURCE / 'doc/guide/production.md']
 
 
 class Deployment(unittest.TestCase):
-    def test_the_surge_counts(self):
-        self.assertEqual(safe_expectations('replicas: 5, maxSurge: 0'), [3, 4, 5])
-        self.assertEqual(safe_expectations('replicas: 5, maxSurge: 1'), [4, 5])
-        self.assertEqual(safe_expectations('replicas: 3, maxSurge: "100%"'), [])
-        self.assertEqual(safe_expectations('replicas: 3'), [3])
+    def test_fixed_machines_bootstrap_only_all_together(self):
+        for path in FIXED_MACHINES:
+            text = path.read_text()
+            seeds = re.search(r'(?:seed = |MUSTER_SEED=)(.*)', text)[1].split(',')
+            self.assertEqual(re.findall(r'bootstrap-expect[ =]+(\d+)', text), [str(len(seeds))], path)
 
-    def test_a_partition_during_a_rollout_lets_at_most_one_side_bootstrap(self):
+    def test_pods_only_join_unless_an_optional_config_map_overrides_that(self):
         for path in MANIFESTS:
             manifest = re.sub(r'#.*', '', path.read_text())
-            expected = int(re.search(r'--bootstrap-expect=(\d+)', manifest)[1])
-            self.assertIn(expected, safe_expectations(manifest), path)
+            self.assertEqual(re.findall(r'(?i)\S*bootstrap.*', manifest), ['MUSTER_NO_BOOTSTRAP: "true"'], path)
+            [name] = re.findall(r'kind: ConfigMap\s+metadata:\s+name: (\S+)', manifest)
+            self.assertEqual(re.findall(r'configMapRef: {name: (.*)}', manifest),
+                             [name, f'{name}-cold-start, optional: true'], path)
+
+    def test_a_cold_start_expects_all_replicas(self):
+        for path, steps in zip(MANIFESTS, [SOURCE / 'doc/operations/deployment.md', MANIFESTS[1]]):
+            replicas = re.search(r'replicas: (\d+)', path.read_text())[1]
+            self.assertEqual(re.findall(r'MUSTER_BOOTSTRAP_EXPECT=(\d+)', steps.read_text()), [replicas], path)
 
     def test_the_guide_has_an_action_for_each_alert(self):
         shipped = re.findall(r'alert: (\w+)', (SOURCE / 'doc/operations/alerts.yml').read_text())

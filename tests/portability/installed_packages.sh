@@ -24,7 +24,7 @@ run_cluster() {
     for node in 1 2 3; do
         setpriv --reuid muster --regid muster --clear-groups "${command[@]}" --listen "127.0.0.1:255$node" \
             --management-listen "127.0.0.1:855$node" --seed 127.0.0.1:2551 --seed 127.0.0.1:2552 \
-            --seed 127.0.0.1:2553 --bootstrap-expect 2 >"/tmp/node-$node.log" &
+            --seed 127.0.0.1:2553 --bootstrap-expect 3 >"/tmp/node-$node.log" &
         pids+=($!)
     done
     MUSTER_URL=http://127.0.0.1:8553 muster --wait-for converged --wait-for members=3 members

@@ -115,6 +115,63 @@ TEST(CombinedScenario, CatchesAHealthyMemberThatIsDowned) {
     EXPECT_EQ(run(s).broken, "healthy-downed");
 }
 
+/// The first of three nodes restarts. The second is cut off in that gap, wins the tie, and survives alone.
+Scenario with_lone_survivor(std::size_t bootstrap_expect) {
+    Scenario s = orchestrated({{15s, Kind::Leave, {0}, {}, 3s, 0}, {17s, Kind::Partition, {1}, {}, 100s, 0}});
+    s.nodes = 3;
+    s.fault_time = 120s;
+    s.failover_after = 1500ms;
+    s.bank = Scenario::Bank{};
+    s.bootstrap_expect = bootstrap_expect;
+    return s;
+}
+
+TEST(BesideALoneSurvivor, AMajorityBootstrapsUnlessAllNodesAreExpected) {
+    EXPECT_EQ(run(with_lone_survivor(2)).broken, "shard-two-owners");
+    const Outcome outcome = run(with_lone_survivor(3));
+    EXPECT_EQ(outcome.broken, std::nullopt) << outcome.detail;
+}
+
+TEST(BesideALoneSurvivor, AnAddedNodeCompletesTheCountUnlessBootstrapIsOff) {
+    Scenario s = with_lone_survivor(3);
+    s.faults.push_back({30s, Kind::Start, {s.nodes++}, {}, {}, 0});
+    EXPECT_EQ(run(s).broken, "shard-two-owners");
+    s.manual_bootstrap = true;
+    const Outcome outcome = run(s);
+    EXPECT_EQ(outcome.broken, std::nullopt) << outcome.detail;
+}
+
+TEST(ManualBootstrap, AColdStartFollowsTheLossOfAllMembers) {
+    Scenario s = orchestrated({{15s, Kind::Crash, {0, 1, 2, 3, 4}, {}, 1s, 0}});
+    s.bank = Scenario::Bank{};
+    s.manual_bootstrap = true;
+    EXPECT_EQ(s.validate().error().subject, "manual_bootstrap");
+    s.bootstrap_expect = s.nodes;
+    const Outcome outcome = run(s);
+    EXPECT_EQ(outcome.broken, std::nullopt) << outcome.detail;
+}
+
+TEST(FrequentRestarts, TombstonesExpireOnTimeAlthoughNoProcessLivesThatLong) {
+    WorldOptions options{.nodes = 3, .seed_nodes = 3};
+    options.config.daemon.cluster.bootstrap_expect = 3;
+    options.config.daemon.cluster.prune_gossip_tombstones_after = 120s;
+    World world(options);
+    world.start_all();
+    ASSERT_TRUE(world.run_until_agreed(30s));
+    const UniqueAddress first = world[0].daemon().unique_address();
+    const Instant began = world.now();
+    std::size_t node = 0;
+    do {
+        ASSERT_LT(world.now() - began, 160s);
+        world.leave(node);
+        ASSERT_TRUE(world.run_until([&] { return !world[node].running(); }, 10s));
+        world.start(node);
+        world.run_for(10s);
+        node = (node + 1) % 3;
+    } while (world[node].snapshot().state->latest().is_tombstoned(first));
+    EXPECT_GE(world.now() - began, 120s);
+}
+
 TEST(CombinedScenario, TheFaultsOfAnOrchestratorNeedOne) {
     Scenario s = orchestrated({{15s, Kind::Rollout, {3}, {}, 1s, 0}});
     s.orchestrated = false;

@@ -1,6 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-# Five nodes that find each other through the Kubernetes API. Replace the image, and create the Secret first
-# (src/doc/operations/deployment.md). A program that uses libmuster-config takes the same arguments.
+# Five nodes that find each other through the Kubernetes API. Replace the image, and create the Secret and the
+# ConfigMap muster-cold-start first (src/doc/operations/deployment.md).
+# A program that uses libmuster-config takes the same arguments.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: muster
+data:
+  # Pods only join. New pods that are cut off from the members could otherwise form a second cluster.
+  MUSTER_NO_BOOTSTRAP: "true"
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -39,13 +48,15 @@ spec:
             - --listen=$(POD_IP):2551
             - --management-probe-listen=$(POD_IP):8559
             - --discovery=kubernetes:app=muster
-            # More than half of replicas plus maxSurge: a rollout runs six pods.
-            - --bootstrap-expect=4
             # A pod that is silent for longer is downed, and its container restarts.
             - --failover-after=1500ms
             - --tls-secret=/etc/muster/tls/secret
             - --log-format=json
             - --status-interval=0s
+          envFrom:
+            - configMapRef: {name: muster}
+            # It overrides the first, and exists only until the cluster has formed.
+            - configMapRef: {name: muster-cold-start, optional: true}
           env:
             - name: POD_IP
               valueFrom:

@@ -244,9 +244,14 @@ void use_production_guide(Scenario& s) {
     s.workers = 2;
 }
 
-/// As in the production guide: more than half of the largest number of nodes, if that many start.
-std::size_t guide_bootstrap_expect(std::size_t first_nodes, std::size_t most_nodes) {
-    return std::min(first_nodes, most_nodes / 2 + 1);
+/// As in the production guide: a bootstrap needs all nodes, and also an operator unless the machines are
+/// fixed.
+void use_guide_bootstrap(Scenario& s, std::size_t first_nodes) {
+    s.bootstrap_expect = first_nodes;
+    s.manual_bootstrap =
+        s.discovery || std::ranges::any_of(s.faults, [](const Fault& fault) {
+            return fault.new_address || fault.kind == Kind::Start || fault.kind == Kind::ScaleIn;
+        });
 }
 
 void draw_other_settings(Scenario& s, Random& random) {
@@ -314,7 +319,7 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
     s.fault_time += 3s;
     s.quiet = 1s;
 
-    if (follows_guide || s.discovery) s.bootstrap_expect = guide_bootstrap_expect(first_nodes, s.nodes);
+    if (follows_guide || s.discovery) use_guide_bootstrap(s, first_nodes);
     if (s.data_centers > 1) { // their checkers know only one data center
         s.shards = 0;
         s.actors.reset();

@@ -86,6 +86,12 @@ bool restarts_are_too_few(const Scenario& s) {
     return safe != 0 && s.nodes - safe < s.bootstrap_expect && 2 * s.bootstrap_expect > s.nodes;
 }
 
+/// Whether a single surviving member prevents a bootstrap, as with the settings of the production guide.
+bool bootstrap_excludes_survivors(const Scenario& s) {
+    return s.manual_bootstrap ||
+           (s.bootstrap_expect == s.nodes && std::ranges::none_of(s.faults, &Fault::new_address));
+}
+
 /// Brief outages come one at a time, and together stay below stable-after.
 constexpr Duration between_outages_min = 1s;
 
@@ -163,7 +169,8 @@ void expect_split_brain_promises(const Scenario& s, Checker& checker) {
     if (losers_stop_in_time(s) || guard_stops_losers_in_time(s)) checker.expect_removal_margin();
     if (s.supervisor == 0s) return;
     checker.expect_merge();
-    if (is_rolling_update(s) || restarts_are_too_few(s)) checker.expect_one_bootstrap();
+    if (bootstrap_excludes_survivors(s) || is_rolling_update(s) || restarts_are_too_few(s))
+        checker.expect_one_bootstrap();
 }
 
 bool allows_failover_after(const Scenario& s) {

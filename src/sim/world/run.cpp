@@ -158,6 +158,7 @@ private:
 
     void operate() {
         if (!operating_) return;
+        if (s_.manual_bootstrap) operator_.control_bootstrap();
         supervisor_.plan_restarts();
         supervisor_.start_planned();
         if (faults_.is_calm()) operator_.repair();
@@ -200,7 +201,7 @@ private:
     HostFaults hosts_{world_};
     NodeSettings settings_{world_, s_, replicas_, random_};
     Supervisor supervisor_{world_, s_, settings_, hosts_, workloads_};
-    Operator operator_{world_, s_, supervisor_};
+    Operator operator_{world_, s_, settings_, supervisor_};
     FaultInjector faults_{world_, s_, replicas_, settings_, hosts_, supervisor_, load_, workloads_};
     bool operating_ = true;
     Duration lasted_{};

@@ -429,6 +429,8 @@ result<void> Scenario::validate() const {
         return wrong("supervisor", "use at least two seed_nodes: a lone seed bootstraps at every start");
     if (discovery && (supervisor == Duration::zero() || bootstrap_expect == 0))
         return wrong("discovery", "it needs a supervisor and bootstrap_expect");
+    if (manual_bootstrap && (supervisor == Duration::zero() || bootstrap_expect == 0))
+        return wrong("manual_bootstrap", "it needs a supervisor and bootstrap_expect");
     if (discovery && (std::max(discovery->omitted_permille, discovery->failed_permille) > 1000 ||
                       std::min(discovery->delay_max, discovery->stale_max) < Duration::zero() ||
                       std::max(discovery->delay_max, discovery->stale_max) > std::chrono::hours(1)))

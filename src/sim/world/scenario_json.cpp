@@ -109,6 +109,7 @@ json::object to_object(const Scenario& s) {
     if (s.topics)
         o["topics"] = json::object{{"hung_topics", s.topics->hung_topics},
                                    {"shares_mailbox", s.topics->shares_mailbox}};
+    if (s.manual_bootstrap) o["manual_bootstrap"] = true;
     if (s.orchestrated) o["orchestrated"] = true;
     if (s.bank)
         o["bank"] = json::object{{"shards", s.bank->shards},
@@ -375,6 +376,7 @@ Scenario scenario_from(const json::value& value) {
     if (const json::value* updates = fields.take("metadata_updates"))
         s.metadata_updates = metadata_updates_from(*updates);
     if (const json::value* traffic = fields.take("topics")) s.topics = topic_traffic_from(*traffic);
+    fields.boolean("manual_bootstrap", s.manual_bootstrap);
     fields.boolean("orchestrated", s.orchestrated);
     if (const json::value* settings = fields.take("bank")) s.bank = bank_from(*settings);
     fields.boolean("feed", s.feed);

@@ -246,6 +246,9 @@ struct Scenario {
     std::optional<Bank> bank{};
     bool feed = false;    ///< every process subscribes to one topic, and publishes to it each second
     bool watches = false; ///< every process watches handlers on other nodes
+    /// Once the cluster has formed, processes start with `bootstrap` off. If no member is left, an operator
+    /// makes a cold start. Needs a supervisor and bootstrap_expect.
+    bool manual_bootstrap = false;
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

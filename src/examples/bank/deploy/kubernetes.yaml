@@ -4,6 +4,23 @@
 #
 #   kubectl create secret generic bank --from-literal=secret="1 $(openssl rand -hex 32)" \
 #       --from-literal=database=postgresql://bank:PASSWORD@db.example.org/bank
+#
+# The pods form a cluster only while a ConfigMap allows it:
+#
+#   kubectl create configmap bank-cold-start \
+#       --from-literal=MUSTER_NO_BOOTSTRAP=false --from-literal=MUSTER_BOOTSTRAP_EXPECT=3
+#   kubectl apply -f kubernetes.yaml && kubectl rollout status deploy/bank
+#   kubectl delete configmap bank-cold-start
+#
+# If no member is left, repeat that with `kubectl delete pod -l app=bank` in place of `kubectl apply`.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: bank
+data:
+  # Pods only join. New pods that are cut off from the members could otherwise form a second cluster.
+  MUSTER_NO_BOOTSTRAP: "true"
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -38,13 +55,15 @@ spec:
             - --provider=provider.example.org:8080
             - --management-probe-listen=$(POD_IP):8559
             - --discovery=dns:bank-nodes:2551
-            # More than half of replicas plus maxSurge: a rollout runs four pods.
-            - --bootstrap-expect=3
             - --tls-secret=/etc/bank/secret
             - --failover-after=1500ms
             - --management-drain=5s
             - --workers=1
             - --log-format=json
+          envFrom:
+            - configMapRef: {name: bank}
+            # It overrides the first, and exists only until the cluster has formed.
+            - configMapRef: {name: bank-cold-start, optional: true}
           env:
             - name: POD_IP
               valueFrom:

@@ -15,6 +15,9 @@ public:
 
     /// For the processes that start from now on. Empty: the configured seeds.
     void override_seeds(std::vector<Address> seeds) { seeds_instead_ = std::move(seeds); }
+    /// For the processes that start from now on.
+    void allow_bootstrap(std::size_t expected) { bootstrap_expect_ = expected; }
+    void forbid_bootstrap() { bootstrap_expect_.reset(); }
     /// Whether the node's next process gets another cluster's credentials. Returns whether that has changed.
     bool set_foreign(std::size_t node, bool is_foreign) {
         return is_foreign ? foreign_.insert(node).second : foreign_.erase(node) != 0;
@@ -41,6 +44,7 @@ private:
     const std::unique_ptr<const tls::Authority> foreign_authority_;
     std::set<std::size_t> foreign_; ///< nodes with another cluster's credentials
     std::vector<Address> seeds_instead_;
+    std::optional<std::size_t> bootstrap_expect_ = s_.bootstrap_expect; ///< absent: `bootstrap` is off
 };
 
 } // namespace muster::sim

@@ -23,6 +23,29 @@ void Operator::repair() {
     help_joiners();
 }
 
+void Operator::control_bootstrap() {
+    std::vector<std::size_t> voters = world_.running();
+    std::erase_if(voters, [this](std::size_t node) { return !s_.is_voting(node); });
+    if (std::ranges::any_of(voters, [this](std::size_t node) { return supervisor_.has_joined(node); })) {
+        settings_.forbid_bootstrap();
+        cold_start_at_.reset();
+        return;
+    }
+    if (voters.empty() || (cold_start_at_ && world_.now() < *cold_start_at_ + foundless_max)) return;
+
+    // A person knows that no member is left only if every process replies.
+    const auto is_frozen = [this](std::size_t node) { return world_[node].is_frozen(); };
+    if (!world_.links().is_healthy() || std::ranges::any_of(voters, is_frozen)) return;
+    if (supervisor_.is_leave_under_way()) return;
+
+    cold_start_at_ = world_.now();
+    settings_.allow_bootstrap(voters.size());
+    for (const std::size_t node : voters) {
+        world_.crash(node);
+        supervisor_.start(node);
+    }
+}
+
 void Operator::down_the_dead() {
     auto alive = supervisor_.settled();
     // A leaving member cannot go before the dead ones are downed.

@@ -7,11 +7,15 @@ namespace muster::sim {
 
 class Operator {
 public:
-    Operator(World& world, const Scenario& scenario, Supervisor& supervisor)
-        : world_(world), s_(scenario), supervisor_(supervisor), can_split_(scenario.may_split()) {}
+    Operator(World& world, const Scenario& scenario, NodeSettings& settings, Supervisor& supervisor)
+        : world_(world), s_(scenario), settings_(settings), supervisor_(supervisor),
+          can_split_(scenario.may_split()) {}
 
     /// Call it every second once the faults have ended.
     void repair();
+    /// For Scenario::manual_bootstrap, also during the faults: forbids a bootstrap while a member runs, and
+    /// otherwise makes a cold start.
+    void control_bootstrap();
 
 private:
     /// Members whose process is gone and whom no resolver will down: there is none, or none in their data
@@ -32,7 +36,9 @@ private:
 
     World& world_;
     const Scenario& s_;
+    NodeSettings& settings_;
     Supervisor& supervisor_;
+    std::optional<Instant> cold_start_at_ = world_.now(); ///< absent once it has formed a cluster
     bool can_split_;
     std::map<std::size_t, Instant> merged_at_;
     std::map<std::size_t, Instant> outside_since_; ///< running and no member

@@ -112,7 +112,7 @@ private:
 
     void check_owners() {
         // Without bootstrap-expect, a first seed that restarts alone forms a second cluster.
-        const bool may_have_two_clusters = 2 * s_.bootstrap_expect <= s_.nodes;
+        const bool may_have_two_clusters = !s_.manual_bootstrap && 2 * s_.bootstrap_expect <= s_.nodes;
         std::map<std::size_t, std::vector<std::optional<std::size_t>>> owners; // by cluster and shard
         for (const auto& [node, host] : hosts_) {
             if (!world_[node].snapshot().joined) continue;
