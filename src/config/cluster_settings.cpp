@@ -149,7 +149,7 @@ void add_membership(Settings& s, Draft& d) {
           "cluster.")
         .known_as("seed-nodes");
     s.add("bootstrap-expect", integer(c.bootstrap_expect, 0, 1000),
-          "Nodes that must agree before one of them forms a cluster. Use the number of all nodes; 0 is "
+          "Nodes that must agree before one of them forms a cluster. Use the number of all voters; 0 is "
           "off.");
     s.add("no-bootstrap", negated(c.bootstrap), "Only joins an existing cluster and never forms one.");
     s.add(

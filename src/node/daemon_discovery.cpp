@@ -78,7 +78,7 @@ result<void> validate_discovery(const DaemonConfig& config) {
     if (!config.discovery) return {};
     if (!config.cluster.seed_nodes.empty()) return bad("discovery", "use either discovery or seed-nodes");
     if (config.cluster.voting && config.cluster.bootstrap && config.cluster.bootstrap_expect == 0)
-        return bad("discovery", "set bootstrap-expect to the number of all nodes, or set no-bootstrap");
+        return bad("discovery", "set bootstrap-expect to the number of all voters, or set no-bootstrap");
     return {};
 }
 

@@ -172,7 +172,8 @@ class ActorCluster:
             return sum(counts) == SHARDS and min(counts) > 0
 
         self.c.agree(timeout=90)
-        wait_until("every shard runs", is_spread, timeout=60)
+        # A host that has crashed twice takes its share a minute later.
+        wait_until("every shard runs", is_spread, timeout=60 + 60)
 
     def records(self):
         return actor_checker.parse(self.journal.read_text())

@@ -78,7 +78,7 @@ public:
     /// The member has replied. Segments that follow the reply must find their sender admitted.
     void complete_at_once(result<Answer> answer) override {
         sharding::Greeted outcome{.has_replied = !answer && answer.error() == Errc::not_found};
-        if (answer) {
+        if (answer && answer->from == to_) {
             outcome.profile = sharding::decode_profile(answer->payload.text());
             outcome.has_replied = outcome.profile || answer->payload.empty();
         }

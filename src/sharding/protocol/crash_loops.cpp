@@ -23,9 +23,11 @@ bool CrashLoops::is_looping(const Address& address) const {
 }
 
 bool has_restarted_often(const MembershipState& state) {
-    std::vector<std::chrono::milliseconds> removals;
+    std::vector<std::chrono::milliseconds>
+        removals; // not negative, so that their differences cannot overflow
     for (const Tombstone& tombstone : state.latest().tombstones())
-        if (tombstone.node.address() == state.self.address()) removals.emplace_back(tombstone.removed_at.ms);
+        if (tombstone.node.address() == state.self.address())
+            removals.emplace_back(std::max<std::int64_t>(tombstone.removed_at.ms, 0));
     std::ranges::sort(removals, std::greater{});
     return removals.size() >= 2 && removals[0] - removals[1] <= CrashLoops::window;
 }

@@ -245,7 +245,8 @@ std::vector<UniqueAddress> GroupCore::hosts() const {
 std::vector<UniqueAddress> GroupCore::former_participants() const {
     std::vector<UniqueAddress> all;
     for (const auto& [id, entry] : roster_.entries())
-        if (entry.ended_instance != 0 && entry.may_have_hosted) all.push_back(entry.member.unique_address());
+        if (entry.may_have_hosted && (entry.ended_instance != 0 || !entry.profile))
+            all.push_back(entry.member.unique_address());
     return all;
 }
 

@@ -200,6 +200,28 @@ TEST_F(OwnershipWithElectorate, ATakeoverWaitsForASilentMemberThatMayHoldItsWork
     EXPECT_FALSE(completes_with({1, 2}));
 }
 
+class ReportedLease : public OwnershipWithElectorate {
+protected:
+    /// All members reply once, and report that the lease of member 4 lasts for another second.
+    ReportedLease() {
+        take_over_from({node(2)});
+        protocol.advance({now, {}});
+        const std::uint64_t epoch = protocol.take_outbox(now).at(0).message.epoch;
+        for (const std::size_t i : {1, 2, 3})
+            receive(i, {.kind = Kind::ClaimGranted, .epoch = epoch, .formers = {{node(4).key(), 1s}}});
+        EXPECT_EQ(protocol.advance({now, {}}).value_or(Claims::Progress{}).remaining, 1s);
+        now += 1s;
+    }
+};
+
+TEST_F(ReportedLease, NeedsNoSecondReplyOfAMemberThatFallsSilent) { EXPECT_TRUE(completes_with({1, 2})); }
+
+TEST_F(ReportedLease, DoesNotCoverAHolderThatIsRemovedLater) {
+    decree({2}, ElectorStatus::Down);
+    remove({2});
+    EXPECT_FALSE(completes_with({1}));
+}
+
 TEST_F(OwnershipWithElectorate, ANodeThatIsCutOffCompletesNoTakeover) {
     accusations = accusations.unreachable(node(0), node(1)).unreachable(node(0), node(2));
     take_over_from({});
