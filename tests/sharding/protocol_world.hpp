@@ -111,9 +111,15 @@ public:
         }
         bool has_lease() override { return true; }
         void take_over(Epoch floor) override {
-            later([this, floor, number = ++takeovers] {
+            later([this, floor, number = ++takeovers, holders = core.former_participants()] {
                 if (number != takeovers) return;
-                const auto withholds = [](const auto& one) { return one->is_displaced && !one->is_stopped; };
+                // A silent member is waited for only if the group names it.
+                const auto withholds = [&](const auto& one) {
+                    const bool is_member =
+                        std::ranges::count(world_.members_, one->address, &Member::unique_address) != 0;
+                    return one->is_displaced && !one->is_stopped &&
+                           (!is_member || std::ranges::count(holders, one->address) != 0);
+                };
                 if (std::ranges::any_of(world_.nodes, withholds)) return take_over(floor);
                 update_members();
                 core.on_takeover(world_.lease_epoch_ = std::max(world_.lease_epoch_, floor) + 1);
