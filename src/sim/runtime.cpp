@@ -260,6 +260,9 @@ public:
     }
     void spend(Duration cost) noexcept override { process_.spend(cost); }
     Machine& machine() { return process_.fabric().machine(host()); }
+    bool can_resolve(const std::string& host) const {
+        return net::Endpoint::parse(host, 0) || fabric_.find_name(host) != nullptr;
+    }
     void run_on(SharedCpu& cpu) noexcept {
         process_.run_on(cpu, 0);
         for (const auto& [index, loop] : io_loops_) loop->process_.run_on(cpu, 1 + index);
@@ -453,6 +456,11 @@ void run_on(SharedCpu& cpu, Runtime& process) { dynamic_cast<SimRuntime&>(proces
 /// A process on the machine sets the rule, and ends.
 void set_drops_connects(Network& network, HostId host, bool drops) {
     dynamic_cast<SimRuntime&>(*network.make_runtime(host)).machine().drops_connects = drops;
+}
+
+bool is_dialable(Runtime& process, const std::string& host) {
+    auto& runtime = dynamic_cast<SimRuntime&>(process);
+    return !runtime.machine().drops_connects && runtime.can_resolve(host);
 }
 
 Network::Network(NetworkOptions options) : fabric_(std::make_unique<Fabric>(std::move(options))) {}

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sessions.hpp"
 
+#include "sim/firewall.hpp"
 #include "state.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -169,6 +170,8 @@ void SessionChecker::track_outage(const Route& route, Outage& outage) {
         if (world.network().proxy(node.host) != Proxy::Transparent ||
             may_block_sessions(world.links().get(node.host, world.host(far))))
             extend(now, now);
+        // An idle connection is closed, and cannot be opened again.
+        if (node.runtime && !is_dialable(*node.runtime, node.address.host.value_or(""))) extend(now, now);
     }
     const Duration timeout = state_.settings[route.first].transport.session_timeout;
     if (now > outage.until + reconnect_max || outage.until - outage.from + reconnect_max < timeout) return;
