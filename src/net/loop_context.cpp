@@ -177,8 +177,7 @@ void LoopContext::awake() noexcept {
     inbox_.compare_exchange_strong(top, nullptr, std::memory_order_seq_cst);
 }
 
-void LoopContext::close() noexcept {
-    if (closing_) return;
+void LoopContext::discard_work() noexcept {
     closing_ = true;
     const Scope scope(*this);
     // Services first: they hold handlers of their own (parked operations, Asio timers, channels), which own
@@ -186,6 +185,12 @@ void LoopContext::close() noexcept {
     // now die with tasks in it. Services themselves go last.
     boost::asio::execution_context::shutdown();
     destroy_queued();
+}
+
+void LoopContext::close() noexcept {
+    if (!std::exchange(has_services_, false)) return;
+    discard_work();
+    const Scope scope(*this);
     boost::asio::execution_context::destroy();
     destroy_queued();
 }

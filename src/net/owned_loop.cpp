@@ -33,6 +33,11 @@ void OwnedLoop::terminate() noexcept {
     close_loop();
 }
 
+void OwnedLoop::discard_work() noexcept {
+    resolver_.reset();
+    loop_.discard_work();
+}
+
 TimerId OwnedLoop::schedule(Instant when, UniqueFunction<void()> action) {
     return loop_.schedule(when, std::move(action));
 }

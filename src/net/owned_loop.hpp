@@ -32,6 +32,8 @@ public:
     void join() noexcept;
     /// Destroys its coroutines and queued work.
     void terminate() noexcept;
+    /// As LoopContext::discard_work(), after join().
+    void discard_work() noexcept;
     /// As LoopContext::destroy_late_posts().
     bool destroy_late_posts() noexcept { return loop_.destroy_late_posts(); }
 

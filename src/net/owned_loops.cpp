@@ -72,12 +72,21 @@ void OwnedLoops::stop(const Loops& loops) noexcept {
 }
 
 void OwnedLoops::terminate(LoopContext& owners_loop) noexcept {
+    end_each(&OwnedLoop::terminate, owners_loop);
+}
+
+void OwnedLoops::discard_work(LoopContext& owners_loop) noexcept {
+    owners_loop.discard_work();
+    end_each(&OwnedLoop::discard_work, owners_loop);
+}
+
+void OwnedLoops::end_each(void (OwnedLoop::*end)() noexcept, LoopContext& owners_loop) noexcept {
     const auto for_each_loop = [this](const auto& visit) {
         for (const Loops* const loops : {&workers_, &io_loops_})
             for (const auto& loop : *loops)
                 if (loop) visit(*loop);
     };
-    for_each_loop([](OwnedLoop& loop) { loop.terminate(); });
+    for_each_loop([end](OwnedLoop& loop) { (loop.*end)(); });
 
     // A late post may own an object whose destructor uses any loop, so all are destroyed before the first
     // loop.

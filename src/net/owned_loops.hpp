@@ -29,6 +29,8 @@ public:
     /// Destroys the coroutines and queued work of the workers, then those of the I/O loops, and then what the
     /// destructors have posted to any closed loop. `owners_loop` is closed already.
     void terminate(LoopContext& owners_loop) noexcept;
+    /// The same for Haltable::halt(), which keeps the Asio services. It begins with `owners_loop`.
+    void discard_work(LoopContext& owners_loop) noexcept;
 
 private:
     /// By index; null where none was started. Constant once stopped.
@@ -36,6 +38,7 @@ private:
 
     result<Runtime*> launch(Loops& loops, result<std::unique_ptr<OwnedLoop>> made);
     void note_workers();
+    void end_each(void (OwnedLoop::*end)() noexcept, LoopContext& owners_loop) noexcept;
     void stop(const Loops& loops) noexcept;
 
     Runtime& owner_;

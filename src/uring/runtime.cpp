@@ -62,7 +62,7 @@ void Runtime::operator delete(Runtime* runtime, std::destroying_delete_t) noexce
     net::destroy_if_owned(runtime, !runtime->context_ || runtime->context_->owner().is_this_process());
 }
 
-Runtime::~Runtime() {
+void Runtime::join_threads() noexcept {
     owned_.stop_workers();
     if (thread_.joinable()) {
         MUSTER_ENSURE(!in_runtime_thread(), "a Runtime is not destroyed by its own thread");
@@ -71,6 +71,15 @@ Runtime::~Runtime() {
     }
     owned_.stop_io_loops();
     resolver_.reset(); // nothing comes in from its thread any more
+}
+
+void Runtime::halt() noexcept {
+    join_threads();
+    owned_.discard_work(*context_);
+}
+
+Runtime::~Runtime() {
+    join_threads();
     if (!context_) return;
     // The coroutines die while everything they use is there, also through this Runtime.
     context_->shut_down();

@@ -2,6 +2,7 @@
 #pragma once
 /// net::Runtime on a Context.
 #include "context.hpp"
+#include "net/haltable.hpp"
 #include "net/owned_loops.hpp"
 #include <muster/net/resolver.hpp>
 #include <muster/net/runtime.hpp>
@@ -10,7 +11,7 @@
 
 namespace muster::uring {
 
-class Runtime final : public net::Runtime, public net::IoLoopOwner {
+class Runtime final : public net::Runtime, public net::IoLoopOwner, public net::Haltable {
 public:
     /// Errors: as uring::make_runtime().
     static result<std::unique_ptr<net::Runtime>> create(Options options);
@@ -40,9 +41,11 @@ public:
     const std::shared_ptr<ChunkPool>& chunks() noexcept override { return chunks_; }
     result<net::Runtime*> worker(std::size_t index) override;
     result<net::Runtime*> io_loop(std::size_t index) override;
+    void halt() noexcept override;
 
 private:
     explicit Runtime(const Options& options);
+    void join_threads() noexcept;
 
     Logger log_;
     Metrics metrics_;

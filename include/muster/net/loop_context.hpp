@@ -113,6 +113,9 @@ public:
     void stop() noexcept;
     bool stop_requested() const noexcept { return stop_.load(std::memory_order_relaxed); }
 
+    /// Destroys all waiting work, as close() does, but keeps the Asio services, so that timers and sockets
+    /// may be destroyed later. The loop must not be running, and never runs again.
+    void discard_work() noexcept;
     /// Destroys the work that was posted after the loop was closed. False if there was none.
     bool destroy_late_posts() noexcept;
 
@@ -185,6 +188,7 @@ private:
     TimerHeap timers_;
     Histogram* lateness_ = nullptr;
     bool closing_ = false;
+    bool has_services_ = true;
     /// Caches the memory of freed handlers and coroutine frames. Asio finds it through the call stack.
     boost::asio::detail::thread_info_base recycled_;
 

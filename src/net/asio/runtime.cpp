@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/own_thread.hpp"
 #include "net/descriptor_table.hpp"
+#include "net/haltable.hpp"
 #include "net/owned_loops.hpp"
 #include "net/owned_run.hpp"
 #include "sockets.hpp"
@@ -21,7 +22,7 @@ WallTime read_wall_clock() noexcept {
     return {static_cast<std::int64_t>(t.tv_sec) * 1000 + t.tv_nsec / 1'000'000};
 }
 
-class AsioRuntime final : public Runtime, public IoLoopOwner {
+class AsioRuntime final : public Runtime, public IoLoopOwner, public Haltable {
 public:
     AsioRuntime(std::unique_ptr<epoll::EpollLoop> loop, RuntimeOptions options)
         : loop_(std::move(loop)),
@@ -46,16 +47,15 @@ public:
 
     ~AsioRuntime() override {
         MUSTER_ENSURE(!in_runtime_thread(), "a Runtime is not destroyed from inside itself");
-        owned_.stop_workers();
-        if (thread_.joinable()) {
-            loop_->stop();
-            thread_.join();
-        }
-        owned_.stop_io_loops();
-        resolver_.reset();
+        join_threads();
         // Coroutines are destroyed while everything that their destructors may call still exists.
         loop_->terminate();
         owned_.terminate(*loop_);
+    }
+
+    void halt() noexcept override {
+        join_threads();
+        owned_.discard_work(*loop_);
     }
 
     std::string_view backend() const noexcept override { return "epoll"; }
@@ -128,6 +128,16 @@ public:
     }
 
 private:
+    void join_threads() noexcept {
+        owned_.stop_workers();
+        if (thread_.joinable()) {
+            loop_->stop();
+            thread_.join();
+        }
+        owned_.stop_io_loops();
+        resolver_.reset();
+    }
+
     std::unique_ptr<epoll::EpollLoop> loop_;
     std::shared_ptr<epoll::Shared> shared_;
     std::shared_ptr<ChunkPool> chunks_ = ChunkPool::create();
