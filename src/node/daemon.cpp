@@ -66,6 +66,7 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
                            first_link_time(config_));
     }
     core_.watch_for_other_clusters();
+    if (config_.former_cluster) core_.expect_rejoin(*config_.former_cluster);
     if (config_.expect_app_version) core_.expect_app_version();
     if (config_.sbr && config_.sbr->fast_failover) core_.report_failures();
     make_resolver();
@@ -187,7 +188,10 @@ void Daemon::execute(DaemonCmd::Any command) {
             d.feed([&](const Now& now, Effects& out) { d.core_.leave(c.node, now, out); });
         }
         void operator()(DaemonCmd::Down& c) const {
-            d.feed([&](const Now& now, Effects& out) { d.core_.down(c.node, now, out); });
+            d.feed([&](const Now& now, Effects& out) {
+                if (!d.core_.is_stopped()) d.operator_downs_.on_command(*d.core_.state(), c.node, out);
+                d.core_.down(c.node, now, out);
+            });
         }
         void operator()(DaemonCmd::PrepareForShutdown&) const {
             d.feed([&](const Now& now, Effects& out) { d.core_.prepare_for_shutdown(now, out); });
@@ -217,6 +221,9 @@ void Daemon::execute(DaemonCmd::Any command) {
 
 void Daemon::on_message(const UniqueAddress&, ClusterMessage message, Instant received) {
     if (pass_to_resolver(message)) return;
+    // The gossip that stops the core may have overtaken it.
+    if (const auto* const refusal = std::get_if<JoinRefused>(&message))
+        feed([&](const Now&, Effects& out) { operator_downs_.on_refusal(*core_.state(), *refusal, out); });
     feed([&](const Now& now, Effects& out) { core_.on_message(message, received, now, out); });
 }
 
@@ -266,6 +273,7 @@ bool Daemon::is_acquainted(const Address& address) const {
     const auto& seeds = config_.cluster.seed_nodes;
     return std::find(seeds.begin(), seeds.end(), address) != seeds.end() ||
            std::ranges::binary_search(discovered_, address) ||
+           (config_.former_cluster && std::ranges::binary_search(config_.former_cluster->voters, address)) ||
            !core_.state()->latest().find_all(address).empty();
 }
 
@@ -317,7 +325,7 @@ void Daemon::carry_out(effect::Send& e) { transport_->send(e.to, e.message); }
 
 void Daemon::carry_out(effect::Publish& e) {
     if (config_.observer) config_.observer(e.state);
-    note_removals(e.events);
+    note_removals(e);
     messaging_.set_state(e.state);
     update_snapshot(e);
     update_monitored();
@@ -327,6 +335,8 @@ void Daemon::carry_out(effect::Publish& e) {
     expect_newcomers(e.events);
     update_departed();
     tell_resolver(e);
+    if (operator_downs_.awaits_successors())
+        feed([&](const Now&, Effects& out) { operator_downs_.on_published(*e.state, out); });
     if (!ownership_->on_published(e, snapshot_.converged, resolver_ ? &resolver_->model() : nullptr))
         feed([&](const Now& now, Effects& out) { core_.down(std::vector{core_.self()}, now, out); });
     // A core that stops withdraws all members, which says nothing of them.

@@ -4,6 +4,7 @@
 /// (architecture.md, A node's tasks). Everything here belongs to the Runtime's thread except what says
 /// otherwise.
 #include "cluster/core/data_center_outage.hpp"
+#include "cluster/core/operator_downs.hpp"
 #include "cluster/failure/local_load.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include "common/callbacks.hpp"
@@ -97,6 +98,9 @@ public:
     const std::shared_ptr<Replies>& replies() const noexcept { return messaging_.port()->replies; }
     /// The Runtime's thread.
     std::optional<ClusterId> cluster_id() const noexcept { return core_.cluster_id(); }
+    /// As the functions of NodeServices.
+    std::shared_ptr<const FormerCluster> former_cluster() const;
+    bool is_downed_by_operator() const noexcept { return operator_downs_.includes_self(); }
     const std::shared_ptr<ownership::Service>& ownership() const noexcept { return ownership_; }
     bool lacks_sessions(const UniqueAddress& peer) const { return without_sessions_.contains(peer); }
     metadata::Service& member_metadata() const noexcept { return *metadata_; }
@@ -263,7 +267,7 @@ private:
     /// False if `message` is not the resolver's.
     bool pass_to_resolver(const ClusterMessage& message);
     void update_departed();
-    void note_removals(std::vector<ClusterEvent>& events);
+    void note_removals(effect::Publish& published);
     void check_removals_settled();
 
     // --- daemon_life.cpp: the start and the end
@@ -341,12 +345,14 @@ private:
     std::vector<UniqueFunction<void()>> settle_waiters_;
     net::TimerSlot settle_timer_;
     OutageWait outage_wait_;
+    OperatorDowns operator_downs_{config_.former_cluster.get()};
     std::vector<UniqueAddress> departed_;      ///< as told to the resolver
     std::set<UniqueAddress> without_sessions_; ///< at most 1 024 more than there are members
 
     const std::shared_ptr<LeaseKeeper> lease_;
     const std::shared_ptr<GracefulLeave> leave_;
     const std::shared_ptr<ShutdownRunner> shutdown_;
+    bool may_rejoin_ = true; ///< no shutdown was requested for another reason than Downed
     bool transport_closes_ = false;
     bool ended_ = false; ///< everything has ended, and nothing changes any more: post_or_run() relies on it
     std::vector<UniqueFunction<void(ShutdownReason)>> stopped_callbacks_;

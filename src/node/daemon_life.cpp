@@ -105,6 +105,7 @@ void Daemon::remove_shutdown_task(ShutdownPhase phase, const std::string& name) 
 
 void Daemon::begin_shutdown(ShutdownReason reason) {
     if (ended_) return;
+    if (reason != ShutdownReason::Downed) may_rejoin_ = false;
     if (shutdown_->reason()) {
         if (reason == ShutdownReason::Downed) leave_->on_downed(*shutdown_);
         return;
@@ -153,6 +154,10 @@ void Daemon::end_early() {
     close_transport([weak = weak_from_this()] {
         if (const auto self = weak.lock()) self->finished_.notify();
     });
+}
+
+std::shared_ptr<const FormerCluster> Daemon::former_cluster() const {
+    return may_rejoin_ && !is_downed_by_operator() ? core_.former_cluster() : nullptr;
 }
 
 ShutdownReason Daemon::end_reason() const {

@@ -31,7 +31,8 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     loop_monitor_.start(io_loops_);
     tasks_.spawn(publisher());
     tasks_.spawn(ticks());
-    if (!settings.seed_nodes.empty()) execute(DaemonCmd::JoinSeedNodes{settings.seed_nodes});
+    if (!settings.seed_nodes.empty() || (config_.former_cluster && !config_.discovery))
+        execute(DaemonCmd::JoinSeedNodes{settings.seed_nodes});
     lease_->start();
     co_await finished_.wait();
     publications_held_ = 0;

@@ -91,6 +91,12 @@ void NodeServices::fail_leave(Error why) const {
     if (!state.leave_error) state.leave_error = std::move(why);
 }
 
+std::shared_ptr<const FormerCluster> NodeServices::former_cluster() const {
+    return daemon_->former_cluster();
+}
+
+bool NodeServices::is_downed_by_operator() const { return daemon_->is_downed_by_operator(); }
+
 bool NodeServices::has_leave_failed() const {
     ServiceState& state = daemon_->services();
     const std::scoped_lock lock{state.mutex};

@@ -36,6 +36,8 @@ WITHOUT_FLAG = {
     'ready_checks': 'code',
     'expect_app_version': 'for applications that learn their version later',
     'join_settings': 'of the application',
+    'former_cluster': 'run_service sets it',
+    'alive_when_stopped': 'run_service sets it',
     'random_seed': 'for tests',
     'shutdown_phases': '--phase-timeout sets their timeouts; their tasks are code',
     'log_sink': '--log-file and --log-format choose it',

@@ -31,6 +31,9 @@ test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
 test('failing-dials', executable('muster-failing-dials-tests', files('failing_dials_test.cpp'), objects: world_objects,
     cpp_args: test_args, dependencies: [node_world, muster_runtime, gtest, gmock, threads]),
   protocol: 'gtest', suite: 'node', timeout: 600)
+test('rejoin', executable('muster-rejoin-tests', files('rejoin_test.cpp'), objects: world_objects,
+    cpp_args: test_args, dependencies: [node_world, muster_runtime, gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'node', timeout: 300)
 # Tests of the ownership lease: its values, and whole nodes in the simulated world.
 ownership_tests = executable('muster-ownership-tests',
   files('ownership/fallback_test.cpp', 'ownership/lease_test.cpp', 'ownership/values_test.cpp'),

@@ -163,6 +163,11 @@ public:
     /// Takes it back, with its deadline. The asker is null if it has ended.
     std::pair<Asker, Instant> withdraw_ask(std::uint64_t number) const;
     void fail_ask(std::uint64_t number, const ActorAddress& to, TellResult refusal) const;
+    /// For DaemonConfig::former_cluster of the next incarnation. Null unless this node was downed and nobody
+    /// has asked for its end. On the Runtime's thread only.
+    std::shared_ptr<const FormerCluster> former_cluster() const;
+    /// Whether a down command has named this node or the one that it follows. On the Runtime's thread only.
+    bool is_downed_by_operator() const;
     /// Only the node itself knows this type.
     Messaging& messaging() const noexcept;
 

@@ -136,6 +136,7 @@ struct ClusterCore::Impl {
     void run_exiting_tasks(Effects& out);
     void exiting_completed(const Now& now, Effects& out);
     void shutdown_self_when_down(Effects& out);
+    void remember_cluster();
     void on_quarantined_by(const UniqueAddress& peer, const Now& now, Effects& out);
     /// The member `witness` has removed this node, which stops whatever its status.
     void stop_as_removed(const UniqueAddress& witness, const Now& now, Effects& out);
@@ -223,6 +224,9 @@ struct ClusterCore::Impl {
     Leaving leaving{core, links, sender};
     ClusterIdentity identity{core, joining.seeds()};
     SplitWatch split_watch{core, joining.seeds(), links, identity};
+    std::optional<Address> yielded_to; ///< a member of the cluster for whose sake this one downs itself
+    bool was_leaving = false;          ///< stays set when this member is downed
+    std::shared_ptr<const FormerCluster> former_cluster;
 };
 
 } // namespace muster

@@ -53,7 +53,7 @@ bool Joining::join(const Address& to, const Now& now, Effects& out) {
     if (!core_.settings().voting) return join_seed_nodes({to}, now, out);
     if (to != core_.self().address() || core_.is_initialized()) return join_now(to, now, out);
     if (core_.settings().bootstrap)
-        return needs_quorum() ? join_seed_nodes({to}, now, out) : join_now(to, now, out);
+        return needs_permission() ? join_seed_nodes({to}, now, out) : join_now(to, now, out);
     log(out, LogLevel::Error, "cluster.join.bootstrap_disabled", {},
         {{"reason", "this node was told to join itself, but the setting bootstrap is off"}});
     return false;
@@ -105,7 +105,7 @@ bool Joining::self_join(Effects& out) {
     }
     core_.enter(CorePhase::Initialized);
     // Where other seeds are listed, this is the moment at which one cluster can become two (§5.3).
-    const bool alone = needs_quorum() ||
+    const bool alone = needs_permission() ||
                        choose_seed_process(core_.self().address(), seeds_.addresses) != SeedChoice::FirstSeed;
     log(out, alone ? LogLevel::Info : LogLevel::Warning, "cluster.join.self", {},
         {{"self", core_.self().to_string()},
@@ -122,7 +122,7 @@ bool Joining::on_new_incarnation(Effects& out) {
 bool Joining::app_version(AppVersion version, const Now& now, Effects& out) {
     if (!std::exchange(version_pending_, false)) return false;
     core_.set_app_version(std::move(version));
-    if (!waiting_seeds_.empty() || (discovered_ && !waiting_target_))
+    if (!waiting_seeds_.empty() || ((discovered_ || rejoin_) && !waiting_target_))
         return join_seed_nodes(std::exchange(waiting_seeds_, {}), now, out);
     const auto target = std::exchange(waiting_target_, std::nullopt);
     return target && join(*target, now, out);
@@ -153,12 +153,16 @@ bool Joining::join_seed_nodes(std::vector<Address> seeds, const Now& now, Effect
 }
 
 bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Effects& out) {
-    if (seeds.empty() && !discovered_) return false;
+    const bool has_no_seeds = seeds.empty() && !discovered_;
+    if (has_no_seeds && !rejoin_) return false;
     core_.enter(CorePhase::Uninitialized);
     end_seed_process();
-    if (!discovered_) seeds_ = SeedList::configured(std::move(seeds));
-    has_seeds_ = true;
-    SeedChoice choice = choose_seed_process(core_.self().address(), seeds_.addresses);
+    SeedChoice choice = SeedChoice::OtherSeed; // without seeds it only joins a former voter
+    if (!has_no_seeds) {
+        if (!discovered_) seeds_ = SeedList::configured(std::move(seeds));
+        has_seeds_ = true;
+        choice = choose_seed_process(core_.self().address(), seeds_.addresses);
+    }
     if (choice == SeedChoice::JoinSelf && !core_.settings().voting && !discovered_) {
         log(out, LogLevel::Error, "cluster.join.unsuccessful", {},
             {{"reason", "a non-voting node cannot form a cluster"},
@@ -168,7 +172,7 @@ bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Eff
     }
     if (!core_.settings().bootstrap) choice = SeedChoice::OtherSeed;
     if (discovered_) choice = SeedChoice::FirstSeed; // process() decides whether it proposes
-    if (choice == SeedChoice::JoinSelf && needs_quorum()) choice = SeedChoice::FirstSeed;
+    if (choice == SeedChoice::JoinSelf && needs_permission()) choice = SeedChoice::FirstSeed;
     if (choice == SeedChoice::JoinSelf) return join_now(core_.self().address(), now, out);
     next_wait_report_ = now.monotonic + core_.settings().seed_node_timeout;
     SeedProcess::Options options;
@@ -177,7 +181,8 @@ bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Eff
     options.ask_again_after = core_.settings().seed_ask_again_after;
     if (core_.link_cost() == LinkCost::Encrypted) options.ask_others_after = seed_link_time;
     options.listen_min = listen_min_;
-    options.needs_permission = needs_quorum();
+    // The option lets another seed become the first, which is safe only with commitments.
+    options.needs_permission = choice == SeedChoice::FirstSeed ? needs_permission() : needs_quorum();
     options.is_discovered = discovered_.has_value();
     options.terminating_timeout = core_.settings().discovery_terminating_timeout;
     if (discovered_) options.retry_interval = options.ask_again_after.value_or(options.retry_interval);
@@ -195,13 +200,19 @@ void Joining::end_seed_process() noexcept {
 
 SeedProcess& Joining::process(const Now& now) {
     driven_at_ = now.monotonic;
+    bool has_quorum = !needs_quorum();
     if (needs_quorum() && process_->kind() == SeedChoice::FirstSeed) {
         const bool may_propose = core_.settings().bootstrap && discovery_veto() == nullptr;
         may_propose ? quorum_.propose() : quorum_.abandon();
         const std::size_t supporters = quorum_.supporters(now.monotonic);
-        process_->set_permitted(supporters > 0 && supporters >= core_.settings().bootstrap_expect);
+        has_quorum = supporters > 0 && supporters >= core_.settings().bootstrap_expect;
     }
+    process_->set_permitted(has_quorum && !may_former_cluster_run(now.monotonic));
     return *process_;
+}
+
+bool Joining::is_held(Instant now) const {
+    return may_former_cluster_run(now) || !process_->objections(now).empty();
 }
 
 void Joining::report_wait(const Now& now, Effects& out) {
@@ -226,6 +237,7 @@ void Joining::report_silent_seeds(Effects& out) const {
 
 void Joining::explain_wait(ConvergenceReport& report) const {
     if (!process_ || process_->has_ended() || !core_.settings().bootstrap) return;
+    if (rejoin_) report.bootstrap_holds = rejoin_->holds(driven_at_);
     if (process_->kind() != SeedChoice::FirstSeed && !needs_quorum()) return;
     for (SeedProcess::Objection& hold : process_->objections(driven_at_))
         report.bootstrap_holds.push_back({std::move(hold.seed), std::move(hold.reason),
@@ -258,7 +270,7 @@ void Joining::report_bootstrap(const Now& now, Effects& out) const {
     for (const Address& node : process_->overdue(now.monotonic))
         warn(node, {{"reason", "it is terminating and has not replied for discovery-terminating-timeout; if "
                                "it still runs, this node is forming a second cluster"}});
-    if (needs_quorum()) return;
+    if (needs_permission()) return;
     log(out, LogLevel::Warning, "cluster.join.founding_cluster", {},
         {{"reason", other_members_.empty() ? "no seed replied as a member" : "no member has the same seeds"},
          {"seeds", std::to_string(seeds_.addresses.size())},
@@ -306,6 +318,10 @@ bool Joining::tick(const Now& now, Effects& out) {
         return false;
     }
     if (process_) report_wait(now, out);
+    if (process_ && rejoin_) {
+        rejoin_->tick(seeds_.deployment, now.monotonic, out);
+        rejoin_->report_wait(now.monotonic, out);
+    }
     return process_ && carry_out(process(now).tick(now.monotonic), now, out);
 }
 
@@ -313,7 +329,7 @@ bool Joining::retry(const Now& now, Effects& out) {
     count(out, "cluster.join.retried");
     log(out, LogLevel::Warning, "cluster.join.no_welcome", target_.to_string(),
         {{"next", has_seeds_ ? "retrying the seeds" : "retrying the same node"}});
-    if (!has_seeds_) return join(Address(target_), now, out);
+    if (!has_seeds_) return rejoin_ ? start_seed_process({}, now, out) : join(Address(target_), now, out);
     const bool bootstraps = start_seed_process(seeds_.addresses, now, out);
     if (process_ && core_.settings().seed_ask_again_after)
         process_->on_handshake_refused(target_, "it replied as a member, but sent no Welcome", now.monotonic);
@@ -404,6 +420,8 @@ bool Joining::on_other_address(const Address& dialled, const Address& advertised
 
 bool Joining::on_info(const ClusterInfo& m, const Now& now, Effects& out) {
     const Address& node = m.from.address();
+    if (process_ && rejoin_ && rejoin_->on_info(m, seeds_.deployment))
+        send(out, node, InitJoin{core_.self().address(), config_.required_digests()});
     const std::optional<Address> name = process_ ? process_->name_of(node) : std::nullopt;
     if (!name) return false;
     // The node may list itself by its own address where this node lists it by another name.
@@ -434,11 +452,12 @@ void Joining::on_probe(const ClusterProbe& m, const Now& now, Effects& out) {
 
 void Joining::on_init_join(const InitJoin& m, const Now& now, Effects& out) {
     if (!process_ || !needs_quorum() || process_->kind() != SeedChoice::FirstSeed ||
-        m.from == core_.self().address() || discovery_veto() != nullptr)
+        m.from == core_.self().address() || discovery_veto() != nullptr ||
+        may_former_cluster_run(now.monotonic))
         return;
     // A supporter repeats its commit here, but not during a hold that began after the first one.
     if (discovered_ && quorum_.proposer() != nullptr) {
-        if (now.monotonic < discovered_->next_commit || !process_->objections(now.monotonic).empty()) return;
+        if (now.monotonic < discovered_->next_commit || is_held(now.monotonic)) return;
         discovered_->next_commit = now.monotonic + commit_repeat_interval;
     }
     quorum_.on_candidate(m.from, out);
@@ -453,7 +472,7 @@ void Joining::on_request(const BootstrapRequest& m, const Now& now, Effects& out
 
 /// A request may overtake the other seeds' Nacks in every round, so it waits for them.
 void Joining::commit_unless_held(const Now& now, Effects& out) {
-    if (!held_request_ || !process_ || !process_->objections(now.monotonic).empty()) return;
+    if (!held_request_ || !process_ || is_held(now.monotonic)) return;
     const BootstrapRequest request = *std::exchange(held_request_, std::nullopt);
     if (discovery_veto() != nullptr) return count(out, "cluster.bootstrap.ignored");
     quorum_.on_request(request, out);

@@ -3,6 +3,7 @@
 /// How this node gets into a cluster (protocol.md §5.1 to §5.5): seeds, the Join and its retries.
 #include "bootstrap_quorum.hpp"
 #include "core_state.hpp"
+#include "rejoin.hpp"
 #include "seed_list.hpp"
 #include <cstdint>
 #include <map>
@@ -31,6 +32,8 @@ public:
     bool join_by_discovery(std::string_view source, const Now& now, Effects& out);
     /// §1.7: until app_version() joins wait.
     void expect_app_version() noexcept { version_pending_ = true; }
+    /// §5.11: the former voters are asked too, and hold back a bootstrap.
+    void expect_rejoin(const FormerCluster& former) { rejoin_.emplace(core_, former); }
     bool is_version_pending() const noexcept { return version_pending_; }
     bool app_version(AppVersion version, const Now& now, Effects& out);
     /// The fresh uid is installed: the self-join that waited for it happens now.
@@ -53,7 +56,7 @@ public:
     void on_disconnected(const Address& peer, const Now& now);
     void on_lookup_delayed(const Address& peer, const Now& now);
     bool on_other_address(const Address& dialled, const Address& advertised, const Now& now, Effects& out);
-    /// The reply of a node that was found under a seed's name.
+    /// The reply of a former voter, or of a node that was found under a seed's name.
     bool on_info(const ClusterInfo& m, const Now& now, Effects& out);
     /// A member of this deployment that contacts this node is asked like a seed.
     void on_probe(const ClusterProbe& m, const Now& now, Effects& out);
@@ -103,7 +106,11 @@ private:
     void give_up(ShutdownReason reason, Effects& out);
     void end_seed_process() noexcept;
     bool needs_quorum() const noexcept { return discovered_ || core_.settings().bootstrap_expect > 1; }
-    /// The running seed process, told whether enough nodes have committed.
+    bool needs_permission() const noexcept { return needs_quorum() || rejoin_; }
+    bool may_former_cluster_run(Instant now) const { return rejoin_ && !rejoin_->is_cluster_gone(now); }
+    /// Whether a seed or a former voter may be a member. A seed process must be running.
+    bool is_held(Instant now) const;
+    /// The running seed process, told whether it may bootstrap.
     SeedProcess& process(const Now& now);
     void report_wait(const Now& now, Effects& out);
     void report_silent_seeds(Effects& out) const;
@@ -115,6 +122,7 @@ private:
     bool has_seeds_ = false;
     std::optional<Discovered> discovered_;
     std::optional<SeedProcess> process_;
+    std::optional<Rejoin> rejoin_;
     BootstrapQuorum quorum_{core_};
     std::optional<BootstrapRequest> held_request_; ///< the latest; until no seed may be a member
     std::map<Address, OtherMember> other_members_; ///< found by process_

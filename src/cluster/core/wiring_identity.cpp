@@ -44,6 +44,7 @@ void ClusterCore::Impl::on(const ClusterInfo& m, const Now& now, Effects& out) {
 void ClusterCore::Impl::on(const ClusterYield& m, const Now&, Effects& out) {
     if (m.to != self || !is_member(m.from)) return count(out, "cluster.split.claims_unverified");
     log_yield(m.witness, m.older, identity.id(), out);
+    yielded_to = m.witness.address();
 }
 
 void ClusterCore::Impl::on_other_address(const Address& dialled, const Address& advertised, const Now& now,
@@ -56,6 +57,7 @@ void ClusterCore::Impl::yield_if_agreed(const Now& now, Effects& out) {
     const auto winner = split_watch.winner();
     if (!winner) return;
     log_yield(winner->witness, winner->id, identity.id(), out);
+    yielded_to = winner->witness.address();
     const std::vector<Member> everybody(gossip().members().begin(), gossip().members().end());
     for (const Member& member : everybody)
         if (const UniqueAddress& node = member.unique_address(); node != self)

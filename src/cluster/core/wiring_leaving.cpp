@@ -61,6 +61,7 @@ void ClusterCore::Impl::exiting_completed(const Now& now, Effects& out) {
 
 void ClusterCore::Impl::react_to_own_status(MemberStatus before, Effects& out) {
     const MemberStatus status = self_status();
+    if (status == MemberStatus::Leaving || status == MemberStatus::Exiting) was_leaving = true;
     if (status == MemberStatus::Exiting && core.begin_exiting_tasks()) run_exiting_tasks(out);
     leaving.repeat_if_undone(before, out);
     // A node that learns from others that it prepares needs no second command, and must refuse joins like
@@ -102,8 +103,22 @@ void ClusterCore::Impl::stop_as_removed(const UniqueAddress& witness, const Now&
     stop(ShutdownReason::Downed, out);
 }
 
+/// Down members count: a side that has downed them may be the one that lost.
+void ClusterCore::Impl::remember_cluster() {
+    if (was_leaving || core.is_preparing_for_shutdown()) return;
+    std::vector<Address> voters;
+    for (const Member& member : gossip().members())
+        if (member.is_voting() && member.status() != MemberStatus::Exiting)
+            voters.push_back(member.address());
+    if (yielded_to) voters.push_back(*yielded_to);
+    std::erase(voters, self.address());
+    former_cluster = std::make_shared<const FormerCluster>(
+        FormerCluster{self, identity.id(), sorted_unique(std::move(voters))});
+}
+
 void ClusterCore::Impl::stop(std::optional<ShutdownReason> reason, Effects& out) {
     if (core.is_stopped()) return;
+    if (reason == ShutdownReason::Downed) remember_cluster();
     joining.stop();
     leaving.stop();
     core.enter(CorePhase::Stopped);

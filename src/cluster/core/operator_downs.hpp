@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Keeps a node that an operator has downed from rejoining (protocol.md §5.11).
+///
+/// The gossip does not say who has downed a member. So the node that takes the command refuses that member's
+/// return with a JoinRefused, whose reason names the downed incarnation. That incarnation may be cut off, so
+/// the next one at its address gets the refusal too. A new process does not know the name, and ignores it.
+#include "rejoin.hpp"
+#include <cstddef>
+#include <muster/cluster/state/membership.hpp>
+#include <vector>
+
+namespace muster {
+
+class OperatorDowns {
+public:
+    /// Beyond it the oldest is forgotten, and counted.
+    static constexpr std::size_t remembered_max = 256;
+
+    /// `former` is null unless this node follows a downed incarnation.
+    explicit OperatorDowns(const FormerCluster* former);
+
+    /// Call it before the core gets the command to down `node`.
+    void on_command(const MembershipState& state, const Address& node, Effects& out);
+    void on_published(const MembershipState& state, Effects& out);
+    /// Has this node leave if the refusal names its predecessor.
+    void on_refusal(const MembershipState& state, const JoinRefused& m, Effects& out);
+    bool awaits_successors() const noexcept { return !downed_.empty(); }
+    /// Whether an operator has downed this incarnation or its predecessor.
+    bool includes_self() const noexcept { return includes_self_; }
+
+private:
+    std::optional<UniqueAddress> predecessor_;
+    std::vector<UniqueAddress> downed_; ///< by commands to this node, until a successor is Up; oldest first
+    bool includes_self_ = false;
+};
+
+} // namespace muster

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+// The successor of a downed node (protocol.md §5.11).
+#include "bootstrap_support.hpp"
+
+#include <array>
+#include <muster/node/discovery.hpp>
+#include <muster/node/services.hpp>
+
+namespace muster::test {
+namespace {
+
+struct FixedDiscovery final : Discovery {
+    std::string name() const override { return "fixed"; }
+    net::Task<Nodes> lookup(net::Runtime&, Address, Instant) override { co_return nodes; }
+    std::vector<DiscoveredNode> nodes;
+};
+
+struct Rejoining : Bootstrap {
+    void launch(std::size_t host, const std::shared_ptr<const FormerCluster>& former = nullptr) {
+        at[host] = &start(host, [&](RemoteAdapterConfig& config) {
+            config.daemon.former_cluster = former;
+            config.daemon.discovery = discovery;
+            if (discovery || has_no_seeds) config.daemon.cluster.seed_nodes.clear();
+        });
+    }
+    void form(std::size_t count) {
+        for (std::size_t host = 0; host < count; ++host) launch(host);
+        ASSERT_TRUE(agree(world.all()));
+    }
+    std::shared_ptr<const FormerCluster> await_stop(std::size_t host) {
+        EXPECT_TRUE(world.run_until([&] { return at[host]->stopped.has_value(); }));
+        return NodeServices{*at[host]->node}.former_cluster();
+    }
+    /// As run_service() does.
+    void restart_when_downed(const std::vector<std::size_t>& hosts) {
+        for (const std::size_t host : hosts) {
+            const auto former = await_stop(host);
+            ASSERT_NE(former, nullptr);
+            at[host]->kill();
+            launch(host, former);
+        }
+    }
+    bool stays_outside(std::size_t host) {
+        return !world.run_until([&] { return at[host]->snapshot().joined; }, 90s);
+    }
+    bool has_logged(std::size_t host, const std::string& text) const {
+        return std::ranges::any_of(at[host]->log->records(), [&](const LogRecord& record) {
+            return record.code == "cluster.rejoin.waiting" &&
+                   record.to_line().find(text) != std::string::npos;
+        });
+    }
+    /// All three stop, and then two of them, which are enough for bootstrap-expect, meet first.
+    void expect_one_cluster_after_all_were_downed() {
+        form(3);
+        cut({0});
+        cut({1});
+        restart_when_downed({0, 1, 2});
+        world.heal();
+        cut({2});
+        EXPECT_TRUE(stays_outside(0));
+
+        world.heal();
+        EXPECT_TRUE(agree({at[0], at[1], at[2]}, 30s));
+        for (const std::size_t host : {0, 1, 2})
+            EXPECT_EQ(metric(*at[host], "cluster.join.self"), host == 0 ? 1 : 0);
+    }
+
+    std::array<SimNode*, 5> at{};
+    std::shared_ptr<FixedDiscovery> discovery;
+    bool has_no_seeds = false;
+};
+
+TEST_F(Rejoining, AMinorityWithAllSeedsFormsNoSecondCluster) {
+    form(5);
+    cut({0, 1});
+    restart_when_downed({0, 1});
+    EXPECT_TRUE(stays_outside(0));
+    world.heal();
+    EXPECT_TRUE(agree({at.begin(), at.end()}, 30s));
+}
+
+TEST_F(Rejoining, ARefusedConnectionConfirmsNothingAndTheNodeSaysWhomItWaitsFor) {
+    seeds = {world.address_of(0)};
+    form(3);
+    at[1]->kill();
+    at[2]->kill();
+    restart_when_downed({0});
+    launch(1);
+    at[0]->daemon().join(world.address_of(0));
+    EXPECT_TRUE(stays_outside(0));
+    EXPECT_TRUE(has_logged(0, world.address_of(2).host_port()));
+    EXPECT_FALSE(has_logged(0, world.address_of(1).host_port()));
+
+    std::vector<BootstrapHold> holds;
+    at[0]->daemon().not_converged_report([&](const ConvergenceReport& why) { holds = why.bootstrap_holds; });
+    run_for(1s);
+    ASSERT_EQ(holds.size(), 1U);
+    EXPECT_EQ(holds[0].node, world.address_of(2));
+
+    launch(2);
+    EXPECT_TRUE(agree({at[0], at[1], at[2]}));
+}
+
+TEST_F(Rejoining, AnOldConfirmationDoesNotCount) {
+    form(3);
+    at[1]->kill();
+    at[2]->kill();
+    restart_when_downed({0});
+    launch(2);
+    run_for(5s);
+    cut({2});
+    run_for(5s);
+    launch(1);
+    EXPECT_TRUE(stays_outside(0));
+}
+
+TEST_F(Rejoining, BootstrapsOnceEveryVoterIsInNoCluster) { expect_one_cluster_after_all_were_downed(); }
+
+TEST_F(Rejoining, NeedsEveryVoterBesideBootstrapExpect) {
+    expect = 2;
+    expect_one_cluster_after_all_were_downed();
+}
+
+TEST_F(Rejoining, NeedsEveryVoterWithDiscovery) {
+    expect = 2;
+    discovery = std::make_shared<FixedDiscovery>();
+    for (const std::size_t host : {0, 1, 2})
+        discovery->nodes.push_back({*world.address_of(host).host, World::port});
+    expect_one_cluster_after_all_were_downed();
+}
+
+TEST_F(Rejoining, DoesNotSupportTheBootstrapOfANewProcessInAMinority) {
+    expect = 2;
+    form(5);
+    cut({0, 1});
+    restart_when_downed({1});
+    at[0]->kill();
+    launch(0);
+    EXPECT_TRUE(stays_outside(0));
+}
+
+TEST_F(Rejoining, JoinsAFormerVoterWithoutAnySeed) {
+    form(3);
+    cut({2});
+    has_no_seeds = true;
+    restart_when_downed({2});
+    world.heal();
+    EXPECT_TRUE(agree({at[0], at[1], at[2]}, 30s));
+}
+
+TEST_F(Rejoining, AClusterThatHasYieldedDoesNotFormAgain) {
+    lose_first_seed_in_partition();
+    launch(0);
+    launch(4);
+    ASSERT_TRUE(agree({at[0], at[4]}));
+    world.heal();
+    await_stop(0);
+    cut({0, 4});
+    restart_when_downed({0, 4});
+    EXPECT_TRUE(stays_outside(0));
+}
+
+TEST_F(Rejoining, ADownCommandIsFinal) {
+    form(5);
+    at[1]->daemon().down(world.address_of(4));
+    EXPECT_EQ(await_stop(4), nullptr);
+    at[3]->daemon().down(world.address_of(3));
+    EXPECT_EQ(await_stop(3), nullptr);
+
+    at[4]->kill();
+    launch(4);
+    run_for(20s);
+    EXPECT_TRUE(world.agree({at[0], at[1], at[2], at[4]})) << "a new process may join";
+}
+
+TEST_F(Rejoining, ANodeThatHasMissedItsDownCommandLeavesAgain) {
+    form(3);
+    cut({2});
+    at[1]->daemon().down(world.address_of(2));
+    restart_when_downed({2});
+    world.heal();
+    EXPECT_EQ(await_stop(2), nullptr);
+    EXPECT_TRUE(NodeServices{*at[2]->node}.is_downed_by_operator());
+    EXPECT_TRUE(agree({at[0], at[1]}));
+}
+
+TEST_F(Rejoining, ALeaveIsFinalAlthoughTheNodeIsDownedMeanwhile) {
+    form(5);
+    cut({3, 4});
+    at[3]->daemon().leave(world.address_of(4));
+    run_for(2s);
+    at[3]->daemon().shutdown();
+    for (const std::size_t host : {3, 4}) {
+        EXPECT_EQ(await_stop(host), nullptr);
+        EXPECT_EQ(at[host]->stopped, ShutdownReason::Downed);
+    }
+}
+
+} // namespace
+} // namespace muster::test
