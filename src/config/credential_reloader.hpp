@@ -23,6 +23,7 @@ public:
     /// Switches to the credentials of a configuration that was read again and may name other files. An error
     /// leaves all of them as they are.
     result<void> adopt(const Config& now);
+    const management::TokenFiles& token_files() const noexcept { return tokens_; }
 
 private:
     bool has_other_token_files(const Config& now) const;

@@ -3,6 +3,7 @@
 
 #include "base/line_writer.hpp"
 #include "effective_settings.hpp"
+#include "net/haltable.hpp"
 #include "net/owned_run.hpp"
 #include "net/port_wait.hpp"
 #include "service_impl.hpp"
@@ -44,15 +45,18 @@ void Service::Impl::say(const std::string& message) const {
 
 result<void> Service::Impl::start_runtime() {
     net::RuntimeOptions wanted = config.runtime;
-    if (!wanted.log_sink) {
+    if (!wanted.log_sink && !log_output) {
         auto output = make_log_output(config.log);
         if (!output) return output.error();
         log_output = std::move(*output);
-        wanted.log_sink = log_output;
     }
+    if (log_output) wanted.log_sink = log_output;
     auto made = make_runtime(config.backend, std::move(wanted));
     if (!made) return made.error();
+    node.reset();
+    const std::scoped_lock lock{stop_mutex};
     runtime = std::move(*made);
+    if (is_stop_requested) runtime->post([this] { stop_gracefully(); });
     return {};
 }
 
@@ -78,22 +82,74 @@ result<void> Service::Impl::start_management() {
     return {};
 }
 
-result<void> Service::Impl::start() {
+result<void> Service::Impl::start_node() {
     if (auto ok = start_runtime(); !ok) return ok;
     auto started = ClusterRemoteAdapter::start(*runtime, config.node, options.sink);
     if (!started) return started.error();
-    node.emplace(std::move(*started));
+    node = std::make_shared<ClusterRemoteAdapter>(std::move(*started));
+    exit_code = ExitCode::Stopped;
     if (log_output) {
         log_output->set_node(node->unique_address());
         // A first seed may have become another incarnation before it formed the cluster.
         node->on_member_up([this] { log_output->set_node(node->unique_address()); });
     }
-    if (auto ok = start_management(); !ok) return ok;
+    return {};
+}
+
+void Service::Impl::watch_credentials() {
+    const std::scoped_lock lock{reload_mutex};
     credentials.emplace(*runtime, config, server ? &*server : nullptr);
+    if (unfinished_reloads.exchange(0) != 0) signals.raise(SIGHUP);
+}
+
+result<void> Service::Impl::start() {
+    if (auto ok = start_node(); !ok) return ok;
+    if (auto ok = start_management(); !ok) return ok;
+    watch_credentials();
     return signals.start(options.handles_signals, [this](int signal) {
         if (signal == SIGHUP) return reload();
-        runtime->post([this] { stop_gracefully(); });
+        request_stop();
     });
+}
+
+void Service::Impl::report_failed_start(const Error& why) const {
+    const bool is_logged = runtime && runtime->metrics().value("transport.listens.failed") != 0 &&
+                           runtime->log().enabled(LogLevel::Error);
+    if (!is_logged) say(why.message());
+}
+
+void Service::Impl::halt() {
+    {
+        const std::scoped_lock lock{reload_mutex};
+        config.files.read_token = credentials->token_files().read;
+        config.files.write_token = credentials->token_files().write;
+        credentials.reset();
+    }
+    auto& loops = dynamic_cast<net::Haltable&>(*runtime);
+    loops.halt();
+
+    TcpTransportOptions& transport = config.node.transport;
+    if (transport.advertised_port == 0) transport.listen_port = node->address().port.value_or(0);
+    if (!server) return;
+    management::ManagementOptions& served = *config.management;
+    served.access.tokens = server->tokens();
+    if (!served.probes_only) served.port = server->local().port;
+    if (const auto probes = server->probes()) served.probe_port = probes->port;
+    // Only now, because a worker may have used the server. Its listeners end with what it posts.
+    server.reset();
+    loops.halt();
+}
+
+void Service::Impl::request_stop() {
+    const std::scoped_lock lock{stop_mutex};
+    is_stop_requested = true;
+    stop_requested.notify_one();
+    runtime->post([this] { stop_gracefully(); });
+}
+
+bool Service::Impl::wait_for_stop(Duration time) {
+    std::unique_lock lock{stop_mutex};
+    return stop_requested.wait_for(lock, time, [this] { return is_stop_requested; });
 }
 
 /// The node has logged an error already, unless the log is off.
@@ -138,9 +194,7 @@ Service Service::start_or_exit(Config config, ServiceOptions options) {
     auto impl = std::make_unique<Impl>(std::move(config), std::move(options));
     const auto ok = impl->start();
     if (ok) return Service{std::move(impl)};
-    const bool is_logged = impl->runtime && impl->runtime->metrics().value("transport.listens.failed") != 0 &&
-                           impl->runtime->log().enabled(LogLevel::Error);
-    if (!is_logged) impl->say(ok.error().message());
+    impl->report_failed_start(ok.error());
     impl.reset();
     std::exit(static_cast<int>(ExitCode::CannotStart));
 }
@@ -168,11 +222,13 @@ int Service::run() {
     if (impl->config.bootstraps_alone && daemon.cluster.seed_nodes.empty() && !daemon.discovery)
         impl->node->join(impl->node->address());
     net::run_logging_exceptions(*impl->runtime);
+    if (impl->after_run) impl->after_run();
     return static_cast<int>(impl->exit_code);
 }
 
 void Service::stop() {
-    impl_->runtime->post([impl = impl_.get()] { impl->stop_gracefully(); });
+    if (impl_->fork_stamp.is_inherited()) return report_orphaned_use();
+    impl_->request_stop();
 }
 
 void Service::reload() {

@@ -5,7 +5,10 @@
 #include "credential_reloader.hpp"
 #include "log_output.hpp"
 #include "signal_thread.hpp"
+#include <atomic>
+#include <condition_variable>
 #include <muster/config/service.hpp>
+#include <mutex>
 #include <optional>
 
 namespace muster::config {
@@ -19,7 +22,17 @@ struct Service::Impl {
 
     result<void> start();
     result<void> start_runtime();
+    /// With a new Runtime. Both replace the previous ones, which must have been halted.
+    result<void> start_node();
     result<void> start_management();
+    void watch_credentials();
+    void report_failed_start(const Error& why) const;
+    /// Ends all threads and work of the Runtime, and closes management. `config` gets the ports and tokens in
+    /// use, for the next start.
+    void halt();
+    void request_stop(); ///< any thread
+    /// False if no stop is requested within that time.
+    bool wait_for_stop(Duration time);
     void on_started(const result<void>& started) const;
     void stop_gracefully();
     /// Writes to stderr, in order with the log and without waiting for a reader. Any thread.
@@ -35,13 +48,20 @@ struct Service::Impl {
     const ServiceOptions options;
     const std::shared_ptr<const Sources> sources; ///< null if the Config was not loaded
     std::shared_ptr<LogOutput> log_output;        ///< null if the program has its own sink
-    std::unique_ptr<net::Runtime> runtime;
-    std::optional<ClusterRemoteAdapter> node;
+    std::shared_ptr<net::Runtime> runtime;        ///< replaced under stop_mutex
+    std::shared_ptr<ClusterRemoteAdapter> node;
     std::optional<management::ManagementServer> server;
-    std::optional<CredentialReloader> credentials; ///< signal thread
+    std::optional<CredentialReloader> credentials; ///< under reload_mutex; empty after halt()
     SignalThread signals;
     ExitCode exit_code = ExitCode::Stopped;
     bool stopping = false;
+    std::function<void()> after_run; ///< the last step of Service::run(); may be empty
+
+    std::mutex stop_mutex;
+    std::condition_variable stop_requested;
+    bool is_stop_requested = false; ///< under stop_mutex
+    std::mutex reload_mutex;
+    std::atomic<unsigned> unfinished_reloads{0}; ///< the next node makes up for those that a halt cuts off
 };
 
 } // namespace muster::config

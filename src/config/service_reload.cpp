@@ -25,6 +25,9 @@ bool store_own(const Setting& setting, Items values) {
 void Service::Impl::reload() {
     if (log_output)
         if (auto reopened = log_output->reopen(); !reopened) say(reopened.error().message());
+    const std::scoped_lock lock{reload_mutex};
+    if (sources || !credentials) ++unfinished_reloads;
+    if (!credentials) return;
     credentials->reload(); // even if the configuration has become invalid
     if (!sources) return;
     Loaded loaded = load_again(sources);
@@ -35,6 +38,7 @@ void Service::Impl::reload() {
 }
 
 void Service::Impl::take_over(const Loaded& loaded) {
+    --unfinished_reloads;
     auto& log = runtime->log();
     if (const auto* refused = std::get_if<EarlyExit>(&loaded))
         return log.error("muster_node.config.refused", {},

@@ -58,8 +58,9 @@ struct Probes::Verdict {
 
 Probes::Probes(net::Runtime& runtime, ClusterDaemonHandle& daemon, const ManagementOptions& options)
     : runtime_(runtime), daemon_(daemon), drain_(options.drain),
-      ready_needs_quorum_(options.ready_needs_quorum), alive_checks_(options.alive_checks),
-      ready_checks_(options.ready_checks), quorum_(std::make_shared<Quorum>()) {}
+      ready_needs_quorum_(options.ready_needs_quorum), alive_when_stopped_(options.alive_when_stopped),
+      alive_checks_(options.alive_checks), ready_checks_(options.ready_checks),
+      quorum_(std::make_shared<Quorum>()) {}
 
 void Probes::start() {
     // A node that decides on no split loses none.
@@ -72,8 +73,11 @@ void Probes::start() {
 }
 
 std::vector<std::string> Probes::not_alive() const {
-    if (daemon_.snapshot().stopped) return {"the node has stopped"};
     std::vector<std::string> failing;
+    if (daemon_.snapshot().stopped) {
+        if (!alive_when_stopped_) failing.emplace_back("the node has stopped");
+        return failing;
+    }
     const std::vector<WorkerStatus> workers = daemon_.worker_statuses();
     for (std::size_t index = 0; index < workers.size(); ++index)
         if (workers[index].has_failed) failing.push_back("worker " + std::to_string(index) + " is stuck");

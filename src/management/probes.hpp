@@ -35,6 +35,7 @@ private:
     ClusterDaemonHandle& daemon_;
     std::chrono::milliseconds drain_;
     bool ready_needs_quorum_;
+    bool alive_when_stopped_;
     std::vector<HealthCheck> alive_checks_;
     std::vector<HealthCheck> ready_checks_;
     std::shared_ptr<Quorum> quorum_;

@@ -3,11 +3,15 @@
 /// Runs a configured node as a process: event loop, log, management and signals. Part of libmuster-config.
 ///
 ///     int main(int argc, char** argv) {
-///         auto service = muster::config::Service::start_or_exit(muster::config::load_or_exit(argc, argv));
-///         return service.run();
+///         namespace config = muster::config;
+///         return config::run_service(config::load_or_exit(argc, argv), [](config::Service& service) {
+///             // Build the application on service.node(), in local variables.
+///             return service.run();
+///         });
 ///     }
 #include <muster/language.hpp> // first
 
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <muster/config/config.hpp>
@@ -25,7 +29,25 @@ struct ServiceOptions {
     bool handles_signals = true;
     /// Called on the Runtime's thread after a reload has stored a new value in one of the program's settings.
     SyncFunction<void(const std::string& setting)> on_reloaded{};
+    /// How long run_service() waits before it starts a downed node again. The wait doubles each time, up to
+    /// 32 times this value, and starts over once a node has run for a minute. From 0 to an hour.
+    std::chrono::milliseconds rejoin_delay{250};
 };
+
+class Service;
+
+/// Runs a node and its application, and starts both again whenever the cluster downs the node
+/// (rejoining.md). Returns the exit code for main(), and prints why if a node cannot start.
+///
+/// `application` is called on this thread, once for each incarnation. It builds the application in local
+/// variables, and returns the result of Service::run(). When run() returns, the workers have stopped and
+/// the coroutines of all loops are destroyed, so none of them outlives those variables. If `application`
+/// returns another code or throws, run_service() does the same.
+///
+/// A signal, a leave, a down command and a refused join are final. SbrSettings::crash_after defaults to 4 s
+/// where the other settings allow it. Every call gets the same Service, whose stop() and reload() work until
+/// run_service() returns. Its node and Runtime last for one call, and its management() until run() returns.
+int run_service(Config config, const std::function<int(Service&)>& application, ServiceOptions options = {});
 
 class Service {
 public:
@@ -49,7 +71,8 @@ public:
     const Config& config() const noexcept;
 
     /// Runs the event loop on this thread until the node has stopped, and returns an ExitCode. Call it once.
-    /// What a handler throws is logged, as with Runtime::start_thread().
+    /// What a handler throws is logged, as with Runtime::start_thread(). Outside run_service(), the
+    /// workers go on until the Service is destroyed.
     int run();
     /// Leaves gracefully; run() returns within Config::exit_deadline. Any thread.
     void stop();
@@ -58,7 +81,9 @@ public:
     void reload();
 
 private:
+    friend int run_service(Config, const std::function<int(Service&)>&, ServiceOptions);
     struct Impl;
+    class Supervisor;
     explicit Service(std::unique_ptr<Impl> impl) noexcept;
     std::unique_ptr<Impl> impl_;
 };

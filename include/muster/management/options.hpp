@@ -98,6 +98,9 @@ struct ManagementOptions {
     std::function<std::string()> config;
     /// Serves nothing but the probes at probe_host, which is then required. `host` and `port` are not used.
     bool probes_only = false;
+    /// /alive passes although the node has stopped, because this process starts another one.
+    /// config::run_service() sets it.
+    bool alive_when_stopped = false;
 
     /// Errors: invalid_argument with subject "setting management.<name>".
     result<void> validate() const;

@@ -48,7 +48,7 @@ void CountingSink::deliver(std::string_view target_path, std::string_view manife
 NodeApp::~NodeApp() {
     console_.stop(); // its thread posts to the Runtime
     events_ = {};
-    service_.reset(); // destroys what still runs on the Runtime, the tasks included
+    own_service_.reset(); // destroys what still runs on the Runtime, the tasks included
 }
 
 void NodeApp::print(const json::object& line) { console_.print(to_text(line)); }
@@ -67,6 +67,10 @@ config::Program NodeApp::program() {
 Exit codes: 0 stopped, 1 internal error, 2 invalid setting, 3 cannot start, 4 downed, 5 could not join,
   6 incompatible configuration, 7 not stopped within --exit-deadline, 8 could not leave in time,
   9 forged gossip exhausted its counters: start it again.)";
+    program.settings.group("Restarts");
+    program.settings.add("rejoin", config::boolean(rejoins_),
+                         "Start the node again in this process when the cluster downs it. crash-after then "
+                         "defaults to 4s.");
     program.settings.group("Output");
     program.settings
         .add("status-interval", config::duration(status_interval_),
@@ -92,21 +96,50 @@ void NodeApp::subscribe() {
 }
 
 int NodeApp::run(int argc, const char* const* argv) {
-    service_ = config::Service::start_or_exit(
-        config::load_or_exit(argc, argv, program()),
-        {.sink = sink_, .on_reloaded = [this](const std::string&) { schedule_status(); }});
-    runtime_ = &service_->runtime();
-    node_ = &service_->node();
+    config::Config settings = config::load_or_exit(argc, argv, program());
+    config::ServiceOptions options{.sink = sink_,
+                                   .on_reloaded = [this](const std::string&) { schedule_status(); }};
+    if (rejoins_)
+        return config::run_service(std::move(settings), std::bind_front(&NodeApp::serve, this),
+                                   std::move(options));
+    own_service_ = config::Service::start_or_exit(std::move(settings), std::move(options));
+    return serve(*own_service_);
+}
+
+int NodeApp::serve(config::Service& service) try {
+    {
+        const std::scoped_lock lock{runtime_mutex_};
+        runtime_ = &service.runtime();
+    }
+    service_ = &service;
+    node_ = &service.node();
+    status_timer_ = net::TimerId::None;
     sink_->use_clock_of(*runtime_);
     tasks_ = std::make_unique<net::TaskGroup>(*runtime_);
-    const auto reading = console_.start(
-        [this](std::string text) { runtime_->post([this, text = std::move(text)] { on_line(text); }); });
-    if (!reading) {
-        stderr_lines().write("muster-node: " + reading.error().message());
-        return static_cast<int>(config::ExitCode::CannotStart);
-    }
+    if (!std::exchange(reads_commands_, true))
+        console_.start([this](std::string line) { post_line(std::move(line)); }).value();
     subscribe();
-    return service_->run();
+
+    const int exit_code = service.run();
+    detach();
+    return exit_code;
+} catch (...) {
+    detach();
+    throw;
+}
+
+void NodeApp::detach() {
+    events_ = {};
+    const std::scoped_lock lock{runtime_mutex_};
+    runtime_ = nullptr;
+}
+
+void NodeApp::post_line(std::string line) {
+    const std::scoped_lock lock{runtime_mutex_};
+    if (runtime_ != nullptr)
+        runtime_->post([this, line = std::move(line)] { on_line(line); });
+    else if (rejoins_)
+        console_.print(R"({"event":"error","message":"the node has stopped; the command is ignored"})");
 }
 
 void NodeApp::print_listening() {

@@ -8,6 +8,7 @@
 #include <muster/config/service.hpp>
 #include <muster/net/task_group.hpp>
 #include <muster/node/event_bus.hpp>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -58,6 +59,10 @@ private:
     static const Command commands[];
 
     config::Program program();
+    /// Runs one incarnation.
+    int serve(config::Service& service);
+    void detach();
+    void post_line(std::string line); ///< console's thread
     void subscribe();
     void print_listening();
     void print(const boost::json::object& line);
@@ -85,11 +90,15 @@ private:
     std::optional<Address> address_of(std::string_view text);
 
     std::chrono::milliseconds status_interval_{5000}; ///< 0: no periodic status
+    bool rejoins_ = false;
+    bool reads_commands_ = false;
     net::TimerId status_timer_ = net::TimerId::None;
     Console console_;
     const std::shared_ptr<CountingSink> sink_ = std::make_shared<CountingSink>(console_);
-    std::optional<config::Service> service_;
-    net::Runtime* runtime_ = nullptr;      ///< of service_
+    std::optional<config::Service> own_service_; ///< without --rejoin
+    config::Service* service_ = nullptr;
+    std::mutex runtime_mutex_;             ///< for the console's thread
+    net::Runtime* runtime_ = nullptr;      ///< of service_; null between two incarnations
     ClusterRemoteAdapter* node_ = nullptr; ///< of service_
     std::unique_ptr<net::TaskGroup> tasks_;
     SubscriptionHandle events_;

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Starts a Service's node and application again after the cluster has downed them (rejoining.md).
+///
+/// The log, the signal handlers and the reloaded settings belong to the process. Everything else belongs to
+/// one incarnation, and ends in this order: the node, the threads and coroutines of its Runtime, the
+/// application, the Runtime.
+#include <muster/config/service.hpp>
+
+#include "interim_management.hpp"
+#include "service_impl.hpp"
+#include <algorithm>
+#include <muster/node/services.hpp>
+
+namespace muster::config {
+namespace {
+
+constexpr std::chrono::seconds default_crash_after{4};
+constexpr std::chrono::hours rejoin_delay_max{1};
+constexpr int backoff_factor_max = 32;
+constexpr std::chrono::minutes backoff_resets_after{1};
+
+void apply_rejoin_defaults(Config& config) {
+    if (config.management) config.management->alive_when_stopped = true;
+
+    std::optional<SbrSettings>& sbr = config.node.daemon.sbr;
+    if (!sbr || sbr->crash_after) return;
+    sbr->crash_after = default_crash_after;
+    if (!config.node.validate()) sbr->crash_after.reset();
+}
+
+} // namespace
+
+class Service::Supervisor {
+public:
+    Supervisor(Config config, ServiceOptions options)
+        : service_(std::make_unique<Impl>(std::move(config), std::move(options))), impl_(*service_.impl_) {
+        impl_.after_run = [this] { end_incarnation(); };
+    }
+
+    int run(const std::function<int(Service&)>& application) {
+        result<void> started = start();
+        for (; started; started = restart()) {
+            started_at_ = impl_.runtime->monotonic_now();
+            const int code = application(service_);
+            if (!former_ || code != static_cast<int>(ExitCode::Downed)) return code;
+            if (impl_.wait_for_stop(delay_)) return static_cast<int>(ExitCode::Stopped);
+        }
+        impl_.report_failed_start(started.error());
+        return static_cast<int>(ExitCode::CannotStart);
+    }
+
+private:
+    result<void> start() {
+        const auto delay = impl_.options.rejoin_delay;
+        if (delay.count() < 0 || delay > rejoin_delay_max)
+            return Error{Errc::invalid_argument, "ServiceOptions::rejoin_delay", "use 0 to 1 hour"};
+        return impl_.start();
+    }
+
+    /// Runs inside Service::run(), while the application still exists.
+    void end_incarnation() {
+        impl_.halt();
+        const NodeServices node{*impl_.node};
+        if (node.is_downed_by_operator() && impl_.exit_code == ExitCode::Stopped)
+            impl_.exit_code = ExitCode::Downed;
+        if (impl_.exit_code == ExitCode::Downed) former_ = node.former_cluster();
+        if (!former_) return;
+
+        back_off();
+        serve_interim();
+        impl_.runtime->log().warning("node.restarting", {}, {{"delay_ms", std::to_string(delay_.count())}});
+    }
+
+    void back_off() {
+        const auto first = impl_.options.rejoin_delay;
+        const bool has_lasted = impl_.runtime->monotonic_now() - started_at_ >= backoff_resets_after;
+        delay_ = has_lasted ? first : std::clamp(2 * delay_, first, backoff_factor_max * first);
+    }
+
+    void serve_interim() {
+        const Config& config = impl_.config;
+        ended_runtime_ = impl_.runtime;
+        ended_node_ = impl_.node;
+        if (!config.management) return;
+
+        net::RuntimeOptions runtime = config.runtime;
+        if (impl_.log_output) runtime.log_sink = impl_.log_output;
+        auto started = InterimManagement::start(std::move(runtime), *config.management, *ended_node_,
+                                                delay_ + config.node.daemon.worker_timeout);
+        if (started)
+            interim_ = std::move(*started);
+        else
+            impl_.say("management is closed until the node starts again: " + started.error().message());
+    }
+
+    result<void> restart() {
+        RemoteAdapterConfig& node = impl_.config.node;
+        node.daemon.former_cluster = std::exchange(former_, nullptr);
+        node.transport.uid.reset();
+        if (auto ok = impl_.start_node(); !ok) return ok;
+        impl_.runtime->metrics().counter("node.restarts").add(++restarts_);
+
+        // Nothing comes between these two steps, during which the ports are closed.
+        interim_.reset();
+        if (auto ok = impl_.start_management(); !ok) return ok;
+
+        ended_node_.reset();
+        ended_runtime_.reset();
+        impl_.watch_credentials();
+        return {};
+    }
+
+    Service service_;
+    Impl& impl_;
+    Instant started_at_{};
+    std::chrono::milliseconds delay_{0};
+    std::uint64_t restarts_ = 0;
+
+    // Set between two incarnations.
+    std::shared_ptr<const FormerCluster> former_;
+    std::shared_ptr<net::Runtime> ended_runtime_;
+    std::shared_ptr<ClusterRemoteAdapter> ended_node_;
+    std::unique_ptr<InterimManagement> interim_;
+};
+
+int run_service(Config config, const std::function<int(Service&)>& application, ServiceOptions options) {
+    apply_rejoin_defaults(config);
+    return Service::Supervisor{std::move(config), std::move(options)}.run(application);
+}
+
+} // namespace muster::config

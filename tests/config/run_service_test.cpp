@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: Apache-2.0
+/// run_service() inside the test's process, beside a seed that stays.
+#include <muster/config/service.hpp>
+
+#include "scratch_file.hpp"
+#include <atomic>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <csignal>
+#include <filesystem>
+#include <gtest/gtest.h>
+#include <muster/sharding/actors.hpp>
+#include <set>
+#include <thread>
+
+namespace muster::config {
+namespace {
+
+namespace asio = boost::asio;
+using namespace std::chrono_literals;
+
+constexpr int downed = static_cast<int>(ExitCode::Downed);
+
+Config config_of(Items arguments = {}, Program program = {}) {
+    return std::get<Config>(load(std::move(program), std::move(arguments),
+                                 {"MUSTER_LOG_LEVEL=off", "MUSTER_MANAGEMENT_LISTEN=127.0.0.1:0",
+                                  "MUSTER_LISTEN=127.0.0.1:0", "MUSTER_SEED_ASK_AGAIN_AFTER=10ms"}));
+}
+
+/// 0 without a response.
+int http_status(std::uint16_t port, std::string_view path) {
+    asio::ip::tcp::iostream stream{asio::ip::tcp::endpoint{asio::ip::address_v4::loopback(), port}};
+    stream.expires_after(20s);
+    stream << "GET " << path << " HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n" << std::flush;
+    std::string version;
+    int status = 0;
+    stream >> version >> status;
+    return status;
+}
+
+std::ptrdiff_t entries_of(const char* folder) {
+    return std::distance(std::filesystem::directory_iterator{folder}, {});
+}
+
+/// Counts the objects of an application that exist.
+class Counted {
+public:
+    explicit Counted(std::atomic<int>& count) : count_(count) { ++count_; }
+    ~Counted() { --count_; }
+    Counted(const Counted&) = delete;
+    Counted& operator=(const Counted&) = delete;
+
+private:
+    std::atomic<int>& count_;
+};
+
+asio::awaitable<void> tick_for_ever(asio::steady_timer& timer,
+                                    [[maybe_unused]] std::unique_ptr<Counted> counted) {
+    for (;;) {
+        timer.expires_after(1ms);
+        co_await timer.async_wait(asio::use_awaitable);
+    }
+}
+
+struct Visit {
+    static constexpr auto manifest = "visit";
+    using Reply = long;
+};
+
+struct Room : Actor<Room, Visit> {
+    explicit Room(std::atomic<int>& count) : counted(count) {}
+    long on(Visit) { return ++state; }
+
+    long state = 0;
+    Counted counted;
+};
+
+class RunService : public ::testing::Test {
+protected:
+    void TearDown() override {
+        seed.runtime().stop();
+        seed_thread.join();
+    }
+    Config joiner(Items arguments = {}, Program program = {}) const {
+        arguments.insert(arguments.end(), {"--seed", seed_address.address().host_port()});
+        return config_of(std::move(arguments), std::move(program));
+    }
+    /// The node receives the gossip that follows a resolver's verdict.
+    void down(Node& node) const {
+        const UniqueAddress self = node.unique_address();
+        const Gossip verdict = node.snapshot().state->latest().mark_down(std::vector{self}).increment(self);
+        node.apply_gossip(GossipEnvelope{seed_address, self, std::make_shared<const Gossip>(verdict)});
+    }
+    int run_until_downed(Service& service) const {
+        service.node().on_member_up([&] { down(service.node()); });
+        return service.run();
+    }
+    static int run_until_up(Service& service) {
+        service.node().on_member_up([&] { service.stop(); });
+        return service.run();
+    }
+    /// The exit code after `end`, which must not cause a restart.
+    int exit_code_after(const std::function<void(Node&)>& end) const {
+        int starts = 0;
+        return run_service(joiner(), [&](Service& service) {
+            if (++starts > 1) return -1;
+            service.node().on_member_up([&] { end(service.node()); });
+            return service.run();
+        });
+    }
+
+    Service seed = Service::start(config_of(), {.handles_signals = false}).value();
+    const UniqueAddress seed_address = seed.node().unique_address();
+    std::thread seed_thread{[this] { seed.run(); }};
+};
+
+TEST_F(RunService, GainsNoDescriptorOrThreadInAHundredIncarnations) {
+    const ScratchFile log{""};
+    std::set<UniqueAddress> incarnations;
+    std::vector<std::ptrdiff_t> descriptors;
+    std::vector<std::ptrdiff_t> threads;
+    const auto application = [&](Service& service) {
+        EXPECT_EQ(service.runtime().metrics().value("node.restarts"), std::ssize(incarnations));
+        incarnations.insert(service.node().unique_address());
+        descriptors.push_back(entries_of("/proc/self/fd"));
+        threads.push_back(entries_of("/proc/self/task"));
+        return threads.size() < 100 ? run_until_downed(service) : run_until_up(service);
+    };
+    const Items arguments{"--workers=2", "--io-loops=1", "--log-level=warning", "--log-file", log.path()};
+    EXPECT_EQ(run_service(joiner(arguments), application, {.rejoin_delay = 0ms}), 0);
+
+    ASSERT_EQ(incarnations.size(), 100U);
+    EXPECT_EQ(incarnations.begin()->address(), incarnations.rbegin()->address());
+    // The seed may still be closing a connection, so this compares the lowest of ten counts.
+    for (const std::span counts : {std::span{descriptors}, std::span{threads}})
+        EXPECT_LE(std::ranges::min(counts.last(10)), std::ranges::min(counts.subspan(1, 10)));
+}
+
+TEST_F(RunService, EndsAllCoroutinesBeforeRunReturns) {
+    for (const char* const backend : {"auto", "epoll"}) {
+        int starts = 0;
+        std::atomic<int> coroutines{0};
+        const auto application = [&](Service& service) {
+            asio::steady_timer on_loop{service.runtime().executor()};
+            asio::steady_timer on_worker{service.node().workers()[0]->executor()};
+            for (asio::steady_timer* const timer : {&on_loop, &on_worker})
+                co_spawn(timer->get_executor(), tick_for_ever(*timer, std::make_unique<Counted>(coroutines)),
+                         asio::detached);
+            const int code = ++starts == 1 ? run_until_downed(service) : run_until_up(service);
+            EXPECT_EQ(coroutines, 0);
+            return code;
+        };
+        EXPECT_EQ(run_service(joiner({"--workers=1", "--backend", backend}), application), 0);
+        EXPECT_EQ(starts, 2);
+    }
+}
+
+TEST_F(RunService, EndsTheEntitiesWithTheirApplication) {
+    int starts = 0;
+    std::atomic<int> entities{0};
+    const auto visit = [&](Service& service) {
+        const auto rooms =
+            Actors<Room>::start(service.node(), {.name = "rooms", .role = "host"}, std::ref(entities))
+                .value();
+        rooms.async_ask("hall", Visit{}, 60s, [&](const result<long>& visits) {
+            EXPECT_TRUE(visits && *visits == 1);
+            ++starts == 1 ? down(service.node()) : service.stop();
+        });
+        return service.run();
+    };
+    run_service(joiner({"--workers=1", "--role=host"}), [&](Service& service) {
+        const int code = visit(service);
+        EXPECT_EQ(entities, 0);
+        return code;
+    });
+    EXPECT_EQ(starts, 2);
+}
+
+TEST_F(RunService, IsAliveButNotReadyBetweenIncarnations) {
+    for (const char* const backend : {"auto", "epoll"}) {
+        std::uint16_t probes = 0;
+        const auto application = [&](Service& service) {
+            if (probes != 0) {
+                EXPECT_EQ(service.management()->probes()->port, probes);
+                return run_until_up(service);
+            }
+            probes = service.management()->probes()->port;
+            const std::uint16_t routes = service.management()->local().port;
+            const int code = run_until_downed(service);
+            for (const std::uint16_t port : {probes, routes}) {
+                EXPECT_EQ(http_status(port, "/alive"), 200);
+                EXPECT_EQ(http_status(port, "/ready"), 500);
+            }
+            EXPECT_EQ(http_status(routes, "/metrics"), 200);
+            return code;
+        };
+        EXPECT_EQ(
+            run_service(joiner({"--management-probe-listen=127.0.0.1:0", "--backend", backend}), application),
+            0);
+    }
+}
+
+TEST_F(RunService, IsNotAliveIfTheApplicationDoesNotEnd) {
+    const auto application = [&](Service& service) {
+        const std::uint16_t port = service.management()->local().port;
+        run_until_downed(service);
+        std::this_thread::sleep_for(1s); // a destructor that hangs
+        EXPECT_EQ(http_status(port, "/alive"), 500);
+        return 42;
+    };
+    EXPECT_EQ(run_service(joiner({"--workers=1", "--worker-timeout=1s"}), application, {.rejoin_delay = 0ms}),
+              42);
+}
+
+TEST_F(RunService, EndsOnASignalALeaveAndADownCommand) {
+    EXPECT_EQ(exit_code_after([](Node&) { std::raise(SIGTERM); }), 0);
+    EXPECT_EQ(exit_code_after([&](Node& node) { seed.node().leave(node.address()); }), 0);
+    EXPECT_EQ(exit_code_after([&](Node& node) { seed.node().down(node.address()); }), downed);
+}
+
+TEST_F(RunService, EndsOnARefusedJoin) {
+    EXPECT_EQ(run_service(joiner({"--strategy=keep-oldest"}), &Service::run),
+              static_cast<int>(ExitCode::Incompatible));
+}
+
+TEST_F(RunService, EndsOnASignalBetweenIncarnations) {
+    const auto application = [&](Service& service) {
+        const int code = run_until_downed(service);
+        std::raise(SIGTERM);
+        return code;
+    };
+    EXPECT_EQ(run_service(joiner(), application, {.rejoin_delay = 1h}), 0);
+}
+
+TEST_F(RunService, AppliesAReloadThatCameBetweenIncarnations) {
+    int limit = 1;
+    Program program;
+    program.settings.add("limit", integer(limit), "Shows a reload.").reloadable();
+    const ScratchFile file{"limit = 1\n"};
+    Service* running = nullptr;
+    const auto application = [&](Service& service) {
+        if (std::exchange(running, &service) != nullptr) return service.run();
+        const int code = run_until_downed(service);
+        file.write("limit = 2\n");
+        std::raise(SIGHUP);
+        return code;
+    };
+    run_service(joiner({"--config", file.path()}, program), application,
+                {.on_reloaded = [&](const std::string&) { running->stop(); }});
+    EXPECT_EQ(limit, 2);
+}
+
+TEST_F(RunService, DoublesItsDelayUpToALimit) {
+    const auto log = std::make_shared<MemoryLogSink>();
+    Config config = joiner({"--log-level=warning"});
+    config.runtime.log_sink = log;
+    int starts = 0;
+    run_service(std::move(config),
+                [&](Service& service) { return ++starts <= 7 ? run_until_downed(service) : 0; },
+                {.rejoin_delay = 1ms});
+
+    Items delays;
+    for (const LogRecord& record : log->records())
+        if (record.code == "node.restarting") delays.push_back(record.fields.at(0).value);
+    EXPECT_EQ(delays, (Items{"1", "2", "4", "8", "16", "32", "32"}));
+}
+
+TEST_F(RunService, SetsCrashAfterUnlessItIsGivenOrImpossible) {
+    const auto crash_after_with = [](Items arguments) {
+        return run_service(config_of(std::move(arguments)), [](Service& service) {
+            return static_cast<int>(service.config().node.daemon.sbr->crash_after.value_or(0ms).count());
+        });
+    };
+    EXPECT_EQ(crash_after_with({}), 4000);
+    EXPECT_EQ(crash_after_with({"--crash-after=0s"}), 0);
+    EXPECT_EQ(crash_after_with({"--stable-after=3s"}), 0);
+    EXPECT_FALSE(seed.config().node.daemon.sbr->crash_after);
+}
+
+} // namespace
+} // namespace muster::config
