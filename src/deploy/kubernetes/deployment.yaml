@@ -41,8 +41,10 @@ spec:
             - --discovery=kubernetes:app=muster
             # More than half of replicas plus maxSurge: a rollout runs six pods.
             - --bootstrap-expect=4
-            # A pod that is silent for longer is downed, and its container restarts.
+            # A pod that is silent for longer is downed, and then joins again.
             - --failover-after=1500ms
+            # Only for muster-node: your program calls run_service instead.
+            - --rejoin
             - --tls-secret=/etc/muster/tls/secret
             - --log-format=json
             - --status-interval=0s

@@ -212,9 +212,10 @@ int main(int argc, char** argv) {
     program.settings.add(
         "bots", config::integer(bots, 0, 100'000),
         "Runs a gateway with this many bots. With 0 the node is a host, and needs --entity-store.");
-    auto service = config::Service::start_or_exit(config::load_or_exit(argc, argv, program));
     try {
-        return bots > 0 ? game::run_gateway(service, bots) : game::run_host(service);
+        return config::run_service(config::load_or_exit(argc, argv, program), [&](config::Service& service) {
+            return bots > 0 ? game::run_gateway(service, bots) : game::run_host(service);
+        });
     } catch (const muster::ErrorException& error) {
         std::cerr << "game: " << error.what() << '\n';
         return static_cast<int>(config::ExitCode::CannotStart);

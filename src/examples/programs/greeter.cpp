@@ -10,8 +10,9 @@ int main(int argc, char** argv) {
     config::Program program{.defaults = {{"cluster", "greeters"}}};
     program.settings.add("greeting", config::text(greeting), "Reply to every ask.").reloadable();
 
-    auto service = config::Service::start_or_exit(config::load_or_exit(argc, argv, program));
-    const auto greeter = service.node().receive(
-        "/user/greeter", [&greeting](const muster::Delivery& ask) { ask.reply(muster::text(greeting)); });
-    return service.run();
+    return config::run_service(config::load_or_exit(argc, argv, program), [&](config::Service& service) {
+        const auto greeter = service.node().receive(
+            "/user/greeter", [&greeting](const muster::Delivery& ask) { ask.reply(muster::text(greeting)); });
+        return service.run();
+    });
 }

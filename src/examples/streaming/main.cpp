@@ -46,7 +46,7 @@ config::Program describe(Options& options) {
     return program;
 }
 
-/// One for each job, so that none blocks another. They must outlive the node, which posts to them.
+/// One for each job, so that none blocks another. They must outlive the handlers that run on them.
 struct Threads {
     asio::thread_pool ingest{1};
     asio::thread_pool journal{1};
@@ -79,7 +79,8 @@ muster::Registration start_archive(muster::Node& node, const asio::any_io_execut
     return node.receive(archive_path, handle, {.executor = executor}).value();
 }
 
-int run(config::Service& service, Threads& threads, const Options& options) {
+int run(config::Service& service, const Options& options) {
+    Threads threads;
     muster::Node& node = service.node();
     const auto store = muster::open_entity_store(service.config().entity_store).value();
     auto topics = muster::Topics::start(node).value(); // must outlive `streams`
@@ -113,9 +114,9 @@ int run(config::Service& service, Threads& threads, const Options& options) {
 int main(int argc, char** argv) try {
     streaming::Options options;
     auto loaded = muster::config::load_or_exit(argc, argv, streaming::describe(options));
-    streaming::Threads threads;
-    auto service = muster::config::Service::start_or_exit(std::move(loaded));
-    return streaming::run(service, threads, options);
+    return muster::config::run_service(std::move(loaded), [&](muster::config::Service& service) {
+        return streaming::run(service, options);
+    });
 } catch (const std::exception& error) {
     std::cerr << "streaming: " << error.what() << '\n';
     return static_cast<int>(muster::config::ExitCode::CannotStart);
