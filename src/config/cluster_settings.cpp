@@ -331,6 +331,22 @@ Requirement with_strategy(const SbrSettings& sbr, const Items& strategies, Unrea
             }};
 }
 
+/// "auto" leaves the field unset, and "off" stores 0.
+Value auto_off_or_duration(std::optional<std::chrono::milliseconds>& field) {
+    return single(
+        Value::Kind::Duration, "auto|off|DURATION",
+        [&field](const std::string& item) -> result<Parsed> {
+            if (item == "auto") return Parsed{{item}, [&field] { field.reset(); }};
+            if (item == "off") return Parsed{{item}, [&field] { field = 0ms; }};
+            return parsed_duration(item, 0ms, longest_duration, "auto, off",
+                                   [&field](std::chrono::milliseconds time) { field = time; });
+        },
+        [&field] {
+            if (!field) return Items{"auto"};
+            return Items{*field == 0ms ? "off" : duration_text(*field)};
+        });
+}
+
 void add_resolver(Settings& s, Draft& d) {
     using Unstable = SbrSettings::Unstable;
     const std::string prefix = "split-brain-resolver.";
@@ -349,9 +365,15 @@ void add_resolver(Settings& s, Draft& d) {
         .basic()
         .known_as(prefix + "stable-after");
     s.add("failover-after", duration(r.failover_after),
-          "Time after which a majority downs a silent member; 0 is off. Nodes then need a supervisor.")
+          "Time after which a majority downs a silent member; 0 is off. Nodes must then rejoin or be "
+          "restarted.")
         .basic()
         .known_as(prefix + "failover-after");
+    s.add(
+         "crash-after", auto_off_or_duration(r.crash_after),
+         "Time after which a majority downs this node if it refuses connections. Auto is 4 s for a node that "
+         "rejoins by itself, and otherwise off.")
+        .known_as(prefix + "crash-after");
     s.add("down-all-when-unstable",
           on_off_or_duration(r.down_all_when_unstable, Unstable::on(), Unstable::off(), &Unstable::after,
                              "on"),

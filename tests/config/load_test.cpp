@@ -390,5 +390,18 @@ TEST(LeaseBackend, SelectsTheStoreOrNamesWhatIsMissing) {
         EXPECT_THAT(output_of(ExitCode::Usage, with(flags)), HasSubstr(cause));
 }
 
+TEST(CrashAfterSetting, TellsNotSetFromOff) {
+    const auto value = [](Items arguments) {
+        return loaded(std::move(arguments)).node.daemon.sbr->crash_after;
+    };
+    EXPECT_EQ(value({}), std::nullopt);
+    EXPECT_EQ(value({"--crash-after=auto"}), std::nullopt);
+    EXPECT_EQ(value({"--crash-after=off"}), 0ms);
+    EXPECT_EQ(value({"--crash-after=0"}), 0ms);
+    EXPECT_EQ(value({"--crash-after=2.5s"}), 2500ms);
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--crash-after=30s"}),
+                AllOf(HasSubstr("--crash-after"), HasSubstr("stable-after")));
+}
+
 } // namespace
 } // namespace muster::config

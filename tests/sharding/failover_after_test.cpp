@@ -194,7 +194,7 @@ TEST_F(FailoverAfter, RefusesWhatItCannotHonour) {
         ASSERT_FALSE(valid) << reason;
         EXPECT_NE(valid.error().message().find(reason), std::string::npos) << valid.error().message();
     };
-    expect_refused("at least 1s", [](auto& c) { c.sbr->failover_after = 999ms; });
+    expect_refused("at least 100ms", [](auto& c) { c.sbr->failover_after = 99ms; });
     expect_refused("less than stable-after", [](auto& c) { c.sbr->stable_after = 1500ms; });
     expect_refused("down-all holds none", [](auto& c) { c.sbr->strategy = "down-all"; });
     expect_refused("dry-run", [](auto& c) { c.sbr->dry_run = true; });

@@ -46,7 +46,8 @@ TEST_F(FiveBehindProxies, WhoseProxyRestartsBlamesNobodyForIt) {
     world.set_proxy(2, Proxy::Transparent);
     ASSERT_TRUE(world.run_until_agreed(20s)) << world.disagreement();
     EXPECT_EQ(world.running().size(), 5U);
-    EXPECT_TRUE(logged(2, "cluster.evidence.trusted"));
+    // The members may agree before evidence-window has passed, whose end the reaper's next round notices.
+    EXPECT_TRUE(world.run_until([&] { return logged(2, "cluster.evidence.trusted"); }, 2s));
 }
 
 TEST_F(FiveBehindProxies, AProxyThatAcceptsWhatItCannotForwardIsSilenceAndNoDeath) {

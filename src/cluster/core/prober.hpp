@@ -33,7 +33,7 @@ public:
            LocalHealth& health, DialBudget& dials) noexcept
         : core_(core), links_(links), heartbeats_(heartbeats), health_(health), dials_(dials) {}
 
-    void on_link(const UniqueAddress& peer, LinkEvent event);
+    void on_link(const UniqueAddress& peer, LinkEvent event, Instant now);
     void on_timer(Instant now, Effects& out);
     /// The detectors may have changed their verdict without a change of the gossip.
     void look_again() noexcept { is_work_left_ = true; }
@@ -42,6 +42,8 @@ public:
 
     /// See ClusterCore::confirmed_unreachable().
     std::vector<UniqueAddress> confirmed(Instant now) const;
+    /// See ClusterCore::seems_crashed().
+    bool seems_crashed(const UniqueAddress& node, Instant now) const;
 
 private:
     struct Subject {
@@ -49,11 +51,13 @@ private:
         Instant probed_at = Instant::min();
         std::optional<Instant> unanswered_since; ///< the first probe after the last stall or reply
         bool is_refused = false;                 ///< since the last stall or reply
+        std::optional<Instant> refused_since;    ///< the first refusal after the last reply
         unsigned stalls = 0;
         unsigned replies = 0;
     };
 
     bool is_gone(const UniqueAddress& node) const;
+    bool is_witness(const UniqueAddress& node) const;
     bool has_failed_probe(const Member& member, Instant now) const;
     void follow_accusations(Instant now);
     void void_after_stall(Instant now);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "claim_bounds.hpp"
 
+#include "base/crash_role.hpp"
 #include "base/failover_role.hpp"
 #include "tls/uri_pattern.hpp"
 #include <algorithm>
@@ -63,6 +64,7 @@ std::optional<std::string> ClaimBounds::objection(std::span<const std::string> r
     for (const std::string& role : roles) {
         if (is_data_center(role) || role == NON_VOTING_ROLE) continue; // that one only gives up rights
         if (role == muster::detail::failover_role) continue;           // likewise
+        if (muster::detail::crash_after_in({&role, 1})) continue;      // likewise
         ++count;
         if (const auto uri = lacks(role_uri_, role))
             return fmt::format("its certificate does not authorize the role \"{}\": it has no URI {}", role,

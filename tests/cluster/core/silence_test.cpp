@@ -85,7 +85,7 @@ TEST_P(Silence, IsNotAssumedByAMemberThatStoodStillItself) {
 
 INSTANTIATE_TEST_SUITE_P(Nodes, Silence, ::testing::Values(2U, 3U, 5U, 10U, 30U));
 
-TEST(SilenceWhereLinksHaveToBeMade, OfWhoWasNeverHeardIsPutDownToItsConnectionAtFirst) {
+TEST(SilenceWhereLinksHaveToBeMade, OfOneOfAFewJoinersIsSaidWithoutTheGraceOfAMassJoin) {
     CoreWorld world{7, Silence::settings()};
     world.filter = [](std::size_t from, std::size_t to, const ClusterMessage&) {
         return std::min(from, to) == 0 || std::max(from, to) != 3; // only 0, who lets it in, is linked with 3
@@ -95,17 +95,17 @@ TEST(SilenceWhereLinksHaveToBeMade, OfWhoWasNeverHeardIsPutDownToItsConnectionAt
         world.node(i).core->expect_links(LinkCost::Plain, seconds{10});
         world.join(i, 0);
     }
-    world.run_for(seconds{10});
+    world.run_for(seconds{2});
     EXPECT_EQ(world.living_members().size(), 4U);
-    EXPECT_TRUE(world.gossip(0).reachability().records().empty()) << world.describe();
-    for (int second = 0; second < 10; ++second) {
+    EXPECT_TRUE(world.gossip(0).reachability().records().empty()) << "node 0 hears it: " << world.describe();
+    for (int second = 0; second < 4; ++second) {
         world.run_for(seconds{1});
         world.input(1, [&](ClusterCore& core, const Now& now, Effects& out) { // its control probes succeed
             core.on_link(world.node(0).core->self(), LinkEvent::Answered, now, out);
             core.on_link(world.node(2).core->self(), LinkEvent::Answered, now, out);
         });
     }
-    EXPECT_FALSE(world.gossip(0).reachability().records().empty()) << "but not for ever";
+    EXPECT_FALSE(world.gossip(0).reachability().records().empty()) << "after alone-after";
 }
 
 struct SilenceOfThirty : Silence {

@@ -647,10 +647,47 @@ TEST(MutualHeartbeats, WithoutAWitnessGiveTheMemberTimeToReply) {
 
 constexpr auto not_linked = [](const UniqueAddress&) { return false; };
 
-TEST(MutualHeartbeats, GiveALinkThatHasToBeMadeItsTimeWhileMembersJoin) {
-    Monitored m{ClusterSettings{}};
+/// `members` come with 120 others, which go again.
+void publish_in_a_mass_join(Monitored& m, const std::vector<Member>& members) {
+    std::vector<Member> all = members;
+    for (int i = 0; i < 120; ++i) all.push_back(up("x" + std::to_string(i)));
+    m.publish(all);
+    m.publish(members);
+}
+
+TEST(MutualHeartbeats, GiveASingleJoinerNoMoreTimeThanAnyMember) {
+    for (const bool is_linked : {false, true}) {
+        Monitored m{ClusterSettings{}};
+        m.monitor.mutual()->expect_links(std::chrono::seconds{10}, [=](const auto&) { return is_linked; });
+        m.publish({up("a")});
+        m.publish({up("a"), up("b")}, 5'000);
+        EXPECT_LT(silent_at(m, node("b"), 5'000), 5'900) << is_linked;
+    }
+}
+
+TEST(MutualHeartbeats, GiveASingleJoinerTheResponseTimeThatWasRaised) {
+    ClusterSettings settings;
+    settings.failure_detector.expected_response_after = std::chrono::seconds{5};
+    Monitored m{settings};
     m.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
     m.publish({up("a"), up("b")});
+    EXPECT_GT(silent_at(m, node("b"), 0), 5'000);
+}
+
+TEST(MutualHeartbeats, GiveTheFirstOfManyJoinersTheirTimeToo) {
+    ClusterSettings settings;
+    settings.failure_detector.monitored_by_nr_of_members = 200; // b stays a neighbour
+    Monitored m{settings};
+    m.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
+    m.publish({up("a"), up("b")});
+    publish_in_a_mass_join(m, {up("a"), up("b")});
+    EXPECT_GT(silent_at(m, node("b"), 0), 10'000);
+}
+
+TEST(MutualHeartbeats, GiveALinkThatHasToBeMadeItsTimeWhileManyJoin) {
+    Monitored m{ClusterSettings{}};
+    m.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
+    publish_in_a_mass_join(m, {up("a"), up("b")});
     const std::int64_t silent = silent_at(m, node("b"), 0);
     EXPECT_GT(silent, 10'000);
     EXPECT_LT(silent, 14'000) << "but not for ever";
@@ -658,7 +695,7 @@ TEST(MutualHeartbeats, GiveALinkThatHasToBeMadeItsTimeWhileMembersJoin) {
     Monitored linked{ClusterSettings{}};
     linked.monitor.mutual()->expect_links(std::chrono::seconds{10},
                                           [](const UniqueAddress&) { return true; });
-    linked.publish({up("a"), up("b")});
+    publish_in_a_mass_join(linked, {up("a"), up("b")});
     EXPECT_LT(silent_at(linked, node("b"), 0), 4'000);
 }
 
@@ -666,7 +703,7 @@ TEST(MutualHeartbeats, GiveALinkThatHasToBeMadeItsTimeWhileMembersJoin) {
 struct AwaitedLink {
     explicit AwaitedLink(ClusterSettings settings = {}) : m(std::move(settings)) {
         m.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
-        m.publish(members);
+        publish_in_a_mass_join(m, members);
     }
     void accuse(std::int64_t ms) { m.publish(members, ms, Reachability{}.unreachable(node("c"), node("b"))); }
 
@@ -680,8 +717,8 @@ TEST(MutualHeartbeats, GiveALinkNoTimeWhileAnEarlyVerdictNeedsASecondAccuser) {
     AwaitedLink a;
     a.accuse(500);
     const std::int64_t silent = silent_at(a.m, node("b"), 500);
-    EXPECT_GT(silent, 2'000) << "it has the time of a linked neighbour";
-    EXPECT_LT(silent, 3'000);
+    EXPECT_GT(silent, 1'000) << "it has the acceptable pause to answer";
+    EXPECT_LT(silent, 1'500);
 }
 
 TEST(MutualHeartbeats, GiveALinkItsTimeUnlessAnEarlyVerdictNeedsASecondAccuser) {
@@ -703,6 +740,7 @@ TEST(MutualHeartbeats, GiveALinkItsTimeUnlessAnEarlyVerdictNeedsASecondAccuser) 
 
     Monitored plain{ClusterSettings{}};
     plain.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
+    publish_in_a_mass_join(plain, {up("a"), up("b"), up("c")});
     plain.publish({up("a"), up("b"), up("c")}, 0, Reachability{}.unreachable(node("c"), node("b")));
     EXPECT_GT(silent_at(plain, node("b"), 0), 10'000) << "without failover-after";
 }

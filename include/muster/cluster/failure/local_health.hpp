@@ -74,6 +74,7 @@ private:
     Duration alone_after_;
     Duration late_after_;
     Duration stall_after_;
+    Duration probe_timeout_; ///< at level 0
     std::optional<Duration> margin_;
 
     unsigned score_ = 0;

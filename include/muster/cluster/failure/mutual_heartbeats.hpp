@@ -29,8 +29,8 @@ public:
     MutualHeartbeats(UniqueAddress self, const ClusterSettings& settings,
                      std::shared_ptr<LocalHealth> health = nullptr);
 
-    /// Heartbeats need connections, and on_handshake() tells when there is one. While members join a new
-    /// neighbour's first sign of life may take `first_link_time` longer, unless `is_linked` with it.
+    /// Heartbeats need connections, and on_handshake() tells when there is one. While many join, a new
+    /// neighbour's first sign of life may take up to `first_link_time` longer, unless `is_linked` with it.
     void expect_links(Duration first_link_time, std::function<bool(const UniqueAddress&)> is_linked) {
         first_link_time_ = first_link_time;
         is_linked_ = std::move(is_linked);
@@ -116,12 +116,19 @@ private:
         bool is_dead = false;      ///< proven
         bool awaits_link = false;  ///< its first sign of life may take longer
         bool was_heard = false;
+        bool asks_next = false; ///< the next heartbeat asks for an answer
 
         bool is_available() const noexcept { return !is_silent && !is_dead; }
     };
 
     /// False: the events do not change who is a neighbour.
     bool take_events(std::span<const ClusterEvent> events, const Gossip* before);
+    void on_joined(std::size_t count, Instant now);
+    void renew_graces();
+    Duration grace_max() const noexcept { return first_link_time_ + settings_.expected_response_after; }
+    /// Another member has accused `node`.
+    void ask_at_once(const UniqueAddress& node, Instant now);
+    bool has_failover_after(const UniqueAddress& node) const;
     void follow_graph(Instant now);
     void greet(const UniqueAddress& node, Peer& peer, Instant now) const;
     MonitorGraph::Members members() const noexcept;
@@ -144,7 +151,7 @@ private:
     void excuse(Instant now, Effects& out);
     void send_due_beats(const Now& now, Effects& out);
     void give_due_votes(const Now& now, Effects& out);
-    /// True: was found silent just now, and nobody has said so yet.
+    /// True: was found silent just now, and its record must not wait for the reaper.
     bool judge(const UniqueAddress& node, Peer& peer, Instant now, Effects& out);
     /// Asks the member itself, and unless somebody `is_said` to miss it already, its other monitors.
     void inquire(const UniqueAddress& node, Peer& peer, bool is_said, Instant now, Effects& out);
@@ -172,7 +179,8 @@ private:
     std::function<bool(const UniqueAddress&)> is_linked_; ///< empty: heartbeats need no connections
     std::function<bool(Instant, Effects&)> may_dial_;     ///< empty: there is no limit
     Duration first_link_time_{};
-    std::optional<Instant> last_joined_; ///< when a member came
+    /// When the connections of all recent joiners should be open. It runs ahead of the clock while many join.
+    std::optional<Instant> joins_settle_at_;
     std::optional<Instant> first_beat_;
     std::vector<UniqueAddress> unreachable_; ///< for anybody; sorted
     std::map<UniqueAddress, Peer> peers_;

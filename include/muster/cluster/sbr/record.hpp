@@ -23,7 +23,7 @@ enum class SbrTrigger : std::uint8_t {
     Evidence,            ///< fast-failover (protocol.md §15.9)
     VoteCompleted,       ///< a decision that may have been chosen earlier (protocol.md §15.10)
     NoQuorum,            ///< this node's vote found no quorum in time
-    Early,               ///< failover-after (protocol.md §15.11)
+    Early,               ///< failover-after (protocol.md §15.11) or crash-after (§15.13)
 };
 std::string_view to_string(SbrTrigger trigger) noexcept;
 
@@ -57,7 +57,7 @@ struct SbrDecisionRecord {
     Duration since_first_change{};   ///< of the unstable period
     std::uint64_t changes = 0;       ///< of reachability in it
     std::vector<UniqueAddress> down; ///< in the order it is carried out, self last
-    std::string held_back{};         ///< with failover-after: why there was no early verdict
+    std::string held_back{};         ///< with failover-after or crash-after: why there was no early verdict
 
     /// One line; lists longer than `line_nodes_max` are cut with their length told.
     std::string to_line() const;

@@ -88,8 +88,14 @@ struct SbrSettings {
     /// A majority downs members that have been unreachable and silent for this long, and the ownership lease
     /// shrinks to match (protocol.md §15.11). A longer pause or cut costs that member, so nodes need a
     /// supervisor. It takes effect once all voting members of the data center have it. 0: off. Otherwise from
-    /// 1 s to below stable_after, with a strategy that votes; 1500 ms suits a LAN.
+    /// 100 ms to below stable_after, with a strategy that votes; 1500 ms suits a LAN. Below 1 s the failure
+    /// detector follows from it, and a cut is tolerated for only half of it.
     std::chrono::milliseconds failover_after{0};
+    /// A majority downs this member once its address has refused connections for this long, as after a crash
+    /// (protocol.md §15.13). A firewall or a restarting proxy refuses too, so the node must be able to start
+    /// again. 0: off. Not set: off, except that config::run_service uses 4 s. Otherwise from 1 s to below
+    /// stable_after, with a strategy that votes and Indirect::Blamed, and without fast_failover or dry_run.
+    std::optional<std::chrono::milliseconds> crash_after = std::nullopt;
 
     /// The first setting that cannot work: Errc::invalid_argument, with "setting split-brain-resolver.<name>"
     /// (or the strategy's own sub-setting) as subject and a right value as advice.
