@@ -52,6 +52,16 @@ TEST(CombinedScenario, DrawsOnlyTheRequestedConditions) {
     EXPECT_EQ(Scenario::named("combined:crash,typo", 7, 1).error().subject, "condition 'typo'");
 }
 
+TEST(CombinedScenario, DrawsForgedRefusalsWithEachMixOfCrashAfterAndFailoverAfter) {
+    std::set<std::tuple<Kind, bool, bool, bool>> mixes;
+    for (std::uint64_t seed = 1; seed <= 600; ++seed) {
+        const Scenario s = Scenario::named("combined:forged-refusals", 7, seed).value();
+        mixes.emplace(s.faults.front().kind, s.crash_after != 0s, s.failover_after != 0s,
+                      s.failover_after >= 1s);
+    }
+    EXPECT_EQ(mixes.size(), 2U * 2U * 3U);
+}
+
 TEST(CombinedScenario, CatchesAStoreThatLosesCommits) {
     Scenario s = orchestrated();
     s.bank = Scenario::Bank{};

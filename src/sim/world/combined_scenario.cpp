@@ -19,6 +19,7 @@ using Kind = Fault::Kind;
 constexpr std::uint64_t combined_salt = 0x636f6d62696e6564ULL;
 constexpr std::size_t conditions_max = 3;
 constexpr std::size_t newcomers_max = 4;
+constexpr Duration service_crash_after = 4s; ///< the default of run_service
 
 /// Adds the faults of one condition, from the present end of the scenario's faults on.
 class ConditionDrawing {
@@ -36,6 +37,12 @@ public:
     void pause() {
         Fault& fault = add(Kind::Pause, minority(0), {100ms, 40s});
         if (s_.io_loops != 0 && random_.chance(1, 2)) fault.io_loop = random_.below(s_.io_loops);
+    }
+    /// Live nodes look crashed, behind a firewall that rejects or a proxy that restarts.
+    void forged_refusals() {
+        const Kind kind = random_.chance(1, 2) ? Kind::Reject : Kind::ProxyRestart;
+        const Times length = random_.chance(1, 2) ? Times{100ms, 6s} : Times{6s, 1min};
+        add(kind, minority(0), length);
     }
     void broken_link() {
         const Nodes ends = pick(2);
@@ -207,6 +214,7 @@ constexpr std::array all_conditions{
     Condition{"replacement", InCi::On, &ConditionDrawing::replacement, 4},
     Condition{"partition", InCi::On, &ConditionDrawing::partition},
     Condition{"pause", InCi::On, &ConditionDrawing::pause},
+    Condition{"forged-refusals", InCi::On, &ConditionDrawing::forged_refusals},
     Condition{"broken-link", InCi::On, &ConditionDrawing::broken_link},
     Condition{"degraded-link", InCi::On, &ConditionDrawing::degraded_link},
     Condition{"rolling-restart", InCi::On, &ConditionDrawing::rolling_restart},
@@ -241,6 +249,7 @@ void use_default_settings(Scenario& s) {
 void use_production_guide(Scenario& s) {
     s.tls = true;
     s.failover_after = 1500ms;
+    s.crash_after = service_crash_after;
     s.workers = 2;
 }
 
@@ -260,6 +269,10 @@ void draw_other_settings(Scenario& s, Random& random) {
     if (random.chance(1, 3)) s.discovery = Scenario::DiscoveryFaults{};
     s.tls = random.chance(1, 6);
     s.certificates = s.tls && random.chance(1, 2);
+    if (random.chance(1, 2)) s.crash_after = 100ms * random.between(10, 60);
+    s.crash_mixed = s.crash_after != 0s && random.chance(1, 3);
+    if (s.distance == Scenario::Distance::Lan && random.chance(1, 4))
+        s.failover_after = 100ms * random.between(1, 9);
 }
 
 void draw_combined_workloads(Scenario& s, Random& random) {
@@ -294,6 +307,7 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
     const bool follows_guide = s.seed % 3 == 1;
     const bool has_other_settings = s.seed % 3 == 2;
     use_default_settings(s);
+    if (s.seed % 6 == 0) s.crash_after = service_crash_after;
     if (follows_guide) use_production_guide(s);
     if (has_other_settings) draw_other_settings(s, for_settings);
     draw_combined_workloads(s, for_workloads);

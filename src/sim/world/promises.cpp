@@ -55,6 +55,8 @@ bool guard_stops_losers_in_time(const Scenario& s) {
         case Kind::FlipFlop:
         case Kind::Blackout:
         case Kind::Heal: return true;
+        case Kind::Reject:
+        case Kind::ProxyRestart: return s.orchestrated;
         // A process that resumes before the first cut has missed nothing that it must stop for.
         case Kind::Pause:
             return is_brief_outage(fault) ||
@@ -168,12 +170,22 @@ void expect_split_brain_promises(const Scenario& s, Checker& checker) {
 
 bool allows_failover_after(const Scenario& s) {
     return votes(s) && !s.classic && s.detection != "classic" && s.failover_after < s.stable_after &&
-           s.failover_after >= (s.detection == "wan" ? 2500ms : 1000ms);
+           s.failover_after >= (s.detection == "wan" ? 2500ms : 100ms);
+}
+
+bool allows_crash_after(const Scenario& s) {
+    return s.orchestrated && votes(s) && !s.classic && s.detection != "classic" && !s.fast_failover &&
+           s.crash_after >= 1s && s.crash_after < s.stable_after;
+}
+
+Duration crash_after_of(const Scenario& s, std::size_t replica) {
+    return s.crash_mixed && replica % 2 == 0 ? Duration{} : s.crash_after;
 }
 
 Duration spared_by_early_verdicts(const Scenario& s) {
-    return s.failover_after == 0s ? Duration::max()
-                                  : s.failover_after - (s.detection == "local" ? 900ms : 500ms);
+    if (s.failover_after == 0s) return Duration::max();
+    if (s.failover_after < 1s) return s.failover_after / 2;
+    return s.failover_after - (s.detection == "local" ? 900ms : 500ms);
 }
 
 const Fault* the_broken_link(const Scenario& s) {

@@ -30,6 +30,9 @@ bool is_one_survivable_outage(const Scenario& scenario);
 void expect_split_brain_promises(const Scenario& scenario, Checker& checker);
 /// Whether the nodes accept Scenario::failover_after beside the other settings.
 bool allows_failover_after(const Scenario& s);
+bool allows_crash_after(const Scenario& s);
+/// Of the processes of this replica; zero: off.
+Duration crash_after_of(const Scenario& s, std::size_t replica);
 /// The longest cut or pause of a minority that leads to no early verdict.
 Duration spared_by_early_verdicts(const Scenario& s);
 

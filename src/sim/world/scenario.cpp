@@ -437,7 +437,10 @@ result<void> Scenario::validate() const {
     if (failover_after != Duration{} && !allows_failover_after(*this))
         return wrong(
             "failover_after_ms",
-            "use 1000 (wan: 2500) to below stable_after_ms, a strategy that votes, and no classic preset");
+            "use 100 (wan: 2500) to below stable_after_ms, a strategy that votes, and no classic preset");
+    if (crash_after != Duration{} && !allows_crash_after(*this))
+        return wrong("crash_after_ms", "use 1000 to below stable_after_ms, orchestrated, a strategy that "
+                                       "votes, and neither fast_failover nor a classic preset");
     if (fast_failover && (classic || (strategy != "keep-majority" && strategy != "static-quorum")))
         return wrong("fast_failover", "use keep-majority or static-quorum, and not the classic preset");
     if (stable_after < Duration::zero() || fault_time < Duration::zero() || quiet < Duration::zero() ||

@@ -59,6 +59,8 @@ json::object to_object(const Scenario& s) {
     if (s.fast_failover) o["fast_failover"] = true;
     if (s.failover_after != Duration{}) o["failover_after_ms"] = to_ms(s.failover_after);
     if (s.failover_mixed) o["failover_mixed"] = true;
+    if (s.crash_after != Duration{}) o["crash_after_ms"] = to_ms(s.crash_after);
+    if (s.crash_mixed) o["crash_mixed"] = true;
     for (const auto& [value, name] : distance_names)
         if (value == s.distance) o["distance"] = name;
     o["tells_per_second"] = s.tells_per_second;
@@ -349,6 +351,8 @@ Scenario scenario_from(const json::value& value) {
     fields.boolean("fast_failover", s.fast_failover);
     fields.duration("failover_after_ms", s.failover_after);
     fields.boolean("failover_mixed", s.failover_mixed);
+    fields.duration("crash_after_ms", s.crash_after);
+    fields.boolean("crash_mixed", s.crash_mixed);
     fields.boolean("large_tells", s.large_tells);
     fields.boolean("tls", s.tls);
     fields.boolean("certificates", s.certificates);

@@ -244,8 +244,10 @@ struct Scenario {
     /// needs a supervisor. The next three workloads need it.
     bool orchestrated = false;
     std::optional<Bank> bank{};
-    bool feed = false;    ///< every process subscribes to one topic, and publishes to it each second
-    bool watches = false; ///< every process watches handlers on other nodes
+    bool feed = false;        ///< every process subscribes to one topic, and publishes to it each second
+    bool watches = false;     ///< every process watches handlers on other nodes
+    Duration crash_after{};   ///< of the resolver (protocol.md §15.13); 0: off. It needs `orchestrated`.
+    bool crash_mixed = false; ///< only the nodes with an odd number have it
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

@@ -113,6 +113,8 @@ void Checker::second() {
     for (std::size_t node = 0; node < s.viewers.size(); ++node) {
         Viewer& v = s.viewers[node];
         if (!v.running) continue;
+        if (s.world.network().proxy(s.world.host(node)) != Proxy::Transparent)
+            s.network_touched = s.world.now();
         if (s.world[node].is_frozen()) {
             s.network_touched = s.world.now();
             continue;

@@ -48,9 +48,12 @@ void CheckerState::note_cluster(std::size_t node, const MembershipState& state) 
 
 void CheckerState::check_losers() {
     if (is_corrupted || (!must_have_one_survivor && !must_keep_margin)) return;
-    const auto is_extended = [this](std::size_t node) {
+    const auto is_extended = [this](std::size_t node, std::size_t loser) {
         const auto& resolver = settings[node].daemon.sbr;
-        return resolver && resolver->failover_after > 0s &&
+        const auto& losers_resolver = settings[loser].daemon.sbr;
+        const bool may_be_early = (resolver && resolver->failover_after > 0s) ||
+                                  (losers_resolver && losers_resolver->crash_after > 0s);
+        return may_be_early &&
                !world[node].snapshot().are_removals_settled(world[node].runtime->monotonic_now());
     };
     const auto is_down = [](const Viewer& v) {
@@ -70,7 +73,7 @@ void CheckerState::check_losers() {
             if (!is_voting(known->node)) continue; // its removal has no margin (protocol.md §24.1)
             const Duration outlived = world.now() - removal.when;
             const Duration margin = std::max<Duration>(removal_margin(settings[node].daemon), removal.margin);
-            if (must_keep_margin && outlived > margin && !is_extended(node))
+            if (must_keep_margin && outlived > margin && !is_extended(node, known->node))
                 note("loser-outlives-margin", fmt::format("node {} still runs {} ms after node {} removed it",
                                                           known->node, outlived / 1ms, node));
         }

@@ -3,6 +3,7 @@
 
 #include "../actors/share_drills.hpp"
 #include "../discovery_scenario.hpp"
+#include "../promises.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 
@@ -114,6 +115,8 @@ void NodeSettings::configure_resolver(std::size_t node, RemoteAdapterConfig& con
     const auto process = static_cast<std::uint64_t>(world_.elapsed().count()) + node;
     if (!s_.failover_mixed || Random(s_.seed ^ process).chance(4, 5))
         sbr->failover_after = std::chrono::duration_cast<std::chrono::milliseconds>(s_.failover_after);
+    sbr->crash_after =
+        std::chrono::duration_cast<std::chrono::milliseconds>(crash_after_of(s_, replicas_.replica_on(node)));
     sbr->quorum_size = counted_in_center(replicas_.replica_on(node) % s_.data_centers) / 2 + 1;
     sbr->referee = config.daemon.cluster.seed_nodes.front();
     if (s_.strategy == "lease-majority") {

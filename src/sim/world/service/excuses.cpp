@@ -10,7 +10,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration graceful_hand_over_max = 5s;
-/// Beyond failover-after: the vote, the rest of the lease, and the shard's start.
+/// Beyond failover-after or crash-after: the vote, the rest of the lease, and the shard's start.
 constexpr Duration early_takeover_max = 6500ms;
 /// From the restart at the same address, which proves that the predecessor has ended.
 constexpr Duration takeover_after_restart_max = 10s;
@@ -19,12 +19,23 @@ constexpr Duration harmless_delay = 100ms;
 
 } // namespace
 
+/// Refusals are noticed at once, and their end only at the next probe.
+Duration Excuses::tolerated_refusals(const Fault& fault) const {
+    Duration verdict = s_.failover_after != 0s ? s_.failover_after : s_.stable_after;
+    for (const std::size_t node : fault.nodes)
+        if (const Duration after = crash_after_of(s_, replicas_.replica_on(node)); after != 0s)
+            verdict = std::min(verdict, after);
+    return verdict - 1s;
+}
+
 bool Excuses::costs_no_member(const Fault& fault) const {
     const Duration tolerated =
         s_.failover_after != 0s ? spared_by_early_verdicts(s_) : s_.stable_after - outage_headroom;
     switch (fault.kind) {
     case Fault::Kind::Pause:
     case Fault::Kind::Partition: return fault.length <= tolerated;
+    case Fault::Kind::Reject:
+    case Fault::Kind::ProxyRestart: return fault.length <= std::min(tolerated, tolerated_refusals(fault));
     case Fault::Kind::Lossy: return fault.amount <= harmless_loss_permille;
     case Fault::Kind::Slow: return Duration{fault.amount} <= harmless_delay;
     default: return false;
@@ -41,7 +52,7 @@ void Excuses::meet(const Fault& fault) {
     case Reset: return;
     case Leave: return lose(fault.nodes, fault.length);
     case Crash:
-    case PowerOff: allow_takeover(0s, takeover_after_death()); return lose(fault.nodes, fault.length);
+    case PowerOff: allow_takeover(0s, takeover_after_death(fault)); return lose(fault.nodes, fault.length);
     case CrashLoop:
         allow_takeover(fault.length,
                        fault.new_address ? slow_takeover() : s_.supervisor + takeover_after_restart_max);
@@ -65,6 +76,7 @@ void Excuses::meet(const Fault& fault) {
     case Pause:
     case Partition:
     case Reject:
+    case ProxyRestart:
     case Blackout: return meet_outage(fault);
     default:
         // Either end of a degraded link may be downed (guarantees.md, Partitions).
@@ -147,9 +159,12 @@ void Excuses::allow_takeover(Duration fault_length, Duration takes) {
 /// A dead member is gone within twice stable-after.
 Duration Excuses::slow_takeover() const { return 2 * s_.stable_after + graceful_hand_over_max; }
 
-Duration Excuses::takeover_after_death() const {
+Duration Excuses::takeover_after_death(const Fault& fault) const {
     const bool is_early = s_.failover_after != 0s && !s_.failover_mixed;
-    return is_early ? s_.failover_after + early_takeover_max : slow_takeover();
+    if (is_early) return s_.failover_after + early_takeover_max;
+    const bool has_crash_after = s_.crash_after != 0s && !s_.crash_mixed;
+    return has_crash_after && fault.kind == Fault::Kind::Crash ? s_.crash_after + early_takeover_max
+                                                               : slow_takeover();
 }
 
 } // namespace muster::sim

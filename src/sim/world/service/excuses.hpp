@@ -42,12 +42,13 @@ private:
     bool holds(const Expiries& expiries, std::size_t key) const;
     void extend(Expiries& expiries, const std::vector<std::size_t>& keys, Duration fault_length);
     void allow_takeover(Duration fault_length, Duration takes);
+    Duration tolerated_refusals(const Fault& fault) const;
     bool costs_no_member(const Fault& fault) const;
     void meet_outage(const Fault& fault);
     void lose(const std::vector<std::size_t>& nodes, Duration fault_length);
     void lose_quorum(std::size_t center, Duration fault_length);
     Duration slow_takeover() const;
-    Duration takeover_after_death() const;
+    Duration takeover_after_death(const Fault& fault) const;
 
     World& world_;
     const Scenario& s_;
