@@ -21,7 +21,7 @@ ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
 from suite import actor_report, actors, bars, builds, clusters, durable, entities, headline, instructions  # noqa: E402
-from suite import io_loops, markdown, patterns, round_trips, spread  # noqa: E402
+from suite import io_loops, markdown, patterns, removal, round_trips, spread  # noqa: E402
 from suite.clusters import charts as cluster_charts, report  # noqa: E402
 
 Result = dict[str, Any]
@@ -40,6 +40,7 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     io_loops.NAME: [(PERFORMANCE, "io-loops", io_loops.details)],
     actors.NAME: [(PERFORMANCE, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],
     entities.NAME: [(PERFORMANCE, "entities", entities.details)],
+    removal.NAME: [(PERFORMANCE, "removal", removal.details)],
     instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],
     clusters.NAME: [(CLUSTERS, "clusters", report.circumstances), (PERFORMANCE, "start", report.start),
                     (PERFORMANCE, "idle", report.idle), (PERFORMANCE, "detection", report.detection),
@@ -65,6 +66,7 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
     chart = ""
     if question in PANELS:
         pages[root / CHARTS / f"{question}.svg"] = bars.svg(result["title"], PANELS[question](result))
+    if question in PANELS or question == removal.NAME:
         chart = f"![{result['title']}](charts/{question}.svg)\n\n"
     unsteady = 0
     for page, name, content_of in BLOCKS[question]:
@@ -85,9 +87,10 @@ def publish(path: Path, root: Path, pages: dict[Path, str]) -> None:
     if unsteady := render(result, root, pages):
         print(f"{path}: figures marked as {spread.UNSTEADY}: {unsteady}; run it again on a quiet machine")
     # bench/run has drawn these beside the JSON.
-    for suffix in cluster_charts.CHARTS if result["question"] == clusters.NAME else ():
+    suffixes = {clusters.NAME: list(cluster_charts.CHARTS), removal.NAME: [""]}
+    for suffix in suffixes.get(result["question"], []):
         drawn = path.with_name(f"{path.stem}{suffix}.svg")
-        pages[root / CHARTS / f"{clusters.NAME}{suffix}.svg"] = drawn.read_text(encoding="utf-8")
+        pages[root / CHARTS / f"{result['question']}{suffix}.svg"] = drawn.read_text(encoding="utf-8")
 
 
 def main() -> int:

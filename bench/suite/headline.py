@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The README's table. Four benchmarks supply its rows. Each shows muster and a peer, and names its conditions."""
+"""The README's table. Five benchmarks supply its rows. Each shows muster and a peer, and names its conditions."""
 
 import statistics
 from typing import Any, Callable, NamedTuple
 
-from . import clusters, durable, patterns, round_trips, spread
+from . import clusters, durable, patterns, removal, removal_report, round_trips, spread
 from .clusters import freezes, report, updates
 from .clusters.outcomes import Outcome, was_saturated
-from .clusters.systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, THROUGHPUT
+from .clusters.systems import DEFAULTS, MEMBERLIST, MUSTER, THROUGHPUT
 from .markdown import figure
 
 BLOCK = "headline"
@@ -15,8 +15,7 @@ BLOCK = "headline"
 Result = dict[str, Any]
 Row = list[str]  # the measure, its conditions, muster's figure, the peer, and its figure
 
-_TUNINGS = {DEFAULTS: "default settings", DETECTION: "both tuned for detection, at equal packets",
-            THROUGHPUT: "both tuned for throughput"}
+_TUNINGS = {DEFAULTS: "default settings", THROUGHPUT: "both tuned for throughput"}
 _PAIR = "2 processes with 1 worker each"
 
 
@@ -61,8 +60,8 @@ def _of_clusters(result: Result) -> list[Row]:
     times = (("a frozen node is first suspected", "SIGSTOP, idle", "p50_ms"),
              ("all have removed it", freezes.REMOVAL, "p50_ms"),
              ("longest pause without removal", freezes.PAUSES["removed"], "tolerated_ms"))
-    return rates + [_cluster_row(result, f"Failure detection: {measure}", tuning, measurement, key)
-                    for tuning in (DEFAULTS, DETECTION) for measure, measurement, key in times]
+    return rates + [_cluster_row(result, f"Failure detection: {measure}", DEFAULTS, measurement, key)
+                    for measure, measurement, key in times]
 
 
 def _of_patterns(result: Result) -> list[Row]:
@@ -97,6 +96,7 @@ class Rows(NamedTuple):
 
 
 ROWS = {clusters.NAME: Rows(("Gossip throughput", "Failure detection"), _of_clusters),
+        removal.NAME: Rows((removal_report.SUBJECT,), removal_report.headline_rows),
         patterns.NAME: Rows(("Tells between",), _of_patterns),
         round_trips.NAME: Rows(("A round trip",), _of_round_trips),
         durable.NAME: Rows(("Updates of durable", "Payments"), _of_durable)}

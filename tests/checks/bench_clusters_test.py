@@ -19,7 +19,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
-from suite import builds, headline, markdown  # noqa: E402
+from suite import builds, headline, markdown, removal, removal_report  # noqa: E402
 from suite.clusters import delays, detection, driver, launcher, outcomes, parts, report, start, updates  # noqa: E402
 from suite.clusters import charts, churn, cluster, freezes, measurements, plans, rates, results, systems  # noqa: E402
 from suite.clusters.clocks import DRIFT_MAX, HostClock  # noqa: E402
@@ -527,9 +527,9 @@ class Tables(unittest.TestCase):
         runs += [run('muster', systems.DETECTION, 10, 1500, 1), run('memberlist', systems.DETECTION, 10, 400)]
         rows = headline.ROWS['clusters'].of({'runs': runs})
         self.assertEqual([row[1:] for row in rows if row[2] != 'not measured'], [
-            ['30 nodes, default settings, 2 trials', '21.3 s (21.3 to 30.0)', 'memberlist', '7.00 s (7.00 to 30.0)'],
-            ['10 nodes, both tuned for detection, at equal packets, 2 trials; CPUs full for muster',
-             '1.50 s (1.50 to 30.0)', 'memberlist', '0.400 s (0.400 to 30.0)']])
+            ['30 nodes, default settings, 2 trials', '21.3 s (21.3 to 30.0)', 'memberlist', '7.00 s (7.00 to 30.0)']])
+        rows = headline.ROWS['clusters'].of({'runs': [one for one in runs if one['nodes'] == 100]})
+        self.assertIn('100 nodes, default settings, 2 trials; CPUs full for memberlist', [row[1] for row in rows])
 
     def test_a_result_replaces_its_rows_of_the_readme_however_many_there_were(self):
         page = '<!-- bench: x -->\n| A |\n| B 1 |\n| C |\n| D |\n<!-- bench: end -->\n| B |'
@@ -558,6 +558,44 @@ class Tables(unittest.TestCase):
         self.assertIn('Measured on 7.1.0', (root / pages[3]).read_text())
         for name in drawn:
             self.assertEqual((root / 'src/doc/charts' / name).read_text(), f'<svg id="{name}"/>')
+
+
+class RemovalAgainstPause(unittest.TestCase):
+    @staticmethod
+    def point(flag, suspected=0.08, removed=0.3):
+        frozen = [removal.Trial(suspected + late, removed + late - 0.01, removed + late) for late in (-0.03, 0, 0.03)]
+        return {'flags': [flag], 'idle': {'packets_per_s': 40, 'cpu_ms_per_s': 1}, 'broken': 0, 'falsely_suspected': 0,
+                **removal.figures_of({'SIGSTOP': frozen, 'SIGKILL': [removal.Trial(0.03, 0.1, removed - 0.1)]})}
+
+    def result(self):
+        return {'question': 'removal', 'title': 'Removal', 'nodes': 10, 'pairs': {
+            flag: {'muster': self.point(flag, suspected), 'memberlist': self.point('-suspicion-mult=4', 0.075, 0.4)}
+            for flag, suspected in ((removal_report.TUNED, 0.08), (removal_report.CRASH_AFTER, 0.7))}}
+
+    def test_the_pause_is_the_first_removal_of_a_frozen_node_and_memberlist_is_matched_to_it(self):
+        self.assertAlmostEqual(self.point('')['pause_ms'], 260)
+        self.assertLessEqual({'-probe-interval=50ms', '-suspicion-mult=4'},
+                             set(removal.matching_memberlist(self.point('')).flags))
+
+    def test_only_close_figures_are_a_tie(self):
+        self.assertTrue(removal.details(self.result()).endswith('is a tie with `--failover-after=200ms`.'))
+        self.assertEqual(['a tie' in row[0] for row in removal_report.headline_rows(self.result())],
+                         [False, False, False, True])
+
+    def test_publishing_brings_the_chart_and_names_the_settings_of_each_row(self):
+        root = pathlib.Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, root)
+        (root / 'src/doc/charts').mkdir(parents=True)
+        for page in ('README.md', 'src/doc/performance.md'):
+            shutil.copy(ROOT / page, root / page)
+        (root / 'removal.json').write_text(json.dumps(result() | self.result()))
+        (root / 'removal.svg').write_text('<svg/>')
+        subprocess.run([ROOT / 'bench/publish.py', '--root', root, root / 'removal.json'], check=True,
+                       stdout=subprocess.DEVNULL)
+        self.assertEqual((root / 'src/doc/charts/removal.svg').read_text(), '<svg/>')
+        self.assertIn('(charts/removal.svg)', (root / 'src/doc/performance.md').read_text(encoding='utf-8'))
+        self.assertRegex((root / 'README.md').read_text(encoding='utf-8'),
+                         r'killed process .*`--crash-after=4s`.* 0.200 s . memberlist `-suspicion-mult=4` . 0.300 s')
 
 
 if __name__ == '__main__':

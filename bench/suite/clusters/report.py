@@ -88,8 +88,14 @@ def _joined(*parts: str) -> str:
 def start(result: Result) -> str:
     columns = (_time("serving_ms"), _time("steady_s", " s"), Column("cpu_ms_per_node", " ms"),
                Column("bytes_per_node", " B"))
-    return _joined(_table(result, "start", ["Serving", "Steady", "CPU per node", "Sent per node", "Nodes lost"],
-                          lambda run: [*_cells(run["measurements"]["start"], *columns), str(run["nodes_lost"])]))
+
+    def cells(run: Run) -> list[str]:
+        outcome = run["measurements"]["start"]
+        suspected = outcome.get("figures", {}).get("falsely_suspected", "")  # older results lack it
+        return [*_cells(outcome, *columns), str(run["nodes_lost"]), str(suspected)]
+
+    head = ["Serving", "Steady", "CPU per node", "Sent per node", "Nodes lost", "Falsely suspected"]
+    return _joined(_table(result, "start", head, cells))
 
 
 def idle(result: Result) -> str:

@@ -99,6 +99,7 @@ def measure(cluster: Cluster, outcomes: dict[str, Outcome], seconds_max: float) 
         outcomes["start"] = measured({
             "serving_ms": 1000 * (serving - began), "steady_s": first.seconds - began,
             "cpu_ms_per_node": 1000 * cost.cpu_seconds / cluster.size, "bytes_per_node": cost.bytes / cluster.size,
+            "falsely_suspected": len(cluster.seen.falsely_suspected(began, last.seconds)),
         }, cluster.testbed.busiest(began, first.seconds))
 
     if cluster.plan.settle_seconds:

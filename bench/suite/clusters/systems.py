@@ -131,11 +131,16 @@ def muster(tuning: str, size: int) -> Muster:
     return Muster(_MUSTER_FLAGS.get(tuning, ()))
 
 
+def probe_interval_ms(packets_per_second: float) -> int:
+    """At which an idle memberlist sends so many packets."""
+    return round(2000 / packets_per_second)
+
+
 def memberlist(tuning: str, size: int, muster_packets_per_second: Optional[float] = None) -> Memberlist:
     """Both tunings save the CPU time of compression. Gossip rounds without news send no packet."""
     if tuning == DETECTION:
         assert muster_packets_per_second
-        probe_ms = round(2000 / muster_packets_per_second)
+        probe_ms = probe_interval_ms(muster_packets_per_second)
         gossip_ms = min(probe_ms, _GOSSIP_INTERVAL_DEFAULT_MS)
         return Memberlist((f"-probe-interval={probe_ms}ms", f"-gossip-interval={gossip_ms}ms", "-compression=false"),
                           muster_packets_per_second)
