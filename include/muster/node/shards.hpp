@@ -25,6 +25,7 @@ struct ShardWork {
 
 /// The work of a cluster in numbered shards, each of which belongs to one member: to owner_of(), so they are
 /// spread evenly, and only those of members that come or go move. Every data center has shards of its own.
+/// A member whose process keeps crashing leaves its shards to the others for its first minute.
 ///
 /// It runs on a ShardGroup named NAME or NAME[role=ROLE]; that class also offers fencing tokens, coroutines
 /// and messages. A shard runs only while its node holds the ownership lease (protocol.md §23), and a

@@ -48,8 +48,10 @@ spec:
             - --listen=$(POD_IP):2551
             - --management-probe-listen=$(POD_IP):8559
             - --discovery=kubernetes:app=muster
-            # A pod that is silent for longer is downed, and its container restarts.
+            # A pod that is silent for longer is downed, and then joins again.
             - --failover-after=1500ms
+            # Only for muster-node: your program calls run_service instead.
+            - --rejoin
             - --tls-secret=/etc/muster/tls/secret
             - --log-format=json
             - --status-interval=0s

@@ -98,8 +98,8 @@ struct ClusterSettings {
     std::chrono::milliseconds seed_node_timeout{5000};
     bool seed_refused_is_nack = true;
     /// The first seed bootstraps only when this many nodes, itself included, have committed to its attempt.
-    /// Use more than half of the deployment, so that a restarted minority cannot form a second cluster. 0:
-    /// off. At most 1000.
+    /// Use the number of all voters, so that restarted nodes form no second cluster beside a survivor.
+    /// 0: off. At most 1000.
     std::size_t bootstrap_expect = 0;
     /// False: this node only joins. It never bootstraps and does not count for another's bootstrap_expect.
     bool bootstrap = true;

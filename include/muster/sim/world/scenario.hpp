@@ -249,6 +249,8 @@ struct Scenario {
     /// Once the cluster has formed, processes start with `bootstrap` off. If no member is left, an operator
     /// makes a cold start. Needs a supervisor and bootstrap_expect.
     bool manual_bootstrap = false;
+    Duration crash_after{};   ///< of the resolver (protocol.md §15.13); 0: off. It needs `orchestrated`.
+    bool crash_mixed = false; ///< only the nodes with an odd number have it
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
