@@ -127,6 +127,7 @@ void Mailbox::put_beyond_limit(const ReceivedTell& tell, const Origin& origin, L
 
 void Mailbox::put_token(Token token, LetterBatch* batch) {
     if (!inbox_) return add_token(std::move(token));
+    tokens_.fetch_add(1, std::memory_order_relaxed);
     (batch ? *batch : inbox_->from_loop()).add(this, std::move(token));
     queued_.fetch_add(cost_of(0), std::memory_order_relaxed);
 }
@@ -134,9 +135,14 @@ void Mailbox::put_token(Token token, LetterBatch* batch) {
 void Mailbox::add_token(Token token) {
     std::unique_lock lock{mutex_};
     if (closed_) return;
+    append_token(std::move(token));
+    schedule(std::move(lock));
+}
+
+void Mailbox::append_token(Token token) {
+    tokens_.fetch_add(1, std::memory_order_relaxed);
     queue_.back(sizeof(Letter)).add(this, std::move(token));
     queued_.fetch_add(cost_of(0), std::memory_order_relaxed);
-    schedule(std::move(lock));
 }
 
 /// The letter that follows makes the recipient's thread look at a lane that is held here.
@@ -351,6 +357,7 @@ Letter* Mailbox::next_letter() {
 
 bool Mailbox::call(Letter& letter, const Caller& caller) noexcept {
     if (!letter.is_token()) return handle(letter.view(), *letter.origin, caller);
+    tokens_.fetch_sub(1, std::memory_order_relaxed);
     letter.release();
     return true;
 }
@@ -405,6 +412,19 @@ void Mailbox::check_invariants() const noexcept {
 }
 
 // --- stopping
+
+/// It posts nothing: the executor of an idle mailbox may have stopped, or be gone.
+void Mailbox::keep_while_busy(const Token& token) {
+    const std::scoped_lock lock{mutex_};
+    if (closed_ || state_ == State::Idle) return;
+    append_token(token);
+}
+
+std::size_t Mailbox::unfinished() const noexcept {
+    if (has_ended()) return 0;
+    const std::size_t letters = tells_of(load()) + (caller_.load() != nullptr ? 1 : 0);
+    return letters - std::min(letters, tokens_.load(std::memory_order_relaxed));
+}
 
 void Mailbox::discard(Letter& letter, Drop reason) noexcept {
     const Load cost = cost_of(letter.content_bytes());

@@ -92,6 +92,8 @@ public:
     // Any thread.
     /// Skips the tells from `peer` until the result is destroyed. Those of other peers are still handled.
     [[nodiscard]] std::shared_ptr<void> pause(const Address& peer);
+    /// Keeps `token` until the running call and the letters of the own queue are done, if there are any.
+    void keep_while_busy(const Token& token);
     /// Tries the tell again that handle() has refused.
     void wake();
     /// Drops all tells from now on. Only a job that was posted before still uses an executor. On an executor,
@@ -107,6 +109,8 @@ public:
     Inbox* inbox() const noexcept { return inbox_.get(); }
     bool has_ended() const noexcept { return has_ended_.load(std::memory_order_acquire); }
     bool is_empty() const noexcept { return load() == 0; }
+    /// The tells that wait or are being handled. An estimate while the recipient makes progress.
+    std::size_t unfinished() const noexcept;
     bool pauses_lanes() const noexcept { return (attention_.load() & holds_lanes) != 0; }
     bool is_stalled() const noexcept { return (attention_.load() & has_stalled) != 0; }
     /// Changes whenever a tell is handled.
@@ -204,6 +208,7 @@ private:
     std::optional<Drop> refusal(const ReceivedTell& tell) const noexcept;
     bool hold_lane(const Origin& origin, Load load);
     void release_lanes();
+    void append_token(Token token);
     Letter* next_letter();
     void update_attention() noexcept;
     /// At the end of a turn.
@@ -245,7 +250,8 @@ private:
     std::uint32_t wakes_ = 0;
     std::shared_ptr<ExecutorRunner> runner_; ///< null once closed
     std::atomic<Load> dropped_{0};
-    LetterQueue resumed_; ///< goes ahead of queue_ after the running call
+    std::atomic<std::size_t> tokens_{0}; ///< among the load, until the mailbox is closed
+    LetterQueue resumed_;                ///< goes ahead of queue_ after the running call
     std::map<Address, PausedPeer> paused_;
     std::vector<HeldLane> held_;
     std::optional<Load> given_up_at_;  ///< progress() at give_up_pausing()

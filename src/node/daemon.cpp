@@ -225,7 +225,9 @@ void Daemon::on_link(const UniqueAddress& peer, LinkEvent event) {
     update_departed();
     const bool has_ended = event == LinkEvent::GoodbyeStopping || event == LinkEvent::ReconnectRefused ||
                            event == LinkEvent::OtherIncarnation || event == LinkEvent::ProcessEnded;
-    if (has_ended) end_asks_to(peer, kind_of_end(core_.state()->latest(), peer, event));
+    if (!has_ended) return;
+    const Asks::End end = kind_of_end(core_.state()->latest(), peer, event);
+    after_replies(peer, [this, peer, end] { end_asks_to(peer, end); });
 }
 
 void Daemon::on_connect_refused(const Address& peer) {
@@ -407,8 +409,10 @@ void Daemon::carry_out(effect::Quarantine& e) {
     // Not at the removal, which overtakes the last replies of a node that leaves gracefully.
     if (!core_.is_stopped())
         after_io_loops([this, node = e.node, end = e.harmless ? Asks::End::Left : Asks::End::Failed] {
-            end_asks_to(node, end);
-            messaging_.watches().on_removed(node);
+            after_replies(node, [this, node, end] {
+                end_asks_to(node, end);
+                messaging_.watches().on_removed(node);
+            });
         });
     // A node that left in order is quarantined some time after its removal; by then its successor may be a
     // member, for which an earlier expect() had no effect.

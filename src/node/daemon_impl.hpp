@@ -10,10 +10,12 @@
 #include "common/tick_schedule.hpp"
 #include "lease/lease_keeper.hpp"
 #include "loop_monitor.hpp"
+#include "messaging/drain.hpp"
 #include "messaging/messaging.hpp"
 #include "net/timer_slot.hpp"
 #include "service_state.hpp"
 #include "shutdown/graceful_leave.hpp"
+#include "transport/intake.hpp"
 #include "transport/io_loop_user.hpp"
 #include "wire/grant_channel.hpp"
 #include "wire/metadata_channel.hpp"
@@ -53,6 +55,7 @@ class ClusterDaemonHandle::Daemon final : public TransportHandler,
                                           public wire::MetadataEndpoint,
                                           public wire::GrantEndpoint,
                                           public transport::IoLoopUser,
+                                          public transport::IntakeUser,
                                           public std::enable_shared_from_this<Daemon> {
 public:
     Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
@@ -173,6 +176,8 @@ public:
     Duration io_loop_probe_interval() const noexcept override;
     void on_io_loop_stalled() override;
     void on_io_loops_replied(Instant sent) override;
+    // --- transport::IntakeUser
+    void attach_intake(transport::Intake& intake) override { intake_ = &intake; }
 
 private:
     using Tick = void (ClusterCore::*)(const Now&, Effects&);
@@ -228,6 +233,8 @@ private:
     // --- daemon_io_loops.cpp
     /// As IoLoopControl::when_settled(); at once without I/O loops.
     void after_io_loops(UniqueFunction<void()> action);
+    /// As IoLoopControl::after_replies(); at once without I/O loops.
+    void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action);
 
     // --- daemon_measures.cpp: metrics of the state
     /// publish-stats-interval: the size of what this node knows, as gauges.
@@ -274,6 +281,9 @@ private:
     std::shared_ptr<GracefulLeave> make_leave();
     std::shared_ptr<ShutdownRunner> make_shutdown();
     void add_own_shutdown_tasks();
+    bool ends_gracefully() const;
+    void stop_intake();
+    void finish_accepted_work(UniqueFunction<void()> done);
     void close_transport(UniqueFunction<void()> done);
     void end_early();
     ShutdownReason end_reason() const;
@@ -347,6 +357,9 @@ private:
     const std::shared_ptr<LeaseKeeper> lease_;
     const std::shared_ptr<GracefulLeave> leave_;
     const std::shared_ptr<ShutdownRunner> shutdown_;
+    const std::shared_ptr<Drain> drain_ = std::make_shared<Drain>(runtime_, messaging_);
+    transport::Intake* intake_ = nullptr; ///< null once it is stopped, or if the transport has none
+    bool is_abandoned_ = false;           ///< the shutdown began because the handle was destroyed
     bool transport_closes_ = false;
     bool ended_ = false; ///< everything has ended, and nothing changes any more: post_or_run() relies on it
     std::vector<UniqueFunction<void(ShutdownReason)>> stopped_callbacks_;

@@ -41,4 +41,9 @@ void Daemon::after_io_loops(UniqueFunction<void()> action) {
     io_loops_->when_settled(std::move(action));
 }
 
+void Daemon::after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) {
+    if (io_loops_ == nullptr) return action();
+    io_loops_->after_replies(peer, std::move(action));
+}
+
 } // namespace muster

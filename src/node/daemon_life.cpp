@@ -92,9 +92,8 @@ void Daemon::add_own_shutdown_tasks() {
             metadata_->before_exit(std::move(confirm));
         });
     });
-    if (config_.workers != 0)
-        shutdown_->add_task(ShutdownPhase::BeforeActorSystemTerminate, "workers",
-                            [this](TaskDone done) { messaging_.drain_workers(std::move(done)); });
+    shutdown_->add_task(ShutdownPhase::BeforeActorSystemTerminate, "muster.drain",
+                        [this](TaskDone done) { finish_accepted_work(std::move(done)); });
     shutdown_->add_task(ShutdownPhase::ActorSystemTerminate, "transport",
                         [this](TaskDone done) { close_transport(std::move(done)); });
 }
@@ -119,12 +118,33 @@ void Daemon::begin_shutdown(ShutdownReason reason) {
 
 void Daemon::abandon() {
     // Without a handle nobody waits for a leave: peers see the connections end with Goodbye.
-    if (!ended_ && !shutdown_->reason())
-        shutdown_->start(ShutdownReason::Requested, ShutdownPhase::ClusterShutdown);
+    if (ended_ || shutdown_->reason()) return;
+    is_abandoned_ = true;
+    shutdown_->start(ShutdownReason::Requested, ShutdownPhase::ClusterShutdown);
+}
+
+/// Otherwise the peers refuse what the node sends, or nobody waits for its end.
+bool Daemon::ends_gracefully() const {
+    const ShutdownReason reason = end_reason();
+    return !is_abandoned_ && (reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving);
+}
+
+void Daemon::stop_intake() {
+    if (intake_ != nullptr) std::exchange(intake_, nullptr)->stop_intake();
+}
+
+void Daemon::finish_accepted_work(UniqueFunction<void()> done) {
+    if (!ends_gracefully()) return messaging_.drain_workers(std::move(done));
+    stop_intake();
+    after_io_loops([this, done = std::move(done)]() mutable { drain_->start(std::move(done)); });
 }
 
 void Daemon::close_transport(UniqueFunction<void()> done) {
     transport_closes_ = true;
+    if (ends_gracefully()) {
+        stop_intake(); // the phase of the drain may have been skipped
+        drain_->stop();
+    }
     // A node that never was a member sends no farewell, and does not wait for silent seeds.
     const Duration patience = ever_joined_
                                   ? config_.transport_shutdown_timeout

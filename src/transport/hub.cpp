@@ -308,6 +308,7 @@ void Hub::confirm_delivered(const Hub& sender) {
     if (!account || !account->name()) return;
     const auto session = sessions_.find({.peer = sender.identity.self()}, *account->name()).session;
     if (!session) return;
+    session->confirm_detoured();
     for (const wire::Lane lane : wire::all_lanes)
         account->set_delivered(lane, session->receiver().undelivered(lane).delivered());
 }

@@ -67,6 +67,7 @@ public:
     /// As Guard::hear_knocks() asks, for the peers of this Hub.
     bool answers_knock(const wire::Token& held, const wire::Token& challenge);
 
+    InboundSessions& sessions() noexcept { return sessions_; }
     AssociationTable& table() noexcept { return table_; } ///< any thread: get()
     ClaimCheck& claims() noexcept { return claims_; }
     MessageRoutes& routes() noexcept { return routes_; }

@@ -55,10 +55,15 @@ public:
     virtual std::span<net::Runtime* const> loops() const noexcept = 0;
     /// Whether that loop has not yet replied to the last probe.
     virtual bool owes_reply(std::size_t loop) const = 0;
-    /// Calls `action` once the loops have executed every quarantine(), expect() and renew_incarnation() so
-    /// far, and all tells that they took from a quarantined peer have been delivered. That may be inside this
-    /// call. Actions keep their order. They are dropped if the transport is destroyed before its shutdown.
+    /// Calls `action` once the loops have executed every quarantine(), expect(), renew_incarnation() and
+    /// stop_intake() so far. Of a quarantined peer only replies are delivered after that. It may be inside
+    /// this call. Actions keep their order. They are dropped if the transport is destroyed before its
+    /// shutdown.
     virtual void when_settled(UniqueFunction<void()> action) = 0;
+    /// Calls `action` once the replies of `peer` that now wait on a detour have been delivered, perhaps
+    /// inside this call. The actions for one peer keep their order. They are dropped if the transport stops
+    /// first.
+    virtual void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) = 0;
 
 protected:
     ~IoLoopControl() = default;

@@ -24,6 +24,7 @@ bool session_fields(auto& f, detail::Like<Segment> auto& m) {
 bool session_fields(auto& f, detail::Like<Ack> auto& m) {
     return f(m.lane) && session_fields(f, m.position) && f.unless_zero(m.text_credit);
 }
+bool session_fields(auto& f, detail::Like<LaneClosed> auto& m) { return f(m.lane); }
 
 struct SessionFieldWriter {
     bool operator()(const Token& token) noexcept {
@@ -79,7 +80,8 @@ std::optional<SessionFrame> parse_session_frame(std::span<const std::byte> body)
     case 0: return parse_session_fields<Resume>(body);
     case 1: return parse_session_fields<Resumed>(body);
     case 2: return parse_session_fields<Segment>(body);
-    default: return parse_session_fields<Ack>(body);
+    case 3: return parse_session_fields<Ack>(body);
+    default: return parse_session_fields<LaneClosed>(body);
     }
 }
 

@@ -65,8 +65,14 @@ struct Ack {
     bool operator==(const Ack&) const = default;
 };
 
+/// The receiver will deliver no further tell of the lane. It needs feature_release_0_8.
+struct LaneClosed {
+    Lane lane{};
+    bool operator==(const LaneClosed&) const = default;
+};
+
 /// In the order of their numbers on the wire.
-using SessionFrame = std::variant<Resume, Resumed, Segment, Ack>;
+using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed>;
 inline constexpr std::uint32_t session_frame_number_first = 64;
 static_assert(frame_number_end <= session_frame_number_first);
 

@@ -50,15 +50,12 @@ def exactly_once(sent, received):
     return violations
 
 
-def loss_is_reported(sent, received, unconfirmed, held=0):
-    """A session that ended delivered a prefix of its tells, and the sender counted at least the rest.
-
-    `held`: how many confirmed tells the receiver may have held for its handler.
-    """
+def loss_is_reported(sent, received, unconfirmed):
+    """A session that ended delivered a prefix of its tells, and the sender counted at least the rest."""
     violations = at_most_once(sent, received)
     if any(begin != 0 for begin, _ in received["ranges"]):
         violations.append(f"the delivered tells have a gap: {received['ranges'][:3]}")
-    if not missing(sent, received) - held <= unconfirmed <= sent["queued"]:
+    if not missing(sent, received) <= unconfirmed <= sent["queued"]:
         violations.append(f"{missing(sent, received)} of {sent['queued']} tells missing, {unconfirmed} unconfirmed")
     return violations
 

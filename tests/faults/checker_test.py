@@ -79,8 +79,6 @@ CASES = [
     ("reported loss", checker.loss_is_reported(SENT, received((0, 6)), 4)),
     ("delivered but unconfirmed", checker.loss_is_reported(SENT, received((0, 6)), 5)),
     ("silent loss", checker.loss_is_reported(SENT, received((0, 6)), 3), "3 unconfirmed"),
-    ("held by the receiver", checker.loss_is_reported(SENT, received((0, 6)), 2, 2)),
-    ("more than the receiver holds", checker.loss_is_reported(SENT, received((0, 6)), 1, 2), "1 unconfirmed"),
     ("inflated count", checker.loss_is_reported(SENT, received((0, 6)), 11), "11 unconfirmed"),
     ("gap in a session", checker.loss_is_reported(SENT, received((0, 2), (3, 6)), 5), "gap"),
     ("reply", checker.all_replied([REPLY], 1, 5)),

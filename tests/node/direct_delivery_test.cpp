@@ -233,7 +233,7 @@ TEST_F(DirectDelivery, NoTellFollowsTheNoticeThatItsNodeWasRemoved) {
     EXPECT_EQ(std::ranges::count(seen, "notice"), 1);
 }
 
-TEST_F(DirectDelivery, TheNoticeOfARemovalWaitsForTheTellsOnTheDetour) {
+TEST_F(DirectDelivery, ARemovalDropsTheTellsOnTheDetourBeforeItsNotice) {
     constexpr std::size_t backlog = 1000;
     start_pair();
     const auto slowly = [this](const Delivery&) {
@@ -246,11 +246,44 @@ TEST_F(DirectDelivery, TheNoticeOfARemovalWaitsForTheTellsOnTheDetour) {
 
     tell(0, 1, backlog);
     world.network.run_for(100ms);
-    cut(0, 1); // so that no end of the link hands the tells over
+    cut(0, 1);
     node(1).down(world.address_of(0));
     world.network.run_for(20s);
-    ASSERT_EQ(seen.size(), backlog + 1);
+    const auto dropped = static_cast<std::size_t>(metric(1, "transport.tells.dropped.quarantined"));
+    EXPECT_GT(dropped, 0U);
+    ASSERT_EQ(seen.size() + dropped, backlog + 1);
     EXPECT_EQ(seen.back(), "notice");
+}
+
+TEST_F(DirectDelivery, TheEndOfAPeerKeepsTheTimeBudgetAndFailsNoAskThatItHasAnswered) {
+    constexpr std::size_t backlog = 1000;
+    start_pair([](RemoteAdapterConfig& config) { config.daemon.transport_shutdown_timeout = 200ms; });
+    sim::Runtime& loop = *world[1].runtime;
+    handlers["echo"] = node(0).receive(path, [](const Delivery& ask) { ask.reply(text("done")); }).value();
+    handlers[path] = node(1).receive(path, [&loop](const Delivery&) { loop.spend(5ms); }).value();
+    tell(0, 1, backlog);
+    for (std::size_t i = 0; i < backlog; ++i)
+        node(1).async_ask(worker(0), text("?"), 1h, [&](const result<Answer>& reply) {
+            loop.spend(5ms);
+            asks.token()(reply);
+        });
+    world.network.run_for(100ms);
+
+    Duration longest{};
+    std::function<void()> tick = [&, last = loop.monotonic_now()]() mutable {
+        const Instant now = loop.monotonic_now();
+        longest = std::max(longest, now - std::exchange(last, now));
+        handlers["timer"] = node(1).call_after(1ms, [&tick] { tick(); });
+    };
+    tick();
+    node(0).leave();
+    ASSERT_TRUE(world.run_until([&] { return world[0].stopped.has_value(); }));
+    EXPECT_LT(asks.ended, backlog / 2);
+    ASSERT_TRUE(wait_for(asks, backlog));
+    world.network.run_for(1s);
+    handlers.erase("timer");
+    EXPECT_EQ(asks.succeeded, backlog) << asks.last_error;
+    EXPECT_LT(longest, 50ms);
 }
 
 TEST_F(DirectDelivery, AFullMailboxPausesItsLaneAndLosesNothing) {

@@ -16,12 +16,22 @@
 namespace muster {
 namespace {
 
+/// Tokens pass the tells that a pause skips, so a Drain has to know of it. The mailbox resumes first.
+struct CountedPause {
+    std::shared_ptr<Delivery::Port> port;
+    OpenCount::Entry entry;
+    std::shared_ptr<void> pause;
+};
+
 /// Stops further requests from `peer` while a reply waits. A gate without a session has one lane, which
 /// the peer's own replies need.
-Replies::Holds pause_requests(const Address& peer, DeliveryGate* gate, mail::Mailbox* mailbox) {
+Replies::Holds pause_requests(const Address& peer, DeliveryGate* gate, mail::Mailbox* mailbox,
+                              Delivery::Port* port) {
     Replies::Holds holds;
     if (gate && gate->has_session()) holds.lane = gate->hold();
-    if (mailbox) holds.mailbox = mailbox->pause(peer);
+    if (mailbox)
+        holds.mailbox = std::make_shared<CountedPause>(
+            CountedPause{port->shared_from_this(), port->mailbox_pauses.open(), mailbox->pause(peer)});
     return holds;
 }
 
@@ -71,7 +81,7 @@ TellResult Delivery::reply(Tell answer) const {
     wire::share_payload(tell_, answer);
     const auto pause = [this] {
         return pause_requests(tell_.from->address(), tell_.gate ? tell_.gate->get() : nullptr,
-                              call_ ? call_->mailbox : nullptr);
+                              call_ ? call_->mailbox : nullptr, port_);
     };
     return port_->replies->send(target.node(), answer, {.pause = pause},
                                 target.is_forwarded() ? nullptr : tell_.from);
@@ -109,7 +119,10 @@ detail::StartReply Delivery::start_reply() const {
     detail::ReplyRoute route{port_->replies, target.node(), std::string{target.path()}, std::string{path_},
                              tell_.from->address()};
     if (tell_.gate) route.gate = *tell_.gate;
-    if (call_) route.mailbox = call_->mailbox->weak_from_this();
+    if (call_) {
+        route.mailbox = call_->mailbox->weak_from_this();
+        route.port = port_->shared_from_this();
+    }
     start.route = std::make_shared<detail::ReplyRoute>(std::move(route));
     return start;
 }
@@ -127,7 +140,7 @@ void detail::StartReply::start(const Tell& answer, std::chrono::milliseconds tim
     reply.target_path = route->target_path;
     reply.sender_path = route->sender_path;
     const auto pause = [this] {
-        return pause_requests(route->peer, route->gate.get(), route->mailbox.lock().get());
+        return pause_requests(route->peer, route->gate.get(), route->mailbox.lock().get(), route->port.get());
     };
     const Duration wait = std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
     route->replies->send(route->to, reply, {.timeout = wait, .pause = pause, .caller = caller});

@@ -5,7 +5,9 @@
 #include "base/incarnation_path.hpp"
 #include "loop_messaging.hpp"
 #include "mailbox/backlog_monitor.hpp"
+#include "mailbox_list.hpp"
 #include "node_access.hpp"
+#include "open_count.hpp"
 #include "published_state.hpp"
 #include "replies.hpp"
 #include "transport/io_loop_user.hpp"
@@ -52,6 +54,10 @@ public:
     virtual std::shared_ptr<ActorLife> life_of(std::string_view path) = 0;
     /// Calls the dead-letter hook, and passes on what it throws.
     virtual void show_dead_letter(const Delivery& lost) = 0;
+
+    // Of handlers, sinks' recipients and subscribers.
+    MailboxList mailboxes_on_loops;
+    MailboxList mailboxes_on_executors;
 };
 
 class Delivery::Port : public std::enable_shared_from_this<Port> {
@@ -132,10 +138,14 @@ public:
     std::function<void(std::uint64_t number, const ReceivedTell&)> on_answer;
     std::function<bool(const ReceivedTell&)> on_watch_tell; ///< false if the tell is refused
 
+    // Any thread. On their own cache line, since each tell reads the fields around them.
+    alignas(64) OpenCount responders;
+    OpenCount mailbox_pauses; ///< by replies that wait for room
+
 private:
     void find_origin(const ReceivedTell& tell);
 
-    std::array<std::shared_ptr<const mail::Origin>, 64> origins_; ///< by a hash of the gate
+    alignas(64) std::array<std::shared_ptr<const mail::Origin>, 64> origins_; ///< by a hash of the gate
     const mail::Origin* last_origin_ = nullptr;
 };
 
@@ -148,6 +158,7 @@ struct detail::ReplyRoute {
     Address peer{}; ///< from which the request came
     std::shared_ptr<DeliveryGate> gate{};
     std::weak_ptr<mail::Mailbox> mailbox{};
+    std::shared_ptr<Delivery::Port> port{}; ///< set with `mailbox`
 };
 
 } // namespace muster

@@ -6,6 +6,7 @@
 #include "direct_delivery.hpp"
 #include "forwarding.hpp"
 #include "handler_lookup.hpp"
+#include "net/application_calls.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/service_path.hpp"
 #include <algorithm>
@@ -85,7 +86,9 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         std::unique_lock lock{placed_mutex};
         const std::shared_ptr<Delivery::Port> node = bound;
         lock.unlock();
-        return HandlerMailbox::open(std::move(name), std::move(handler), options, node, runners);
+        auto opened = HandlerMailbox::open(std::move(name), std::move(handler), options, node, runners);
+        if (opened) (options.worker ? mailboxes_on_loops : mailboxes_on_executors).add(*opened);
+        return opened;
     }
 
     Recipient recipient_of(std::string_view path) override {
@@ -161,6 +164,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         const Delivery delivery{tell, is_exact ? slot.path.text() : lookup().own_path(tell.target_path),
                                 port};
         try {
+            net::note_application_call();
             slot.handler(delivery);
         } catch (...) {
             delivery.fail(failures.note(delivery.path()));

@@ -23,6 +23,7 @@ Responder Responder::State::of(const ReceivedTell& tell, std::string_view path, 
     if (!target) return {};
     auto state = std::make_unique<State>();
     state->port = port.shared_from_this();
+    state->entry = port.responders.open();
     if (target.is_forwarded())
         state->origin = target.node();
     else
@@ -36,6 +37,7 @@ Responder Responder::State::of(const ActorAddress& asker, std::string_view path,
     if (!awaits_answer(asker.path())) return {};
     auto state = std::make_unique<State>();
     state->port = port.shared_from_this();
+    state->entry = port.responders.open();
     state->origin = asker.node();
     // As after a forward, the asker then accepts the reply from any member.
     const auto number = wire::ask_number(asker.path());

@@ -18,6 +18,7 @@ struct Responder::State {
     void fail(const std::string& payload) const;
 
     std::shared_ptr<Delivery::Port> port;
+    OpenCount::Entry entry;            ///< in port->responders
     std::optional<UniqueAddress> peer; ///< the asking node, if the ask came straight from it
     Address origin;                    ///< the asking node otherwise
     std::string ask_path;

@@ -130,6 +130,8 @@ struct Context : std::enable_shared_from_this<Context> {
     bool has_waiting_handshakes() const noexcept {
         return node_has_waiting_handshakes || handshake_turns->waiting() != 0;
     }
+    /// Whether the tells of peers on this lane are still delivered.
+    bool takes(wire::Lane lane) const noexcept { return !is_intake_stopped || lane != wire::Lane::Ordinary; }
     /// The sink has had `tells`. Those that it put on a detour are counted at the end of that.
     void count_delivered(std::size_t tells) noexcept {
         counters.tells_delivered.add(tells - std::min(tells, std::exchange(tells_detoured, 0)));
@@ -180,6 +182,7 @@ struct Context : std::enable_shared_from_this<Context> {
     PeerLoops* peer_loops = nullptr;          ///< only on the node's loop, and only if there are I/O loops
     bool node_has_waiting_handshakes = false; ///< only on an I/O loop
     bool is_delivery_paused = false;          ///< only on an I/O loop, whose node does not run
+    bool is_intake_stopped = false;           ///< see Intake
     bool started = false;
     bool stopping = false;    ///< shuts down in order, or is abandoned
     Instant flush_deadline{}; ///< while stopping: until when confirmations are awaited

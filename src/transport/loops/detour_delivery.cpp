@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "detour_delivery.hpp"
 
+#include "net/io_loops.hpp"
 #include "transport/link/turn_budget.hpp"
 #include "transport/receiving/tell_delivery.hpp"
 #include <algorithm>
+#include <bitset>
 #include <muster/ensure.hpp>
 
 namespace muster::transport {
 
-DetourDelivery::DetourDelivery(Context& node)
-    : node_(node), next_iteration_(node.runtime, [this] { run(); }) {}
+DetourDelivery::DetourDelivery(Context& node, OnProgress on_progress)
+    : node_(node), on_progress_(std::move(on_progress)), next_iteration_(node.runtime, [this] { run(); }) {}
 
 void DetourDelivery::start(std::shared_ptr<RemoteMessageSink> sink, IoLoopUser* user) noexcept {
     sink_ = std::move(sink);
@@ -33,47 +35,64 @@ void DetourDelivery::schedule() {
 
 void DetourDelivery::run() {
     const auto keep = node_.shared_from_this(); // a handler may destroy the transport
-    const auto is_ready = [](const Queue& queue) { return !queue.lane->account.is_held_by_sink(); };
     const Instant end = node_.now() + TurnBudget::time_max;
+    std::bitset<net::io_loops_max> served;
     while (!is_stopped_) {
-        const auto queue = std::ranges::find_if(queues_, is_ready);
-        if (queue == queues_.end()) return;
+        const auto queue = std::ranges::find_if(queues_, [this](const Queue& one) { return is_ready(one); });
+        if (queue == queues_.end()) break;
         const Instant now = node_.now();
-        if (now >= end) return schedule();
+        if (now >= end) {
+            schedule();
+            break;
+        }
 
         const Duration slice = std::max(TurnBudget::time_min, TurnBudget::time_max / std::ssize(queues_));
         queues_.splice(queues_.end(), queues_, queue);
-        serve(*queue, std::min(end, now + slice), HeldLanes::Wait);
+        served.set(queue->lane->loop);
+        serve(*queue, std::min(end, now + slice));
         if (queue->batches.empty()) queues_.erase(queue);
     }
-    stop();
+    if (is_stopped_) return stop();
+    for (std::size_t loop = 0; loop < node_.options.io_loops; ++loop)
+        if (served.test(loop)) on_progress_(loop);
 }
 
-void DetourDelivery::serve(Queue& queue, Instant deadline, HeldLanes held) {
+bool DetourDelivery::is_ready(const Queue& queue) const noexcept {
+    const ReceiveAccount& account = queue.lane->account;
+    return queue.batches.front().tells.unread() == 0 ||
+           (!account.is_held_by_sink() && node_.takes(account.lane()));
+}
+
+void DetourDelivery::serve(Queue& queue, Instant deadline) {
     MUSTER_ENSURE(!is_serving_, "the sink is not called from inside itself");
     is_serving_ = true;
     std::array<ReceivedTell, TellDelivery::batch_max> views;
-    const auto may_go_on = [&] {
-        return !is_stopped_ && (held == HeldLanes::AreDelivered || !queue.lane->account.is_held_by_sink());
-    };
 
     // Calls grow only while the sink proves quick.
-    for (std::size_t count = 1; !queue.batches.empty() && may_go_on();
+    for (std::size_t count = 1; !queue.batches.empty() && !is_stopped_ && is_ready(queue);
          count = std::min(2 * count, views.size())) {
         DetourBatch& batch = queue.batches.front();
         if (batch.tells.unread() != 0)
             deliver(batch.tells.read(std::span{views}.first(count), queue.lane->gate));
-        if (batch.tells.unread() == 0) {
-            // From here on the I/O loop may deliver later tells itself, and they must find these queued.
-            if (user_ != nullptr && !is_stopped_) user_->publish_detoured();
-            const std::size_t bytes = batch.tells.bytes();
-            const std::size_t counted = queue.lane->bytes.fetch_sub(bytes, std::memory_order_release);
-            MUSTER_ENSURE(counted >= bytes, "a detour has counted the bytes of its batches");
-            queue.batches.pop_front();
-        }
+        queue.lane->account.set_detoured_done(batch.end - batch.tells.unread());
+        if (batch.tells.unread() == 0) finish_batch(queue);
         if (node_.now() >= deadline) break;
     }
     is_serving_ = false;
+}
+
+void DetourDelivery::finish_batch(Queue& queue) {
+    DetourBatch& batch = queue.batches.front();
+    // From here on the I/O loop may deliver later tells itself, and they must find these queued.
+    if (user_ != nullptr && !is_stopped_) user_->publish_detoured();
+    const std::size_t bytes = batch.tells.bytes();
+    const std::size_t counted = queue.lane->bytes.fetch_sub(bytes, std::memory_order_release);
+    MUSTER_ENSURE(counted >= bytes, "a detour has counted the bytes of its batches");
+
+    std::vector<UniqueFunction<void()>> followers = std::move(batch.followers);
+    queue.batches.pop_front();
+    for (UniqueFunction<void()>& action : followers)
+        if (!is_stopped_) action();
 }
 
 void DetourDelivery::deliver(std::span<const ReceivedTell> tells) {
@@ -87,21 +106,24 @@ void DetourDelivery::deliver(std::span<const ReceivedTell> tells) {
     }
 }
 
-template <class Selects>
-void DetourDelivery::finish_those(const Selects& selects, HeldLanes held) {
-    for (Queue& queue : queues_)
-        if (selects(queue)) serve(queue, Instant::max(), held);
-    queues_.remove_if([](const Queue& queue) { return queue.batches.empty(); });
-    if (is_stopped_) stop();
+void DetourDelivery::after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) {
+    const auto is_of_peer = [&peer](const DetourBatch& batch) { return batch.tells.from() == peer; };
+    for (Queue& queue : queues_) {
+        if (!queue.lane->account.is_reply_lane()) continue;
+        const auto last = std::find_if(queue.batches.rbegin(), queue.batches.rend(), is_of_peer);
+        if (last != queue.batches.rend()) return last->followers.push_back(std::move(action));
+    }
+    action();
 }
 
-void DetourDelivery::finish(const Address& peer, HeldLanes held) {
-    finish_those([&peer](const Queue& queue) { return queue.batches.front().tells.from().address() == peer; },
-                 held);
-}
-
-void DetourDelivery::finish_all() {
-    finish_those([](const Queue&) { return true; }, HeldLanes::AreDelivered);
+/// The emptied batches keep their places, because another incarnation's tells may be ahead of them.
+void DetourDelivery::drop_tells_of(const UniqueAddress& peer) {
+    for (Queue& queue : queues_) {
+        if (queue.lane->account.is_reply_lane()) continue;
+        for (DetourBatch& batch : queue.batches)
+            if (batch.tells.from() == peer) node_.counters.tells_quarantined.add(batch.tells.skip_rest());
+    }
+    schedule();
 }
 
 void DetourDelivery::stop() {

@@ -13,8 +13,10 @@ namespace muster::transport {
 
 /// What both ends of one lane's detour share. Thread-safe.
 struct DetourLane {
-    explicit DetourLane(const std::shared_ptr<ReceiveAccount>& of) noexcept : account(*of), gate(of) {}
+    DetourLane(std::size_t on, const std::shared_ptr<ReceiveAccount>& of) noexcept
+        : loop(on), account(*of), gate(of) {}
 
+    const std::size_t loop; ///< the index of its I/O loop
     ReceiveAccount& account;
     const std::shared_ptr<DeliveryGate> gate; ///< the same object
     std::atomic<std::size_t> bytes{0};        ///< added, and not yet delivered and published
@@ -24,15 +26,19 @@ struct DetourLane {
 struct DetourBatch {
     std::shared_ptr<DetourLane> lane;
     TellParcel tells;
-    std::shared_ptr<void> pause; ///< of the lane, if it has to wait for these tells
+    std::shared_ptr<void> pause;                     ///< of the lane, if it has to wait for these tells
+    std::uint64_t end = 0;                           ///< ReceiveAccount::detoured() after the last of them
+    std::vector<UniqueFunction<void()>> followers{}; ///< the actions of DetourDelivery::after_replies()
 };
 
-/// The sender already has its confirmation for these tells, so none is dropped before the transport has
-/// stopped. Lanes take turns for a bounded time per loop iteration, and a lane that the sink holds waits. The
-/// node's loop.
+/// Lanes take turns for a bounded time per loop iteration, and a lane that the sink holds waits. A tell is
+/// confirmed only once the sink has had it, so its sender counts one that is dropped here. The node's loop.
 class DetourDelivery {
 public:
-    explicit DetourDelivery(Context& node);
+    /// Called at most once per iteration for each I/O loop that can now confirm more tells.
+    using OnProgress = UniqueFunction<void(std::size_t loop)>;
+
+    DetourDelivery(Context& node, OnProgress on_progress);
 
     /// `user` may be null.
     void start(std::shared_ptr<RemoteMessageSink> sink, IoLoopUser* user) noexcept;
@@ -40,11 +46,10 @@ public:
     /// The sink has released a lane.
     void retry() { schedule(); }
 
-    enum class HeldLanes : std::uint8_t { Wait, AreDelivered };
-    /// Delivers what has come from `peer`, without a limit of time.
-    void finish(const Address& peer, HeldLanes held);
-    /// The same for all peers and lanes.
-    void finish_all();
+    /// As IoLoopControl::after_replies().
+    void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action);
+    /// Drops and counts the tells of a quarantined peer, but not its replies. Its sessions must have ended.
+    void drop_tells_of(const UniqueAddress& peer);
     /// Drops and counts what is left, and what comes later.
     void stop();
 
@@ -56,12 +61,13 @@ private:
 
     void schedule();
     void run();
-    void serve(Queue& queue, Instant deadline, HeldLanes held);
+    bool is_ready(const Queue& queue) const noexcept;
+    void serve(Queue& queue, Instant deadline);
+    void finish_batch(Queue& queue);
     void deliver(std::span<const ReceivedTell> tells);
-    template <class Selects>
-    void finish_those(const Selects& selects, HeldLanes held);
 
     Context& node_;
+    OnProgress on_progress_;
     std::shared_ptr<RemoteMessageSink> sink_;
     IoLoopUser* user_ = nullptr;
     std::list<Queue> queues_; ///< none is empty, and each lane has at most one

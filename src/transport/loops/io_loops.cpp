@@ -25,8 +25,8 @@ IoLoops::IoLoops(Hub& home, std::vector<net::Runtime*> loops)
     : home_(home), runtimes_(std::move(loops)),
       commands_dropped_(home.runtime.metrics().counter("transport.io_loops.commands.dropped")),
       sink_calls_(std::make_shared<RuntimeGate>(home.runtime)), placement_(runtimes_.size()),
-      node_(home, roster_listener()), probe_(home, runtimes_.size(), probe_listener()),
-      shutdown_timer_(home.runtime, [this] { finish(); }) {
+      node_(home, roster_listener(), [this](std::size_t loop) { confirm_detoured(loop); }),
+      probe_(home, runtimes_.size(), probe_listener()), shutdown_timer_(home.runtime, [this] { finish(); }) {
     const WayToNode way{home.runtime, std::shared_ptr<NodeSide>{home.shared_from_this(), &node_}};
     loops_.reserve(runtimes_.size());
     for (net::Runtime* const runtime : runtimes_)
@@ -97,6 +97,10 @@ void IoLoops::run_waiters() {
 }
 
 // --- tells
+
+void IoLoops::confirm_detoured(std::size_t loop) {
+    post(loop, [](LoopHub& hub) { hub.sessions().scheduler().confirm_detoured(); });
+}
 
 bool IoLoops::serves(const Address& address) const noexcept {
     return home_.can_be_peer(address) && address != home_.identity.address();
@@ -180,7 +184,7 @@ void IoLoops::quarantine(const UniqueAddress& node, bool harmless) {
     post_and_settle(
         placement_.loop_of(node.address()),
         [node, harmless](LoopHub& hub) { hub.quarantine(node, harmless); },
-        [this, node] { node_.detours.finish(node.address(), DetourDelivery::HeldLanes::AreDelivered); });
+        [this, node] { node_.detours.drop_tells_of(node); });
 }
 
 void IoLoops::expect(const UniqueAddress& node) {
@@ -291,6 +295,12 @@ LoopProbe::Listener IoLoops::probe_listener() {
 
 // --- the end
 
+void IoLoops::stop_intake() {
+    for (std::size_t loop = 0; loop < loops_.size(); ++loop)
+        post_and_settle(
+            loop, [](LoopHub& hub) { hub.sessions().stop_intake(); }, [] {});
+}
+
 /// Here and not by a command, so that no tell is accepted once shutdown() or the destructor has returned.
 void IoLoops::refuse_tells() {
     if (is_closed_.exchange(true)) return;
@@ -327,7 +337,6 @@ void IoLoops::finish() {
     UniqueFunction<void()> done = std::move(on_finished_);
     if (const std::size_t late = loops_.size() - loops_ended_; late != 0)
         home_.log().warning("transport.shutdown.late", {}, {{"io_loops", std::to_string(late)}});
-    node_.detours.finish_all();
     unsettled_.clear();
     run_waiters();
     stop_reporting();

@@ -46,6 +46,8 @@ public:
     void probe(const UniqueAddress& node);
     void renew_incarnation(Uid uid);
     void shutdown(Instant deadline, UniqueFunction<void()> done);
+    /// The loops' part of Intake::stop_intake().
+    void stop_intake();
     /// As Hub::abandon(). Waits for the sink's calls on I/O loops. Each loop releases its part when it next
     /// runs, or when it is destroyed.
     void abandon();
@@ -59,6 +61,9 @@ public:
     std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }
     bool owes_reply(std::size_t loop) const override { return probe_.is_awaited(loop); }
     void when_settled(UniqueFunction<void()> action) override;
+    void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) override {
+        node_.detours.after_replies(peer, std::move(action));
+    }
 
 private:
     struct Loop {
@@ -79,6 +84,7 @@ private:
     template <class Command, class Then>
     void post_and_settle(std::size_t loop, Command command, Then then);
     void run_waiters();
+    void confirm_detoured(std::size_t loop);
     net::Task<void> move_connection(std::shared_ptr<Context> keep, UniqueAddress peer,
                                     std::shared_ptr<net::Connection> connection, Slice received);
     Roster::Listener roster_listener();

@@ -12,7 +12,7 @@ constexpr Duration loop_trim_interval = std::chrono::seconds{1};
 } // namespace
 
 LoopHub::LoopHub(net::Runtime& loop, std::size_t index, const Context& node, WayToNode way)
-    : Hub(loop, node), way_(std::move(way)) {
+    : Hub(loop, node), index_(index), way_(std::move(way)) {
     static_assert(net::io_loops_max <= StrangerDials::unfinished_max, "each loop has a place");
     stranger_dials =
         StrangerDials{(StrangerDials::unfinished_max + options.io_loops - 1 - index) / options.io_loops};
@@ -22,7 +22,7 @@ void LoopHub::begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> rece
                     Duration probe_interval) {
     MUSTER_ENSURE(runtime.in_runtime_thread() && !loop_sink_, "an I/O loop's Hub begins once, on that loop");
     identity.set_offer(offer);
-    loop_sink_ = std::make_shared<LoopSink>(*this, way_, std::move(receiver));
+    loop_sink_ = std::make_shared<LoopSink>(*this, index_, way_, std::move(receiver));
     relay_.start(*loop_sink_);
     if (!stopping) listen_on_this_host();
     start(relay_, loop_sink_);

@@ -56,6 +56,7 @@ private:
     /// Delivers tells until then; for good if it is empty.
     void deliver_until(std::optional<Instant> end);
 
+    const std::size_t index_;
     const WayToNode way_;
     Relay relay_{*this, way_};
     std::shared_ptr<LoopSink> loop_sink_; ///< from begin() on

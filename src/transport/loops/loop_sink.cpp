@@ -34,7 +34,7 @@ std::unique_ptr<LoopReceiver> receiver_that_calls(std::shared_ptr<RemoteMessageS
 class LoopSink::Lane final : public Detour {
 public:
     Lane(LoopSink& sink, const std::shared_ptr<ReceiveAccount>& account)
-        : sink_(sink), shared_(std::make_shared<DetourLane>(account)),
+        : sink_(sink), shared_(std::make_shared<DetourLane>(sink.index_, account)),
           receiver_(sink.receiver_ ? sink.receiver_->open_lane() : nullptr) {}
     virtual ~Lane() = default;
     Lane(const Lane&) = delete;
@@ -52,7 +52,9 @@ public:
     }
 
     void add(const ReceivedTell& tell) override {
-        const std::size_t added = open_batch().tells.add(tell);
+        DetourBatch& batch = open_batch();
+        const std::size_t added = batch.tells.add(tell);
+        batch.end = shared_->account.add_detoured();
         ++sink_.loop_.tells_detoured;
         if (shared_->bytes.fetch_add(added, std::memory_order_relaxed) + added >= detour_bytes_max) fence();
     }
@@ -75,7 +77,7 @@ private:
                              batches[batch_].tells.from() == *from_;
         if (is_open) return batches[batch_];
 
-        batches.push_back({shared_, TellParcel{*from_}, nullptr});
+        batches.push_back({shared_, TellParcel{*from_}, nullptr, shared_->account.detoured()});
         batch_ = batches.size() - 1;
         return batches.back();
     }
@@ -88,8 +90,9 @@ private:
     bool is_used_ = false;
 };
 
-LoopSink::LoopSink(Context& loop, WayToNode node, std::unique_ptr<LoopReceiver> receiver) noexcept
-    : loop_(loop), node_(std::move(node)), receiver_(std::move(receiver)) {}
+LoopSink::LoopSink(Context& loop, std::size_t index, WayToNode node,
+                   std::unique_ptr<LoopReceiver> receiver) noexcept
+    : loop_(loop), index_(index), node_(std::move(node)), receiver_(std::move(receiver)) {}
 
 LoopSink::~LoopSink() = default;
 

@@ -15,7 +15,8 @@ public:
     static constexpr std::size_t detour_bytes_max = std::size_t{256} << 10;
 
     /// Without a `receiver` every tell takes the detour.
-    LoopSink(Context& loop, WayToNode node, std::unique_ptr<LoopReceiver> receiver) noexcept;
+    LoopSink(Context& loop, std::size_t index, WayToNode node,
+             std::unique_ptr<LoopReceiver> receiver) noexcept;
     ~LoopSink() override;
     LoopSink(const LoopSink&) = delete;
     LoopSink& operator=(const LoopSink&) = delete;
@@ -39,6 +40,7 @@ private:
     void post_flush();
 
     Context& loop_;
+    const std::size_t index_; ///< of that loop
     const WayToNode node_;
     std::unique_ptr<LoopReceiver> receiver_;
     std::unordered_map<const DeliveryGate*, std::unique_ptr<Lane>> lanes_;

@@ -9,8 +9,9 @@ namespace muster::transport {
 
 /// The node's loop.
 struct NodeSide {
-    NodeSide(Context& of_node, Roster::Listener listener)
-        : context(of_node), roster(std::move(listener)), reports(of_node), detours(of_node) {}
+    NodeSide(Context& of_node, Roster::Listener listener, DetourDelivery::OnProgress on_progress)
+        : context(of_node), roster(std::move(listener)), reports(of_node),
+          detours(of_node, std::move(on_progress)) {}
 
     void look_at(const Destination& peer) {
         if (const TransportHandler* const handler = context.reporter.handler())

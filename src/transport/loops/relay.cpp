@@ -173,11 +173,10 @@ void Relay::on_lane_backlog(const muster::detail::Backlog& sample) {
 
 // --- reports that always arrive
 
-/// The end of a link fails the asks to its peer, so the replies that came on it go first.
+/// The end of a link fails the asks to its peer, so its replies must be queued for the node's loop by then.
 void Relay::on_link(const UniqueAddress& peer, LinkEvent event) {
     sink_->flush();
     node_.report([peer, event](NodeSide& node) {
-        node.detours.finish(peer.address(), DetourDelivery::HeldLanes::Wait);
         node.look_at(peer);
         node.context.reporter.link(peer, event);
     });

@@ -6,6 +6,7 @@
 #include <muster/wire/tell.hpp>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace muster::transport {
@@ -26,6 +27,8 @@ public:
     /// Fills the front of `out` with the next tells, and returns that part. The views are valid while the
     /// parcel is neither changed nor moved.
     std::span<ReceivedTell> read(std::span<ReceivedTell> out, const std::shared_ptr<DeliveryGate>& gate);
+    /// Passes over the unread tells, and returns their number.
+    std::size_t skip_rest() noexcept { return items_.size() - std::exchange(read_, items_.size()); }
 
 private:
     /// Its texts follow each other in texts_, in the order of these fields.

@@ -43,7 +43,12 @@ void DeliveryScheduler::run() {
 void DeliveryScheduler::serve(Entry entry, Instant deadline) {
     const std::shared_ptr<InboundSession> session = entry.session.lock();
     if (!session) return;
-    switch (session->deliver(entry.lane, deadline)) {
+    const DeliveryStop stop = session->deliver(entry.lane, deadline);
+    if (session->receiver().undelivered(entry.lane).awaits_detour() && !session->awaits_detour()) {
+        awaiting_detours_.push_back(entry.session);
+        session->awaits_detour() = true;
+    }
+    switch (stop) {
     case DeliveryStop::Idle: session->scheduled(entry.lane) = false; break;
     case DeliveryStop::TimeUp: ready_.push_back(std::move(entry)); break;
     case DeliveryStop::NoMemory:
@@ -62,7 +67,18 @@ void DeliveryScheduler::retry() {
     run();
 }
 
+void DeliveryScheduler::confirm_detoured() {
+    std::erase_if(awaiting_detours_, [](const std::weak_ptr<InboundSession>& reference) {
+        const std::shared_ptr<InboundSession> session = reference.lock();
+        if (!session) return true;
+        session->awaits_detour() = session->confirm_detoured();
+        session->schedule_acks();
+        return !session->awaits_detour();
+    });
+}
+
 void DeliveryScheduler::stop() {
+    awaiting_detours_.clear();
     ready_.clear();
     paused_.clear();
     next_iteration_.set(std::nullopt);

@@ -18,6 +18,8 @@ public:
     void run();
     /// Tries the paused lanes again.
     void retry();
+    /// The node's loop has delivered tells from detours, which can now be confirmed.
+    void confirm_detoured();
     void stop();
 
 private:
@@ -30,6 +32,7 @@ private:
     Context& context_;
     std::vector<Entry> ready_;
     std::vector<Entry> paused_;
+    std::vector<std::weak_ptr<InboundSession>> awaiting_detours_; ///< each at most once
     DeadlineTimer next_iteration_;
     DeadlineTimer memory_poll_;
 };

@@ -20,6 +20,7 @@ InboundSession::InboundSession(Context& context, ReceiveBudget& budget, TellOrig
 void InboundSession::set_carrier(SessionCarrier* carrier) noexcept {
     carrier_ = carrier;
     unused_since_.reset();
+    has_sent_lane_closed_ = false;
 }
 
 DeliveryStop InboundSession::deliver(wire::Lane id, Instant deadline) {
@@ -39,10 +40,20 @@ DeliveryStop InboundSession::deliver(wire::Lane id, Instant deadline) {
     }
 }
 
+bool InboundSession::confirm_detoured() noexcept {
+    if (closed_) return false;
+    bool waits = false;
+    for (const wire::Lane lane : wire::all_lanes) {
+        if (lanes_[lane]) lanes_[lane]->confirm_detoured();
+        waits = waits || receiver_.undelivered(lane).awaits_detour();
+    }
+    return waits;
+}
+
 void InboundSession::schedule_acks() {
     if (!carrier_) return;
     const AckDue due = receiver_.ack_due();
-    if (due == AckDue::Now) carrier_->write_soon();
+    if (due == AckDue::Now || owes_lane_closed()) carrier_->write_soon();
     if (due != AckDue::Delayed) return;
     if (!ack_deadline_) ack_deadline_ = context_.now() + ack_delay_max;
     if (!ack_timer_.is_set()) ack_timer_.set(ack_deadline_);
@@ -60,6 +71,22 @@ void InboundSession::on_ack_timer() {
 /// The timer has to run, since no further send may come.
 bool InboundSession::may_postpone_acks(Instant now) const noexcept {
     return now < paced_until_ && ack_timer_.is_set() && receiver_.unacknowledged() < postponed_bytes_max;
+}
+
+/// Two nodes that end together would otherwise wait for each other's confirmations until their deadlines.
+bool InboundSession::owes_lane_closed() noexcept {
+    if (context_.takes(wire::Lane::Ordinary) || has_sent_lane_closed_) [[likely]]
+        return false;
+    const UndeliveredBytes& lane = receiver_.undelivered(wire::Lane::Ordinary);
+    return (lane.backlog() != 0 || lane.awaits_detour()) &&
+           origin_.agreement.meets({.features = wire::feature_release_0_8});
+}
+
+void InboundSession::collect(SendBatch& batch, AckPacing pacing) {
+    if (!owes_lane_closed()) return collect_acks(batch, pacing);
+    collect_acks(batch, AckPacing::Off);
+    batch.add_frame(wire::LaneClosed{wire::Lane::Ordinary});
+    has_sent_lane_closed_ = true;
 }
 
 void InboundSession::collect_acks(SendBatch& batch, AckPacing pacing) {

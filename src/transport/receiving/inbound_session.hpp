@@ -37,9 +37,14 @@ public:
     /// Whether the scheduler has the lane in one of its queues.
     bool& scheduled(wire::Lane lane) noexcept { return scheduled_[lane]; }
     DeliveryStop deliver(wire::Lane lane, Instant deadline);
+    /// Whether the scheduler has the session among those that wait for a detour.
+    bool& awaits_detour() noexcept { return awaits_detour_; }
+    /// As LaneDelivery::confirm_detoured(), for all lanes. False if none waits for its detour any more.
+    bool confirm_detoured() noexcept;
     /// Has the carrier acknowledge, now or after the delay, if there is news.
     void schedule_acks();
-    void collect_acks(SendBatch& batch, AckPacing pacing);
+    /// Adds the Acks that are due, and a LaneClosed.
+    void collect(SendBatch& batch, AckPacing pacing);
 
     /// Discards what was not delivered, which the sender counts as unconfirmed.
     void close();
@@ -49,6 +54,8 @@ public:
     void sweep(Instant now);
 
 private:
+    bool owes_lane_closed() noexcept;
+    void collect_acks(SendBatch& batch, AckPacing pacing);
     void on_ack_timer();
     bool may_postpone_acks(Instant now) const noexcept;
 
@@ -64,6 +71,8 @@ private:
     std::optional<Instant> ack_deadline_;  ///< of the oldest news that was not acknowledged
     Instant paced_until_ = Instant::min(); ///< ack_interval_min after the last Ack
     DeadlineTimer ack_timer_;
+    bool awaits_detour_ = false;
+    bool has_sent_lane_closed_ = false; ///< to the present carrier
     bool closed_ = false;
 };
 

@@ -73,6 +73,11 @@ void InboundSessions::end_all() {
     scheduler_.stop();
 }
 
+void InboundSessions::stop_intake() {
+    context_.is_intake_stopped = true;
+    for (const auto& [token, session] : by_token_) session->schedule_acks();
+}
+
 void InboundSessions::sweep(Instant now) {
     Sessions closed;
     for (const auto& [address, sessions] : by_address_)

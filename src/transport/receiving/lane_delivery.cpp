@@ -43,24 +43,34 @@ DeliveryStop LaneDelivery::deliver(Instant deadline) {
     // Batches grow only while the handlers prove quick.
     for (std::size_t batch = 1; !stop; batch = std::min(2 * batch, TellDelivery::batch_max)) {
         const ReceiveAccount& account = *tells_.account();
-        // Replies go on, because the end of their link fails the asks that still wait.
-        const bool is_held = account.is_held() || (context_.is_delivery_paused && !account.is_reply_lane());
-        stop = is_held ? DeliveryStop::Held : collect(batch);
+        const std::uint64_t detoured = account.detoured();
+        stop = is_held() ? DeliveryStop::Held : collect(batch);
         tells_.flush(peer_text());
+        if (account.detoured() != detoured)
+            undelivered_.consumed_after(account.detoured(), unread_at(stop), delivered_);
         if (!stop && context_.now() >= deadline) stop = DeliveryStop::TimeUp;
     }
     tells_.let_go_of_buffer();
     if (closed_) return DeliveryStop::Idle;
     if (stop == DeliveryStop::NoMemory) budget_.set_stalled_tells_aside();
 
-    // The start of an incomplete frame counts as consumed, or a frame larger than the window would never end.
-    // The last byte of a TellAll does not while recipients are left.
-    const std::size_t unread =
-        stop == DeliveryStop::Idle ? 0 : reader_.unread() + (tells_.fans_out() ? 1 : 0);
-    undelivered_.consumed(unread, delivered_);
+    undelivered_.consumed(unread_at(stop), delivered_);
     if (!grant() && stop == DeliveryStop::Idle) stop = DeliveryStop::NoMemory;
     if (stop == DeliveryStop::NoMemory && stop_ != stop) note_shortage();
     return stop_ = *stop;
+}
+
+bool LaneDelivery::is_held() const noexcept {
+    const ReceiveAccount& account = *tells_.account();
+    // Replies go on, because the end of their link fails the asks that still wait.
+    return account.is_held() || (context_.is_delivery_paused && !account.is_reply_lane()) ||
+           !context_.takes(account.lane());
+}
+
+/// The start of an incomplete frame counts as consumed, or a frame larger than the window would never end.
+/// The last byte of a TellAll does not while recipients are left.
+std::size_t LaneDelivery::unread_at(std::optional<DeliveryStop> stop) const noexcept {
+    return stop == DeliveryStop::Idle ? 0 : reader_.unread() + (tells_.fans_out() ? 1 : 0);
 }
 
 /// False while sinks keep too much of this lane.
@@ -176,7 +186,8 @@ void LaneDelivery::note_shortage() {
 
 void LaneDelivery::sweep(Instant now, bool connected) {
     look_at_membership();
-    if ((stop_ == DeliveryStop::Held || stop_ == DeliveryStop::NoMemory) && undelivered_.backlog() != 0)
+    if ((stop_ == DeliveryStop::Held || stop_ == DeliveryStop::NoMemory) && undelivered_.backlog() != 0 &&
+        context_.takes(tells_.account()->lane()))
         context_.reporter.lane_full(tells_.account()->lane(), "from", decoder_.origin().peer.address(),
                                     undelivered_.backlog(), 0);
     const bool waits = std::exchange(frames_at_sweep_, frames_) == frames_ && stop_ == DeliveryStop::Idle;

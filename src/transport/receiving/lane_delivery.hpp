@@ -26,6 +26,8 @@ public:
 
     /// Delivers at least one tell, if it can, and stops soon after `deadline`.
     DeliveryStop deliver(Instant deadline);
+    /// Confirms the tells that the node's loop has delivered from the lane's detour.
+    void confirm_detoured() noexcept { undelivered_.confirm(tells_.account()->detoured_done()); }
     /// Delivers nothing more. May be called by the sink.
     void close() noexcept { closed_ = true; }
     /// Frees idle memory, and gives up a non-member's frame that takes too long. `connected`: the peer can
@@ -37,6 +39,8 @@ public:
     std::uint64_t text_credit() noexcept { return decoder_.reader().texts().credit(); }
 
 private:
+    bool is_held() const noexcept;
+    std::size_t unread_at(std::optional<DeliveryStop> stop) const noexcept;
     bool grant();
     std::optional<DeliveryStop> collect(std::size_t count);
     std::optional<DeliveryStop> refill(FrameReader::Next why);

@@ -36,6 +36,14 @@ public:
     bool is_paused() const noexcept { return pauses_.load(std::memory_order_acquire) != 0; }
     bool is_held_by_sink() const noexcept { return holds_.load(std::memory_order_acquire) != 0; }
     bool is_held() const noexcept { return is_held_by_sink() || is_paused(); }
+    /// How many tells have taken the lane's detour. Only for the thread of its I/O loop.
+    std::uint64_t detoured() const noexcept { return detoured_; }
+    std::uint64_t add_detoured() noexcept { return ++detoured_; }
+    /// How many of those the node's loop has delivered, or has dropped after the end of their session.
+    std::uint64_t detoured_done() const noexcept { return detoured_done_.load(std::memory_order_acquire); }
+    void set_detoured_done(std::uint64_t tells) noexcept {
+        detoured_done_.store(tells, std::memory_order_release);
+    }
     /// Keeps the account alive, so a peer that reconnects finds its balance again.
     std::shared_ptr<RetainedBytes> kept() { return {shared_from_this(), &kept_}; }
     std::size_t kept_bytes() const noexcept { return kept_.bytes(); }
@@ -51,6 +59,8 @@ private:
     std::atomic<std::size_t> holds_{0};
     std::atomic<std::size_t> pauses_{0};
     std::atomic<std::size_t> uncharged_{0};
+    std::uint64_t detoured_ = 0;
+    std::atomic<std::uint64_t> detoured_done_{0};
 };
 
 /// Any member may use what is free, and always its equal share. Non-members get half of the limit and no

@@ -73,7 +73,7 @@ void SessionInput::flush() {
 
 void SessionInput::collect(SendBatch& batch, AckPacing pacing) {
     if (reply_) batch.add_frame(*std::exchange(reply_, std::nullopt));
-    if (const auto session = attached()) session->collect_acks(batch, pacing);
+    if (const auto session = attached()) session->collect(batch, pacing);
 }
 
 } // namespace muster::transport

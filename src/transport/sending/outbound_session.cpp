@@ -130,6 +130,12 @@ bool OutboundSession::sleep() {
 /// After any other Goodbye the session continues on the next connection.
 std::optional<Instant> OutboundSession::flush_deadline(wire::GoodbyeReason reason) const {
     if (reason != wire::GoodbyeReason::Stopping || !attached_ || !has_tells()) return std::nullopt;
+    const auto is_awaited = [this](wire::Lane lane) {
+        LaneQueue* const queue = queues_.find(lane);
+        return !stream_->sender.is_closed(lane) &&
+               (!stream_->sender.is_settled(lane) || (queue && !queue->empty()));
+    };
+    if (stream_ && std::ranges::none_of(wire::all_lanes, is_awaited)) return std::nullopt;
     return context_.flush_deadline;
 }
 
@@ -137,6 +143,10 @@ std::optional<Instant> OutboundSession::flush_deadline(wire::GoodbyeReason reaso
 
 Violation OutboundSession::receive(const wire::SessionFrame& frame) {
     if (!attached_) return std::nullopt;
+    if (const auto* const closed = std::get_if<wire::LaneClosed>(&frame); closed && stream_) {
+        stream_->sender.note_closed(closed->lane);
+        return std::nullopt;
+    }
     const std::uint64_t progress = stream_ ? stream_->sender.progress() : 0;
     const auto* const ack = std::get_if<wire::Ack>(&frame);
     Violation wrong = "the peer acknowledges a session that was not opened";

@@ -56,6 +56,9 @@ public:
     /// Whether everything appended was consumed.
     bool is_settled() const noexcept;
     bool is_settled(wire::Lane lane) const noexcept { return consumed(lane) == lanes_[lane].bytes.end(); }
+    /// The peer has sent LaneClosed.
+    void note_closed(wire::Lane lane) noexcept { lanes_[lane].is_closed = true; }
+    bool is_closed(wire::Lane lane) const noexcept { return lanes_[lane].is_closed; }
     /// How many tells were appended to a lane, and how many of them the peer has confirmed.
     std::uint64_t tells(wire::Lane lane) const noexcept { return lanes_[lane].tells; }
     std::uint64_t confirmed(wire::Lane lane) const noexcept { return lanes_[lane].acked.tells; }
@@ -81,6 +84,7 @@ private:
         std::uint64_t ack_at = 0;
         std::size_t unrequested = 0; ///< bytes since the last request for an acknowledgement
         Fifo<InFlight> segments;
+        bool is_closed = false;
     };
 
     static Violation check(const LaneState& lane, const wire::LanePosition& position) noexcept;

@@ -58,16 +58,37 @@ Slice UndeliveredBytes::pop() noexcept {
 }
 
 void UndeliveredBytes::consumed(std::size_t unread, std::uint64_t tells) noexcept {
-    position_.consumed = std::max(position_.consumed, position_.received - queued_ - unread);
+    processed_ = std::max(processed_, position_.received - queued_ - unread);
+    if (awaits_detour()) [[unlikely]]
+        unconfirmed_.back() = {unconfirmed_.back().detoured, processed_, tells};
+    else
+        set_confirmed(processed_, tells);
+}
+
+void UndeliveredBytes::consumed_after(std::uint64_t detoured, std::size_t unread, std::uint64_t tells) {
+    unconfirmed_.push_back({.detoured = detoured});
+    consumed(unread, tells);
+}
+
+void UndeliveredBytes::confirm(std::uint64_t detoured) noexcept {
+    for (; awaits_detour() && unconfirmed_.front().detoured <= detoured; unconfirmed_.pop_front()) {
+        set_confirmed(unconfirmed_.front().bytes, unconfirmed_.front().tells);
+        // The sender may be waiting for room in its queue.
+        if (position_.consumed - acked_.consumed >= ack_step()) ack_now_ = true;
+    }
+}
+
+void UndeliveredBytes::set_confirmed(std::uint64_t bytes, std::uint64_t tells) noexcept {
+    position_.consumed = bytes;
     position_.tells = tells;
-    if (backlog() == 0 && std::exchange(ack_when_drained_, false)) ack_now_ = true;
+    if (bytes == position_.received && std::exchange(ack_when_drained_, false)) ack_now_ = true;
 }
 
 void UndeliveredBytes::grant(std::size_t window_max) noexcept {
     // The handlers are idle while the sender waits for credit, so the window is the bottleneck.
     if (backlog() == 0 && std::exchange(sender_blocked_, false)) window_ *= 2;
     window_ = std::max(std::min(window_, window_max), window_initial);
-    position_.limit = std::max(position_.limit, position_.consumed + window_);
+    position_.limit = std::max(position_.limit, processed_ + window_);
 }
 
 wire::LanePosition UndeliveredBytes::acknowledge() noexcept {

@@ -42,8 +42,6 @@ def tells_to_a_killed_receiver_are_counted_as_unconfirmed(c):
     unconfirmed = wait_until("the sender reports unconfirmed tells", lambda: sender.metric(UNCONFIRMED))
     c.facts.update(missing=checker.missing(stream.sent(), stream.received()), unconfirmed=unconfirmed)
     assert c.facts["missing"] > 0, "the backlog was gone before the kill"
-    # An I/O loop confirms what it has queued for the node's loop: 256 KiB, and the batch that filled the queue.
-    held = 512 // 16 if c.options.io_loops else 0
-    stream.check(checker.loss_is_reported, unconfirmed, held)
+    stream.check(checker.loss_is_reported, unconfirmed)
     assert unconfirmed < stream.sent()["queued"], "no tell was ever confirmed"
     c.check_no_alarm(failed=[receiver])

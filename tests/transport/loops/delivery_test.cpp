@@ -59,11 +59,11 @@ protected:
         start_centre(SinkOn::NodeLoop);
         connect_members();
     }
-    /// Leaves 100 confirmed tells of the first peer on its detour, with the node's loop paused.
+    /// Leaves 100 tells of the first peer on its detour, with the node's loop paused.
     void fill_detour() {
         pause_node_loop();
         peers[0].tell_many(centre, 100);
-        ASSERT_TRUE(run_until([this] { return is_all_confirmed(); }));
+        run_for(50ms);
     }
     /// Leaves 99 of them there, behind a held gate.
     void fill_and_hold_detour() {
@@ -81,8 +81,9 @@ protected:
         for (std::size_t i = 0; i < count; ++i)
             ASSERT_EQ(peers[0].tell(centre, bytes, is_reply), TellResult::Queued);
         run_for(1s);
-        EXPECT_GT(peers[0].unconfirmed_bytes(centre),
-                  count * bytes - 2 * transport::LoopSink::detour_bytes_max);
+        // The detour, and a credit window that has grown to its size.
+        EXPECT_LT(metric("transport.bytes.received"),
+                  static_cast<std::int64_t>(3 * transport::LoopSink::detour_bytes_max));
         process().resume();
         EXPECT_TRUE(arrive(centre, loop_count + count));
     }
@@ -101,23 +102,39 @@ TEST_P(Detours, WaitWhileTheSinkHoldsTheirGateAndHoldUpNoOtherPeer) {
 TEST_P(Detours, PauseTheirLaneAtTheLimit) { expect_bounded(false); }
 TEST_P(Detours, PauseTheLaneOfRepliesToo) { expect_bounded(true); }
 
-TEST_P(Detours, DeliverConfirmedTellsBeforeAShutdownCompletes) {
+TEST_P(Detours, ConfirmATellOnlyOnceTheSinkHasHadIt) {
     fill_and_hold_detour();
-    std::size_t delivered = 0;
-    centre.transport->shutdown(runtime_->monotonic_now() + 1s, [&] { delivered = centre.sink->count(); });
-    run_for(1s);
-    EXPECT_EQ(delivered, loop_count + 100);
-    EXPECT_EQ(metric("transport.tells.dropped.shutdown"), 0);
+    EXPECT_FALSE(is_all_confirmed());
+    hold.reset();
+    run_for(30ms);
+    EXPECT_TRUE(is_all_confirmed());
 }
 
-TEST_P(Detours, DeliverConfirmedTellsOfAQuarantinedPeerButNoneOfItsMessages) {
+TEST_P(Detours, LeaveUnconfirmedWhatAShutdownDrops) {
+    fill_and_hold_detour();
+    centre.transport->shutdown(runtime_->monotonic_now() + 1s, [] {});
+    run_for(1s);
+    EXPECT_EQ(centre.sink->count(), loop_count + 1);
+    EXPECT_EQ(metric("transport.tells.dropped.shutdown"), 99);
+    peers[0].transport->quarantine(centre.self(), true);
+    run_for(1s);
+    EXPECT_EQ(total("transport.tells.dropped.unconfirmed"), 99);
+}
+
+TEST_P(Detours, DeliverOnlyTheRepliesOfAQuarantinedPeer) {
     fill_and_hold_detour();
     pause_node_loop();
     peers[0].transport->send(centre.address, Heartbeat{peers[0].address, 1, 0});
+    peers[0].told[centre.address] -= 99; // the number that the sink expects next
+    ASSERT_EQ(peers[0].tell(centre, 16, true), TellResult::Queued);
     run_for(10ms);
     centre.transport->quarantine(peers[0].self(), true);
     process().resume();
-    EXPECT_TRUE(arrive(centre, loop_count + 100));
+    run_for(1s);
+    hold.reset();
+    run_for(1s);
+    EXPECT_EQ(centre.sink->count(), loop_count + 2);
+    EXPECT_EQ(metric("transport.tells.dropped.quarantined"), 99);
     EXPECT_TRUE(centre.handler.messages.empty());
     EXPECT_EQ(metric("transport.messages.dropped.quarantined"), 1);
 }

@@ -33,6 +33,7 @@ TEST(SessionFrames, HaveFixedBytes) {
     EXPECT_EQ(numbers(wire::Segment{Lane::Ordinary, true, false, 300}),
               (std::vector{66, 2, 1, 0, 251, 44, 1}));
     EXPECT_EQ(numbers(wire::Ack{Lane::Priority, {4, 3, 2, 5}}), (std::vector{67, 0, 4, 3, 2, 5}));
+    EXPECT_EQ(numbers(wire::LaneClosed{Lane::Ordinary}), (std::vector{68, 2}));
     const wire::SessionFrame with_credit = wire::Ack{Lane::Priority, {4, 3, 2, 5}, 9};
     EXPECT_EQ(numbers(with_credit), (std::vector{67, 0, 4, 3, 2, 5, 9}));
     EXPECT_TRUE(wire::parse_session_frame(session_body(with_credit)) == with_credit);
@@ -47,11 +48,11 @@ TEST(SessionFrames, RoundTripAndAreRefusedWhenTruncatedOrExtended) {
     const auto position = [&] { return wire::LanePosition{number(), number(), number(), number()}; };
     for (int round = 0; round < 200; ++round) {
         const Lane lane = wire::all_lanes[random() % 3];
-        const std::array<wire::SessionFrame, 4> frames{
+        const std::array<wire::SessionFrame, 5> frames{
             wire::Resume{{}, number(), number()},
             wire::Resumed{true, number(), {{position(), position(), position()}}},
             wire::Segment{lane, false, true, static_cast<std::uint32_t>(number() % wire::segment_bytes_max)},
-            wire::Ack{lane, position()}};
+            wire::Ack{lane, position()}, wire::LaneClosed{lane}};
         for (const wire::SessionFrame& frame : frames) {
             std::vector<std::byte> body = session_body(frame);
             ASSERT_TRUE(wire::parse_session_frame(body) == frame);

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "drain.hpp"
+
+#include "base/setting_limits.hpp"
+#include "wire/service_path.hpp"
+#include <string>
+#include <utility>
+
+namespace muster {
+namespace {
+
+/// A Responder ends on any thread and without notice, which keeps a reply cheap.
+constexpr std::chrono::milliseconds drain_poll_interval{2};
+
+/// Keeps a token until its ask has ended, in whichever way.
+class TokenAsker final : public detail::Completable<result<Answer>> {
+public:
+    explicit TokenAsker(mail::Token token) noexcept : token_(std::move(token)) {}
+    void complete(result<Answer> /*answer*/) override {
+        if (!is_over_.exchange(true)) token_.reset();
+    }
+    bool is_over() const noexcept override { return is_over_; }
+
+private:
+    mail::Token token_;
+    std::atomic<bool> is_over_{false};
+};
+
+} // namespace
+
+void Drain::start(UniqueFunction<void()> done) {
+    if (is_over_) return;
+    done_ = std::move(done);
+    begin_round();
+}
+
+mail::Token Drain::token_for(Step step) {
+    return mail::make_token([gate = port_.node.gate, weak = weak_from_this(), step] {
+        gate->pass([&](net::Runtime& runtime) {
+            runtime.post([weak, step] {
+                if (const auto self = weak.lock(); self && !self->is_over_) ((*self).*step)();
+            });
+        });
+    });
+}
+
+void Drain::begin_round() {
+    LoopMessaging& loop = *port_.loops.front();
+    closed_before_round_ = port_.responders.closed() + port_.mailbox_pauses.closed();
+    if (opened() != closed_before_round_) {
+        rounds_left_ = rounds;
+        return loop.call_after(drain_poll_interval, [token = token_for(&Drain::begin_round)] {}).detach();
+    }
+
+    const mail::Token handled = token_for(&Drain::pass_own_tells);
+    messaging_.drain_workers([handled] {});
+    loop.inbox()->from_loop().add(nullptr, handled);
+    pass_executors(handled, MailboxList::walk_start);
+}
+
+/// One step of the walk per loop iteration.
+void Drain::pass_executors(const mail::Token& token, std::size_t position) {
+    for (const auto& mailbox : port_.handlers.lock()->mailboxes_on_executors.step(position))
+        mailbox->keep_while_busy(token);
+    if (position == 0) return;
+    runtime_.schedule(runtime_.monotonic_now(), [weak = weak_from_this(), token, position] {
+        if (const auto self = weak.lock(); self && !self->is_over_) self->pass_executors(token, position);
+    });
+}
+
+/// The transport carries no token, but an ask to this node waits behind the tells to it.
+void Drain::pass_own_tells() {
+    const UniqueAddress self = port_.node.transport->self();
+    if (port_.node.transport->traffic(self.address()).waiting_bytes == 0) return end_round();
+    messaging_.ask(ActorAddress::of(self.address(), version_path).value(), {}, setting_duration_max,
+                   std::make_shared<TokenAsker>(token_for(&Drain::end_round)), Messaging::Send::WhenRoom);
+}
+
+void Drain::end_round() {
+    rounds_left_ = opened() == closed_before_round_ ? rounds_left_ - 1 : rounds;
+    if (rounds_left_ != 0) return begin_round();
+    is_over_ = true;
+    std::exchange(done_, {})();
+}
+
+std::size_t Drain::unfinished_tells() const {
+    const std::shared_ptr<const NodeHandlers> handlers = port_.handlers.lock();
+    std::size_t tells = 0;
+    for (const MailboxList* const list : {&handlers->mailboxes_on_loops, &handlers->mailboxes_on_executors})
+        for (std::size_t position = MailboxList::walk_start; position != 0;)
+            for (const auto& mailbox : list->step(position)) tells += mailbox->unfinished();
+    return tells;
+}
+
+void Drain::stop() {
+    if (std::exchange(is_over_, true)) return;
+    done_ = {};
+    const std::size_t tells = unfinished_tells();
+    const std::uint64_t responders = port_.responders.still_open();
+    if (tells == 0 && responders == 0) return;
+
+    runtime_.metrics().counter("node.drain.unfinished.tells").add(tells);
+    runtime_.metrics().counter("node.drain.unfinished.responders").add(responders);
+    runtime_.log().warning("node.drain.incomplete", {},
+                           {{"tells", std::to_string(tells)},
+                            {"responders", std::to_string(responders)},
+                            {"advice", "the node stops sending before this work is done; the shutdown phase "
+                                       "before-actor-system-terminate limits the wait"}});
+}
+
+} // namespace muster

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Drain: waits for the work that a node has accepted, before its transport closes (workers.md, The drain).
+///
+/// A *round* passes a token through every busy mailbox and Outlet, and then through the node's tells to
+/// itself. It waits for what was queued at its start, so a handler that keeps telling itself cannot prolong
+/// it. Each further round follows the work one local tell further. The rounds begin again after a Responder
+/// was open or a waiting reply had paused a mailbox, because no token waits for those.
+#include "messaging.hpp"
+
+namespace muster {
+
+/// The node's loop. It has no deadline: its owner ends it with stop().
+class Drain : public std::enable_shared_from_this<Drain> {
+public:
+    static constexpr int rounds = 8;
+
+    /// Both must outlive it.
+    Drain(net::Runtime& runtime, const Messaging& messaging) noexcept
+        : runtime_(runtime), messaging_(messaging), port_(*messaging.port()) {}
+
+    /// Does nothing after stop().
+    void start(UniqueFunction<void()> done);
+    /// Unless the drain has completed, counts and logs the work that is left.
+    void stop();
+
+private:
+    using Step = void (Drain::*)();
+
+    void begin_round();
+    void pass_executors(const mail::Token& token, std::size_t position);
+    void pass_own_tells();
+    void end_round();
+    /// Its release, on any thread, leads to `step` on the node's loop.
+    mail::Token token_for(Step step);
+    std::uint64_t opened() const noexcept {
+        return port_.responders.opened() + port_.mailbox_pauses.opened();
+    }
+    std::size_t unfinished_tells() const;
+
+    net::Runtime& runtime_;
+    const Messaging& messaging_;
+    const Delivery::Port& port_;
+    UniqueFunction<void()> done_;
+    int rounds_left_ = rounds;
+    std::uint64_t closed_before_round_ = 0; ///< Responders and pauses
+    bool is_over_ = false;
+};
+
+} // namespace muster

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// MailboxList: finds a Dispatcher's mailboxes again when its node ends.
+#include "mailbox/mailbox.hpp"
+#include <algorithm>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+namespace muster {
+
+/// It owns no mailbox, and forgets those that are gone whenever it has doubled. Thread-safe.
+class MailboxList {
+public:
+    /// Where a walk begins. It runs backwards, so that forgetting may repeat a mailbox but skips none.
+    static constexpr std::size_t walk_start = SIZE_MAX;
+
+    void add(std::weak_ptr<mail::Mailbox> mailbox) {
+        const std::scoped_lock lock{mutex_};
+        if (mailboxes_.size() >= 2 * size_after_forgetting_) {
+            std::erase_if(mailboxes_, [](const auto& one) { return one.expired(); });
+            size_after_forgetting_ = mailboxes_.size();
+        }
+        mailboxes_.push_back(std::move(mailbox));
+    }
+
+    /// The next mailboxes of a walk, at most step_max. `position` is 0 after the last step.
+    std::vector<std::shared_ptr<mail::Mailbox>> step(std::size_t& position) const {
+        std::vector<std::shared_ptr<mail::Mailbox>> found;
+        const std::scoped_lock lock{mutex_};
+        const std::size_t end = std::min(position, mailboxes_.size());
+        position = end - std::min(end, step_max);
+        for (std::size_t i = position; i < end; ++i)
+            if (auto mailbox = mailboxes_[i].lock()) found.push_back(std::move(mailbox));
+        return found;
+    }
+
+private:
+    static constexpr std::size_t step_max = 1024;
+
+    mutable std::mutex mutex_;
+    std::vector<std::weak_ptr<mail::Mailbox>> mailboxes_;
+    std::size_t size_after_forgetting_ = 0;
+};
+
+} // namespace muster

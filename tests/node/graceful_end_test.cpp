@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The order of a graceful end: stop taking work, finish what was accepted, flush, close.
+#include "node/messaging/drain.hpp"
+#include "node_pair.hpp"
+
+namespace muster::test {
+namespace {
+
+/// Node 1 leaves. The parameter is the number of I/O loops.
+class GracefulEnd : public NodePair, public testing::WithParamInterface<std::size_t> {
+public:
+    void start_nodes(const Configure& more = {}) {
+        const auto configure = [&](RemoteAdapterConfig& config) {
+            config.daemon.workers = 2;
+            config.transport.io_loops = GetParam();
+            if (more) more(config);
+        };
+        start(configure, 3);
+    }
+    ActorAddress actor(std::size_t at, std::string_view name) const {
+        return ActorAddress::of(world.address_of(at), name).value();
+    }
+    MailboxOptions on_executor() const { return {.executor = context->get_executor()}; }
+    template <class... Arguments>
+    void serve(std::size_t at, Arguments... arguments) {
+        handlers.push_back(node(at).receive(std::move(arguments)...).value());
+    }
+    void keep_responders() {
+        serve(1, path, [this](const Delivery& ask) { responders.push_back(ask.responder()); });
+    }
+    /// Returns a second later, when an idle node would long have stopped.
+    void begin_leave() {
+        world.network.run_for(100ms);
+        node(1).leave();
+        world.network.run_for(1s);
+        ASSERT_EQ(node(0).snapshot().members().size(), 2U);
+    }
+    bool stops_within(Duration limit) {
+        world.network.run_for(limit);
+        return world[1].stopped.has_value();
+    }
+    void expect_clean_stop() {
+        EXPECT_TRUE(stops_within(100ms));
+        EXPECT_EQ(world[1].log->count("node.drain.incomplete"), 0U);
+        EXPECT_EQ(world[1].log->count("node.shutdown.phase_timeout"), 0U);
+    }
+    static void echo(const Delivery& ask) { ask.reply(text("done")); }
+
+    std::vector<Responder> responders;
+    std::vector<Registration> handlers;
+};
+INSTANTIATE_TEST_SUITE_P(IoLoops, GracefulEnd, testing::Values(0, 2));
+
+TEST_P(GracefulEnd, WaitsForRespondersAndStillReceivesReplies) {
+    start_nodes();
+    keep_responders();
+    serve(2, path, echo);
+    ask(0, 1, 10);
+    begin_leave();
+    node(1).async_ask(worker(2), text("?"), 1s, [this](const result<Answer>& reply) {
+        ASSERT_TRUE(reply) << reply.error().message();
+        for (Responder& responder : responders) responder.reply(text("done"));
+    });
+    expect_clean_stop();
+    EXPECT_EQ(asks.succeeded, 10U) << asks.last_error;
+}
+
+TEST_P(GracefulEnd, WaitsForOneBusyExecutorMailboxAmongThousands) {
+    start_nodes();
+    serve(1, path, echo, on_executor());
+    for (int i = 0; i < 3000; ++i) serve(1, "/user/idle" + std::to_string(i), echo, on_executor());
+    ask(0, 1, 10);
+    begin_leave();
+    poll();
+    expect_clean_stop();
+    EXPECT_EQ(asks.succeeded, 10U) << asks.last_error;
+}
+
+TEST_P(GracefulEnd, WaitsForTheAsksBehindAReplyThatWaitsForRoom) {
+    start_nodes(small_queues);
+    const std::string large(100 * kib, 'x');
+    serve(
+        1, path, [&large](const Delivery& ask) { ask.reply(text(large)); }, on_executor());
+    ask(0, 1, 100);
+    begin_leave();
+    for (int i = 0; i < 200; ++i) {
+        poll();
+        world.network.run_for(10ms);
+    }
+    expect_clean_stop();
+    EXPECT_EQ(asks.succeeded, 100U) << asks.last_error;
+}
+
+TEST_P(GracefulEnd, FollowsWorkThroughLocalTells) {
+    start_nodes();
+    int arrived = 0;
+    serve(2, path, [&arrived](const Delivery&) { ++arrived; });
+    const auto pass_to = [this](const ActorAddress& next, net::Runtime* loop) {
+        return [this, next, loop](const Delivery&) {
+            if (loop != nullptr) dynamic_cast<sim::Runtime&>(*loop).spend(1ms);
+            EXPECT_EQ(node(1).tell(next, {}), TellResult::Queued);
+        };
+    };
+    serve(1, path, pass_to(actor(1, "/user/plain"), nullptr), on_executor());
+    serve(1, "/user/plain", pass_to(actor(1, "/user/first"), world[1].runtime));
+    serve(1, "/user/first", pass_to(actor(1, "/user/last"), node(1).workers()[0]), on_worker(0));
+    serve(1, "/user/last", pass_to(worker(2), nullptr), on_executor());
+    tell(0, 1, 500);
+    begin_leave();
+    poll();
+    world.network.run_for(2s);
+    for (int i = 0; i < Drain::rounds; ++i) {
+        poll();
+        world.network.run_for(10ms);
+    }
+    expect_clean_stop();
+    EXPECT_EQ(arrived, 500);
+}
+
+TEST_P(GracefulEnd, PassesOnEveryTellThatItConfirmsAndLeavesTheRestToTheSender) {
+    constexpr std::int64_t backlog = 6000;
+    start_nodes();
+    std::int64_t handled = 0;
+    std::int64_t arrived = 0;
+    serve(2, path, [&arrived](const Delivery&) { ++arrived; });
+    serve(1, path, [&](const Delivery&) {
+        ++handled;
+        world[1].runtime->spend(1ms);
+        static_cast<void>(node(1).tell(worker(2), {}));
+    });
+    tell(0, 1, backlog);
+    begin_leave();
+    expect_clean_stop();
+    world.network.run_for(10s);
+    EXPECT_EQ(arrived, handled);
+    const std::int64_t confirmed = backlog - metric(0, "transport.tells.dropped.unconfirmed");
+    EXPECT_LE(confirmed, handled);
+    EXPECT_GT(confirmed, handled - 16) << "tells are confirmed in batches of at most 16";
+}
+
+TEST_P(GracefulEnd, TakesNoNewTellWhileItWaits) {
+    start_nodes();
+    keep_responders();
+    serve(
+        1, "/user/late", [](const Delivery&) { ADD_FAILURE(); }, on_worker());
+    ask(0, 1);
+    begin_leave();
+    ASSERT_EQ(node(0).tell(actor(1, "/user/late"), {}), TellResult::Queued);
+    EXPECT_FALSE(stops_within(1s));
+    responders.clear();
+    expect_clean_stop();
+    world.network.run_for(10s);
+    EXPECT_EQ(metric(0, "transport.tells.dropped.unconfirmed"), 1);
+}
+
+TEST_P(GracefulEnd, CountsAndLogsWhatIsLeftAtItsTimeout) {
+    start_nodes([](RemoteAdapterConfig& config) {
+        config.daemon.shutdown_phase(ShutdownPhase::BeforeActorSystemTerminate).timeout = 2s;
+    });
+    keep_responders();
+    serve(1, "/user/stuck", echo, on_executor());
+    for (int i = 0; i < 7; ++i) ASSERT_EQ(node(0).tell(actor(1, "/user/stuck"), {}), TellResult::Queued);
+    begin_leave();
+    ask(1, 1, 3);
+    EXPECT_TRUE(stops_within(1500ms));
+    EXPECT_EQ(metric(1, "node.drain.unfinished.tells"), 7);
+    EXPECT_EQ(metric(1, "node.drain.unfinished.responders"), 3);
+    EXPECT_EQ(world[1].log->count("node.drain.incomplete"), 1U);
+}
+
+TEST_P(GracefulEnd, DoesNotDelayAnIdleNodeWhoseExecutorDoesNotRun) {
+    start_nodes();
+    serve(1, path, echo, on_executor());
+    std::vector<Instant> times;
+    for (const ShutdownPhase phase : {ShutdownPhase::ClusterShutdown, ShutdownPhase::ActorSystemTerminate})
+        node(1).add_shutdown_task(phase, "clock", [&](UniqueFunction<void()> done) {
+            times.push_back(world[1].runtime->monotonic_now());
+            done();
+        });
+    begin_leave();
+    ASSERT_EQ(times.size(), 2U);
+    EXPECT_LT(times[1] - times[0], 1ms);
+}
+
+TEST_P(GracefulEnd, IsNotForANodeThatWasDowned) {
+    start_nodes();
+    keep_responders();
+    ask(0, 1);
+    world.network.run_for(100ms);
+    node(0).down(world.address_of(1));
+    ASSERT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }));
+    EXPECT_EQ(world[1].log->count("node.shutdown.phase_timeout"), 0U);
+}
+
+TEST_P(GracefulEnd, OfNodesThatTellEachOtherDoesNotWaitForTheOthersConfirmation) {
+    start_nodes();
+    for (const std::size_t at : {1U, 2U})
+        serve(at, path, [this](const Delivery& ask) { responders.push_back(ask.responder()); });
+    ask(0, 1);
+    ask(0, 2);
+    world.network.run_for(100ms);
+    node(1).leave();
+    node(2).leave();
+    ASSERT_TRUE(world.run_until([&] { return node(0).snapshot().members().size() == 1; }));
+    world.network.run_for(1s);
+    tell(1, 2, 5);
+    tell(2, 1, 5);
+    world.network.run_for(100ms);
+    responders.clear();
+    EXPECT_TRUE(stops_within(500ms));
+    EXPECT_TRUE(world[2].stopped.has_value());
+    for (const std::size_t at : {1U, 2U}) EXPECT_EQ(metric(at, "transport.tells.dropped.unconfirmed"), 5);
+}
+
+} // namespace
+} // namespace muster::test
