@@ -2,6 +2,7 @@
 // What moving shards costs, with one process per node. Prints one JSON line.
 //
 //     entity_moves mode=rolling rate=100000     five hosts are replaced in turn, while a client sends tells
+//     entity_moves mode=rolling keys=1000000    to that many entities, which all exist before it begins
 //     entity_moves mode=kill                    SIGKILL of the oldest of three hosts, with fast failover
 //     entity_moves mode=freeze                  SIGSTOP of it; stable_after_ms=20000
 //     entity_moves mode=crash                   SIGKILL over TCP; both take hosts=3 and failover_after_ms=0
@@ -19,7 +20,8 @@ using bench::Slot;
 
 constexpr std::string_view program = "entity_moves";
 constexpr std::size_t default_shards = 100;
-constexpr std::size_t keys = 10'000;
+/// Enough to find a key of every shard.
+constexpr std::size_t probed_keys = 10'000;
 
 /// Shared with the client process.
 struct Client {
@@ -35,7 +37,7 @@ std::vector<Slot*> start_hosts(EntityCluster& cluster, std::size_t count) {
 }
 
 /// Delays count from the scheduled time, so a sender that is held up hides no pause.
-void send_tells(const Entities& entities, Client& client, double rate) {
+void send_tells(const Entities& entities, Client& client, double rate, std::uint64_t keys) {
     bench::NumberedPath key{"key-"};
     const double start = seconds_now();
     for (std::uint64_t i = 0; !client.must_stop; client.sent = ++i) {
@@ -60,10 +62,11 @@ double take_delay_ms(const EntityCluster& cluster) {
     return longest * 1e3;
 }
 
-void measure_rolling_restart(EntityCluster& cluster, double rate) {
+void measure_rolling_restart(EntityCluster& cluster, double rate, std::uint64_t keys) {
     const auto hosts = start_hosts(cluster, 5);
     auto& client = bench::shared_by_all<Client>(program);
-    cluster.start_client([&](const Entities& entities) { send_tells(entities, client, rate); });
+    cluster.start_client([&](const Entities& entities) { send_tells(entities, client, rate, keys); });
+    cluster.wait_for([&] { return client.sent >= keys; });
     std::this_thread::sleep_for(500ms);
     take_delay_ms(cluster);
     std::this_thread::sleep_for(1s);
@@ -82,15 +85,15 @@ void measure_rolling_restart(EntityCluster& cluster, double rate) {
     };
     cluster.wait_for(
         [&, deadline = seconds_now() + 5] { return missing() == 0 || seconds_now() > deadline; });
-    fmt::print(R"({{"n":{},"lost":{},"delay_ms_max":{:.1f},"calm_delay_ms_max":{:.1f}}})"
+    fmt::print(R"({{"keys":{},"n":{},"lost":{},"delay_ms_max":{:.1f},"calm_delay_ms_max":{:.1f}}})"
                "\n",
-               client.sent.load(), missing(), take_delay_ms(cluster), calm_ms);
+               keys, client.sent.load(), missing(), take_delay_ms(cluster), calm_ms);
 }
 
 /// Asks every shard every 20 ms, which is the resolution of the result.
 void probe_shards(const Entities& entities, Client& client) {
     std::array<std::string, default_shards> key_of;
-    for (std::size_t i = 0; i < keys; ++i)
+    for (std::size_t i = 0; i < probed_keys; ++i)
         key_of[entities.group().shard_of(std::to_string(i))] = std::to_string(i);
     for (;; usleep(20'000))
         for (std::size_t shard = 0; shard < default_shards; ++shard)
@@ -141,11 +144,13 @@ int main(int argc, char** argv) {
     const auto backend = parse_backend(options.text("backend", "auto"));
     const long shards = mode == "shards" ? options.number("shards", 1000) : long{default_shards};
     const long rate = options.number("rate", 100'000);
+    const long keys = options.number("keys", 1'000'000);
     const long hosts = options.number("hosts", 3);
     if (hosts < 3 || hosts > 50) bench::fail(program, "hosts: use 3 to 50");
     if (!backend) bench::fail(program, "backend: use auto, uring or epoll");
     if (shards < 100 || shards > long{ShardGroup::count_max})
         bench::fail(program, "shards: use 100 to 65536");
+    if (keys < 1) bench::fail(program, "keys: use 1 or more");
     if (rate < 1) bench::fail(program, "rate: use 1 or more");
 
     RemoteAdapterConfig config;
@@ -162,7 +167,7 @@ int main(int argc, char** argv) {
     EntityCluster cluster{program, *backend, config, static_cast<std::size_t>(shards),
                           is_failover ? ShardPlacement::Balanced : ShardPlacement::Spread};
     if (mode == "rolling")
-        measure_rolling_restart(cluster, static_cast<double>(rate));
+        measure_rolling_restart(cluster, static_cast<double>(rate), static_cast<std::uint64_t>(keys));
     else if (is_failover)
         measure_failover(cluster, static_cast<std::size_t>(hosts), mode == "freeze" ? SIGSTOP : SIGKILL,
                          resolver.stable_after, 1ms * options.number("calm_ms", 0));

@@ -45,7 +45,8 @@ def _commands(method: Method) -> dict[str, list[str]]:
         "timers": [costs, "mode=timers", f"count={many}"],
         "suspended-few": [costs, "mode=suspended", f"count={many // 100}"],
         "suspended": [costs, "mode=suspended", f"count={many // 10}"],
-        "rolling": [moves, "mode=rolling", f"rate={1000 if method.quick else 100_000}"],
+        "rolling": [moves, "mode=rolling", f"rate={1000 if method.quick else 100_000}",
+                    f"keys={500 if method.quick else many}"],
         "killed": [moves, "mode=kill"],
         **{f"{verdict}-{mode}-{hosts}": failover(verdict, mode, hosts)
            for verdict in _FAILOVER_AFTER_MS for mode in SIGNALS for hosts in HOSTS

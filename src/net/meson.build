@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-muster_net_lib = static_library('muster_net',
-  files('asio/epoll_loop.cpp', 'asio/hosted_loop.cpp', 'asio/listener.cpp', 'asio/runtime.cpp', 'asio/stream.cpp',
+muster_net_sources = files(
+        'asio/epoll_loop.cpp', 'asio/hosted_loop.cpp', 'asio/listener.cpp', 'asio/runtime.cpp', 'asio/stream.cpp',
         'asio/worker_loops.cpp', 'port_wait.cpp', 'runtime_owner.cpp',
         'asio/epoll_owned_loop.cpp', 'asio/stream_transfer.cpp', 'detached_socket.cpp', 'owned_loop.cpp', 'owned_loops.cpp',
         'congestion.cpp', 'descriptor_table.cpp', 'endpoint.cpp', 'loop_context.cpp', 'loop_loan.cpp', 'resolver.cpp', 'runtime.cpp', 'notifier.cpp',
         'send_slice.cpp', 'socket_directory.cpp', 'task_group.cpp', 'runtime_gate.cpp', 'timer_heap.cpp', 'turn_queue.cpp', 'unix_socket.cpp', 'waiter.cpp',
-        'loop_meter.cpp', 'reusable_task.cpp'),
-  include_directories: includes, cpp_args: layer_args, dependencies: [pch['layers'], muster_base], pic: true, override_options: layer_options)
+        'loop_meter.cpp', 'reusable_task.cpp', 'application_calls.cpp')
+# A unit's size must not divide the number of files (src/meson.build).
+net_options = layer_options + (muster_net_sources.length() % 32 == 0 ? ['unity_size=33'] : [])
+muster_net_lib = static_library('muster_net', muster_net_sources,
+  include_directories: includes, cpp_args: layer_args, dependencies: [pch['layers'], muster_base], pic: true, override_options: net_options)
 muster_net = declare_dependency(link_with: muster_net_lib, include_directories: includes, dependencies: [muster_base])

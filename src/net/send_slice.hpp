@@ -46,6 +46,10 @@ public:
     void on_resume(Ticket ticket) noexcept;
     /// Whether the loop should turn to its timers and sockets now.
     bool ends_iteration() const noexcept { return ends_iteration_; }
+    /// The loop that this thread is running, or null.
+    const LoopContext* loop() const noexcept { return loop_; }
+    /// Differs between any two iterations on this thread.
+    std::uint64_t number() const noexcept { return number_; }
 
 private:
     /// Reading the clock costs as much as a small tell, so later sends read it this rarely.

@@ -144,7 +144,7 @@ void Daemon::deliver_publications() {
     while (publications_.size() > publications_held_) {
         auto next = std::move(publications_.front());
         publications_.pop_front();
-        metadata_->before_published();
+        metadata_->before_published(*next.state);
         bus_.publish(next.state, std::move(next.events));
         metadata_->on_published(std::move(next.state), monitored_);
     }

@@ -2,6 +2,7 @@
 #include <muster/node/event_bus.hpp>
 
 #include "base/fork.hpp"
+#include "net/application_calls.hpp"
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -254,6 +255,7 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     template <class Callback>
     void guarded(Callback&& callback) {
         try {
+            net::note_application_call();
             callback();
         } catch (...) {
             ++counters.failures;

@@ -34,6 +34,12 @@ static_assert(acknowledge_after < stall_after_min && stall_after_min <= stall_af
 
 // --- moves
 
+/// Few shards pause at once, so that each pauses briefly.
+inline constexpr std::size_t moves_at_once = 8;
+/// Fewer do if they have more keys than this together, or if more bytes of their states would wait for one
+/// target.
+inline constexpr std::size_t paused_keys = 8192;
+inline constexpr std::size_t paused_bytes = std::size_t{2} << 20;
 inline constexpr std::chrono::milliseconds hail_timeout{500};
 /// Without an acknowledged byte.
 inline constexpr std::chrono::seconds offer_timeout{1};
@@ -44,6 +50,7 @@ inline constexpr std::chrono::seconds suggestion_timeout{30};
 /// A sender that misses the farewell learns the routes from the heirs. Only its asks may fail.
 inline constexpr std::chrono::seconds farewell_timeout{2};
 
+static_assert(2 * channel_window_bytes <= paused_bytes, "the paused states keep the channel busy");
 static_assert(2 * watch_interval + acknowledge_after < hail_timeout && hail_timeout <= offer_timeout,
               "a stall of this node alone aborts no move");
 static_assert(hail_timeout + offer_timeout < suggestion_timeout,

@@ -2,6 +2,7 @@
 #include "subscribers.hpp"
 
 #include "base/what_of.hpp"
+#include "net/application_calls.hpp"
 #include "paths.hpp"
 #include <muster/ensure.hpp>
 #include <muster/sharding/topics.hpp>
@@ -160,6 +161,7 @@ void Subscribers::call_handlers(const Some& subscribers, CallGate& calls, const 
     for (const auto& subscriber : subscribers) {
         if (has_stopped_ || subscriber->has_ended.load(std::memory_order_acquire)) continue;
         try {
+            net::note_application_call();
             subscriber->handler(message);
         } catch (...) {
             services_.count("sharding.topics.subscriber_failed");

@@ -138,6 +138,8 @@ TEST_F(AsksTest, AMillionQuestionsThatNobodyAnswersHaveALimitAndAllEnd) {
     }
     EXPECT_EQ(waiting.size(), Asks::asks_max);
     EXPECT_EQ(metrics.value("node.asks.refused"), static_cast<std::int64_t>(refused));
+    for (std::size_t batch = 1; batch < Asks::asks_max / Asks::failures_per_call_max; ++batch)
+        ASSERT_EQ(asks.expire(now + 1s), now + 1s);
     EXPECT_FALSE(asks.expire(now + 1s));
     for (const auto& asker : waiting) ASSERT_TRUE(asker->failed_with(Errc::timed_out));
     EXPECT_EQ(asks.waiting(), 0U);
@@ -215,7 +217,8 @@ TEST_F(AsksTest, NodesThatNeverReplyLeaveAShareForTheOthers) {
             few.answer(healthy.added->number, answer_of(peer));
             ASSERT_TRUE(healthy.asker->first->has_value());
         }
-        few.expire(now += 1s);
+        now += 1s;
+        while (few.expire(now) == now) continue;
     }
 }
 

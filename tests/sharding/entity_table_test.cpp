@@ -16,7 +16,9 @@ struct StoredText final : Entity {
 };
 
 std::string unload_all(EntityTable& table) {
-    return table.unload([](std::string_view, const std::string& why) { ADD_FAILURE() << why; });
+    while (EntityTable::Slot* const slot = table.next_to_unload())
+        table.unload(*slot, [](std::string_view, const std::string& why) { ADD_FAILURE() << why; });
+    return table.take_unloaded();
 }
 
 TEST(EntityTable, AgreesWithAMapThroughChurnAndMoves) {

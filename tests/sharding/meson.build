@@ -36,6 +36,10 @@ test('durable-queue', executable('muster-durable-queue-tests',
           'actors/queue/store_alarms_test.cpp', 'actors/queue/bank_scenario_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
   protocol: 'gtest', suite: 'sharding', timeout: 300, priority: 10)
+test('time-budgets', executable('muster-time-budget-tests',
+    files('large_moves_test.cpp', '../node/many_callbacks_test.cpp'),
+    kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
+  protocol: 'gtest', suite: 'sharding', timeout: 300)
 refused = find_program('../wire/refused/run')
 refused_args = ['-std=c++20', '-I' + meson.project_source_root() / 'include']
 test('actors-refused', refused, args: [files('actors/refused.cpp'), cpp.cmd_array(), refused_args], timeout: 300)

@@ -2,6 +2,7 @@
 #pragma once
 /// Callbacks of the application, which may throw.
 #include "base/what_of.hpp"
+#include "net/application_calls.hpp"
 #include "net/runtime_gate.hpp"
 #include <exception>
 #include <memory>
@@ -22,6 +23,7 @@ template <class Callback>
 auto guarded(std::shared_ptr<RuntimeGate> gate, Callback callback) {
     return [gate = std::move(gate), callback = std::move(callback)](auto&&... told) mutable {
         try {
+            net::note_application_call();
             callback(std::forward<decltype(told)>(told)...);
         } catch (...) {
             note_thrown(*gate, std::current_exception());

@@ -2,7 +2,9 @@
 #include "asks.hpp"
 
 #include "base/actor_access.hpp"
+#include "net/application_calls.hpp"
 #include <algorithm>
+#include <limits>
 #include <string>
 
 namespace muster {
@@ -186,11 +188,11 @@ void Asks::answer(std::uint64_t number, const ReceivedTell& tell, From from,
         }
     }
     if (!ended || ended->asker->is_over()) return unexpected_.add();
+    net::note_application_call();
     ended->asker->complete_at_once(read(ended->to, tell));
 }
 
 void Asks::end_of(const UniqueAddress& node, bool has_successor, End end) {
-    std::vector<Question> ended;
     {
         const std::scoped_lock lock{mutex_};
         for (Slot& slot : slots_) {
@@ -198,29 +200,50 @@ void Asks::end_of(const UniqueAddress& node, bool has_successor, End end) {
             Question& question = *slot.question;
             if (question.uid ? *question.uid != node.uid() : has_successor) continue;
             if (question.kind == Kind::Movable && end == End::Left) question.has_outlasted_leave = true;
-            if (!question.has_outlasted_leave || end == End::Failed) ended.push_back(release(slot));
+            if (!question.has_outlasted_leave || end == End::Failed) unreported_.push_back(release(slot));
         }
     }
-    for (const Question& question : ended) question.asker->complete(peer_ended(question.to));
+    report_ended_peers(failures_per_call_max);
+}
+
+void Asks::report_ended_peers(std::size_t count_max) {
+    std::vector<Question> ended;
+    {
+        const std::scoped_lock lock{mutex_};
+        for (; !unreported_.empty() && ended.size() < count_max; unreported_.pop_front())
+            ended.push_back(std::move(unreported_.front()));
+    }
+    for (const Question& question : ended) {
+        net::note_application_call();
+        question.asker->complete(peer_ended(question.to));
+    }
+}
+
+bool Asks::has_unreported_failures() const {
+    const std::scoped_lock lock{mutex_};
+    return !unreported_.empty();
 }
 
 std::optional<Instant> Asks::expire(Instant now) {
+    report_ended_peers(failures_per_call_max);
     std::vector<Question> ended;
     std::optional<Instant> next;
     {
         const std::scoped_lock lock{mutex_};
-        while (!due_.empty()) {
+        while (!due_.empty() && ended.size() < failures_per_call_max) {
             Slot* const slot = find(due_.front().number);
             if (slot && due_.front().when > now) break;
             if (slot) ended.push_back(release(*slot));
             std::pop_heap(due_.begin(), due_.end());
             due_.pop_back();
         }
-        if (!due_.empty()) next = due_.front().when;
+        if (!due_.empty()) next = std::max(due_.front().when, now);
+        if (!unreported_.empty()) next = now;
         armed_ = next.value_or(Instant::max());
     }
     for (const Question& question : ended) {
         if (!question.asker->is_over()) timed_out_.add();
+        net::note_application_call();
         question.asker->complete(
             Error{Errc::timed_out, question.to.to_string(), "no reply arrived before the timeout", {}});
     }
@@ -236,6 +259,7 @@ void Asks::close() {
             if (slot.question) ended.push_back(release(slot));
         due_.clear();
     }
+    report_ended_peers(std::numeric_limits<std::size_t>::max());
     for (const Question& question : ended) question.asker->complete(this_node_stopped(question.to));
 }
 

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <muster/actor_address.hpp>
@@ -33,6 +34,8 @@ public:
     /// Pending asks to one node; a further one fails at once. The table has as many places again for the
     /// shares of other nodes.
     static constexpr std::size_t asks_max = 65'536;
+    /// Of end_of() and expire(). Each failure posts a completion, which runs ahead of the loop's later reads.
+    static constexpr std::size_t failures_per_call_max = 64;
 
     /// Numbers are below it.
     static constexpr std::uint64_t number_limit = std::uint64_t{1} << 53U;
@@ -82,6 +85,8 @@ public:
     /// Nobody will answer there any more. `has_successor`: another incarnation lives at the address, so a
     /// question to whoever lives there goes on.
     void end_of(const UniqueAddress& node, bool has_successor, End end = End::Failed);
+    /// Whether end_of() has left some of its failures to expire().
+    bool has_unreported_failures() const;
     /// Ends the questions whose time is up. When to call it again: nothing while none waits.
     std::optional<Instant> expire(Instant now);
     /// Ends all questions; further ones fail.
@@ -120,6 +125,8 @@ private:
     Question release(Slot& slot, bool needs_target = true) noexcept;
     void forget_answered();
 
+    void report_ended_peers(std::size_t count_max);
+
     Counter& asked_;
     Counter& timed_out_;
     Counter& refused_;
@@ -132,7 +139,8 @@ private:
     /// Pending asks by the node that was asked. Kept only while the table is crowded, so that a usual ask
     /// costs no look-up.
     std::optional<PartyHoldings<const detail::ActorNode*>> by_node_;
-    std::vector<Due> due_; ///< a heap; those answered meanwhile are passed over
+    std::vector<Due> due_;            ///< a heap; those answered meanwhile are passed over
+    std::deque<Question> unreported_; ///< their peer has ended, and their askers do not know yet
     /// The last replier, and an address on its node: replies come in batches.
     UniqueAddress replier_;
     ActorAddress at_replier_;

@@ -2,6 +2,7 @@
 #include "handler_lookup.hpp"
 
 #include "actor_watches.hpp"
+#include "net/application_calls.hpp"
 #include "via_path.hpp"
 #include <algorithm>
 #include <array>
@@ -49,6 +50,7 @@ void HandlerLookup::give_to_sink(RemoteMessageSink& sink, std::span<const Receiv
                                  BatchFailures& failures) const {
     const auto give = [&](std::span<const ReceivedTell> some) {
         try {
+            net::note_application_call();
             sink.deliver_batch(some);
         } catch (...) {
             failures.note(some.front().target_path);

@@ -4,6 +4,7 @@
 #include "base/setting_limits.hpp"
 #include "base/what_of.hpp"
 #include "forwarding.hpp"
+#include "net/application_calls.hpp"
 #include "outlet.hpp"
 #include <cstring>
 #include <utility>
@@ -71,6 +72,7 @@ bool HandlerMailbox::handle(const ReceivedTell& tell, const mail::Origin& origin
     Delivery::Port* const port = origin.port.get();
     const Delivery delivery{tell, port ? port->own_path(tell.target_path) : tell.target_path, port, &call};
     try {
+        net::note_application_call();
         handler_(delivery);
     } catch (...) {
         if (!port) return true;

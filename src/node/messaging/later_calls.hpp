@@ -12,7 +12,6 @@
 #include <muster/time.hpp>
 #include <optional>
 #include <utility>
-#include <vector>
 
 namespace muster {
 
@@ -33,13 +32,10 @@ public:
         }
         calls_.emplace(when, std::move(call));
     }
-    /// In the order of their times, and those of one time as they were added.
-    std::vector<std::shared_ptr<LaterCall>> take_due(Instant now) {
-        std::vector<std::shared_ptr<LaterCall>> due;
-        const auto end = calls_.upper_bound(now);
-        for (auto at = calls_.begin(); at != end; ++at) due.push_back(std::move(at->second));
-        calls_.erase(calls_.begin(), end);
-        return due;
+    /// In the order of their times, and those of one time as they were added. Null if none is due.
+    std::shared_ptr<LaterCall> take_due(Instant now) {
+        if (calls_.empty() || calls_.begin()->first > now) return nullptr;
+        return std::move(calls_.extract(calls_.begin()).mapped());
     }
     std::optional<Instant> next() const {
         return calls_.empty() ? std::nullopt : std::optional{calls_.begin()->first};

@@ -3,6 +3,7 @@
 
 #include "delivery_port.hpp"
 #include "lasting_executor.hpp"
+#include "net/time_budget.hpp"
 #include "via_path.hpp"
 #include "wire/shared_payloads.hpp"
 #include <boost/asio/execution_context.hpp>
@@ -108,10 +109,14 @@ void LoopMessaging::answer(std::uint64_t number, const ReceivedTell& tell, const
 
 void LoopMessaging::end_asks_to(const UniqueAddress& node, bool has_successor, Asks::End end) {
     if (asks_.waiting() == 0) return;
-    if (!answers_) return asks_.end_of(node, has_successor, end);
-    answers_->put_token(mail::make_token([weak = weak_from_this(), node, has_successor, end] {
-        if (const auto self = weak.lock()) self->asks_.end_of(node, has_successor, end);
-    }));
+    const auto end_asks = [weak = weak_from_this(), node, has_successor, end] {
+        const auto self = weak.lock();
+        if (!self) return;
+        self->asks_.end_of(node, has_successor, end);
+        if (self->asks_.has_unreported_failures()) self->post([self] { self->expire_asks(); });
+    };
+    if (!answers_) return end_asks();
+    answers_->put_token(mail::make_token(end_asks));
 }
 
 void LoopMessaging::expire_asks() {
@@ -128,18 +133,24 @@ Registration LoopMessaging::call_after(Duration delay, SyncFunction<void()> call
         const auto self = weak.lock();
         if (!self || self->is_stopped()) return;
         self->later_calls_.add(self->runtime_.monotonic_now() + delay, call);
-        self->make_later_calls();
+        if (!self->are_later_calls_paused_) self->make_later_calls();
     });
     return Registration{std::move(call)};
 }
 
 /// Makes those that are due, and sets the timer for the next one.
 void LoopMessaging::make_later_calls() {
-    const auto due = later_calls_.take_due(runtime_.monotonic_now());
-    later_timer_.set(runtime_, later_calls_.next().value_or(Instant::max()), weak_from_this(),
-                     &LoopMessaging::make_later_calls);
-    for (const auto& call : due)
-        if (!is_stopped() && !call->is_over.exchange(true)) call->callback();
+    const Instant now = runtime_.monotonic_now();
+    for (net::TimeBudget budget{&runtime_}; !is_stopped();) {
+        are_later_calls_paused_ = budget.is_over();
+        const auto call = are_later_calls_paused_ ? nullptr : later_calls_.take_due(now);
+        if (!call) {
+            const Instant due = are_later_calls_paused_ ? runtime_.monotonic_now()
+                                                        : later_calls_.next().value_or(Instant::max());
+            return later_timer_.set(runtime_, due, weak_from_this(), &LoopMessaging::make_later_calls);
+        }
+        if (!call->is_over.exchange(true)) call->callback();
+    }
 }
 
 void LoopMessaging::end_timers() {

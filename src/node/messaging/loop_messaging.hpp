@@ -95,6 +95,7 @@ private:
     net::TimerSlot ask_timer_;
     LaterCalls later_calls_;
     net::TimerSlot later_timer_;
+    bool are_later_calls_paused_ = false; ///< their time budget is used up until later_timer_ fires
 };
 
 /// By LoopMessaging::index().

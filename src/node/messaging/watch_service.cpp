@@ -85,12 +85,17 @@ void WatchService::tell_watchers(std::vector<Watches::Told> told) {
         self.watches_.on_time(self.runtime_.monotonic_now(), due);
         self.tell_watchers(std::move(due));
     });
-    if (told.empty()) return;
-    // Behind what is going on: a callback may do anything.
-    runtime_.post([told = std::move(told)] {
-        for (const auto& [watch, fate] : told)
-            if (!watch->is_over()) watch->callback(fate);
-    });
+    for (Watches::Told& one : told)
+        callbacks()->add([one = std::move(one)] {
+            if (const auto& [watch, fate] = one; !watch->is_over()) watch->callback(fate);
+        });
+}
+
+std::shared_ptr<WatchCallbacks> WatchService::callbacks() {
+    if (auto waiting = callbacks_.lock()) return waiting;
+    auto made = std::make_shared<WatchCallbacks>(runtime_);
+    callbacks_ = made;
+    return made;
 }
 
 void WatchService::stop() {
@@ -99,6 +104,7 @@ void WatchService::stop() {
     std::vector<Watches::Told> own;
     watches_.close(port_->published.state()->self, own);
     tell_watchers(std::move(own));
+    if (const auto waiting = callbacks_.lock()) waiting->lift_budget();
 }
 
 // --- watches of actors
@@ -227,10 +233,10 @@ void WatchService::tend_actor_watches() {
     runtime_.metrics().gauge("node.watches").set(static_cast<std::int64_t>(actor_watches_.size()));
     if (const std::size_t dropped = actor_watches_.take_dropped())
         runtime_.metrics().counter("node.watches.messages_dropped").add(dropped);
-    if (auto notices = actor_watches_.take_notices(); !notices.empty())
-        runtime_.post([notices = std::move(notices)] { // a callback may do anything
-            for (const auto& [watch, fate] : notices)
-                if (!watch->is_over.exchange(true)) watch->callback(fate, watch->reason);
+    for (auto& notice : actor_watches_.take_notices())
+        callbacks()->add([notice = std::move(notice)] {
+            const auto& [watch, fate] = notice;
+            if (!watch->is_over.exchange(true)) watch->callback(fate, watch->reason);
         });
 
     if (actor_watches_.has_unsent() && !std::exchange(actor_watch_retries_, true)) {

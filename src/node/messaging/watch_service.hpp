@@ -4,6 +4,7 @@
 #include "actor_watches.hpp"
 #include "delivery_port.hpp"
 #include "net/timer_slot.hpp"
+#include "watch_callbacks.hpp"
 #include "watches.hpp"
 #include <memory>
 
@@ -40,10 +41,12 @@ private:
     bool send_watch_message(const UniqueAddress& to, const WatchMessage& message);
     void tend_actor_watches();
     void tell_watchers(std::vector<Watches::Told> told);
+    std::shared_ptr<WatchCallbacks> callbacks();
 
     net::Runtime& runtime_;
     const std::shared_ptr<Delivery::Port> port_;
     bool is_stopped_ = false;
+    std::weak_ptr<WatchCallbacks> callbacks_; ///< the loop owns them, so they do not outlive the Runtime
     Watches watches_;
     net::TimerSlot watch_timer_;
     ActorWatches actor_watches_;

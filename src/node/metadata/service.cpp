@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service.hpp"
 
+#include "net/time_budget.hpp"
 #include "pairs.hpp"
 #include <utility>
 
@@ -83,17 +84,17 @@ Registration Service::observe(std::function<void(const MetadataChanged&)> callba
         std::unique_lock lock{self.mutex_};
         const std::vector<MetadataChanged> current = self.protocol_.table().all();
         lock.unlock();
-        for (const MetadataChanged& one : current)
-            if (!observer->is_over) observer->callback(one);
+        self.report(observer, current);
     });
     return Registration{observer};
 }
 
-void Service::before_published() {
+void Service::before_published(const MembershipState& state) {
     std::unique_lock lock{mutex_};
     const bool has_inputs = is_flush_posted_;
     lock.unlock();
     if (has_inputs && !is_closed_) flush();
+    report_newest([&state](const UniqueAddress& member) { return !state.latest().has_member(member); });
 }
 
 void Service::on_published(std::shared_ptr<const MembershipState> state,
@@ -178,10 +179,37 @@ void Service::flush() {
         timer_.set(runtime_, out.next_due, weak_from_this(), [](Service& self) {
             if (!self.is_closed_) self.flush();
         });
-    for (const MetadataChanged& change : out.changes)
-        for (const auto& observer : observers_)
-            if (!observer->is_over) observer->callback(change);
+    for (const auto& observer : observers_) report(observer, out.changes);
     if (out.may_exit) std::exchange(on_may_exit_, {})();
+}
+
+void Service::report(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> changes) {
+    for (const MetadataChanged& change : changes) observer->waiting.push(change, runtime_.monotonic_now());
+    if (observer->next_slice.is_set() || observer->waiting.is_empty()) return;
+
+    for (net::TimeBudget budget{&runtime_}; !budget.is_over();) {
+        if (observer->is_over || observer->waiting.is_empty()) return;
+        observer->callback(observer->waiting.pop(runtime_.monotonic_now()));
+        count_skipped(*observer);
+    }
+    const std::weak_ptr<Observer> weak = observer;
+    observer->next_slice.set(runtime_, runtime_.monotonic_now(), weak, [weak](const Observer& waiter) {
+        if (const auto self = waiter.service.lock(); self && !self->is_closed_) self->report(weak.lock(), {});
+    });
+}
+
+void Service::report_newest(const std::function<bool(const UniqueAddress&)>& is_chosen) {
+    for (const auto& observer : observers_) {
+        for (const UniqueAddress& member : observer->waiting.members())
+            if (!observer->is_over && is_chosen(member))
+                observer->callback(observer->waiting.take_newest(member));
+        count_skipped(*observer);
+    }
+}
+
+void Service::count_skipped(Observer& observer) {
+    if (const std::uint64_t skipped = observer.waiting.take_skipped())
+        runtime_.metrics().counter("node.metadata.events.skipped").add(skipped);
 }
 
 void Service::send(const Protocol::Output& out) {
@@ -220,6 +248,8 @@ void Service::count(const Counts& counts) {
 }
 
 void Service::stop() {
+    report_newest([](const UniqueAddress&) { return true; });
+    for (const auto& observer : observers_) observer->next_slice.cancel(runtime_);
     timer_.cancel(runtime_);
     close();
 }

@@ -3,6 +3,7 @@
 /// Connects a node's metadata::Protocol to its clock, transport and application.
 #include "net/runtime_gate.hpp"
 #include "net/timer_slot.hpp"
+#include "observer_queue.hpp"
 #include "protocol.hpp"
 #include "wire/metadata_channel.hpp"
 #include <atomic>
@@ -32,9 +33,9 @@ public:
     Registration observe(std::function<void(const MetadataChanged&)> callback);
 
     // The Runtime's thread.
-    /// Call it before the event bus gets a state. It reports the changes that have arrived, so that none
-    /// follows the MemberRemoved of its owner.
-    void before_published();
+    /// Call it before the event bus gets `state`. It reports the last change of each member that `state`
+    /// lacks, so that none follows the MemberRemoved of its owner.
+    void before_published(const MembershipState& state);
     /// Call it when the subscribers of the event bus have seen `state`.
     void on_published(std::shared_ptr<const MembershipState> state, std::vector<UniqueAddress> monitored);
     void on_tell(const ReceivedTell& tell);
@@ -60,6 +61,9 @@ private:
         const std::weak_ptr<Service> service;
         const std::function<void(const MetadataChanged&)> callback;
         std::atomic<bool> is_over{false};
+        // The Runtime's thread.
+        ObserverQueue waiting;
+        net::TimerSlot next_slice; ///< set once the callback has used up its time budget
     };
 
     void post(std::function<void(Service&)> action);
@@ -71,6 +75,11 @@ private:
     void flush();
     void send(const Protocol::Output& out);
     void count(const Counts& counts);
+    /// Queues `changes`, and calls back within the observer's time budget.
+    void report(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> changes);
+    /// Calls back at once with the newest waiting state of each chosen member.
+    void report_newest(const std::function<bool(const UniqueAddress&)>& is_chosen);
+    void count_skipped(Observer& observer);
 
     net::Runtime& runtime_;
     const std::shared_ptr<RuntimeGate> gate_;

@@ -12,6 +12,7 @@
 #include "persistence/store_poller.hpp"
 #include "preparation.hpp"
 #include "sending/actor_sender.hpp"
+#include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
 namespace muster {
@@ -205,26 +206,43 @@ private:
         self->with_host(start.shard, [&](ActorHost& host) { host.begin(std::move(start), *loans); });
     }
 
-    static boost::asio::awaitable<std::string> end(std::shared_ptr<ActorGroup> self, Shard shard) {
-        if (!self->context_.is_halted)
-            co_return self->with_host(shard, [shard](ActorHost& host) { return host.end(shard); });
-        // The group reports a leave that drops a state.
-        const bool drops_states =
-            self->context_.type.state_of && !self->context_.storage &&
-            self->with_host(shard, [shard](ActorHost& host) { return host.has_keys(shard); });
-        auto closing = detail::initiate<result<void>>(
-            self->context_.node.executor(), boost::asio::use_awaitable, [&self, shard](auto done) {
+    /// Awaits ActorHost::end or ActorHost::close. It fails at call_timeout, and if the type stops.
+    static boost::asio::awaitable<result<void>> await_walk(std::shared_ptr<ActorGroup> self, Shard shard,
+                                                           void (ActorHost::*start)(Shard,
+                                                                                    UniqueFunction<void()>)) {
+        auto walking = detail::initiate<result<void>>(
+            self->context_.node.executor(), boost::asio::use_awaitable, [&self, shard, start](auto done) {
                 Part& part = self->part_of(shard);
-                part.loop->call([&part, shard, done = std::move(done)]() mutable {
-                    part.host->close(shard, [done = std::move(done)]() mutable { done({}); });
+                part.loop->calls().pass([&] {
+                    std::invoke(start, *part.host, shard, [done = std::move(done)]() mutable { done({}); });
                 });
             });
-        const result<void> closed = co_await std::move(closing);
+        co_return co_await std::move(walking);
+    }
+
+    static boost::asio::awaitable<std::string> end(std::shared_ptr<ActorGroup> self, Shard shard) {
+        // The shard is discarded also after a cancellation, since it may begin elsewhere then.
+        co_await boost::asio::this_coro::throw_if_cancelled(false);
+        result<void> outcome;
+        std::string state;
+        if (!self->context_.is_halted) {
+            auto ending = await_walk(self, shard, &ActorHost::end);
+            outcome = co_await std::move(ending);
+            state = self->with_host(shard, [shard](ActorHost& host) { return host.take_state(shard); });
+        }
+
+        // Keys are left only if the group has halted.
+        if (outcome && self->with_host(shard, [shard](ActorHost& host) { return host.has_keys(shard); })) {
+            // The group reports a leave that drops a state.
+            if (state.empty() && self->context_.type.state_of && !self->context_.storage) state = "dropped";
+            auto closing = await_walk(self, shard, &ActorHost::close);
+            outcome = co_await std::move(closing);
+        }
         self->with_host(shard, [shard](ActorHost& host) {
             host.discard(shard, {Errc::closed, {}, "its host has stopped"});
         });
-        closed.value();
-        co_return std::string{drops_states ? "dropped" : ""};
+        outcome.value();
+        co_return state;
     }
 
     /// An entity's last hook cannot wait for the first shards of a type that it calls.

@@ -75,6 +75,12 @@ Cell& ActorHost::wake(Hosted& hosted, EntityTable::Slot& slot) {
     return cell;
 }
 
+Cell* ActorHost::find_or_wake(Hosted& hosted, std::string_view key) {
+    EntityTable::Slot* const slot = hosted.table->find(key);
+    if (!slot) return nullptr;
+    return slot->entity ? &cell_in(*slot) : &wake(hosted, *slot);
+}
+
 void ActorHost::remove(Hosted& hosted, EntityTable::Slot& slot) {
     if (slot.entity) --hosted.cells;
     hosted.table->erase(slot);
@@ -92,7 +98,7 @@ void ActorHost::receive(Shard shard, std::string_view key, const Delivery& messa
     if (!hosted.is_active) [[unlikely]]
         activate(shard);
     if (message.manifest() == return_manifest) [[unlikely]]
-        return borrower_.on_return(find(shard, key), message);
+        return borrower_.on_return(find_or_wake(hosted, key), message);
     if (key.empty() && message.manifest() == detail::list_keys_manifest) [[unlikely]]
         if (const auto parts = split_chain(message.text()))
             return list_keys(context(), parts->payload, message.responder());
@@ -113,12 +119,11 @@ void ActorHost::receive(Shard shard, std::string_view key, const Delivery& messa
 
 void ActorHost::operate(Shard shard, std::string_view key, const Operation& operation, Responder asker) {
     Hosted& hosted = shards_[shard];
-    if (!hosted.is_active || context().is_halted) return asker.fail(key_is_moving());
+    if (!hosted.is_active || hosted.is_ending || context().is_halted) return asker.fail(key_is_moving());
     if (context().type.is_singleton && !key.empty())
         return asker.fail({Errc::invalid_argument, {}, "a singleton has no key"});
-    EntityTable::Slot* const slot = hosted.table->find(key);
-    if (slot && !slot->entity) wake(hosted, *slot);
-    Cell& cell = slot ? cell_in(*slot) : add_cell(hosted, key);
+    Cell* const known = find_or_wake(hosted, key);
+    Cell& cell = known ? *known : add_cell(hosted, key);
     operation(cell, std::move(asker));
     drive(cell);
 }
@@ -160,53 +165,95 @@ void ActorHost::begin(ShardStart start, std::span<const RunningLoan> loans) {
     }
 }
 
+void ActorHost::walk(Shard shard, HostQueue::WalkSome some) {
+    queue().walk(shard, [this, shard, token = shards_[shard].token,
+                         some = std::move(some)](net::TimeBudget& budget) mutable {
+        const GatePassage passage{loop().calls()};
+        return !passage || !shards_[shard].table || shards_[shard].token != token || some(budget);
+    });
+}
+
 void ActorHost::activate(Shard shard) {
     Hosted& hosted = shards_[shard];
     if (hosted.is_active || !hosted.table) return;
     hosted.is_active = true;
-    evicted_shard_ = 0;
     if (context().type.is_singleton && !hosted.table->find({})) {
         KeyRecord record;
         record.inheritance = Inheritance{.is_lost = hosted.table->has_lost_states(), .starts_at_once = true};
         add_cell(hosted, {}).restore(std::move(record));
     }
-    for (EntityTable::Slot& slot : hosted.table->slots()) {
-        if (!slot.entity && slot.is_used() && hosted.table->state_of(slot).starts_with('\1'))
-            wake(hosted, slot);
-        if (slot.entity) cell_in(slot).drive_at(loop().now());
-        if (slot.entity && cell_in(slot).is_borrowed()) hosted.borrowed.emplace_back(slot.entity->key());
-    }
+    for (const EntityTable::Slot& slot : hosted.table->slots())
+        if (slot.entity || (slot.is_used() && hosted.table->state_of(slot).starts_with('\1')))
+            hosted.unstarted.emplace_back(hosted.table->key_of(slot));
+    std::ranges::reverse(hosted.unstarted);
+    if (auto first = loop().time_budget(); !start_some(hosted, first))
+        walk(shard, [this, &hosted](net::TimeBudget& budget) { return start_some(hosted, budget); });
     // It also makes the store know this cluster before the next one, even if no key is ever claimed.
     if (context().generation) context().generation->refresh();
     if (const auto& timeout = context().options.idle_timeout; timeout && !sweep_alarm_.is_set())
         loop().set(sweep_alarm_, loop().now() + sweep_period_of(*timeout));
 }
 
+bool ActorHost::start_some(Hosted& hosted, net::TimeBudget& budget) {
+    for (auto& keys = hosted.unstarted; !keys.empty(); keys.pop_back()) {
+        if (budget.is_over()) return false;
+        Cell* const cell = find_or_wake(hosted, keys.back());
+        if (!cell) continue;
+        cell->drive_at(loop().now());
+        if (cell->is_borrowed()) hosted.borrowed.push_back(std::move(keys.back()));
+    }
+    hosted.unstarted.shrink_to_fit();
+    evicted_shard_ = 0;
+    return true;
+}
+
 bool ActorHost::has_borrowed_keys(Shard shard) {
+    // During a walk, a key that runs elsewhere may have no cell here.
+    if (shards_[shard].is_ending || !shards_[shard].unstarted.empty()) return true;
     for (auto& keys = shards_[shard].borrowed; !keys.empty(); keys.pop_back())
         if (const Cell* const cell = find(shard, keys.back()); cell && cell->is_borrowed()) return true;
     return false;
 }
 
-std::string ActorHost::end(Shard shard) {
-    Hosted& hosted = shards_[shard];
-    for (EntityTable::Slot& slot : hosted.table->slots()) {
-        if (!slot.entity || cell_in(slot).is_borrowed()) continue;
-        Cell& cell = cell_in(slot);
-        cell.request(LifeEvent::ShardLeaves);
-        cell.advance();
-        if (cell.life().is_inactive()) continue;
-        KeyRecord record;
-        record.borrow =
-            Borrow{lender_.lend(shard, EntityTable::replace(slot, std::make_unique<Cell>(*this)))};
-        record.borrow->held = cell.pending().backlog.size();
-        cell_in(slot).restore(std::move(record));
-    }
-    const Hosted ended = std::exchange(hosted, {});
-    add_keys(-static_cast<std::int64_t>(ended.table->size()));
-    return ended.table->unload([this](std::string_view key, const std::string& why) {
-        context().report(Trouble::KeyLost, key, "move", {Errc::closed, {}, why});
+void ActorHost::end(Shard shard, UniqueFunction<void()> done) {
+    shards_[shard].is_ending = true;
+    walk(shard, [this, shard, done = std::move(done)](net::TimeBudget& budget) mutable {
+        if (!end_some(shard, budget)) return false;
+        done();
+        return true;
     });
+}
+
+bool ActorHost::end_some(Shard shard, net::TimeBudget& budget) {
+    const EntityTable::SaveFailed failed = [this](std::string_view key, const std::string& why) {
+        context().report(Trouble::KeyLost, key, "move", {Errc::closed, {}, why});
+    };
+    Hosted& hosted = shards_[shard];
+    // After a halt no key may be lent, since the lender has dropped its loans.
+    while (hosted.table->size() > 0 && !context().is_halted) {
+        if (budget.is_over()) return false;
+        EntityTable::Slot& slot = *hosted.table->next_to_unload();
+        if (slot.entity) {
+            stop_or_lend(shard, slot);
+            --hosted.cells;
+        }
+        hosted.table->unload(slot, failed);
+        add_keys(-1);
+    }
+    return true;
+}
+
+/// Leaves a cell without an entity in the slot.
+void ActorHost::stop_or_lend(Shard shard, EntityTable::Slot& slot) {
+    Cell& cell = cell_in(slot);
+    if (cell.is_borrowed()) return;
+    cell.request(LifeEvent::ShardLeaves);
+    cell.advance();
+    if (cell.life().is_inactive()) return;
+    KeyRecord record;
+    record.borrow = Borrow{lender_.lend(shard, EntityTable::replace(slot, std::make_unique<Cell>(*this)))};
+    record.borrow->held = cell.pending().backlog.size();
+    cell_in(slot).restore(std::move(record));
 }
 
 bool ActorHost::has_unsaved(EntityTable& table) {
@@ -218,13 +265,26 @@ bool ActorHost::has_unsaved(EntityTable& table) {
 }
 
 void ActorHost::close(Shard shard, UniqueFunction<void()> done) {
+    shards_[shard].is_ending = true;
+    walk(shard, [this, shard, done = std::move(done)](net::TimeBudget& budget) mutable {
+        if (budget.is_over()) return false;
+        close_cells(shard, std::move(done));
+        return true;
+    });
+}
+
+/// With a lease it only sets the alarms in which the entities stop.
+void ActorHost::close_cells(Shard shard, UniqueFunction<void()> done) {
     Hosted& hosted = shards_[shard];
     const bool has_lease = loop().has_lease();
     if (!has_lease && hosted.cells > 0 && context().options.save_interval)
         context().note_unsaved({Errc::timed_out, {}, "the node's lease has expired"});
     if (!hosted.is_active && hosted.table && has_unsaved(*hosted.table))
         context().note_unsaved({Errc::closed, {}, "the last host stopped during its move"});
-    if (!hosted.is_active || !has_lease) return done();
+    if (!hosted.is_active || !has_lease) {
+        discard(shard, {Errc::closed, {}, "its host has stopped"});
+        return done();
+    }
     for (Cell* const cell : cells_of(hosted)) {
         if (cell->is_borrowed()) {
             cell->pending().drop_all({Errc::closed, {}, "its host has stopped"});
@@ -242,6 +302,7 @@ void ActorHost::discard(Shard shard, const Error& why) {
     const Hosted ended = std::exchange(shards_[shard], {});
     add_keys(-static_cast<std::int64_t>(ended.table->size()));
     if (!ended.is_active) return; // its letters are in the group's copy of the state
+    if (ended.cells == 0) return;
     turns().abandon(
         [shard](const TurnOwner& key) {
             return !key.is_lent() && static_cast<const Cell&>(key).shard() == shard;
@@ -256,7 +317,7 @@ void ActorHost::discard(Shard shard, const Error& why) {
 bool ActorHost::evict_dormant() {
     for (; evicted_shard_ < shards_.size(); ++evicted_shard_) {
         Hosted& hosted = shards_[evicted_shard_];
-        if (!hosted.is_active || hosted.table->size() == hosted.cells) continue;
+        if (!hosted.is_active || !hosted.unstarted.empty() || hosted.table->size() == hosted.cells) continue;
         for (const auto slots = hosted.table->slots();; ++evicted_slot_) {
             EntityTable::Slot& slot = slots[evicted_slot_ % slots.size()];
             if (slot.entity || !slot.is_used()) continue;
@@ -269,9 +330,10 @@ bool ActorHost::evict_dormant() {
 }
 
 void ActorHost::sweep_some() {
-    for (ActorLoop::Slice slice{loop()}; swept_shard_ < shards_.size();) {
+    for (auto slice = loop().time_budget(); swept_shard_ < shards_.size();) {
         Hosted& hosted = shards_[swept_shard_];
-        if (hosted.is_active && !hosted.on_closed && swept_slot_ < hosted.table->slots().size()) {
+        if (hosted.is_active && !hosted.is_ending && hosted.unstarted.empty() &&
+            swept_slot_ < hosted.table->slots().size()) {
             if (!sweep(hosted, hosted.table->slots()[swept_slot_])) ++swept_slot_;
             if (swept_slot_ % 16 == 0 && slice.is_over())
                 return loop().set(sweep_alarm_, loop().now() + Duration{1});

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// ActorHost: the shards of one type that run on one loop, and their cells.
+///
+/// A shard is activated, ended and closed by a *walk* over its keys, which takes many slices
+/// (HostQueue::walk). The keys that a walk has not reached keep running. An ending shard gets no new key, so
+/// its walk completes.
 #include "loans/borrower.hpp"
 #include "loans/lender.hpp"
 #include "sharding/entities/entity_table.hpp"
@@ -29,8 +33,11 @@ public:
     /// An operator's command for one key.
     using Operation = std::function<void(Cell&, Responder)>;
     void operate(Shard shard, std::string_view key, const Operation& operation, Responder asker);
-    /// For a move. Keys that cannot stop at once are lent.
-    std::string end(Shard shard);
+    /// For a move: stops and saves the keys, and lends those that cannot stop at once. Calls `done` when no
+    /// key is left, or the group has halted.
+    void end(Shard shard, UniqueFunction<void()> done);
+    /// What end() has saved.
+    std::string take_state(Shard shard) { return shards_[shard].table->take_unloaded(); }
     /// Ends the shard for good: its entities handle their letters and stop. Then it calls `done`.
     void close(Shard shard, UniqueFunction<void()> done);
     /// Destroys the shard's entities as they are.
@@ -63,7 +70,11 @@ private:
         FencingToken token;
         std::uint32_t begun_at = 0; ///< in sweeps; the last use of its dormant states
         bool is_active = false;
+        bool is_ending = false; ///< by end() or close()
         std::size_t cells = 0;
+        /// The keys with work that activate() has not reached, last first. They may be dormant, and yet
+        /// borrowed.
+        std::vector<std::string> unstarted;
         UniqueFunction<void()> on_closed;
         std::vector<std::string> borrowed; ///< includes the keys that are still on an earlier host
     };
@@ -72,9 +83,18 @@ private:
     static std::vector<Cell*> cells_of(const Hosted& hosted);
     Cell& add_cell(Hosted& hosted, std::string_view key);
     Cell& wake(Hosted& hosted, EntityTable::Slot& slot);
+    /// Null for an unknown key.
+    Cell* find_or_wake(Hosted& hosted, std::string_view key);
     void remove(Hosted& hosted, EntityTable::Slot& slot);
     void add_keys(std::int64_t keys) noexcept;
     void refuse_new_key(std::string_view key, const Delivery& message);
+    /// As HostQueue::walk, inside the loop's gate. The walk ends if the shard is discarded.
+    void walk(Shard shard, HostQueue::WalkSome some);
+    // These are true when their walk is complete.
+    bool start_some(Hosted& hosted, net::TimeBudget& budget);
+    bool end_some(Shard shard, net::TimeBudget& budget);
+    void stop_or_lend(Shard shard, EntityTable::Slot& slot);
+    void close_cells(Shard shard, UniqueFunction<void()> done);
     void sweep_some();
     /// True if it has emptied the slot.
     bool sweep(Hosted& hosted, EntityTable::Slot& slot);

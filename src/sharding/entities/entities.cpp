@@ -47,13 +47,17 @@ public:
                                         .traits = sharding::HostTraits{sharding::HostKind::Entities},
                                         .stop_rank = {.reaches_hook = has_hook, .has_hook = has_hook}};
         extras.entities_of = [this](sharding::Shard shard) { return hosted_->table(shard); };
+        extras.unload_some = [this](sharding::Shard shard, net::TimeBudget& budget) {
+            const std::shared_lock unloading{shards_mutex_};
+            return hosted_->unload_some(shard, budget);
+        };
         auto started =
             hosted_ ? ShardGroup::Impl::start_with(std::move(extras), node_, std::move(options), shard_host())
                     : ShardGroup::start_proxy(node_, std::move(options));
         if (!started) return std::move(started).error();
         group_address = &group_.emplace(*std::move(started));
         is_running = true;
-        if (!host_.idle_timeout) return {};
+        if (!host_.idle_timeout || !group_address->asks().impl->is_host()) return {};
         timers_.resize(hosted_->parts());
         for (std::size_t part = 0; part < hosted_->parts(); ++part) sweep_after(part, sweep_period());
         return {};
@@ -82,6 +86,7 @@ public:
     const ForkStamp fork_stamp{};
 
 private:
+    /// Its ends only run before_end. The state comes from Extras::unload_some.
     ShardHost shard_host() {
         const auto self = shared_from_this();
         ShardHost host{
@@ -98,7 +103,7 @@ private:
             host.async_end = [self](std::size_t shard) { return async_end(self, shard); };
             host.end_at_timeout = [self](std::size_t shard) { return self->end_at_timeout(shard); };
         } else {
-            host.end = [self](std::size_t shard) { return self->end(shard); };
+            host.end = [](std::size_t) { return std::string{}; };
         }
         return host;
     }
@@ -106,11 +111,6 @@ private:
     void begin(ShardStart start) {
         const std::shared_lock lock{shards_mutex_};
         if (!has_stopped_) hosted_->begin(std::move(start));
-    }
-
-    std::string end(std::size_t shard) {
-        const std::shared_lock lock{shards_mutex_};
-        return hosted_->end(shard);
     }
 
     static boost::asio::awaitable<void> async_begin(std::shared_ptr<Impl> self, ShardStart start) {
@@ -150,7 +150,7 @@ private:
         const std::shared_lock lock{shards_mutex_};
         if (has_stopped_ || !hosted_->has_begun(shard))
             throw ErrorException{Error{Errc::cancelled, "before_end"}};
-        if (!failure) return hosted_->end(shard);
+        if (!failure) return {};
         hosted_->discard(shard);
         std::rethrow_exception(failure);
     }
@@ -171,14 +171,16 @@ private:
             if (const auto self = weak.lock()) self->post_sweep(part);
         });
     }
-    /// These actions overtake messages, so the steps of a sweep are not posted one from the other.
     void post_sweep(std::size_t part) {
         const std::scoped_lock lock{timer_mutex_};
         if (!is_running) return;
-        ShardGroup::Impl::post_own(*group_address, part, [self = shared_from_this(), part] {
-            const bool is_over = self->hosted_->sweep_some(*self->group_address, part);
-            self->sweep_after(part, is_over ? self->sweep_period() : std::chrono::milliseconds{0});
-        });
+        sharding::HostQueue& queue = ShardGroup::Impl::queue_of(*group_address, part);
+        queue.post_own([self = shared_from_this(), &queue, part] { self->sweep_some(queue, part); });
+    }
+    void sweep_some(sharding::HostQueue& queue, std::size_t part) {
+        if (hosted_->sweep_some(*group_address, part, queue.time_budget()))
+            return sweep_after(part, sweep_period());
+        queue.post_next_slice([this, &queue, part] { sweep_some(queue, part); }); // none runs after stop()
     }
 
     ClusterDaemonHandle& node_;

@@ -4,6 +4,8 @@
 #include "base/prefetch.hpp"
 #include "base/split_mix64.hpp"
 #include "base/what_of.hpp"
+#include "net/application_calls.hpp"
+#include <algorithm>
 #include <bit>
 #include <cstring>
 #include <limits>
@@ -30,7 +32,7 @@ void set_length_at(std::string& bytes, std::size_t at, std::size_t length) noexc
 }
 
 void append_entity_record(std::string& out, std::string_view key, std::string_view state) {
-    const std::size_t at = out.size();
+    const std::size_t at = std::max(out.size(), entity_header_bytes);
     const std::size_t end = at + entity_lengths_bytes + key.size() + state.size();
     if (end > entity_records_bytes_max) throw std::length_error{"the states of the shard exceed 4 GiB"};
     out.resize(end);
@@ -75,28 +77,35 @@ bool EntityTable::index_records() {
     return at == bytes;
 }
 
-std::string EntityTable::unload(const SaveFailed& failed) {
+EntityTable::Slot* EntityTable::next_to_unload() noexcept {
     constexpr std::size_t prefetch_distance = 16;
-    std::string out(entity_header_bytes, entity_format);
-    std::size_t count = 0;
-    for (std::size_t i = 0; i < slots_.size(); ++i) {
-        prefetch_line(slots_[home(i + prefetch_distance)].entity.get());
-        Slot& slot = slots_[i];
-        if (!slot.is_used()) continue;
-        try {
-            const auto saved = slot.entity ? slot.entity->save() : std::nullopt;
-            if (saved || !slot.entity) {
-                append_entity_record(out, key_of(slot), saved ? std::string_view{*saved} : state_of(slot));
-                ++count;
-            }
-        } catch (...) {
-            has_lost_states_ = true;
-            failed(key_of(slot), what_of(std::current_exception()));
+    if (size_ == 0) return nullptr;
+    for (; !slots_[home(unload_at_)].is_used(); ++unload_at_)
+        prefetch_line(slots_[home(unload_at_ + prefetch_distance)].entity.get());
+    return &slots_[home(unload_at_)];
+}
+
+void EntityTable::unload(Slot& slot, const SaveFailed& failed) {
+    if (slot.entity) net::note_application_call();
+    try {
+        const auto saved = slot.entity ? slot.entity->save() : std::nullopt;
+        if (saved || !slot.entity) {
+            append_entity_record(unloaded_, key_of(slot), saved ? std::string_view{*saved} : state_of(slot));
+            ++unloaded_count_;
         }
-        slot = {};
+    } catch (...) {
+        has_lost_states_ = true;
+        failed(key_of(slot), what_of(std::current_exception()));
     }
-    size_ = dormant_ = 0;
+    erase(slot);
+}
+
+std::string EntityTable::take_unloaded() {
+    std::string out = std::exchange(unloaded_, {});
+    const std::size_t count = std::exchange(unloaded_count_, 0);
     if (count == 0 && !has_lost_states_) return {};
+    if (count == 0) out.resize(entity_header_bytes);
+    out[0] = entity_format;
     out[1] = static_cast<char>(has_lost_states_);
     set_length_at(out, entity_count_at, count);
     return out;

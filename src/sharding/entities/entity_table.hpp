@@ -33,8 +33,12 @@ public:
 
     /// `seed` keys the hash, so that clients cannot choose keys that collide. Errors: malformed.
     static result<std::unique_ptr<EntityTable>> load(std::uint64_t seed, std::string state, bool is_lost);
-    /// Saves and destroys every entity, and leaves the table empty.
-    std::string unload(const SaveFailed& failed);
+    /// The next key to unload, or null if the table is empty. Keys may be erased between two calls.
+    Slot* next_to_unload() noexcept;
+    /// Saves the key's state, and erases the key.
+    void unload(Slot& slot, const SaveFailed& failed);
+    /// The state of a shard with the keys that were unloaded.
+    std::string take_unloaded();
 
     /// Entities and dormant states.
     std::size_t size() const noexcept { return size_; }
@@ -74,7 +78,10 @@ private:
     std::uint64_t seed_;
     std::size_t size_ = 0;
     std::size_t dormant_ = 0;
-    std::string records_; ///< freed when the last dormant state wakes
+    std::string records_;  ///< freed when the last dormant state wakes
+    std::string unloaded_; ///< empty, or room for the header and then the records
+    std::size_t unloaded_count_ = 0;
+    std::size_t unload_at_ = 0; ///< where next_to_unload() looks first
     bool has_lost_states_ = false;
 };
 

@@ -3,6 +3,7 @@
 
 #include "../group/group_impl.hpp"
 #include "base/what_of.hpp"
+#include "net/application_calls.hpp"
 #include <algorithm>
 #include <muster/net/runtime.hpp>
 
@@ -29,13 +30,17 @@ void HostedEntities::begin(ShardStart start) {
     shards_[start.shard] = {std::move(table), &sweep, start.token, sweep.count};
 }
 
-std::string HostedEntities::end(std::size_t shard) {
-    const auto table = std::move(shards_[shard].table);
-    add_to_size(-static_cast<std::int64_t>(table->size()));
-    return table->unload([this](std::string_view key, const std::string& why) {
+std::optional<std::string> HostedEntities::unload_some(std::size_t shard, net::TimeBudget& budget) {
+    const EntityTable::SaveFailed failed = [this](std::string_view key, const std::string& why) {
         note_thrown("save", key, why);
         node_.fail_leave({Errc::closed, "entities " + name_, "a state was lost in a move: " + why});
-    });
+    };
+    EntityTable& table = *shards_[shard].table;
+    std::int64_t unloaded = 0;
+    for (; table.size() > 0 && !budget.is_over(); ++unloaded) table.unload(*table.next_to_unload(), failed);
+    add_to_size(-unloaded);
+    if (table.size() > 0) return std::nullopt;
+    return std::exchange(shards_[shard].table, nullptr)->take_unloaded();
 }
 
 void HostedEntities::note_end_timed_out(std::size_t shard) const {
@@ -77,11 +82,10 @@ void HostedEntities::receive(std::size_t shard, std::string_view key, const Deli
     if (EntityTable::is_passivating(*slot->entity)) passivate(table, *slot);
 }
 
-bool HostedEntities::sweep_some(const ShardGroup& group, std::size_t part) {
-    constexpr std::size_t steps_max = 1024;
+bool HostedEntities::sweep_some(const ShardGroup& group, std::size_t part, net::TimeBudget budget) {
     Sweep& sweep = sweeps_[part];
     if (!sweep.is_under_way) sweep = {.count = sweep.count + 1, .is_under_way = true, .shard = part};
-    for (std::size_t step = 0; step < steps_max && sweep.shard < shards_.size(); ++step) {
+    while (sweep.shard < shards_.size() && !budget.is_over()) {
         // A shard that is suspended or ending may belong to another node soon, so its entities do nothing.
         EntityTable* const table = shards_[sweep.shard].table.get();
         if (table && sweep.slot < table->slots().size() && group.runs(sweep.shard)) {
@@ -127,6 +131,7 @@ bool HostedEntities::passivate_if_idle(const ShardGroup& group, std::size_t shar
         // Only the entity knows whether its state may be dropped.
         if (!slot.entity) table.wake(slot, create(shard, table.key_of(slot), &slot));
         slot.mark = sweeps;
+        net::note_application_call();
         if (!slot.entity->on_idle()) return false;
     } catch (...) {
         note_thrown(slot.entity ? "on_idle" : "create", table.key_of(slot),

@@ -2,6 +2,7 @@
 #pragma once
 /// The entities of one type on one node: their creation, passivation and hand-over.
 #include "entity_table.hpp"
+#include "net/time_budget.hpp"
 #include <atomic>
 #include <muster/node/services.hpp>
 
@@ -22,15 +23,16 @@ public:
     void begin(ShardStart start);
     bool has_begun(std::size_t shard) const noexcept { return shards_[shard].table != nullptr; }
     void note_end_timed_out(std::size_t shard) const;
-    std::string end(std::size_t shard);
+    /// Saves and destroys entities. Returns the shard's state once none is left.
+    std::optional<std::string> unload_some(std::size_t shard, net::TimeBudget& budget);
     /// Destroys the shard's entities without saving them.
     void discard(std::size_t shard) noexcept;
     void discard_all() noexcept;
     /// Throws what the entity or its creation throws.
     void receive(std::size_t shard, std::string_view key, const Delivery& message);
     const EntityTable* table(std::size_t shard) const noexcept { return shards_[shard].table.get(); }
-    /// Passivates idle entities in a bounded share of one part. True when its whole sweep is over.
-    bool sweep_some(const ShardGroup& group, std::size_t part);
+    /// Passivates idle entities of one part, within the time budget. True when its whole sweep is over.
+    bool sweep_some(const ShardGroup& group, std::size_t part, net::TimeBudget budget);
     std::size_t parts() const noexcept { return sweeps_.size(); }
 
     std::size_t size() const noexcept { return size_.load(std::memory_order_relaxed); }

@@ -98,7 +98,7 @@ result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<Sh
     hosting_ = std::make_unique<sharding::Hosting>(
         node_, options_, message_path_, is_host() ? *std::move(host) : ShardHost{}, lease_,
         sharding::HostListener{on_stray, on_handled, on_returned, wake_later, on_retry}, extras_.watches_keys,
-        extras_.entities_of);
+        extras_.entities_of, extras_.unload_some);
     is_woken_ = true; // no tend() before the group is sure to start
     if (auto ok = listen(node); !ok) return ok;
     registry_ = sharding::GroupRegistry::of(node);

@@ -43,6 +43,7 @@ public:
         std::optional<sharding::HostTraits> traits = sharding::HostTraits{sharding::HostKind::Shards};
         sharding::StopRank stop_rank{};
         sharding::EntitiesOf entities_of{}; ///< for prefetching; needs ShardHost::entities
+        sharding::UnloadSome unload_some{};
 
         // Optional; called on the Runtime's thread.
         std::function<void(sharding::Shard)> on_running{};
@@ -59,8 +60,9 @@ public:
     /// As ShardGroup::start, or without `host` as ShardGroup::start_proxy.
     static result<ShardGroup> start_with(Extras extras, ClusterDaemonHandle& node, ShardGroupOptions options,
                                          std::optional<ShardHost> host);
-    /// ShardGroup::post for the library's own actions: never refused, and ahead of waiting messages.
-    static void post_own(const ShardGroup& group, std::size_t shard, UniqueFunction<void()> action);
+    static sharding::HostQueue& queue_of(const ShardGroup& group, std::size_t shard) noexcept {
+        return group.impl_->hosting().queue_of(shard);
+    }
     static bool may_have_message(const ShardGroup& group, std::string_view key) noexcept {
         return group.impl_->hosting().may_have_message(key);
     }
@@ -159,6 +161,8 @@ private:
     bool has_lease() override;
     void take_over(sharding::Epoch floor) override;
     bool runs_lent_keys() override { return extras_.holds_keys && extras_.holds_keys(false); }
+    std::size_t moves_at_once(std::size_t shards) override { return hosting_->moves_at_once(shards); }
+    bool has_long_walk() override { return hosting_->has_long_walk(); }
     void call_begin(ShardStart start, bool is_unlent) override;
     void call_end(Shard shard) override;
     void set_running(Shard shard, std::optional<FencingToken> token) override;

@@ -3,7 +3,9 @@
 
 #include "base/what_of.hpp"
 #include "mailbox/executor_runner.hpp"
+#include "net/application_calls.hpp"
 #include "sharding/entities/entity_table.hpp"
+#include <algorithm>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <muster/ensure.hpp>
@@ -13,9 +15,11 @@ namespace muster::sharding {
 namespace {
 
 constexpr std::size_t posted_actions_max = 65'536;
-/// The most actions in one job. On a loop the job also ends after action_time_max.
+/// The most actions in one job. On a loop the job also ends with its time budget.
 constexpr std::size_t actions_per_job = 256;
-constexpr std::chrono::microseconds action_time_max{500};
+/// A slice of walks may last half as long as the loop's other work since the previous one, up to this time.
+/// So a host with slow handlers still hands its shards over before its leave times out.
+constexpr Duration walk_slice_max = std::chrono::milliseconds{10};
 
 /// Fewer entities stay in the caches. Their number is checked again after some messages.
 constexpr std::size_t prefetched_entities_min = 4096;
@@ -55,7 +59,12 @@ std::optional<FencingToken> HostContext::token(std::size_t shard) const noexcept
 HostQueue::HostQueue(std::shared_ptr<HostContext> context, std::optional<std::size_t> loop,
                      boost::asio::any_io_executor strand)
     : context_(std::move(context)), loop_(loop), strand_(std::move(strand)),
-      runner_(loop_ ? nullptr : std::make_shared<mail::ExecutorRunner>(strand_)) {}
+      runner_(loop_ ? nullptr : std::make_shared<mail::ExecutorRunner>(strand_)) {
+    if (!loop) return;
+    context_->node.with_runtime([this, index = *loop](net::Runtime& own) {
+        runtime_ = index == 0 ? &own : context_->node.workers()[index - 1];
+    });
+}
 
 HostQueue::~HostQueue() {
     if (runner_) runner_->leave();
@@ -87,6 +96,14 @@ void HostQueue::post_own(UniqueFunction<void()> action) {
     if (!context_->is_stopped) add_action({std::move(action)});
 }
 
+void HostQueue::post_next_slice(UniqueFunction<void()> action) {
+    const std::scoped_lock lock{mutex_};
+    if (context_->is_stopped) return;
+    submit_next_slice([queue = shared_from_this(), action = std::move(action)]() mutable {
+        queue->post_own(std::move(action));
+    });
+}
+
 /// mutex_ is held, so that stop() does not return while the executor is in use here.
 void HostQueue::submit(UniqueFunction<void()> job) {
     if (context_->is_stopped) return;
@@ -94,6 +111,12 @@ void HostQueue::submit(UniqueFunction<void()> job) {
         context_->messenger.post(*loop_, std::move(job));
     else
         boost::asio::post(strand_, std::move(job));
+}
+
+/// mutex_ is held, on the queue's own thread.
+void HostQueue::submit_next_slice(UniqueFunction<void()> job) {
+    if (!runtime_) return submit(std::move(job));
+    if (!context_->is_stopped) runtime_->schedule(runtime_->monotonic_now(), std::move(job));
 }
 
 /// mutex_ is held.
@@ -104,16 +127,15 @@ void HostQueue::add_action(Action action) {
 }
 
 void HostQueue::run_actions() {
-    const auto time = [this] { return loop_ ? now() : Instant{}; };
-    const Instant start = time();
-    for (std::size_t count = 0; count < actions_per_job && time() - start < action_time_max; ++count) {
+    net::TimeBudget budget = time_budget();
+    for (std::size_t count = 0; count < actions_per_job && !budget.is_over(); ++count) {
         const Next next = run_action();
         if (next == Next::Nothing || (next == Next::Mail && has_mail_.exchange(false))) break;
         if (!loop_ && has_calls_) break;
     }
     const std::scoped_lock lock{mutex_};
     is_scheduled_ = !actions_.empty();
-    if (is_scheduled_) submit([queue = shared_from_this()] { queue->run_actions(); });
+    if (is_scheduled_) submit_next_slice([queue = shared_from_this()] { queue->run_actions(); });
 }
 
 HostQueue::Next HostQueue::run_action() {
@@ -131,11 +153,53 @@ HostQueue::Next HostQueue::run_action() {
     }
     const GatePassage passage{gate_};
     try {
+        net::note_application_call();
         if (passage && !context_->is_stopped) action.run();
     } catch (...) {
         note_thrown(what_of(std::current_exception()));
     }
     return next;
+}
+
+// --- walks
+
+void HostQueue::walk(Shard shard, WalkSome some) {
+    auto walks = walks_.lock();
+    const std::scoped_lock lock{mutex_};
+    if (!walks) {
+        walks_ = walks = std::make_shared<Walks>();
+        submit([queue = shared_from_this(), walks] { queue->run_walks(walks, net::TimeBudget::usual_time); });
+    }
+    walks->push_back({shard, std::move(some)});
+    walked_.insert(shard);
+}
+
+void HostQueue::run_walks(const std::shared_ptr<Walks>& walks, Duration time) {
+    for (net::TimeBudget budget{runtime_, time}; !walks->empty(); walks->pop_front()) {
+        if (!advance(walks->front(), budget)) break;
+        const std::scoped_lock lock{mutex_};
+        walked_.erase(walked_.find(walks->front().shard));
+    }
+    has_long_walk_ = !walks->empty();
+    if (walks->empty()) return walks_.reset();
+
+    const auto loop_time = [loop = runtime_] { return loop ? loop->monotonic_now() : Instant{}; };
+    const std::scoped_lock lock{mutex_};
+    submit_next_slice([queue = shared_from_this(), walks, loop_time, since = loop_time()] {
+        const Duration share = (loop_time() - since) / 2;
+        queue->run_walks(walks, std::clamp(share, net::TimeBudget::usual_time, walk_slice_max));
+    });
+}
+
+/// True if the walk has ended.
+bool HostQueue::advance(Walk& walk, net::TimeBudget& budget) {
+    const GatePassage passage{gate_};
+    try {
+        return !passage || context_->is_stopped || walk.some(budget);
+    } catch (...) {
+        note_thrown(what_of(std::current_exception()));
+        return true;
+    }
 }
 
 // --- messages
@@ -166,7 +230,10 @@ std::vector<std::shared_ptr<mail::Mailbox>> HostQueue::mailboxes() {
 void HostQueue::run_due_actions(const mail::Caller& caller) {
     if (has_actions_.load(std::memory_order_relaxed)) [[unlikely]] {
         note_mail();
-        for (std::size_t count = 0; count < actions_per_job && run_action() == Next::Action;) ++count;
+        net::TimeBudget budget = time_budget();
+        for (std::size_t count = 0;
+             count < actions_per_job && !budget.is_over() && run_action() == Next::Action;)
+            ++count;
     }
     caller.yields = has_calls_.load(std::memory_order_relaxed);
 }
@@ -220,6 +287,7 @@ void HostQueue::deliver(ReceivedTell tell, const Envelope& envelope) {
     arrived_at_ = envelope.sent_at;
     const Delivery delivery = group.node.delivery(tell, group.path);
     try {
+        net::note_application_call();
         group.host.receive(envelope.shard, envelope.key, delivery);
     } catch (...) {
         const std::string what = what_of(std::current_exception());
@@ -325,7 +393,7 @@ void HostQueue::begin(ShardStart start) {
 void HostQueue::end(Shard shard) {
     MUSTER_ENSURE(gate_.is_held_by_this_thread(), "stop() can wait for each call of the application");
     const Signal signal = start_call(shard, context_->host.async_end && context_->host.end_at_timeout);
-    begun_.erase(shard);
+    if (!context_->unload_some) begun_.erase(shard);
     send_receipts(); // the group's goodbye may follow the end
     if (context_->host.async_end) {
         auto finish = [queue = shared_from_this(), shard, signal](const std::exception_ptr& thrown,
@@ -342,7 +410,7 @@ void HostQueue::end(Shard shard) {
     } catch (...) {
         thrown = std::current_exception();
     }
-    finish_call(shard, thrown, std::move(state));
+    on_ended(shard, thrown, std::move(state));
 }
 
 void HostQueue::on_async_end(Shard shard, const Signal& signal, const std::exception_ptr& thrown,
@@ -353,7 +421,7 @@ void HostQueue::on_async_end(Shard shard, const Signal& signal, const std::excep
     const bool is_cancelled = call->second.cancelled_for.has_value();
     lock.unlock();
     // One that has completed just before its cancellation has the state.
-    if (!is_cancelled || !thrown) return finish_call(shard, thrown, std::move(state));
+    if (!is_cancelled || !thrown) return on_ended(shard, thrown, std::move(state));
     gate_.pass([&] { end_at_timeout(shard, signal); });
 }
 
@@ -371,7 +439,27 @@ void HostQueue::end_at_timeout(Shard shard, const Signal& signal) {
     } catch (...) {
         thrown = std::current_exception();
     }
-    finish_call(shard, thrown, std::move(state));
+    on_ended(shard, thrown, std::move(state));
+}
+
+void HostQueue::on_ended(Shard shard, const std::exception_ptr& thrown, std::string state) {
+    if (thrown || !context_->unload_some) return finish_call(shard, thrown, std::move(state));
+    start_call(shard); // with a new signal, so that a cancelled end that returns later is ignored
+    walk(shard, [this, shard](net::TimeBudget& budget) { return unload_some(shard, budget); });
+}
+
+bool HostQueue::unload_some(Shard shard, net::TimeBudget& budget) {
+    std::exception_ptr thrown;
+    std::optional<std::string> state;
+    try {
+        state = context_->unload_some(shard, budget);
+        if (!state) return false;
+    } catch (...) {
+        thrown = std::current_exception();
+    }
+    begun_.erase(shard);
+    finish_call(shard, thrown, std::move(state).value_or(""));
+    return true;
 }
 
 /// mutex_ is held. True if the executor is so stuck that the call counts as failed after all.
@@ -405,7 +493,7 @@ std::vector<Shard> HostQueue::age_calls(Duration elapsed) {
         if (call.cancelled_for && call.has_fallback && age_fallback(shard, call, elapsed))
             overdue.push_back(shard);
         if (call.age >= context_->call_timeout) continue;
-        if (!is_probing_) add_elapsed(call.age);
+        if (!is_probing_ && !walked_.contains(shard)) add_elapsed(call.age);
         if (call.age.value_or(Duration{}) + busy_for_.value_or(Duration{}) < context_->call_timeout) continue;
         call.age = context_->call_timeout;
         if (call.has_fallback)
@@ -436,13 +524,18 @@ void HostQueue::stop() {
     }
     for (const auto& mailbox : mailboxes()) mailbox->close(mail::Drop::Ended);
     if (runner) runner->leave();
-    while (context_->host.end && !begun_.empty()) {
-        const Shard shard = begun_.extract(begun_.begin()).value();
-        try {
-            context_->host.end(shard);
-        } catch (...) {
-            note_thrown(what_of(std::current_exception()));
+    while (context_->host.end && !begun_.empty()) end_at_stop(begun_.extract(begun_.begin()).value());
+}
+
+void HostQueue::end_at_stop(Shard shard) {
+    try {
+        context_->host.end(shard);
+        for (bool is_unloaded = !context_->unload_some; !is_unloaded;) {
+            net::TimeBudget budget{nullptr};
+            is_unloaded = context_->unload_some(shard, budget).has_value();
         }
+    } catch (...) {
+        note_thrown(what_of(std::current_exception()));
     }
 }
 

@@ -5,6 +5,7 @@
 #include "base/call_gate.hpp"
 #include "envelope.hpp"
 #include "mailbox/mailbox.hpp"
+#include "net/time_budget.hpp"
 #include "run_table.hpp"
 #include "waiting_keys.hpp"
 #include <boost/asio/cancellation_signal.hpp>
@@ -19,6 +20,9 @@ namespace muster::sharding {
 class EntityTable;
 /// The entities of a shard, or null. Called like ShardHost::receive.
 using EntitiesOf = std::function<const EntityTable*(Shard)>;
+/// Called once the host's end has succeeded, until it returns the shard's state. That replaces the end's
+/// result.
+using UnloadSome = std::function<std::optional<std::string>(Shard, net::TimeBudget&)>;
 
 struct HostListener {
     // The Runtime's thread; as the function of GroupCore.
@@ -47,6 +51,7 @@ struct HostContext {
     RunTable table;
     WaitingKeys waiting_keys;
     const EntitiesOf entities_of; ///< optional
+    const UnloadSome unload_some; ///< optional
     std::atomic<bool> is_stopped{false};
 };
 
@@ -56,6 +61,8 @@ struct HostContext {
 class HostQueue final : public std::enable_shared_from_this<HostQueue> {
 public:
     static constexpr std::size_t prefetched_max = 16;
+    /// Does as much of a walk over keys as the budget allows. True when the walk is complete.
+    using WalkSome = UniqueFunction<bool(net::TimeBudget&)>;
 
     /// Runs on `loop`, or else on `strand`.
     HostQueue(std::shared_ptr<HostContext> context, std::optional<std::size_t> loop,
@@ -72,6 +79,8 @@ public:
     /// Tries the messages again that wait for the lease.
     void retry();
     bool waits_for_lease() const noexcept { return waits_for_lease_; }
+    /// Whether a walk needs more than one slice, or waits for one that does.
+    bool has_long_walk() const noexcept { return has_long_walk_; }
     /// See ~ShardGroup. HostContext::is_stopped is set.
     void stop();
 
@@ -100,6 +109,12 @@ public:
     }
 
     // The queue's own thread.
+    net::TimeBudget time_budget() const noexcept { return net::TimeBudget{runtime_}; }
+    /// post_own() in the loop's next iteration, so that a series of actions lets messages and timers in.
+    void post_next_slice(UniqueFunction<void()> action);
+    /// Runs a walk over the shard's keys after the earlier walks, one slice in each iteration of the loop.
+    /// Until it is complete, the shard's call reaches call_timeout only if the executor is stuck.
+    void walk(Shard shard, WalkSome some);
     /// Ahead of a message from a mailbox.
     void run_due_actions(const mail::Caller& caller);
     /// Sends it with the other receipts of this slice or job.
@@ -138,15 +153,23 @@ private:
         UniqueFunction<void()> run;
         bool is_posted = false; ///< by the application
     };
+    struct Walk {
+        Shard shard = 0;
+        WalkSome some;
+    };
+    using Walks = std::deque<Walk>; ///< a shard's begin and end each add one
     enum class Next : std::uint8_t { Action, Mail, Nothing };
 
     mail::Place join_place();
     void keep(std::weak_ptr<mail::Mailbox> mailbox);
     std::vector<std::shared_ptr<mail::Mailbox>> mailboxes();
     void submit(UniqueFunction<void()> job);
+    void submit_next_slice(UniqueFunction<void()> job);
     void add_action(Action action);
     void run_actions();
     Next run_action();
+    void run_walks(const std::shared_ptr<Walks>& walks, Duration time);
+    bool advance(Walk& walk, net::TimeBudget& budget);
     void send_receipts();
     void wake_messages();
     void note_thrown(const std::string& what) const;
@@ -154,6 +177,9 @@ private:
     void end(Shard shard);
     void on_async_end(Shard shard, const Signal& signal, const std::exception_ptr& thrown, std::string state);
     void end_at_timeout(Shard shard, const Signal& signal);
+    void on_ended(Shard shard, const std::exception_ptr& thrown, std::string state);
+    bool unload_some(Shard shard, net::TimeBudget& budget);
+    void end_at_stop(Shard shard);
     bool age_fallback(Shard shard, Call& call, Duration elapsed);
     Signal start_call(Shard shard, bool has_fallback = false);
     void finish_call(Shard shard, const std::exception_ptr& thrown, std::string state);
@@ -162,6 +188,8 @@ private:
 
     const std::shared_ptr<HostContext> context_;
     const std::optional<std::size_t> loop_; ///< absent on a strand
+    net::Runtime* runtime_ = nullptr;       ///< of that loop; valid on its thread
+    std::atomic<bool> has_long_walk_{false};
     std::atomic<bool> waits_for_lease_{false};
     std::atomic<bool> has_actions_{false};
     std::atomic<bool> has_mail_{false};
@@ -173,6 +201,7 @@ private:
     std::size_t until_prefetch_ = 1;
     Instant arrived_at_{};
     bool holds_tells_ = false;
+    std::weak_ptr<Walks> walks_; ///< their job owns them, so they do not outlive the executor
 
     std::set<Shard> begun_; ///< inside gate_, or after it has closed; the application is owed their end
 
@@ -183,6 +212,7 @@ private:
     std::deque<Action> actions_;
     std::size_t posted_ = 0; ///< the application's share of actions_
     std::map<Shard, Call> calls_;
+    std::multiset<Shard> walked_;         ///< the shards of walks_
     std::map<NodeId, Receipts> receipts_; ///< by sender; while there are any, a job that sends them is posted
     bool is_scheduled_ = false;           ///< a run_actions() is posted or running
     bool is_probing_ = false;             ///< a probe waits on the executor

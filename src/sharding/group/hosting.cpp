@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hosting.hpp"
 
+#include "sharding/limits.hpp"
 #include <algorithm>
 #include <boost/asio/strand.hpp>
 
@@ -8,14 +9,14 @@ namespace muster::sharding {
 
 Hosting::Hosting(const NodeServices& node, const ShardGroupOptions& options, std::string path, ShardHost host,
                  std::optional<OwnershipLease> lease, HostListener listener, bool watches_keys,
-                 EntitiesOf entities_of)
+                 EntitiesOf entities_of, UnloadSome unload_some)
     : tenures_(lease ? options.count : 0) {
     const boost::asio::any_io_executor executor = std::exchange(host.executor, {});
     const std::size_t workers = host.on_workers ? std::min(node.workers().size(), options.count) : 0;
     context_.reset(new HostContext{node, node.messenger(), options.name, std::move(path),
                                    options.call_timeout, std::move(lease), std::move(listener),
                                    std::move(host), RunTable{options.count}, WaitingKeys{watches_keys},
-                                   std::move(entities_of)});
+                                   std::move(entities_of), std::move(unload_some)});
     const auto add_queue = [this](std::optional<std::size_t> loop, boost::asio::any_io_executor strand) {
         queues_.push_back(std::make_shared<HostQueue>(context_, loop, std::move(strand)));
     };
@@ -27,6 +28,17 @@ Hosting::Hosting(const NodeServices& node, const ShardGroupOptions& options, std
 std::size_t Hosting::entities() const {
     const std::scoped_lock lock{entities_mutex_};
     return context_->host.entities && !context_->is_stopped ? context_->host.entities() : 0;
+}
+
+std::size_t Hosting::moves_at_once(std::size_t shards) const {
+    if (!context_->entities_of) return limits::moves_at_once;
+    const std::size_t fitting = limits::paused_keys * shards / (entities() + 1);
+    // One shard ends on each loop while another is sent.
+    return std::max(queues_.size() + 1, std::min(fitting, limits::moves_at_once));
+}
+
+bool Hosting::has_long_walk() const noexcept {
+    return std::ranges::any_of(queues_, [](const auto& queue) { return queue->has_long_walk(); });
 }
 
 bool Hosting::waits_for_lease() const noexcept {

@@ -16,7 +16,7 @@ class Hosting final : public mail::DirectRecipient {
 public:
     Hosting(const NodeServices& node, const ShardGroupOptions& options, std::string path, ShardHost host,
             std::optional<OwnershipLease> lease, HostListener listener, bool watches_keys,
-            EntitiesOf entities_of);
+            EntitiesOf entities_of, UnloadSome unload_some);
     virtual ~Hosting() = default;
     Hosting(const Hosting&) = delete;
     Hosting& operator=(const Hosting&) = delete;
@@ -28,6 +28,9 @@ public:
     const RunTable& table() const noexcept { return context_->table; }
     std::size_t entities() const;
     HostQueue& queue_of(std::size_t shard) const noexcept { return *queues_[index_of(shard)]; }
+    /// As the functions of Port.
+    std::size_t moves_at_once(std::size_t shards) const;
+    bool has_long_walk() const noexcept;
     bool waits_for_lease() const noexcept;
     /// False only if no message waits for the key. Always false without `watches_keys`.
     bool may_have_message(std::string_view key) const noexcept {

@@ -111,11 +111,6 @@ bool ShardGroup::post(std::size_t shard, UniqueFunction<void()> action) const {
     return shard < count() && impl_->is_host() && impl_->hosting().queue_of(shard).post(std::move(action));
 }
 
-void ShardGroup::Impl::post_own(const ShardGroup& group, std::size_t shard, UniqueFunction<void()> action) {
-    if (group.impl_ && group.impl_->is_host())
-        group.impl_->hosting().queue_of(shard).post_own(std::move(action));
-}
-
 ShardGroup::StartAsk ShardGroup::asks() const {
     if (!impl_) return {boost::asio::system_executor{}, nullptr};
     return {impl_->node().current_executor(), impl_};

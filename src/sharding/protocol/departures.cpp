@@ -9,9 +9,9 @@ namespace {
 /// A shard ends only if its target has answered this recently. So a dead host that nobody accuses yet pauses
 /// no shard.
 constexpr std::chrono::milliseconds answer_valid_for{100};
-/// Few shards pause at once, so that each pauses briefly. The number doubles while a move takes this long, so
-/// that slow hooks do not add up.
-constexpr std::size_t active_moves_min = 8;
+/// One shard ends while another is sent, however large they are.
+constexpr std::size_t paused_per_target_min = 2;
+/// Port::moves_at_once() doubles while a move waits this long, so that slow hooks do not add up.
 constexpr std::chrono::milliseconds slow_move{100};
 
 } // namespace
@@ -31,7 +31,7 @@ void Departures::start(Shard shard, NodeId target, NodeId advisor) {
     ++entry.moves;
 }
 
-void Departures::on_parked(Shard shard) {
+void Departures::on_parked(Shard shard, Instant now) {
     Move& move = moves_.at(shard);
     if (move.phase != Phase::Ending) return;
     if (!standings_.can_receive(move.target.node) || !holdings_.prepare_move(shard)) return abort(shard);
@@ -40,6 +40,10 @@ void Departures::on_parked(Shard shard) {
     Target& target = targets_.at(move.target.node);
     target.sending.push_back(shard);
     ++target.offers;
+    move.parked_at = now;
+    target.paused_bytes -= move.bytes;
+    move.bytes = holdings_.find(shard)->state.size();
+    target.paused_bytes += move.bytes;
 }
 
 void Departures::on(NodeId from, const OfferReply& reply, Instant now) {
@@ -58,6 +62,7 @@ void Departures::on(NodeId from, const OfferReply& reply, Instant now) {
     Target& target = targets_.at(from);
     target.answered_at = now;
     target.silent_for = {};
+    target.expected_bytes = now - move.parked_at > move.parked_at - move.started_at ? move.bytes : 0;
     finish(reply.shard);
     holdings_.erase(reply.shard);
     tenures_.pass_on(reply.shard, move.tenure, move.target);
@@ -71,6 +76,8 @@ void Departures::finish(Shard shard) {
     active_.erase({move.started_at, shard});
     Target& target = targets_.at(move.target.node);
     --target.moves;
+    if (move.phase != Phase::Waiting) --target.paused;
+    target.paused_bytes -= move.bytes;
     if (move.phase == Phase::Offered) --target.offers;
 }
 
@@ -114,6 +121,7 @@ bool Departures::are_commits_delivered() const {
 void Departures::tend(Instant now) {
     const Duration elapsed =
         std::min<Duration>(now - std::exchange(tended_at_, now), 2 * limits::watch_interval);
+    if (!active_.empty() && port_.has_long_walk()) walked_at_ = now;
     for (auto& [node, target] : targets_) {
         if (!watch(node, target, elapsed, now)) {
             standings_.note_silence(node);
@@ -143,9 +151,13 @@ bool Departures::watch(NodeId node, Target& target, Duration elapsed, Instant no
     return target.silent_for < port_.patience() * timeout;
 }
 
-std::size_t Departures::active_max(Instant now) const {
-    const auto doublings = active_.empty() ? 0 : (now - active_.begin()->first) / slow_move;
-    return active_moves_min << std::min<std::int64_t>(doublings, 16);
+bool Departures::may_pause_another(const Target& target, Instant now) const {
+    if (active_.empty()) return true;
+    if (target.paused >= paused_per_target_min && target.paused_bytes >= limits::paused_bytes) return false;
+    // The keys of the paused shards are gone, or about to go.
+    const std::size_t running = holdings_.all().size() - active_.size();
+    const auto doublings = (now - std::max(active_.begin()->first, walked_at_)) / slow_move;
+    return active_.size() < port_.moves_at_once(running) << std::min<std::int64_t>(doublings, 16);
 }
 
 void Departures::end_some(NodeId node, Target& target, Instant now) {
@@ -158,7 +170,7 @@ void Departures::end_some(NodeId node, Target& target, Instant now) {
         }
         // A shard that has not begun loses nothing by its move, but a lot by waiting.
         const bool is_parked = holdings_.find(shard)->phase == Holdings::Phase::Parked;
-        if (!is_parked && active_.size() >= active_max(now)) return;
+        if (!is_parked && !may_pause_another(target, now)) return;
         if (!target.answered_at || now - *target.answered_at > port_.patience() * answer_valid_for) {
             if (target.hail == 0) target.hail = standings_.hail(node);
             return;
@@ -170,8 +182,11 @@ void Departures::end_some(NodeId node, Target& target, Instant now) {
         }
         at->second.phase = Phase::Ending;
         at->second.started_at = now;
+        at->second.bytes = target.expected_bytes;
+        target.paused_bytes += target.expected_bytes;
+        ++target.paused;
         active_.emplace(now, shard);
-        if (holdings_.park(shard)) on_parked(shard);
+        if (holdings_.park(shard)) on_parked(shard, now);
     }
 }
 

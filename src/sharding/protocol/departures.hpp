@@ -14,7 +14,7 @@ public:
     /// The shard must be here and not moving. `advisor`, if any, is told if the move fails.
     void start(Shard shard, NodeId target, NodeId advisor);
     /// For a moving shard.
-    void on_parked(Shard shard);
+    void on_parked(Shard shard, Instant now);
     void on(NodeId from, const OfferReply& reply, Instant now);
     void on_dismissed(NodeId target);
     void abort_all();
@@ -38,6 +38,8 @@ private:
         NodeId advisor{};
         Phase phase = Phase::Waiting;
         Instant started_at{};
+        Instant parked_at{};
+        std::size_t bytes = 0; ///< of its state; while it is Ending, Target::expected_bytes
         FencingToken tenure{};
         std::optional<std::size_t> sent_bytes{}; ///< nothing until the Offer is sent
     };
@@ -47,6 +49,11 @@ private:
         std::deque<Shard> sending;
         std::size_t moves = 0;
         std::size_t offers = 0;
+        std::size_t paused = 0;       ///< the moves beyond Waiting
+        std::size_t paused_bytes = 0; ///< the sum of their Move::bytes
+        /// The size of the last state, if its transfer took longer than its end. Otherwise states do not pile
+        /// up, and it is 0.
+        std::size_t expected_bytes = 0;
         std::uint64_t hail = 0; ///< 0 once it is answered
         std::optional<Instant> answered_at;
         std::uint64_t acknowledged = 0;
@@ -57,7 +64,7 @@ private:
     bool watch(NodeId node, Target& target, Duration elapsed, Instant now);
     void end_some(NodeId node, Target& target, Instant now);
     void send_some(NodeId node, Target& target);
-    std::size_t active_max(Instant now) const;
+    bool may_pause_another(const Target& target, Instant now) const;
     void abort(Shard shard);
     void abort_moves_to(NodeId target);
     void finish(Shard shard);
@@ -74,6 +81,7 @@ private:
     std::map<NodeId, std::uint64_t> commit_offsets_; ///< in the channel, behind the last Commit
     std::uint64_t commits_ = 0;
     Instant tended_at_{};
+    Instant walked_at_{}; ///< when Port::has_long_walk() was last true
     Instant due_ = Instant::max();
 };
 

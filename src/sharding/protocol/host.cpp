@@ -71,7 +71,7 @@ void Host::tend(Instant now) {
             if (holdings_.find(*shard)->phase == Holdings::Phase::Running)
                 tenures_.announce(*shard, now);
             else if (departures_.target(*shard) != NodeId::None)
-                departures_.on_parked(*shard);
+                departures_.on_parked(*shard, now);
             else
                 undecided_.insert(*shard);
         }

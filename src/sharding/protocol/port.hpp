@@ -2,6 +2,7 @@
 #pragma once
 /// What the protocol of a shard group needs from its surroundings.
 #include "messages.hpp"
+#include "sharding/limits.hpp"
 #include <muster/time.hpp>
 
 namespace muster::sharding {
@@ -104,6 +105,10 @@ public:
     virtual void take_over(Epoch floor) = 0;
     /// Whether a key still runs here although its shard has moved on (internals/actors.md, Loans).
     virtual bool runs_lent_keys() { return false; }
+    /// How many of this host's `shards` may pause for moves at once, unless those moves are slow.
+    virtual std::size_t moves_at_once(std::size_t /*shards*/) { return limits::moves_at_once; }
+    /// Whether a loop is working through the keys of a shard, so that further ends would only wait for it.
+    virtual bool has_long_walk() { return false; }
     /// Each must lead to exactly one GroupCore::on_returned(). `is_unlent`: see Holdings::Held.
     virtual void call_begin(ShardStart start, bool is_unlent) = 0;
     virtual void call_end(Shard shard) = 0;

@@ -6,6 +6,8 @@
 #include "base/fork.hpp"
 #include "base/what_of.hpp"
 #include "local_shards.hpp"
+#include "net/application_calls.hpp"
+#include "net/time_budget.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
 #include <muster/hash.hpp>
@@ -230,14 +232,21 @@ void Shards::Impl::begin_soon() {
 }
 
 void Shards::Impl::begin_waiting() {
-    for (std::size_t i = 0; i < count() && !has_stopped_ && !grace_; ++i)
-        if (shards_[i].is_assigned && !shards_[i].has_failed && !local_.runs(i) && lease_.is_valid() &&
-            !awaits_margin(i))
-            begin(i);
+    const net::Runtime* loop = nullptr;
+    services_.with_runtime([&loop](const net::Runtime& runtime) { loop = &runtime; });
+    net::TimeBudget budget{loop};
+    for (std::size_t i = 0; i < count() && !has_stopped_ && !grace_; ++i) {
+        if (!shards_[i].is_assigned || shards_[i].has_failed || local_.runs(i) || !lease_.is_valid() ||
+            awaits_margin(i))
+            continue;
+        if (budget.is_over()) return begin_soon();
+        begin(i);
+    }
 }
 
 void Shards::Impl::begin(std::size_t shard) {
     try {
+        net::note_application_call();
         local_.begin(shard, shards_[shard].epoch);
     } catch (...) {
         log_failure("sharding.begin.failed", shard);

@@ -3,6 +3,7 @@
 #include "aim.hpp"
 #include "promises.hpp"
 #include "runner/fault_injector.hpp"
+#include "runner/iteration_watch.hpp"
 #include "runner/operator.hpp"
 #include "text.hpp"
 #include <algorithm>
@@ -114,6 +115,7 @@ public:
         for (const auto& workload : workloads_) workload->run_drills();
         lasted_ = world_.elapsed();
         stop_all();
+        check_iterations();
         world_.checker().at_end();
     }
 
@@ -156,7 +158,13 @@ private:
         });
     }
 
+    void check_iterations() {
+        if (auto detail = iterations_.violation())
+            throw Violation("loop-blocked", *std::move(detail), world_.now());
+    }
+
     void operate() {
+        check_iterations();
         if (!operating_) return;
         supervisor_.plan_restarts();
         supervisor_.start_planned();
@@ -192,6 +200,7 @@ private:
     }
 
     const Scenario& s_;
+    IterationWatch iterations_;
     Random random_;
     Replicas replicas_;
     Workloads workloads_;   // before the World, whose processes refer to them

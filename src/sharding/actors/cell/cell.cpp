@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cell.hpp"
 
+#include "net/application_calls.hpp"
 #include "sharding/actors/turns/call_chain.hpp"
 #include "sharding/actors/turns/entity_timers.hpp"
 #include <muster/ensure.hpp>
@@ -173,7 +174,7 @@ bool Cell::closes_cycle(const Incoming& message, const detail::ActorHandler* han
 // --- choosing the next turn
 
 void Cell::advance() {
-    for (ActorLoop::Slice slice{loop()}; step();)
+    for (auto slice = loop().time_budget(); step();)
         if (slice.is_over()) return drive_at(loop().now());
     if (pending_ && pending_->is_empty()) pending_.reset();
 }
@@ -258,11 +259,13 @@ void Cell::run_letter(EntityLetter letter) {
     incoming.manifest = handler->manifest;
     if (admission().has_expired(incoming, *handler, true)) return;
     if (context().options.asks_expire) pending_->pace.note_turn(loop().now());
+    net::note_application_call();
     run_handler(*handler, incoming, origin, {});
 }
 
 void Cell::run_stored_message(const detail::ActorHandler& handler, Incoming message,
                               TurnCompletion completion) {
+    net::note_application_call();
     run_handler(handler, message, Origin::Store, std::move(completion));
 }
 
@@ -431,6 +434,7 @@ boost::asio::awaitable<void> Cell::activate() {
     saving().adopt(*this, *start, inheritance);
     for (const TimerRecord& timer : inheritance.timers) timers().set(timer);
     saving().begin_turn(*exclusive_);
+    net::note_application_call();
     auto hook = context().type.on_start(*actor(), start->reason);
     if (hook.valid()) co_await std::move(hook);
     auto rest = saving().after_start_hook();
@@ -534,6 +538,7 @@ boost::asio::awaitable<void> Cell::call_stop_hook() {
     StopReason reason = life_.stop == LifeCycle::Stop::Move ? StopReason::Moved : StopReason::Shutdown;
     if (life_.stop == LifeCycle::Stop::Passivation) reason = StopReason::Idle;
     saving().begin_turn(*exclusive_);
+    net::note_application_call();
     auto hook = context().type.on_stop(*actor(), reason);
     if (hook.valid()) co_await std::move(hook);
 }

@@ -6,18 +6,10 @@
 namespace muster::sharding {
 namespace {
 
-constexpr std::size_t slice_steps_max = 1024;
-constexpr std::chrono::microseconds slice_time_max{500};
 constexpr std::chrono::milliseconds lease_poll_interval{20};
 constexpr std::chrono::milliseconds discard_poll_interval{1};
 
 } // namespace
-
-bool ActorLoop::Slice::is_over() noexcept {
-    const Instant now = loop_.now();
-    if (steps_++ == 0) ends_at_ = now + slice_time_max;
-    return steps_ >= slice_steps_max || now >= ends_at_;
-}
 
 ActorLoop::ActorLoop(net::Runtime& runtime, std::function<bool()> has_lease)
     : runtime_(runtime), gate_(context_gate(runtime)), executor_(runtime.executor()),
@@ -69,7 +61,7 @@ void ActorLoop::ring_due() {
     if (!passage) return;
     timer_due_ = Instant::min(); // no set() schedules meanwhile
     const Instant start = now();
-    for (Slice slice{*this}; !is_stopped() && !alarms_.empty() && alarms_.begin()->due_ <= start;) {
+    for (auto slice = time_budget(); !is_stopped() && !alarms_.empty() && alarms_.begin()->due_ <= start;) {
         if (!has_lease()) return schedule(start + lease_poll_interval);
         if (slice.is_over()) break;
         Alarm& alarm = *alarms_.begin();

@@ -2,6 +2,7 @@
 #pragma once
 /// ActorLoop: the worker or node loop on which some shards of one type run, and its alarms.
 #include "net/runtime_gate.hpp"
+#include "net/time_budget.hpp"
 #include "net/timer_slot.hpp"
 #include <boost/asio/post.hpp>
 #include <boost/intrusive/set.hpp>
@@ -37,18 +38,6 @@ private:
 /// the loop's entities, and calls note_entities_destroyed().
 class ActorLoop : public std::enable_shared_from_this<ActorLoop> {
 public:
-    /// Bounds the time for which a series of short steps keeps the loop.
-    class Slice {
-    public:
-        explicit Slice(const ActorLoop& loop) noexcept : loop_(loop) {}
-        bool is_over() noexcept;
-
-    private:
-        const ActorLoop& loop_;
-        std::size_t steps_ = 0;
-        Instant ends_at_{};
-    };
-
     ActorLoop(net::Runtime& runtime, std::function<bool()> has_lease);
 
     // Any thread.
@@ -72,6 +61,7 @@ public:
     // The loop's thread.
     net::Runtime& runtime() const noexcept { return runtime_; }
     Instant now() const noexcept { return runtime_.monotonic_now(); }
+    net::TimeBudget time_budget() const noexcept { return net::TimeBudget{&runtime_}; }
     bool has_lease() const { return has_lease_(); }
     /// Alarms ring in the order of their times, and wait while the node has no lease.
     void set(Alarm& alarm, Instant due);

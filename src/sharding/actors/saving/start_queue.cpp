@@ -67,7 +67,7 @@ bool StartQueue::is_full() const noexcept {
 
 void StartQueue::admit() {
     ActorLoop& loop = loop_;
-    for (ActorLoop::Slice slice{loop}; waiting_ > 0 && loading_ < load_limit(context_);) {
+    for (auto slice = loop.time_budget(); waiting_ > 0 && loading_ < load_limit(context_);) {
         if (slice.is_over()) return loop.set(alarm_, loop.now() + Duration{1});
         if (is_full()) {
             if (evicted_ < waiting_ && evict()) continue;

@@ -41,7 +41,7 @@ void VerifyQueue::advance_soon() {
 }
 
 void VerifyQueue::advance() {
-    for (ActorLoop::Slice slice{loop_};;) {
+    for (auto slice = loop_.time_budget();;) {
         if (slice.is_over()) return loop_.set(alarm_, loop_.now() + Duration{1});
         const bool admits = has_room();
         auto& line = admits && !informed_.empty() ? informed_ : waiting_;

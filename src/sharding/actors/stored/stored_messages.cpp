@@ -483,7 +483,7 @@ StoredMessages::Step StoredMessages::run_carried(std::size_t waiting) {
     if (yields_to_messages(waiting)) return Step::None;
     if (!writer_.lets_turn_start(TurnKind::Speculative)) return Step::Waits;
     turns_in_a_row_ = turns_in_a_row_max;
-    ActorLoop::Slice slice{entity_.loop()};
+    auto slice = entity_.loop().time_budget();
     while (const SentMessage* const send = intake_.next_carried()) {
         const detail::ActorHandler* const handler =
             send->unreadable ? nullptr : entity_.context().find(send->manifest);

@@ -324,7 +324,7 @@ void Turns::on_tick() {
             (turn.plan.code == TurnPlan::Code::StartHook && turn.owner->actor()))
             meter_.record(turn.timing, turn, false);
     }
-    for (ActorLoop::Slice slice{*loop_};
+    for (auto slice = loop_->time_budget();
          most_urgent() && most_urgent()->deadline_ <= running && !slice.is_over();)
         on_deadline(*most_urgent());
     set_tick(running);
