@@ -320,7 +320,9 @@ void Daemon::carry_out(effect::Send& e) { transport_->send(e.to, e.message); }
 void Daemon::carry_out(effect::Publish& e) {
     if (config_.observer) config_.observer(e.state);
     note_removals(e.events);
-    messaging_.set_state(e.state);
+    // A core that stops withdraws all members, but the work that is left may forward or have been forwarded.
+    const bool has_left = core_.is_stopped() && shutdown_->reason() && ends_gracefully();
+    if (!has_left) messaging_.set_state(e.state);
     update_snapshot(e);
     update_monitored();
     measure_tombstones();

@@ -25,8 +25,8 @@ public:
     void serve(std::size_t at, Arguments... arguments) {
         handlers.push_back(node(at).receive(std::move(arguments)...).value());
     }
-    void keep_responders() {
-        serve(1, path, [this](const Delivery& ask) { responders.push_back(ask.responder()); });
+    void keep_responders(const char* at = path) {
+        serve(1, at, [this](const Delivery& ask) { responders.push_back(ask.responder()); });
     }
     /// Returns a second later, when an idle node would long have stopped.
     void begin_leave() {
@@ -89,6 +89,24 @@ TEST_P(GracefulEnd, WaitsForTheAsksBehindAReplyThatWaitsForRoom) {
     }
     expect_clean_stop();
     EXPECT_EQ(asks.succeeded, 100U) << asks.last_error;
+}
+
+TEST_P(GracefulEnd, StillForwardsAsksAndAnswersForwardedOnes) {
+    start_nodes();
+    const auto forward_to = [](const ActorAddress& next) {
+        return [next](const Delivery& ask) { EXPECT_TRUE(ask.forward(next)); };
+    };
+    for (const std::size_t at : {1U, 2U}) {
+        serve(at, "/user/echo", echo, at == 1 ? on_executor() : on_worker());
+        serve(at, path, forward_to(actor(3 - at, "/user/echo")), at == 1 ? on_executor() : on_worker());
+        ask(0, at);
+    }
+    keep_responders("/user/last");
+    node(0).async_ask(actor(1, "/user/last"), text("?"), 1h, replies.token());
+    begin_leave();
+    poll();
+    EXPECT_TRUE(wait_for(asks, 2, 1s));
+    EXPECT_EQ(asks.succeeded, 2U) << asks.last_error;
 }
 
 TEST_P(GracefulEnd, FollowsWorkThroughLocalTells) {
