@@ -29,7 +29,7 @@ TEST(CombinedScenario, DrawsEveryMixOfWorkloadsWithEachKindOfSettingsAndComesBac
     std::set<std::size_t> sizes;
     Duration longest{};
     for (std::uint64_t seed = 1; seed <= 3000; ++seed) {
-        const Scenario s = Scenario::named("combined:all", 30, seed).value();
+        const Scenario s = Scenario::named("combined", 30, seed).value();
         const auto read = Scenario::from_json(s.to_json());
         ASSERT_TRUE(read.has_value()) << seed << ": " << read.error().message();
         ASSERT_EQ(*read, s) << seed;

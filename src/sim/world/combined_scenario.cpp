@@ -199,43 +199,40 @@ private:
     Duration at_;
 };
 
-enum class InCi : bool { Off, On };
-
 struct Condition {
     std::string_view name;
-    InCi in_ci; ///< Off: the library fails it, so it is drawn only on request
     void (ConditionDrawing::*draw)();
     std::size_t nodes_min = 3;
     bool is_last = false; ///< it takes nodes or seeds away, so no other condition follows
 };
 
 constexpr std::array all_conditions{
-    Condition{"crash", InCi::On, &ConditionDrawing::crash},
-    Condition{"replacement", InCi::On, &ConditionDrawing::replacement, 4},
-    Condition{"partition", InCi::On, &ConditionDrawing::partition},
-    Condition{"pause", InCi::On, &ConditionDrawing::pause},
-    Condition{"forged-refusals", InCi::On, &ConditionDrawing::forged_refusals},
-    Condition{"broken-link", InCi::On, &ConditionDrawing::broken_link},
-    Condition{"degraded-link", InCi::On, &ConditionDrawing::degraded_link},
-    Condition{"rolling-restart", InCi::On, &ConditionDrawing::rolling_restart},
-    Condition{"rollout", InCi::On, &ConditionDrawing::rollout, 4},
-    Condition{"scale-out", InCi::On, &ConditionDrawing::scale_out},
-    Condition{"scale-in", InCi::On, &ConditionDrawing::scale_in, 4, true},
-    Condition{"majority-restart", InCi::On, &ConditionDrawing::majority_restart},
-    Condition{"storm", InCi::On, &ConditionDrawing::storm},
-    Condition{"crash-loop-new-address", InCi::On, &ConditionDrawing::crash_loop_new_address, 4},
-    Condition{"two-crash-loops", InCi::On, &ConditionDrawing::two_crash_loops, 5},
-    Condition{"rollout-without-leaves", InCi::On, &ConditionDrawing::rollout_without_leaves, 8},
-    Condition{"scale-in-frozen", InCi::On, &ConditionDrawing::scale_in_frozen, 9, true},
-    Condition{"dns-outage", InCi::On, &ConditionDrawing::dns_outage, 16},
-    Condition{"no-new-connections", InCi::On, &ConditionDrawing::no_new_connections, 16},
-    Condition{"firewalled-joiners", InCi::On, &ConditionDrawing::firewalled_joiners, 4},
-    Condition{"site-rebuilt", InCi::On, &ConditionDrawing::site_rebuilt, 6, true},
-    Condition{"crash-loop", InCi::On, &ConditionDrawing::crash_loop},
-    Condition{"restart-in-gap", InCi::On, &ConditionDrawing::restart_in_gap},
-    Condition{"watcher-restart", InCi::On, &ConditionDrawing::watcher_restart},
-    Condition{"reboot", InCi::On, &ConditionDrawing::reboot},
-    Condition{"dead-accuser", InCi::On, &ConditionDrawing::dead_accuser, 5},
+    Condition{"crash", &ConditionDrawing::crash},
+    Condition{"replacement", &ConditionDrawing::replacement, 4},
+    Condition{"partition", &ConditionDrawing::partition},
+    Condition{"pause", &ConditionDrawing::pause},
+    Condition{"forged-refusals", &ConditionDrawing::forged_refusals},
+    Condition{"broken-link", &ConditionDrawing::broken_link},
+    Condition{"degraded-link", &ConditionDrawing::degraded_link},
+    Condition{"rolling-restart", &ConditionDrawing::rolling_restart},
+    Condition{"rollout", &ConditionDrawing::rollout, 4},
+    Condition{"scale-out", &ConditionDrawing::scale_out},
+    Condition{"scale-in", &ConditionDrawing::scale_in, 4, true},
+    Condition{"majority-restart", &ConditionDrawing::majority_restart},
+    Condition{"storm", &ConditionDrawing::storm},
+    Condition{"crash-loop-new-address", &ConditionDrawing::crash_loop_new_address, 4},
+    Condition{"two-crash-loops", &ConditionDrawing::two_crash_loops, 5},
+    Condition{"rollout-without-leaves", &ConditionDrawing::rollout_without_leaves, 8},
+    Condition{"scale-in-frozen", &ConditionDrawing::scale_in_frozen, 9, true},
+    Condition{"dns-outage", &ConditionDrawing::dns_outage, 16},
+    Condition{"no-new-connections", &ConditionDrawing::no_new_connections, 16},
+    Condition{"firewalled-joiners", &ConditionDrawing::firewalled_joiners, 4},
+    Condition{"site-rebuilt", &ConditionDrawing::site_rebuilt, 6, true},
+    Condition{"crash-loop", &ConditionDrawing::crash_loop},
+    Condition{"restart-in-gap", &ConditionDrawing::restart_in_gap},
+    Condition{"watcher-restart", &ConditionDrawing::watcher_restart},
+    Condition{"reboot", &ConditionDrawing::reboot},
+    Condition{"dead-accuser", &ConditionDrawing::dead_accuser, 5},
 };
 
 void use_default_settings(Scenario& s) {
@@ -343,10 +340,7 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
 } // namespace
 
 void draw_combined(Scenario& scenario) {
-    std::vector<Condition> allowed;
-    for (const Condition& condition : all_conditions)
-        if (condition.in_ci == InCi::On) allowed.push_back(condition);
-    draw_combined_from(scenario, allowed);
+    draw_combined_from(scenario, std::vector(all_conditions.begin(), all_conditions.end()));
 }
 
 result<Scenario> with_combined_conditions(Scenario scenario, std::string_view list) {
@@ -356,13 +350,11 @@ result<Scenario> with_combined_conditions(Scenario scenario, std::string_view li
         from += name.size() + 1;
         const std::size_t before = allowed.size();
         for (const Condition& condition : all_conditions)
-            if (name == condition.name || name == "all") allowed.push_back(condition);
+            if (name == condition.name) allowed.push_back(condition);
         if (allowed.size() != before) continue;
 
-        std::string advice = "valid names: all";
-        for (const Condition& condition : all_conditions)
-            advice +=
-                fmt::format(", {}{}", condition.name, condition.in_ci == InCi::On ? "" : " (off in CI)");
+        std::string advice = "valid names:";
+        for (const Condition& condition : all_conditions) advice += fmt::format(" {}", condition.name);
         return Error{Errc::not_found, fmt::format("condition '{}'", name), std::move(advice)};
     }
     draw_combined_from(scenario, allowed);

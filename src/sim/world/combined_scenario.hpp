@@ -9,7 +9,7 @@ namespace muster::sim {
 /// With the conditions that are on in CI. It begins with 3 to `scenario.nodes` nodes, or as many as a
 /// condition needs.
 void draw_combined(Scenario& scenario);
-/// The same with the conditions in a list with commas, or with "all". Error: not_found, listing the names.
+/// The same with the conditions in a list with commas. Error: not_found, listing the names.
 result<Scenario> with_combined_conditions(Scenario scenario, std::string_view list);
 
 } // namespace muster::sim
