@@ -88,7 +88,7 @@ def publish(path: Path, root: Path, pages: dict[Path, str]) -> None:
         print(f"{path}: figures marked as {spread.UNSTEADY}: {unsteady}; run it again on a quiet machine")
     # bench/run has drawn these beside the JSON.
     suffixes = {clusters.NAME: list(cluster_charts.CHARTS), removal.NAME: [""]}
-    for suffix in suffixes.get(result["question"], []):
+    for suffix in suffixes.get(str(result["question"]), []):
         drawn = path.with_name(f"{path.stem}{suffix}.svg")
         pages[root / CHARTS / f"{result['question']}{suffix}.svg"] = drawn.read_text(encoding="utf-8")
 

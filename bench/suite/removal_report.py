@@ -80,13 +80,13 @@ def headline_rows(result: Result) -> list[list[str]]:
 def _draw_panel(axes: Any, result: Result, fault: str) -> None:
     ticks = (0.1, 0.3, 1, 3, 10, 30)
     axes.plot(ticks, ticks, color="#888888", linewidth=0.8, linestyle=":", label="removal = tolerated pause")
-    for library, colour, marker in zip((MUSTER, MEMBERLIST), COLOURS, "os"):
+    for library, colour, marker in zip((MUSTER, MEMBERLIST), COLOURS, "ox"):
         points = [pair[library] for pair in result["pairs"].values()
                   if library in pair and pair[library]["pause_ms"] and not pair[library]["removed"][fault]["missed"]]
         pauses = [point["pause_ms"] / 1000 for point in points]
         least, medians, most = ([point["removed"][fault][key] / 1000 for point in points]
                                 for key in ("min_ms", "p50_ms", "max_ms"))
-        axes.plot(pauses, medians, color=colour, marker=marker, markersize=4, linewidth=1, label=library)
+        axes.plot(pauses, medians, color=colour, marker=marker, markersize=5, linewidth=1, label=library)
         axes.vlines(pauses, least, most, color=colour, linewidth=0.8)
 
     axes.set(xscale="log", yscale="log", xlabel="tolerated pause", ylabel="until all have removed the node",
