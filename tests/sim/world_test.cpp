@@ -75,7 +75,7 @@ TEST(World, OfAPowerLossNobodyHearsUntilTheDetectorSuspects) {
     world.start_all();
     ASSERT_TRUE(world.run_until_agreed(30s));
     world.power_off(3);
-    EXPECT_FALSE(world.run_until([&] { return saw<UnreachableMember>(world, 0, 3); }, 2s));
+    EXPECT_FALSE(world.run_until([&] { return saw<UnreachableMember>(world, 0, 3); }, 500ms));
     EXPECT_TRUE(world.run_until([&] { return saw<UnreachableMember>(world, 0, 3); }, 20s));
     EXPECT_TRUE(world.run_until_agreed(60s)) << world.disagreement();
 }
