@@ -24,6 +24,8 @@ void apply_rejoin_defaults(Config& config) {
 
     std::optional<SbrSettings>& sbr = config.node.daemon.sbr;
     if (!sbr || sbr->crash_after) return;
+    // A member of 0.7.0 would look for the setting's role in this node's certificate, and refuse the join.
+    if (!config.node.transport.tls.role_uri.empty()) return;
     sbr->crash_after = default_crash_after;
     if (!config.node.validate()) sbr->crash_after.reset();
 }

@@ -323,7 +323,10 @@ void Daemon::drain() {
     }
 }
 
-void Daemon::carry_out(effect::Send& e) { transport_->send(e.to, e.message); }
+void Daemon::carry_out(effect::Send& e) {
+    add_margin_for_joiner(e.message);
+    transport_->send(e.to, e.message);
+}
 
 void Daemon::carry_out(effect::Publish& e) {
     if (config_.observer) config_.observer(e.state);

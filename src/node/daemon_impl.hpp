@@ -275,6 +275,9 @@ private:
     bool pass_to_resolver(const ClusterMessage& message);
     void update_departed();
     void note_removals(effect::Publish& published);
+    void add_margin_for_joiner(ClusterMessage& message) const;
+    void adopt_margin(const UniqueAddress& from, const SbrElectorateInfo* info);
+    void extend_margin(Instant until);
     void check_removals_settled();
 
     // --- daemon_life.cpp: the start and the end
@@ -352,6 +355,7 @@ private:
     std::vector<UniqueFunction<void(result<void>)>> start_waiters_;
 
     std::chrono::milliseconds removal_margin_;
+    Instant crash_margin_ends_ = Instant::min(); ///< of the removed members that had crash-after
     std::vector<UniqueFunction<void()>> settle_waiters_;
     net::TimerSlot settle_timer_;
     OutageWait outage_wait_;

@@ -2,6 +2,7 @@
 /// run_service() inside the test's process, beside a seed that stays.
 #include <muster/config/service.hpp>
 
+#include "../tls/pki.hpp"
 #include "scratch_file.hpp"
 #include <atomic>
 #include <boost/asio/co_spawn.hpp>
@@ -277,6 +278,15 @@ TEST_F(RunService, SetsCrashAfterUnlessItIsGivenOrImpossible) {
     EXPECT_EQ(crash_after_with({"--crash-after=0s"}), 0);
     EXPECT_EQ(crash_after_with({"--stable-after=3s"}), 0);
     EXPECT_FALSE(seed.config().node.daemon.sbr->crash_after);
+
+    const test::Folder folder;
+    const tls::CertificateFiles files = test::Authority{folder}.issue("node");
+    Items secured{"--tls-ca=" + files.authorities, "--tls-cert=" + files.chain, "--tls-key=" + files.key};
+    EXPECT_EQ(crash_after_with(secured), 4000);
+    secured.emplace_back("--tls-role-uri=muster-role:{role}");
+    EXPECT_EQ(crash_after_with(secured), 0);
+    secured.emplace_back("--crash-after=2s");
+    EXPECT_EQ(crash_after_with(secured), 2000);
 }
 
 } // namespace

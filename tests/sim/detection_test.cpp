@@ -4,6 +4,7 @@
 #include "base/crash_role.hpp"
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <muster/node/ownership_lease.hpp>
 #include <muster/sharding/shard_group.hpp>
 #include <muster/sim/world.hpp>
 #include <set>
@@ -167,6 +168,73 @@ TEST_F(CrashAfter, ForgedRefusalsCostOnlyTheirNodeWhichStopsWithinEveryMargin) {
     EXPECT_EQ(world->running().size(), 5U);
     EXPECT_EQ(running_shards(), shards);
     EXPECT_TRUE(world->run_until([&] { return are_removals_settled(5); }, 25s));
+}
+
+TEST_F(CrashAfter, AJoinerIsToldTheMarginThoughNoRemainingMemberHasTheSetting) {
+    without_settings = {0, 1, 3};
+    form(3);
+    refuse(2, 1h);
+    ASSERT_TRUE(is_removed_within(2, 4500ms));
+    world->run_for(2s);
+    const std::size_t joiner = join();
+    ASSERT_TRUE(
+        world->run_until([&] { return at(joiner).snapshot().self_status() == MemberStatus::Up; }, 10s));
+    ASSERT_TRUE(at(2).running());
+    EXPECT_FALSE(are_removals_settled(joiner));
+
+    ASSERT_TRUE(world->run_until([&] { return are_removals_settled(joiner); }, 36s));
+    EXPECT_FALSE(at(2).running());
+}
+
+TEST_F(CrashAfter, AJoinerDoesNotWaitForAMemberWithoutIt) {
+    without_settings = {2};
+    form(3);
+    world->crash(2);
+    ASSERT_TRUE(is_removed_within(2, 25s));
+    const std::size_t joiner = join();
+    ASSERT_TRUE(world->run_until_agreed(10s));
+    EXPECT_FALSE(are_removals_settled(1));
+    EXPECT_TRUE(are_removals_settled(joiner));
+}
+
+TEST_F(CrashAfter, AJoinerDoesNotWaitAfterAGracefulLeave) {
+    form(3);
+    world->leave(2);
+    ASSERT_TRUE(is_removed_within(2, 10s));
+    const std::size_t joiner = join();
+    ASSERT_TRUE(world->run_until_agreed(10s));
+    EXPECT_TRUE(are_removals_settled(joiner));
+}
+
+TEST_F(CrashAfter, IsNotHeldBackByTheDeadMembersAccusationOfOneWithoutIt) {
+    without_settings = {4};
+    form(5);
+    world->links().cut(std::vector{world->host(3)}, std::vector{world->host(4)});
+    const auto is_accused = [this] {
+        return !at(1).snapshot().state->latest().reachability().is_reachable(at(3).identity.value(),
+                                                                             at(4).identity.value());
+    };
+    ASSERT_TRUE(world->run_until(is_accused, 15s));
+    world->crash(3);
+    world->heal();
+    EXPECT_TRUE(is_removed_within(3, 10s));
+    EXPECT_FALSE(is_removed_within(4, 40s));
+}
+
+TEST_F(CrashAfter, ARemovedNodeNeverResumesThoughAllOthersRestartAndJoinIt) {
+    without_settings = {0, 1};
+    form(3);
+    refuse(2, 8s);
+    ASSERT_TRUE(is_removed_within(2, 4500ms));
+    world->run_for(3s);
+    for (const std::size_t node : {0, 1}) world->crash(node);
+    world->run_for(2s);
+    for (const std::size_t node : {0, 1}) world->start(node);
+
+    const OwnershipLease lease{at(2).daemon()};
+    ASSERT_TRUE(world->run_until([&] { return lease.is_valid() || !at(2).running(); }, 15s));
+    EXPECT_FALSE(lease.is_valid());
+    EXPECT_EQ(at(2).log->count("node.ownership.forfeited"), 1U);
 }
 
 TEST_F(CrashAfter, TheMarginEndsNoSoonerThanWithoutIt) {

@@ -75,6 +75,8 @@ struct SbrElectorateInfo {
     std::optional<SbrDecree> decree{};
     std::optional<SbrElectorate> snapshot{}; ///< for a member that is behind
     bool is_heard = false;                   ///< the sender has reached its monitors (protocol.md §5.10)
+    /// For a joiner: what is left of the margins of removed members with crash-after (protocol.md §15.13).
+    std::uint64_t margin_left_ms = 0;
 
     bool operator==(const SbrElectorateInfo&) const = default;
 };

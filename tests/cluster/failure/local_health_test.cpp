@@ -89,6 +89,15 @@ TEST_F(LocalHealthTest, StretchesNothingAfterASingleEvent) {
     EXPECT_EQ(health.probe_timeout(), 1s);
 }
 
+TEST_F(LocalHealthTest, ShortensTheProbeTimeoutOnlyBelowTheFastestPreset) {
+    auto detector = FailureDetectorSettings::local();
+    EXPECT_EQ(LocalHealth{detector}.probe_timeout(), 1s);
+    detector.acceptable_heartbeat_pause = 25ms;
+    EXPECT_EQ(LocalHealth{detector}.probe_timeout(), 1s);
+    detector.min_std_deviation = 2ms; // both as with a failover-after of 200 ms
+    EXPECT_EQ(LocalHealth{detector}.probe_timeout(), 75ms);
+}
+
 TEST_F(LocalHealthTest, AtItsWorstStaysWithinDetectionMax) {
     refute(LocalHealth::score_max);
     EXPECT_GT(health.silence_max(), settings.alone_after);

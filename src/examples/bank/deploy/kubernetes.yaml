@@ -11,6 +11,7 @@
 #       --from-literal=MUSTER_NO_BOOTSTRAP=false --from-literal=MUSTER_BOOTSTRAP_EXPECT=3
 #   kubectl apply -f kubernetes.yaml && kubectl rollout status deploy/bank
 #   kubectl delete configmap bank-cold-start
+#   kubectl rollout restart deploy/bank    # running pods would keep its settings
 #
 # If no member is left, repeat that with `kubectl delete pod -l app=bank` in place of `kubectl apply`.
 apiVersion: v1
