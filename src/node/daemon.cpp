@@ -320,6 +320,7 @@ void Daemon::carry_out(effect::Send& e) { transport_->send(e.to, e.message); }
 void Daemon::carry_out(effect::Publish& e) {
     if (config_.observer) config_.observer(e.state);
     note_removals(e.events);
+    if (core_.is_stopped() && !core_stopped_at_) core_stopped_at_ = runtime_.monotonic_now();
     // A core that stops withdraws all members, but the work that is left may forward or have been forwarded.
     const bool has_left = core_.is_stopped() && shutdown_->reason() && ends_gracefully();
     if (!has_left) messaging_.set_state(e.state);

@@ -360,6 +360,7 @@ private:
     const std::shared_ptr<Drain> drain_ = std::make_shared<Drain>(runtime_, messaging_);
     transport::Intake* intake_ = nullptr; ///< null once it is stopped, or if the transport has none
     bool is_abandoned_ = false;           ///< the shutdown began because the handle was destroyed
+    std::optional<Instant> core_stopped_at_;
     bool transport_closes_ = false;
     bool ended_ = false; ///< everything has ended, and nothing changes any more: post_or_run() relies on it
     std::vector<UniqueFunction<void(ShutdownReason)>> stopped_callbacks_;

@@ -14,6 +14,12 @@ constexpr std::chrono::milliseconds stranger_shutdown_timeout{250};
 /// Mailboxes get this long for the last tells, even if the transport has used all of its time.
 constexpr std::chrono::milliseconds last_tells_time_min{250};
 
+/// From the node's removal. It leaves time for the flush before the peers quarantine the node.
+std::chrono::milliseconds drain_time_max(const DaemonConfig& config) {
+    const std::chrono::milliseconds accepted_for = config.cluster.quarantine_removed_node_after;
+    return accepted_for - std::min(config.transport_shutdown_timeout, accepted_for * 2 / 5);
+}
+
 } // namespace
 
 using Daemon = ClusterDaemonHandle::Daemon;
@@ -135,14 +141,21 @@ void Daemon::stop_intake() {
 
 void Daemon::finish_accepted_work(UniqueFunction<void()> done) {
     if (!ends_gracefully()) return messaging_.drain_workers(std::move(done));
-    stop_intake();
-    after_io_loops([this, done = std::move(done)]() mutable { drain_->start(std::move(done)); });
+    const Instant deadline = core_stopped_at_.value_or(runtime_.monotonic_now()) + drain_time_max(config_);
+    auto start = [this, deadline, done = std::move(done)]() mutable {
+        drain_->start(deadline, std::move(done));
+    };
+    // The application's tasks may wait for tells, and may start more work.
+    shutdown_->after_other_tasks([this, start = std::move(start)]() mutable {
+        stop_intake();
+        after_io_loops(std::move(start));
+    });
 }
 
 void Daemon::close_transport(UniqueFunction<void()> done) {
     transport_closes_ = true;
     if (ends_gracefully()) {
-        stop_intake(); // the phase of the drain may have been skipped
+        stop_intake(); // the drain may not have begun
         drain_->stop();
     }
     // A node that never was a member sends no farewell, and does not wait for silent seeds.

@@ -13,6 +13,7 @@
 #include <muster/node/services.hpp>
 #include <mutex>
 #include <utility>
+#include <vector>
 
 namespace muster {
 namespace {
@@ -105,10 +106,7 @@ public:
             if (const auto self = weak.lock()) self->inlet_->subscribers().close_queues();
         });
         services_.on_exit(std::string{topic_directory_path}, [weak] {
-            const auto self = weak.lock();
-            if (!self) return;
-            const std::scoped_lock lock{self->mutex_};
-            self->catch_up_.stop();
+            if (const auto self = weak.lock()) self->on_exit();
         });
         node.add_shutdown_task(ShutdownPhase::ClusterExiting, std::string{topic_directory_path},
                                [weak](UniqueFunction<void()> done) {
@@ -317,16 +315,37 @@ private:
         const Member* const member = member_of(event);
         if (!member) return;
         const bool is_removed = std::holds_alternative<MemberRemoved>(event);
+        bool is_kept = false;
         with_progress(member->unique_address(), [&] {
             const DaemonSnapshot state = services_.snapshot();
             directory_.set_self(state.self());
             if (const auto now = runtime_now()) catch_up_.on_member(member->unique_address(), state, *now);
-            if (is_removed)
+            is_kept = is_removed && !has_exited_ && has_left(state);
+            if (is_kept)
+                withdrawn_.push_back(member->unique_address());
+            else if (is_removed)
                 directory_.remove_member(member->unique_address());
             else
                 directory_.add_member(member->unique_address());
         });
-        if (is_removed) publisher_->forget_removed();
+        if (is_removed && !is_kept) publisher_->forget_removed();
+    }
+
+    /// Such a node reports all members as removed, but the work that it finishes may still publish to them.
+    static bool has_left(const DaemonSnapshot& state) {
+        return state.members().empty() && (state.shutdown_reason == ShutdownReason::Requested ||
+                                           state.shutdown_reason == ShutdownReason::Leaving);
+    }
+
+    void on_exit() {
+        {
+            const std::scoped_lock lock{mutex_};
+            has_exited_ = true;
+            catch_up_.stop();
+            for (const UniqueAddress& member : std::exchange(withdrawn_, {}))
+                directory_.remove_member(member);
+        }
+        publisher_->forget_removed();
     }
 
     void on_update(const Delivery& message) {
@@ -400,6 +419,8 @@ private:
 
     mutable std::mutex mutex_;
     bool has_stopped_ = false;
+    bool has_exited_ = false;
+    std::vector<UniqueAddress> withdrawn_; ///< the last members, which stay in the directory until the exit
     topics::Directory directory_;
     topics::CatchUp catch_up_;
     Registration tick_;

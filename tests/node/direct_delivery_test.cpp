@@ -249,7 +249,7 @@ TEST_F(DirectDelivery, ARemovalDropsTheTellsOnTheDetourBeforeItsNotice) {
     cut(0, 1);
     node(1).down(world.address_of(0));
     world.network.run_for(20s);
-    const auto dropped = static_cast<std::size_t>(metric(1, "transport.tells.dropped.quarantined"));
+    const auto dropped = static_cast<std::size_t>(metric(1, "transport.tells.dropped.sender_quarantined"));
     EXPECT_GT(dropped, 0U);
     ASSERT_EQ(seen.size() + dropped, backlog + 1);
     EXPECT_EQ(seen.back(), "notice");

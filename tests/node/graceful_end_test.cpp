@@ -2,6 +2,7 @@
 /// The order of a graceful end: stop taking work, finish what was accepted, flush, close.
 #include "node/messaging/drain.hpp"
 #include "node_pair.hpp"
+#include <muster/sharding/topics.hpp>
 
 namespace muster::test {
 namespace {
@@ -77,7 +78,10 @@ TEST_P(GracefulEnd, WaitsForOneBusyExecutorMailboxAmongThousands) {
 }
 
 TEST_P(GracefulEnd, WaitsForTheAsksBehindAReplyThatWaitsForRoom) {
-    start_nodes(small_queues);
+    start_nodes([](RemoteAdapterConfig& config) {
+        small_queues(config);
+        config.daemon.cluster.quarantine_removed_node_after = 10s;
+    });
     const std::string large(100 * kib, 'x');
     serve(
         1, path, [&large](const Delivery& ask) { ask.reply(text(large)); }, on_executor());
@@ -126,7 +130,7 @@ TEST_P(GracefulEnd, FollowsWorkThroughLocalTells) {
     tell(0, 1, 500);
     begin_leave();
     poll();
-    world.network.run_for(2s);
+    world.network.run_for(1500ms);
     for (int i = 0; i < Drain::rounds; ++i) {
         poll();
         world.network.run_for(10ms);
@@ -228,6 +232,100 @@ TEST_P(GracefulEnd, OfNodesThatTellEachOtherDoesNotWaitForTheOthersConfirmation)
     EXPECT_TRUE(stops_within(500ms));
     EXPECT_TRUE(world[2].stopped.has_value());
     for (const std::size_t at : {1U, 2U}) EXPECT_EQ(metric(at, "transport.tells.dropped.unconfirmed"), 5);
+}
+
+TEST_P(GracefulEnd, StillPublishesAndForgetsTheSubscribersAtItsExit) {
+    start_nodes();
+    const Topics leaver = Topics::start(node(1)).value();
+    Topics stayer = Topics::start(node(2)).value();
+    int arrived = 0;
+    const auto subscription = stayer.subscribe("news", [&arrived](const Delivery&) { ++arrived; }).value();
+    ASSERT_TRUE(world.run_until([&] { return leaver.subscribing_nodes("news") == 1; }));
+    keep_responders();
+    ask(0, 1);
+    world.network.run_for(10s);
+    begin_leave();
+    EXPECT_EQ(leaver.publish("news", text("last")).value().queued, 1U);
+    responders.clear();
+    expect_clean_stop();
+    EXPECT_EQ(arrived, 1);
+    EXPECT_EQ(leaver.subscribing_nodes("news"), 0U);
+}
+
+TEST_P(GracefulEnd, LeavesTimeForTheFlushBeforeThePeersQuarantineIt) {
+    start_nodes();
+    keep_responders();
+    int arrived = 0;
+    serve(2, path, [&](const Delivery&) {
+        ++arrived;
+        world[2].runtime->spend(1ms);
+    });
+    ask(0, 1);
+    begin_leave();
+    EXPECT_FALSE(stops_within(1900ms));
+    tell(1, 2, 1000);
+    EXPECT_TRUE(stops_within(1600ms));
+    EXPECT_EQ(arrived, 1000);
+    EXPECT_EQ(metric(1, "node.drain.unfinished.responders"), 1);
+    EXPECT_EQ(world[1].log->count("node.shutdown.phase_timeout"), 0U);
+}
+
+TEST_P(GracefulEnd, GivesTheBacklogOfAWorkerTheWholePhase) {
+    start_nodes();
+    const auto slowly = [this](const Delivery& ask) {
+        dynamic_cast<sim::Runtime&>(*node(1).workers()[0]).spend(10ms);
+        echo(ask);
+    };
+    serve(1, path, slowly, on_worker(0));
+    ask(0, 1, 400);
+    begin_leave();
+    EXPECT_TRUE(stops_within(4s));
+    EXPECT_EQ(asks.succeeded, 400U) << asks.last_error;
+}
+
+TEST_P(GracefulEnd, CountsWhatIsLeftAfterItsLastRound) {
+    start_nodes();
+    const auto again = [this](const Delivery&) { static_cast<void>(node(1).tell(worker(1), {})); };
+    serve(1, path, again, on_executor());
+    tell(0, 1, 1);
+    begin_leave();
+    for (int i = 0; i < 2 * Drain::rounds && !stops_within(50ms); ++i) poll();
+    EXPECT_TRUE(world[1].stopped.has_value());
+    EXPECT_EQ(metric(1, "node.drain.unfinished.tells"), 1);
+    EXPECT_EQ(world[1].log->count("node.drain.incomplete"), 1U);
+}
+
+TEST_P(GracefulEnd, TakesTellsUntilTheOtherTasksOfItsPhaseAreDone) {
+    start_nodes();
+    keep_responders();
+    UniqueFunction<void()> end_task;
+    node(1).add_shutdown_task(ShutdownPhase::BeforeActorSystemTerminate, "waits",
+                              [&end_task](UniqueFunction<void()> done) { end_task = std::move(done); });
+    begin_leave();
+    serve(1, "/user/back", [&end_task](const Delivery&) { end_task(); });
+    ask(1, 1);
+    ASSERT_EQ(node(0).tell(actor(1, "/user/back"), {}), TellResult::Queued);
+    EXPECT_FALSE(stops_within(500ms)) << "it waits for the Responder that was opened during the task";
+    responders.clear();
+    expect_clean_stop();
+}
+
+TEST_P(GracefulEnd, OfNodesThatAskEachOtherFailsThoseAsksAtItsDeadline) {
+    start_nodes();
+    for (const std::size_t at : {1U, 2U}) {
+        serve(at, path, [this](const Delivery& ask) { responders.push_back(ask.responder()); });
+        ask(0, at);
+    }
+    world.network.run_for(100ms);
+    node(1).leave();
+    node(2).leave();
+    ASSERT_TRUE(world.run_until([&] { return node(0).snapshot().members().size() == 1; }));
+    world.network.run_for(1s);
+    for (const std::size_t at : {1U, 2U}) node(at).async_ask(worker(3 - at), text("?"), 1h, replies.token());
+    EXPECT_TRUE(stops_within(3s));
+    EXPECT_EQ(replies.ended, 2U);
+    EXPECT_EQ(replies.succeeded, 0U);
+    for (const std::size_t at : {1U, 2U}) EXPECT_EQ(metric(at, "node.drain.unfinished.responders"), 1);
 }
 
 } // namespace

@@ -3,6 +3,7 @@
 
 #include "base/setting_limits.hpp"
 #include "wire/service_path.hpp"
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -28,9 +29,14 @@ private:
 
 } // namespace
 
-void Drain::start(UniqueFunction<void()> done) {
+void Drain::start(Instant deadline, UniqueFunction<void()> done) {
     if (is_over_) return;
     done_ = std::move(done);
+
+    const mail::Token late = token_for(&Drain::finish);
+    const Duration left = std::max(deadline - runtime_.monotonic_now(), Duration{});
+    port_.loops.front()->call_after(std::chrono::ceil<std::chrono::milliseconds>(left), [late] {}).detach();
+    messaging_.drain_workers([late] {});
     begin_round();
 }
 
@@ -79,6 +85,10 @@ void Drain::pass_own_tells() {
 void Drain::end_round() {
     rounds_left_ = opened() == closed_before_round_ ? rounds_left_ - 1 : rounds;
     if (rounds_left_ != 0) return begin_round();
+    finish();
+}
+
+void Drain::finish() {
     is_over_ = true;
     std::exchange(done_, {})();
 }
@@ -93,7 +103,7 @@ std::size_t Drain::unfinished_tells() const {
 }
 
 void Drain::stop() {
-    if (std::exchange(is_over_, true)) return;
+    is_over_ = true;
     done_ = {};
     const std::size_t tells = unfinished_tells();
     const std::uint64_t responders = port_.responders.still_open();
@@ -101,11 +111,12 @@ void Drain::stop() {
 
     runtime_.metrics().counter("node.drain.unfinished.tells").add(tells);
     runtime_.metrics().counter("node.drain.unfinished.responders").add(responders);
-    runtime_.log().warning("node.drain.incomplete", {},
-                           {{"tells", std::to_string(tells)},
-                            {"responders", std::to_string(responders)},
-                            {"advice", "the node stops sending before this work is done; the shutdown phase "
-                                       "before-actor-system-terminate limits the wait"}});
+    runtime_.log().warning(
+        "node.drain.incomplete", {},
+        {{"tells", std::to_string(tells)},
+         {"responders", std::to_string(responders)},
+         {"advice", "the node stops sending before this work is done; the shutdown phase "
+                    "before-actor-system-terminate and quarantine-removed-after limit the wait"}});
 }
 
 } // namespace muster

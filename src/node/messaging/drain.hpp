@@ -10,7 +10,7 @@
 
 namespace muster {
 
-/// The node's loop. It has no deadline: its owner ends it with stop().
+/// The node's loop.
 class Drain : public std::enable_shared_from_this<Drain> {
 public:
     static constexpr int rounds = 8;
@@ -19,9 +19,9 @@ public:
     Drain(net::Runtime& runtime, const Messaging& messaging) noexcept
         : runtime_(runtime), messaging_(messaging), port_(*messaging.port()) {}
 
-    /// Does nothing after stop().
-    void start(UniqueFunction<void()> done);
-    /// Unless the drain has completed, counts and logs the work that is left.
+    /// Beyond `deadline` it waits only for the tells that the workers have now. Does nothing after stop().
+    void start(Instant deadline, UniqueFunction<void()> done);
+    /// Counts and logs the work that is left. Call it once, when the node stops sending.
     void stop();
 
 private:
@@ -31,6 +31,7 @@ private:
     void pass_executors(const mail::Token& token, std::size_t position);
     void pass_own_tells();
     void end_round();
+    void finish();
     /// Its release, on any thread, leads to `step` on the node's loop.
     mail::Token token_for(Step step);
     std::uint64_t opened() const noexcept {

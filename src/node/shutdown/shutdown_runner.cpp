@@ -37,7 +37,20 @@ void ShutdownRunner::restart_timeout(ShutdownPhase phase) {
                shutdown_step::SetTimeout{phase, shutdown_.settings_of(phase).timeout}});
 }
 
+void ShutdownRunner::after_other_tasks(UniqueFunction<void()> action) {
+    after_other_tasks_ = std::move(action);
+    resume_last_task();
+}
+
+void ShutdownRunner::resume_last_task() {
+    if (after_other_tasks_ && running_.size() == 1) std::exchange(after_other_tasks_, {})();
+}
+
 void ShutdownRunner::carry_out(ShutdownSteps steps) {
+    // The first task of a phase must already see the later ones as running.
+    for (const auto& step : steps)
+        if (const auto* const task = std::get_if<shutdown_step::RunTask>(&step))
+            running_.emplace(task->phase, task->name);
     for (auto& step : steps) std::visit([this](auto& s) { carry_out(s); }, step);
 }
 
@@ -52,6 +65,8 @@ void ShutdownRunner::carry_out(shutdown_step::RunTask& step) {
             runtime.post([weak, phase, name, failure] {
                 const auto self = weak.lock();
                 if (!self) return;
+                self->running_.erase({phase, name});
+                self->resume_last_task();
                 ShutdownSteps steps;
                 self->shutdown_.task_done(phase, name, steps, failure);
                 self->carry_out(std::move(steps));
@@ -86,6 +101,9 @@ void ShutdownRunner::carry_out(shutdown_step::CancelTimeout& step) {
 }
 
 void ShutdownRunner::carry_out(shutdown_step::PhaseTimedOut& step) {
+    after_other_tasks_ = {};
+    for (const auto& name : step.unfinished) running_.erase({step.phase, name});
+
     std::string names;
     for (const auto& name : step.unfinished) names += (names.empty() ? "" : ", ") + name;
     runtime_.log().warning("node.shutdown.phase_timeout", {},

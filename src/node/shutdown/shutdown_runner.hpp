@@ -7,6 +7,7 @@
 #include <memory>
 #include <muster/node/daemon.hpp>
 #include <optional>
+#include <set>
 #include <string>
 
 namespace muster {
@@ -33,8 +34,11 @@ public:
     std::optional<ShutdownReason> reason() const noexcept { return shutdown_.reason(); }
     /// If `phase` is under way, its timeout starts again, and Listener::latest_end is asked again.
     void restart_timeout(ShutdownPhase phase);
+    /// For one running task per phase: calls `action` once no other task runs, unless the phase times out.
+    void after_other_tasks(UniqueFunction<void()> action);
 
 private:
+    void resume_last_task();
     void carry_out(ShutdownSteps steps);
     void carry_out(shutdown_step::RunTask& step);
     void carry_out(shutdown_step::SetTimeout& step);
@@ -49,6 +53,8 @@ private:
     CoordinatedShutdown shutdown_;
     std::map<std::pair<ShutdownPhase, std::string>, ShutdownTask> shutdown_tasks_;
     std::map<ShutdownPhase, net::TimerId> phase_timeouts_;
+    std::set<std::pair<ShutdownPhase, std::string>> running_;
+    UniqueFunction<void()> after_other_tasks_;
 };
 
 } // namespace muster

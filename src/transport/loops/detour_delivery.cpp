@@ -121,7 +121,10 @@ void DetourDelivery::drop_tells_of(const UniqueAddress& peer) {
     for (Queue& queue : queues_) {
         if (queue.lane->account.is_reply_lane()) continue;
         for (DetourBatch& batch : queue.batches)
-            if (batch.tells.from() == peer) node_.counters.tells_quarantined.add(batch.tells.skip_rest());
+            if (batch.tells.from() == peer)
+                node_.runtime.metrics()
+                    .counter("transport.tells.dropped.sender_quarantined")
+                    .add(batch.tells.skip_rest());
     }
     schedule();
 }

@@ -134,7 +134,8 @@ TEST_P(Detours, DeliverOnlyTheRepliesOfAQuarantinedPeer) {
     hold.reset();
     run_for(1s);
     EXPECT_EQ(centre.sink->count(), loop_count + 2);
-    EXPECT_EQ(metric("transport.tells.dropped.quarantined"), 99);
+    EXPECT_EQ(metric("transport.tells.dropped.sender_quarantined"), 99);
+    EXPECT_EQ(metric("transport.tells.dropped.quarantined"), 0);
     EXPECT_TRUE(centre.handler.messages.empty());
     EXPECT_EQ(metric("transport.messages.dropped.quarantined"), 1);
 }
