@@ -325,6 +325,7 @@ void Daemon::drain() {
 
 void Daemon::carry_out(effect::Send& e) {
     add_margin_for_joiner(e.message);
+    if (vote_pacer_.defer(e, runtime_.monotonic_now())) return send_votes_when_due();
     transport_->send(e.to, e.message);
 }
 

@@ -9,6 +9,7 @@
 #include "cluster/protocol/electorate.hpp"
 #include "common/callbacks.hpp"
 #include "common/tick_schedule.hpp"
+#include "common/vote_pacer.hpp"
 #include "lease/lease_keeper.hpp"
 #include "loop_monitor.hpp"
 #include "messaging/drain.hpp"
@@ -270,6 +271,7 @@ private:
     bool follow_electorate();
     void tell_resolver(const effect::Publish& published);
     void tick_resolver();
+    void send_votes_when_due();
     void tell_resolver_health(const Now& now);
     /// False if `message` is not the resolver's.
     bool pass_to_resolver(const ClusterMessage& message);
@@ -358,6 +360,8 @@ private:
     Instant crash_margin_ends_ = Instant::min(); ///< of the removed members that had crash-after
     std::vector<UniqueFunction<void()>> settle_waiters_;
     net::TimerSlot settle_timer_;
+    VotePacer vote_pacer_;
+    net::TimerSlot vote_timer_;
     OutageWait outage_wait_;
     OperatorDowns operator_downs_{config_.former_cluster.get()};
     std::vector<UniqueAddress> departed_;      ///< as told to the resolver

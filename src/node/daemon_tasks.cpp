@@ -46,6 +46,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     co_await tasks_.join();
     for (auto& [key, timer] : std::exchange(timers_, {})) runtime_.cancel(timer);
     settle_timer_.cancel(runtime_);
+    vote_timer_.cancel(runtime_);
     loop_monitor_.stop();
     leave_->stop();
     lease_->stop();

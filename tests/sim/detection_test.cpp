@@ -18,7 +18,7 @@ using testing::HasSubstr;
 class Detection : public testing::Test {
 protected:
     void start(std::size_t nodes, std::uint64_t seed = 1) {
-        WorldOptions options{.seed = seed, .nodes = nodes};
+        WorldOptions options{.seed = seed, .nodes = nodes, .seed_nodes = seed_nodes};
         options.configure = [this](std::size_t node, RemoteAdapterConfig& config) {
             config.daemon.sbr = without_settings.contains(node) ? SbrSettings{} : settings;
             config.daemon.sbr->dry_run = node == dry_runner;
@@ -67,6 +67,7 @@ protected:
 
     static constexpr std::size_t shards = 10;
     SbrSettings settings;
+    std::size_t seed_nodes = WorldOptions{}.seed_nodes;
     std::set<std::size_t> without_settings;
     std::optional<std::size_t> dry_runner;
     std::unique_ptr<World> world;
@@ -222,6 +223,7 @@ TEST_F(CrashAfter, IsNotHeldBackByTheDeadMembersAccusationOfOneWithoutIt) {
 }
 
 TEST_F(CrashAfter, ARemovedNodeNeverResumesThoughAllOthersRestartAndJoinIt) {
+    seed_nodes = 3;
     without_settings = {0, 1};
     form(3);
     refuse(2, 8s);

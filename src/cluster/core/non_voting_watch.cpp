@@ -81,7 +81,8 @@ std::optional<std::string> NonVotingWatch::cut_off(Instant now, const std::vecto
     const std::vector<UniqueAddress> broken = overdue(unexplained_, unexplained, now);
     const std::vector<UniqueAddress> gone = overdue(silent_, silent, now);
     if (!has_voter) return "no voting member is left";
-    if (monitored != 0 && gone.size() == monitored) return "no voting member responds";
+    const bool must_stop = !broken.empty() || (monitored != 0 && gone.size() == monitored);
+    if (must_stop && silent.size() == monitored) return "no voting member responds";
     if (!broken.empty())
         return "the voting member " + broken.front().address().host_port() + " does not respond";
     return std::nullopt;
