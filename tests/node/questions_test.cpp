@@ -336,7 +336,7 @@ TEST_F(WatchingNodes, AreToldOfALongSilenceButNotOfAShortOne) {
     const std::vector<sim::HostId> rest{world.hosts[0], world.hosts[1]};
     world.cut({world.hosts[2]}, rest);
     ASSERT_TRUE(world.run_until([&] { return world[0].saw<UnreachableMember>(other); }));
-    world.network.run_for(1s);
+    world.network.run_for(200ms); // the silence lasts until TCP's next retransmission
     world.heal();
     ASSERT_TRUE(world.run_until([&] { return world[0].saw<ReachableMember>(other); }));
     world.network.run_for(5s);
