@@ -4,8 +4,8 @@
 
     bench/publish.py bench-results/*.json
 
-Other blocks stay as they are. Each ends with the version that it was measured on, except the table of the main README,
-in which a result replaces only its own rows (suite/headline.py).
+Other blocks stay as they are. Each ends with the version that it was measured on, except in the main README,
+where the rows name it and a result replaces only its own (suite/headline.py).
 A figure on which the two halves of the rounds disagree is marked as unsteady (suite/spread.py), and counted here.
 Results that no page shows are skipped, and so are the figures of a --baseline.
 Nothing is written if a result is incomplete or comes from a --quick run.
@@ -74,8 +74,8 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
         unsteady += content.count(spread.UNSTEADY)
         pages[root / page] = markdown.replace_block(read(page), name,
                                                     f"{chart}{content}\n\n{builds.provenance(result)}")
-    if rows := headline.ROWS.get(question):
-        pages[root / README] = markdown.replace_rows(read(README), headline.BLOCK, rows.subjects, rows.of(result))
+    if question in headline.QUESTIONS:
+        pages[root / README] = headline.updated(read(README), result)
     return unsteady
 
 

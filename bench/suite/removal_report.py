@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The table, the chart and the README's rows of the benchmark `removal`, from its JSON."""
+"""The table and the chart of the benchmark `removal`, from its JSON."""
 
 import importlib
 from pathlib import Path
@@ -20,7 +20,6 @@ FAULTS = (FREEZE, KILL)
 # The settings that the README shows.
 TUNED = "--failover-after=200ms"
 CRASH_AFTER = "--crash-after=4s"
-SUBJECT = "Failures at equal packets"
 _TIE_RATIO_MAX = 1.25
 
 
@@ -55,26 +54,6 @@ def details(result: Result) -> str:
                 and is_tie(pair[MUSTER]["suspected"][FREEZE], pair[MEMBERLIST]["suspected"][FREEZE])]:
         text += f"\n\nThe first suspicion of a frozen node is a tie with {' and '.join(ties)}."
     return text
-
-
-def headline_rows(result: Result) -> list[list[str]]:
-    def row(measure: str, flag: str, reaction: str, fault: str) -> list[str]:
-        pair = result["pairs"][flag]
-        if MEMBERLIST not in pair:
-            raise ValueError("the headline needs memberlist; run src/tools/setup peers")
-        own, peer = (pair[library][reaction][fault] for library in (MUSTER, MEMBERLIST))
-        conditions = (f"{result['nodes']} nodes, `{flag}`, tolerated pauses of {_pause(pair[MUSTER])} and "
-                      f"{_pause(pair[MEMBERLIST])}, {own['samples']} trials")
-        if saturated := [library for library, point in pair.items() if was_saturated(point)]:
-            conditions += f"; CPUs full for {' and '.join(saturated)}"
-        return [f"{SUBJECT}: {measure}{' (a tie)' if is_tie(own, peer) else ''}", conditions,
-                median_and_range(own, " s", 1e-3), f"{MEMBERLIST} {_settings(pair[MEMBERLIST])}",
-                median_and_range(peer, " s", 1e-3)]
-
-    return [row("all have removed a killed process", CRASH_AFTER, "removed", KILL),
-            row("all have removed a killed process", TUNED, "removed", KILL),
-            row("all have removed a frozen node", TUNED, "removed", FREEZE),
-            row("a frozen node is first suspected", TUNED, "suspected", FREEZE)]
 
 
 def _draw_panel(axes: Any, result: Result, fault: str) -> None:

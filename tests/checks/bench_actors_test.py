@@ -196,9 +196,8 @@ class Suite(unittest.TestCase):
         self.assertIn('| bank: two nodes, one worker | 600 000/s (600 000 to 600 000) | 510 000/s (500 000 to 520 000) '
                       '| 200 000/s (200 000 to 200 000) |', page)
         changed = [line for line in readme.splitlines() if line not in self.pages(ROOT)[0]]
-        self.assertEqual(changed, ['| Tells between random actors | 2 processes with 1 worker each, without TLS; '
-                                   'half of the tells stay in their process '
-                                   '| 600 000/s (600 000 to 600 000) | Erlang | 510 000/s (500 000 to 520 000) |'])
+        self.assertEqual(changed, [f'| Tells on two nodes, half remote | {result["build"]["version"]} '
+                                   '| 600 000/s | Erlang: 510 000/s |'])
 
     def test_patterns_without_a_peer_are_not_published(self):
         self.measure_patterns()
@@ -217,8 +216,8 @@ class Suite(unittest.TestCase):
         self.json.write_text(json.dumps(result))
         self.assertIn('figures marked as unsteady: 2;', self.publish().stdout)  # Erlang's, and the ratio to it
         readme, page = self.pages(self.root)
-        self.assertIn('TLS 1.3 for both systems | 1 250 µs (1 250 to 1 250) | Erlang '
-                      '| 2 250 µs (2 000 to 2 500, unsteady) |', readme)
+        self.assertRegex(readme, r'Round trip with TLS .* 1 250 µs \| Erlang: 2 250 µs \|')
+        self.assertIn('| 2 250 µs (2 000 to 2 500, unsteady) |', page)
         self.assertIn('| two nodes, without TLS | 1 000 µs (1 000 to 1 000) | 2 000 µs (2 000 to 2 000) | | |', page)
         self.assertIn('](charts/round-trips.svg)', page)
         chart = ElementTree.parse(self.root / 'src/doc/charts/round-trips.svg')
@@ -301,8 +300,8 @@ class Suite(unittest.TestCase):
     def test_the_readme_has_the_payment_beside_the_update(self):
         self.write_durable()
         self.assertEqual(self.publish().returncode, 0)
-        self.assertRegex(self.pages(self.root)[0], r'\| Updates of durable .* 400/s .* 100/s .*\n'
-                                                   r'\| Payments between .* 200/s .* 300/s ')
+        self.assertRegex(self.pages(self.root)[0], r'\| Durable updates.* 400/s .* 100/s .*\n'
+                                                   r'\| Durable payments.* 200/s .* 300/s ')
 
     def test_the_page_has_a_block_for_each_published_benchmark(self):
         for name in published.NAMES:

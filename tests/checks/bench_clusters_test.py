@@ -525,19 +525,30 @@ class Tables(unittest.TestCase):
         runs = [run('muster', systems.DEFAULTS, nodes, 21_000 + 10 * nodes) for nodes in (10, 30, 100, 300)]
         runs += [run('memberlist', systems.DEFAULTS, nodes, 7000, nodes == 100) for nodes in (10, 30, 100)]
         runs += [run('muster', systems.DETECTION, 10, 1500, 1), run('memberlist', systems.DETECTION, 10, 400)]
-        rows = headline.ROWS['clusters'].of({'runs': runs})
-        self.assertEqual([row[1:] for row in rows if row[2] != 'not measured'], [
-            ['30 nodes, default settings, 2 trials', '21.3 s (21.3 to 30.0)', 'memberlist', '7.00 s (7.00 to 30.0)']])
-        rows = headline.ROWS['clusters'].of({'runs': [one for one in runs if one['nodes'] == 100]})
-        self.assertIn('100 nodes, default settings, 2 trials; CPUs full for memberlist', [row[1] for row in rows])
+        text = headline.by_size(result() | {'runs': runs})
+        self.assertIn('| 10 nodes | 30 nodes | 100 nodes | 300 nodes |', text)
+        self.assertIn('| Removed by all | muster 7.1.0 | 21.1 s | 21.3 s | 22.0 s | 24.0 s |\n'
+                      '| | memberlist | 7.00 s | 7.00 s | 7.00 s † | not measured |', text)
+
+    def test_the_readme_shows_bounds_marks_and_the_tuned_rate_of_the_peer(self):
+        runs = [run_of(metadata=rates.conclusion([step(320)])),
+                run_of('memberlist', metadata=outcomes.failed('late', 1)),
+                run_of('memberlist', systems.THROUGHPUT, metadata=rates.conclusion([step(20), step(80, 0.3)]))]
+        self.assertIn('| at least 320/s |\n| | memberlist | saturated |\n| | memberlist, tuned | 20.0/s |',
+                      headline.by_size(result() | {'runs': runs}))
 
     def test_a_result_replaces_its_rows_of_the_readme_however_many_there_were(self):
         page = '<!-- bench: x -->\n| A |\n| B 1 |\n| C |\n| D |\n<!-- bench: end -->\n| B |'
         self.assertEqual(markdown.replace_rows(page, 'x', ('B', 'C'), [['B 2'], ['B 3'], ['C 1']]),
                          '<!-- bench: x -->\n| A |\n| B 2 |\n| B 3 |\n| C 1 |\n| D |\n<!-- bench: end -->\n| B |')
+
+    def test_new_rows_of_the_readme_name_their_release_and_the_others_keep_theirs(self):
         readme = (ROOT / 'README.md').read_text(encoding='utf-8')
-        for rows in headline.ROWS.values():
-            self.assertNotIn(f'| {rows.subjects[0]}', markdown.replace_rows(readme, headline.BLOCK, rows.subjects, []))
+        found = {'durable': [100, 200, 900], 'plain': [300], 'payment': [400], 'plain-payment': [500]}
+        updated = headline.updated(readme, result() | {'question': 'durable', 'rates': found})
+        self.assertEqual([new for old, new in zip(readme.splitlines(), updated.splitlines()) if old != new],
+                         ['| Durable updates, 1 000 clients | 7.1.0 | 200/s | plain SQL: 300/s |',
+                          '| Durable payments, 1 000 clients | 7.1.0 | 400/s | plain SQL: 500/s |'])
 
     def test_one_json_file_fills_all_pages_and_brings_its_charts(self):
         root = pathlib.Path(tempfile.mkdtemp())
@@ -553,7 +564,7 @@ class Tables(unittest.TestCase):
             (root / name).write_text(f'<svg id="{name}"/>')
         subprocess.run([sys.executable, '-S', ROOT / 'bench/publish.py', '--root', root, root / 'clusters.json'],
                        check=True, stdout=subprocess.DEVNULL)
-        self.assertIn('| default settings | not measured |', (root / pages[0]).read_text())  # it has no memberlist
+        self.assertIn('| muster 7.1.0 | 40.0/s |\n| | memberlist | not measured |', (root / pages[0]).read_text())
         self.assertEqual((root / pages[1]).read_text().count('Measured on 7.1.0'), 4)
         self.assertIn('Measured on 7.1.0', (root / pages[3]).read_text())
         for name in drawn:
@@ -579,8 +590,9 @@ class RemovalAgainstPause(unittest.TestCase):
 
     def test_only_close_figures_are_a_tie(self):
         self.assertTrue(removal.details(self.result()).endswith('is a tie with `--failover-after=200ms`.'))
-        self.assertEqual(['a tie' in row[0] for row in removal_report.headline_rows(self.result())],
-                         [False, False, False, True])
+        text = headline.tuned(result() | self.result())
+        self.assertIn('`--failover-after=200ms` | 0.260 s | 0.0800 s (a tie) |', text)
+        self.assertEqual(text.count('a tie'), 1)
 
     def test_publishing_brings_the_chart_and_names_the_settings_of_each_row(self):
         root = pathlib.Path(tempfile.mkdtemp())
@@ -594,8 +606,10 @@ class RemovalAgainstPause(unittest.TestCase):
                        stdout=subprocess.DEVNULL)
         self.assertEqual((root / 'src/doc/charts/removal.svg').read_text(), '<svg/>')
         self.assertIn('(charts/removal.svg)', (root / 'src/doc/performance.md').read_text(encoding='utf-8'))
-        self.assertRegex((root / 'README.md').read_text(encoding='utf-8'),
-                         r'killed process .*`--crash-after=4s`.* 0.200 s . memberlist `-suspicion-mult=4` . 0.300 s')
+        old, new = ((folder / 'README.md').read_text(encoding='utf-8') for folder in (ROOT, root))
+        self.assertIn('| muster 7.1.0 `--crash-after=4s` | 0.260 s | 0.700 s | 0.300 s | 0.200 s |\n'
+                      '| memberlist, tuned | 0.360 s | 0.0750 s | 0.400 s | 0.300 s |', new)
+        self.assertEqual(markdown.replace_block(new, 'tuned', ''), markdown.replace_block(old, 'tuned', ''))
 
 
 if __name__ == '__main__':
