@@ -6,7 +6,7 @@
     reference_names.py --self-test    show that a missing declaration and a missing test are noticed
 
 The names are those that programs written for the reference use. A name counts as tested when it stands in the code of a test
-file under tests/ (not in the conformance runner, which is no documentation).
+file under tests/ (not in the conformance runner, which is no documentation). atomr_cluster.hpp must include each of these headers.
 """
 import pathlib
 import re
@@ -82,6 +82,11 @@ def problems(root, names):
                 yield f'no test uses {name} ({header})'
 
 
+def missing_includes(umbrella, headers):
+    return [f'atomr_cluster.hpp does not include {header}' for header in headers
+            if f'#include <muster/{header}>' not in code(umbrella)]
+
+
 def self_test():
     with tempfile.TemporaryDirectory() as scratch:
         root = pathlib.Path(scratch)
@@ -95,17 +100,20 @@ def self_test():
             'Quoted': ['a.hpp does not declare Quoted', 'no test uses Quoted (a.hpp)'],
         }
         failed = [name for name, wanted in expected.items() if list(problems(root, {'a.hpp': name})) != wanted]
+    if missing_includes('#include <muster/a>\n// #include <muster/b>\n', ['a', 'b']) != ['atomr_cluster.hpp does not include b']:
+        failed.append('a missing include')
     for name in failed:
         print(f'FAILED: {name}')
-    print(f'{len(expected) - len(failed)} passed, {len(failed)} failed')
+    print(f'{len(expected) + 1 - len(failed)} passed, {len(failed)} failed')
     return 1 if failed else 0
 
 
 def main(root):
     found = list(problems(pathlib.Path(root), NAMES))
+    found += missing_includes(pathlib.Path(root, 'include/muster/atomr_cluster.hpp').read_text('utf-8'), NAMES)
     for problem in found:
         print(f'FAILED: {problem}')
-    count = 2 * sum(len(listed.split()) for listed in NAMES.values())
+    count = len(NAMES) + 2 * sum(len(listed.split()) for listed in NAMES.values())
     print(f'{count - len(found)} passed, {len(found)} failed')
     return 1 if found else 0
 

@@ -29,6 +29,7 @@ HEAD = '''\
 #include <boost/asio/use_awaitable.hpp>
 #include <fstream>
 #include <iostream>
+#include <muster/atomr_cluster.hpp>
 #include <muster/config/service.hpp>
 #include <muster/management/server.hpp>
 #include <muster/muster.hpp>

@@ -75,6 +75,14 @@ check_first_path() {
     check "the bank project passes its own tests" "$logs/bank" meson test -C $out/bank/build --print-errorlogs
 }
 
+check_atomr_api() {
+    local page=src/doc/guide/atomr-api.md
+    program_of $page >build-manual/daemons.cpp
+    # shellcheck disable=SC2016 # Markdown's backticks
+    run_page atomr-api.md 'Two daemons' && check "atomr-api.md shows the real output" "$logs/atomr-api-lines" \
+        diff <(sed -n '/^```text$/,/^```$/{/^```/!p}' $page) "build-manual/${page##*/}.output"
+}
+
 # The service's test mostly waits, so it goes on in the background. The caller must `wait`.
 start_streaming_checks() {
     run_page streaming.md 'Run it' env CXX="$clangxx" || return
@@ -98,6 +106,7 @@ stage_manual() {
         $clangxx -std=c++20 -fsyntax-only build-manual/snippets.cpp $(pkg-config --cflags muster)
     start_streaming_checks
     check_first_path
+    check_atomr_api
     wait
 }
 
