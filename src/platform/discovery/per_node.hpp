@@ -20,7 +20,7 @@ public:
     State& of(net::Runtime& runtime, const Address& self, const Arguments&... arguments) {
         const std::lock_guard lock{mutex_};
         std::erase_if(runtimes_, [](const auto& entry) { return entry.second.has_ended(); });
-        OfRuntime& entry = runtimes_[&runtime];
+        OfRuntime& entry = runtimes_.try_emplace(&runtime).first->second;
         if (!entry.alive) entry.alive = lifetime_gate(runtime);
         return entry.states.try_emplace(self, runtime, arguments...).first->second;
     }
