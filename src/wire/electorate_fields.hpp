@@ -47,7 +47,7 @@ void fields(Fields& f, Like<SbrElectorate> auto& electorate) {
 template <class Fields>
 void fields(Fields& f, Like<SbrElectorateInfo> auto& info) {
     f("id", info.id)("decree", info.decree)("snapshot", info.snapshot)("is_heard", info.is_heard);
-    f("margin_left_ms", info.margin_left_ms);
+    f("margin_left_ms", info.margin_left_ms)("refusing", info.refusing);
 }
 
 } // namespace muster::wire::detail

@@ -77,6 +77,8 @@ struct SbrElectorateInfo {
     bool is_heard = false;                   ///< the sender has reached its monitors (protocol.md §5.10)
     /// For a joiner: what is left of the margins of removed members with crash-after (protocol.md §15.13).
     std::uint64_t margin_left_ms = 0;
+    /// In the reply to a poll: the members that refuse connections (protocol.md §15.13).
+    std::vector<UniqueAddress> refusing{};
 
     bool operator==(const SbrElectorateInfo&) const = default;
 };
