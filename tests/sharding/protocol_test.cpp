@@ -108,6 +108,7 @@ TEST(ShardSchedules, KeepOneOwnerRisingTokensFreshStatesAndOrderWhileNodesCrash)
     for (std::uint64_t seed = 1; seed <= seed_count() && !HasFailure(); ++seed) {
         SCOPED_TRACE("seed " + std::to_string(seed));
         ProtocolWorld world{seed, 8};
+        world.takeover_time = std::chrono::milliseconds{seed % 3 * 40};
         run_churn(world, {.crashes = true});
     }
 }
@@ -221,6 +222,25 @@ TEST(ShardProtocol, WaitsForTheRemovalOfAHostWhoseAddressAnotherProcessHasTaken)
     world.crash(1);
     world.run_for(1s);
     EXPECT_EQ(world.nodes[0]->running.size(), world.count);
+}
+
+TEST(ShardProtocol, CreatesEachLostShardAfterItsOwnTakeoverWhileHostsKeepDying) {
+    ProtocolWorld world{1, 64};
+    for (std::int32_t age = 1; age <= 4; ++age) world.join(true, age);
+    world.run_for(3s);
+    const std::size_t of_second = world.nodes[2]->running.size();
+    const std::size_t of_first = world.nodes[3]->running.size();
+    ASSERT_TRUE(of_first > 0 && of_second > 0);
+
+    world.takeover_time = 5s;
+    world.crash(3);
+    world.run_for(4s);
+    world.crash(2);
+    EXPECT_EQ(world.running(), world.count - of_first - of_second);
+    world.run_for(2s);
+    EXPECT_EQ(world.running(), world.count - of_second);
+    world.run_for(5s);
+    EXPECT_EQ(world.running(), world.count);
 }
 
 TEST(ShardProtocol, MovesShardsWithMessagesThatGrowWithTheShardsPlusTheMembers) {

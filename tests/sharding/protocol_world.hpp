@@ -111,19 +111,19 @@ public:
         }
         bool has_lease() override { return true; }
         void take_over(Epoch floor) override {
-            later([this, floor, number = ++takeovers, holders = core.former_participants()] {
-                if (number != takeovers) return;
-                // A silent member is waited for only if the group names it.
-                const auto withholds = [&](const auto& one) {
-                    const bool is_member =
-                        std::ranges::count(world_.members_, one->address, &Member::unique_address) != 0;
-                    return one->is_displaced && !one->is_stopped &&
-                           (!is_member || std::ranges::count(holders, one->address) != 0);
-                };
-                if (std::ranges::any_of(world_.nodes, withholds)) return take_over(floor);
-                update_members();
-                core.on_takeover(world_.lease_epoch_ = std::max(world_.lease_epoch_, floor) + 1);
-            });
+            at(world_.now + world_.delay() + world_.takeover_time,
+               [this, floor, holders = core.former_participants()] {
+                   // A silent member is waited for only if the group names it.
+                   const auto withholds = [&](const auto& one) {
+                       const bool is_member =
+                           std::ranges::count(world_.members_, one->address, &Member::unique_address) != 0;
+                       return one->is_displaced && !one->is_stopped &&
+                              (!is_member || std::ranges::count(holders, one->address) != 0);
+                   };
+                   if (std::ranges::any_of(world_.nodes, withholds)) return take_over(floor);
+                   update_members();
+                   core.on_takeover(world_.lease_epoch_ = std::max(world_.lease_epoch_, floor) + 1);
+               });
         }
         void call_begin(ShardStart start, bool) override {
             world_.check_begin(index_, start);
@@ -237,7 +237,6 @@ public:
         bool misses_gossip = false;
         bool is_leaving = false;
         bool is_stopped = false;
-        std::size_t takeovers = 0;
         bool is_displaced = false; ///< cut off, while a process without the group has its address
     };
 
@@ -306,6 +305,7 @@ public:
     std::size_t large_percent = 0;            ///< of states
     std::size_t slow_percent = 0;             ///< of delays
     bool reorders = false;                    ///< segments
+    Duration takeover_time{};
     Instant now{};
     std::vector<std::unique_ptr<Node>> nodes;
     std::vector<History> shards;

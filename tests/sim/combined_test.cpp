@@ -70,6 +70,20 @@ TEST(CombinedScenario, CatchesAStoreThatLosesCommits) {
     EXPECT_EQ(run(s).broken, "bank-payment");
 }
 
+TEST(CombinedScenario, LostShardsReturnAlthoughAnotherHostDiesDuringEachTakeover) {
+    Scenario s = orchestrated({{.at = 15s,
+                                .kind = Kind::CrashLoop,
+                                .nodes = {3, 4},
+                                .others = {},
+                                .length = 50s,
+                                .amount = Duration{7500ms}.count(),
+                                .new_address = true}});
+    s.fault_time = 70s;
+    s.crash_after = 4s;
+    s.bank = Scenario::Bank{};
+    EXPECT_EQ(run(s).broken, std::nullopt);
+}
+
 TEST(CombinedScenario, ARolloutToNewAddressesReplacesEveryNodeBesideAllWorkloads) {
     Scenario s = orchestrated(
         {{.at = 15s, .kind = Kind::Rollout, .nodes = {3, 4}, .others = {}, .new_address = true}});

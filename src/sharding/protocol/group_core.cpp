@@ -42,7 +42,7 @@ void GroupCore::on_members(std::span<const Member> members, Instant now) {
 
 void GroupCore::on_takeover(Epoch lease_epoch) {
     takeover_.on_completed(lease_epoch);
-    recovery_.restart();
+    recovery_.on_takeover();
 }
 
 void GroupCore::leave() {
@@ -106,6 +106,7 @@ void GroupCore::coordinate(Instant now) {
     const Instant creates_at = is_coordinator_ && recovery_.is_needed() ? joins_.creation_at(now) : now;
     creates_at_ = now < creates_at ? creates_at : Instant::max();
     if (!is_coordinator_ || now < creates_at) {
+        recovery_.forget_missing();
         recovery_.restart();
     } else if (const auto missing = recovery_.tend(joins_.owes_first_shards(), now)) {
         const bool are_lost = roster_.has_existed();
@@ -186,6 +187,7 @@ void GroupCore::on_hints(const Hints& hints, Instant now) {
 void GroupCore::on_survey(NodeId from, Survey survey) {
     if (survey.epoch <= roster_.promised()) return roster_.send(from, SurveyRefusal{roster_.promised()});
     roster_.promise(survey.epoch);
+    if (from != roster_.self()) recovery_.forget_missing();
     standings_.note_epoch(survey.epoch);
     if (survey_ && survey_->from != from) drop_survey();
     survey_ = OpenSurvey{from, std::move(survey)};

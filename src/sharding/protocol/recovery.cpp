@@ -2,6 +2,7 @@
 #include "recovery.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace muster::sharding {
 namespace {
@@ -20,6 +21,16 @@ void Recovery::restart() noexcept {
     due_ = Instant::max();
 }
 
+void Recovery::on_takeover() noexcept {
+    covered_ = std::exchange(claimed_, std::nullopt);
+    restart();
+}
+
+void Recovery::forget_missing() noexcept {
+    claimed_.reset();
+    covered_.reset();
+}
+
 void Recovery::on(NodeId from, const SurveyReply& reply) {
     if (!survey_ || reply.epoch != survey_->epoch || awaited_.erase(from) == 0) return;
     is_unlent_ = is_unlent_ && reply.is_unlent;
@@ -32,7 +43,9 @@ void Recovery::on(NodeId from, const SurveyReply& reply) {
 
 void Recovery::on(const SurveyRefusal& refusal) {
     takeover_.note_epoch(refusal.promised);
-    if (survey_ && refusal.promised >= survey_->epoch) restart();
+    if (!survey_ || refusal.promised < survey_->epoch) return;
+    forget_missing();
+    restart();
 }
 
 std::optional<Recovery::Missing> Recovery::tend(bool is_demanded, Instant now) {
@@ -81,11 +94,33 @@ std::optional<Recovery::Missing> Recovery::conclude(bool is_demanded) {
     if (!missing.shards.empty()) {
         const Standing* const own = standings_.of(roster_.self());
         const bool has_home = is_demanded || !own->is_leaving || standings_.remaining() == Remaining::Hosts;
-        if (!has_home || !standings_.is_complete() || !takeover_.clear()) return std::nullopt;
+        if (!has_home || !standings_.is_complete()) return std::nullopt;
+        if (!takeover_.is_cleared()) return take_covered(std::move(missing));
     }
+    forget_missing();
     is_needed_ = false;
     survey_.reset();
     highest_ = {};
+    return missing;
+}
+
+/// A host that has died since a takeover began cannot have had a shard that was missing before. If such a
+/// shard waited for that host's lease too, it would stay away for as long as hosts keep dying.
+std::optional<Recovery::Missing> Recovery::take_covered(Missing missing) {
+    if (takeover_.is_under_way()) return std::nullopt;
+    const std::optional<Missing> covered = std::exchange(covered_, std::nullopt);
+    if (!covered) {
+        claimed_ = std::move(missing);
+        takeover_.start();
+        return std::nullopt;
+    }
+    std::erase_if(missing.shards,
+                  [&](Shard shard) { return !std::ranges::binary_search(covered->shards, shard); });
+    missing.is_unlent = missing.is_unlent && covered->is_unlent;
+
+    // The replies so far do not show these shards, so the others need a new survey.
+    survey_.reset();
+    due_ = not_before_;
     return missing;
 }
 

@@ -22,8 +22,11 @@ public:
 
     void on(NodeId from, const SurveyReply& reply);
     void on(const SurveyRefusal& refusal);
-    /// A host is gone, or a takeover has completed.
+    /// A host is gone, so the survey must be repeated.
     void restart() noexcept;
+    void on_takeover() noexcept;
+    /// Another node may coordinate, and create the shards that this one has found missing.
+    void forget_missing() noexcept;
 
     /// `is_demanded`: messages wait for the first shards, which are therefore created even if no host stays.
     std::optional<Missing> tend(bool is_demanded, Instant now);
@@ -34,6 +37,8 @@ public:
 private:
     void start();
     std::optional<Missing> conclude(bool is_demanded);
+    /// Those of `missing` that an earlier takeover has covered. If there are none, it begins the next one.
+    std::optional<Missing> take_covered(Missing missing);
 
     const GroupSettings& settings_;
     Roster& roster_;
@@ -41,6 +46,8 @@ private:
     Takeover& takeover_;
     Port& port_;
     bool is_needed_ = true;
+    std::optional<Missing> claimed_; ///< missing when the takeover that is under way began
+    std::optional<Missing> covered_; ///< the same for the completed one, until they are created
 
     // The survey that is under way, or whose result is not yet used.
     std::optional<Survey> survey_;

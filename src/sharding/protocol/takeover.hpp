@@ -14,7 +14,7 @@ public:
     /// The removed member may still run shards.
     void on_removal() noexcept { is_cleared_ = false; }
     /// The news may have come from another process at the host's address, or this node may be removed itself
-    /// and miss the host's heir. So a takeover that is under way does not count either.
+    /// and miss the host's heir. So a takeover that is under way does not cover its shards.
     void on_host_gone() noexcept {
         is_cleared_ = false;
         is_stale_ = is_under_way_;
@@ -26,13 +26,12 @@ public:
         // Another group's floor may have raised the lease's epoch beyond what fits.
         note_epoch(std::min(lease_epoch, Epoch{3} << (61 - own_bits)) << own_bits);
     }
-    /// Whether shards may be created. If not, a takeover is under way afterwards.
-    bool clear() {
-        if (is_cleared_ || (is_under_way_ && !is_stale_)) return is_cleared_;
+    /// Whether every shard that no host reports may be created.
+    bool is_cleared() const noexcept { return is_cleared_; }
+    bool is_under_way() const noexcept { return is_under_way_; }
+    void start() {
         is_under_way_ = true;
-        is_stale_ = false;
         port_.take_over(highest_ >> own_bits);
-        return false;
     }
 
     void note_epoch(Epoch epoch) noexcept { highest_ = std::max(highest_, epoch); }
