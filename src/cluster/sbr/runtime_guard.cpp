@@ -91,9 +91,9 @@ bool SbrRuntime::is_unstable(const Now& now) {
     // The other members act on their deadline by the roll call alone.
     if (time && spares_quorum()) {
         // With an electorate the removal follows at once, so an earlier verdict brings the shards back
-        // sooner.
+        // sooner. The guard waits only as long as the stable timer can take for one failure: see patience().
         const Duration wait =
-            model_.electorate() ? std::min<Duration>(*time, settings_.stable_after * 3 / 2) : *time;
+            model_.electorate() ? std::min<Duration>(*time, settings_.stable_after * 5 / 4) : *time;
         return is_deciding() && !model_.all_unreachable_down_or_exiting() &&
                now.monotonic - guard_start(now) > wait;
     }
