@@ -2,6 +2,8 @@
 """The demo: a cluster of real processes, live on the terminal. Exits 0 only when every step was seen."""
 
 import argparse
+import contextlib
+import http.client
 import json
 import pathlib
 import shutil
@@ -20,6 +22,16 @@ BOLD, DIM, GREEN, YELLOW, RED, PLAIN = (
 
 COLOURS = {"MemberUp": GREEN, "MemberJoined": DIM, "UnreachableMember": YELLOW, "MemberDowned": RED,
            "MemberRemoved": RED, "MemberLeft": YELLOW, "MemberExited": YELLOW}
+
+FROZEN_SECONDS = 5  # longer than crash-after, which a pause must not trigger
+
+
+def read_metadata(management: str) -> dict[str, dict[str, str]]:
+    """The metadata that the node with this HTTP address has received, by member address."""
+    with contextlib.closing(http.client.HTTPConnection(management, timeout=10)) as connection:
+        connection.request("GET", "/cluster/metadata")
+        members = json.load(connection.getresponse())["members"]
+    return {member["node"].partition("@")[2]: member["metadata"] for member in members}
 
 
 class Screen:
@@ -47,6 +59,7 @@ class Demo:
         self.screen = Screen()
         self.nodes = {}  # address -> Node
         self.labels = {}  # address -> "node 1"
+        self.metadata: dict[str, dict[str, str]] = {}  # by address
         self.log_dir = tempfile.mkdtemp(prefix="muster-demo-")
 
     def start(self):
@@ -54,11 +67,16 @@ class Demo:
         secured = " over TLS" if self.options.tls else ""
         self.screen.title(f"{count} processes form a cluster{secured} (backend {backend})")
         addresses = [f"127.0.0.1:{port}" for port in mp.free_ports(count)]
-        seeds = [argument for seed in addresses[:3] for argument in ("--seed", seed)]
+        seeds = [argument for seed in addresses for argument in ("--seed", seed)]
         tls = self.make_certificates() if self.options.tls else []
+        settings = ["--bootstrap-expect", str(count), "--rejoin"]
+        self.screen.step(f"the recommended settings: {' '.join(settings)}, and default timeouts")
+        self.screen.step("a crashed node is downed after 4 s (crash-after), a silent one after 20 s (stable-after)")
         for number, address in enumerate(addresses, 1):
+            self.metadata[address] = {"rack": f"r{number}"}
             command = [self.options.node, "--cluster", "demo", "--listen", address, "--backend", backend,
-                       "--stable-after", "2s", "--status-interval", "0", *seeds, *tls]
+                       "--management-listen", "127.0.0.1:0", "--metadata", f"rack=r{number}",
+                       "--status-interval", "0", *settings, *seeds, *tls]
             node = mp.Node(command, name=f"node {number}", log_path=f"{self.log_dir}/node{number}.log")
             self.nodes[address], self.labels[address] = node, node.name
         for address, node in self.nodes.items():
@@ -104,6 +122,14 @@ class Demo:
         self.everywhere(f"all {len(self.nodes)} nodes report {len(self.nodes)} members, all Up and converged",
                         mp.everybody_up(self.nodes))
 
+    def gossip(self) -> None:
+        self.screen.title("Each node was given only its own --metadata; gossip has spread it")
+        for node in self.nodes.values():
+            management = node.wait_event("listening")["management"]
+            demo_game.wait_until(f"{node.name} has all metadata", lambda: read_metadata(management) == self.metadata)
+            racks = ", ".join(f"{self.labels[address]} rack={pairs['rack']}" for address, pairs in self.metadata.items())
+            self.screen.step(f"{node.name} knows {racks}", GREEN)
+
     def tells(self):
         count, size = self.options.tells, 64
         pairs = [(a, b) for a in self.nodes for b in self.nodes if a != b]
@@ -122,6 +148,20 @@ class Demo:
             self.screen.step(f"{node.name} received {parts}", GREEN)
         seconds = time.monotonic() - began
         self.screen.step(f"every count matches: {count * len(pairs)} tells in {seconds:.2f} s")
+
+    def freeze(self) -> None:
+        address, node = list(self.nodes.items())[3]
+        self.screen.title(f"SIGSTOP: {node.name} freezes for {FROZEN_SECONDS} s")
+        self.position = self.observer.mark()
+        thaw_at = time.monotonic() + FROZEN_SECONDS
+        node.signal(signal.SIGSTOP)
+        self.follow(self.observer, {("UnreachableMember", address)})
+        time.sleep(max(0.0, thaw_at - time.monotonic()))
+        self.screen.step(f"SIGCONT: {node.name} runs again")
+        node.signal(signal.SIGCONT)
+        self.follow(self.observer, {("ReachableMember", address)})
+        assert not self.observer.find(lambda line: line["event"] == "MemberDowned"), "a node was downed"
+        self.everywhere(f"no node was removed: all {len(self.nodes)} are Up and reachable", mp.everybody_up(self.nodes))
 
     def kill(self):
         victim = list(self.nodes)[2]
@@ -164,7 +204,7 @@ class Demo:
         self.screen.step("all nodes have left and exited with code 0", GREEN)
 
     def run(self):
-        for step in (self.start, self.joins, self.tells, self.kill, self.leave, self.finish):
+        for step in (self.start, self.joins, self.gossip, self.tells, self.freeze, self.kill, self.leave, self.finish):
             step()
         if self.options.game:
             self.screen.title("A game keeps its state when a host is killed")
@@ -189,7 +229,7 @@ def main():
     demo = Demo(options)
     try:
         demo.run()
-    except AssertionError as failure:
+    except (AssertionError, OSError) as failure:
         print(f"\n{RED}{BOLD}The demo failed:{PLAIN} {failure}\nLogs of the nodes: {demo.log_dir}", file=sys.stderr)
         for address, node in demo.nodes.items():
             print(f"{node.name} {address}: {json.dumps(node.lines[-3:])}", file=sys.stderr)

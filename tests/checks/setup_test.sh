@@ -6,7 +6,7 @@ unset MUSTER_SETUP
 setup=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)/src/tools/setup
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-export MUSTER_TEST_SERVERS=$scratch/servers
+export MUSTER_TEST_SERVERS=$scratch/servers TMPDIR=$scratch
 passed=0
 failed=0
 
@@ -37,7 +37,7 @@ for word; do case \$word in update) : >'$scratch/lists' ;; install) found=1 ;; *
 mkdir -p "$3/usr/bin" && : >"$3/usr/bin/etcd" && chmod +x "$3/usr/bin/etcd"'
     stand_in sudo 'RUN_BY=sudo exec "$@"'
     stand_in id 'echo 0'
-    for tool in bash sed grep env true cat mkdir rm mv chmod sort; do ln -sf "$(command -v $tool)" "$scratch/bin/$tool"; done
+    for tool in bash sed grep env true cat mkdir rm mv chmod sort mktemp; do ln -sf "$(command -v $tool)" "$scratch/bin/$tool"; done
 }
 run_setup() {
     PATH=$scratch/bin "$scratch/bin/bash" "$setup" "$@" >"$scratch/out" 2>&1
@@ -163,9 +163,13 @@ fresh_machine
 expect "it can be told that the machine is set up" env MUSTER_SETUP=skip PATH="$scratch/bin" bash "$setup"
 expect "it calls no apt then" silent
 fresh_machine
-stand_in apt-get 'exit 100'
+stand_in apt-get 'echo Unpacking'
+expect "it does not print apt's output" eval 'run_setup demo && ! says Unpacking'
+expect "it names the log that has it" grep -q Unpacking "$(sed -n 's/.* goes to //p' "$scratch/out")"
+stand_in apt-get 'echo "E: no mirror"; exit 100'
 expect "it fails when apt fails" eval '! run_setup'
 expect "it says so" says 'apt-get update failed'
+expect "it then prints apt's output" says 'E: no mirror'
 expect "an unknown option is refused" eval '! run_setup --force'
 
 echo "$passed passed, $failed failed"
