@@ -98,6 +98,7 @@ std::string_view to_string(LogLevel level) noexcept {
 }
 
 std::optional<LogLevel> parse_log_level(std::string_view text) noexcept {
+    if (same_ignoring_case("WARN", text)) return LogLevel::Warning;
     for (std::size_t i = 0; i < level_names.size(); ++i) {
         if (same_ignoring_case(level_names[i], text)) return static_cast<LogLevel>(i);
     }

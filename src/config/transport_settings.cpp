@@ -6,6 +6,7 @@
 #include "base/ascii.hpp"
 #include "net/io_loops.hpp"
 #include "value_parts.hpp"
+#include <muster/config/values.hpp>
 
 namespace muster::config {
 namespace {
@@ -34,6 +35,19 @@ Value io_loop_count(Draft& draft) {
     return or_auto(integer(draft.config.node.transport.io_loops, 0, net::io_loops_max), [&draft] {
         return result<Parsed>{Parsed{{"auto"}, [&draft] { draft.io_loops_follow_workers = true; }}};
     });
+}
+
+Value auto_or_boolean(std::optional<bool>& field) {
+    const auto shown = [](bool on) { return Items{on ? "on" : "off"}; };
+    return single(
+        Value::Kind::Text, "auto|on|off",
+        [&field, shown](const std::string& item) -> result<Parsed> {
+            if (ascii::lower(item) == "auto") return Parsed{{"auto"}, [&field] { field.reset(); }};
+            const auto on = parse_boolean(item);
+            if (!on) return bad_value(item, "is not a valid value", "use auto, on or off");
+            return Parsed{shown(*on), [&field, stored = *on] { field = stored; }};
+        },
+        [&field, shown] { return field ? shown(*field) : Items{"auto"}; });
 }
 
 using namespace std::chrono_literals;
@@ -110,6 +124,9 @@ void add_limits(Settings& s, Config& config) {
           "Maximum bytes of waiting replies.");
     s.add("reply-timeout", duration(daemon.reply_timeout, 1ms),
           "Maximum time that a reply waits for queue space.");
+    s.add("asks-expire", auto_or_boolean(daemon.asks_expire),
+          "Fail an ask without running it if it cannot be answered in time. Auto is on for a node that "
+          "rejoins by itself, and otherwise off.");
     s.add("membership-queue-max", integer(t.membership_queue_max, 1),
           "Maximum unsent membership messages per peer.");
     s.add("inbound-connections-max", integer(t.inbound_connections_max, 1), "Maximum inbound connections.");
@@ -152,6 +169,16 @@ void add_atomr(Settings& s, AtomrOptions& a) {
           "Time that queued tells wait for a connection.");
 }
 
+/// Also accepts the other spellings that parse_log_level() knows, such as "warn".
+Value log_level(LogLevel& field) {
+    Value value = choice(field, {"debug", "info", "warning", "error", "off"});
+    value.parse = [parse = std::move(value.parse)](const Items& items) {
+        const auto level = parse_log_level(items.front());
+        return parse(level ? Items{std::string{to_string(*level)}} : items);
+    };
+    return value;
+}
+
 } // namespace
 
 void add_transport_settings(Settings& settings, Draft& draft) {
@@ -165,10 +192,7 @@ void add_process_settings(Settings& settings, Draft& draft) {
     Config& config = draft.config;
     auto& log = config.runtime.log;
     s.group("Process", Level::Expert);
-    s.add("log-level", choice(log.level, {"debug", "info", "warning", "error", "off"}),
-          "Lowest level that is logged.")
-        .basic()
-        .reloadable();
+    s.add("log-level", log_level(log.level), "Lowest level that is logged.").basic().reloadable();
     s.add("log-file", text(config.log.file, "FILE"),
           "Logs to this file instead of stderr. SIGHUP reopens it.")
         .basic();

@@ -110,7 +110,7 @@ private:
             }
             IdentityText identity;
             identity.first.assign(m.borrowed_roles().begin(), m.borrowed_roles().end());
-            identity.second = m.app_version().text();
+            identity.second = m.app_version().wire_text();
             member_identities_.push_back(identities_.number_of(identity));
         }
         for (const Tombstone& t : gossip_.tombstones())

@@ -108,7 +108,7 @@ public:
         put(node.address());
         put(node.uid());
     }
-    void put(const AppVersion& version) { out_.put_text(version.text()); }
+    void put(const AppVersion& version) { out_.put_text(version.wire_text()); }
     void put(const ConfigDigest& digest) {
         put(digest.key);
         put(digest.hash);

@@ -70,7 +70,8 @@ TEST(LogLevelText, IsReadBackInEitherCase) {
     EXPECT_EQ(muster::parse_log_level("warning"), LogLevel::Warning);
     EXPECT_EQ(muster::parse_log_level("loud"), std::nullopt);
     EXPECT_EQ(muster::parse_log_level(""), std::nullopt);
-    EXPECT_EQ(muster::parse_log_level("warn"), std::nullopt);
+    EXPECT_EQ(muster::parse_log_level("warn"), muster::LogLevel::Warning);
+    EXPECT_EQ(muster::parse_log_level("war"), std::nullopt);
 }
 
 TEST(MemoryLogSink, KeepsTheNewest) {

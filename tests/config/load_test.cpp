@@ -114,6 +114,10 @@ TEST(Descriptors, EachHaveAFieldOfTheirOwn) {
     }
 }
 
+TEST(Load, TakesWarnForWarning) {
+    EXPECT_EQ(loaded({"--log-level=warn"}, {"MUSTER_LOG_LEVEL=debug"}).runtime.log.level, LogLevel::Warning);
+}
+
 TEST(Load, PrefersFlagToEnvironmentToFileToProgram) {
     const ScratchFile file{"cluster = 'file'\ndc = 'file'\napp-version = '3'\n"};
     const Program program{

@@ -29,7 +29,7 @@ std::size_t member_bytes(const UniqueAddress& node) {
 
 template <class Roles>
 std::size_t identity_bytes(const Roles& roles, const AppVersion& version) {
-    std::size_t sum = 2 * length_bytes + version.text().size();
+    std::size_t sum = 2 * length_bytes + version.wire_text().size();
     for (const std::string& role : roles) sum += length_bytes + role.size();
     return sum;
 }

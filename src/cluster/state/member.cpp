@@ -120,7 +120,7 @@ Member::Member(UniqueAddress node, MemberStatus status, std::vector<std::string>
     Hasher hasher{"muster.member.identity"};
     hasher.add(static_cast<std::uint64_t>(roles.size()));
     for (const auto& role : roles) hasher.add(std::string_view{role});
-    hasher.add(std::string_view{app_version.text()});
+    hasher.add(std::string_view{app_version.wire_text()});
     identity->hash = hasher.finish();
     identity->is_voting = !std::ranges::binary_search(roles, NON_VOTING_ROLE, std::less<>{});
     identity->roles = std::move(roles);

@@ -50,7 +50,7 @@ TEST(AppVersion, ComparesASingleWordAsText) {
 }
 
 TEST(AppVersion, RefusesWhatIsNoVersion) {
-    for (const char* text : {"", "1.2.3.4", "1.x", "1.", ".1", "a.b.c", "1.2.99999999999999999999"}) {
+    for (const char* text : {"", "1.2.3.4.5", "1.x", "1.", ".1", "a.b.c", "1.2.99999999999999999999"}) {
         const auto parsed = AppVersion::parse(text);
         ASSERT_FALSE(parsed) << text;
         EXPECT_EQ(parsed.error(), Errc::invalid_argument);

@@ -14,17 +14,23 @@ class AppVersion {
 public:
     /// 0.0.0
     AppVersion();
-    /// Errors: Errc::invalid_argument for an empty text or more than three dotted numbers.
+    /// Reads SemVer, up to four numbers with an optional "v" and qualifier, one word, or a wire_text().
+    /// Errors: Errc::invalid_argument for any other text.
     static result<AppVersion> parse(std::string_view text);
     const std::string& text() const noexcept { return text_; }
+    /// What nodes exchange and hash. It differs from text() only where a node of 0.7.0 would refuse that.
+    const std::string& wire_text() const noexcept { return wrapped_.empty() ? text_ : wrapped_; }
 
     friend std::strong_ordering operator<=>(const AppVersion& a, const AppVersion& b) noexcept;
     /// Compares by meaning: "1.2" == "1.2.0".
     friend bool operator==(const AppVersion& a, const AppVersion& b) noexcept { return (a <=> b) == 0; }
 
 private:
+    static result<AppVersion> parse_unwrapped(std::string_view text);
+
     std::string text_;
-    std::array<std::int64_t, 4> numbers_{}; ///< major, minor, patch, commit distance
+    std::string wrapped_;                   ///< empty if text_ can be sent as it is
+    std::array<std::int64_t, 5> numbers_{}; ///< major, minor, patch, revision, commit distance
     std::string rest_;                      ///< what follows; no rest is greater than any
 };
 
