@@ -9,6 +9,7 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace muster {
@@ -43,6 +44,21 @@ enum class Errc {
 
 const boost::system::error_category& muster_category() noexcept;
 boost::system::error_code make_error_code(Errc e) noexcept;
+
+namespace detail {
+struct ErrcArgument {
+    constexpr ErrcArgument(Errc value) noexcept : code(value) {}
+    Errc code;
+};
+std::string_view errc_name(Errc code) noexcept;
+} // namespace detail
+
+/// The name of an Errc, such as "timed_out". This is a template that converts its argument, so that a
+/// program's own to_string for an Errc, for any enum or for an error_code is the better match.
+template <class = void>
+std::string_view to_string(detail::ErrcArgument errc) noexcept {
+    return detail::errc_name(errc.code);
+}
 
 /// A failure with its subject and advice. Cheap to move; built only when something fails.
 struct Error {

@@ -131,6 +131,36 @@ boost::system::error_code make_error_code(Errc e) noexcept {
     return {static_cast<int>(e), category_instance};
 }
 
+std::string_view detail::errc_name(Errc code) noexcept {
+    switch (code) {
+    case Errc::end_of_stream: return "end_of_stream";
+    case Errc::reset: return "reset";
+    case Errc::refused: return "refused";
+    case Errc::unreachable: return "unreachable";
+    case Errc::timed_out: return "timed_out";
+    case Errc::cancelled: return "cancelled";
+    case Errc::address_in_use: return "address_in_use";
+    case Errc::address_not_available: return "address_not_available";
+    case Errc::permission_denied: return "permission_denied";
+    case Errc::no_descriptors: return "no_descriptors";
+    case Errc::no_memory: return "no_memory";
+    case Errc::not_supported: return "not_supported";
+    case Errc::not_found: return "not_found";
+    case Errc::limit_reached: return "limit_reached";
+    case Errc::closed: return "closed";
+    case Errc::malformed: return "malformed";
+    case Errc::too_large: return "too_large";
+    case Errc::mismatch: return "mismatch";
+    case Errc::invalid_argument: return "invalid_argument";
+    case Errc::illegal_transition: return "illegal_transition";
+    case Errc::io: return "io";
+    case Errc::application: return "application";
+    case Errc::fenced: return "fenced";
+    case Errc::overloaded: return "overloaded";
+    }
+    return "unknown";
+}
+
 std::string Error::message() const {
     std::string line = subject.empty() ? std::string{} : subject + ": ";
     line += describe(code);

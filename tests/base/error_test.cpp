@@ -22,6 +22,39 @@ TEST(Error, MessageNamesSubjectWhatCauseAndAdviceInThatOrder) {
                                "stop the other process or use port 0");
 }
 
+TEST(Error, ACodeIsNamedLikeItsEnumerator) {
+    EXPECT_EQ(to_string(Errc::timed_out), "timed_out");
+    EXPECT_EQ(muster::to_string(Errc::overloaded), "overloaded");
+    EXPECT_EQ(to_string(Errc{}), "unknown");
+}
+
+namespace for_errc {
+std::string to_string(Errc) { return "own"; }
+} // namespace for_errc
+namespace for_enums {
+template <class Enum>
+    requires std::is_enum_v<Enum>
+std::string to_string(Enum) {
+    return "own";
+}
+} // namespace for_enums
+namespace for_error_code {
+std::string to_string(const boost::system::error_code&) { return "own"; }
+} // namespace for_error_code
+
+TEST(Error, AProgramsOwnToStringIsPreferred) {
+    {
+        using for_errc::to_string;
+        EXPECT_EQ(to_string(Errc::io), "own");
+    }
+    {
+        using for_enums::to_string;
+        EXPECT_EQ(to_string(Errc::io), "own");
+    }
+    using for_error_code::to_string;
+    EXPECT_EQ(to_string(Errc::io), "own");
+}
+
 TEST(Error, MessageLeavesOutWhatIsEmpty) {
     EXPECT_EQ((Error{Errc::timed_out, {}, {}, {}}.message()), "timed out");
     EXPECT_EQ((Error{Errc::closed, "tell", {}, {}}.message()), "tell: closed");
