@@ -22,6 +22,19 @@ std::vector<Member> up_by_age(const MembershipState& state, std::string_view rol
     return found;
 }
 
+std::vector<Member> available_by_age(const MembershipState& state, std::string_view role) {
+    const Reachability reachability = state.dc_reach_excl_downed();
+    std::vector<Member> found;
+    for (const Member& member : state.members()) {
+        if (member.status() != MemberStatus::Up && member.status() != MemberStatus::WeaklyUp) continue;
+        const UniqueAddress& node = member.unique_address();
+        if (is_asked_for(state, member, role) && (node == state.self || reachability.is_reachable(node)))
+            found.push_back(member);
+    }
+    sort_by_age(found);
+    return found;
+}
+
 std::optional<Member> oldest_with_role(const MembershipState& state, std::string_view role) {
     const Member* first = nullptr;
     for (const Member& member : state.members()) {

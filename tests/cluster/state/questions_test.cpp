@@ -26,6 +26,30 @@ TEST(Questions, UpMembersComeByAgeAndByRole) {
     EXPECT_TRUE(up_by_age(s, "nobody").empty());
 }
 
+TEST(Questions, AvailableMembersAreUpOrWeaklyUpAndComeByAgeAndByRole) {
+    const auto s = state("b", gossip({member("a", WeaklyUp, Member::never_up, {"worker"}), member("b", Up, 2),
+                                      member("c", Up, 1, {"worker"}), member("d", Joining),
+                                      member("e", Leaving, 3), member("f", Exiting, 4), member("g", Down, 5),
+                                      member("h", Up, 6, {"worker"}, "other")}));
+    EXPECT_EQ(hosts(available_by_age(s)), (Names{"c", "b", "a"}));
+    EXPECT_EQ(hosts(available_by_age(s, "worker")), (Names{"c", "a"}));
+}
+
+TEST(Questions, AnUnreachableMemberIsAvailableOnlyToItself) {
+    const Gossip all = gossip({member("a", Up, 1), member("b", Up, 2), member("c", Up, 3)}, {},
+                              sample::unreachable({{"b", "c"}}));
+    EXPECT_EQ(hosts(available_by_age(state("a", all))), (Names{"a", "b"}));
+    EXPECT_EQ(hosts(available_by_age(state("c", all))), (Names{"a", "b", "c"}));
+    EXPECT_EQ(hosts(up_by_age(state("a", all))), (Names{"a", "b", "c"}));
+}
+
+TEST(Questions, ObserversThatAreDownOrInAnotherDataCenterMakeNoMemberUnavailable) {
+    const auto s = state("a", gossip({member("a", Up, 1), member("b", Up, 2), member("c", Down, 3),
+                                      member("d", Up, 1, {}, "other")},
+                                     {}, sample::unreachable({{"c", "b"}, {"d", "b"}})));
+    EXPECT_EQ(hosts(available_by_age(s)), (Names{"a", "b"}));
+}
+
 TEST(Questions, TheOldestStaysTheOldestUntilItIsRemoved) {
     for (const MemberStatus status : {Up, Leaving, Exiting, Down}) {
         const auto s = state("b", gossip({member("a", status, 1), member("b", Up, 2)}));

@@ -13,6 +13,10 @@ namespace muster {
 /// age means nothing between two.
 std::vector<Member> up_by_age(const MembershipState& state, std::string_view role = {});
 
+/// As up_by_age(), without the unreachable members. WeaklyUp members follow at the end, because a joiner
+/// cannot become Up while a voter is unreachable. The state's own node always counts as reachable.
+std::vector<Member> available_by_age(const MembershipState& state, std::string_view role = {});
+
 /// The oldest voting member with this role that has ever been Up, of the own data center. It may be leaving,
 /// Down or unreachable: until it is removed it may still do the work of the oldest.
 std::optional<Member> oldest_with_role(const MembershipState& state, std::string_view role = {});
