@@ -9,9 +9,8 @@ namespace muster::topics {
 Confirmations::Confirmations(NodeServices services, FindUnaware find_unaware)
     : services_(std::move(services)), find_unaware_(std::move(find_unaware)) {}
 
-void Confirmations::add(std::string topic, std::uint64_t since, std::chrono::milliseconds timeout,
-                        Caller caller) {
-    Call call{std::move(topic), since, detail::Completer<result<void>>{std::move(caller)}};
+void Confirmations::add(Request request, std::chrono::milliseconds timeout, Caller caller) {
+    Call call{std::move(request), detail::Completer<result<void>>{std::move(caller)}};
     services_.post([weak = weak_from_this(), call = std::move(call), timeout]() mutable {
         if (const auto self = weak.lock()) self->begin(std::move(call), timeout);
     });
@@ -24,7 +23,7 @@ void Confirmations::begin(Call call, std::chrono::milliseconds timeout) {
         check_periodically(calls);
     }
     if (calls->by_id.size() == calls_max)
-        return call.complete(Error{Errc::limit_reached, "topic " + call.topic,
+        return call.complete(Error{Errc::limit_reached, "topic " + call.request.topic,
                                    "too many calls of async_subscribed are waiting"});
     const std::uint64_t id = ++last_id_;
     calls->by_id.emplace(id, std::move(call));
@@ -41,12 +40,12 @@ void Confirmations::check(std::uint64_t id, bool is_last_time) {
     if (!calls || !calls->by_id.contains(id)) return;
     Call& call = calls->by_id.at(id);
     calls->by_awaited.erase({call.awaited, id});
-    const result<std::optional<UniqueAddress>> found = find_unaware_(call.topic, call.since);
+    const result<std::optional<UniqueAddress>> found = find_unaware_(call.request);
     const std::optional<UniqueAddress> unaware = found ? *found : std::nullopt;
     if (!unaware) {
         call.complete(found ? result<void>{} : found.error());
     } else if (is_last_time) {
-        call.complete(Error{Errc::timed_out, "topic " + call.topic,
+        call.complete(Error{Errc::timed_out, "topic " + call.request.topic,
                             *unaware == services_.snapshot().self()
                                 ? "this node has not joined a cluster"
                                 : unaware->address().to_string() + " has not confirmed the subscription"});

@@ -11,16 +11,19 @@ namespace muster::topics {
 class Confirmations : public std::enable_shared_from_this<Confirmations> {
 public:
     using Caller = std::shared_ptr<detail::Completable<result<void>>>;
+    struct Request {
+        std::string topic;
+        std::uint64_t since = 0; ///< for Directory::is_known_to
+        bool skips_unreachable = false;
+    };
     /// A member that does not know of the subscription; this node while it has not joined; nothing once all
     /// know. An error ends the call. Runs on the Runtime's thread.
-    using FindUnaware =
-        std::function<result<std::optional<UniqueAddress>>(const std::string& topic, std::uint64_t since)>;
+    using FindUnaware = std::function<result<std::optional<UniqueAddress>>(const Request&)>;
 
     Confirmations(NodeServices services, FindUnaware find_unaware);
 
     // Any thread.
-    /// `since` is passed on to FindUnaware.
-    void add(std::string topic, std::uint64_t since, std::chrono::milliseconds timeout, Caller caller);
+    void add(Request request, std::chrono::milliseconds timeout, Caller caller);
     void check_all_soon();
 
     /// Checks the calls that wait for `member`. The Runtime's thread.
@@ -32,8 +35,7 @@ private:
     static constexpr std::chrono::milliseconds check_interval{1000};
 
     struct Call {
-        std::string topic;
-        std::uint64_t since = 0;
+        Request request;
         detail::Completer<result<void>> complete;
         UniqueAddress awaited{};
         Registration timer{};

@@ -12,8 +12,10 @@ class Publication {
 public:
     using Caller = std::shared_ptr<detail::Completable<result<void>>>;
 
-    explicit Publication(Caller caller) noexcept : complete_(std::move(caller)) {}
+    Publication(Caller caller, bool skips_unreachable) noexcept
+        : skips_unreachable_(skips_unreachable), complete_(std::move(caller)) {}
 
+    bool skips_unreachable() const noexcept { return skips_unreachable_; }
     void add_parts(std::size_t count) {
         const std::scoped_lock lock{mutex_};
         unsettled_ += count;
@@ -27,6 +29,7 @@ public:
     }
 
 private:
+    const bool skips_unreachable_;
     std::mutex mutex_;
     std::size_t unsettled_ = 1;
     detail::Completer<result<void>> complete_;

@@ -225,6 +225,15 @@ bool Publisher::is_replaying() {
 void Publisher::send(const Outcomes& outcomes, std::string_view topic, const Tell& message,
                      const UniqueAddress& to, std::shared_ptr<Publication> publication) {
     TopicTell tell{topic, message};
+    if (publication && publication->skips_unreachable()) {
+        const auto wait = std::make_shared<QueueWaits::Wait>(std::move(publication));
+        outcomes.node.tell_when_room(to.address(), tell.to(to.uid()), [outcomes, wait](result<void> told) {
+            outcomes.settle(nullptr, told);
+            wait->settle(std::move(told));
+        });
+        if (!wait->is_settled()) outcomes.queue_waits->add(to, wait);
+        return;
+    }
     outcomes.node.tell_when_room(to.address(), tell.to(to.uid()),
                                  [outcomes, publication = std::move(publication)](result<void> told) {
                                      outcomes.settle(publication.get(), std::move(told));
@@ -374,6 +383,19 @@ void Publisher::on_resume(const UniqueAddress& node) {
     if (found == peers_.end()) return;
     found->second.window.on_resume();
     schedule_mark(node, found->second);
+}
+
+void Publisher::on_reachability() {
+    const auto state = services_.snapshot().state;
+    outcomes_.queue_waits->on_reachability(state->latest().reachability());
+    const std::scoped_lock lock{mutex_};
+    for (auto& [node, peer] : peers_) {
+        const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
+        if (!waiting || node == state->self || !is_out_of_reach(*state, node, peer.is_silent)) continue;
+        for (const Copy& copy : waiting->take_if(&Copy::skips_unreachable))
+            outcomes_.settle(copy.publication.get(), out_of_reach(node));
+        if (waiting->empty()) peer.waits_for_window = false;
+    }
 }
 
 void Publisher::forget_removed() {

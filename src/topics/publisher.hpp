@@ -10,6 +10,7 @@
 /// A peer has at most one current *step*: a timer for its next mark, or that mark in flight. Any thread
 /// publishes, and the steps run on the node's loop.
 #include "base/backlog.hpp"
+#include "queue_waits.hpp"
 #include "waiting_copies.hpp"
 #include "window.hpp"
 #include <muster/metrics.hpp>
@@ -39,6 +40,8 @@ public:
     /// Whether a replay has unsent messages.
     bool is_replaying();
     void on_resume(const UniqueAddress& node);
+    /// Fails what waits for an unreachable node, if its publication skips those.
+    void on_reachability();
     /// Drops the windows of nodes that are no members, and fails what waits for them.
     void forget_removed();
     /// Fails everything that waits.
@@ -74,6 +77,7 @@ private:
     struct Outcomes {
         NodeServices::Messenger node;
         Counter* dropped = nullptr;
+        std::shared_ptr<QueueWaits> queue_waits{};
         /// `publication` may be null.
         void settle(Publication* publication, result<void> outcome) const;
     };
@@ -109,7 +113,7 @@ private:
     const NodeServices services_;
     const NodeServices::Messenger messenger_ = services_.messenger();
     Counter* published_ = nullptr; ///< the counters are valid while the node runs
-    Outcomes outcomes_{messenger_};
+    Outcomes outcomes_{.node = messenger_, .queue_waits = std::make_shared<QueueWaits>()};
 
     std::mutex mutex_;
     std::map<UniqueAddress, Peer> peers_;

@@ -86,9 +86,9 @@ public:
     result<void> start(ClusterDaemonHandle& node, const std::optional<MailboxOptions>& mailbox) {
         const std::weak_ptr<Impl> weak = weak_from_this();
         confirmations_ = std::make_shared<topics::Confirmations>(
-            services_, [weak](const std::string& topic, std::uint64_t since) {
+            services_, [weak](const topics::Confirmations::Request& request) {
                 const auto self = weak.lock();
-                return self ? self->find_unaware(topic, since) : topics::topics_stopped();
+                return self ? self->find_unaware(request) : topics::topics_stopped();
             });
         auto inlet = topics::Inlet::start(node, mailbox, inlet_listener());
         if (!inlet) return std::move(inlet).error();
@@ -98,9 +98,9 @@ public:
                          directory_input([](Impl& self, const Delivery& update) { self.on_update(update); }));
         if (!updates) return std::move(updates).error();
         updates_ = *std::move(updates);
-        members_ = node.events().subscribe(EventCategory::Member,
+        members_ = node.events().subscribe(EventCategory::Member | EventCategory::ReachabilityTable,
                                            ClusterEventBus::EventCallback{[weak](const ClusterEvent& event) {
-                                               if (const auto self = weak.lock()) self->on_member(event);
+                                               if (const auto self = weak.lock()) self->on_event(event);
                                            }},
                                            ClusterEventBus::InitialState::Events);
         sessions_ = node.on_session_ended(directory_input([](Impl& self, const SessionEnd& end) {
@@ -188,12 +188,12 @@ public:
         return Queued{queue, *std::move(added)};
     }
 
-    void await_subscription(const std::string& topic, std::chrono::milliseconds timeout,
+    void await_subscription(const std::string& topic, std::chrono::milliseconds timeout, WaitOptions options,
                             topics::Confirmations::Caller caller) {
         if (auto ok = check_topic(topic); !ok) return caller->complete(std::move(ok));
         std::uint64_t since = 0;
         directory_input([&since](Impl& self) { since = self.directory_.recheck_absent(); })();
-        confirmations_->add(topic, since, timeout, std::move(caller));
+        confirmations_->add({topic, since, options.skip_unreachable}, timeout, std::move(caller));
     }
 
     result<Published> publish(std::string_view topic, const Tell& message) {
@@ -204,10 +204,12 @@ public:
         return Published{direct.queued + route.awaited.queued, direct.dropped + route.awaited.dropped};
     }
 
-    void publish_when_room(std::string_view topic, const Tell& message, topics::Publication::Caller caller) {
+    void publish_when_room(std::string_view topic, const Tell& message, WaitOptions options,
+                           topics::Publication::Caller caller) {
         if (fork_stamp.refuses_use()) return caller->complete(orphaned_by_fork("the node"));
         if (auto ok = check_topic(topic); !ok) return caller->complete(std::move(ok));
-        const auto publication = std::make_shared<topics::Publication>(std::move(caller));
+        const auto publication =
+            std::make_shared<topics::Publication>(std::move(caller), options.skip_unreachable);
         const Route route = route_of(topic, message, publication);
         publisher_->publish_when_room(topic, message, view_of(route.direct), publication);
         if (route.awaited.dropped == 0) return publication->settle({});
@@ -291,7 +293,8 @@ private:
     }
 
     /// As Confirmations::FindUnaware.
-    result<std::optional<UniqueAddress>> find_unaware(const std::string& topic, std::uint64_t since) const {
+    result<std::optional<UniqueAddress>> find_unaware(const topics::Confirmations::Request& request) const {
+        const auto& [topic, since, skips_unreachable] = request;
         const DaemonSnapshot now = services_.snapshot();
         const std::optional<Instant> time = runtime_now();
         const std::scoped_lock lock{mutex_};
@@ -302,6 +305,7 @@ private:
         for (const Member& member : now.members()) {
             const UniqueAddress& node = member.unique_address();
             const bool is_reachable = now.state->latest().reachability().is_reachable(node);
+            if (skips_unreachable && !is_reachable) continue;
             if (!member.is_voting() && (!is_reachable || is_silent(node, time))) continue;
             // An unreachable member that had no Topics is not waited for.
             if (node != now.self() && member.status() != MemberStatus::Down &&
@@ -315,6 +319,14 @@ private:
     bool is_silent(const UniqueAddress& node, std::optional<Instant> now) const {
         const std::optional<Instant> since = directory_.silent_since(node);
         return now && since && *now - *since >= non_voting_silence_max;
+    }
+
+    void on_event(const ClusterEvent& event) {
+        const auto* const changed = std::get_if<ReachabilityChanged>(&event);
+        if (!changed) return on_member(event);
+        publisher_->on_reachability();
+        for (const UniqueAddress& member : changed->reachability.all_unreachable_or_terminated())
+            confirmations_->on_progress(member);
     }
 
     void on_member(const ClusterEvent& event) {
@@ -501,7 +513,7 @@ boost::asio::any_io_executor Topics::StartPublish::get_executor() const noexcept
 
 void Topics::StartPublish::start(const Tell& named,
                                  std::shared_ptr<detail::Completable<result<void>>> caller) const {
-    impl->publish_when_room(named.target_path, named, std::move(caller));
+    impl->publish_when_room(named.target_path, named, options, std::move(caller));
 }
 
 boost::asio::any_io_executor Topics::StartSubscribed::get_executor() const noexcept {
@@ -510,7 +522,7 @@ boost::asio::any_io_executor Topics::StartSubscribed::get_executor() const noexc
 
 void Topics::StartSubscribed::start(const std::string& topic, std::chrono::milliseconds timeout,
                                     std::shared_ptr<detail::Completable<result<void>>> caller) const {
-    impl->await_subscription(topic, timeout, std::move(caller));
+    impl->await_subscription(topic, timeout, options, std::move(caller));
 }
 
 } // namespace muster

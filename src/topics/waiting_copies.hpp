@@ -29,6 +29,7 @@ struct Copy {
     std::size_t loop = 0;                       ///< it is sent from there, behind that loop's earlier tells
 
     bool is_cancelled() const noexcept { return publication && publication->is_cancelled(); }
+    bool skips_unreachable() const noexcept { return publication && publication->skips_unreachable(); }
 };
 
 /// A queue for each topic, so that a receipt does not have to look at the copies of a held one.
@@ -42,6 +43,7 @@ public:
     /// up, there is a reserve for the first copy of each topic, and another for topics that are not held. One
     /// copy may exceed a limit.
     bool has_room(TopicKey topic, bool is_held) const noexcept;
+    bool empty() const noexcept { return queues_.empty(); }
     bool contains(TopicKey topic) const noexcept { return bytes_.of(topic) != 0; }
     /// Null if the topic has no copy.
     const Copy* oldest(TopicKey topic) const noexcept;

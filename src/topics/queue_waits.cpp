@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "queue_waits.hpp"
+
+namespace muster::topics {
+
+void QueueWaits::add(const UniqueAddress& node, const std::shared_ptr<Wait>& wait) {
+    const std::scoped_lock lock{mutex_};
+    if (entries_.size() == entries_.capacity()) {
+        std::erase_if(entries_, [](const Entry& entry) { return entry.wait.expired(); });
+        entries_.reserve(2 * entries_.size());
+    }
+    entries_.push_back({node, wait});
+    fail_if_unreachable(entries_.back());
+}
+
+void QueueWaits::on_reachability(const Reachability& reachability) {
+    const std::scoped_lock lock{mutex_};
+    reachability_ = reachability;
+    for (const Entry& entry : entries_) fail_if_unreachable(entry);
+}
+
+void QueueWaits::fail_if_unreachable(const Entry& entry) const {
+    if (reachability_.is_reachable(entry.node)) return;
+    if (const std::shared_ptr<Wait> wait = entry.wait.lock())
+        wait->settle(Error{Errc::unreachable, entry.node.address().to_string(),
+                           "the subscribing node is unreachable, and the queue of tells to it is full"});
+}
+
+} // namespace muster::topics
