@@ -127,6 +127,7 @@ private:
 
 int run_service(Config config, const std::function<int(Service&)>& application, ServiceOptions options) {
     apply_rejoin_defaults(config);
+    config.node.daemon.asks_expire = config.node.daemon.asks_expire.value_or(true);
     return Service::Supervisor{std::move(config), std::move(options)}.run(application);
 }
 

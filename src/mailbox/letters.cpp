@@ -83,6 +83,10 @@ void Block::add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin
         letter->has_ask = true;
         out = write_part(out, &*ask, sizeof *ask);
     }
+    if (tell.time) {
+        letter->has_time = true;
+        out = write_part(out, &tell.time, sizeof tell.time);
+    }
     const bool shares = wire::is_worth_sharing(tell);
     if (shares || tell.payload.size() > Letter::inline_bytes_max) [[unlikely]] {
         const Slice payload = shares ? tell.retain() : Slice::copy_of(tell.payload);

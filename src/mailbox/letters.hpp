@@ -42,7 +42,8 @@ Token make_token(Action action) {
 }
 
 /// A header in a Block. It may be copied bytewise, and then the copy owns what it points to. These follow it:
-/// an AskPlace if it `has_ask`, the payload or a span of it, the texts, and the trace context.
+/// an AskPlace if it `has_ask`, an AskTime if it `has_time`, the payload or a span of it, the texts, and the
+/// trace context.
 struct Letter {
     /// A larger payload that is not shared gets a buffer of its own, which Delivery::retain() shares.
     static constexpr std::size_t inline_bytes_max = std::size_t{16} << 10;
@@ -59,8 +60,8 @@ struct Letter {
     static std::size_t size_of(const ReceivedTell& tell) noexcept {
         const std::size_t payload =
             tell.payload.size() <= inline_bytes_max ? tell.payload.size() : shared_payload_bytes;
-        return padded(sizeof(Letter) + (tell.ask.digits ? sizeof(AskPlace) : 0) + payload +
-                      text_bytes_of(tell));
+        return padded(sizeof(Letter) + (tell.ask.digits ? sizeof(AskPlace) : 0) +
+                      (tell.time ? sizeof(AskTime) : 0) + payload + text_bytes_of(tell));
     }
     static constexpr std::size_t padded(std::size_t bytes) noexcept {
         return (bytes + alignof(Letter) - 1) & ~(alignof(Letter) - 1);
@@ -96,6 +97,7 @@ struct Letter {
     Kind kind = Kind::Inline;
     bool has_sender : 1 = false;
     bool has_ask : 1 = false;
+    bool has_time : 1 = false;
 
 private:
     template <class Part>
@@ -105,7 +107,8 @@ private:
         return part;
     }
     const std::byte* body() const noexcept {
-        return reinterpret_cast<const std::byte*>(this + 1) + (has_ask ? sizeof(AskPlace) : 0);
+        return reinterpret_cast<const std::byte*>(this + 1) + (has_ask ? sizeof(AskPlace) : 0) +
+               (has_time ? sizeof(AskTime) : 0);
     }
 };
 
@@ -127,7 +130,8 @@ inline ReceivedTell Letter::view() const noexcept {
             .from = origin->from ? &*origin->from : nullptr,
             .trace_context = {reinterpret_cast<const std::byte*>(sender) + sender_bytes, trace_bytes},
             .gate = origin->gate ? &origin->gate : nullptr,
-            .ask = ask};
+            .ask = ask,
+            .time = has_time ? read<AskTime>(body() - sizeof(AskTime)) : AskTime{}};
 }
 
 /// Letters in order. Adding one moves no other. Not thread-safe.

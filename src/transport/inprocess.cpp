@@ -55,6 +55,17 @@ struct InProcessRegistry::Node : std::enable_shared_from_this<Node> {
         const std::scoped_lock lock{mutex};
         return self;
     }
+    std::optional<Instant> now() const {
+        const std::scoped_lock lock{mutex};
+        return runtime ? std::optional{runtime->monotonic_now()} : std::nullopt;
+    }
+    /// Converts a time of `sender` to this node's clock. Any thread.
+    detail::AskTime to_local(const detail::AskTime& time, const Node& sender) const {
+        const std::optional<Instant> there = sender.now();
+        const std::optional<Instant> here = now();
+        if (!there || !here) return {};
+        return {*here + (time.deadline - *there), time.timeout};
+    }
     void quarantine(const UniqueAddress& other, bool harmless) {
         const std::scoped_lock lock{mutex};
         quarantined.add(other, runtime->monotonic_now() + quarantine_for, harmless);
@@ -113,7 +124,9 @@ public:
         }
         const auto target = registry_->find(to_);
         if (!from) return TellResult::NoRoute;
-        auto deliver = [kept = KeptTell{tell}, sender = from->address()](InProcessRegistry::Node& node) {
+        const auto time = tell.time && target ? target->to_local(tell.time, *from) : detail::AskTime{};
+        auto deliver = [kept = KeptTell{tell}, sender = from->address(),
+                        time](InProcessRegistry::Node& node) {
             const Tell& told = kept.view(); // with memory of its own, since it was moved here
             if (node.has_quarantined(sender)) return node.count("transport.tells.dropped.quarantined");
             if (!node.sink) return node.count("transport.tells.dropped.no_sink");
@@ -123,7 +136,8 @@ public:
                                         .payload = told.payload,
                                         .payload_owner = told.payload_owner,
                                         .from = &sender,
-                                        .trace_context = told.trace_context};
+                                        .trace_context = told.trace_context,
+                                        .time = time};
             const std::shared_ptr<RemoteMessageSink> sink = node.sink; // it may destroy the transport
             try {
                 sink->deliver_batch({&received, 1});

@@ -9,7 +9,7 @@ muster_transport_sources = files(
   'common/loop_interner.cpp', 'common/reporter.cpp',
   'sending/addressed_tells.cpp', 'sending/association_teller.cpp', 'sending/gathering.cpp', 'sending/lane_queue.cpp', 'sending/large_queue.cpp',
   'sending/large_tells.cpp', 'sending/message_output.cpp', 'sending/outbound_session.cpp', 'sending/outbox.cpp',
-  'sending/outbox_interning.cpp', 'sending/tell_queues.cpp',
+  'sending/outbox_interning.cpp', 'sending/tell_queues.cpp', 'sending/asks_in_frames.cpp',
   'receiving/delivery_scheduler.cpp', 'receiving/inbound_session.cpp', 'receiving/inbound_sessions.cpp',
   'receiving/lane_delivery.cpp', 'receiving/receive_budget.cpp', 'receiving/session_input.cpp',
   'receiving/tell_delivery.cpp',
@@ -22,7 +22,7 @@ muster_transport_sources = files(
   'atomr/send_queue.cpp',
   'loops/detour_delivery.cpp', 'loops/io_loops.cpp', 'loops/loop_hub.cpp', 'loops/loop_probe.cpp', 'loops/loop_sink.cpp',
   'loops/peer_placement.cpp', 'loops/relay.cpp', 'loops/report_queue.cpp', 'loops/roster.cpp', 'loops/tell_parcel.cpp',
-  'hub.cpp', 'inprocess.cpp', 'recording_sink.cpp', 'tcp.cpp', 'transport.cpp')
+  'hub.cpp', 'inprocess.cpp', 'recording_sink.cpp', 'tcp.cpp', 'transport.cpp', 'sending/deadline_filter.cpp')
 muster_transport_lib = static_library('muster_transport', muster_transport_sources,
   include_directories: includes, cpp_args: layer_args + fuzzed_args, dependencies: [pch['layers'], muster_wire, muster_net, muster_tls], pic: true, override_options: layer_options)
 muster_transport = declare_dependency(link_with: muster_transport_lib, include_directories: includes, dependencies: [muster_wire, muster_net, muster_tls])

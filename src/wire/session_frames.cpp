@@ -25,6 +25,7 @@ bool session_fields(auto& f, detail::Like<Ack> auto& m) {
     return f(m.lane) && session_fields(f, m.position) && f.unless_zero(m.text_credit);
 }
 bool session_fields(auto& f, detail::Like<LaneClosed> auto& m) { return f(m.lane); }
+bool session_fields(auto& f, detail::Like<ClockSample> auto& m) { return f(m.nanoseconds); }
 
 struct SessionFieldWriter {
     bool operator()(const Token& token) noexcept {
@@ -81,7 +82,8 @@ std::optional<SessionFrame> parse_session_frame(std::span<const std::byte> body)
     case 1: return parse_session_fields<Resumed>(body);
     case 2: return parse_session_fields<Segment>(body);
     case 3: return parse_session_fields<Ack>(body);
-    default: return parse_session_fields<LaneClosed>(body);
+    case 4: return parse_session_fields<LaneClosed>(body);
+    default: return parse_session_fields<ClockSample>(body);
     }
 }
 

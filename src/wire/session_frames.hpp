@@ -71,8 +71,14 @@ struct LaneClosed {
     bool operator==(const LaneClosed&) const = default;
 };
 
+/// The sender's monotonic time, to which its deadlines refer. It needs feature_release_0_8.
+struct ClockSample {
+    std::uint64_t nanoseconds = 0;
+    bool operator==(const ClockSample&) const = default;
+};
+
 /// In the order of their numbers on the wire.
-using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed>;
+using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed, ClockSample>;
 inline constexpr std::uint32_t session_frame_number_first = 64;
 static_assert(frame_number_end <= session_frame_number_first);
 

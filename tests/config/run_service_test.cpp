@@ -268,6 +268,19 @@ TEST_F(RunService, DoublesItsDelayUpToALimit) {
     EXPECT_EQ(delays, (Items{"1", "2", "4", "8", "16", "32", "32"}));
 }
 
+TEST_F(RunService, LetsAsksExpireUnlessThatIsTurnedOff) {
+    const auto expire_with = [](Items arguments) {
+        return run_service(config_of(std::move(arguments)), [](Service& service) {
+                   return service.config().node.daemon.asks_expire == true ? 100 : 0;
+               }) == 100;
+    };
+    EXPECT_TRUE(expire_with({}));
+    EXPECT_TRUE(expire_with({"--asks-expire=auto"}));
+    EXPECT_FALSE(expire_with({"--asks-expire=off"}));
+    EXPECT_EQ(seed.config().node.daemon.asks_expire, std::nullopt);
+    EXPECT_EQ(config_of({"--asks-expire=true"}).node.daemon.asks_expire, true);
+}
+
 TEST_F(RunService, SetsCrashAfterUnlessItIsGivenOrImpossible) {
     const auto crash_after_with = [](Items arguments) {
         return run_service(config_of(std::move(arguments)), [](Service& service) {

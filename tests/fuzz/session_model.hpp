@@ -24,10 +24,10 @@ public:
             return take(*segment, script.bytes(segment->bytes), now);
         if (const auto* ack = std::get_if<wire::Ack>(&frame)) {
             sender_.acknowledged(*ack, now);
-        } else {
+        } else if (const auto* resumed = std::get_if<wire::Resumed>(&frame)) {
             sender_.disconnect();
             sender_.connect({}, 1, now);
-            sender_.resumed(std::get<wire::Resumed>(frame), now);
+            sender_.resumed(*resumed, now);
         }
         send(now);
     }

@@ -12,7 +12,7 @@ transport_tests = executable('muster-transport-tests',
         'large_tells_test.cpp', 'order_test.cpp', 'outbox_interning_test.cpp', 'outbox_test.cpp', 'reference_names_test.cpp',
         'session/session_test.cpp', 'tells_test.cpp', 'traces_test.cpp', '../tls/pki.cpp', 'both_ways_test.cpp',
         'claim_check_test.cpp', 'credential_rights_test.cpp', 'renewal_test.cpp', 'same_host_test.cpp',
-        'silent_handshake_test.cpp', 'tls_test.cpp'),
+        'silent_handshake_test.cpp', 'tls_test.cpp', 'deadlines_test.cpp'),
   objects: transport_objects, link_with: transport_harness, kwargs: transport_test_kwargs)
 test('transport', transport_tests, protocol: 'gtest', suite: ['transport', 'waits'], timeout: 600, priority: 30)
 # Counts what operator new gives, for the whole program.

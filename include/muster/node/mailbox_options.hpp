@@ -39,6 +39,8 @@ struct MailboxOptions {
     std::chrono::milliseconds executor_timeout{30'000};
     /// In place of `executor`: the index of the node's worker that runs the handler, or any_worker.
     std::optional<std::size_t> worker{};
+    /// Overrides DaemonConfig::asks_expire for the asks that reach this mailbox.
+    std::optional<bool> asks_expire{};
 };
 
 /// Lets the node choose: the workers get such mailboxes in turn. Without workers the node's loop runs them.

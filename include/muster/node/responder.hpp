@@ -2,10 +2,12 @@
 #pragma once
 /// Responder and Answer: the two ends of a reply.
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <muster/actor_address.hpp>
 #include <muster/buffer.hpp>
 #include <muster/error.hpp>
+#include <optional>
 #include <string>
 
 namespace muster {
@@ -40,6 +42,9 @@ public:
     /// Leaves the ask pending, and returns where its reply goes, as Delivery::sender(). Nobody if this is
     /// empty.
     ActorAddress release();
+    /// As Delivery::time_left. Absent if this is empty. Unlike the other functions, it must not run while
+    /// another thread empties this Responder.
+    std::optional<std::chrono::milliseconds> time_left() const;
     /// Whether it has yet to reply. The asker may have timed out meanwhile.
     explicit operator bool() const noexcept { return state_.load(std::memory_order_acquire) != nullptr; }
 

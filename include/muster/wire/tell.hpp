@@ -6,6 +6,7 @@
 #include <memory>
 #include <muster/address.hpp>
 #include <muster/buffer.hpp>
+#include <muster/time.hpp>
 #include <optional>
 #include <span>
 #include <string>
@@ -24,6 +25,14 @@ namespace detail {
 struct AskNumber {
     const char* digits = nullptr;
     std::uint64_t value = 0;
+};
+
+/// How long an asker waits, by this node's clock. A tell has no deadline.
+struct AskTime {
+    constexpr explicit operator bool() const noexcept { return deadline != Instant::max(); }
+
+    Instant deadline = Instant::max();
+    Duration timeout{};
 };
 
 /// A reference on a Buffer, or nothing. Only the object that took the reference releases it: g++ 12 may copy
@@ -87,6 +96,7 @@ struct Tell {
     bool reply = false;
     detail::AskNumber ask{};   ///< set by muster
     detail::BufferHold hold{}; ///< set by muster: the memory that this Tell and its copies own
+    detail::AskTime time{};    ///< set by muster
 };
 
 /// A tell for later. It borrows what its Tell borrows; a copy of it, which is also what it is moved to, has
@@ -146,6 +156,7 @@ struct ReceivedTell {
     /// the shared pointer.
     const std::shared_ptr<DeliveryGate>* gate = nullptr;
     detail::AskNumber ask{}; ///< set by muster
+    detail::AskTime time{};  ///< set by muster; a sink reads Delivery::of(tell).time_left()
 
     /// Keeps the payload beyond the call, without copying it where that is possible.
     Slice retain() const { return payload_owner ? Slice{payload, payload_owner} : Slice::copy_of(payload); }

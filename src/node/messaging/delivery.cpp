@@ -44,6 +44,22 @@ void Delivery::Port::note_handler_failed(std::string_view target, const std::str
     });
 }
 
+/// In a simulation, a busy worker's clock is ahead of its node's.
+std::optional<Instant> Delivery::Port::now() const {
+    std::optional<Instant> time;
+    node.pass([&](const net::Runtime& runtime, const Sender& sender) {
+        const Outlet* const outlet = sender.outlet();
+        time = outlet ? outlet->now() : runtime.monotonic_now();
+    });
+    return time;
+}
+
+std::optional<std::chrono::milliseconds> Delivery::Port::time_left(const detail::AskTime& time) const {
+    if (!time) return std::nullopt;
+    const Duration left = time.deadline - now().value_or(time.deadline);
+    return std::chrono::floor<std::chrono::milliseconds>(std::max(left, Duration{}));
+}
+
 void Delivery::Port::find_origin(const ReceivedTell& tell) {
     const auto gate = reinterpret_cast<std::uintptr_t>(tell.gate ? tell.gate->get() : nullptr);
     auto& origin = origins_[SplitMix64(gate)() % origins_.size()];
@@ -66,6 +82,10 @@ ActorAddress Delivery::sender() const {
 
 bool Delivery::is_question() const noexcept {
     return tell_.sender_path && awaits_answer(sender_path_of(tell_, port_), tell_.ask);
+}
+
+std::optional<std::chrono::milliseconds> Delivery::time_left() const {
+    return port_ ? port_->time_left(tell_.time) : std::nullopt;
 }
 
 TellResult Delivery::reply(std::string_view manifest, std::span<const std::byte> payload) const {

@@ -69,6 +69,7 @@ public:
           forwards(metrics.counter("node.forwards")),
           forwards_failed(metrics.counter("node.forwards.dropped.failed")),
           forwards_looped(metrics.counter("node.forwards.dropped.hop_limit")),
+          asks_expired(metrics.counter("node.asks.expired")),
           self(node.transport->self().address().to_string()),
           ask_front(self + std::string{wire::ask_path_front}) {}
 
@@ -99,6 +100,10 @@ public:
     std::shared_ptr<const MembershipState> membership() const {
         return loops.front()->is_stopped() ? nullptr : published.state();
     }
+    /// Empty once the node has ended. Any thread.
+    std::optional<Instant> now() const;
+    /// As Delivery::time_left().
+    std::optional<std::chrono::milliseconds> time_left(const detail::AskTime& time) const;
     /// Counts and logs. Any thread.
     void note_handler_failed(std::string_view target, const std::string& what) const;
     /// For the Dispatcher, while it delivers on the node's loop. Valid until the next call.
@@ -127,11 +132,14 @@ public:
     Counter& forwards;
     Counter& forwards_failed;
     Counter& forwards_looped;
+    Counter& asks_expired;
     const std::string self;      ///< this node's address
     const std::string ask_front; ///< and what a question's path has before its number
 
     // Set before the node starts.
+    bool asks_expire = false;
     std::shared_ptr<mail::BacklogMonitor> backlogs;
+    std::shared_ptr<detail::FailedAsks> failed_asks;
     std::weak_ptr<NodeHandlers> handlers;
     // For the Dispatcher, while it delivers on the node's loop.
     std::span<const ReceivedTell> batch;

@@ -27,6 +27,7 @@ struct DirectLoop {
     const DispatcherParts parts;
     const mail::InboxBatches batches{inboxes_of(port->loops)};
     std::vector<ReceivedTell> for_sink{}; ///< of the present batch
+    AskAdmission admission{};
 };
 
 class DirectLane final : public transport::LaneReceiver {
@@ -72,7 +73,7 @@ private:
         const Delivering::Lane lane{origin_.get(), &loop_.batches};
         const Delivering delivering{loop_.port.get(), &lane};
         const mail::ExecutorRunner::Batch jobs;
-        lookup.give_to_sink(*parts.sink, loop_.for_sink, failures);
+        lookup.give_to_sink(*parts.sink, loop_.for_sink, loop_.admission, failures);
     }
 
     /// Sends each tell its way, up to the first that needs a fence. Returns that one and the rest.

@@ -108,7 +108,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         const Delivering delivering{port};
         const mail::ExecutorRunner::Batch batch;
         if (port) port->batch = tells;
-        if (rest && table.size() == 0 && !lookup().has_reserved(tells)) {
+        if (rest && table.size() == 0 && !lookup().has_reserved(tells) && !lookup().any_may_expire(tells)) {
             wait_for_calls_on_io_loops(reading);
             return rest->deliver_batch(tells);
         }
@@ -149,7 +149,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
                  BatchFailures& failures) {
         if (tells.empty()) return;
         wait_for_calls_on_io_loops(reading);
-        lookup().give_to_sink(*rest, tells, failures);
+        lookup().give_to_sink(*rest, tells, admission, failures);
     }
     /// A detoured tell whose handler has ended meanwhile goes to `rest`, while its I/O loop may be calling
     /// that for the same lane. The loop's later calls see the change, and are fenced.
@@ -159,11 +159,15 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         if (const std::uint64_t now = table.changes(); std::exchange(changes_at_wait, now) != now)
             reading.interrupt([this] { rest_calls.drain(); }); // such a call may be in end_and_wait()
     }
-    void handle(const HandlerTable::Slot& slot, const ReceivedTell& tell, BatchFailures& failures) const {
+    void handle(const HandlerTable::Slot& slot, const ReceivedTell& tell, BatchFailures& failures) {
         const bool is_exact = slot.path.match() == Match::Exact;
         const Delivery delivery{tell, is_exact ? slot.path.text() : lookup().own_path(tell.target_path),
                                 port};
         try {
+            // A mailbox decides for itself, when the ask leaves it.
+            if (lookup().may_expire(tell) && slot.handler.target<MailboxEnqueue>() == nullptr &&
+                !admission.admits(delivery, *port))
+                return;
             net::note_application_call();
             slot.handler(delivery);
         } catch (...) {
@@ -184,7 +188,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         if (path == version_path && delivery.is_question())
             return static_cast<void>(delivery.reply(text(version())));
         if (path == activity_path && port && delivery.is_question())
-            return static_cast<void>(delivery.reply(text(port->backlogs->problems_json())));
+            return static_cast<void>(delivery.reply(text(port->backlogs->problems_json(*port->failed_asks))));
         const bool is_stale = path.starts_with(incarnation_path_front);
         const std::string_view plain = without_incarnation(path);
         const bool is_internal = is_service_path(plain) || (is_stale && plain == watch_path);
@@ -241,6 +245,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     SinkCalls rest_calls;
     // The Runtime's thread.
     Delivery::Port* port = nullptr;
+    AskAdmission admission;
     bool is_rest_on_io_loops = false;
     std::uint64_t changes_at_wait = 0; ///< of the table, when rest_calls was last drained
 

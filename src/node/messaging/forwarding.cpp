@@ -91,6 +91,7 @@ result<void> send_forward(const Delivery& delivery, const ActorAddress& to, Tell
             {Errc::too_large, to.to_string(), "the sender's path is too long to be forwarded"});
     message.target_path = to.path();
     message.sender_path = std::string_view{sender.data(), sender.size()};
+    message.time = delivery.raw().time;
     wire::share_payload(delivery.raw(), message);
     TellResult told = TellResult::NoRoute;
     port.node.pass([&](net::Runtime&, const Sender& transport) {

@@ -47,7 +47,20 @@ bool HandlerLookup::names_incarnation(const ReceivedTell& tell) const noexcept {
 }
 
 void HandlerLookup::give_to_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells,
-                                 BatchFailures& failures) const {
+                                 AskAdmission& admission, BatchFailures& failures) const {
+    if (!any_may_expire(tells)) return call_sink(sink, tells, failures);
+
+    std::size_t begin = 0;
+    for (std::size_t i = 0; i < tells.size(); ++i) {
+        if (!may_expire(tells[i]) || admission.admits(Delivery::of(tells[i]), *port_)) continue;
+        if (i != begin) call_sink(sink, tells.subspan(begin, i - begin), failures);
+        begin = i + 1;
+    }
+    if (begin != tells.size()) call_sink(sink, tells.subspan(begin), failures);
+}
+
+void HandlerLookup::call_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells,
+                              BatchFailures& failures) const {
     const auto give = [&](std::span<const ReceivedTell> some) {
         try {
             net::note_application_call();

@@ -6,6 +6,7 @@
 #include "handler_mailbox.hpp"
 #include "handler_table.hpp"
 #include "wire/service_path.hpp"
+#include <algorithm>
 #include <cstring>
 
 namespace muster {
@@ -72,11 +73,23 @@ public:
         }
     }
 
-    /// The sink gets the paths of this incarnation without its uid. It needs no Reading or Glance.
-    void give_to_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells,
+    /// The sink gets the paths of this incarnation without its uid, and no expired ask. It needs no Reading
+    /// or Glance.
+    void give_to_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells, AskAdmission& admission,
                       BatchFailures& failures) const;
+    /// Whether the node's asks_expire applies.
+    bool may_expire(const ReceivedTell& tell) const noexcept {
+        return tell.time && port_ != nullptr && port_->asks_expire;
+    }
+    bool any_may_expire(std::span<const ReceivedTell> tells) const noexcept {
+        return port_ != nullptr && port_->asks_expire &&
+               std::ranges::any_of(tells,
+                                   [](const ReceivedTell& tell) { return static_cast<bool>(tell.time); });
+    }
 
 private:
+    void call_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells,
+                   BatchFailures& failures) const;
     /// A std::function begins with a pointer to its closure, or with the closure's first capture, which
     /// usually points to the actor. Prefetching any other value is harmless.
     static void prefetch_closure(const Dispatcher::Handler& handler) noexcept {

@@ -59,7 +59,8 @@ HandlerMailbox::HandlerMailbox(std::string name, mail::Place place, Dispatcher::
                                const MailboxOptions& options, const std::shared_ptr<Delivery::Port>& port,
                                std::size_t loop)
     : Mailbox(std::move(name), std::move(place), limits_of(options)), handler_(std::move(handler)),
-      home_(port), loop_(loop), executor_timeout_(options.executor_timeout) {
+      home_(port), loop_(loop), executor_timeout_(options.executor_timeout),
+      asks_expire_(options.asks_expire) {
     // A std::function begins with a pointer to its closure, or with the closure's first capture.
     const void* closure = nullptr;
     std::memcpy(static_cast<void*>(&closure), static_cast<const void*>(&handler_), sizeof closure);
@@ -71,9 +72,15 @@ bool HandlerMailbox::handle(const ReceivedTell& tell, const mail::Origin& origin
     const detail::MailboxCall call{this, &caller.executor, &origin};
     Delivery::Port* const port = origin.port.get();
     const Delivery delivery{tell, port ? port->own_path(tell.target_path) : tell.target_path, port, &call};
+    const bool may_expire = tell.time && port != nullptr && asks_expire_.value_or(port->asks_expire);
     try {
+        if (may_expire) {
+            if (!admission_) admission_ = std::make_unique<AskAdmission>();
+            if (!admission_->admits(delivery, *port)) return true;
+        }
         net::note_application_call();
         handler_(delivery);
+        if (may_expire) admission_->note_handled(*port);
     } catch (...) {
         if (!port) return true;
         const std::string what = what_of(std::current_exception());

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// HandlerMailbox: an application's handler behind a mailbox, on a loop or on an executor.
+#include "ask_admission.hpp"
 #include "base/fork.hpp"
 #include "delivery_port.hpp"
 #include "mailbox/direct_recipient.hpp"
@@ -63,9 +64,11 @@ private:
     void check_executor(const std::shared_ptr<Delivery::Port>& port, std::uint64_t progress_before);
 
     Dispatcher::Handler handler_; ///< first, since the Inbox prefetches the line behind the base class
+    std::unique_ptr<AskAdmission> admission_;    ///< made for the first ask that may expire
     const std::shared_ptr<Delivery::Port> home_; ///< null on an executor
     const std::size_t loop_;
     const std::chrono::milliseconds executor_timeout_;
+    const std::optional<bool> asks_expire_;
     std::atomic<bool> is_watching_{false};
 };
 

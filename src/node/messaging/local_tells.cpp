@@ -99,7 +99,8 @@ TellResult LocalTells::offer(mail::Mailbox& mailbox, mail::LetterBatch& batch, c
                                 .payload = tell.payload,
                                 .payload_owner = tell.payload_owner,
                                 .from = origin.from ? &*origin.from : nullptr,
-                                .trace_context = tell.trace_context};
+                                .trace_context = tell.trace_context,
+                                .time = tell.time};
     if (mailbox.offer(received, origin, batch)) [[likely]]
         return TellResult::Queued;
     if (&mailbox == via_loop_.get() && take_reserve(tell, port_->own_path(tell.target_path))) {

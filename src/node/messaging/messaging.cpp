@@ -6,7 +6,9 @@
 #include "node/common/callbacks.hpp"
 #include "outlet.hpp"
 #include "wire/ask_path_text.hpp"
+#include "wire/service_path.hpp"
 #include <algorithm>
+#include <map>
 #include <muster/ensure.hpp>
 
 namespace muster {
@@ -18,11 +20,33 @@ std::shared_ptr<Dispatcher> dispatcher_of(std::shared_ptr<RemoteMessageSink> sin
     return own ? own : std::make_shared<Dispatcher>(std::move(sink));
 }
 
+/// Management uses async_ask too, to probe members for services that they may not run.
+void note_failed_ask(detail::FailedAsks& failed, net::Runtime& runtime, const ActorAddress& to,
+                     const Error& why) {
+    if (!is_service_path(without_incarnation(to.path())))
+        failed.note(to, why, runtime.monotonic_now(), runtime.metrics(), runtime.log());
+}
+
+Asks::Cause cause_of_drop(detail::DroppedAsks::Reason reason) noexcept {
+    using Reason = detail::DroppedAsks::Reason;
+    switch (reason) {
+    case Reason::TooLarge: return {Errc::too_large, "send less, or raise tell-bytes-max on that node"};
+    case Reason::Refused:
+        return {Errc::unreachable, "that node accepts no tells from this one, so the ask has not run"};
+    case Reason::NoConnection: break;
+    }
+    return {Errc::unreachable, "no connection could be made, so the ask has not run"};
+}
+
 std::shared_ptr<Delivery::Port> make_port(net::Runtime& runtime, std::span<net::Runtime* const> workers,
                                           NodeAccess node, const DaemonConfig& config, std::uint64_t random) {
-    Loops loops{LoopMessaging::make(runtime, node.gate, 0, random)};
+    const auto failed_asks = std::make_shared<detail::FailedAsks>();
+    const auto observer = [failed_asks, gate = node.gate](const ActorAddress& to, const Error& why) {
+        gate->pass([&](net::Runtime& own) { note_failed_ask(*failed_asks, own, to, why); });
+    };
+    Loops loops{LoopMessaging::make(runtime, node.gate, 0, random, observer)};
     for (net::Runtime* const worker : workers)
-        loops.push_back(LoopMessaging::make(*worker, node.gate, loops.size(), random));
+        loops.push_back(LoopMessaging::make(*worker, node.gate, loops.size(), random, observer));
     node.call_after = [own = loops.front()](Duration delay, SyncFunction<void()> callback) {
         return own->call_after(delay, std::move(callback));
     };
@@ -36,7 +60,21 @@ std::shared_ptr<Delivery::Port> make_port(net::Runtime& runtime, std::span<net::
     auto port = std::make_shared<Delivery::Port>(std::move(node), std::move(replies), std::move(loops),
                                                  runtime.metrics());
     port->backlogs = std::move(backlogs);
+    port->asks_expire = config.asks_expire.value_or(false);
+    port->failed_asks = failed_asks;
     return port;
+}
+
+/// A node that has left gracefully still answers after its removal, so this concerns only members.
+void fail_asks_to_unreachable(Asks& asks, const MembershipState& state) {
+    std::map<Address, bool> known;
+    const auto is_unreachable = [&](const Address& node) {
+        const auto [entry, is_new] = known.try_emplace(node);
+        if (is_new) entry->second = member_at(state, node) && is_unreachable_at(state, node);
+        return entry->second;
+    };
+    asks.fail_fast(is_unreachable,
+                   {Errc::reset, "the member has become unreachable; the ask may have run, or still run"});
 }
 
 Error refused_ask(const LoopMessaging& loop, const ActorAddress& to) {
@@ -131,22 +169,33 @@ LoopMessaging& Messaging::loop_of(const Asks::Asker& asker, const Outlet* outlet
 }
 
 void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit,
-                    Asks::Asker asker, Send send) const {
+                    Asks::Asker asker, Send send, Asks::Kind kind) const {
     if (to.is_nobody())
         return asker->complete(Error{
             Errc::invalid_argument, "the target of the ask", "give it a path like \"/user/greeter\"", {}});
     Outlet* const outlet = sender_->outlet();
     LoopMessaging& loop = loop_of(asker, outlet);
     const bool runs = port_->node.gate->pass([&](net::Runtime& runtime) {
-        const auto number =
-            loop.add_ask(to, port_->published, runtime.monotonic_now() + within_setting_range(limit), asker,
-                         Asks::Kind::Plain);
-        if (!number) return asker->complete(refused_ask(loop, to));
+        const Duration timeout = within_setting_range(limit);
+        const Instant deadline = runtime.monotonic_now() + timeout;
+        const auto number = loop.add_ask(to, port_->published, deadline, asker, kind);
+        if (!number) {
+            const Error why = refused_ask(loop, to);
+            if (Asks::is_of_application(kind) && !loop.is_stopped())
+                note_failed_ask(*port_->failed_asks, runtime, to, why);
+            return asker->complete(why);
+        }
+        // After add_ask(), so that either this check sees a new state, or set_state() sees the ask.
+        if (kind == Asks::Kind::FailFast && loop.is_unreachable(port_->published, to))
+            return loop.fail_ask(*number, {Errc::unreachable, to.to_string(),
+                                           "the member is unreachable or gone, so the ask has not run"});
         wire::AskPathText sender;
         Tell tell = question;
         tell.target_path = to.path();
         tell.sender_path = sender.write(port_->ask_front, *number);
         tell.ask = sender.number();
+        // muster's own services rely on getting an ask even after its timeout.
+        if (!is_service_path(without_incarnation(to.path()))) tell.time = {deadline, timeout};
         if (send == Send::WhenRoom)
             return port_->node.transport->tell_when_room(
                 to.node(), tell, [own = loop.shared_from_this(), number = *number, to](TellResult told) {
@@ -180,7 +229,48 @@ void Messaging::on_answer(std::uint64_t number, const ReceivedTell& tell) const 
 }
 
 void Messaging::end_asks_to(const UniqueAddress& node, bool has_successor, Asks::End end) const {
-    for (const auto& loop : loops()) loop->end_asks_to(node, has_successor, end);
+    fail_asks([node, has_successor, end](Asks& asks) { asks.end_of(node, has_successor, end); });
+}
+
+void Messaging::fail_asks(const std::function<void(Asks&)>& fail) const {
+    for (const auto& loop : loops()) loop->fail_asks(fail);
+}
+
+void Messaging::set_state(std::shared_ptr<const MembershipState> state) {
+    port_->uid.store(state->self.uid().value, std::memory_order_relaxed);
+    const bool is_all_reachable = state->latest().reachability().records().empty();
+    port_->published.set(std::move(state));
+    if (is_all_reachable || std::ranges::none_of(loops(), &LoopMessaging::has_fail_fast_asks)) return;
+    // A worker reads the state when it gets to this, since the member may be reachable again by then.
+    fail_asks([weak = std::weak_ptr{port_}](Asks& asks) {
+        if (const auto port = weak.lock()) fail_asks_to_unreachable(asks, *port->published.state());
+    });
+}
+
+void Messaging::on_connect_refused(const Address& peer) const {
+    if (std::ranges::none_of(loops(), &LoopMessaging::has_fail_fast_asks)) return;
+    fail_asks([peer](Asks& asks) {
+        asks.fail_fast([&peer](const Address& asked) { return asked == peer; },
+                       {Errc::refused, "nobody listens there; the ask may still run if a node starts there"});
+    });
+}
+
+void Messaging::on_session_ended(const SessionEnd& end) const {
+    if (end.reason == SessionEnd::Reason::Shutdown) return; // stop() fails the asks, with Errc::closed
+    fail_asks([peer = end.peer](Asks& asks) { asks.end_of_session(peer); });
+}
+
+void Messaging::on_asks_dropped(const detail::DroppedAsks& dropped) const {
+    std::vector<std::vector<std::uint64_t>> by_loop(loops().size());
+    for (const std::uint64_t number : dropped.numbers) {
+        // Beyond the loops are the numbers with forwarded_ask_bit, which belong to other nodes.
+        const std::uint64_t loop = number >> LoopMessaging::loop_shift;
+        if (loop < by_loop.size()) by_loop[loop].push_back(number % Asks::number_limit);
+    }
+    for (const auto& loop : loops())
+        loop->fail_asks(
+            [peer = dropped.peer, numbers = std::move(by_loop[loop->index()]),
+             cause = cause_of_drop(dropped.reason)](Asks& asks) { asks.fail_dropped(peer, numbers, cause); });
 }
 
 // --- I/O loops

@@ -22,6 +22,7 @@ public:
     /// Any thread.
     bool belongs_to(const net::Runtime* worker) const noexcept { return &worker_ == worker; }
     LoopMessaging& loop() const noexcept { return loop_; }
+    Instant now() const noexcept { return worker_.monotonic_now(); }
     /// Runs `action` on the worker, also after the node has stopped. Any thread.
     void post_after(Duration pause, UniqueFunction<void()> action) const;
 

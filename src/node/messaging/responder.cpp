@@ -29,6 +29,7 @@ Responder Responder::State::of(const ReceivedTell& tell, std::string_view path, 
     else
         state->peer = *tell.from;
     state->ask_path = target.path();
+    state->time = tell.time;
     state->own_path = path;
     return Responder{state.release()};
 }
@@ -72,6 +73,11 @@ ActorAddress Responder::release() {
     if (!state) return {};
     auto asker = ActorAddress::of(state->node(), state->ask_path);
     return asker ? *std::move(asker) : ActorAddress{};
+}
+
+std::optional<std::chrono::milliseconds> Responder::time_left() const {
+    const State* const state = state_.load(std::memory_order_acquire);
+    return state ? state->port->time_left(state->time) : std::nullopt;
 }
 
 void Responder::abandon(State* state) noexcept try {

@@ -23,6 +23,7 @@ struct Responder::State {
     Address origin;                    ///< the asking node otherwise
     std::string ask_path;
     std::string own_path;
+    detail::AskTime time;
 };
 
 } // namespace muster

@@ -52,9 +52,14 @@ bool Loopback::deliver_one(wire::Lane id) {
     if (lane.account->is_held()) return false;
 
     FrameReader::Frame frame;
-    while (lane.reader.next(frame) != FrameReader::Next::Frame)
-        lane.reader.feed(std::move(lane.parts.at(lane.next++)));
-    hand_over(frame, lane.account);
+    const auto read_frame = [&] {
+        while (lane.reader.next(frame) != FrameReader::Next::Frame)
+            lane.reader.feed(std::move(lane.parts.at(lane.next++)));
+    };
+    read_frame();
+    const auto time = wire::parse_deadline(frame.body);
+    if (time) read_frame();
+    hand_over(frame, time.value_or(muster::detail::AskTime{}), lane.account);
     context_.counters.tells_sent.add();
     if (--lane.taken.tells == 0) {
         lane.reader.restart({});
@@ -64,7 +69,8 @@ bool Loopback::deliver_one(wire::Lane id) {
 }
 
 /// The payload is copied: its chunk goes back to the pool, whoever keeps the payload.
-void Loopback::hand_over(const FrameReader::Frame& frame, const std::shared_ptr<DeliveryGate>& gate) {
+void Loopback::hand_over(const FrameReader::Frame& frame, const muster::detail::AskTime& time,
+                         const std::shared_ptr<DeliveryGate>& gate) {
     const std::shared_ptr<RemoteMessageSink> sink =
         context_.sink; // it may destroy the transport that holds it
     Tell tell;
@@ -81,7 +87,8 @@ void Loopback::hand_over(const FrameReader::Frame& frame, const std::shared_ptr<
                                 .payload_owner = payload.owner(),
                                 .from = &self,
                                 .trace_context = tell.trace_context,
-                                .gate = &gate};
+                                .gate = &gate,
+                                .time = time};
     try {
         sink->deliver_batch({&received, 1});
         context_.counters.tells_delivered.add();

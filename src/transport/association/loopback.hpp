@@ -24,7 +24,8 @@ private:
         std::shared_ptr<ReceiveAccount> account;
     };
     bool deliver_one(wire::Lane lane);
-    void hand_over(const FrameReader::Frame& frame, const std::shared_ptr<DeliveryGate>& gate);
+    void hand_over(const FrameReader::Frame& frame, const muster::detail::AskTime& time,
+                   const std::shared_ptr<DeliveryGate>& gate);
     bool is_paused(wire::Lane lane) const noexcept { return lanes_[lane].taken.tells != 0; }
 
     Context& context_;

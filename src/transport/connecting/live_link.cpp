@@ -351,6 +351,7 @@ void LiveLink::take_session_frame(const wire::SessionFrame& frame) {
         return session_.begin(link_.origin(), *segment);
     if (const auto* resume = std::get_if<wire::Resume>(&frame))
         return session_.resume(link_.origin(), *resume);
+    if (const auto* sample = std::get_if<wire::ClockSample>(&frame)) return session_.add_sample(*sample);
     if (sender_) sender_->acknowledged(frame);
 }
 

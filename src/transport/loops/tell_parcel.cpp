@@ -25,7 +25,8 @@ std::size_t TellParcel::add(const ReceivedTell& tell) {
               .sender_bytes = std::nullopt,
               .trace_bytes = tell.trace_context.size(),
               .ask_digits_at = offset_in_text(tell.target_path, tell.ask.digits),
-              .ask_number = tell.ask.value};
+              .ask_number = tell.ask.value,
+              .time = tell.time};
     texts_.append(tell.target_path).append(tell.manifest);
     if (tell.sender_path) {
         if (const auto digits_at = offset_in_text(*tell.sender_path, tell.ask.digits))
@@ -56,7 +57,8 @@ std::span<ReceivedTell> TellParcel::read(std::span<ReceivedTell> out,
         tell = {.payload = item.payload.bytes(),
                 .payload_owner = item.payload.owner(),
                 .from = &from_,
-                .gate = &gate};
+                .gate = &gate,
+                .time = item.time};
         if (item.ask_digits_at) tell.ask = {&rest[*item.ask_digits_at], item.ask_number};
         tell.target_path = take(item.target_bytes);
         tell.manifest = take(item.manifest_bytes);

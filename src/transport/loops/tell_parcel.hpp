@@ -41,6 +41,7 @@ private:
         std::size_t trace_bytes = 0;
         std::optional<std::size_t> ask_digits_at; ///< from texts_at
         std::uint64_t ask_number = 0;
+        muster::detail::AskTime time{};
     };
 
     UniqueAddress from_;

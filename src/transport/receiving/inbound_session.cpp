@@ -28,7 +28,8 @@ DeliveryStop InboundSession::deliver(wire::Lane id, Instant deadline) {
     try {
         std::unique_ptr<LaneDelivery>& lane = lanes_[id];
         if (!lane)
-            lane = std::make_unique<LaneDelivery>(context_, budget_, origin_, id, receiver_.undelivered(id));
+            lane = std::make_unique<LaneDelivery>(context_, budget_, origin_, id, receiver_.undelivered(id),
+                                                  clock_);
         const DeliveryStop stop = lane->deliver(deadline);
         if (lane->fault()) fail(*lane->fault());
         schedule_acks();

@@ -30,6 +30,7 @@ public:
 
     const wire::Token& token() const noexcept { return token_; }
     SessionReceiver& receiver() noexcept { return receiver_; }
+    PeerClock& clock() noexcept { return clock_; }
     /// Null between connections.
     SessionCarrier* carrier() const noexcept { return carrier_; }
     void set_carrier(SessionCarrier* carrier) noexcept;
@@ -64,6 +65,7 @@ private:
     const TellOrigin origin_;
     const wire::Token token_;
     SessionReceiver receiver_;
+    PeerClock clock_;
     wire::PerLane<std::unique_ptr<LaneDelivery>> lanes_; ///< made on first use
     wire::PerLane<bool> scheduled_;
     SessionCarrier* carrier_ = nullptr;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lane_delivery.hpp"
 
+#include "wire/deadline_frame.hpp"
 #include <fmt/format.h>
 
 namespace muster::transport {
@@ -11,8 +12,8 @@ constexpr std::chrono::seconds shortage_logged_every{10};
 } // namespace
 
 LaneDelivery::LaneDelivery(Context& context, ReceiveBudget& budget, const TellOrigin& origin, wire::Lane lane,
-                           UndeliveredBytes& undelivered)
-    : context_(context), budget_(budget), undelivered_(undelivered),
+                           UndeliveredBytes& undelivered, const PeerClock& clock)
+    : context_(context), budget_(budget), undelivered_(undelivered), clock_(clock),
       reader_(context.options.frame_bytes_max, &context.assembly),
       decoder_(context.texts, context.assembly, context.options.tell_bytes_max), tells_(context) {
     decoder_.begin(origin);
@@ -100,7 +101,10 @@ std::optional<DeliveryStop> LaneDelivery::collect(std::size_t count) {
         } else {
             for (FrameReader::Next next; (next = reader_.next(frame)) != FrameReader::Next::Frame;)
                 if (const auto stop = refill(next)) return stop;
-            take(frame);
+            if (take_deadline(frame))
+                ++count; // it belongs to the next frame
+            else
+                take(frame);
         }
     }
     return std::nullopt;
@@ -134,11 +138,26 @@ std::size_t LaneDelivery::take_run(std::size_t count) {
     const TellReader::Run run =
         decoder_.reader().read_run(frames.body, reader_.frame_bytes_max(), tells_.next_run(count));
     if (run.tells == 0) return 0;
-    tells_.add_run(run.tells, frames);
+    tells_.add_run(run.tells, frames, take_time());
     reader_.skip(run.bytes);
     frames_ += run.tells;
     delivered_ += run.tells;
     return run.tells;
+}
+
+/// False for any other frame, and for a Deadline that is not allowed, which the decoder then rejects.
+bool LaneDelivery::take_deadline(const FrameReader::Frame& frame) noexcept {
+    const auto time = wire::parse_deadline(frame.body);
+    if (!time || next_time_ || !decoder_.origin().agreement.meets({.features = wire::feature_release_0_8}))
+        return false;
+    next_time_ = *time;
+    return true;
+}
+
+/// By this node's clock.
+muster::detail::AskTime LaneDelivery::take_time() noexcept {
+    if (!next_time_) return {};
+    return clock_.to_local(std::exchange(next_time_, {}));
 }
 
 void LaneDelivery::take(const FrameReader::Frame& frame) {
@@ -151,6 +170,7 @@ void LaneDelivery::take(const FrameReader::Frame& frame) {
         if (!is_tell) return carry_out(decoder_.frame(frame, acquainted_, context_.now(), actions_));
     }
     ++delivered_;
+    tell.time = take_time();
     if (decoder_.reader().recipients_left() != 0) [[unlikely]]
         return tells_.begin_fan_out(frame, decoder_.reader(), peer_text());
     tells_.add(tell, frame, peer_text());
@@ -160,13 +180,17 @@ void LaneDelivery::carry_out(TellDecoder::Outcome outcome) {
     for (LinkAction& action : actions_) {
         if (const auto* count = std::get_if<action::Count>(&action)) {
             context_.counters.of(count->what).add();
-            if (count->what == Counted::tells_foreign_sender) ++delivered_;
+            if (count->what != Counted::tells_foreign_sender) continue;
+            ++delivered_;
+            next_time_ = {};
         } else if (auto* record = std::get_if<action::Log>(&action)) {
             context_.log().write(record->level, record->code, peer_text()(), std::move(record->fields));
         } else {
             const Slice& body = std::get<action::Assembled>(action).body;
-            if (ReceivedTell tell; decoder_.reader().read(body.bytes(), tell))
+            if (ReceivedTell tell; decoder_.reader().read(body.bytes(), tell)) {
+                tell.time = take_time();
                 tells_.deliver_alone(tell, OwnMemory{*tells_.account(), *body.owner()}, peer_text());
+            }
             ++delivered_;
         }
     }

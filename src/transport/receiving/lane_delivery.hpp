@@ -3,6 +3,7 @@
 /// Delivers the received tells of one lane to the sink.
 #include "tell_delivery.hpp"
 #include "transport/link/tell_decoder.hpp"
+#include "transport/session/peer_clock.hpp"
 #include "transport/session/undelivered_bytes.hpp"
 
 namespace muster::transport {
@@ -19,7 +20,7 @@ enum class DeliveryStop : std::uint8_t {
 class LaneDelivery {
 public:
     LaneDelivery(Context& context, ReceiveBudget& budget, const TellOrigin& origin, wire::Lane lane,
-                 UndeliveredBytes& undelivered);
+                 UndeliveredBytes& undelivered, const PeerClock& clock);
     ~LaneDelivery();
     LaneDelivery(const LaneDelivery&) = delete;
     LaneDelivery& operator=(const LaneDelivery&) = delete;
@@ -45,6 +46,8 @@ private:
     std::optional<DeliveryStop> collect(std::size_t count);
     std::optional<DeliveryStop> refill(FrameReader::Next why);
     std::size_t take_run(std::size_t count);
+    bool take_deadline(const FrameReader::Frame& frame) noexcept;
+    muster::detail::AskTime take_time() noexcept;
     void take(const FrameReader::Frame& frame);
     void carry_out(TellDecoder::Outcome outcome);
     void note_shortage();
@@ -58,6 +61,8 @@ private:
     Context& context_;
     ReceiveBudget& budget_;
     UndeliveredBytes& undelivered_;
+    const PeerClock& clock_;
+    muster::detail::AskTime next_time_; ///< of the next tell, by the sender's clock
     FrameReader reader_;
     TellDecoder decoder_;
     TellDelivery tells_;

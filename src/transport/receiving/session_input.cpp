@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "session_input.hpp"
 
+#include "wire/deadline_frame.hpp"
+
 namespace muster::transport {
 
 InboundSession* SessionInput::attached() const noexcept {
@@ -52,6 +54,11 @@ void SessionInput::begin(const TellOrigin& origin, const wire::Segment& segment)
     if (session && !session->receiver().undelivered(segment.lane).admits(segment))
         return session_.lock()->fail({wire::GoodbyeReason::Protocol, "a segment exceeds its lane's credit"});
     if (expected_ == 0) push({});
+}
+
+void SessionInput::add_sample(const wire::ClockSample& sample) {
+    if (auto* const session = attached())
+        session->clock().add_sample(wire::instant_of(sample.nanoseconds), context_.now());
 }
 
 void SessionInput::push(Slice bytes) {

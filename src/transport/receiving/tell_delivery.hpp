@@ -89,13 +89,16 @@ public:
         return std::span{batch_}.subspan(count_, std::min(count, batch_max - count_));
     }
     /// Collects the first `count` of those, which lie in `frames`. It can_share(), and not parts_with().
-    void add_run(std::size_t count, const FrameReader::Frame& frames) {
+    /// `time` is that of the first. The others have none, because a Deadline frame ends a run.
+    void add_run(std::size_t count, const FrameReader::Frame& frames, muster::detail::AskTime time) {
         if (!hold_ || hold_->source() != frames.owner) [[unlikely]]
             hold(*frames.owner);
         for (ReceivedTell& tell : next_run(count)) {
             tell.payload_owner = hold_;
             tell.gate = &gate_;
+            tell.time = {};
         }
+        next().time = time;
         count_ += count;
     }
     /// Hands over a tell that lies in `memory`. Call flush() before.
@@ -135,6 +138,7 @@ public:
 private:
     template <class Peer>
     void fan_out(const TellReader& reader, const Peer& peer) {
+        next().time = {};
         if (fan_out_memory_)
             deliver_alone(next(), *fan_out_memory_, peer);
         else

@@ -41,7 +41,8 @@ bool AddressedTells::add(const Tell& tell) {
     Tell kept{.target_path = tell.target_path,
               .manifest = has_last_manifest ? last.manifest : copy(tell.manifest),
               .payload = std::as_bytes(std::span{payload}),
-              .sender_path = copies_sender ? copy(*tell.sender_path) : tell.sender_path};
+              .sender_path = copies_sender ? copy(*tell.sender_path) : tell.sender_path,
+              .time = tell.time};
     if (copies_sender && wire::ends_with_number(*tell.sender_path, tell.ask))
         kept.ask = {kept.sender_path->data() + (tell.ask.digits - tell.sender_path->data()), tell.ask.value};
     tells_.push_back(kept);
@@ -55,11 +56,14 @@ AddressedTells::HandedOver AddressedTells::hand_over() {
     // Those that have found no room, or a peer that takes no numbers, go as plain frames.
     if (const auto rest = std::span{tells_}.subspan(puts.tells); !rest.empty()) {
         std::size_t size = 0;
-        for (const Tell& tell : rest) size += wire::tell_frame_bytes(tell);
+        for (const Tell& tell : rest) size += wire::deadline_bytes(tell.time) + wire::tell_frame_bytes(tell);
         Buffer* const buffer = Buffer::allocate(size);
         const Slice frames = Slice::adopt(buffer, {buffer->data(), size});
         std::byte* out = buffer->data();
-        for (const Tell& tell : rest) out = wire::write_tell(out, tell, wire::tell_frame_bytes(tell));
+        for (const Tell& tell : rest) {
+            outbox_.note_time(tell.time);
+            out = wire::write_tell(wire::write_deadline(out, tell.time), tell, wire::tell_frame_bytes(tell));
+        }
         const auto put = outbox_.put_gathered(frames, static_cast<std::uint32_t>(rest.size()), {});
         done.wakes = done.wakes || put == Outbox::Put::Wake;
         if (put == Outbox::Put::Closed) done.lost = rest.size();

@@ -64,7 +64,7 @@ TellResult AssociationTeller::tell(const Tell& tell) {
         if (const Outbox::Put room = make_room(tell.payload.size()); room != Outbox::Put::Queued)
             return lane_.answer(room, tell);
     }
-    if (tell.payload.size() <= Gathering::payload_bytes_max && gathering_.add(tell)) [[likely]]
+    if (tell.payload.size() <= Gathering::payload_bytes_max && !tell.time && gathering_.add(tell)) [[likely]]
         return TellResult::Queued;
     hand_over();
     return queues_->tell(tell);

@@ -17,16 +17,22 @@ NamedParty recipient_party(const Tell& tell) noexcept {
 /// What comes before a payload, and what comes after it, is written into a chunk up to this size each.
 constexpr std::size_t around_payload_bytes_max = 1024;
 
+/// With its deadline, in a buffer of its own.
+Slice whole_frame_of(const Tell& tell, std::size_t bytes) {
+    const std::size_t total = wire::deadline_bytes(tell.time) + bytes;
+    Buffer* const buffer = Buffer::allocate(total);
+    wire::write_tell(wire::write_deadline(buffer->data(), tell.time), tell, bytes);
+    return Slice::adopt(buffer, {buffer->data(), total});
+}
+
 Outbox::Frame frame_for_waiting(const Tell& tell, std::size_t bytes) {
     Slice referred = wire::referred_payload(tell);
     if (referred.empty() ||
-        std::max(wire::tell_head_bytes(tell), wire::tell_tail_bytes(tell)) > around_payload_bytes_max) {
-        Buffer* const whole = Buffer::allocate(bytes);
-        wire::write_tell(whole->data(), tell, bytes);
-        return Slice::adopt(whole, {whole->data(), bytes});
-    }
-    Buffer* const around = Buffer::allocate(bytes - referred.size());
-    std::byte* const tail = wire::write_tell_head(around->data(), tell, bytes);
+        std::max(wire::tell_head_bytes(tell), wire::tell_tail_bytes(tell)) > around_payload_bytes_max)
+        return whole_frame_of(tell, bytes);
+    Buffer* const around = Buffer::allocate(wire::deadline_bytes(tell.time) + bytes - referred.size());
+    std::byte* const tail =
+        wire::write_tell_head(wire::write_deadline(around->data(), tell.time), tell, bytes);
     return {Slice::adopt(around, {around->data(), tail}), std::move(referred),
             Slice{{tail, wire::write_tell_tail(tail, tell)}, around}};
 }
@@ -54,6 +60,7 @@ TellBatchResult LaneQueue::tell_batch(std::span<const Tell> tells) {
 
 /// A tell that Outbox::put_interned() does not take.
 TellResult LaneQueue::tell_plain(const Tell& tell) {
+    outbox_.note_time(tell.time);
     const std::size_t bytes = wire::tell_frame_bytes(tell);
     const std::size_t tell_bytes_max = large_.tell_bytes_max();
     if (!wire::tell_is_sendable(tell, tell_bytes_max)) [[unlikely]] {
@@ -63,7 +70,7 @@ TellResult LaneQueue::tell_plain(const Tell& tell) {
         return answer(large_.put(tell, bytes));
     if (!tell.trace_context.empty() && wire::referred_payload(tell).empty()) [[unlikely]]
         return answer(tell_whole(tell, bytes), tell);
-    if (bytes <= Outbox::whole_bytes_max) [[likely]]
+    if (wire::deadline_bytes(tell.time) + bytes <= Outbox::whole_bytes_max) [[likely]]
         return answer(outbox_.put(tell, bytes), tell);
     return answer(tell_large(tell, bytes));
 }
@@ -80,13 +87,13 @@ TellResult LaneQueue::refuse_unsendable(const Tell& tell, std::size_t bytes, std
 Outbox::Put LaneQueue::tell_large(const Tell& tell, std::size_t bytes) {
     std::array<std::byte, around_payload_bytes_max> head;
     std::array<std::byte, around_payload_bytes_max> tail;
-    const std::size_t head_bytes = wire::tell_head_bytes(tell);
+    const std::size_t head_bytes = wire::deadline_bytes(tell.time) + wire::tell_head_bytes(tell);
     const std::size_t tail_bytes = wire::tell_tail_bytes(tell);
     Slice referred = wire::referred_payload(tell);
     const bool refers = !referred.empty();
     if ((refers || bytes <= Outbox::chunked_bytes_max) && head_bytes <= head.size() &&
         tail_bytes <= tail.size()) {
-        wire::write_tell_head(head.data(), tell, bytes);
+        wire::write_tell_head(wire::write_deadline(head.data(), tell.time), tell, bytes);
         wire::write_tell_tail(tail.data(), tell);
         if (refers)
             return outbox_.put(std::span{head}.first(head_bytes), std::move(referred),
@@ -101,9 +108,7 @@ Outbox::Put LaneQueue::tell_large(const Tell& tell, std::size_t bytes) {
 /// In a buffer of its own.
 Outbox::Put LaneQueue::tell_whole(const Tell& tell, std::size_t bytes) {
     if (const Outbox::Put room = outbox_.probe(bytes); room != Outbox::Put::Queued) return room;
-    Buffer* buffer = Buffer::allocate(bytes);
-    wire::write_tell(buffer->data(), tell, bytes);
-    return outbox_.put(Slice::adopt(buffer, {buffer->data(), bytes}));
+    return outbox_.put(whole_frame_of(tell, bytes));
 }
 
 TellResult LaneQueue::answer(Outbox::Put put) {
@@ -131,6 +136,7 @@ TellResult LaneQueue::answer(Outbox::Put put, const Tell& tell) {
 }
 
 void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
+    outbox_.note_time(tell.time);
     const std::size_t bytes = wire::tell_frame_bytes(tell);
     const std::size_t tell_bytes_max = large_.tell_bytes_max();
     TellResult result{};
@@ -245,8 +251,9 @@ void LaneQueue::take_large(std::vector<Slice>& out, std::size_t bytes_max, Taken
     taken.tells += more.frames;
     taken.of_large.large += more.held.large;
     taken.of_large.small += more.held.small;
-    if (more.refused != 0)
-        lifeline_.use([&](net::Runtime&, Counters& c) { c.tells_too_large_for_peer.add(more.refused); });
+    if (more.refused == 0) return;
+    owner_.report_dropped(more.refused_frames, DroppedAsks::Reason::TooLarge);
+    lifeline_.use([&](net::Runtime&, Counters& c) { c.tells_too_large_for_peer.add(more.refused); });
 }
 
 void LaneQueue::release(const Taken& taken) {
@@ -284,10 +291,17 @@ std::size_t LaneQueue::drop_marked() {
     return small + large;
 }
 
-std::size_t LaneQueue::drop_queued() {
+std::size_t LaneQueue::drop_and_report(DroppedAsks::Reason reason) {
+    std::vector<Slice> frames;
+    const std::size_t dropped = drop_all(&frames);
+    owner_.report_dropped(frames, reason);
+    return dropped;
+}
+
+std::size_t LaneQueue::drop_all(std::vector<Slice>* frames) {
     std::vector<Outbox::Done> failed;
-    const std::size_t small = outbox_.drop_all(failed).frames;
-    const std::size_t large = large_.drop_all(failed);
+    const std::size_t small = outbox_.drop_all(failed, frames).frames;
+    const std::size_t large = large_.drop_all(failed, frames);
     complete(std::move(failed), TellResult::NoRoute);
     complete_granted();
     return small + large;

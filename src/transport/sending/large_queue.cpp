@@ -53,14 +53,15 @@ LargeQueue::Frame LargeQueue::frame_of(const Tell& tell, std::size_t bytes, bool
     if (referred.empty() && !(is_large && packs)) {
         Buffer* const whole = Buffer::allocate(bytes);
         wire::write_tell(whole->data(), tell, bytes);
-        return {{Slice::adopt(whole, {whole->data(), bytes})}, bytes, is_large};
+        return {{Slice::adopt(whole, {whole->data(), bytes})}, bytes, is_large, tell.time};
     }
     Buffer* const around = Buffer::allocate(bytes - tell.payload.size());
     std::byte* const tail = wire::write_tell_head(around->data(), tell, bytes);
     const Slice head = Slice::adopt(around, {around->data(), tail});
     const Slice end{{tail, wire::write_tell_tail(tail, tell)}, around};
-    if (!referred.empty()) return {{head, referred, end}, bytes, is_large};
-    return {packed(*chunks_, part_bytes_max_, {head.bytes(), tell.payload, end.bytes()}), bytes, true};
+    if (!referred.empty()) return {{head, referred, end}, bytes, is_large, tell.time};
+    return {packed(*chunks_, part_bytes_max_, {head.bytes(), tell.payload, end.bytes()}), bytes, true,
+            tell.time};
 }
 
 bool LargeQueue::has(std::string_view recipient) const noexcept {
@@ -93,6 +94,7 @@ void LargeQueue::push(std::string_view path, Frame&& frame, const Outbox::Progre
     item.pieces = std::move(frame.pieces);
     item.bytes = frame.bytes;
     item.is_large = frame.is_large;
+    item.time = frame.time;
     bytes_of(item) += item.bytes;
 }
 
@@ -140,6 +142,7 @@ LargeQueue::Taken LargeQueue::take(std::vector<Slice>& out, std::size_t bytes_ma
         Item& item = recipients_.front().items.front();
         const std::size_t body_bytes = item.bytes - wire::frame_header_bytes;
         if (item.is_large && item.offset == 0 && body_bytes > now.tell_bytes_max) {
+            taken.refused_frames.insert(taken.refused_frames.end(), item.pieces.begin(), item.pieces.end());
             ++taken.refused;
             large_ -= item.bytes;
             pass_on();
@@ -149,6 +152,7 @@ LargeQueue::Taken LargeQueue::take(std::vector<Slice>& out, std::size_t bytes_ma
             take_part(item, out, taken);
             if (item.offset < body_bytes) continue;
         } else {
+            take_deadline(item, out, taken);
             taken.bytes += item.bytes;
             out.insert(out.end(), std::move_iterator{item.pieces.begin()},
                        std::move_iterator{item.pieces.end()});
@@ -160,6 +164,13 @@ LargeQueue::Taken LargeQueue::take(std::vector<Slice>& out, std::size_t bytes_ma
     return taken;
 }
 
+void LargeQueue::take_deadline(const Item& item, std::vector<Slice>& out, Taken& taken) {
+    if (!item.time) return;
+    Buffer* const frame = Buffer::allocate(wire::deadline_frame_bytes);
+    out.push_back(Slice::adopt(frame, {frame->data(), wire::write_deadline(frame->data(), item.time)}));
+    taken.bytes += wire::deadline_frame_bytes;
+}
+
 /// Takes one part, whose bytes all come from one piece.
 void LargeQueue::take_part(Item& item, std::vector<Slice>& out, Taken& taken) {
     const std::size_t skipped = item.offset == 0 ? wire::frame_header_bytes : 0;
@@ -168,6 +179,7 @@ void LargeQueue::take_part(Item& item, std::vector<Slice>& out, Taken& taken) {
     const wire::TellPartView part{item.offset == 0 ? number_ + 1 : number_,
                                   item.bytes - wire::frame_header_bytes, item.offset,
                                   piece.bytes().subspan(skipped, count)};
+    if (part.offset + count == part.total_bytes) take_deadline(item, out, taken);
     const std::size_t head_bytes = wire::tell_part_head_bytes(part);
     Buffer* const head = Buffer::allocate(head_bytes);
     wire::write_tell_part_head(head->data(), part);
@@ -216,11 +228,13 @@ void LargeQueue::mark() noexcept {
         }
 }
 
-std::size_t LargeQueue::drop(bool only_marked) {
+std::size_t LargeQueue::drop(bool only_marked, std::vector<Slice>* frames) {
     std::size_t dropped = 0;
     for (Recipient& recipient : recipients_)
         std::erase_if(recipient.items, [&](const Item& item) {
             if (only_marked && !item.marked) return false;
+            if (frames && item.offset == 0)
+                frames->insert(frames->end(), item.pieces.begin(), item.pieces.end());
             dropped += item.count;
             bytes_of(item) -= item.bytes;
             return true;

@@ -25,6 +25,7 @@ public:
         std::vector<Slice> pieces;
         std::size_t bytes = 0;
         bool is_large = false; ///< goes in parts, if the peer takes them
+        muster::detail::AskTime time{};
     };
 
     LargeQueue(std::shared_ptr<ChunkPool> chunks, std::size_t part_frame_bytes_max);
@@ -61,6 +62,7 @@ public:
         std::size_t frames = 0;  ///< tells that end here
         std::size_t refused = 0; ///< tells that are larger than this peer takes: dropped
         Held held;
+        std::vector<Slice> refused_frames{};
     };
     /// A connection begins.
     void begin() noexcept { number_ = 0; }
@@ -76,7 +78,8 @@ public:
     /// Marks all queued tells as meant for the peer of the connection that ends.
     void mark() noexcept;
     /// Drops the marked tells, or all. Returns how many.
-    std::size_t drop(bool only_marked);
+    /// Frames of which no part was taken are appended to `frames`, unless that is null.
+    std::size_t drop(bool only_marked, std::vector<Slice>* frames = nullptr);
 
 private:
     struct Item {
@@ -88,6 +91,7 @@ private:
         bool marked = false;
         bool is_open = false;   ///< small ones at the end of the recipient's chunk: more may follow
         std::size_t offset = 0; ///< of the body, in parts: where the next part begins
+        muster::detail::AskTime time{};
     };
     struct Recipient {
         std::string path;
@@ -101,6 +105,7 @@ private:
     Item& add_item(std::string_view path, const Outbox::Progress& told);
     static void find_place(Recipient& recipient, const Outbox::Progress& outbox) noexcept;
     std::size_t& bytes_of(const Item& item) noexcept { return item.is_large ? large_ : small_; }
+    static void take_deadline(const Item& item, std::vector<Slice>& out, Taken& taken);
     void take_part(Item& item, std::vector<Slice>& out, Taken& taken);
     void pass_on();
 

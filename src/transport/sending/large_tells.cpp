@@ -96,9 +96,10 @@ LargeTells::Put LargeTells::put(const Tell& tell, std::size_t frame_bytes) {
     std::unique_lock lock{to.mutex};
     if (const Put refused = refusal(to, tell.target_path, frame_bytes); refused != Put::Queued)
         return refused;
-    if (frame_bytes <= small_bytes_max && !is_large(frame_bytes)) {
-        wire::write_tell(to.queue.room_for(tell.target_path, frame_bytes, outbox_.progress()), tell,
-                         frame_bytes);
+    const std::size_t total = wire::deadline_bytes(tell.time) + frame_bytes;
+    if (total <= small_bytes_max && !is_large(frame_bytes)) {
+        std::byte* const out = to.queue.room_for(tell.target_path, total, outbox_.progress());
+        wire::write_tell(wire::write_deadline(out, tell.time), tell, frame_bytes);
     } else {
         lock.unlock(); // encoding a larger frame takes long
         LargeQueue::Frame frame = to.queue.frame_of(tell, frame_bytes, is_large(frame_bytes));
@@ -147,7 +148,7 @@ LargeTells::Taken LargeTells::take(std::vector<Slice>& out, std::size_t bytes_ma
     if (!any()) return {};
     return with_kept([&](Kept& kept) {
         const LargeQueue::Now now{outbox_.progress(), in_parts_, tell_bytes_max()};
-        const Taken taken = kept.queue.take(out, bytes_max, now);
+        Taken taken = kept.queue.take(out, bytes_max, now);
         look(kept);
         return taken;
     });
@@ -228,11 +229,11 @@ void LargeTells::drop_waiting(std::vector<Done>& failed) {
     });
 }
 
-std::size_t LargeTells::drop_all(std::vector<Done>& failed) {
+std::size_t LargeTells::drop_all(std::vector<Done>& failed, std::vector<Slice>* frames) {
     const std::size_t before = failed.size();
     drop_waiting(failed);
     const std::size_t dropped = with_kept([&](Kept& kept) {
-        const std::size_t queued = kept.queue.drop(false);
+        const std::size_t queued = kept.queue.drop(false, frames);
         look(kept);
         return queued;
     });

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "outbound_session.hpp"
 
+#include "deadline_filter.hpp"
 #include <fmt/format.h>
 
 namespace muster::transport {
@@ -9,6 +10,7 @@ namespace {
 /// Taken from a queue at once. The flight window, not this, limits how long a heartbeat waits.
 constexpr std::size_t refill_bytes_max = 256 * 1024;
 constexpr std::chrono::milliseconds keepalive_interval_max{1000};
+constexpr std::chrono::milliseconds clock_sample_interval{100};
 /// A longer gap between two checks is a stall of this process, and is not held against the peer.
 constexpr Duration check_gap_max = std::chrono::seconds{2};
 
@@ -23,11 +25,26 @@ struct OutboundSession::Stream {
     explicit Stream(const TcpTransportOptions& options)
         : sender(options.priority_bytes_max, options.association_bytes_max) {}
 
+    void sample_clock(Instant now, SendBatch& batch) {
+        batch.add_frame(wire::ClockSample{wire::nanoseconds_of(now)});
+        clock_sample_due = now + clock_sample_interval;
+        owes_clock_sample = false;
+    }
+    /// After a slow Ack, the last sample may have waited in a buffer. A fresh one shows the peer that this
+    /// clock has not stood still.
+    void note_ack(Instant now) noexcept {
+        if (clock_sample_due != Instant::min() &&
+            now >= std::max(clock_sample_due, sent_at + clock_sample_interval))
+            owes_clock_sample = true;
+    }
+
     SessionSender sender;
     wire::PerLane<Fifo<Pending>> pending;
     std::vector<Slice> parts;
     std::size_t first_lane = 0;
     Instant sent_at{};
+    Instant clock_sample_due = Instant::min();
+    bool owes_clock_sample = false;
 };
 
 OutboundSession::OutboundSession(Context& context, TellQueues& queues) : context_(context), queues_(queues) {}
@@ -70,6 +87,7 @@ std::size_t OutboundSession::collect(SendBatch& batch) {
         if (has_tells()) connect(batch);
         return 0;
     }
+    if (stream_->owes_clock_sample) stream_->sample_clock(context_.now(), batch);
     SessionSender& sender = stream_->sender;
     std::size_t tells = 0;
     const std::size_t first = stream_->first_lane;
@@ -92,12 +110,14 @@ void OutboundSession::connect(SendBatch& batch) {
     const wire::Resume resume = stream_->sender.connect(token_, ++attempts_, context_.now());
     account_->set_name({resume.token, resume.session, resume.attempt + 1});
     batch.add_frame(resume);
+    stream_->clock_sample_due = Instant::min(); // the last one may be lost
 }
 
 std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
     const LaneQueue::Taken taken = queue.take(stream_->parts, refill_bytes_max);
     if (taken.bytes == 0) return 0;
     Stream::Pending& pending = stream_->pending[lane].push_back({0, taken});
+    if (!takes_deadlines()) remove_deadlines(stream_->parts);
     pending.end = stream_->sender.append(lane, stream_->parts, taken.tells);
     // A fragmented tell holds all its room until its end is confirmed.
     if (taken.of_large.large != 0) stream_->sender.request_ack(lane);
@@ -108,8 +128,15 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
 
 void OutboundSession::add_segment(wire::Lane lane, SendBatch& batch) {
     stream_->sent_at = context_.now();
+    if (stream_->sent_at >= stream_->clock_sample_due) add_clock_sample(lane, batch);
     batch.add_frame(stream_->sender.cut(lane, stream_->parts, stream_->sent_at));
     batch.add_all(stream_->parts);
+}
+
+void OutboundSession::add_clock_sample(wire::Lane lane, SendBatch& batch) {
+    LaneQueue* const queue = queues_.find(lane);
+    if (queue && queue->outbox().has_had_deadlines() && takes_deadlines())
+        stream_->sample_clock(stream_->sent_at, batch);
 }
 
 /// While the peer has received everything and its handlers are behind, only keepalives show that it lives.
@@ -121,6 +148,7 @@ bool OutboundSession::needs_keepalive(Instant now) const noexcept {
 bool OutboundSession::sleep() {
     if (!attached_) return true;
     if (!stream_ || !stream_->sender.is_connected()) return !awaits_confirmation() && queues_.sleep();
+    if (stream_->owes_clock_sample) return false;
     return std::ranges::all_of(wire::all_lanes, [this](wire::Lane lane) {
         LaneQueue* const queue = queues_.find(lane);
         return !queue || (stream_->sender.is_hungry(lane) ? queue->sleep() : !stream_->sender.can_send(lane));
@@ -167,7 +195,9 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
         checked_at_.reset();
     }
     for (const wire::Lane lane : wire::all_lanes) release(lane, stream_->sender.consumed(lane));
-    if (ack) settle(ack->lane);
+    if (!ack) return std::nullopt;
+    settle(ack->lane);
+    stream_->note_ack(context_.now());
     return std::nullopt;
 }
 

@@ -128,14 +128,16 @@ Outbox::Put Outbox::put_in_reserve(const Tell& ask, std::size_t plain_bytes, Nam
     static_assert(AskReserve::ask_bytes_max <= whole_bytes_max);
     const std::scoped_lock lock{mutex_};
     if (closed_) return Put::Closed;
+    const std::size_t total = wire::deadline_bytes(ask.time) + plain_bytes;
     Shares& held = shares();
     if (held.waiting_tells.of(recipient) != 0 ||
-        !held.asks.admits(recipient, plain_bytes, reserve_beside(limits_.bytes_max)))
+        !held.asks.admits(recipient, total, reserve_beside(limits_.bytes_max)))
         return Put::Full;
-    std::byte* const frame = room_for(plain_bytes);
-    held.asks.add(recipient, plain_bytes, accepted_bytes() + plain_bytes);
-    wire::write_tell(frame, ask, plain_bytes);
-    wrote(plain_bytes, 1);
+    std::byte* const frame = room_for(total);
+    held.asks.add(recipient, total, accepted_bytes() + total);
+    note_time(ask.time);
+    wire::write_tell(wire::write_deadline(frame, ask.time), ask, plain_bytes);
+    wrote(total, 1);
     return accepted();
 }
 
@@ -351,9 +353,11 @@ void Outbox::fail_waiting(std::vector<Done>& failed) {
     shares_->waiting_bytes = {};
 }
 
-Outbox::Batch Outbox::drop_all(std::vector<Done>& failed) {
+Outbox::Batch Outbox::drop_all(std::vector<Done>& failed, std::vector<Slice>* frames) {
     const std::scoped_lock lock{mutex_};
     seal_tail();
+    if (frames)
+        for (const Piece& piece : std::span{pieces_}.subspan(first_piece_)) frames->push_back(piece.bytes);
     Batch dropped = drop_pieces(sealed_bytes_);
     dropped.frames += waiting_.size() - first_waiting_;
     if (shares_) dropped.bytes += shares_->waiting_bytes.total();

@@ -6,6 +6,7 @@
 #include "base/mutants.hpp"
 #include "base/prefetch.hpp"
 #include "transport/link/intern_table.hpp"
+#include "wire/deadline_frame.hpp"
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -25,6 +26,7 @@ namespace muster::transport {
 /// that the writer sends hundreds of them as one piece. A large frame runs on from chunk to chunk: recycled
 /// memory is in the caches, fresh memory costs a page fault per 4 KiB. A very large one, whose copying would
 /// keep others waiting for the lock, brings a buffer of its own.
+/// An ask and the Deadline frame before it count as one frame here, so nothing separates them.
 ///
 /// Thread-safe. An outbox that holds nothing holds at most one chunk, and none after trim().
 class Outbox {
@@ -71,8 +73,8 @@ public:
     /// target, and its payload an owner if it is larger than whole_bytes_max. `tells` says for how many it
     /// was; none when they have to be told one by one.
     Puts put_to_all(const Tell& tell, std::span<const std::string_view> targets);
-    /// Puts one tell that is sendable and whose plain frame has `plain_bytes` bytes, at most whole_bytes_max.
-    /// Its texts get numbers, if the peer takes such frames and there are any.
+    /// Puts one tell that is sendable and whose plain frame has `plain_bytes` bytes: with its deadline, at
+    /// most whole_bytes_max. Its texts get numbers, if the peer takes such frames and there are any.
     Put put(const Tell& tell, std::size_t plain_bytes);
     /// Copies a frame that consists of `parts`.
     Put put(std::span<const std::span<const std::byte>> parts);
@@ -89,6 +91,13 @@ public:
     Put probe(std::size_t size) const;
     /// Whether it is closed, or takes `size` bytes and has a quarter of its room free.
     bool is_worth_retrying(std::size_t size) const;
+
+    /// To be called before a tell with this time is queued on the lane.
+    void note_time(const muster::detail::AskTime& time) noexcept {
+        if (time) has_had_deadlines_.store(true, std::memory_order_relaxed);
+    }
+    /// Whether the peer needs samples of this node's clock.
+    bool has_had_deadlines() const noexcept { return has_had_deadlines_.load(std::memory_order_relaxed); }
 
     // --- a Teller, which writes frames outside of the lock
     struct NumberedText {
@@ -157,7 +166,8 @@ public:
     /// Drops what was accepted before `mark` and not taken yet.
     Batch drop_before(std::uint64_t mark);
     /// Drops everything, the waiting included (their Done are appended to `failed`).
-    Batch drop_all(std::vector<Done>& failed);
+    /// The queued frames are appended to `frames`, unless that is null.
+    Batch drop_all(std::vector<Done>& failed, std::vector<Slice>* frames = nullptr);
     /// Drops the tells that wait for room (their Done are appended to `failed`). What is queued stays.
     void drop_waiting(std::vector<Done>& failed);
     /// From now on put() answers Closed. What is queued stays. Reversible.
@@ -229,7 +239,7 @@ private:
                            const Tell& tell);
     bool define(Texts& texts, bool replaces);
     std::byte* write_compact(const wire::CompactTell& frame, std::size_t bytes);
-    Put put_compact(const wire::CompactTell& frame, bool has_room);
+    Put put_compact(const wire::CompactTell& frame, const muster::detail::AskTime& time, bool has_room);
     void forget_unused_texts();
     bool has_room(std::size_t size) const noexcept { return has_room_beside(queued_bytes(), size); }
     bool has_room_beside(std::size_t queued, std::size_t size) const noexcept {
@@ -272,6 +282,7 @@ private:
     /// Nothing has changed since sleep() returned true, so the writer's next sleep() or take() needs no lock.
     /// A put() that it misses that way finds the writer asleep, and wakes it. Written under mutex_.
     std::atomic<bool> is_idle_{false};
+    std::atomic<bool> has_had_deadlines_{false};
 
     std::atomic<bool> interning_{false}; // written under mutex_
     std::uint32_t misses_ = 0;           // tells with a text for which no number was free

@@ -109,10 +109,17 @@ constexpr std::uint32_t misses_per_attempt = 31;
     return out;
 }
 
-[[gnu::always_inline]] inline Outbox::Put Outbox::put_compact(const wire::CompactTell& frame, bool has_room) {
+[[gnu::always_inline]] inline Outbox::Put
+Outbox::put_compact(const wire::CompactTell& frame, const muster::detail::AskTime& time, bool has_room) {
     const std::size_t bytes = wire::compact_frame_bytes(frame);
-    if (!has_room && !takes(bytes)) [[unlikely]]
-        return refusal(bytes);
+    const std::size_t total = wire::deadline_bytes(time) + bytes;
+    if (!has_room && !takes(total)) [[unlikely]]
+        return refusal(total);
+    if (time) {
+        note_time(time);
+        wire::write_deadline(room_for(total), time);
+        wrote(wire::deadline_frame_bytes, 0);
+    }
     write_compact(frame, bytes);
     return accepted();
 }
@@ -172,11 +179,12 @@ std::optional<Outbox::Put> Outbox::put_interned(const Tell& tell) {
 
 Outbox::Put Outbox::put(const Tell& tell, std::size_t plain_bytes) {
     const std::scoped_lock lock{mutex_};
-    if (!takes(plain_bytes)) return refusal(plain_bytes);
+    const std::size_t total = wire::deadline_bytes(tell.time) + plain_bytes;
+    if (!takes(total)) return refusal(total);
     if (interning_.load(std::memory_order_relaxed) && is_small(tell))
         if (const std::optional<Put> put = encode_defining(tell, false)) return *put;
-    wire::write_tell(room_for(plain_bytes), tell, plain_bytes);
-    wrote(plain_bytes, 1);
+    wire::write_tell(wire::write_deadline(room_for(total), tell.time), tell, plain_bytes);
+    wrote(total, 1);
     return accepted();
 }
 
@@ -223,7 +231,7 @@ std::optional<Outbox::Put> Outbox::encode_looking_up(const Tell& tell, std::uint
     if (!is_valid) return std::nullopt;
     const bool replaces = is_missing && ++misses_ % misses_per_attempt == 0;
     if (has_free_number || replaces) return encode_defining(tell, replaces);
-    return put_compact(frame, false);
+    return put_compact(frame, tell.time, false);
 }
 
 /// Any small tell. `replaces`: its texts may take the numbers of others.
@@ -237,7 +245,7 @@ std::optional<Outbox::Put> Outbox::encode_defining(const Tell& tell, bool replac
     }
     const Put put = put_compact({texts.target.compact(), texts.manifest.compact(), texts.sender.compact(),
                                  tell.trace_context, tell.payload},
-                                has_room);
+                                tell.time, has_room);
     if (put == Put::Queued || put == Put::Wake) texts.use(compact_until_);
     return put;
 }

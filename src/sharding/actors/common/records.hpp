@@ -9,6 +9,7 @@
 #include <muster/error.hpp>
 #include <muster/sharding/fencing_token.hpp>
 #include <muster/time.hpp>
+#include <muster/wire/tell.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -56,13 +57,7 @@ inline constexpr std::string_view discard_manifest = "discard";
 
 inline constexpr std::string_view reply_manifest = "reply";
 
-/// How long an asker waits, by this node's clock. A tell has no deadline.
-struct AskTime {
-    explicit operator bool() const noexcept { return deadline != Instant::max(); }
-
-    Instant deadline = Instant::max();
-    Duration timeout{};
-};
+using muster::detail::AskTime;
 
 /// A message that waits for its key.
 struct EntityLetter {

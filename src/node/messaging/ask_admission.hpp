@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// AskAdmission: applies asks_expire to one queue, which is a mailbox or the tells that a loop delivers.
+#include "delivery_port.hpp"
+#include "mailbox/queue_pace.hpp"
+
+namespace muster {
+
+/// One thread at a time.
+class AskAdmission {
+public:
+    /// For an ask with a deadline, just before its handler. If false, the ask has failed and is counted.
+    bool admits(const Delivery& ask, const Delivery::Port& port) {
+        const std::optional<Instant> now = port.now();
+        if (!now) return false; // no reply can leave a node that has ended
+        admitted_at_ = *now;
+        if (pace_.runs(ask.raw().time, *now, work_.get())) [[likely]]
+            return true;
+
+        port.node.gate->pass([&](net::Runtime&) { port.asks_expired.add(); });
+        ask.fail(
+            Error{Errc::overloaded, {}, "it has waited too long to be answered in time, and has not run"});
+        return false;
+    }
+    /// The handler has returned. Only for a queue with a single handler, whose turns can be compared.
+    void note_handled(const Delivery::Port& port) {
+        if (const std::optional<Instant> now = port.now()) work_.note(*now - admitted_at_);
+    }
+
+private:
+    mail::QueuePace pace_;
+    mail::ShortestTurn work_;
+    Instant admitted_at_{};
+};
+
+} // namespace muster
