@@ -41,10 +41,19 @@ void Dialling::resolve_failed(const Error& error, Instant now, DiallingActions& 
     failed(false, now, out);
 }
 
+/// An outage costs one warning a minute, however often the address is dialled.
+LogLevel Dialling::level_of_connect_failure(Instant now) noexcept {
+    constexpr std::chrono::minutes warning_interval{1};
+    if (const LogLevel level = level_of_failure(); level != LogLevel::Warning) return level;
+    if (now < next_warning_) return LogLevel::Debug;
+    next_warning_ = now + warning_interval;
+    return LogLevel::Warning;
+}
+
 void Dialling::connect_failed(const Error& error, bool refused, Instant now, DiallingActions& out) {
     out.emplace_back(action::Count{Counted::connects_failed});
     if (refused) out.emplace_back(action::Count{Counted::connects_refused});
-    out.emplace_back(action::Log{level_of_failure(),
+    out.emplace_back(action::Log{level_of_connect_failure(now),
                                  "transport.connect.failed",
                                  {{"error", error.message()}, {"attempt", fmt::to_string(failures_ + 1)}}});
     if (refused) {
@@ -112,6 +121,7 @@ void Dialling::opened(const UniqueAddress& peer, LinkEvent as, Instant now, Dial
     state_ = State::Active;
     end_dial_once(out);
     established_ = now;
+    next_warning_ = now;
     forget_outage();
     failures_ = 0;
     probes_left_ = 0;

@@ -122,6 +122,7 @@ public:
 private:
     enum class Failure : std::uint8_t { Other, Refused, ForGood };
     bool is_routine() const noexcept { return purpose_ == Purpose::SeedContact && failures_ > 0; }
+    LogLevel level_of_connect_failure(Instant now) noexcept;
     void ended(Duration life_min, Instant now) noexcept;
     void opened(const UniqueAddress& peer, LinkEvent as, Instant now, DiallingActions& out);
     /// The limits on how long tells wait for a connection count from the next attempt.
@@ -146,6 +147,7 @@ private:
     std::optional<Instant> dial_once_until_; // set: the attempt is one of StrangerDials
     Instant established_{};
     Instant next_attempt_{};
+    Instant next_warning_{};
     std::optional<Instant> failing_since_;
     std::optional<Instant> unanswered_since_; // the first attempt began
 };

@@ -483,6 +483,16 @@ TEST(QuarantinedByRemote, ThisNodeGoesAtOnceIfTheRemoteIsAMember) {
     EXPECT_EQ(r.take_downs(), "b");
 }
 
+TEST(QuarantinedByRemote, ANodeThatIsDownDecidesAndLogsNoMore) {
+    Resolver r = three_nodes(settings_of("keep-majority"), "b");
+    r.runtime.quarantined_by_remote(node("c"), at(1), r.effects);
+    ASSERT_EQ(r.take_downs(), "b");
+    r.tell(1, MemberDowned{member("b", S::Down)});
+    Effects later;
+    r.runtime.quarantined_by_remote(node("a"), at(2), later);
+    EXPECT_TRUE(later.empty());
+}
+
 TEST(QuarantinedByRemote, AnotherIncarnationOrAStrangerIsIgnored) {
     Resolver r = three_nodes(settings_of("keep-majority"), "b");
     r.runtime.quarantined_by_remote(node("c", 2), at(1), r.effects);

@@ -78,6 +78,20 @@ class Incarnations : public DiallingOf {};
 class StrangersDial : public DiallingOf {};
 class StoppingDialling : public DiallingOf {};
 
+TEST_F(DiallingOf, AnOutageCostsOneWarningAMinute) {
+    const auto level_after = [this](Duration time) {
+        now += time;
+        return refused().every<action::Log>().at(0).level;
+    };
+    EXPECT_EQ(level_after(0s), LogLevel::Warning);
+    EXPECT_EQ(level_after(59s), LogLevel::Debug);
+    EXPECT_EQ(level_after(1s), LogLevel::Warning);
+    EXPECT_EQ(level_after(1s), LogLevel::Debug);
+    now += limits.backoff_max;
+    link_to(first);
+    EXPECT_EQ(level_after(0s), LogLevel::Warning) << "a new outage";
+}
+
 TEST_F(DiallingOf, DialsForWhatIsQueuedAndRestsOtherwise) {
     EXPECT_EQ(dialling.state(), State::Idle);
     EXPECT_TRUE(dialling.begin());
