@@ -195,6 +195,7 @@ void ShardGroup::Impl::tend() {
     poll(time);
     note_halt();
     Instant due = core_ ? core_->tend(time) : Instant::max();
+    if (core_) router_->set_misfit(core_->misfit_of_all_hosts());
     due = std::min(due, router_->tend(time));
     due = std::min(due, tend_leave(time));
     due = std::min(due, warn_if_unhosted(time));
@@ -252,6 +253,7 @@ void ShardGroup::Impl::update_members() {
                                          .traits = is_host() ? traits_ : sharding::HostTraits{},
                                          .has_restarted_often = sharding::has_restarted_often(*state)};
         core_.emplace(std::move(settings), options_.role, state->self, *this);
+        if (const auto why = misfit()) core_->set_misfit(why->advice);
     }
     core_->on_accused(accused_in(*state));
     const auto before = std::exchange(membership_, state);
@@ -284,6 +286,7 @@ void ShardGroup::Impl::set_withdrawn(bool is_withdrawn) {
 }
 
 void ShardGroup::Impl::set_misfit(std::optional<Error> why) {
+    if (core_) core_->set_misfit(why ? why->advice : "");
     {
         const std::scoped_lock lock{status_mutex_};
         misfit_ = std::move(why);

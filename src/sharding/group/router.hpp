@@ -52,6 +52,8 @@ public:
     }
     /// Refuses further messages; asks and waiting tells fail with `why`. The first call counts.
     void close(Error why);
+    /// On the Runtime's thread. Why every host refuses the stored states, or empty. Timeouts name it.
+    void set_misfit(const std::string& why);
     /// After close(). Also forgets the unconfirmed messages. Returns how many buffered ones were dropped.
     std::size_t drop_buffered();
     std::size_t buffered_bytes() const noexcept { return buffered_bytes_.load(std::memory_order_relaxed); }
@@ -191,6 +193,8 @@ private:
         return stripes_[shard & (stripes_.size() - 1)].mutex;
     }
     Error error_of(std::size_t shard, Errc code, std::string advice) const;
+    /// The timeout of a message that has waited for an owner. Takes mutex_.
+    Error no_owner(Shard shard, std::string advice) const;
     /// Errors for a shard or a key outside its range.
     result<void> check(std::size_t shard, std::string_view key) const;
     Error refusal_of(std::size_t shard, TellResult told) const;
@@ -289,11 +293,12 @@ private:
     std::vector<UsedShards> used_by_worker_;  ///< by worker
     std::vector<Path> paths_;                 ///< each under mutex_of() its shard
 
-    mutable std::mutex mutex_; ///< of the next four; taken after a shard's
+    mutable std::mutex mutex_; ///< of the next five; taken after a shard's
     std::set<Shard> busy_;     ///< includes all that have buffered or unconfirmed messages
     std::set<Shard> waiting_;  ///< those that have waiting tells
     Instant next_deadline_ = Instant::max();
     std::optional<Error> closed_by_;
+    std::string misfit_; ///< only the Runtime's thread writes it
 
     // The Runtime's thread.
     std::map<NodeId, HostRoute> peers_;

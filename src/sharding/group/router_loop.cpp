@@ -195,6 +195,18 @@ void Router::flush_soon(Shard shard) {
     });
 }
 
+void Router::set_misfit(const std::string& why) {
+    if (why == misfit_) return;
+    const std::scoped_lock lock{mutex_};
+    misfit_ = why;
+}
+
+Error Router::no_owner(Shard shard, std::string advice) const {
+    const std::scoped_lock lock{mutex_};
+    if (!misfit_.empty()) advice += "; every host refuses this type, and one reports: " + misfit_;
+    return error_of(shard, Errc::timed_out, std::move(advice));
+}
+
 Router::Flushed Router::flush(Shard shard, Instant now, std::size_t& budget) {
     const Sending sending{*this, shard};
     Path& path = paths_[shard];
@@ -204,8 +216,7 @@ Router::Flushed Router::flush(Shard shard, Instant now, std::size_t& budget) {
     for (auto& queue = traffic.buffer; !queue.empty(); queue.take(queue.begin())) {
         const Waiting& next = queue.front();
         if (next.asker && !next.asker->is_over() && next.deadline <= now)
-            next.asker->complete(
-                error_of(shard, Errc::timed_out, "it had no running owner, so the ask was not handled"));
+            next.asker->complete(no_owner(shard, "it had no running owner, so the ask was not handled"));
         if (!next.asker || !next.asker->is_over()) {
             const bool has_window = has_room(path);
             const TellResult told =
@@ -266,7 +277,7 @@ void Router::expire(Instant now) {
     next_deadline_ = std::min(next_deadline_, next);
     lock.unlock();
     for (const auto& [shard, asker] : expired)
-        asker->complete(error_of(shard, Errc::timed_out, "it had no running owner, so the ask was not sent"));
+        asker->complete(no_owner(shard, "it had no running owner, so the ask was not sent"));
 }
 
 /// The reply is a receipt, or a route if the shard has moved. So it also covers messages lost with a session.

@@ -129,10 +129,10 @@ bool Router::admit(Shard shard, Instant now, std::size_t budget) {
 
 Error Router::no_room(Shard shard) const {
     const std::scoped_lock lock{mutex_of(shard)};
+    if (!paths_[shard].owner)
+        return no_owner(shard, "it had no running owner and the buffer was full, so the tell was not sent");
     return error_of(shard, Errc::timed_out,
-                    paths_[shard].owner
-                        ? "its owner had no room before the timeout, so the tell was not sent"
-                        : "it had no running owner and the buffer was full, so the tell was not sent");
+                    "its owner had no room before the timeout, so the tell was not sent");
 }
 
 Instant Router::expire_tells(Instant now) {

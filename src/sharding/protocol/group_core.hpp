@@ -54,6 +54,8 @@ public:
 
     /// As Standings::set_withdrawn.
     void set_withdrawn(bool is_withdrawn) noexcept { standings_.set_withdrawn(is_withdrawn); }
+    void set_misfit(std::string_view why) { standings_.set_misfit(why); }
+    const std::string& misfit_of_all_hosts() const { return standings_.misfit_of_all_hosts(); }
     /// Ends the wait for further hosts, if the shards have never been created.
     void demand_shards() noexcept { joins_.demand(); }
     /// Starts to give this node's shards away.

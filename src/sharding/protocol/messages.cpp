@@ -151,7 +151,7 @@ auto optional_fields_of(Value& v) {
     if constexpr (std::is_same_v<T, Profile>)
         return std::tie(v.takes_hints, v.awaited, v.sees_crash_loop);
     else if constexpr (std::is_same_v<T, Standing>)
-        return std::tie(v.is_sending);
+        return std::tie(v.is_sending, v.misfit);
     else if constexpr (std::is_same_v<T, Offer> || std::is_same_v<T, SurveyReply>)
         return std::tie(v.is_unlent);
     else

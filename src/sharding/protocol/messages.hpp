@@ -57,6 +57,7 @@ struct Standing {
     std::vector<Shard> pinned{};  ///< their state is too large to move
     Epoch epoch = 0;              ///< for the status of a newcomer; a change of it alone is not sent
     bool is_sending = false;      ///< it is leaving, and its last messages are still to come.
+    std::string misfit{};         ///< why the stored states do not fit this host, if they do not
     bool operator==(const Standing&) const = default;
 };
 

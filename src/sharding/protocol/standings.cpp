@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "standings.hpp"
 
+#include "base/utf8.hpp"
 #include <algorithm>
 #include <numeric>
 
@@ -33,7 +34,7 @@ void Standings::on_admitted(NodeId node) {
     const Roster::Entry* const entry = roster_.participant(node);
     const bool omits_default = entry != nullptr && entry->takes_hints() && node != roster_.self();
     if (omits_default && !entry->profile->is_ready && of(node) == nullptr) on(node, Standing{});
-    if (!omits_default || own_.is_ready || own_.is_leaving) roster_.send(node, own_);
+    if (!omits_default || own_.is_ready || own_.is_leaving || !own_.misfit.empty()) roster_.send(node, own_);
 }
 
 void Standings::on_dismissed(NodeId node) {
@@ -45,6 +46,29 @@ void Standings::set_accused(std::set<NodeId> accused) {
     accused.erase(roster_.self());
     if (accused != accused_) ++version_;
     accused_ = std::move(accused);
+}
+
+void Standings::set_misfit(std::string_view why) {
+    constexpr std::size_t misfit_bytes_max = 1024;
+    misfit_ = utf8_front(why, misfit_bytes_max);
+    holdings_version_.reset();
+}
+
+const std::string& Standings::misfit_of_all_hosts() const {
+    if (misfit_of_all_.first != version()) misfit_of_all_ = {version(), find_misfit_of_all_hosts()};
+    return misfit_of_all_.second;
+}
+
+/// A host that was refused at its start stays early, so early hosts count too.
+std::string Standings::find_misfit_of_all_hosts() const {
+    std::string_view misfit;
+    for (const auto& [id, entry] : roster_.entries()) {
+        if (!entry.profile || !entry.profile->is_host) continue;
+        const Standing* const standing = of(id);
+        if (!standing || standing->misfit.empty()) return {};
+        misfit = standing->misfit;
+    }
+    return std::string{misfit};
 }
 
 void Standings::note_epoch(Epoch epoch) noexcept { own_.epoch = std::max(own_.epoch, epoch); }
@@ -63,7 +87,8 @@ void Standings::publish() {
             .shunned = holdings_.failures().shunned(),
             .pinned = {holdings_.pinned().begin(), holdings_.pinned().end()},
             .epoch = own_.epoch,
-            .is_sending = is_sending};
+            .is_sending = is_sending,
+            .misfit = misfit_};
     if (is_withdrawn_) {
         own_.shunned.resize(settings_.count);
         std::iota(own_.shunned.begin(), own_.shunned.end(), Shard{0});

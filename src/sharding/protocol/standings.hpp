@@ -23,6 +23,10 @@ public:
         is_withdrawn_ = is_withdrawn;
         holdings_version_.reset();
     }
+    /// See Standing::misfit. Only the first 1 024 bytes are kept.
+    void set_misfit(std::string_view why);
+    /// One host's misfit if every host has one, and otherwise empty.
+    const std::string& misfit_of_all_hosts() const;
     bool is_failing() const noexcept { return is_withdrawn_ || holdings_.failures().is_failing(); }
     void note_epoch(Epoch epoch) noexcept;
     /// The highest one that this node or another participant has accepted.
@@ -67,6 +71,7 @@ private:
     };
 
     NodeId find_advisor() const;
+    std::string find_misfit_of_all_hosts() const;
     Placement::Health health_of(NodeId node, const Peer& peer) const;
 
     const GroupSettings& settings_;
@@ -77,11 +82,13 @@ private:
     Standing own_;
     bool has_sent_all_ = false;
     bool is_withdrawn_ = false;
+    std::string misfit_;
     std::optional<std::uint64_t> holdings_version_ = 0; ///< of own_
     std::uint64_t hails_ = 0;
     std::uint64_t arrivals_ = 0;
     std::uint64_t version_ = 0;
     mutable std::optional<std::pair<std::uint64_t, NodeId>> advisor_; ///< cached, with its version()
+    mutable std::pair<std::uint64_t, std::string> misfit_of_all_;     ///< cached, with its version()
 };
 
 } // namespace muster::sharding

@@ -57,6 +57,25 @@ TEST_F(Rollouts, AReleaseThatCannotReadTheStoredStatesTakesNoShardAndNamesTheFie
     EXPECT_THAT(recorded(), ElementsAre(shape_of<First>()));
 }
 
+TEST_F(Rollouts, WhileEveryHostRefusesTheStoredStatesAnAskOnAnyNodeNamesTheField) {
+    using Type = Actors<Account<Swapped>>;
+    const auto add_proxy = [this] {
+        return Type::start_proxy(world[add_node()].daemon(), {.name = options.name, .count = options.count})
+            .value();
+    };
+    record({shape_of<First>()});
+    store_untagged("a", First{});
+    const Type earlier_proxy = add_proxy();
+    const Type host = add_canary<Account<Swapped>>();
+    const Type later_proxy = add_proxy();
+    for (const Type* const sender : {&earlier_proxy, &host, &later_proxy})
+        EXPECT_THAT(get(*sender), FailsWith(Errc::timed_out, AllOf(HasSubstr("every host refuses"),
+                                                                   HasSubstr("state.limit"))));
+
+    ASSERT_TRUE(leave(1));
+    EXPECT_THAT(get(later_proxy), FailsWith(Errc::timed_out, testing::EndsWith("so the ask was not sent")));
+}
+
 TEST_F(Rollouts, AHookLetsItStartAndItsRollbackIsNotRefused) {
     const auto first = deploy<Account<First>>();
     ASSERT_TRUE(set(first, "500") && set(first, "500", "converted"));
