@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <muster/time.hpp>
+#include <string>
 
 namespace muster {
 
@@ -47,6 +48,29 @@ public:
 private:
     std::int64_t period_ = 0;
     std::array<T, 2> parts_{};
+};
+
+/// Counts failures of one kind, and keeps a recent one as an example.
+struct FailureTally {
+    /// Calls `describe` for a new example, at most once a second.
+    template <class Describe>
+    void add(Instant now, const Describe& describe) {
+        ++total;
+        ++recent.at(now)[0];
+        if (now < example_until) return;
+        example_until = now + std::chrono::seconds{1};
+        example = describe();
+    }
+    /// Within recent_span().
+    std::uint64_t recent_count(Instant now) {
+        const auto [last, before] = recent.at(now);
+        return last + before;
+    }
+
+    std::uint64_t total = 0;
+    Recent<std::uint64_t> recent;
+    std::string example;
+    Instant example_until = Instant::min();
 };
 
 /// The time that a Recent covers.

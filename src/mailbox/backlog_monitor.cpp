@@ -57,6 +57,17 @@ std::string backlog_problem(const Backlog& backlog, std::string_view where, doub
         weight, backlog_json_string(backlog.name), backlog_json_string(text), backlog.bytes, backlog.dropped);
 }
 
+/// Only its text has the path, since a request without a token gets the name. Failing asks are a symptom, so
+/// they weigh less than a full queue.
+std::string failing_asks_problem(const FailedAsks::Recipient& recipient, std::string_view asker,
+                                 Instant now) {
+    const std::string text = fmt::format("{} asks of {} in {} s, such as to {}", recipient.recent, asker,
+                                         recent_span(now) / std::chrono::seconds{1}, recipient.example);
+    return fmt::format(R"({{"cause":"Failing asks","weight":{},"name":{},"text":{}}})",
+                       static_cast<double>(recipient.recent) / 1e9, backlog_json_string(recipient.node),
+                       backlog_json_string(text));
+}
+
 } // namespace
 
 void BacklogMonitor::watch(Probe probe) {
@@ -125,7 +136,7 @@ void BacklogMonitor::stop() {
     node_->pass([this](net::Runtime& runtime) { set_gauges(runtime.metrics()); });
 }
 
-std::string BacklogMonitor::problems_json() const {
+std::string BacklogMonitor::problems_json(FailedAsks& asks) const {
     struct OfKind {
         std::size_t queues = 0;
         Backlog rest; ///< the sum of those beyond shown_max
@@ -150,6 +161,11 @@ std::string BacklogMonitor::problems_json() const {
         kind.rest.name = fmt::format("{} more", kind.queues - shown_max);
         put(backlog_problem(kind.rest, "on " + address_, words_of(which).weight - 0.5));
     }
+    node_->pass([&](net::Runtime& runtime) {
+        const Instant now = runtime.monotonic_now();
+        for (const FailedAsks::Recipient& recipient : asks.read(now))
+            if (recipient.recent != 0) put(failing_asks_problem(recipient, address_, now));
+    });
     if (!dial_problem_.empty()) // a cause, so it weighs as much as a store that is unavailable
         put(fmt::format(R"({{"cause":"New connections fail","weight":1e9,"name":"network","text":{}}})",
                         backlog_json_string(dial_problem_)));

@@ -5,6 +5,7 @@
 /// A queue that becomes full hands over a *probe*, which the monitor calls once a second until the queue has
 /// room. So queues with room cost nothing, and a node without a full queue has no timer.
 #include "backlog_table.hpp"
+#include "base/failed_asks.hpp"
 #include "net/runtime_gate.hpp"
 #include <functional>
 #include <memory>
@@ -37,7 +38,7 @@ public:
     /// Why tells to members without a connection wait, for problems_json(). Empty: new connections work.
     void set_dial_problem(std::string text) noexcept { dial_problem_ = std::move(text); }
     /// This node's report for /cluster/activity: an object with the table "problems".
-    std::string problems_json() const;
+    std::string problems_json(FailedAsks& asks) const;
     /// Takes this node's share out of the gauges.
     void stop();
 

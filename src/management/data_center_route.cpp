@@ -60,7 +60,8 @@ private:
     void on_reply(const Member& member, const result<Answer>& reply) {
         const bool is_silent = reply ? reply->from != member.unique_address()
                                      : reply.error() == Errc::timed_out || reply.error() == Errc::reset ||
-                                           reply.error() == Errc::not_found;
+                                           reply.error() == Errc::not_found ||
+                                           reply.error() == Errc::unreachable;
         if (is_silent)
             silent_.push_back(member.unique_address());
         else if (!reply)

@@ -15,6 +15,7 @@ struct Family {
 };
 constexpr std::array families{
     Family{"cluster.join.ignored.", "reason", "join requests ignored"},
+    Family{"node.asks.failed.", "reason", "plain asks of this node that failed"},
     Family{"node.loops.load_percent.", "loop", "share of the last second in which an event loop worked"},
     Family{"runtime.backend.", "backend", "1 for the event loop's back end in use"},
     Family{"sharding.messages.dropped.", "reason", "messages to shards dropped after they were accepted"},

@@ -54,11 +54,11 @@ public:
         : runtime_(runtime), node_(node), format_(format) {}
 
     bool is_fresh() const noexcept { return made_at_ && runtime_.monotonic_now() - *made_at_ < fresh_for; }
-    void make(const DaemonSnapshot& snapshot, std::span<const PeerHealth> peers) {
-        text_ = metrics_text(
-            runtime_.metrics(),
-            {snapshot.state, snapshot.leader, snapshot.converged, peers, sharding::activity_metrics(node_)},
-            runtime_.backend(), format_);
+    void make(const DaemonSnapshot& snapshot, std::span<const PeerHealth> peers, bool shows_paths) {
+        text_ = metrics_text(runtime_.metrics(),
+                             {snapshot.state, snapshot.leader, snapshot.converged, peers,
+                              sharding::activity_metrics(node_, shows_paths)},
+                             runtime_.backend(), format_);
         made_at_ = runtime_.monotonic_now();
     }
     Response response() const {
@@ -90,7 +90,7 @@ void serve_status_page(const Request&, const std::string&, Responder answer) {
 } // namespace
 
 void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon,
-                     const ManagementOptions& options) {
+                     const ManagementOptions& options, const Access& access) {
     const auto get = [&router](std::string_view path, std::string_view about, std::string_view answer,
                                Route::Handler handler) {
         router.add({Method::Get, path, Permission::Read, about, answer, {}, std::move(handler)});
@@ -127,20 +127,21 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
     get("/metrics", "Metrics for Prometheus, or as OpenMetrics if Accept asks for it", "text/plain",
         [prometheus = std::make_shared<MetricsPage>(runtime, daemon, MetricsFormat::Prometheus),
          open_metrics = std::make_shared<MetricsPage>(runtime, daemon, MetricsFormat::OpenMetrics), &daemon,
-         with_peers = options.metrics_of_peers](const Request& request, const std::string&,
-                                                Responder answer) {
+         &access, with_peers = options.metrics_of_peers](const Request& request, const std::string&,
+                                                         Responder answer) {
             const bool is_open = metrics_format_of(request.accept) == MetricsFormat::OpenMetrics;
             const auto& page = is_open ? open_metrics : prometheus;
             if (page->is_fresh()) return answer(page->response());
             auto snapshot = daemon.snapshot();
+            const bool shows_paths = !access.has_tokens(); // all clients get the same cached text
             if (!with_peers) {
-                page->make(snapshot, {});
+                page->make(snapshot, {}, shows_paths);
                 return answer(page->response());
             }
             // The handle may be gone when the peers are known.
-            daemon.peers([page, snapshot = std::move(snapshot),
+            daemon.peers([page, shows_paths, snapshot = std::move(snapshot),
                           answer = std::move(answer)](const std::vector<PeerHealth>& peers) mutable {
-                page->make(snapshot, peers);
+                page->make(snapshot, peers, shows_paths);
                 answer(page->response());
             });
         });

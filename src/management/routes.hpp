@@ -21,7 +21,7 @@ void add_cluster_routes(Router& router, ClusterDaemonHandle& daemon, const Manag
 
 /// muster's own: why, decisions, reachability, peers, config, log-level, metrics.
 void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon,
-                     const ManagementOptions& options);
+                     const ManagementOptions& options, const Access& access);
 
 /// /cluster/activity.
 void add_activity_route(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon, Access& access);

@@ -239,6 +239,12 @@ void Daemon::on_link(const UniqueAddress& peer, LinkEvent event) {
 
 void Daemon::on_connect_refused(const Address& peer) {
     feed([&](const Now& now, Effects& out) { core_.on_connect_refused(peer, now, out); });
+    messaging_.on_connect_refused(peer);
+}
+
+void Daemon::on_session_ended(const SessionEnd& end) {
+    after_replies(end.peer, [this, end] { messaging_.on_session_ended(end); });
+    messaging_.session_observers().notify(end);
 }
 
 void Daemon::on_handshake_refused(const Address& peer, const Error& why) {

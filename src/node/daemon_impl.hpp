@@ -161,7 +161,8 @@ public:
     bool is_acquainted(const Address& address) const override;
     bool is_member(const UniqueAddress& node) const override;
     bool keeps_link(const UniqueAddress& peer) const override { return core_.keeps_link(peer); }
-    void on_session_ended(const SessionEnd& end) override { messaging_.session_observers().notify(end); }
+    void on_session_ended(const SessionEnd& end) override;
+    void on_asks_dropped(const detail::DroppedAsks& asks) override { messaging_.on_asks_dropped(asks); }
 
     // --- LocalLoad
     unsigned patience() const noexcept override { return core_.local_health().patience(); }

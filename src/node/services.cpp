@@ -198,6 +198,8 @@ bool NodeServices::Messenger::with_runtime(const SyncFunction<void(net::Runtime&
 
 mail::BacklogMonitor& NodeServices::Messenger::backlogs() const noexcept { return *port_->backlogs; }
 
+detail::FailedAsks& NodeServices::Messenger::failed_asks() const noexcept { return *port_->failed_asks; }
+
 std::size_t NodeServices::Messenger::tell_bytes_max() const noexcept { return port_->tell_bytes_max; }
 
 std::size_t NodeServices::Messenger::association_bytes_max() const noexcept {

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of management: requests and answers as values, and a server on whole nodes in the simulated world.
 management_tests = executable('muster-management-tests',
-  files('activity_test.cpp', 'backlog_report_test.cpp', 'key_routes_test.cpp', 'operator_text_test.cpp', 'stuck_message_test.cpp',
+  files('activity_test.cpp', 'backlog_report_test.cpp', 'failing_asks_report_test.cpp', 'key_routes_test.cpp', 'operator_text_test.cpp', 'stuck_message_test.cpp',
         'access_test.cpp', 'codec_test.cpp', 'http_client.cpp', 'metrics_test.cpp', 'server_limits_test.cpp',
         'server_test.cpp', 'data_center_route_test.cpp', 'shape_routes_test.cpp',
         'shard_routes_test.cpp', 'target_test.cpp', 'set_tls_test.cpp', 'token_files_test.cpp', '../tls/pki.cpp'),

@@ -122,6 +122,7 @@ tests:
       - {series: 'muster_type_slow_turns_total{instance="a", type="t"}', values: 0 1x4 2+1x4}
       - {series: 'muster_type_failures_total{instance="a", type="t"}', values: 0 1x4 2+1x4}
       - {series: 'muster_type_failed_asks_total{instance="a", type="t"}', values: 0 1x4 2+1x4}
+      - {series: 'muster_recipient_failed_asks_total{instance="a", recipient="b:1/jobs"}', values: _ 1x4 2+1x4}
       - {series: 'muster_type_refusals_total{instance="a", type="t"}', values: 0 1x4 2+1x4}
       - {series: 'muster_type_failing_reminders{instance="a", type="t"}', values: 0x5 1x5}
       - {series: 'muster_type_late_reminders_total{instance="a", type="t"}', values: 0 1x4 2+1x4}
@@ -149,7 +150,9 @@ tests:
       - {eval_time: 3m, alertname: MusterAsksFailing}
       - eval_time: 9m
         alertname: MusterAsksFailing
-        exp_alerts: [{exp_labels: {severity: warning, instance: a, type: t}, exp_annotations: {summary: asks of a to t fail}}]
+        exp_alerts:
+          - {exp_labels: {severity: warning, instance: a, type: t}, exp_annotations: {summary: asks of a to t fail}}
+          - {exp_labels: {severity: warning, instance: a, recipient: "b:1/jobs"}, exp_annotations: {summary: "asks of a to b:1/jobs fail"}}
       - {eval_time: 3m, alertname: MusterOverloaded}
       - eval_time: 9m
         alertname: MusterOverloaded

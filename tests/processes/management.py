@@ -234,8 +234,8 @@ def metrics_are_read_by_strict_parsers(c):
                 for name in re.findall(r"`(sharding\.[\w.]+)`", (ROOT / "src/doc/reference/metrics.md").read_text())}
     dashboard = json.loads((ROOT / "src/doc/operations/dashboard.json").read_text())
     expressions = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
-    # The status page's test checks those of types and stores.
-    asked = set(re.findall(r"\bmuster_(?!type_|store_)[a-z_]+", " ".join(expressions) + (ROOT / "src/doc/operations/alerts.yml").read_text()))
+    # The status page's test checks those of types and stores, and FailingAsksReport that of recipients.
+    asked = set(re.findall(r"\bmuster_(?!type_|store_|recipient_)[a-z_]+", " ".join(expressions) + (ROOT / "src/doc/operations/alerts.yml").read_text()))
     assert len(asked) > 10 and all(name in samples or "_certificate_" in name or "_credentials_" in name for name in asked), asked - samples
     check_with_promtool(c, text, expressions)
 

@@ -15,6 +15,9 @@ namespace muster {
 
 class Messaging;
 struct ClusterId;
+namespace detail {
+class FailedAsks;
+}
 namespace detail::mail {
 class BacklogMonitor;
 class Inbox;
@@ -109,6 +112,8 @@ public:
         const std::shared_ptr<detail::mail::Inbox>& inbox(std::size_t loop) const noexcept;
         /// It reports the queues that stay full.
         detail::mail::BacklogMonitor& backlogs() const noexcept;
+        /// It names the recipients whose plain asks fail.
+        detail::FailedAsks& failed_asks() const noexcept;
         /// As NodeServices::with_runtime.
         bool with_runtime(const SyncFunction<void(net::Runtime&)>& use) const;
 

@@ -255,10 +255,15 @@ public:
     template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
     auto async_ask(const ActorAddress& to, const T& question, std::chrono::milliseconds timeout,
                    Token&& token) {
+        return async_ask<Reply>(to, question, timeout, AskOptions{}, std::forward<Token>(token));
+    }
+    template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
+    auto async_ask(const ActorAddress& to, const T& question, std::chrono::milliseconds timeout,
+                   AskOptions ask_options, Token&& token) {
         detail::TypedTell encoded{*codec_, question, options()};
         return boost::asio::async_initiate<Token, void(result<Reply>)>(
-            Start<Reply>{node_->executor(), node_->daemon_, codec_}, token, to, KeptTell{encoded.tell()},
-            timeout, encoded.error());
+            Start<Reply>{node_->executor(), node_->daemon_, codec_, ask_options}, token, to,
+            KeptTell{encoded.tell()}, timeout, encoded.error());
     }
 
     /// As Delivery::async_reply, with those errors and the Codec's, which also fail the ask.
@@ -285,13 +290,15 @@ private:
         executor_type fallback;
         std::shared_ptr<ClusterDaemonHandle::Daemon> daemon;
         std::shared_ptr<const wire::Codec> codec;
+        AskOptions ask_options;
         template <class Handler>
         void operator()(Handler handler, const ActorAddress& to, const KeptTell& question,
                         std::chrono::milliseconds timeout, const Error& error) const {
             auto asker = detail::pending_completion<result<Answer>>(
                 detail::DecodingHandler<Reply, Handler>{std::move(handler), codec}, fallback);
             if (error.code != Errc{}) return asker->complete(error);
-            ClusterDaemonHandle::start_ask(daemon, to, question.view(), timeout, std::move(asker));
+            ClusterDaemonHandle::start_ask(daemon, to, question.view(), timeout, ask_options,
+                                           std::move(asker));
         }
     };
 

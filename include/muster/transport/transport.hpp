@@ -30,7 +30,8 @@ namespace muster {
 class ActorLife; // node/actor_life.hpp
 namespace detail {
 struct Backlog;
-}
+struct DroppedAsks;
+} // namespace detail
 
 /// Sends membership messages: best effort, never blocks, never throws. Used on the Runtime's thread.
 class GossipTransport {
@@ -269,6 +270,8 @@ public:
     virtual void on_lane_backlog(const detail::Backlog& sample) { static_cast<void>(sample); }
     /// A handshake named `peer`, which this node has quarantined. The name is not verified.
     virtual void on_quarantined_seen(const UniqueAddress& peer) { static_cast<void>(peer); }
+    /// Internal: asks that were answered Queued have been dropped before they were sent.
+    virtual void on_asks_dropped(const detail::DroppedAsks& asks) { static_cast<void>(asks); }
 };
 
 /// A transport a whole node runs on.

@@ -114,10 +114,10 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "turns of {{ $labels.type }} fail on {{ $labels.instance }}"}
       - alert: MusterAsksFailing
-        expr: rate(muster_type_failed_asks_total[2m]) > 0
+        expr: rate(muster_type_failed_asks_total[2m]) > 0 or rate(muster_recipient_failed_asks_total[2m]) > 0
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "asks of {{ $labels.instance }} to {{ $labels.type }} fail"}
+        annotations: {summary: "asks of {{ $labels.instance }} to {{ or $labels.recipient $labels.type }} fail"}
       - alert: MusterOverloaded
         expr: rate(muster_type_refusals_total[2m]) > 0
         for: 2m

@@ -118,7 +118,7 @@ function showActivity(activity) {
   const turns = {turnRate: 'Turns/s', turnMsMax: 'Longest turn, ms', waitMsMax: 'Longest wait, ms'};
   const keys = {name: 'Type', key: 'Key', message: 'Message', node: 'Host', totalMs: 'Time in turns, ms', ...turns};
   const tables = {
-    problems: {cause: 'Cause', name: 'Type, store or queue', node: 'Node', text: 'Detail'},
+    problems: {cause: 'Cause', name: 'Subject', node: 'Node', text: 'Detail'},
     types: {name: 'Type', entities: 'In memory', ...turns, waitingLetters: 'Waiting messages', pendingSends: 'Pending sends',
       failureRate: 'Failures/s', refusalRate: 'Refusals/s', failedAskRate: 'Failed asks/s'},
     slowest: keys,

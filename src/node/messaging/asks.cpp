@@ -17,8 +17,10 @@ constexpr unsigned random_bits = 24;
 constexpr std::uint64_t slot_mask = Asks::local_bit - 1;
 static_assert(2 * Asks::local_bit == 1U << slot_bits);
 
-Error peer_ended(const ActorAddress& to) {
-    return {Errc::reset, to.to_string(), "the target process has ended", {}};
+constexpr Asks::Cause process_ended{Errc::reset, "the target process has ended"};
+
+Error error_of_ask(const ActorAddress& to, Asks::Cause cause) {
+    return {cause.code, to.to_string(), cause.advice, {}};
 }
 
 result<Answer> read(const ActorAddress& to, const ReceivedTell& tell) {
@@ -28,7 +30,7 @@ result<Answer> read(const ActorAddress& to, const ReceivedTell& tell) {
 
     const std::optional<Uid> named = to.uid();
     if (named && tell.from && *named != tell.from->uid() && tell.from->address() == to.node())
-        return peer_ended(to);
+        return error_of_ask(to, process_ended);
     return read_ask_failure(Slice{tell.payload}.text(), to.to_string());
 }
 
@@ -46,11 +48,11 @@ Error this_node_stopped(const ActorAddress& asked) {
     return {Errc::closed, asked.to_string(), "this node has stopped", {}};
 }
 
-Asks::Asks(Metrics& metrics, std::uint64_t first, std::size_t max)
+Asks::Asks(Metrics& metrics, std::uint64_t first, std::size_t max, FailureObserver observer)
     : asked_(metrics.counter("node.asks")), timed_out_(metrics.counter("node.asks.timed_out")),
       refused_(metrics.counter("node.asks.refused")),
-      unexpected_(metrics.counter("node.asks.answers.unexpected")), max_(std::min(max, asks_max)),
-      sequence_(first >> (64 - random_bits)) {}
+      unexpected_(metrics.counter("node.asks.answers.unexpected")), observer_(std::move(observer)),
+      max_(std::min(max, asks_max)), sequence_(first >> (64 - random_bits)) {}
 
 /// Whether the one who was asked says it.
 bool Asks::is_for(const Slot& slot, const ReceivedTell& tell) noexcept {
@@ -126,6 +128,7 @@ std::optional<Asks::Added> Asks::add(const ActorAddress& to, std::optional<Uid> 
     if (slot->to != to) slot->to = to;
     slot->question.emplace(ActorAddress{}, deadline, uid, std::move(asker), kind);
     slot->number = number;
+    if (kind == Kind::FailFast) ++waiting_fail_fast_;
     if (receipt.last_replied || slot->receipt.last_replied) slot->receipt = std::move(receipt);
     if (due_.size() >= 2 * slots_.size() + 64) forget_answered();
     due_.push_back({deadline, number});
@@ -153,6 +156,7 @@ Asks::Question Asks::release(Slot& slot, bool needs_target) noexcept {
     slot.number = 0;
     Question ended = *std::move(slot.question);
     slot.question.reset();
+    if (ended.kind == Kind::FailFast) --waiting_fail_fast_;
     if (needs_target) ended.to = std::exchange(slot.to, {});
     return ended;
 }
@@ -166,7 +170,12 @@ std::pair<Asks::Asker, Instant> Asks::withdraw(std::uint64_t number) {
 }
 
 void Asks::fail(std::uint64_t number, Error why) {
-    if (const Asker asker = withdraw(number).first) asker->complete(std::move(why));
+    std::optional<Question> ended;
+    {
+        const std::scoped_lock lock{mutex_};
+        if (Slot* const slot = find(number)) ended = release(*slot);
+    }
+    if (ended) complete(*ended, std::move(why));
 }
 
 void Asks::count_local() {
@@ -189,34 +198,82 @@ void Asks::answer(std::uint64_t number, const ReceivedTell& tell, From from,
     }
     if (!ended || ended->asker->is_over()) return unexpected_.add();
     net::note_application_call();
-    ended->asker->complete_at_once(read(ended->to, tell));
+    const auto outcome = [&] { // a function, so that the Answer is not moved once more
+        result<Answer> reply = read(ended->to, tell);
+        if (!reply) [[unlikely]]
+            observe(*ended, reply.error());
+        return reply;
+    };
+    ended->asker->complete_at_once(outcome());
+}
+
+template <class Predicate>
+void Asks::fail_where(Cause cause, const Predicate& fails) {
+    {
+        const std::scoped_lock lock{mutex_};
+        for (Slot& slot : slots_)
+            if (slot.question && fails(slot.to.node(), *slot.question))
+                unreported_.push_back({release(slot), cause});
+    }
+    report_failures(failures_per_call_max);
 }
 
 void Asks::end_of(const UniqueAddress& node, bool has_successor, End end) {
-    {
-        const std::scoped_lock lock{mutex_};
-        for (Slot& slot : slots_) {
-            if (!slot.question || slot.to.node() != node.address()) continue;
-            Question& question = *slot.question;
-            if (question.uid ? *question.uid != node.uid() : has_successor) continue;
-            if (question.kind == Kind::Movable && end == End::Left) question.has_outlasted_leave = true;
-            if (!question.has_outlasted_leave || end == End::Failed) unreported_.push_back(release(slot));
-        }
-    }
-    report_ended_peers(failures_per_call_max);
+    fail_where(process_ended, [&](const Address& asked, Question& question) {
+        if (asked != node.address()) return false;
+        if (question.uid ? *question.uid != node.uid() : has_successor) return false;
+        if (question.kind == Kind::Movable && end == End::Left) question.has_outlasted_leave = true;
+        return !question.has_outlasted_leave || end == End::Failed;
+    });
 }
 
-void Asks::report_ended_peers(std::size_t count_max) {
-    std::vector<Question> ended;
+void Asks::fail_fast(const std::function<bool(const Address&)>& is_lost, Cause cause) {
+    fail_where(cause, [&is_lost](const Address& asked, const Question& question) {
+        return question.kind == Kind::FailFast && is_lost(asked);
+    });
+}
+
+void Asks::end_of_session(const UniqueAddress& peer) {
+    fail_where({Errc::reset, "the session with that node has ended; the ask may have run"},
+               [&peer](const Address& asked, const Question& question) {
+                   return is_of_application(question.kind) && asked == peer.address() &&
+                          question.uid.value_or(peer.uid()) == peer.uid();
+               });
+}
+
+void Asks::fail_dropped(const Address& node, std::span<const std::uint64_t> numbers, Cause cause) {
+    {
+        const std::scoped_lock lock{mutex_};
+        for (const std::uint64_t number : numbers) {
+            Slot* const slot = find(number);
+            if (slot && is_of_application(slot->question->kind) && slot->to.node() == node)
+                unreported_.push_back({release(*slot), cause});
+        }
+    }
+    report_failures(failures_per_call_max);
+}
+
+void Asks::report_failures(std::size_t count_max) {
+    std::vector<Failed> ended;
     {
         const std::scoped_lock lock{mutex_};
         for (; !unreported_.empty() && ended.size() < count_max; unreported_.pop_front())
             ended.push_back(std::move(unreported_.front()));
     }
-    for (const Question& question : ended) {
+    for (const auto& [question, cause] : ended) {
         net::note_application_call();
-        question.asker->complete(peer_ended(question.to));
+        complete(question, error_of_ask(question.to, cause));
     }
+}
+
+void Asks::observe(const Question& question, const Error& why) const {
+    if (observer_ && is_of_application(question.kind) && !question.asker->is_over())
+        observer_(question.to, why);
+}
+
+void Asks::complete(const Question& question, Error why) const {
+    observe(question, why);
+    question.asker->complete(std::move(why));
 }
 
 bool Asks::has_unreported_failures() const {
@@ -225,7 +282,7 @@ bool Asks::has_unreported_failures() const {
 }
 
 std::optional<Instant> Asks::expire(Instant now) {
-    report_ended_peers(failures_per_call_max);
+    report_failures(failures_per_call_max);
     std::vector<Question> ended;
     std::optional<Instant> next;
     {
@@ -244,8 +301,8 @@ std::optional<Instant> Asks::expire(Instant now) {
     for (const Question& question : ended) {
         if (!question.asker->is_over()) timed_out_.add();
         net::note_application_call();
-        question.asker->complete(
-            Error{Errc::timed_out, question.to.to_string(), "no reply arrived before the timeout", {}});
+        complete(question,
+                 Error{Errc::timed_out, question.to.to_string(), "no reply arrived before the timeout", {}});
     }
     return next;
 }
@@ -259,13 +316,18 @@ void Asks::close() {
             if (slot.question) ended.push_back(release(slot));
         due_.clear();
     }
-    report_ended_peers(std::numeric_limits<std::size_t>::max());
+    report_failures(std::numeric_limits<std::size_t>::max());
     for (const Question& question : ended) question.asker->complete(this_node_stopped(question.to));
 }
 
 bool Asks::is_closed() const {
     const std::scoped_lock lock{mutex_};
     return closed_;
+}
+
+bool Asks::has_fail_fast() const {
+    const std::scoped_lock lock{mutex_};
+    return waiting_fail_fast_ != 0;
 }
 
 std::size_t Asks::waiting() const {

@@ -18,6 +18,7 @@
 #include <muster/time.hpp>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -43,16 +44,33 @@ public:
     /// Set in the number of an ask that was put straight into a queue of this node.
     static constexpr std::uint64_t local_bit = 2 * asks_max;
 
+    /// Learns that an ask of the application has failed, before its asker does. It is not called for asks
+    /// that were cancelled, refused by add() or ended by close().
+    using FailureObserver = std::function<void(const ActorAddress& to, const Error& why)>;
+
     /// `first`: random, so that an answer to an earlier incarnation finds nobody.
-    Asks(Metrics& metrics, std::uint64_t first, std::size_t max = asks_max);
+    Asks(Metrics& metrics, std::uint64_t first, std::size_t max = asks_max, FailureObserver observer = {});
     ~Asks() { close(); }
     Asks(const Asks&) = delete;
     Asks& operator=(const Asks&) = delete;
 
     /// Who may answer: after a forward, the caller has checked the peer.
     enum class From : std::uint8_t { AskedNode, AnyNode };
-    /// A Movable ask may be handed to another member, which then answers it.
-    enum class Kind : std::uint8_t { Plain, Movable };
+    /// The first two are asks of muster's services, which repeat lost messages and count failures themselves.
+    enum class Kind : std::uint8_t {
+        Plain,
+        Movable,     ///< it may be handed to another member, which then answers it
+        Application, ///< of ClusterDaemonHandle::async_ask
+        FailFast,    ///< the same with AskOptions::fail_fast
+    };
+    static constexpr bool is_of_application(Kind kind) noexcept {
+        return kind == Kind::Application || kind == Kind::FailFast;
+    }
+    /// An Error without its subject.
+    struct Cause {
+        Errc code;
+        const char* advice; ///< a literal
+    };
     /// How a node has ended. A Movable ask outlasts a graceful leave.
     enum class End : std::uint8_t {
         Failed,
@@ -85,7 +103,13 @@ public:
     /// Nobody will answer there any more. `has_successor`: another incarnation lives at the address, so a
     /// question to whoever lives there goes on.
     void end_of(const UniqueAddress& node, bool has_successor, End end = End::Failed);
-    /// Whether end_of() has left some of its failures to expire().
+    /// Fails the FailFast asks to the nodes for which `is_lost` holds. It is called under the lock.
+    void fail_fast(const std::function<bool(const Address&)>& is_lost, Cause cause);
+    /// Fails the application's asks to `peer`, any of which the session may have lost.
+    void end_of_session(const UniqueAddress& peer);
+    /// Fails those of `numbers` that are the application's asks to `node`.
+    void fail_dropped(const Address& node, std::span<const std::uint64_t> numbers, Cause cause);
+    /// Whether the four functions above have left some of their failures to expire().
     bool has_unreported_failures() const;
     /// Ends the questions whose time is up. When to call it again: nothing while none waits.
     std::optional<Instant> expire(Instant now);
@@ -94,6 +118,8 @@ public:
 
     bool is_closed() const;
     std::size_t waiting() const;
+    /// Whether any FailFast ask waits.
+    bool has_fail_fast() const;
 
 private:
     struct Question {
@@ -110,6 +136,10 @@ private:
         std::optional<Question> question; ///< nothing: free
         Receipt receipt{};                ///< of the question
     };
+    struct Failed {
+        Question question;
+        Cause cause;
+    };
     struct Due {
         Instant when;
         std::uint64_t number;
@@ -125,12 +155,17 @@ private:
     Question release(Slot& slot, bool needs_target = true) noexcept;
     void forget_answered();
 
-    void report_ended_peers(std::size_t count_max);
+    template <class Predicate>
+    void fail_where(Cause cause, const Predicate& fails);
+    void report_failures(std::size_t count_max);
+    void observe(const Question& question, const Error& why) const;
+    void complete(const Question& question, Error why) const;
 
     Counter& asked_;
     Counter& timed_out_;
     Counter& refused_;
     Counter& unexpected_;
+    const FailureObserver observer_;
     mutable BriefMutex mutex_;
     const std::size_t max_;
     std::uint64_t sequence_; ///< the upper part of the next number
@@ -139,11 +174,12 @@ private:
     /// Pending asks by the node that was asked. Kept only while the table is crowded, so that a usual ask
     /// costs no look-up.
     std::optional<PartyHoldings<const detail::ActorNode*>> by_node_;
-    std::vector<Due> due_;            ///< a heap; those answered meanwhile are passed over
-    std::deque<Question> unreported_; ///< their peer has ended, and their askers do not know yet
+    std::vector<Due> due_;          ///< a heap; those answered meanwhile are passed over
+    std::deque<Failed> unreported_; ///< their askers do not know yet
     /// The last replier, and an address on its node: replies come in batches.
     UniqueAddress replier_;
     ActorAddress at_replier_;
+    std::size_t waiting_fail_fast_ = 0;
     std::size_t looked_at_ = 0;
     std::uint64_t uncounted_ = 0;
     Instant armed_ = Instant::max();

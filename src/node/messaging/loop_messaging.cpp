@@ -47,18 +47,20 @@ private:
 };
 
 std::shared_ptr<LoopMessaging> LoopMessaging::make(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node,
-                                                   std::size_t index, std::uint64_t first_ask) {
-    auto loop = std::make_shared<LoopMessaging>(runtime, std::move(node), index, first_ask);
+                                                   std::size_t index, std::uint64_t first_ask,
+                                                   Asks::FailureObserver observer) {
+    auto loop =
+        std::make_shared<LoopMessaging>(runtime, std::move(node), index, first_ask, std::move(observer));
     if (index != 0) loop->answers_ = mail::Mailbox::make<Answers>(loop);
     return loop;
 }
 
 LoopMessaging::LoopMessaging(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node, std::size_t index,
-                             std::uint64_t first_ask)
+                             std::uint64_t first_ask, Asks::FailureObserver observer)
     : runtime_(runtime), gate_(index == 0 ? node : context_gate(runtime)), executor_(runtime.executor()),
       lasting_executor_(LastingExecutor{runtime}), context_(&context_of(executor_)), index_(index),
       inbox_(std::make_shared<mail::Inbox>(gate_, std::move(node))), futures_(gate_, context_, index),
-      asks_(runtime.metrics(), first_ask) {}
+      asks_(runtime.metrics(), first_ask, Asks::asks_max, std::move(observer)) {}
 
 bool LoopMessaging::post(UniqueFunction<void()> action) const {
     return gate_->pass([&](net::Runtime& runtime) { runtime.post(std::move(action)); });
@@ -107,12 +109,12 @@ void LoopMessaging::answer(std::uint64_t number, const ReceivedTell& tell, const
                  [&] { return tell.from && port.may_forward(*tell.from); });
 }
 
-void LoopMessaging::end_asks_to(const UniqueAddress& node, bool has_successor, Asks::End end) {
+void LoopMessaging::fail_asks(std::function<void(Asks&)> fail) {
     if (asks_.waiting() == 0) return;
-    const auto end_asks = [weak = weak_from_this(), node, has_successor, end] {
+    const auto end_asks = [weak = weak_from_this(), fail = std::move(fail)] {
         const auto self = weak.lock();
         if (!self) return;
-        self->asks_.end_of(node, has_successor, end);
+        fail(self->asks_);
         if (self->asks_.has_unreported_failures()) self->post([self] { self->expire_asks(); });
     };
     if (!answers_) return end_asks();

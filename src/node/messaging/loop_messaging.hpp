@@ -26,9 +26,10 @@ public:
 
     /// `index` is 0 for the node's loop, and 1 + i for worker i. `first_ask` is random.
     static std::shared_ptr<LoopMessaging> make(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node,
-                                               std::size_t index, std::uint64_t first_ask);
+                                               std::size_t index, std::uint64_t first_ask,
+                                               Asks::FailureObserver observer);
     LoopMessaging(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node, std::size_t index,
-                  std::uint64_t first_ask);
+                  std::uint64_t first_ask, Asks::FailureObserver observer);
 
     /// False once the loop is closed; for the node's loop, once the node has ended.
     bool post(UniqueFunction<void()> action) const;
@@ -47,8 +48,14 @@ public:
     void fail_ask(std::uint64_t number, Error why);
     /// The loop's thread.
     void answer(std::uint64_t number, const ReceivedTell& tell, const Delivery::Port& port);
-    /// As Asks::end_of, after the answers that have arrived. The thread of the node's loop.
-    void end_asks_to(const UniqueAddress& node, bool has_successor, Asks::End end);
+    /// Calls `fail` on this loop if any ask waits, after the answers that have arrived. The thread of the
+    /// node's loop.
+    void fail_asks(std::function<void(Asks&)> fail);
+    bool has_fail_fast_asks() const { return asks_.has_fail_fast(); }
+    /// As MemberUids::is_unreachable.
+    bool is_unreachable(const PublishedState& members, const ActorAddress& to) {
+        return uids_.is_unreachable(members, to);
+    }
     /// Of a worker: takes the answers to its asks there.
     const std::shared_ptr<mail::Mailbox>& answers() const noexcept { return answers_; }
 

@@ -4,6 +4,7 @@
 #include "base/actor_access.hpp"
 #include "base/brief_mutex.hpp"
 #include "published_state.hpp"
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <muster/cluster/state/questions.hpp>
@@ -13,21 +14,36 @@
 
 namespace muster {
 
+/// Whether the member at `address` is unreachable or Down, or was removed and has no successor. A node always
+/// reaches itself.
+inline bool is_unreachable_at(const MembershipState& state, const Address& address) {
+    if (address == state.self.address()) return false;
+    const std::optional<Member> member = member_at(state, address);
+    if (!member)
+        return std::ranges::any_of(state.latest().tombstones(), [&](const Tombstone& removed) {
+            return removed.node.address() == address;
+        });
+    // The first query is quick, and settles it for most members.
+    const UniqueAddress& node = member->unique_address();
+    const bool is_reachable = state.latest().reachability().is_reachable(node) ||
+                              state.is_reachable_excluding_downed_observers(node);
+    return !is_reachable || member->status() == MemberStatus::Down;
+}
+
 /// A direct-mapped cache of member_at(), valid for one state. Thread-safe.
 class MemberUids {
 public:
     /// Of the member at the node of `to`, which is not nobody.
     std::optional<Uid> find(const PublishedState& members, const ActorAddress& to) {
-        const detail::ActorNode* const node = detail::ActorAccess::node(to);
         const std::scoped_lock lock{mutex_};
-        if (const std::uint64_t version = members.version(); std::exchange(version_, version) != version)
-            known_ = {};
-        Known& known = known_[node->serial % known_.size()];
-        if (known.node != node) {
-            const std::optional<Member> member = member_at(*members.state(), node->address);
-            known = {node, to, member ? std::optional{member->unique_address().uid()} : std::nullopt};
-        }
-        return known.uid;
+        return look_up(members, to).uid;
+    }
+    /// As is_unreachable_at() for the node of `to`.
+    bool is_unreachable(const PublishedState& members, const ActorAddress& to) {
+        const std::scoped_lock lock{mutex_};
+        Known& known = look_up(members, to);
+        if (!known.is_unreachable) known.is_unreachable = is_unreachable_at(*members.state(), to.node());
+        return *known.is_unreachable;
     }
 
 private:
@@ -35,7 +51,21 @@ private:
         const detail::ActorNode* node = nullptr;
         ActorAddress actor; ///< keeps `node`
         std::optional<Uid> uid;
+        std::optional<bool> is_unreachable; ///< absent until an ask needs it
     };
+
+    Known& look_up(const PublishedState& members, const ActorAddress& to) {
+        const detail::ActorNode* const node = detail::ActorAccess::node(to);
+        if (const std::uint64_t version = members.version(); std::exchange(version_, version) != version)
+            known_ = {};
+        Known& known = known_[node->serial % known_.size()];
+        if (known.node != node) {
+            const std::optional<Member> member = member_at(*members.state(), node->address);
+            known = {node, to, member ? std::optional{member->unique_address().uid()} : std::nullopt,
+                     std::nullopt};
+        }
+        return known;
+    }
 
     BriefMutex mutex_;
     std::uint64_t version_ = 0;

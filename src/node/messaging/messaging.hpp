@@ -2,6 +2,7 @@
 #pragma once
 /// Messaging: a node's dispatch, asks, replies, watches and timers, on its loop and on its workers. It gets
 /// the membership as published states, and knows nothing else of the node.
+#include "base/dropped_asks.hpp"
 #include "delivery_port.hpp"
 #include "session_observers.hpp"
 #include "transport/io_loop_user.hpp"
@@ -38,7 +39,7 @@ public:
     std::optional<TellResult> try_tell(const Address& to, const Tell& tell) const;
     TellRoute route(const Address& to) const;
     void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit, Asks::Asker asker,
-             Send send) const;
+             Send send, Asks::Kind kind = Asks::Kind::Plain) const;
     /// As NodeServices::open_ask.
     std::uint64_t open_ask(const ActorAddress& to, Instant deadline, Asks::Asker asker, Asks::Kind kind,
                            bool is_local, Asks::Receipt receipt) const;
@@ -58,16 +59,18 @@ public:
 
     // --- the Runtime's thread
     void start() { monitor_->start(); }
-    void set_state(std::shared_ptr<const MembershipState> state) {
-        port_->uid.store(state->self.uid().value, std::memory_order_relaxed);
-        port_->published.set(std::move(state));
-    }
+    /// Also fails the FailFast asks to unreachable members.
+    void set_state(std::shared_ptr<const MembershipState> state);
     /// As transport::IoLoopUser::make_receiver() and publish_detoured().
     std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) const;
     void publish_from_loop() const noexcept;
     WatchService& watches() const noexcept { return *watches_; }
     /// As Asks::end_of.
     void end_asks_to(const UniqueAddress& node, bool has_successor, Asks::End end) const;
+    // As the functions of TransportHandler: each fails the asks that the event concerns.
+    void on_connect_refused(const Address& peer) const;
+    void on_session_ended(const SessionEnd& end) const;
+    void on_asks_dropped(const detail::DroppedAsks& dropped) const;
     /// Calls `done`, on any thread, when the workers have handled the tells that wait now, and have sent
     /// what they have gathered.
     void drain_workers(UniqueFunction<void()> done) const;
@@ -81,6 +84,7 @@ public:
 
 private:
     LoopMessaging& loop_of(const Asks::Asker& asker, const Outlet* outlet) const noexcept;
+    void fail_asks(const std::function<void(Asks&)>& fail) const;
     void on_answer(std::uint64_t number, const ReceivedTell& tell) const;
 
     const std::vector<net::Runtime*> workers_;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "activity.hpp"
 
+#include "base/failed_asks.hpp"
 #include "base/utf8.hpp"
 #include "mailbox/backlog_monitor.hpp"
 #include "operator_text.hpp"
@@ -192,9 +193,9 @@ struct ActivityTables {
                             fmt::format("key {}, {}: {}", key_as_arguments(subject.first), subject.second,
                                         retry.error));
         const auto mishaps = [&](TypeMeter::Mishap mishap, std::string_view cause) {
-            const auto [last, before] = type.mishaps[mishap].recent.at(now);
-            if (last + before > 0) put_problem(0, cause, type.name, type.mishaps[mishap].example);
-            return rate(last + before, span);
+            const std::uint64_t count = type.mishaps[mishap].recent_count(now);
+            if (count > 0) put_problem(0, cause, type.name, type.mishaps[mishap].example);
+            return rate(count, span);
         };
         mishaps(TypeMeter::LateReminder, "Late reminders");
         put("types", {{"name", type.name},
@@ -233,14 +234,23 @@ struct ActivityTables {
 
 std::string activity_json(const NodeServices& node) {
     auto tables = gather_activity<ActivityTables>(node);
-    const boost::json::value backlogs = boost::json::parse(node.messenger().backlogs().problems_json());
+    const NodeServices::Messenger messenger = node.messenger();
+    const boost::json::value backlogs =
+        boost::json::parse(messenger.backlogs().problems_json(messenger.failed_asks()));
     for (const boost::json::value& problem : backlogs.at("problems").as_array())
         tables.put("problems", problem.as_object());
     return boost::json::serialize(tables.all);
 }
 
-std::vector<LabelledMetric> activity_metrics(const NodeServices& node) {
-    return gather_activity<ActivityMetrics>(node).all;
+std::vector<LabelledMetric> activity_metrics(const NodeServices& node, bool shows_paths) {
+    std::vector<LabelledMetric> all = gather_activity<ActivityMetrics>(node).all;
+    for (const auto& recipient : node.messenger().failed_asks().read(time_of(node))) {
+        const bool is_shown = shows_paths || recipient.path.empty();
+        all.push_back(
+            {"recipient", recipient.node + (is_shown ? recipient.path : fmt::format(" #{}", recipient.place)),
+             "failed_asks", MetricValue::Kind::Counter, "failed plain asks of this node", recipient.total});
+    }
+    return all;
 }
 
 } // namespace muster::sharding

@@ -20,13 +20,14 @@ std::string activity_json(const NodeServices& node);
 
 /// A series of /metrics.
 struct LabelledMetric {
-    std::string_view label; ///< "type" or "store"
+    std::string_view label; ///< "type", "store" or "recipient"
     std::string owner;      ///< the label's value
     std::string_view name;  ///< after "muster_LABEL_"
     MetricValue::Kind kind{};
     std::string_view help;
     std::variant<std::uint64_t, Distribution> value; ///< times are in microseconds
 };
-std::vector<LabelledMetric> activity_metrics(const NodeServices& node);
+/// The paths of recipients are users' data. Without `shows_paths`, a number stands for each.
+std::vector<LabelledMetric> activity_metrics(const NodeServices& node, bool shows_paths);
 
 } // namespace muster::sharding

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "type_meter.hpp"
 
+#include "base/failed_asks.hpp"
 #include "base/utf8.hpp"
 #include "operator_text.hpp"
 #include <fmt/format.h>
@@ -53,20 +54,17 @@ void TypeMeter::note(Mishap mishap, const Error& why, std::string_view key, std:
     const Instant now = time_of(node_);
     const auto error = [&why] { return std::string{utf8_front(failure_text(why), noted_error_bytes_max)}; };
     const std::scoped_lock lock{mutex_};
-    Mishaps& noted = state_.mishaps[mishap];
-    ++noted.total;
-    ++noted.recent.at(now)[0];
     if (mishap == FailedTurn && (during.starts_with("reminder ") || during.starts_with("send ")))
         if (Retry* const failing = retry(key, during, now)) failing->error = error();
-    if (now < noted.example_until) return;
-    noted.example_until = now + std::chrono::seconds{1};
-    noted.example = during.empty() ? with_key_as_arguments(error())
-                                   : fmt::format("key {}, {}: {}", key_as_arguments(key), during, error());
+    state_.mishaps[mishap].add(now, [&] {
+        return during.empty() ? with_key_as_arguments(error())
+                              : fmt::format("key {}, {}: {}", key_as_arguments(key), during, error());
+    });
 }
 
 void TypeMeter::note_failed_ask(const Error& why) {
     node_.count("sharding.asks.failed");
-    if (why != Errc::application && why != Errc::cancelled) note(FailedAsk, why);
+    if (muster::detail::FailedAsks::is_problem(why)) note(FailedAsk, why);
 }
 
 TypeMeter::Retry* TypeMeter::retry(std::string_view key, std::string_view during, Instant until) {

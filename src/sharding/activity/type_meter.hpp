@@ -47,12 +47,6 @@ struct alignas(64) LoopActivity {
 class TypeMeter {
 public:
     enum Mishap : std::uint8_t { FailedTurn, Refusal, LateReminder, FailedAsk };
-    struct Mishaps {
-        std::uint64_t total = 0;
-        Recent<std::uint64_t> recent;
-        std::string example;
-        Instant example_until = Instant::min();
-    };
     /// A reminder or a send that has failed and will be tried again.
     struct Retry {
         std::string error;
@@ -73,7 +67,7 @@ public:
     static constexpr std::chrono::minutes notice_lifetime{10};
 
     struct Reading {
-        std::array<Mishaps, 4> mishaps;
+        std::array<FailureTally, 4> mishaps;
         Retries retries;
         std::vector<Notice> notices;
         std::shared_ptr<store::StoreMeter> store;

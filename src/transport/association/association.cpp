@@ -3,6 +3,7 @@
 
 #include "base/mutants.hpp"
 #include "loopback.hpp"
+#include "transport/sending/asks_in_frames.hpp"
 
 namespace muster::transport {
 namespace {
@@ -286,12 +287,27 @@ void Association::drop_all() {
 }
 
 void Association::drop_tells(Counted cause) {
-    if (!outgoing_.session.exists())
-        return context_.counters.of(cause).add(tells().sum(&LaneQueue::drop_queued));
+    const auto drop = [cause](LaneQueue& queue) {
+        if (cause == Counted::tells_unreachable)
+            return queue.drop_and_report(DroppedAsks::Reason::NoConnection);
+        if (cause == Counted::tells_refused_by_peer)
+            return queue.drop_and_report(DroppedAsks::Reason::Refused);
+        return queue.drop_queued(); // at a quarantine or a shutdown, the node fails its asks itself
+    };
+    if (!outgoing_.session.exists()) return context_.counters.of(cause).add(tells().sum(drop));
     if (cause == Counted::tells_unreachable) return; // a session has session_timeout
     outgoing_.session.end(cause == Counted::tells_shutdown ? SessionEnd::Reason::Shutdown
                                                            : SessionEnd::Reason::Removed,
                           Unsent::All);
+}
+
+void Association::report_dropped(std::span<const Slice> frames, DroppedAsks::Reason reason) {
+    DroppedAsks asks{address_, reason, asks_in_frames(frames)};
+    if (asks.numbers.empty()) return;
+    // Posted, because a worker may have borrowed the loop.
+    context_.runtime.post([weak = alive_, asks = std::move(asks)] {
+        if (const auto context = weak.lock()) context->reporter.asks_dropped(asks);
+    });
 }
 
 /// Another incarnation than before lives at the address.

@@ -90,6 +90,7 @@ private:
     void close_link(wire::GoodbyeReason reason);
     void carry_out(DiallingActions&& actions) override;
     void drop_tells(Counted cause);
+    void report_dropped(std::span<const Slice> frames, DroppedAsks::Reason reason) override;
     void drop_stale_tells();
     void report_stall(Instant now);
     void report_full_lanes();

@@ -213,7 +213,8 @@ Traffic LinkWriter::collect() {
 }
 
 void LinkWriter::refuse_tells() {
-    const std::size_t tells = outgoing_.tells.sum(&LaneQueue::drop_queued);
+    const std::size_t tells = outgoing_.tells.sum(
+        [](LaneQueue& queue) { return queue.drop_and_report(DroppedAsks::Reason::Refused); });
     if (tells == 0) return;
     const Address& peer = link_->peer().address();
     context_.counters.tells_refused_by_peer.add(tells);

@@ -41,6 +41,9 @@ void Reporter::stalled(const Address& peer) {
 void Reporter::stall_ended(const Address& peer) {
     if (handler_) handler_->on_stall_ended(peer);
 }
+void Reporter::asks_dropped(const muster::detail::DroppedAsks& asks) {
+    if (handler_) handler_->on_asks_dropped(asks);
+}
 
 void Reporter::lane_full(wire::Lane lane, std::string_view direction, const Address& peer, std::size_t bytes,
                          std::uint64_t refused) {

@@ -39,6 +39,7 @@ public:
     void quarantined_seen(const UniqueAddress& peer);
     void stalled(const Address& peer);
     void stall_ended(const Address& peer);
+    void asks_dropped(const muster::detail::DroppedAsks& asks);
     /// The lane `direction` ("to" or "from") `peer` is full, and has refused so many tells since the last
     /// call.
     void lane_full(wire::Lane lane, std::string_view direction, const Address& peer, std::size_t bytes,

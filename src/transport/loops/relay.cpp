@@ -2,6 +2,7 @@
 #include "relay.hpp"
 
 #include "base/backlog.hpp"
+#include "base/dropped_asks.hpp"
 #include <algorithm>
 
 namespace muster::transport {
@@ -186,6 +187,10 @@ void Relay::on_session_ended(const SessionEnd& end) {
     node_.report([end](NodeSide& node) {
         if (node.session_handler != nullptr) node.session_handler->on_session_ended(end);
     });
+}
+
+void Relay::on_asks_dropped(const muster::detail::DroppedAsks& asks) {
+    node_.report([asks](NodeSide& node) { node.context.reporter.asks_dropped(asks); });
 }
 
 void Relay::on_stall_ended(const Address& peer) {

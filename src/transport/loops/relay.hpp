@@ -41,6 +41,7 @@ public:
     void on_quarantined_by(const UniqueAddress& peer) override;
     void on_quarantined_seen(const UniqueAddress& peer) override;
     void on_features_missing(const UniqueAddress& peer, std::uint64_t features) override;
+    void on_asks_dropped(const muster::detail::DroppedAsks& asks) override;
     void on_session_ended(const SessionEnd& end) override;
     void on_stalled(const Address& peer) override;
     void on_stall_ended(const Address& peer) override;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The queued and unconfirmed tells of one lane.
+#include "base/dropped_asks.hpp"
 #include "base/observed_count.hpp"
 #include "large_tells.hpp"
 #include "outbox.hpp"
@@ -8,6 +9,8 @@
 #include "transport/link/room_waiters.hpp"
 
 namespace muster::transport {
+
+using muster::detail::DroppedAsks;
 
 /// Owns queues and empties them.
 class QueueOwner : public std::enable_shared_from_this<QueueOwner> {
@@ -17,6 +20,8 @@ public:
     virtual void kick() = 0;
     /// For the borrower of the Runtime's loop: writes the queued tells. False if kick() is still needed.
     virtual bool send_directly() noexcept { return false; }
+    /// These whole frames were dropped unsent. Runtime's thread, or the borrower of its loop.
+    virtual void report_dropped(std::span<const Slice> /*frames*/, DroppedAsks::Reason /*reason*/) {}
 };
 
 /// Which frames the reader of a lane accepts.
@@ -77,7 +82,9 @@ public:
     std::size_t drop_unfinished();
     /// What was accepted before suspend().
     std::size_t drop_marked();
-    std::size_t drop_queued();
+    std::size_t drop_queued() { return drop_all(nullptr); }
+    /// The same, and reports them to the owner.
+    std::size_t drop_and_report(DroppedAsks::Reason reason);
     /// Completes the calls that wait for room with `result`.
     std::size_t drop_waiting(TellResult result);
 
@@ -104,6 +111,7 @@ private:
     Outbox::Put tell_large(const Tell& tell, std::size_t bytes);
     Outbox::Put tell_whole(const Tell& tell, std::size_t bytes);
     void wake_runner();
+    std::size_t drop_all(std::vector<Slice>* frames);
     void take_large(std::vector<Slice>& out, std::size_t bytes_max, Taken& taken);
     void complete(std::vector<Outbox::Done> calls, TellResult result);
     void complete_granted();

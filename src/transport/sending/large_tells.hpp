@@ -85,7 +85,8 @@ public:
     /// Drops the marked tells. Returns how many.
     std::size_t drop_marked();
     /// Drops all tells, and the waiting ones, whose Done are appended to `failed`. Returns how many.
-    std::size_t drop_all(std::vector<Done>& failed);
+    /// `frames` is as for LargeQueue::drop().
+    std::size_t drop_all(std::vector<Done>& failed, std::vector<Slice>* frames = nullptr);
     void drop_waiting(std::vector<Done>& failed);
 
 private:

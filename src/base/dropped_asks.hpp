@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// What a transport reports of asks that it has accepted, and then dropped without sending any of their
+/// bytes.
+#include <cstdint>
+#include <muster/address.hpp>
+#include <vector>
+
+namespace muster::detail {
+
+struct DroppedAsks {
+    enum class Reason : std::uint8_t {
+        NoConnection, ///< within connect_timeout
+        Refused,      ///< in the handshake, or the peer's release is too old for tells
+        TooLarge,     ///< for the limit that the peer has announced since
+    };
+    Address peer;
+    Reason reason{};
+    std::vector<std::uint64_t> numbers;
+};
+
+} // namespace muster::detail
