@@ -10,7 +10,7 @@ namespace muster::detail {
 
 struct DroppedAsks {
     enum class Reason : std::uint8_t {
-        NoConnection, ///< within connect_timeout
+        NoConnection, ///< within association_idle_timeout
         Refused,      ///< in the handshake, or the peer's release is too old for tells
         TooLarge,     ///< for the limit that the peer has announced since
     };
