@@ -6,6 +6,7 @@
 /// application, the Runtime.
 #include <muster/config/service.hpp>
 
+#include "base/back_off.hpp"
 #include "interim_management.hpp"
 #include "service_impl.hpp"
 #include <algorithm>
@@ -76,7 +77,8 @@ private:
     void back_off() {
         const auto first = impl_.options.rejoin_delay;
         const bool has_lasted = impl_.runtime->monotonic_now() - started_at_ >= backoff_resets_after;
-        delay_ = has_lasted ? first : std::clamp(2 * delay_, first, backoff_factor_max * first);
+        if (has_lasted) restarts_in_a_row_ = 0;
+        delay_ = BackOff{first, backoff_factor_max * first}.after(restarts_in_a_row_++);
     }
 
     void serve_interim() {
@@ -117,6 +119,7 @@ private:
     Instant started_at_{};
     std::chrono::milliseconds delay_{0};
     std::uint64_t restarts_ = 0;
+    std::uint64_t restarts_in_a_row_ = 0; ///< since a node has last run for backoff_resets_after
 
     // Set between two incarnations.
     std::shared_ptr<const FormerCluster> former_;

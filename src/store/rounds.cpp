@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "rounds.hpp"
 
+#include "base/back_off.hpp"
 #include "base/own_thread.hpp"
 #include "batch_runner.hpp"
 #include <algorithm>
@@ -16,7 +17,8 @@ constexpr std::size_t round_calls_max = connections_max * batch_calls_max;
 
 /// The first retry is immediate, since the server may only have closed an idle connection.
 std::chrono::milliseconds pause_after(int failures) {
-    return std::chrono::milliseconds{failures < 2 ? 0 : std::min(5 << std::min(failures, 7), 500)};
+    constexpr BackOff back_off{std::chrono::milliseconds{20}, std::chrono::milliseconds{500}};
+    return failures < 2 ? std::chrono::milliseconds{0} : back_off.after(failures - 2);
 }
 
 /// Removes the last `count` jobs, except those of a key that also has earlier ones.

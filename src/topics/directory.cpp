@@ -130,7 +130,7 @@ void Directory::on_acknowledged(const UniqueAddress& by, std::uint64_t id, Insta
     Peer* const peer = take_in_flight(by, id);
     if (!peer) return;
     peer->unacknowledged.clear();
-    peer->backoff = backoff_min;
+    peer->failures = 0;
     peer->silent_since.reset();
     peer->answered = id;
     const bool was_probed = peer->is_probed;
@@ -155,8 +155,7 @@ void Directory::on_absent(const UniqueAddress& node, std::uint64_t id) {
 void Directory::on_failed(const UniqueAddress& node, std::uint64_t id, Instant now) {
     Peer* const peer = take_in_flight(node, id);
     if (!peer) return;
-    peer->retry_at = now + peer->backoff;
-    peer->backoff = std::min(2 * peer->backoff, backoff_max);
+    peer->retry_at = now + retry_back_off.after(peer->failures++);
 }
 
 /// By address, because the incarnations at one address share the transport's queue.

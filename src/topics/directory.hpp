@@ -6,6 +6,7 @@
 /// *changes*: subscriptions that have begun or ended. A peer is *absent* while it runs no Topics: nothing is
 /// stored for it, and nothing waits to be sent to it. Not thread-safe: Topics calls it under its mutex, from
 /// any thread.
+#include "base/back_off.hpp"
 #include "update.hpp"
 #include <chrono>
 #include <map>
@@ -89,8 +90,7 @@ public:
     std::optional<Instant> next_retry() const;
 
 private:
-    static constexpr std::chrono::milliseconds backoff_min{50};
-    static constexpr std::chrono::milliseconds backoff_max{5000};
+    static constexpr BackOff retry_back_off{std::chrono::milliseconds{50}, std::chrono::seconds{5}};
     static constexpr std::chrono::milliseconds probe_interval{100};
     /// A member of 0.6.0 sends its next update as soon as the last is acknowledged. So it has none left if it
     /// acknowledges this many probes in a row without sending one.
@@ -114,7 +114,7 @@ private:
         bool is_probed = false;      ///< that Send counts as a probe
         std::optional<Instant> silent_since;
         std::optional<Instant> retry_at;
-        std::chrono::milliseconds backoff = backoff_min;
+        unsigned failures = 0;
     };
 
     void ensure_invariants(const Peer& peer) const;

@@ -13,7 +13,7 @@ void DirectUpdates::set_receivers(const std::vector<Listed>& receivers, std::siz
         Receiver& receiver = receivers_[listed.node] = before[listed.node];
         if (listed.takes_updates && !receiver.takes_updates) {
             receiver.retry_at = Instant::min();
-            receiver.patience = patience_min;
+            receiver.attempts = 0;
         }
         receiver.takes_updates = listed.takes_updates;
     }
@@ -22,7 +22,7 @@ void DirectUpdates::set_receivers(const std::vector<Listed>& receivers, std::siz
 void DirectUpdates::hurry() noexcept {
     for (auto& [node, receiver] : receivers_) {
         receiver.pause_ends = receiver.retry_at = Instant::min();
-        receiver.patience = patience_min;
+        receiver.attempts = 0;
     }
 }
 
@@ -31,7 +31,7 @@ bool DirectUpdates::on_acknowledged(const UniqueAddress& from, Version version) 
     if (found == receivers_.end() || version > found->second.sent) return false;
     Receiver& receiver = found->second;
     receiver.acknowledged = std::max(receiver.acknowledged, version);
-    if (receiver.acknowledged == receiver.sent) receiver.patience = patience_min;
+    if (receiver.acknowledged == receiver.sent) receiver.attempts = 0;
     return true;
 }
 
@@ -47,8 +47,7 @@ std::vector<UniqueAddress> DirectUpdates::take_due(Instant now) {
         if (due(receiver) > now) continue;
         receiver.sent = version_;
         receiver.pause_ends = now + pause_;
-        receiver.retry_at = now + receiver.patience;
-        receiver.patience = std::min(2 * receiver.patience, patience_max);
+        receiver.retry_at = now + retry_back_off.after(receiver.attempts++);
         nodes.push_back(node);
     }
     return nodes;

@@ -2,6 +2,7 @@
 #pragma once
 /// Sends this node's metadata to the members that do not gossip it (protocol.md §25.6). Each gets the latest
 /// version until it acknowledges that.
+#include "base/back_off.hpp"
 #include "frame.hpp"
 #include <chrono>
 #include <map>
@@ -36,8 +37,7 @@ public:
     bool have_all_acknowledged(Version version) const noexcept;
 
 private:
-    static constexpr std::chrono::milliseconds patience_min{250};
-    static constexpr std::chrono::milliseconds patience_max{10'000};
+    static constexpr BackOff retry_back_off{std::chrono::milliseconds{250}, std::chrono::seconds{10}};
 
     struct Receiver {
         bool takes_updates = true;
@@ -45,7 +45,7 @@ private:
         Version sent = 0;
         Instant pause_ends = Instant::min();
         Instant retry_at = Instant::min(); ///< counts while `sent` is not acknowledged
-        std::chrono::milliseconds patience = patience_min;
+        unsigned attempts = 0;
     };
 
     Instant due(const Receiver& receiver) const noexcept;

@@ -75,13 +75,13 @@ void PeerLink::on_eagerness(bool was_eager) {
 void PeerLink::await_digest() noexcept {
     has_digest_ = false;
     ask_digest_at_ = Instant::min();
-    digest_patience_ = digest_patience_min;
+    digest_requests_ = 0;
 }
 
 void PeerLink::on_reconnected() {
     window_.reset();
     // A request that is still unanswered is about to leave on this connection.
-    if (has_digest_ || digest_patience_ > 2 * digest_patience_min) await_digest();
+    if (has_digest_ || digest_requests_ > 1) await_digest();
 }
 
 void PeerLink::on_members_changed() {
@@ -179,8 +179,7 @@ void PeerLink::add_digest(Batch& batch, bool wants_reply) const {
 void PeerLink::add_repairs(Batch& batch, Instant now, Counts& counts) {
     if (is_eager() && !has_digest_ && now >= ask_digest_at_) {
         owes_digest_ = wants_digest_ = true;
-        ask_digest_at_ = now + digest_patience_;
-        digest_patience_ = std::min(2 * digest_patience_, digest_patience_max);
+        ask_digest_at_ = now + digest_back_off.after(digest_requests_++);
     }
     if (std::exchange(owes_digest_, false)) {
         add_digest(batch, std::exchange(wants_digest_, false));

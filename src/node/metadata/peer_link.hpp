@@ -7,6 +7,7 @@
 ///
 /// The queue holds owners and not versions, each at most once. So it is never longer than the member list,
 /// and a link that falls behind an entry's history sends one snapshot in place of many changes.
+#include "base/back_off.hpp"
 #include "send_window.hpp"
 #include "table.hpp"
 #include <deque>
@@ -70,8 +71,7 @@ public:
     void check_invariants() const;
 
 private:
-    static constexpr Duration digest_patience_min = std::chrono::milliseconds{250};
-    static constexpr Duration digest_patience_max = std::chrono::seconds{4};
+    static constexpr BackOff digest_back_off{std::chrono::milliseconds{250}, std::chrono::seconds{4}};
     /// Beyond this many, the oldest unknown owner is left to the next digest.
     static constexpr std::size_t unknown_owners_max = 64;
 
@@ -97,7 +97,7 @@ private:
     bool owes_header_ = false; ///< the peer has to learn whether the link is in this node's tree
     bool has_digest_ = false;  ///< of the peer, since the link became eager
     Instant ask_digest_at_ = Instant::min();
-    Duration digest_patience_ = digest_patience_min;
+    unsigned digest_requests_ = 0; ///< since await_digest()
 
     std::unordered_map<OwnerId, Cursor> cursors_;
     std::deque<OwnerId> queue_;

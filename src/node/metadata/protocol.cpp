@@ -263,8 +263,7 @@ void Protocol::prepare_exit(Instant now) {
 void Protocol::run_polls(Instant now) {
     if (exit_ && self_ && !exit_->has_tree_confirmed && now >= exit_->poll_at) {
         polls_.begin({id_of(*self_), exit_->version});
-        exit_->poll_at = now + exit_->patience;
-        exit_->patience *= 2;
+        exit_->poll_at = now + poll_back_off.after(exit_->unanswered_polls++);
     }
     for (Polls::Send& send : polls_.take_sends())
         if (self_ && table_.has(send.to) && !is_direct(send.to))
@@ -274,7 +273,7 @@ void Protocol::run_polls(Instant now) {
     if (!exit_ || !members) return;
     exit_->has_tree_confirmed = *members >= place_.members;
     exit_->poll_at = now + poll_pause;
-    exit_->patience = poll_patience_min;
+    exit_->unanswered_polls = 0;
 }
 
 bool Protocol::finish_exit(Instant now) {

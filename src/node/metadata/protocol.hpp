@@ -5,6 +5,7 @@
 /// A *direct* member does not gossip metadata: it runs release 0.6.0, or its transport has no frame for it.
 /// It exchanges tells with each owner, and is not in the tree. A node is *dormant*, and neither sends nor
 /// computes anything, until it has metadata or hears of some.
+#include "base/back_off.hpp"
 #include "direct_updates.hpp"
 #include "message.hpp"
 #include "peer_link.hpp"
@@ -69,14 +70,15 @@ public:
 private:
     /// For each direct member that this node finds by itself, it asks this many further members.
     static constexpr std::size_t probes_per_discovery = 2;
-    static constexpr Duration poll_patience_min = std::chrono::milliseconds{500};
+    static constexpr BackOff poll_back_off{std::chrono::milliseconds{500},
+                                           std::chrono::ceil<std::chrono::milliseconds>(exit_wait_max)};
     static constexpr Duration poll_pause = std::chrono::milliseconds{50};
 
     struct Exit {
         Version version = 0;
         Instant deadline;
         Instant poll_at;
-        Duration patience = poll_patience_min;
+        unsigned unanswered_polls = 0;
         bool has_tree_confirmed = false;
     };
 

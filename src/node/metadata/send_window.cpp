@@ -8,12 +8,11 @@ namespace muster::metadata {
 std::optional<std::uint64_t> SendWindow::take_request(Instant now, bool measures) noexcept {
     if (!request_) {
         if (in_flight() < bytes_ / 2 && (round_trip_min_ || !measures)) return std::nullopt;
-        request_ = AckRequest{sent_, now, now + patience_min, patience_min};
+        request_ = AckRequest{sent_, now, now + request_back_off.first};
         return sent_;
     }
     if (now < request_->repeat_at) return std::nullopt;
-    request_->patience = std::min(2 * request_->patience, patience_max);
-    request_->repeat_at = now + request_->patience;
+    request_->repeat_at = now + request_back_off.after(++request_->repetitions);
     return sent_;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Limits the unacknowledged bytes of one link, because a heartbeat has to wait for all bytes in flight.
+#include "base/back_off.hpp"
 #include <chrono>
 #include <cstdint>
 #include <muster/time.hpp>
@@ -32,14 +33,13 @@ public:
     Instant next_due() const noexcept { return request_ ? request_->repeat_at : Instant::max(); }
 
 private:
-    static constexpr Duration patience_min = std::chrono::milliseconds{500};
-    static constexpr Duration patience_max = std::chrono::seconds{8};
+    static constexpr BackOff request_back_off{std::chrono::milliseconds{500}, std::chrono::seconds{8}};
 
     struct AckRequest {
         std::uint64_t position = 0;
         Instant sent_at;
         Instant repeat_at;
-        Duration patience{};
+        unsigned repetitions = 0;
     };
 
     std::uint64_t bytes_ = 2 * bytes_min;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "claims.hpp"
 
+#include "base/back_off.hpp"
 #include "base/sorted_vector.hpp"
 #include <algorithm>
 
@@ -8,7 +9,9 @@ namespace muster::ownership {
 namespace {
 
 /// Sessions deliver a Claim to a member that is merely slow. It is repeated only in case that it was dropped.
-constexpr Duration repeat_after_max = std::chrono::seconds{4};
+constexpr BackOff claim_back_off{std::chrono::ceil<std::chrono::milliseconds>(renewal_interval),
+                                 std::chrono::seconds{4}};
+constexpr BackOff refusal_back_off{std::chrono::milliseconds{1}, std::chrono::milliseconds{2048}};
 
 /// Seconds since 2020, below 2^30. It orders two epochs if no member that knew the first one is left.
 std::uint64_t epoch_by_clock(WallTime now) noexcept {
@@ -28,7 +31,7 @@ std::uint64_t rank_in(const View& view) {
 /// would overtake each other for ever if all retried at once. So each waits for a time of its own.
 Duration pause_after(unsigned refusals, const UniqueAddress& self, std::uint64_t epoch) {
     if (refusals == 0) return {};
-    const Duration longest = std::chrono::milliseconds{1U << std::min(refusals, 11U)};
+    const Duration longest = refusal_back_off.after(refusals);
     const std::uint64_t drawn = Hasher{"claim pause"}.add(self.key()).add(epoch).finish().low;
     return Duration{static_cast<Duration::rep>(drawn % static_cast<std::uint64_t>(longest.count()))};
 }
@@ -57,7 +60,7 @@ void Claims::on_members_changed(bool has_removals, const View& view, Ledger& led
     if (has_removals) round_.reset(); // the answers so far do not cover them
     if (!round_ || round_->members == 0 || round_->members == view.digest()) return;
     round_->repeat_at = Instant::min();
-    round_->repeat_after = renewal_interval;
+    round_->sends = 0;
 }
 
 void Claims::on_claim(const UniqueAddress& from, const Message& claim, const View& view, Ledger& ledger,
@@ -158,8 +161,7 @@ std::optional<Claims::Progress> Claims::advance(const View& view, Ledger& ledger
     const bool needs_records = call->takes_over && !round_->is_past_leases;
     if (!has_enough_answers(*round_, *call, view)) {
         if (now.monotonic < round_->repeat_at) return std::nullopt;
-        round_->repeat_at = now.monotonic + round_->repeat_after;
-        round_->repeat_after = std::min(2 * round_->repeat_after, repeat_after_max);
+        round_->repeat_at = now.monotonic + claim_back_off.after(round_->sends++);
         round_->members = needs_records ? view.digest() : 0;
         for (const UniqueAddress& node : round_->missing)
             out.push_back(

@@ -52,7 +52,7 @@ private:
         std::uint64_t epoch = 0;
         std::uint64_t members = 0; ///< the digest in the latest Claim; 0 unless the call takes over
         Instant repeat_at = Instant::min();
-        Duration repeat_after = renewal_interval;
+        unsigned sends = 0;
         bool is_refused = false;
         bool is_past_leases = false;       ///< those of the call's scope had run out before it began
         std::optional<Instant> retry_at{}; ///< after a refusal

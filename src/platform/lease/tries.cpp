@@ -22,10 +22,9 @@ bool Tries::retry_after(const Error& error) {
     if (is_permanent(error) || error == Errc::cancelled) return false;
     const Instant now = clock_.now();
     const Duration left = deadline_ - now;
-    if (left <= pause_min) return false;
+    if (left <= back_off.first) return false;
     // The pause counts from the start of the request, so none follows a request that hung.
-    const Instant due = std::min(request_at_ + pause_, now + left / 2);
-    pause_ = std::min(2 * pause_, pause_max);
+    const Instant due = std::min(request_at_ + back_off.after(pauses_++), now + left / 2);
     return due <= now || clock_.sleep_until(due);
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Divides the time of one lease operation among its requests, and paces the retries.
+#include "base/back_off.hpp"
 #include <chrono>
 #include <functional>
 #include <muster/error.hpp>
@@ -22,8 +23,7 @@ bool is_permanent(const Error& error);
 /// One thread. `clock` must outlive it.
 class Tries {
 public:
-    static constexpr Duration pause_min = std::chrono::milliseconds{25};
-    static constexpr Duration pause_max = std::chrono::milliseconds{500};
+    static constexpr BackOff back_off{std::chrono::milliseconds{25}, std::chrono::milliseconds{500}};
     /// The rest of the time is not divided further.
     static constexpr Duration request_time_min = std::chrono::milliseconds{100};
 
@@ -41,7 +41,7 @@ private:
     const RetryClock& clock_;
     Instant deadline_;
     Instant request_at_{};
-    Duration pause_ = pause_min;
+    unsigned pauses_ = 0;
     std::optional<Error> cause_;
 };
 

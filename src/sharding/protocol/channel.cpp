@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "channel.hpp"
 
+#include "base/back_off.hpp"
 #include "timer_grid.hpp"
 #include <algorithm>
 #include <bit>
@@ -36,7 +37,7 @@ std::vector<std::string> Channel::receive(const Segment& segment, Instant now) {
         unacknowledged_.erase(0, segment.acknowledged - acknowledged_);
         acknowledged_ = segment.acknowledged;
         sent_ = std::max(sent_, acknowledged_);
-        stalls_after_ = limits::stall_after_min;
+        stalls_ = 0;
         stalls_at_ = resend_at_ = never;
     }
     std::vector<std::string> messages;
@@ -64,10 +65,11 @@ std::vector<std::string> Channel::receive(const Segment& segment, Instant now) {
 bool Channel::flush(unsigned patience, Instant now, const std::function<bool(Segment)>& send) {
     const bool is_stalled = now >= stalls_at_;
     if (is_stalled) {
-        stalls_after_ = std::min<Duration>(2 * stalls_after_, limits::stall_after_max);
+        ++stalls_;
         stalls_at_ = never;
     }
-    if (stalls_at_ == never && !is_idle()) stalls_at_ = on_timer_grid(now + patience * stalls_after_);
+    const Duration stalls_after = BackOff{limits::stall_after_min, limits::stall_after_max}.after(stalls_);
+    if (stalls_at_ == never && !is_idle()) stalls_at_ = on_timer_grid(now + patience * stalls_after);
     if (now >= resend_at_) {
         sent_ = acknowledged_;
         resend_at_ = never;
@@ -81,7 +83,7 @@ bool Channel::flush(unsigned patience, Instant now, const std::function<bool(Seg
         if (!send(
                 {.offset = sent_, .acknowledged = received_, .bytes = unacknowledged_.substr(from, size)})) {
             // The longer the peer is silent, the less often it is tried.
-            retry_at_ = now + (has_stalled() ? stalls_after_ / 16 : full_retry_after);
+            retry_at_ = now + (has_stalled() ? stalls_after / 16 : full_retry_after);
             break;
         }
         sent_ += size;

@@ -44,13 +44,13 @@ private:
     static constexpr Instant never = Instant::max();
 
     /// Whether it has stalled since the last acknowledgement.
-    bool has_stalled() const noexcept { return stalls_after_ != limits::stall_after_min; }
+    bool has_stalled() const noexcept { return stalls_ != 0; }
 
     std::string unacknowledged_;
     std::uint64_t acknowledged_ = 0; ///< the offset of unacknowledged_
     std::uint64_t sent_ = 0;
     Instant stalls_at_ = never;
-    Duration stalls_after_ = limits::stall_after_min;
+    std::uint64_t stalls_ = 0; ///< since the last acknowledgement
     Instant resend_at_ = never;
     Instant retry_at_ = never; ///< after the transport was full
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "failed_begins.hpp"
 
+#include "base/back_off.hpp"
 #include <algorithm>
 #include <utility>
 
 namespace muster::sharding {
 
 void FailedBegins::Ban::impose(Instant now) noexcept {
-    until = now + shunned_for * (1U << repetitions);
-    repetitions = std::min(repetitions + 1, 4U);
+    until = now + BackOff{shunned_for, 16 * shunned_for}.after(repetitions++);
 }
 
 /// The counts outlast a ban, so after it one failure is enough for the next.

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "holdings.hpp"
 
+#include "base/back_off.hpp"
 #include <algorithm>
 
 namespace muster::sharding {
 namespace {
 
-/// Doubles with each failure, up to 64 times.
-constexpr std::chrono::milliseconds begin_again_after{100};
+constexpr BackOff begin_back_off{std::chrono::milliseconds{100}, std::chrono::milliseconds{6400}};
 
 } // namespace
 
@@ -121,7 +121,7 @@ void Holdings::on_begin_returned(Shard shard, Held& held, const Returned& return
 
 void Holdings::on_begin_failed(Shard shard, Held& held, const std::string& why, Instant now) {
     port_.report(Incident::BeginFailed, error_of(shard, Errc::closed, "begin failed: " + why));
-    held.begin_at = now + begin_again_after * (1U << std::min(held.failed_begins++, 6U));
+    held.begin_at = now + begin_back_off.after(held.failed_begins++);
     const bool was_failing = failures_.is_failing();
     if (failures_.on_failed(shard, now)) ++version_;
     if (!was_failing && failures_.is_failing())

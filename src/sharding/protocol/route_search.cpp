@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "route_search.hpp"
 
+#include "base/back_off.hpp"
 #include "timer_grid.hpp"
 #include <algorithm>
 
 namespace muster::sharding {
 namespace {
 
-/// The advisor's batches normally arrive well within this time.
-constexpr std::chrono::seconds search_pause_min{1};
-/// The pause doubles this often, so up to 8 s.
-constexpr std::size_t search_doublings_max = 3;
+/// The advisor's batches normally arrive well within the first pause.
+constexpr BackOff search_back_off{std::chrono::seconds{1}, std::chrono::seconds{8}};
 
 } // namespace
 
@@ -33,7 +32,7 @@ void RouteSearch::tend(Instant now) {
         return;
     }
     // Without a message or an earlier route, the shards may simply not have been created yet.
-    if (roster_.has_existed() || has_messages_ || attempts_ >= search_doublings_max)
+    if (roster_.has_existed() || has_messages_ || search_back_off.after(attempts_) == search_back_off.longest)
         roster_.send(next_host(), std::move(locate));
     ++attempts_;
     due_ = on_timer_grid(now + pause());
@@ -57,8 +56,6 @@ NodeId RouteSearch::next_host() {
     return hosts[(own_place + others_asked_++) % hosts.size()];
 }
 
-Duration RouteSearch::pause() const {
-    return port_.patience() * search_pause_min * (1U << std::min(attempts_, search_doublings_max));
-}
+Duration RouteSearch::pause() const { return port_.patience() * search_back_off.after(attempts_); }
 
 } // namespace muster::sharding

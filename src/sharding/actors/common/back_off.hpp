@@ -1,21 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The pauses of everything that Actors repeat after a failure.
-#include <algorithm>
-#include <chrono>
-#include <cstdint>
+#include "base/back_off.hpp"
 
 namespace muster::sharding {
-
-struct BackOff {
-    /// Doubles with each earlier failure.
-    constexpr std::chrono::milliseconds after(std::uint64_t failures) const noexcept {
-        return std::min(longest, first * (1 << std::min<std::uint64_t>(failures, 16)));
-    }
-
-    std::chrono::milliseconds first;
-    std::chrono::milliseconds longest;
-};
 
 /// For starts and restarts, which messages wait for.
 inline constexpr BackOff start_back_off{std::chrono::milliseconds{100}, std::chrono::seconds{5}};
