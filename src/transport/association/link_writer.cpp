@@ -22,7 +22,7 @@ LinkWriter::LinkWriter(Context& context, std::shared_ptr<LiveLink> link, Outgoin
     : context_(context), link_(std::move(link)), outflow_(link_->link().outflow()), outgoing_(outgoing),
       pair_(pair), wake_(wake), watch_(context, *link_, outgoing.session, outgoing.heartbeats, wake),
       socket_(dynamic_cast<net::DirectSender*>(&link_->connection())), idle_send_([this] {
-          if (!send_while_idle()) wake_.notify();
+          if (!send_while_idle(Caller::LoopTask)) wake_.notify();
       }) {
     link_->set_sender(this);
 }
@@ -83,9 +83,7 @@ void LinkWriter::acknowledged(const wire::SessionFrame& frame) {
 
 net::Task<void> LinkWriter::write_until_end() {
     for (unsigned sends = 0; link_->is_open() && !context_.cancelled();) {
-        const Traffic what = collect();
-        if (!batch_.empty()) {
-            outflow_.begins(context_.now(), what);
+        if (!write_batch(Caller::Coroutine)) {
             auto sent = co_await link_->connection().send(batch_.parts());
             if (!written(sent)) break;
             if (++sends % sends_per_turn_max == 0) {
@@ -137,54 +135,39 @@ void LinkWriter::look() {
     if (!is_idle() || !socket_->post_sender(idle_send_)) wake_.notify();
 }
 
-/// One round of write_until_end(), as a task of the loop. False: the coroutine has to go on.
-bool LinkWriter::send_while_idle() noexcept try {
-    if (!is_idle()) return false;
-    MUSTER_ENSURE(batch_.empty(), "an idle writer has sent all that it has collected");
-    const Traffic what = collect();
-    if (!batch_.empty()) {
-        outflow_.begins(context_.now(), what);
-        const bool is_stream =
-            tells_ >= stream_tells_min || batch_.parts().size() > net::direct_send_parts_max;
-        if (is_stream || !write_batch_directly()) return false;
-    }
-    return outgoing_.messages.empty() && sleep();
+/// A borrower must set no timer, so the stream's watch has to be armed already.
+bool LinkWriter::send_directly() noexcept {
+    const SessionSender* const sender = outgoing_.session.sender();
+    return sender != nullptr && sender->is_attached() && watch_.is_armed() &&
+           send_while_idle(Caller::Borrower);
+}
+
+/// One round of write_until_end(), in place of the coroutine. False: the coroutine has to go on.
+bool LinkWriter::send_while_idle(Caller caller) noexcept try {
+    return is_idle() && write_batch(caller) && outgoing_.messages.empty() && sleep();
 } catch (const std::bad_alloc&) {
     lacked_memory_ = true;
     return false;
 }
 
-/// False if a part of the batch is left.
-bool LinkWriter::write_batch_directly() {
+/// Collects the next batch and begins to write it. False: the coroutine has to send what is left in it.
+bool LinkWriter::write_batch(Caller caller) {
+    MUSTER_ENSURE(batch_.empty(), "a writer sends all of a batch before it collects the next");
+    const Traffic what = caller == Caller::Borrower ? collect_tells() : collect();
+    if (batch_.empty()) return true;
+    outflow_.begins(context_.now(), what);
+
+    const bool is_stream = tells_ >= stream_tells_min || batch_.parts().size() > net::direct_send_parts_max;
+    if (caller == Caller::Coroutine || (caller == Caller::LoopTask && is_stream)) return false;
     batch_.skip(socket_->send_directly(batch_.parts()));
-    return batch_.empty() && written({});
+    if (!batch_.empty()) return false;
+    if (caller == Caller::Borrower) context_.counters.sends_direct.add();
+    return written({});
 }
 
 /// A peer that is about to get a Goodbye is owed every Ack.
 AckPacing LinkWriter::ack_pacing() const noexcept {
     return outflow_.due() == Outflow::Due::Nothing ? AckPacing::On : AckPacing::Off;
-}
-
-/// Whether only tells are due, and collecting them sets no timer.
-bool LinkWriter::can_send_directly() const noexcept {
-    const SessionSender* const sender = outgoing_.session.sender();
-    return is_idle() && sender != nullptr && sender->is_attached() && watch_.is_armed();
-}
-
-bool LinkWriter::send_directly() noexcept try {
-    if (!can_send_directly()) return false;
-    MUSTER_ENSURE(batch_.empty(), "an idle writer has sent all that it has collected");
-    link_->collect_control(batch_, ack_pacing());
-    outgoing_.session.collect(batch_);
-    if (!batch_.empty()) {
-        outflow_.begins(context_.now());
-        if (!write_batch_directly()) return false;
-        context_.counters.sends_direct.add();
-    }
-    return outgoing_.session.sleep();
-} catch (const std::bad_alloc&) {
-    lacked_memory_ = true;
-    return false;
 }
 
 /// How long the writer may wait for work. Empty: it is time for the Goodbye.
@@ -210,6 +193,13 @@ Traffic LinkWriter::collect() {
     tells_ = outgoing_.session.collect(batch_);
     watch_.arm();
     return batch_.bytes() == before ? what : Traffic::Needed;
+}
+
+/// The part of collect() that a borrower may do.
+Traffic LinkWriter::collect_tells() {
+    link_->collect_control(batch_, ack_pacing());
+    outgoing_.session.collect(batch_);
+    return Traffic::Needed;
 }
 
 void LinkWriter::refuse_tells() {

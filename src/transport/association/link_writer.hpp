@@ -47,15 +47,17 @@ public:
     void look() override;
 
 private:
+    enum class Caller : std::uint8_t { Coroutine, LoopTask, Borrower };
+
     void begin();
     net::Task<void> write_until_end();
     bool is_idle() const noexcept;
-    bool can_send_directly() const noexcept;
-    bool send_while_idle() noexcept;
-    bool write_batch_directly();
+    bool send_while_idle(Caller caller) noexcept;
+    bool write_batch(Caller caller);
     bool sleep();
     AckPacing ack_pacing() const noexcept;
     Traffic collect();
+    Traffic collect_tells();
     void refuse_tells();
     bool written(const result<void>& sent);
     std::optional<Instant> wait_deadline();
