@@ -67,15 +67,6 @@ TEST_F(JoinBursts, TheFirstMessageOfAnyParticipantEndsTheWaitForMoreHosts) {
     EXPECT_EQ(world.delivered, 1U);
 }
 
-TEST_F(JoinBursts, AParticipantOfThePreviousReleaseEndsItToo) {
-    world.kind = HostKind::Actors;
-    join_hosts(1);
-    world.previous_release_percent = 100;
-    world.join(false, 2);
-    world.run_for(50ms);
-    EXPECT_EQ(world.running(), world.count);
-}
-
 TEST_F(JoinBursts, PlainShardsBeginAtOnceAndMoveOnce) {
     join_hosts(1, 50ms);
     EXPECT_EQ(world.running(), world.count);
@@ -137,18 +128,6 @@ TEST_F(RelayedRoutes, ReachEverybodyAfterACrashThroughTheAdvisorAlone) {
     for (const auto& [lower, higher] : world.contacts) EXPECT_EQ(lower, 0U);
 }
 
-TEST_F(RelayedRoutes, ReachNodesOfThePreviousReleaseWhoeverIsTheAdvisor) {
-    for (const std::size_t percent : {0U, 100U, 0U, 100U, 0U, 0U}) {
-        world.previous_release_percent = percent;
-        join_hosts(1, 3s);
-    }
-    for (const std::size_t crashed : {5U, 0U}) {
-        world.crash(crashed);
-        world.run_for(200ms);
-        expect_current_routes();
-    }
-}
-
 TEST_F(RelayedRoutes, AreRelayedByTheNextAdvisorIfTheFirstHasNotDoneIt) {
     form(6);
     for (std::size_t node = 1; node < 6; ++node) world.nodes[0]->hold(node);
@@ -180,22 +159,6 @@ TEST_F(RelayedRoutes, AreFoundByASenderThatTheAdvisorCannotReach) {
         if (!world.nodes[4]->core.owner(shard)) world.nodes[4]->tell(shard);
     world.run_for(8s);
     EXPECT_EQ(wrong_routes(4), 0U);
-}
-
-TEST_F(RelayedRoutes, AreToldByTheirOwnersIfTheNextAdvisorIsOfThePreviousRelease) {
-    for (const std::size_t percent : {0U, 100U, 0U, 0U, 0U}) {
-        world.previous_release_percent = percent;
-        join_hosts(1, 3s);
-    }
-    world.nodes[0]->hold(3);
-    world.leave(4);
-    world.nodes[4]->hold(3);
-    world.run_for(500ms);
-    ASSERT_GT(wrong_routes(3), 0U);
-    world.crash(0);
-    world.crash(4);
-    world.run_for(500ms);
-    expect_current_routes();
 }
 
 TEST_F(RelayedRoutes, ReachANewcomerThatTheAdvisorAdmitsAfterItsBatch) {

@@ -56,7 +56,6 @@ void run_churn(ProtocolWorld& world, const Churn& churn) {
     world.slow_percent = world.below(3) * 5;
     world.placement = static_cast<ShardPlacement>(world.below(3));
     world.kind = world.chance(50) ? HostKind::Actors : HostKind::Shards;
-    world.previous_release_percent = world.chance(25) ? 50 : 0;
     world.join(true, 50);
     std::vector<std::size_t> joining;
     for (int step = 0; step < 24; ++step) {

@@ -81,7 +81,6 @@ public:
             stream_ends[id_of(to)] = std::max(stream_ends[id_of(to)], read.offset + read.bytes.size());
             Node& other = world_.node(id_of(to));
             world_.contacts.insert(std::minmax(index_, other.index_));
-            if (other.is_of_previous_release) expect_no_new_message(other, read);
             if (is_displaced || other.is_displaced) return true;
             const int copies =
                 world_.chance(world_.loss_percent) ? 0 : 1 + world_.chance(world_.loss_percent);
@@ -92,17 +91,11 @@ public:
         void greet(const UniqueAddress& to, const Profile& own) override {
             if (is_displaced) return;
             ++world_.greetings;
+            EXPECT_TRUE(own.takes_hints) << "0.7.0 reads it";
             later([this, &other = world_.node(id_of(to)), own] {
-                const auto as_seen = [&](Profile profile) {
-                    if (!is_of_previous_release && !other.is_of_previous_release) return profile;
-                    profile.takes_hints = false;
-                    profile.awaited = NodeId::None;
-                    return profile;
-                };
                 Greeted outcome{.has_replied = other.core.has_ended() || other.is_displaced};
                 if (!other.is_stopped && !other.is_displaced && world_.now >= other.frozen_until)
-                    outcome = other.core.on_greeting(address, as_seen(own));
-                if (outcome.profile) outcome.profile = as_seen(*outcome.profile);
+                    outcome = other.core.on_greeting(address, own);
                 if (world_.chance(world_.loss_percent)) outcome = {}; // the reply is lost
                 other.later([] {});
                 other.post(*this,
@@ -164,10 +157,6 @@ public:
         }
 
     private:
-        void expect_no_new_message(const Node& to, const Segment& segment) {
-            for (const std::string& bytes : taps_[to.index_].receive(segment, world_.now))
-                EXPECT_LT(decode_message(bytes, world_.count).value().index(), Message{Hints{}}.index());
-        }
         void post(Node& to, std::function<void()> input) {
             if (held_.contains(to.index_)) return held_[to.index_].push_back(std::move(input));
             Instant& arrival = control_arrivals_[to.index_];
@@ -217,7 +206,6 @@ public:
         const std::size_t index_;
         std::map<NodeId, Instant> arrivals_;
         std::map<std::size_t, Instant> control_arrivals_;
-        std::map<std::size_t, Channel> taps_; ///< read what this node sends
         std::uint64_t told_ = 0;
         std::map<std::size_t, std::vector<std::function<void()>>> held_;
         std::deque<std::function<void()>> postponed_;
@@ -232,8 +220,6 @@ public:
         Instant frozen_until{};
         std::map<Incident, std::size_t> incidents;
         unsigned lateness = 1;
-        /// It and the others see each other as nodes of 0.5.0, which tell their routes to everybody.
-        const bool is_of_previous_release = world_.chance(world_.previous_release_percent);
         bool misses_gossip = false;
         bool is_leaving = false;
         bool is_stopped = false;
@@ -299,13 +285,12 @@ public:
     const std::uint32_t count;
     ShardPlacement placement = ShardPlacement::Spread;
     HostKind kind = HostKind::Shards;
-    std::size_t previous_release_percent = 0; ///< of the nodes that join
-    std::size_t drop_percent = 0;             ///< of routed messages, as when sessions end
-    std::size_t loss_percent = 0;             ///< of segments; as many are duplicated
-    std::size_t failure_percent = 0;          ///< of begins
-    std::size_t large_percent = 0;            ///< of states
-    std::size_t slow_percent = 0;             ///< of delays
-    bool reorders = false;                    ///< segments
+    std::size_t drop_percent = 0;    ///< of routed messages, as when sessions end
+    std::size_t loss_percent = 0;    ///< of segments; as many are duplicated
+    std::size_t failure_percent = 0; ///< of begins
+    std::size_t large_percent = 0;   ///< of states
+    std::size_t slow_percent = 0;    ///< of delays
+    bool reorders = false;           ///< segments
     Instant now{};
     std::vector<std::unique_ptr<Node>> nodes;
     std::vector<History> shards;

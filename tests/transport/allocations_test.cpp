@@ -142,7 +142,7 @@ bool is_enough(std::uint64_t calls, const Act& act) {
 std::vector<std::string> read_all(transport::Outbox& outbox) {
     transport::MemoryBudget budget{1 << 20};
     transport::TellReader texts{budget};
-    texts.begin({Address::remote("akka.tcp", "test", "host", 1), Uid{1}}, true, false);
+    texts.begin({Address::remote("akka.tcp", "test", "host", 1), Uid{1}}, true);
     texts.take_compact_tells(budget);
     transport::FrameReader frames{1 << 20};
     std::vector<std::string> recipients;

@@ -77,7 +77,7 @@ struct Gathered {
 class Peer {
 public:
     Peer() {
-        tells.begin(sender, true, true);
+        tells.begin(sender, true);
         tells.take_compact_tells(budget);
     }
     void read(const Slice& bytes) {
@@ -193,27 +193,6 @@ TEST_F(QuestionsOutbox, SendsTheNumberOfAQuestionBesideAPathThatIsKnown) {
     const std::vector<Told> next{conversation(7).front()};
     put(outbox, next);
     EXPECT_LE(outbox.bytes(), 4 + wire::compact_head_bytes + 8 + next.front().payload.size());
-}
-
-TEST_F(QuestionsOutbox, ReadsNoNumberThatIsNotThereOrWasNotAgreedUpon) {
-    connect(true);
-    TellReader& texts = peer->tells;
-    texts.define({.number = 1, .text = "/temp/ask/"}, true);
-    texts.define({.number = 2, .text = "m"}, true);
-    const auto takes = [&](std::uint32_t target, std::size_t payload_bytes) {
-        const std::vector<std::byte> payload(payload_bytes);
-        const wire::InternedTellView tell{target, 2, std::nullopt, payload};
-        std::vector<std::byte> frame(wire::tell_frame_bytes(tell));
-        wire::write_tell(frame.data(), tell, frame.size());
-        ReceivedTell shown;
-        return texts.read(std::span{frame}.subspan(wire::frame_header_bytes), shown);
-    };
-    EXPECT_TRUE(takes(wire::interned_texts_max + 1, 8));
-    EXPECT_FALSE(takes(wire::interned_texts_max + 1, 7));
-    EXPECT_FALSE(takes(wire::interned_texts_max + 5, 8)) << "never defined";
-    EXPECT_FALSE(takes(2 * wire::interned_texts_max + 1, 16));
-    texts.begin(peer->sender, true, false);
-    EXPECT_FALSE(takes(wire::interned_texts_max + 1, 8));
 }
 
 TEST_F(InterningOutbox, WritesPlainTellsToAPeerThatTakesNoOthers) {

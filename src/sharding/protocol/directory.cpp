@@ -32,10 +32,8 @@ void ShardDirectory::on(const Hints& hints, Outages& outages, Instant now) {
         else
             requests[hint.host].shards.push_back(hint.shard);
     }
-    // A host of 0.5.0 sends its Whereabouts to everybody.
     for (auto& [host, request] : requests)
-        if (const Roster::Entry* const entry = roster_.participant(host); entry && entry->takes_hints())
-            roster_.send(host, std::move(request));
+        if (roster_.participant(host)) roster_.send(host, std::move(request));
     outages.on_lost(std::move(news.lost), now);
     outages.on_routes(news.running, now);
 }

@@ -64,7 +64,7 @@ void Host::tend(Instant now) {
         prune_at_ = now + prune_interval;
         tenures_.prune();
     }
-    tenures_.set_advisor(standings_.advisor(), now);
+    tenures_.set_advisor(standings_.advisor());
     for (bool has_work = true; has_work; has_work = !undecided_.empty()) {
         for (const Shard shard : arrivals_.take_arrived()) undecided_.insert(shard);
         while (const auto shard = holdings_.take_changed()) {

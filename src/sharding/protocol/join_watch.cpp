@@ -36,7 +36,7 @@ void JoinWatch::tend(Instant now) {
     if (!needs_shards_ && !port_.has_waiting_messages()) return;
 
     const Roster::Entry* const coordinator = roster_.participant(roster_.oldest_host());
-    if (coordinator == nullptr || !coordinator->takes_hints()) return;
+    if (coordinator == nullptr) return;
     if (std::exchange(demanded_from_, coordinator->id) != coordinator->id)
         roster_.send(coordinator->id, Demand{});
 }
@@ -47,10 +47,7 @@ bool JoinWatch::may_delay_creation() const {
     if (coordinator == nullptr || settings_.placement == ShardPlacement::Sticky) return false;
     // A plain shard works without messages. A shard of entities is empty until its first one.
     const HostKind kind = coordinator->profile->traits.kind;
-    if (kind != HostKind::Entities && kind != HostKind::Actors) return false;
-    // A node of 0.5.0 sends no Demand.
-    return std::ranges::all_of(
-        roster_.by_age(), [](const Roster::Entry* entry) { return !entry->profile || entry->takes_hints(); });
+    return kind == HostKind::Entities || kind == HostKind::Actors;
 }
 
 Instant JoinWatch::creation_at(Instant now) {

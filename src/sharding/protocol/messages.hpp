@@ -31,8 +31,7 @@ struct Profile {
     bool is_early = false;    ///< it has not been Up yet, or is not prepared, so it only sends
     bool is_ready = false;
     HostTraits traits{};
-    /// It takes the messages from Hints on, and needs no Standing from a node that is not ready.
-    /// False for a node of 0.5.0.
+    /// Always sent as true, because 0.7.0 sends Hints only to such a node. This release ignores it.
     bool takes_hints = false;
     /// In a greeting: the incarnation without whose reply the sender does not become ready, if any.
     NodeId awaited{};
@@ -141,7 +140,7 @@ struct SurveyRefusal {
     std::uint64_t reserved = 0;
 };
 
-// Routes from third parties. Only for a participant with Profile::takes_hints.
+// Routes from third parties.
 /// A route without the recipient's mark. The shard has begun in that tenure.
 struct Hint {
     Shard shard = 0;

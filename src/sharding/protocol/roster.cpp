@@ -401,10 +401,10 @@ void Roster::send(NodeId to, const Message& message) {
         put(found->second, encode(message));
 }
 
-void Roster::send_to_all(const Message& message, const std::function<bool(const Entry&)>& filter) {
+void Roster::send_to_all(const Message& message) {
     const std::string encoded = encode(message);
     for (auto& [id, entry] : entries_)
-        if (id != self() && entry.profile && filter(entry)) put(entry, encoded);
+        if (id != self() && entry.profile) put(entry, encoded);
 }
 
 void Roster::put(Entry& entry, std::string_view encoded) {

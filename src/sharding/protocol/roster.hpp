@@ -35,7 +35,6 @@ public:
         /// Whether it is a participant that has been Up.
         bool takes_part() const noexcept { return profile && !profile->is_early; }
         bool is_host() const noexcept { return takes_part() && profile->is_host; }
-        bool takes_hints() const noexcept { return profile && profile->takes_hints; }
 
         NodeId id;
         Member member;
@@ -97,7 +96,7 @@ public:
     /// Nothing happens if `to` is gone.
     void send(NodeId to, const Message& message);
     /// To the other participants that `filter` selects. The message is encoded once.
-    void send_to_all(const Message& message, const std::function<bool(const Entry&)>& filter);
+    void send_to_all(const Message& message);
     bool has_room(NodeId to) const;
     /// Finds out whether the participant still runs the group, even if its goodbye was lost.
     void ping(NodeId to);

@@ -9,12 +9,9 @@ RouteRelay::RouteRelay(const GroupSettings& settings, Roster& roster, const Stan
     : roster_(roster), standings_(standings), port_(port), running_(settings.is_host ? settings.count : 0) {}
 
 void RouteRelay::on(NodeId from, const Whereabouts& whereabouts) {
-    const Roster::Entry* const sender = roster_.participant(from);
-    if (running_.empty() || !sender) return;
+    if (running_.empty() || !roster_.participant(from)) return;
     // A host greets a newcomer with routes that the others have, and then sends its standing.
-    // A host of 0.5.0 tells all participants itself.
-    const Standing* const standing = standings_.of(from);
-    const bool is_news = standing != nullptr && sender->takes_hints();
+    const bool is_news = standings_.of(from) != nullptr;
     for (const Route& route : whereabouts.routes) {
         // A former owner names the heir before the shard has begun there.
         if (route.host != from || route.tenure <= running_[route.shard].tenure) continue;
@@ -43,8 +40,7 @@ void RouteRelay::on(NodeId from, const Locate& locate) {
 }
 
 void RouteRelay::on_admitted(NodeId node) {
-    const Roster::Entry* const newcomer = roster_.participant(node);
-    if (!newcomer || !newcomer->takes_hints() || standings_.advisor() != roster_.self()) return;
+    if (!roster_.participant(node) || standings_.advisor() != roster_.self()) return;
     std::vector<Hint> hints;
     for (const Hint& hint : running_)
         if (hint.host != roster_.self() && roster_.participant(hint.host)) hints.push_back(hint);
@@ -61,7 +57,7 @@ void RouteRelay::tend(Instant now) {
     for (const Shard shard : std::exchange(unrelayed_, {})) hints.push_back(running_[shard]);
     for (Hints& message : split(hints)) {
         message.is_for_all = true;
-        roster_.send_to_all(std::move(message), &Roster::Entry::takes_hints);
+        roster_.send_to_all(std::move(message));
     }
 }
 

@@ -40,14 +40,13 @@ void RouteSearch::tend(Instant now) {
 
 NodeId RouteSearch::next_host() {
     const Roster::Entry* const advisor = roster_.participant(standings_.advisor());
-    const bool can_ask_advisor = advisor && advisor->takes_hints() && advisor->id != roster_.self();
+    const bool can_ask_advisor = advisor && advisor->id != roster_.self();
     if (!has_messages_ || (can_ask_advisor && attempts_ == 0))
         return can_ask_advisor ? advisor->id : NodeId::None;
 
     std::vector<NodeId> hosts;
     for (const auto& [id, entry] : roster_.entries())
-        if (entry.is_host() && entry.takes_hints() && id != roster_.self() &&
-            !standings_.accused().contains(id))
+        if (entry.is_host() && id != roster_.self() && !standings_.accused().contains(id))
             hosts.push_back(id);
     if (hosts.empty()) return NodeId::None;
     // Each node starts behind its own place, so that they do not all ask the same host.

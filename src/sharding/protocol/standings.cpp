@@ -31,7 +31,7 @@ void Standings::on(NodeId from, Standing standing) {
 /// Between nodes that start together the first standings would say nothing, so they are not sent.
 void Standings::on_admitted(NodeId node) {
     const Roster::Entry* const entry = roster_.participant(node);
-    const bool omits_default = entry != nullptr && entry->takes_hints() && node != roster_.self();
+    const bool omits_default = entry != nullptr && node != roster_.self();
     if (omits_default && !entry->profile->is_ready && of(node) == nullptr) on(node, Standing{});
     if (!omits_default || own_.is_ready || own_.is_leaving) roster_.send(node, own_);
 }
@@ -69,7 +69,7 @@ void Standings::publish() {
         std::iota(own_.shunned.begin(), own_.shunned.end(), Shard{0});
     }
     on(roster_.self(), own_);
-    roster_.send_to_all(own_, [](const Roster::Entry&) { return true; });
+    roster_.send_to_all(own_);
 }
 
 std::uint64_t Standings::hail(NodeId node) {

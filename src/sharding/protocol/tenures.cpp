@@ -98,14 +98,9 @@ void Tenures::announce(Shard shard, Instant now) {
     batch_timer_.start(roster_.entries().size(), port_.patience(), now);
 }
 
-void Tenures::set_advisor(NodeId advisor, Instant now) {
+void Tenures::set_advisor(NodeId advisor) {
     if (std::exchange(advisor_, advisor) == advisor || advisor == roster_.self()) return;
     tell_running(advisor);
-    const Roster::Entry* const entry = roster_.participant(advisor);
-    if (!entry || entry->takes_hints() || !std::exchange(has_relied_on_relay_, false)) return;
-    for (const auto& [shard, tenure] : tenures_)
-        if (is_here(tenure) && tenure.is_announced) batch_.insert(shard);
-    batch_timer_.start(roster_.entries().size(), port_.patience(), now);
 }
 
 void Tenures::tell_running(NodeId node) {
@@ -141,15 +136,11 @@ bool Tenures::has_departures() const {
 }
 
 void Tenures::send_batch() {
-    const Roster::Entry* const advisor = roster_.participant(advisor_);
-    const bool is_relayed = advisor != nullptr && advisor->takes_hints();
-    has_relied_on_relay_ = has_relied_on_relay_ || is_relayed;
-    for (const auto& [id, entry] : roster_.entries()) {
-        if (is_relayed && entry.takes_hints()) continue;
-        // One that has moved on is told as well, since its heir may be out of a sender's reach.
-        for (const Shard shard : batch_) tell(id, shard);
-    }
-    batch_.clear();
+    const std::set<Shard> shards = std::exchange(batch_, {});
+    if (roster_.participant(advisor_)) return;
+    // A shard that has moved on is included, since its heir may be out of a sender's reach.
+    for (const auto& [id, entry] : roster_.entries())
+        for (const Shard shard : shards) tell(id, shard);
 }
 
 void Tenures::tend(Instant now) {

@@ -33,12 +33,10 @@ public:
     /// Ends all tenures without an heir, and tells everybody.
     void end_all();
 
-    /// Tells this node and the advisor at once. Those to whom the advisor cannot relay it are told in a
-    /// batch.
+    /// Tells this node and the advisor at once. Without an advisor, all participants are told in a batch.
     void announce(Shard shard, Instant now);
     /// A new advisor is told of all shards here, because the previous one may not have relayed them.
-    /// If the new one relays nothing, all participants are told.
-    void set_advisor(NodeId advisor, Instant now);
+    void set_advisor(NodeId advisor);
     void on(NodeId from, const MarkRequest& request);
     void on_admitted(NodeId node);
     /// The sender has used a tenure that is not here.
@@ -71,7 +69,6 @@ private:
     std::set<Shard> batch_;
     BatchTimer batch_timer_;
     NodeId advisor_{};
-    bool has_relied_on_relay_ = false;    ///< a batch has left out participants, since all were last told
     std::map<NodeId, unsigned> absences_; ///< calls of prune() in a row
 };
 

@@ -64,7 +64,7 @@ void TellDecoder::begin(TellOrigin origin) {
     origin_ = std::move(origin);
     const wire::Agreement& agreement = origin_.agreement;
     reader_.begin(origin_.peer, agreement.meets(all_needs),
-                  agreement.meets({.features = wire::feature_questions}),
+
                   agreement.meets({.features = wire::feature_traces}));
 }
 
@@ -118,18 +118,19 @@ TellDecoder::Outcome TellDecoder::undelivered(const wire::TellAll& tell, LinkAct
 /// The reader refused it, so it is malformed or names a foreign sender.
 TellDecoder::Outcome TellDecoder::undelivered(const wire::InternedTell& tell, LinkActions& out) {
     std::optional<std::uint32_t> undefined;
-    const auto look = [&](std::uint32_t number, const DefinedText* text) {
+    const auto look = [&](std::uint32_t number) {
+        const DefinedText* const text = reader_.texts().find(number);
         if (!text) undefined = number;
         return text;
     };
-    look(tell.target, reader_.path(tell.target));
-    look(tell.manifest, reader_.texts().find(tell.manifest));
-    const DefinedText* const sender = tell.sender ? look(*tell.sender, reader_.path(*tell.sender)) : nullptr;
+    look(tell.target);
+    look(tell.manifest);
+    const DefinedText* const sender = tell.sender ? look(*tell.sender) : nullptr;
     if (undefined)
         return malformed_tell(
             fmt::format("InternedTell uses interned text {} before its Define frame", *undefined), out);
     if (sender && !reader_.admits(sender->view())) return foreign("InternedTell", sender->view(), out);
-    return malformed_tell("InternedTell lacks the id of its ask", out);
+    return malformed_tell("InternedTell has an invalid layout", out);
 }
 
 /// The same for a CompactTell.

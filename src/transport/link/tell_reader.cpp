@@ -16,11 +16,10 @@ constexpr std::byte first_byte_of(wire::FrameKind kind) noexcept {
 
 } // namespace
 
-void TellReader::begin(const UniqueAddress& peer, bool takes_all, bool takes_questions, bool takes_traces) {
+void TellReader::begin(const UniqueAddress& peer, bool takes_all, bool takes_traces) {
     peer_ = peer;
     senders_ = SenderPaths{peer.address()};
     takes_all_ = takes_all;
-    takes_questions_ = takes_questions;
     takes_traces_ = takes_traces;
 }
 
@@ -168,35 +167,7 @@ bool TellReader::read_compact(std::span<const std::byte> body, ReceivedTell& out
 bool TellReader::read_interned(std::span<const std::byte> body, ReceivedTell& out) {
     wire::InternedTellView view;
     if (!wire::parse_tell(body, view)) return false;
-    const std::span<const std::byte> payload = body.last(view.payload.size());
-    if (std::max(view.target, view.sender.value_or(0)) >= wire::interned_texts_max) [[unlikely]]
-        return takes_questions_ && read_question(view, payload, out);
-    return show(view, payload, out);
-}
-
-/// A number from interned_texts_max on is that of a text with a question's number behind it.
-bool TellReader::read_question(wire::InternedTellView view, std::span<const std::byte> payload,
-                               ReceivedTell& out) {
-    constexpr std::uint32_t first = wire::interned_texts_max;
-    constexpr std::size_t number_bytes = sizeof(std::uint64_t);
-    const bool is_answer = view.target >= first;
-    const bool is_question = view.sender && *view.sender >= first;
-    const std::size_t before = number_bytes * (std::size_t{is_answer} + std::size_t{is_question});
-    if (payload.size() < before) return false;
-    if (is_answer) view.target -= first;
-    if (is_question) *view.sender -= first;
-    if (!show(view, payload.subspan(before), out)) return false;
-    // A text with a number behind it comes once, so nothing is remembered of it.
-    if (is_answer) {
-        out.target_path = numbered(out.target_path, wire::get_question(payload.data()));
-        out.target_tag = nullptr;
-    }
-    if (is_question) {
-        out.sender_path =
-            numbered(*out.sender_path, wire::get_question(payload.data() + before - number_bytes));
-        out.sender_tag = nullptr;
-    }
-    return true;
+    return show(view, body.last(view.payload.size()), out);
 }
 
 std::string_view TellReader::numbered(std::string_view front, std::uint64_t number) {

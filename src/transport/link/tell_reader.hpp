@@ -21,9 +21,8 @@ class TellReader {
 public:
     explicit TellReader(MemoryBudget& texts) noexcept : texts_(texts) {}
 
-    /// `takes_all`: TellAll was agreed upon; `takes_questions`: numbered texts were; `takes_traces`:
-    /// TracedTell.
-    void begin(const UniqueAddress& peer, bool takes_all, bool takes_questions, bool takes_traces = false);
+    /// `takes_all`: TellAll was agreed upon; `takes_traces`: TracedTell was.
+    void begin(const UniqueAddress& peer, bool takes_all, bool takes_traces = false);
     /// Accepts CompactTell and wide numbers from now on: see DefinedTexts::widen().
     void take_compact_tells(MemoryBudget& credits) noexcept {
         takes_compact_ = true;
@@ -58,12 +57,6 @@ public:
     }
     DefinedTexts& texts() noexcept { return texts_; }
     const DefinedTexts& texts() const noexcept { return texts_; }
-    /// The text of a target's or sender's number, of a question's path what stands before the question. Null
-    /// when it was never defined.
-    const DefinedText* path(std::uint32_t number) const noexcept {
-        const bool has_question = takes_questions_ && number >= wire::interned_texts_max;
-        return texts_.find(has_question ? number - wire::interned_texts_max : number);
-    }
 
 private:
     void prefetch(const std::byte* from, const std::byte* end, std::size_t count) const noexcept;
@@ -73,7 +66,6 @@ private:
                  muster::detail::AskNumber& ask);
     bool may_send(DefinedText& sender) const;
     bool read_interned(std::span<const std::byte> body, ReceivedTell& out);
-    bool read_question(wire::InternedTellView view, std::span<const std::byte> payload, ReceivedTell& out);
     std::string_view numbered(std::string_view front, std::uint64_t number);
     bool read_to_all(std::span<const std::byte> body, ReceivedTell& out);
     bool show(const wire::InternedTellView& view, std::span<const std::byte> payload, ReceivedTell& out);
@@ -83,7 +75,6 @@ private:
     DefinedTexts texts_;
     wire::TellAllView to_all_; ///< whose recipients are being shown
     bool takes_all_ = false;
-    bool takes_questions_ = false;
     bool takes_traces_ = false;
     bool takes_compact_ = false;
     const std::byte* prefetched_ = nullptr; ///< where the next run is expected to begin; only compared

@@ -57,24 +57,6 @@ TEST_F(InternedTells, KeepWhatTheSinkNotesForEachRoleOfAText) {
     EXPECT_EQ(*got.manifest_tag, 0U);
 }
 
-TEST_F(InternedTells, ThatAskKeepTheNotesOfWhomTheyAsk) {
-    define(3, peer.address().to_string() + "/temp/ask/");
-    const auto question = [](std::uint8_t number) {
-        wire::InternedTell asked = tell(target, manifest, 3 + wire::interned_texts_max);
-        const std::array<char, 9> payload{static_cast<char>(number), 0, 0, 0, 0, 0, 0, 0, '?'};
-        asked.payload = Slice::copy_of({payload.data(), payload.size()});
-        return asked;
-    };
-    ReceivedTell got;
-    ASSERT_TRUE(shows(question(5), &got));
-    *got.target_tag = 7;
-    ASSERT_TRUE(shows(question(6), &got));
-    EXPECT_EQ(*got.target_tag, 7U);
-    EXPECT_EQ(got.sender_path, peer.address().to_string() + "/temp/ask/6");
-    EXPECT_EQ(got.sender_tag, nullptr) << "a path that comes once";
-    EXPECT_EQ(Slice{got.payload}.text(), "?");
-}
-
 TEST_F(InternedTells, OfATextThatTravelsInTheTellHaveNoNotes) {
     ReceivedTell got;
     ASSERT_TRUE(shows(tell(), &got));
@@ -126,30 +108,11 @@ TEST_F(InternedTells, AndPlainOnesNameTheirNodeOrNobodyAsSender) {
     EXPECT_FALSE(fault) << "the link stays";
 }
 
-/// As who passes a question on with its sender does, or an answer with that of another node.
-TEST_F(InternedTells, OfQuestionsNameTheirNodeOrNobodyAsSenderToo) {
-    const std::uint32_t question = wire::interned_texts_max;
-    define(3, stranger.address().to_string() + "/temp/ask/");
-    define(4, stranger.address().to_string() + "/user/b");
-    define(5, self.address().to_string() + "/temp/ask/");
-    for (wire::InternedTell passed_on :
-         {tell(target, manifest, 3 + question), tell(5 + question, manifest, 4),
-          tell(5 + question, manifest, 3 + question)}) {
-        passed_on.payload = Slice::copy_of(std::string(16, '\1') + "payload");
-        EXPECT_FALSE(shows(passed_on));
-        const auto made = decode(passed_on);
-        EXPECT_TRUE(made.counted(Counted::tells_foreign_sender));
-        EXPECT_TRUE(made.logged("transport.frame.foreign"));
-        EXPECT_FALSE(fault) << "the link stays";
-    }
-}
-
-TEST_F(InternedTells, OfAQuestionWithoutItsNumberEndTheLink) {
+TEST_F(InternedTells, WithTheNumberOfAnAskEndTheLink) {
     define(3, peer.address().to_string() + "/temp/ask/");
     const wire::InternedTell asked = tell(target, manifest, 3 + wire::interned_texts_max);
-    ASSERT_LT(asked.payload.size(), sizeof(std::uint64_t));
     EXPECT_FALSE(shows(asked));
-    expect_refused(asked, "lacks the id of its ask");
+    expect_refused(asked, "InternedTell uses interned text 4099");
 }
 
 TEST_F(InternedTells, ToAllShowEachRecipientInTurn) {

@@ -238,7 +238,7 @@ struct Wake {
 };
 /// Sent only if the senders are to pause.
 struct WakeReply {
-    std::map<std::string, std::int64_t> pause_ms_by_sender{}; ///< only from 0.5.0
+    std::map<std::string, std::int64_t> pause_ms_by_sender{}; ///< unused; it keeps its place in the format
     std::int64_t pause_ms = 0;
 
     template <class Archive>

@@ -100,11 +100,8 @@ void SendWakes::wake(Outboxes::iterator outbox) {
 }
 
 void SendWakes::on_confirmed(Outboxes::iterator outbox, SendLoad covered, std::string_view reply) {
-    std::int64_t pause_ms = 0;
-    if (const auto pauses = reply.empty() ? WakeReply{} : decode_record<WakeReply>(reply)) {
-        pause_ms = pauses->pause_ms;
-        for (const auto& [sender, ms] : pauses->pause_ms_by_sender) pause_ms = std::max(pause_ms, ms);
-    }
+    const auto pause = reply.empty() ? WakeReply{} : decode_record<WakeReply>(reply);
+    const std::int64_t pause_ms = pause ? pause->pause_ms : 0;
     slow_down(outbox->first, std::min(std::chrono::milliseconds{pause_ms}, sender_back_off.longest));
     outbox->second.failures = 0;
     outbox->second.unconfirmed -= covered;
