@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "postgres_arrays.hpp"
 
+#include "base/byte_order.hpp"
+
 namespace muster::store {
 namespace {
 
@@ -32,9 +34,13 @@ public:
         rest_.remove_prefix(taken.size());
         return taken;
     }
-    std::uint64_t number(std::size_t size) { return read_big_endian(bytes(size)); }
+    template <class Integer>
+    Integer number() {
+        const std::string_view taken = bytes(sizeof(Integer));
+        return is_short_ ? 0 : read_big_endian<Integer>(taken);
+    }
     std::optional<std::string_view> element() {
-        const std::uint64_t length = number(4);
+        const std::uint64_t length = number<std::uint32_t>();
         if (length == null_length) return std::nullopt;
         return bytes(length);
     }
@@ -50,20 +56,25 @@ private:
 
 BinaryArray::BinaryArray(unsigned element_oid) : element_oid_(element_oid) {
     // Dimensions, whether an element may be null, their type, their count, and the first index.
-    for (const unsigned field : {1U, 1U, element_oid, 0U, 1U}) append_big_endian(bytes_, field, 4);
+    for (const unsigned field : {1U, 1U, element_oid, 0U, 1U})
+        append_big_endian<std::uint32_t>(bytes_, field);
 }
 
 void BinaryArray::add(std::optional<std::string_view> element) {
-    append_big_endian(bytes_, element ? element->size() : null_length, 4);
+    append_big_endian<std::uint32_t>(bytes_,
+                                     static_cast<std::uint32_t>(element ? element->size() : null_length));
     if (element) bytes_ += *element;
     ++count_;
 }
 
 void BinaryArray::add_numbers(std::initializer_list<std::int64_t> numbers) {
-    const std::size_t size = element_oid_ == bigint_oid ? 8 : 4;
+    const bool is_bigint = element_oid_ == bigint_oid;
     for (const std::int64_t number : numbers) {
-        append_big_endian(bytes_, size, 4);
-        append_big_endian(bytes_, static_cast<std::uint64_t>(number), size);
+        append_big_endian<std::uint32_t>(bytes_, is_bigint ? 8 : 4);
+        if (is_bigint)
+            append_big_endian<std::int64_t>(bytes_, number);
+        else
+            append_big_endian<std::int32_t>(bytes_, static_cast<std::int32_t>(number));
         ++count_;
     }
 }
@@ -78,7 +89,7 @@ unsigned BinaryArray::oid() const noexcept {
 
 std::string_view BinaryArray::finish() {
     std::string count;
-    append_big_endian(count, count_, 4);
+    append_big_endian<std::uint32_t>(count, static_cast<std::uint32_t>(count_));
     return bytes_.replace(count_offset, count.size(), count);
 }
 
@@ -134,17 +145,17 @@ BatchArrays encode_batch(std::span<const Request* const> batch, Dialect dialect)
 
 std::optional<std::vector<Row>> decode_rows(std::string_view array) {
     ArrayReader reader{array};
-    const std::uint64_t dimensions = reader.number(4);
+    const std::uint64_t dimensions = reader.number<std::uint32_t>();
     reader.bytes(8);
-    const std::uint64_t count = dimensions == 0 ? 0 : reader.number(8) >> 32;
+    const std::uint64_t count = dimensions == 0 ? 0 : reader.number<std::uint64_t>() >> 32;
     std::vector<Row> rows;
     while (!reader.rest().empty()) {
         ArrayReader head{reader.element().value_or("")};
         // The index of a fenced call is negated, as -1 - index.
-        const auto call = static_cast<std::int64_t>(head.number(8));
+        const auto call = head.number<std::int64_t>();
         Row& row = rows.emplace_back(Row{static_cast<std::size_t>(call < 0 ? ~call : call), call < 0});
-        row.number = static_cast<std::int64_t>(head.number(8));
-        row.time = static_cast<std::int64_t>(head.number(8));
+        row.number = head.number<std::int64_t>();
+        row.time = head.number<std::int64_t>();
         row.name = head.rest();
         if (const auto value = reader.element()) row.value.emplace(*value);
         if (head.is_short()) return std::nullopt;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Batches on PostgreSQL: one call of the stored procedure each.
+#include "base/byte_order.hpp"
 #include "database.hpp"
 #include "entity_store/location.hpp"
 #include "postgres_connection.hpp"
@@ -153,7 +154,7 @@ private:
 
     BatchResult run_read(const Request& request, const std::stop_token& stop) {
         std::string count;
-        append_big_endian(count, request.number, 8);
+        append_big_endian<std::uint64_t>(count, request.number);
         const StoreScope& scope = *request.claim.scope;
         const std::array<PostgresConnection::Parameter, 6> parameters{{{bytea_oid, scope.cluster},
                                                                        {bytea_oid, scope.data_center},
@@ -191,7 +192,8 @@ private:
 
     BatchResult result_of(const QueryResult& reply, std::size_t calls_sent) {
         if (reply.has_failed()) return statement_failure(reply);
-        const std::size_t calls = read_big_endian(reply.column(0).value_or(""));
+        const std::string_view count = reply.column(0).value_or("");
+        const std::size_t calls = count.size() == 4 ? read_big_endian<std::uint32_t>(count) : 0;
         if (const auto problem = reply.column(2);
             problem && problem->size() >= sqlstate_size && calls < calls_sent)
             return call_failure(problem->substr(0, sqlstate_size),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "rows.hpp"
 
-#include <array>
+#include "base/byte_order.hpp"
 
 namespace muster::store {
 namespace {
@@ -88,24 +88,12 @@ std::size_t rows_min(Kind kind) {
 
 } // namespace
 
-void append_big_endian(std::string& bytes, std::uint64_t number, std::size_t size) {
-    std::array<char, 8> all{};
-    for (std::size_t at = 0; at < all.size(); ++at) all[at] = static_cast<char>(number >> (56 - 8 * at));
-    bytes.append(all.data() + all.size() - size, size);
-}
-
-std::uint64_t read_big_endian(std::string_view bytes) {
-    std::uint64_t number = 0;
-    for (const char byte : bytes) number = number << 8 | static_cast<unsigned char>(byte);
-    return number;
-}
-
 std::string fence_bytes(const KeyFence& fence) {
     std::string bytes;
     bytes.reserve(32);
     for (const std::uint64_t part :
          {fence.generation, fence.token.epoch, fence.token.counter, fence.activation})
-        append_big_endian(bytes, part, 8);
+        append_big_endian<std::uint64_t>(bytes, part);
     return bytes;
 }
 

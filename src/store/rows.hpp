@@ -39,9 +39,6 @@ struct Row {
     std::optional<std::string> value{};
 };
 
-void append_big_endian(std::string& bytes, std::uint64_t number, std::size_t size);
-std::uint64_t read_big_endian(std::string_view bytes);
-
 /// A fence as it is stored: four big-endian numbers of 8 bytes, which compare as the fence does.
 std::string fence_bytes(const KeyFence& fence);
 

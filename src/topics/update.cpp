@@ -1,30 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "update.hpp"
 
+#include "base/byte_order.hpp"
+
 namespace muster::topics {
 namespace {
 
 constexpr std::size_t instance_bytes = 8;
 
-void put_instance(std::string& out, Instance instance) {
-    for (std::size_t i = 0; i < instance_bytes; ++i)
-        out += static_cast<char>(static_cast<std::uint64_t>(instance) >> (8 * i));
-}
-
-Instance take_instance(std::string_view& bytes) {
-    std::uint64_t value = 0;
-    for (std::size_t i = 0; i < instance_bytes; ++i)
-        value |= std::uint64_t{static_cast<unsigned char>(bytes[i])} << (8 * i);
-    bytes.remove_prefix(instance_bytes);
-    return Instance{value};
-}
-
 } // namespace
 
 std::string encode(const Update& update) {
     std::string out;
-    put_instance(out, update.from);
-    put_instance(out, update.to);
+    for (const Instance instance : {update.from, update.to})
+        append_little_endian<std::uint64_t>(out, static_cast<std::uint64_t>(instance));
     for (const Change& change : update.changes) {
         out += static_cast<char>(change.is_subscribed);
         out += static_cast<char>(change.topic.size());
@@ -36,8 +25,9 @@ std::string encode(const Update& update) {
 std::optional<Update> decode_update(std::string_view bytes) {
     if (bytes.size() < 2 * instance_bytes) return std::nullopt;
     Update update;
-    update.from = take_instance(bytes);
-    update.to = take_instance(bytes);
+    update.from = Instance{read_little_endian<std::uint64_t>(bytes)};
+    update.to = Instance{read_little_endian<std::uint64_t>(bytes, instance_bytes)};
+    bytes.remove_prefix(2 * instance_bytes);
     if (update.from == Instance::None) return std::nullopt;
     while (!bytes.empty()) {
         if (bytes.size() < 2 || update.changes.size() == changes_per_update_max) return std::nullopt;

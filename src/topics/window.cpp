@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "window.hpp"
 
+#include "base/byte_order.hpp"
 #include "base/shares.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
@@ -18,18 +19,6 @@ constexpr std::size_t held_windows_max = 4;
 /// memory as the mailbox's own limits do: per mailbox.
 constexpr std::size_t mailbox_shares_per_window = 16;
 constexpr std::size_t reserves_per_window = 4;
-
-void put_receipt_number(std::string& out, std::uint32_t number, std::size_t bytes) {
-    for (std::size_t i = 0; i < bytes; ++i) out += static_cast<char>(number >> (8 * i));
-}
-
-std::uint32_t take_receipt_number(std::string_view& in, std::size_t bytes) {
-    std::uint32_t number = 0;
-    for (std::size_t i = 0; i < bytes; ++i)
-        number |= std::uint32_t{static_cast<unsigned char>(in[i])} << (8 * i);
-    in.remove_prefix(bytes);
-    return number;
-}
 
 } // namespace
 
@@ -54,8 +43,8 @@ HeldTopics HeldTopics::short_form() const {
 std::string HeldTopics::encode() const {
     std::string out(1, mailboxes.empty() ? static_cast<char>(holds_all) : long_receipt_kind);
     for (std::size_t i = 0; i < held.size(); ++i) {
-        put_receipt_number(out, static_cast<std::uint32_t>(held[i]), topic_key_bytes);
-        if (!mailboxes.empty()) put_receipt_number(out, mailboxes[i], mailbox_number_bytes);
+        append_little_endian<std::uint32_t>(out, static_cast<std::uint32_t>(held[i]));
+        if (!mailboxes.empty()) append_little_endian<std::uint16_t>(out, mailboxes[i]);
     }
     return out;
 }
@@ -71,12 +60,12 @@ std::optional<HeldTopics> HeldTopics::decode(std::string_view bytes) {
     if (bytes.size() % entry_bytes != 0 || count > (is_long ? listed_max : held_max) ||
         (is_long && count == 0))
         return std::nullopt;
-    while (!bytes.empty()) {
-        receipt.held.push_back(TopicKey{take_receipt_number(bytes, topic_key_bytes)});
+    for (; !bytes.empty(); bytes.remove_prefix(entry_bytes)) {
+        receipt.held.push_back(TopicKey{read_little_endian<std::uint32_t>(bytes)});
         if (!is_long) continue;
-        const std::uint32_t mailbox = take_receipt_number(bytes, mailbox_number_bytes);
+        const auto mailbox = read_little_endian<std::uint16_t>(bytes, topic_key_bytes);
         if (mailbox >= count) return std::nullopt;
-        receipt.mailboxes.push_back(static_cast<std::uint16_t>(mailbox));
+        receipt.mailboxes.push_back(mailbox);
     }
     if (!std::ranges::is_sorted(receipt.held)) return std::nullopt;
     return receipt;

@@ -112,7 +112,7 @@ inline char* put_ask_digits(char* out, std::uint64_t number) noexcept {
     return out + 16 - leading;
 }
 
-/// The number as it stands before the payload of an interned question or answer: 8 bytes, the lowest first.
+/// The number of an ask in a CompactTell: 8 bytes, the lowest first.
 inline std::byte* put_question(std::byte* out, std::uint64_t number) noexcept {
     static_assert(std::endian::native == std::endian::little);
     std::memcpy(out, &number, sizeof number);

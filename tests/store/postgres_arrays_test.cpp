@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "store/postgres_arrays.hpp"
 
+#include "base/byte_order.hpp"
 #include "base/split_mix64.hpp"
 #include <gtest/gtest.h>
 
@@ -10,11 +11,10 @@ namespace {
 /// One row of call 3, which is fenced.
 std::string array_with_one_row() {
     std::string array;
-    for (const std::uint64_t field : {1, 1, 17, 2, 1, 24 + 4}) append_big_endian(array, field, 4);
-    for (const std::int64_t number : {-4, -1, 77})
-        append_big_endian(array, static_cast<std::uint64_t>(number), 8);
+    for (const std::uint32_t field : {1, 1, 17, 2, 1, 24 + 4}) append_big_endian<std::uint32_t>(array, field);
+    for (const std::int64_t number : {-4, -1, 77}) append_big_endian<std::int64_t>(array, number);
     array += "name";
-    append_big_endian(array, 5, 4);
+    append_big_endian<std::uint32_t>(array, 5);
     return array + "value";
 }
 

@@ -2,7 +2,7 @@
 #include "actor_watches.hpp"
 
 #include "base/ask_reserve.hpp"
-#include "wire/ask_path.hpp"
+#include "base/byte_order.hpp"
 #include <iterator>
 
 namespace muster {
@@ -18,8 +18,8 @@ static_assert(ActorLife::reason_bytes_max <= ActorAddress::path_bytes_max);
 } // namespace
 
 std::string WatchMessage::encode() const {
-    std::string bytes(watch_head_bytes, static_cast<char>(kind));
-    wire::put_question(std::as_writable_bytes(std::span{bytes}).data() + 1, id);
+    std::string bytes(1, static_cast<char>(kind));
+    append_little_endian<std::uint64_t>(bytes, id);
     return bytes + text;
 }
 
@@ -29,7 +29,7 @@ std::optional<WatchMessage> WatchMessage::decode(std::span<const std::byte> byte
     const auto kind = static_cast<Kind>(bytes.front());
     if (kind > Kind::Ended) return std::nullopt;
     const Slice text{bytes.subspan(watch_head_bytes)};
-    return WatchMessage{kind, wire::get_question(bytes.data() + 1), std::string{text.text()}};
+    return WatchMessage{kind, read_little_endian<std::uint64_t>(bytes, 1), std::string{text.text()}};
 }
 
 /// What a full queue drops is repeated later, except an Unwatch, which the peer's Ended prompts again.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "message.hpp"
 
+#include "base/byte_order.hpp"
 #include "pairs.hpp"
 
 namespace muster::metadata {
@@ -9,31 +10,20 @@ namespace {
 constexpr std::size_t word_bytes = 8;
 constexpr std::size_t header_bytes = 1 + 2 * word_bytes;
 
-void put_word(std::string& out, std::uint64_t word) {
-    for (std::size_t i = 0; i < word_bytes; ++i) out += static_cast<char>(word >> (8 * i));
-}
-
-std::uint64_t word_at(std::string_view bytes, std::size_t at) noexcept {
-    std::uint64_t word = 0;
-    for (std::size_t i = 0; i < word_bytes; ++i)
-        word |= std::uint64_t{static_cast<unsigned char>(bytes[at + i])} << (8 * i);
-    return word;
-}
-
 } // namespace
 
 std::string Message::encode() const {
     std::string out(1, static_cast<char>(kind));
-    put_word(out, static_cast<std::uint64_t>(owner.value));
-    put_word(out, version);
+    append_little_endian<std::int64_t>(out, owner.value);
+    append_little_endian<std::uint64_t>(out, version);
     return out + pairs_between({}, metadata);
 }
 
 std::optional<Message> Message::decode(std::string_view bytes) {
     constexpr std::size_t bytes_max = header_bytes + metadata_bytes_max + 2 * metadata_keys_max;
     if (bytes.size() < header_bytes || bytes.size() > bytes_max) return std::nullopt;
-    Message message{static_cast<Kind>(bytes[0]), Uid{static_cast<std::int64_t>(word_at(bytes, 1))},
-                    word_at(bytes, 1 + word_bytes)};
+    Message message{static_cast<Kind>(bytes[0]), Uid{read_little_endian<std::int64_t>(bytes, 1)},
+                    read_little_endian<std::uint64_t>(bytes, 1 + word_bytes)};
     bytes.remove_prefix(header_bytes);
     const bool is_known =
         message.kind == Kind::Update || (message.kind == Kind::Acknowledgement && bytes.empty());

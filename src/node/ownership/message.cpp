@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "message.hpp"
 
+#include "base/byte_order.hpp"
 #include "base/setting_limits.hpp"
 #include "view.hpp"
-#include "wire/ask_path.hpp"
 #include <array>
 
 namespace muster::ownership {
@@ -35,16 +35,16 @@ std::string Message::encode() const {
                                    former.is_over ? former_is_over : word_of(former.remaining)});
     if (is_failing) words.push_back(1);
     if (electorate != 0) words.push_back(electorate);
-    std::string bytes(words.size() * word_bytes, '\0');
-    std::byte* out = std::as_writable_bytes(std::span{bytes}).data();
-    for (const std::uint64_t word : words) out = wire::put_question(out, word);
+    std::string bytes;
+    bytes.reserve(words.size() * word_bytes);
+    for (const std::uint64_t word : words) append_little_endian<std::uint64_t>(bytes, word);
     return bytes;
 }
 
 std::optional<Message> Message::decode(std::span<const std::byte> bytes) {
     const std::size_t words = bytes.size() / word_bytes;
     if (words < head_words) return std::nullopt;
-    const auto word = [&](std::size_t i) { return wire::get_question(bytes.data() + i * word_bytes); };
+    const auto word = [&](std::size_t i) { return read_little_endian<std::uint64_t>(bytes, i * word_bytes); };
     const bool is_known = word(0) >= static_cast<std::uint64_t>(Kind::Renew) &&
                           word(0) <= static_cast<std::uint64_t>(Kind::Records);
     if (!is_known || word(2) >= epoch_limit || word(4) > word_of(lease_length) || word(5) >= epoch_limit ||

@@ -3,12 +3,12 @@
 #include <muster/node/shards.hpp>
 
 #include "../group/group_impl.hpp"
+#include "base/byte_order.hpp"
 #include "base/fork.hpp"
 #include "base/what_of.hpp"
 #include "local_shards.hpp"
 #include "net/application_calls.hpp"
 #include "net/time_budget.hpp"
-#include "wire/ask_path.hpp"
 #include <algorithm>
 #include <muster/hash.hpp>
 
@@ -163,7 +163,7 @@ void Shards::Impl::on_assigned(ShardStart start) {
     std::uint64_t version = 0;
     if (start.state.size() >= state_version_bytes) {
         const std::size_t size = start.state.size() - state_version_bytes;
-        version = wire::get_question(payload_of(start.state).subspan(size).data());
+        version = read_little_endian<std::uint64_t>(start.state, size);
         start.state.resize(size);
     }
     const bool is_takeover = start.origin != StateOrigin::HandedOver || (version & takeover_bit) != 0;
@@ -191,9 +191,8 @@ std::string Shards::Impl::on_unassigned(std::size_t shard) {
         return {}; // or a leave without a successor would count as a loss
     std::string carried;
     carried.reserve(copy.state.size() + state_version_bytes);
-    carried.append(copy.state).append(state_version_bytes, '\0');
-    wire::put_question(std::as_writable_bytes(std::span{carried}).last(state_version_bytes).data(),
-                       copy.version | (passes_wait_on ? takeover_bit : 0));
+    carried.append(copy.state);
+    append_little_endian<std::uint64_t>(carried, copy.version | (passes_wait_on ? takeover_bit : 0));
     return carried;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "stored_row.hpp"
 
+#include "base/byte_order.hpp"
 #include "base/setting_limits.hpp"
 #include "entity_store/row_names.hpp"
 #include "sharding/actors/common/records.hpp"
@@ -12,7 +13,7 @@ namespace {
 
 /// Big endian, so that names sort by it.
 std::string with_number(std::string name, std::uint64_t number) {
-    for (int shift = 56; shift >= 0; shift -= 8) name += static_cast<char>(number >> shift);
+    append_big_endian<std::uint64_t>(name, number);
     return name;
 }
 
