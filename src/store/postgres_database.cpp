@@ -190,10 +190,15 @@ private:
         return connection_.query(postgres_apply_1, std::span{parameters}.first(2), stop);
     }
 
+    /// The first two procedures return a bigint, and the later ones an integer. 0 for anything else.
+    static std::size_t count_of(std::string_view column) noexcept {
+        if (column.size() == sizeof(std::uint64_t)) return read_big_endian<std::uint64_t>(column);
+        return column.size() == sizeof(std::uint32_t) ? read_big_endian<std::uint32_t>(column) : 0;
+    }
+
     BatchResult result_of(const QueryResult& reply, std::size_t calls_sent) {
         if (reply.has_failed()) return statement_failure(reply);
-        const std::string_view count = reply.column(0).value_or("");
-        const std::size_t calls = count.size() == 4 ? read_big_endian<std::uint32_t>(count) : 0;
+        const std::size_t calls = count_of(reply.column(0).value_or(""));
         if (const auto problem = reply.column(2);
             problem && problem->size() >= sqlstate_size && calls < calls_sent)
             return call_failure(problem->substr(0, sqlstate_size),
