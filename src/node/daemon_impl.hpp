@@ -34,7 +34,6 @@
 #include <muster/node/event_bus.hpp>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -106,7 +105,6 @@ public:
     std::shared_ptr<const FormerCluster> former_cluster() const;
     bool is_downed_by_operator() const noexcept { return operator_downs_.includes_self(); }
     const std::shared_ptr<ownership::Service>& ownership() const noexcept { return ownership_; }
-    bool lacks_sessions(const UniqueAddress& peer) const { return without_sessions_.contains(peer); }
     metadata::Service& member_metadata() const noexcept { return *metadata_; }
     const std::shared_ptr<RuntimeGate>& gate() const noexcept { return gate_; }
     ServiceState& services() noexcept { return services_; }
@@ -364,8 +362,7 @@ private:
     net::TimerSlot vote_timer_;
     OutageWait outage_wait_;
     OperatorDowns operator_downs_{config_.former_cluster.get()};
-    std::vector<UniqueAddress> departed_;      ///< as told to the resolver
-    std::set<UniqueAddress> without_sessions_; ///< at most 1 024 more than there are members
+    std::vector<UniqueAddress> departed_; ///< as told to the resolver
 
     const std::shared_ptr<LeaseKeeper> lease_;
     const std::shared_ptr<GracefulLeave> leave_;
