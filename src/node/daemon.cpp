@@ -286,8 +286,17 @@ bool Daemon::is_member(const UniqueAddress& node) const {
 }
 
 void Daemon::on_timer(TimerKey key) {
-    timers_.erase(key);
-    if (is_io_loop_stalled_) return postponed_timers_.push_back(key);
+    timers_.mark_due(key);
+    if (key.timer == CoreTimer::Beat) return heartbeat_due_.notify();
+    if (key.timer == CoreTimer::GossipSpeedUp) return gossip_due_.notify();
+    run_due_timer(key.timer);
+}
+
+bool Daemon::run_due_timer(CoreTimer kind) {
+    if (is_io_loop_stalled_) return false;
+    const std::optional<TimerKey> due = timers_.take_due(kind);
+    if (!due) return false;
+    const TimerKey key = *due;
     feed([&](const Now& now, Effects& out) {
         if (key.timer == CoreTimer::EarlyVerdict) {
             tell_resolver_health(now);
@@ -298,11 +307,7 @@ void Daemon::on_timer(TimerKey key) {
             core_.on_timer(key, now, out);
         }
     });
-    if (key.timer == CoreTimer::Beat)
-        runtime_.metrics()
-            .histogram("node.tick.lateness_us")
-            .record(static_cast<std::uint64_t>(core_.heartbeats().last_tick_lateness() /
-                                               std::chrono::microseconds(1)));
+    return true;
 }
 
 // --- effects
@@ -405,21 +410,12 @@ void Daemon::update_monitored() {
 }
 
 void Daemon::carry_out(effect::SetTimer& e) {
-    std::erase(postponed_timers_, e.key);
-    if (const auto old = timers_.find(e.key); old != timers_.end()) runtime_.cancel(old->second);
-    timers_[e.key] =
-        runtime_.schedule(runtime_.monotonic_now() + e.delay, [weak = weak_from_this(), key = e.key] {
-            if (auto self = weak.lock()) self->on_timer(key);
-        });
+    timers_.set(e.key, e.delay, [weak = weak_from_this(), key = e.key] {
+        if (auto self = weak.lock()) self->on_timer(key);
+    });
 }
 
-void Daemon::carry_out(effect::CancelTimer& e) {
-    std::erase(postponed_timers_, e.key);
-    const auto found = timers_.find(e.key);
-    if (found == timers_.end()) return;
-    runtime_.cancel(found->second);
-    timers_.erase(found);
-}
+void Daemon::carry_out(effect::CancelTimer& e) { timers_.cancel(e.key); }
 
 void Daemon::carry_out(effect::Quarantine& e) {
     transport_->quarantine(e.node, e.harmless);

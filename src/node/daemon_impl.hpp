@@ -8,6 +8,7 @@
 #include "cluster/failure/local_load.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include "common/callbacks.hpp"
+#include "common/core_timers.hpp"
 #include "common/tick_schedule.hpp"
 #include "common/vote_pacer.hpp"
 #include "lease/lease_keeper.hpp"
@@ -24,7 +25,6 @@
 #include <deque>
 #include <exception>
 #include <list>
-#include <map>
 #include <memory>
 #include <muster/cluster/core/core.hpp>
 #include <muster/cluster/sbr/runtime.hpp>
@@ -225,6 +225,9 @@ private:
     void carry_out(effect::Record& e);
     void carry_out(effect::Evidence& e);
     void on_timer(TimerKey key);
+    /// Feeds the first due timer of that kind to the core or the resolver. False: there is none, or the
+    /// protocol pauses.
+    bool run_due_timer(CoreTimer kind);
     void complete_up_waiters();
     Error never_up() const;
     void update_snapshot(const effect::Publish& published);
@@ -249,6 +252,8 @@ private:
 
     // --- daemon_tasks.cpp: the coroutines that wait
     net::Task<void> run(std::unique_ptr<Stake> stake);
+    net::Task<void> gossip_rounds();
+    net::Task<void> heartbeats();
     TickSchedule tick_schedule();
     net::Task<void> ticks();
     /// Reports the lateness of a tick to the core, before its work.
@@ -311,13 +316,15 @@ private:
 
     std::deque<Effect> effects_;
     bool draining_ = false;
-    std::map<TimerKey, net::TimerId> timers_;
+    CoreTimers timers_{runtime_};
+    net::Notifier heartbeat_due_{runtime_};
+    net::Notifier gossip_due_{runtime_};
+    bool has_gossip_tick_ = false; ///< gossip-interval has passed since the last periodic round
 
     transport::IoLoopControl* io_loops_ = nullptr; ///< null if the transport has none
     /// The protocol then pauses as a frozen process would. Otherwise the node would go on with some peers
     /// and not with others, which looks like broken links.
     bool is_io_loop_stalled_ = false;
-    std::vector<TimerKey> postponed_timers_; ///< they were due meanwhile
     net::Notifier io_loops_replied_{runtime_};
     LoopMonitor loop_monitor_{runtime_, config_};
     struct Publication {

@@ -30,7 +30,7 @@ void Daemon::on_io_loops_replied(Instant sent) {
     note_tick(sent);
     io_loops_replied_.notify();
     // Heartbeats may still wait when these fire. After note_tick() the core accuses nobody for that.
-    for (const TimerKey key : std::exchange(postponed_timers_, {})) {
+    for (const TimerKey key : timers_.take_all_due()) {
         effect::SetTimer again{.key = key, .delay = {}};
         carry_out(again);
     }

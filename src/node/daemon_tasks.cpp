@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/// The daemon's coroutines, which sleep and feed the core and resolver.
+/// The daemon's coroutines, which sleep and feed the core and resolver. run() starts and ends the others.
+/// The coroutine of each peer's connection is the transport's Association::run().
 #include "daemon_impl.hpp"
 #include "metadata/service.hpp"
 #include "node/common/downing.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
+#include <muster/cluster/failure/heartbeat_monitor.hpp>
 
 namespace muster {
 namespace {
@@ -31,6 +33,8 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     loop_monitor_.start(io_loops_);
     tasks_.spawn(publisher());
     tasks_.spawn(ticks());
+    tasks_.spawn(gossip_rounds());
+    tasks_.spawn(heartbeats());
     if (!settings.seed_nodes.empty() || (config_.former_cluster && !config_.discovery))
         execute(DaemonCmd::JoinSeedNodes{settings.seed_nodes});
     lease_->start();
@@ -44,7 +48,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     bus_.close();
     tasks_.cancel();
     co_await tasks_.join();
-    for (auto& [key, timer] : std::exchange(timers_, {})) runtime_.cancel(timer);
+    timers_.cancel_all();
     settle_timer_.cancel(runtime_);
     vote_timer_.cancel(runtime_);
     loop_monitor_.stop();
@@ -66,6 +70,31 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     runtime_.post([last = std::move(stake)] {});
 }
 
+/// Runs a round every gossip-interval, and two more in between while few members have seen the state
+/// (protocol.md §6.5). ticks() keeps the interval, so that a round needs no wake-up of the thread for itself.
+net::Task<void> Daemon::gossip_rounds() {
+    while (!tasks_.stopping()) {
+        if (run_due_timer(CoreTimer::GossipSpeedUp)) continue;
+        if (!is_io_loop_stalled_ && std::exchange(has_gossip_tick_, false))
+            feed([&](const Now& now, Effects& out) { core_.tick_gossip(now, out); });
+        auto woken = co_await gossip_due_.wait();
+        if (!woken) co_return;
+    }
+}
+
+/// Sends the heartbeats that are due, and judges the silent neighbours (protocol.md §12.8). A heartbeat that
+/// replies to a neighbour's is sent when that one arrives.
+net::Task<void> Daemon::heartbeats() {
+    auto& lateness = runtime_.metrics().histogram("node.tick.lateness_us");
+    while (!tasks_.stopping()) {
+        auto woken = co_await heartbeat_due_.wait();
+        if (!woken) co_return;
+        if (!run_due_timer(CoreTimer::Beat)) continue;
+        const Duration late = core_.heartbeats().last_tick_lateness();
+        lateness.record(static_cast<std::uint64_t>(late / std::chrono::microseconds{1}));
+    }
+}
+
 void Daemon::note_tick(Instant due) {
     feed([&](const Now& now, Effects& out) { core_.note_tick(due, now, out); });
     runtime_.metrics().gauge("cluster.local_health").set(core_.local_health().score());
@@ -80,12 +109,14 @@ TickSchedule Daemon::tick_schedule() {
     const ClusterSettings& settings = config_.cluster;
     const Instant start = runtime_.monotonic_now();
     TickSchedule schedule;
+    const auto first_due = [&](Duration interval) {
+        return start + std::max<Duration>(interval, settings.periodic_tasks_initial_delay);
+    };
     const auto add_for_core = [&](Duration interval, Tick tick) {
-        schedule.add(start + std::max<Duration>(interval, settings.periodic_tasks_initial_delay),
-                     [this, interval, tick] {
-                         feed([&](const Now& now, Effects& out) { (core_.*tick)(now, out); });
-                         return interval;
-                     });
+        schedule.add(first_due(interval), [this, interval, tick] {
+            feed([&](const Now& now, Effects& out) { (core_.*tick)(now, out); });
+            return interval;
+        });
     };
 
     schedule.add(start + join_tick_interval(), [this] {
@@ -95,10 +126,14 @@ TickSchedule Daemon::tick_schedule() {
         loop_monitor_.sample();
         return join_tick_interval();
     });
-    add_for_core(settings.gossip_interval, &ClusterCore::tick_gossip);
+    schedule.add(first_due(settings.gossip_interval), [this]() -> Duration {
+        has_gossip_tick_ = true;
+        gossip_due_.notify();
+        return config_.cluster.gossip_interval;
+    });
     add_for_core(settings.leader_actions_interval, &ClusterCore::tick_leader_actions);
     add_for_core(settings.unreachable_nodes_reaper_interval, &ClusterCore::tick_reaper);
-    // Mutual monitoring has a timer of its own.
+    // Mutual monitoring runs in heartbeats().
     if (settings.failure_detector.monitoring == Monitoring::Ring)
         add_for_core(settings.failure_detector.heartbeat_interval, &ClusterCore::tick_heartbeat);
     add_for_core(settings.multi_dc.heartbeat_interval, &ClusterCore::tick_cross_dc_heartbeat);

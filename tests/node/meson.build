@@ -14,7 +14,7 @@ node_tests = executable('muster-node-tests',
         'atomr_receive_test.cpp', 'atomr_send_test.cpp', 'workers_test.cpp', 'futures_test.cpp', 'responder_test.cpp', 'sink_test.cpp',
         'direct_delivery_test.cpp', 'service_frames_test.cpp', 'tick_schedule_test.cpp',
         'metadata_test.cpp', 'metadata/codec_test.cpp', 'metadata/model.cpp', 'metadata/protocol_test.cpp', 'copies_test.cpp',
-        'world_test.cpp', 'graceful_end_test.cpp'),
+        'world_test.cpp', 'graceful_end_test.cpp', 'core_timers_test.cpp'),
   objects: world_objects, cpp_args: test_args, override_options: test_units,
   dependencies: [node_world, muster_runtime, boost_json, source_path, gtest, gmock, threads])
 has_asan = get_option('sanitize_layers') or get_option('b_sanitize').contains('address')
