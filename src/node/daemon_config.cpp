@@ -59,7 +59,7 @@ result<void> DaemonConfig::validate() const {
     if (workers > net::Runtime::workers_max)
         return Error{Errc::invalid_argument, "setting workers",
                      "use at most " + std::to_string(net::Runtime::workers_max)};
-    if (worker_timeout < WorkerMonitor::stuck_after || worker_timeout > setting_duration_max)
+    if (worker_timeout < LoopMonitor::stalled_after || worker_timeout > setting_duration_max)
         return Error{Errc::invalid_argument, "setting worker-timeout", "use 1 s to 8760 hours"};
     if (const auto ok = muster::metadata::check(metadata); !ok)
         return Error{Errc::invalid_argument, "setting metadata",

@@ -326,7 +326,6 @@ private:
     /// and not with others, which looks like broken links.
     bool is_io_loop_stalled_ = false;
     net::Notifier io_loops_replied_{runtime_};
-    LoopMonitor loop_monitor_{runtime_, config_};
     struct Publication {
         std::shared_ptr<const MembershipState> state;
         std::vector<ClusterEvent> events;
@@ -340,6 +339,7 @@ private:
     net::TaskGroup main_;  ///< run(), which owns this object while it runs
 
     Messaging messaging_;
+    LoopMonitor loop_monitor_{runtime_, messaging_, config_};
     ServiceState services_;
     std::shared_ptr<ownership::Service> ownership_; ///< never null
     std::shared_ptr<metadata::Service> metadata_;   ///< never null

@@ -29,7 +29,6 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     if (resolver_)
         core_.expect_removal_margin(std::min(resolver_->settings().stable_after, removal_margin(config_)));
     transport_->start(*this, messaging_.dispatcher());
-    messaging_.start();
     loop_monitor_.start(io_loops_);
     tasks_.spawn(publisher());
     tasks_.spawn(ticks());
@@ -123,7 +122,7 @@ TickSchedule Daemon::tick_schedule() {
         if (!core_.is_joined()) feed([&](const Now& now, Effects& out) { core_.tick_join(now, out); });
         measure_identity();
         report_failing_dials();
-        loop_monitor_.sample();
+        loop_monitor_.sample_loads();
         return join_tick_interval();
     });
     schedule.add(first_due(settings.gossip_interval), [this]() -> Duration {

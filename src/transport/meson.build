@@ -20,7 +20,7 @@ muster_transport_sources = files(
   'association/loopback.cpp', 'association/message_routes.cpp', 'association/stream_watch.cpp',
   'atomr/atomr_transport.cpp', 'atomr/inbound.cpp', 'atomr/options.cpp', 'atomr/outbound.cpp', 'atomr/path_rules.cpp',
   'atomr/send_queue.cpp',
-  'loops/detour_delivery.cpp', 'loops/io_loops.cpp', 'loops/loop_hub.cpp', 'loops/loop_probe.cpp', 'loops/loop_sink.cpp',
+  'loops/detour_delivery.cpp', 'loops/io_loops.cpp', 'loops/loop_hub.cpp', 'loops/loop_sink.cpp',
   'loops/peer_placement.cpp', 'loops/relay.cpp', 'loops/report_queue.cpp', 'loops/roster.cpp', 'loops/tell_parcel.cpp',
   'hub.cpp', 'inprocess.cpp', 'recording_sink.cpp', 'tcp.cpp', 'transport.cpp')
 muster_transport_lib = static_library('muster_transport', muster_transport_sources,

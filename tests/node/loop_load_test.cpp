@@ -153,6 +153,24 @@ TEST_F(LoopLoads, AStalledIoLoopIsNamedAndFailsAfterTheWorkerTimeout) {
     EXPECT_THAT(logged("node.io_loop.resumed"), testing::ElementsAre("2"));
 }
 
+TEST_F(LoopLoads, AWorkerIsSampledDuringAndAfterTheStallOfAnIoLoop) {
+    start_loops(3, 2);
+    auto& worker = dynamic_cast<sim::Runtime&>(*world[1].daemon().workers()[1]);
+    worker.pause();
+    io_loop(2).pause();
+    world.network.run_for(2s);
+    EXPECT_THAT(logged("node.io_loop.stalled"), testing::ElementsAre("2"));
+    EXPECT_THAT(logged("node.worker.stuck", "worker"), testing::ElementsAre("1"));
+
+    io_loop(2).resume();
+    world.network.run_for(10ms);
+    EXPECT_EQ(metric(1, "node.io_loops.stalled"), 0);
+    EXPECT_EQ(metric(1, "node.workers.stuck"), 1);
+    worker.resume();
+    world.network.run_for(600ms);
+    EXPECT_THAT(logged("node.worker.resumed", "worker"), testing::ElementsAre("1"));
+}
+
 TEST_F(LoopLoads, OfTwoStalledIoLoopsOneMayResume) {
     start_loops(3);
     io_loop(0).pause();

@@ -72,7 +72,7 @@ std::optional<std::uint64_t> LoopMessaging::add_ask(const ActorAddress& to, cons
     const auto added =
         asks_.add(to, uids_.find(members, to), deadline, asker, kind, is_local, std::move(receipt));
     if (!added) return std::nullopt;
-    if (is_local && index_ == 0) count_local_asks(); // the WorkerMonitor does that for the others
+    if (is_local && index_ == 0) count_local_asks(); // the LoopMonitor does that for the others
     if (added->is_next)
         post([weak = weak_from_this()] {
             if (const auto self = weak.lock()) self->expire_asks();

@@ -57,8 +57,7 @@ Messaging::Messaging(net::Runtime& runtime, std::vector<net::Runtime*> workers,
     : workers_(std::move(workers)), dispatcher_(dispatcher_of(std::move(sink))),
       sender_(std::make_shared<Sender>(transport)),
       port_(make_port(runtime, workers_, {std::move(gate), &transport, sender_.get(), {}}, config, random)),
-      watches_(std::make_shared<WatchService>(runtime, port_, random)),
-      monitor_(std::make_shared<WorkerMonitor>(runtime, port_, config.worker_timeout)) {
+      watches_(std::make_shared<WatchService>(runtime, port_, random)) {
     std::vector<std::shared_ptr<Outlet>> outlets;
     outlets.reserve(workers_.size());
     for (net::Runtime* const worker : workers_)
@@ -112,6 +111,15 @@ TellRoute Messaging::route(const Address& to) const {
     TellRoute route;
     port_->node.pass([&](net::Runtime&, const Sender& sender) { route = sender.route(to); });
     return route;
+}
+
+void Messaging::tend_worker(std::size_t worker, UniqueFunction<void()> started) const {
+    loops()[1 + worker]->post([started = std::move(started), port = port_]() mutable {
+        started();
+        port->node.pass([](net::Runtime&, const Sender& sender) {
+            if (Outlet* const outlet = sender.outlet()) outlet->trim();
+        });
+    });
 }
 
 // --- asks

@@ -6,7 +6,6 @@
 #include "session_observers.hpp"
 #include "transport/io_loop_user.hpp"
 #include "watch_service.hpp"
-#include "worker_monitor.hpp"
 #include <memory>
 #include <muster/node/daemon.hpp>
 #include <vector>
@@ -47,7 +46,6 @@ public:
     Registration call_after(LoopMessaging& loop, std::chrono::milliseconds delay,
                             SyncFunction<void()> callback) const;
     std::span<net::Runtime* const> workers() const noexcept { return workers_; }
-    std::vector<WorkerStatus> worker_statuses() const { return monitor_->statuses(); }
 
     const Loops& loops() const noexcept { return port_->loops; }
     /// That of the calling worker, and the node's loop on any other thread.
@@ -57,7 +55,8 @@ public:
     SessionObservers& session_observers() noexcept { return session_observers_; }
 
     // --- the Runtime's thread
-    void start() { monitor_->start(); }
+    /// The periodic task of a worker: it calls `started`, and releases idle send buffers.
+    void tend_worker(std::size_t worker, UniqueFunction<void()> started) const;
     void set_state(std::shared_ptr<const MembershipState> state) {
         port_->uid.store(state->self.uid().value, std::memory_order_relaxed);
         port_->published.set(std::move(state));
@@ -88,7 +87,6 @@ private:
     const std::shared_ptr<Sender> sender_;
     const std::shared_ptr<Delivery::Port> port_;
     const std::shared_ptr<WatchService> watches_;
-    const std::shared_ptr<WorkerMonitor> monitor_;
     SessionObservers session_observers_;
     bool is_bound_ = false;
 };

@@ -26,7 +26,8 @@ IoLoops::IoLoops(Hub& home, std::vector<net::Runtime*> loops)
       commands_dropped_(home.runtime.metrics().counter("transport.io_loops.commands.dropped")),
       sink_calls_(std::make_shared<RuntimeGate>(home.runtime)), placement_(runtimes_.size()),
       node_(home, roster_listener(), [this](std::size_t loop) { confirm_detoured(loop); }),
-      probe_(home, runtimes_.size(), probe_listener()), shutdown_timer_(home.runtime, [this] { finish(); }) {
+      probes_(runtimes_.size()), probe_timer_(home.runtime, [this] { on_probe_timer(); }),
+      shutdown_timer_(home.runtime, [this] { finish(); }) {
     const WayToNode way{home.runtime, std::shared_ptr<NodeSide>{home.shared_from_this(), &node_}};
     loops_.reserve(runtimes_.size());
     for (net::Runtime* const runtime : runtimes_)
@@ -150,7 +151,8 @@ void IoLoops::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink
                     interval](LoopHub& hub) mutable { hub.begin(offer, std::move(receiver), interval); });
     }
     node_.detours.start(std::move(sink), user_);
-    probe_.start(interval);
+    probe_interval_ = interval;
+    if (!is_closed_) probe_timer_.set(home_.now() + interval);
 }
 
 void IoLoops::send(const Destination& to, const ClusterMessage& message) {
@@ -269,28 +271,39 @@ Roster::Listener IoLoops::roster_listener() {
     return {changed, [this](const Address& address) { placement_.set_active(address, false); }};
 }
 
-LoopProbe::Listener IoLoops::probe_listener() {
-    const auto send = [this](std::size_t loop) {
-        post(loop, [this, loop, patience = home_.reporter.patience(),
-                    has_handshakes = home_.has_waiting_handshakes()](LoopHub& hub) {
-            hub.on_probe(patience, has_handshakes);
-            hub.way_to_node().post([this, loop](NodeSide&) { probe_.on_reply(loop); });
-        });
-    };
-    const auto stalled = [this] {
+/// Probes all loops, one interval after their last reply. A loop that has not replied within an interval is
+/// stalled (io-loops.md, Late and stalled loops).
+void IoLoops::on_probe_timer() {
+    if (std::ranges::any_of(probes_, &net::LoopProbe::is_pending)) {
         node_.reports.set_held(true);
         if (user_ != nullptr) user_->on_io_loop_stalled();
-    };
-    const auto replied = [this](Instant sent) {
-        if (const TransportHandler* const handler = home_.reporter.handler())
-            node_.roster.review(*handler, home_.now());
-        // Ahead of the commands that the waiting reports cause, such as a quarantine.
-        for (std::size_t loop = 0; node_.reports.is_held() && loop < loops_.size(); ++loop)
-            post(loop, [](LoopHub& hub) { hub.resume_delivery(); });
-        node_.reports.set_held(false);
-        if (user_ != nullptr) user_->on_io_loops_replied(sent);
-    };
-    return {send, stalled, replied};
+        return;
+    }
+
+    probed_at_ = home_.now();
+    probe_timer_.set(probed_at_ + probe_interval_);
+    for (std::size_t loop = 0; loop < loops_.size(); ++loop)
+        post(loop, [this, reply = probes_[loop].begin(), patience = home_.reporter.patience(),
+                    has_handshakes = home_.has_waiting_handshakes()](LoopHub& hub) {
+            hub.on_probe(patience, has_handshakes);
+            hub.way_to_node().post([this, reply](NodeSide&) {
+                reply();
+                on_probe_reply();
+            });
+        });
+}
+
+void IoLoops::on_probe_reply() {
+    if (is_closed_ || std::ranges::any_of(probes_, &net::LoopProbe::is_pending)) return;
+    probe_timer_.set(home_.now() + probe_interval_);
+
+    if (const TransportHandler* const handler = home_.reporter.handler())
+        node_.roster.review(*handler, home_.now());
+    // Ahead of the commands that the waiting reports cause, such as a quarantine.
+    for (std::size_t loop = 0; node_.reports.is_held() && loop < loops_.size(); ++loop)
+        post(loop, [](LoopHub& hub) { hub.resume_delivery(); });
+    node_.reports.set_held(false);
+    if (user_ != nullptr) user_->on_io_loops_replied(probed_at_);
 }
 
 // --- the end
@@ -310,7 +323,7 @@ void IoLoops::refuse_tells() {
 void IoLoops::shutdown(Instant deadline, UniqueFunction<void()> done) {
     if (is_closed_) return home_.runtime.post(std::move(done));
     refuse_tells();
-    probe_.stop();
+    probe_timer_.set(std::nullopt);
     node_.reports.set_held(false);
     on_finished_ = std::move(done);
     shutdown_timer_.set(deadline);
@@ -346,7 +359,7 @@ void IoLoops::finish() {
 void IoLoops::stop_reporting() {
     *node_.has_ended = true;
     shutdown_timer_.set(std::nullopt);
-    probe_.stop();
+    probe_timer_.set(std::nullopt);
     node_.detours.stop();
     node_.reports.stop();
     node_.session_handler = nullptr;

@@ -6,7 +6,7 @@
 /// keeps the listener, and the tells that the node sends to itself. A *command* is a call of the node that is
 /// posted to a loop, and a *report* goes the other way. Each keeps its order.
 #include "loop_hub.hpp"
-#include "loop_probe.hpp"
+#include "net/loop_probe.hpp"
 #include "peer_placement.hpp"
 #include "transport/common/peer_loops.hpp"
 #include <array>
@@ -59,7 +59,7 @@ public:
     bool send_grant(const UniqueAddress& to, std::span<const std::byte> fields) override;
 
     std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }
-    bool owes_reply(std::size_t loop) const override { return probe_.is_awaited(loop); }
+    bool owes_reply(std::size_t loop) const override { return probes_.at(loop).is_pending(); }
     void when_settled(UniqueFunction<void()> action) override;
     void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) override {
         node_.detours.after_replies(peer, std::move(action));
@@ -88,7 +88,8 @@ private:
     net::Task<void> move_connection(std::shared_ptr<Context> keep, UniqueAddress peer,
                                     std::shared_ptr<net::Connection> connection, Slice received);
     Roster::Listener roster_listener();
-    LoopProbe::Listener probe_listener();
+    void on_probe_timer();
+    void on_probe_reply();
     void refuse_tells();
     void on_loop_ended();
     void finish();
@@ -104,7 +105,10 @@ private:
     std::atomic<bool> is_closed_{false};
     std::vector<Loop> loops_;
     NodeSide node_;
-    LoopProbe probe_;
+    std::vector<net::LoopProbe> probes_; ///< by loop
+    DeadlineTimer probe_timer_;
+    Duration probe_interval_{};
+    Instant probed_at_{};
     IoLoopUser* user_ = nullptr;
 
     std::uint64_t next_command_ = 0;
