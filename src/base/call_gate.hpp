@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// CallGate: the guard against an owner that ends on another thread.
+/// CallGate: protection against an owner that ends on another thread.
 ///
-/// A thread holds a *passage* while it uses what the gate guards. The owner *closes* the gate before it ends:
-/// later passages are refused, and it waits for those that other threads hold. An owner that ends only one of
+/// A thread holds a *guard* while it uses what the gate protects. The owner *closes* the gate before it ends:
+/// later guards are refused, and it waits for those that other threads hold. An owner that ends only one of
 /// several guarded things marks that one as ended, and then *drains* the gate, which waits in the same way
-/// and leaves it open. Passages never wait, and do not exclude each other.
+/// and leaves it open. Guards never wait, and do not exclude each other.
 ///
-/// A thread's outermost passage through a gate costs two atomic instructions, and a *nested* one none. So
-/// hold one around a slice of work, unless that runs application code for which the owner must not wait.
+/// A thread's outermost guard on a gate costs two atomic instructions, and a *nested* one none. So
+/// hold one around a batch of work, unless that runs application code for which the owner must not wait.
 #include <array>
 #include <atomic>
 #include <cstddef>
@@ -19,12 +19,12 @@ namespace muster {
 template <std::size_t Stripes>
 class StripedGate;
 
-/// Lives on the stack. A thread's passages end in the reverse order of their beginning, so none is held
+/// Lives on the stack. A thread's guards end in the reverse order of their beginning, so none is held
 /// across the suspension of a coroutine. Its holder keeps the gate alive: close() does not.
-class GatePassage {
+class GateGuard {
 public:
     template <std::size_t Stripes>
-    explicit GatePassage(StripedGate<Stripes>& gate) noexcept
+    explicit GateGuard(StripedGate<Stripes>& gate) noexcept
         : gate_(&gate), word_(counted_at(&gate)), is_nested_(word_ != nullptr), outer_(innermost) {
         innermost = this;
         if (is_nested_) {
@@ -37,7 +37,7 @@ public:
         word_ = &gate.stripes_[(hash >> 40U) % Stripes].word;
         is_open_ = (word_->fetch_add(1, std::memory_order_acquire) & closed) == 0;
     }
-    ~GatePassage() {
+    ~GateGuard() {
         innermost = outer_;
         if (is_nested_) return;
         std::uint32_t before = word_->load(std::memory_order_relaxed);
@@ -48,8 +48,8 @@ public:
         if ((before & awaited) != 0) [[unlikely]]
             word_->notify_all();
     }
-    GatePassage(const GatePassage&) = delete;
-    GatePassage& operator=(const GatePassage&) = delete;
+    GateGuard(const GateGuard&) = delete;
+    GateGuard& operator=(const GateGuard&) = delete;
 
     /// False if the gate has refused it.
     explicit operator bool() const noexcept { return is_open_; }
@@ -58,28 +58,28 @@ private:
     template <std::size_t Stripes>
     friend class StripedGate;
 
-    /// The number of outermost passages in a stripe, and two flags.
+    /// The number of outermost guards in a stripe, and two flags.
     using Word = std::atomic<std::uint32_t>;
     static constexpr std::uint32_t closed = 1U << 31U;
-    /// Set by a thread that waits, and cleared by the passage that empties the stripe. So that thread goes on
-    /// even if the next passage has begun before it wakes.
+    /// Set by a thread that waits, and cleared by the guard that empties the stripe. So that thread goes on
+    /// even if the next guard has begun before it wakes.
     static constexpr std::uint32_t awaited = 1U << 30U;
     static constexpr std::uint32_t count_mask = awaited - 1;
 
-    /// Where this thread's passage through `gate` is counted. Null if it holds none.
+    /// Where this thread's guard on `gate` is counted. Null if it holds none.
     static Word* counted_at(const void* gate) noexcept {
-        for (const GatePassage* held = innermost; held != nullptr; held = held->outer_)
+        for (const GateGuard* held = innermost; held != nullptr; held = held->outer_)
             if (held->gate_ == gate) return held->word_;
         return nullptr;
     }
 
-    /// The end of the chain of this thread's passages.
-    static inline thread_local const GatePassage* innermost = nullptr;
+    /// The end of the chain of this thread's guards.
+    static inline thread_local const GateGuard* innermost = nullptr;
 
     const void* const gate_;
     Word* word_; ///< counts it, or the outermost one around it
     const bool is_nested_;
-    const GatePassage* const outer_;
+    const GateGuard* const outer_;
     bool is_open_ = false;
 };
 
@@ -92,38 +92,38 @@ public:
     StripedGate(const StripedGate&) = delete;
     StripedGate& operator=(const StripedGate&) = delete;
 
-    /// Calls `use()` inside a passage, unless the gate is closed; says whether it did.
+    /// Calls `use()` inside a guard, unless the gate is closed; says whether it did.
     template <class Use>
     bool pass(Use&& use) {
-        const GatePassage passage{*this};
-        if (passage) use();
-        return static_cast<bool>(passage);
+        const GateGuard guard{*this};
+        if (guard) use();
+        return static_cast<bool>(guard);
     }
     bool is_closed() const noexcept {
-        return (stripes_[0].word.load(std::memory_order_acquire) & GatePassage::closed) != 0;
+        return (stripes_[0].word.load(std::memory_order_acquire) & GateGuard::closed) != 0;
     }
-    bool is_held_by_this_thread() const noexcept { return GatePassage::counted_at(this) != nullptr; }
+    bool is_held_by_this_thread() const noexcept { return GateGuard::counted_at(this) != nullptr; }
 
-    // Both may be repeated. They may be called inside a passage, but not by two such threads at once.
-    /// Refuses further passages, and waits for those of other threads.
-    void close() noexcept { mark_and_wait(GatePassage::closed | GatePassage::awaited); }
-    /// Waits for the passages that other threads hold now, with all that are nested in those. Later ones see
+    // Both may be repeated. They may be called inside a guard, but not by two such threads at once.
+    /// Refuses further guards, and waits for those of other threads.
+    void close() noexcept { mark_and_wait(GateGuard::closed | GateGuard::awaited); }
+    /// Waits for the guards that other threads hold now, with all that are nested in those. Later ones see
     /// what this thread has written before.
-    void drain() noexcept { mark_and_wait(GatePassage::awaited); }
+    void drain() noexcept { mark_and_wait(GateGuard::awaited); }
 
 private:
-    friend class GatePassage;
-    struct alignas(Stripes == 1 ? alignof(GatePassage::Word) : 64) Stripe {
-        GatePassage::Word word{0};
+    friend class GateGuard;
+    struct alignas(Stripes == 1 ? alignof(GateGuard::Word) : 64) Stripe {
+        GateGuard::Word word{0};
     };
 
     void mark_and_wait(std::uint32_t flags) noexcept {
         for (Stripe& stripe : stripes_) stripe.word.fetch_or(flags, std::memory_order_acq_rel);
-        const GatePassage::Word* const own = GatePassage::counted_at(this);
+        const GateGuard::Word* const own = GateGuard::counted_at(this);
         for (const Stripe& stripe : stripes_) {
             const std::uint32_t own_count = &stripe.word == own ? 1 : 0;
             for (std::uint32_t now = stripe.word;
-                 (now & GatePassage::awaited) != 0 && (now & GatePassage::count_mask) != own_count;
+                 (now & GateGuard::awaited) != 0 && (now & GateGuard::count_mask) != own_count;
                  now = stripe.word)
                 stripe.word.wait(now);
         }

@@ -10,12 +10,12 @@
 namespace muster::detail::mail {
 namespace {
 
-/// A slice serves the blocks for this long, and then as long the ready mailboxes, and the feeds.
-constexpr std::chrono::microseconds half_slice{250};
-/// What one recipient may use of a slice.
+/// A job serves the blocks for this long, and then as long the ready mailboxes, and the feeds.
+constexpr std::chrono::microseconds phase_budget{250};
+/// What one recipient may use of a job.
 constexpr std::chrono::microseconds recipient_share{100};
-/// Bounds a slice where handlers take no time, as in the simulator.
-constexpr std::size_t slice_letters_max = 8192;
+/// Bounds a job where handlers take no time, as in the simulator.
+constexpr std::size_t job_letters_max = 8192;
 /// Calls that take less on average are timed in batches.
 constexpr std::chrono::microseconds quick_call{2};
 constexpr std::size_t timed_batch_max = 32;
@@ -98,30 +98,30 @@ private:
 };
 
 /// The time and the letters of one run().
-class Inbox::Slice {
+class Inbox::JobState {
 public:
-    Slice(const Inbox& inbox, net::Runtime& runtime)
+    JobState(const Inbox& inbox, net::Runtime& runtime)
         : executor(runtime.executor()), caller(executor), start(runtime.monotonic_now()), now(start),
           runtime_(runtime), outer_(std::exchange(running_inbox, &inbox)) {}
-    ~Slice() { running_inbox = outer_; }
-    Slice(const Slice&) = delete;
-    Slice& operator=(const Slice&) = delete;
+    ~JobState() { running_inbox = outer_; }
+    JobState(const JobState&) = delete;
+    JobState& operator=(const JobState&) = delete;
 
     /// Reads the clock. Returns the time since the last reading.
     Duration lap() noexcept {
         const Instant before = std::exchange(now, runtime_.monotonic_now());
         return now - before;
     }
-    /// Holds a passage through `gate`, or none, for the next calls. It must end before any other recipient is
+    /// Holds a guard on `gate`, or none, for the next calls. It must end before any other recipient is
     /// called, which might wait for the thread that closes the gate.
     void hold(CallGate* gate) noexcept {
         if (gate == gate_) return;
-        passage_.reset();
+        guard_.reset();
         gate_ = gate;
-        if (gate) passage_.emplace(*gate);
+        if (gate) guard_.emplace(*gate);
     }
     void hold_for(const Mailbox* mailbox) noexcept {
-        hold(mailbox && mailbox->shares_passages_ ? mailbox->call_gate() : nullptr);
+        hold(mailbox && mailbox->shares_guards_ ? mailbox->call_gate() : nullptr);
     }
 
     const boost::asio::any_io_executor executor;
@@ -134,7 +134,7 @@ private:
     net::Runtime& runtime_;
     const Inbox* const outer_;
     const CallGate* gate_ = nullptr;
-    std::optional<GatePassage> passage_;
+    std::optional<GateGuard> guard_;
 };
 
 Inbox::Inbox(std::shared_ptr<RuntimeGate> own, std::shared_ptr<RuntimeGate> node)
@@ -246,22 +246,22 @@ std::string Inbox::current_name() {
 
 void Inbox::run(net::Runtime& runtime) {
     MUSTER_ENSURE(runtime.in_runtime_thread() && running_inbox != this,
-                  "an Inbox runs one slice at a time, on its own loop");
-    Slice slice{*this, runtime};
-    ++slices_;
+                  "an Inbox runs one job at a time, on its own loop");
+    JobState job{*this, runtime};
+    ++jobs_;
     take_input();
-    serve_blocks(slice);
-    slice.caller.block = nullptr;
-    serve_ready(slice);
-    slice.hold(nullptr);
+    serve_blocks(job);
+    job.caller.block = nullptr;
+    serve_ready(job);
+    job.hold(nullptr);
     current_.store(nullptr, std::memory_order_release);
-    serve_feeds(slice);
-    handled_.store(totals().handled + slice.letters, std::memory_order_relaxed);
-    busy_.store(totals().busy + (slice.now - slice.start), std::memory_order_relaxed);
+    serve_feeds(job);
+    handled_.store(totals().handled + job.letters, std::memory_order_relaxed);
+    busy_.store(totals().busy + (job.now - job.start), std::memory_order_relaxed);
     delete_retired();
 
     std::unique_lock lock{mutex_};
-    MUSTER_ENSURE(is_scheduled_ && !is_closed_, "a slice is the one job of an open Inbox");
+    MUSTER_ENSURE(is_scheduled_ && !is_closed_, "an open Inbox has one job");
     MUSTER_ENSURE(!taken_.empty() || !published_.empty() || (waiting_bytes_ == 0 && !is_crowded()),
                   "an Inbox without blocks counts no bytes, and is not crowded");
     is_scheduled_ = false;
@@ -282,48 +282,48 @@ void Inbox::take_input() {
     for (const auto& mailbox : woken) ready_.push_back(mailbox.get());
 }
 
-void Inbox::serve_blocks(Slice& slice) {
-    const Instant end = slice.now + half_slice;
+void Inbox::serve_blocks(JobState& job) {
+    const Instant end = job.now + phase_budget;
     std::size_t batch = 1;
     while (!taken_.empty()) {
         Block& block = taken_.front();
-        slice.caller.block = &block;
+        job.caller.block = &block;
         Prefetcher ahead{block};
         for (std::size_t i = 0; i < 2 * prefetch_letters; ++i) ahead.advance();
         while (!block.is_empty()) {
-            if (slice.now >= end || slice.letters >= slice_letters_max) return;
+            if (job.now >= end || job.letters >= job_letters_max) return;
             Mailbox* const first = block.front().mailbox;
             std::size_t count = 0;
             for (; count < batch && !block.is_empty(); ++count, block.pop()) {
                 if (const Mailbox* const soon = ahead.advance()) prefetch_line(soon->hot_);
-                serve(block.front(), slice);
+                serve(block.front(), job);
             }
-            slice.letters += count;
-            const Duration took = slice.lap();
+            job.letters += count;
+            const Duration took = job.lap();
             const bool is_quick = took < quick_call * count;
             if (!is_quick && count == 1 && first) {
-                if (std::exchange(first->slice_, slices_) != slices_) first->spent_ns_ = 0;
+                if (std::exchange(first->job_, jobs_) != jobs_) first->spent_ns_ = 0;
                 first->spent_ns_ +=
                     static_cast<std::int32_t>(std::min<Duration>(took, recipient_share).count());
                 if (Duration{first->spent_ns_} >= recipient_share) first->is_slow_ = true;
             }
             // A slow call among quick ones is only found if calls are timed singly until it comes again.
             if (took >= recipient_share)
-                calls_to_time_singly_ = count == 1 ? 0 : slice_letters_max;
+                calls_to_time_singly_ = count == 1 ? 0 : job_letters_max;
             else if (calls_to_time_singly_ != 0)
                 --calls_to_time_singly_;
             batch = is_quick && calls_to_time_singly_ == 0 ? std::min(2 * batch, timed_batch_max) : 1;
         }
-        slice.hold(nullptr); // the block's tokens and payloads may call the application
+        job.hold(nullptr); // the block's tokens and payloads may call the application
         recycle_front();
     }
 }
 
-inline void Inbox::serve(Letter& letter, Slice& slice) {
+inline void Inbox::serve(Letter& letter, JobState& job) {
     Mailbox* const mailbox = letter.mailbox;
-    slice.hold_for(mailbox);
+    job.hold_for(mailbox);
     current_.store(mailbox, std::memory_order_release);
-    if (!mailbox || mailbox->is_slow_ || !mailbox->call_directly(letter, slice.caller)) [[unlikely]]
+    if (!mailbox || mailbox->is_slow_ || !mailbox->call_directly(letter, job.caller)) [[unlikely]]
         divert(letter);
 }
 
@@ -335,24 +335,24 @@ void Inbox::divert(Letter& letter) {
     for (Mailbox* const mailbox : ready_) mailbox->add_token(*letter.token);
 }
 
-void Inbox::serve_ready(Slice& slice) {
-    const Instant end = slice.now + half_slice;
-    const std::size_t letters_end = slice.letters + slice_letters_max;
+void Inbox::serve_ready(JobState& job) {
+    const Instant end = job.now + phase_budget;
+    const std::size_t letters_end = job.letters + job_letters_max;
     Instant turn_end{};
-    const std::function<bool()> may_go_on = [&slice, &turn_end] {
-        slice.lap();
-        return ++slice.letters % timed_batch_max != 0 && slice.now < turn_end;
+    const std::function<bool()> may_go_on = [&job, &turn_end] {
+        job.lap();
+        return ++job.letters % timed_batch_max != 0 && job.now < turn_end;
     };
-    while (!ready_.empty() && slice.now < end && slice.letters < letters_end) {
+    while (!ready_.empty() && job.now < end && job.letters < letters_end) {
         Mailbox* const mailbox = ready_.front();
         ready_.pop_front();
         current_.store(mailbox, std::memory_order_release);
-        turn_end = slice.now + recipient_share;
-        slice.hold_for(mailbox);
-        if (mailbox->take_turn(slice.caller, may_go_on))
+        turn_end = job.now + recipient_share;
+        job.hold_for(mailbox);
+        if (mailbox->take_turn(job.caller, may_go_on))
             ready_.push_back(mailbox);
         else
-            mailbox->is_slow_ = slice.now >= turn_end;
+            mailbox->is_slow_ = job.now >= turn_end;
     }
 }
 
@@ -364,32 +364,32 @@ void Inbox::take_feeds() {
     has_woken_feeds_.store(false, std::memory_order_relaxed);
 }
 
-void Inbox::serve_feeds(Slice& slice) {
-    const Instant end = slice.now + half_slice;
-    const std::size_t letters_end = slice.letters + slice_letters_max;
+void Inbox::serve_feeds(JobState& job) {
+    const Instant end = job.now + phase_budget;
+    const std::size_t letters_end = job.letters + job_letters_max;
     std::size_t batch = 1;
     std::size_t untimed = 0;
-    while (slice.now < end && slice.letters < letters_end) {
+    while (job.now < end && job.letters < letters_end) {
         if (untimed == 0 || feeds_.empty()) take_feeds();
         if (feeds_.empty()) break;
         std::shared_ptr<Feed> feed = std::move(feeds_.front());
         feeds_.pop_front();
         current_feed_.store(feed.get(), std::memory_order_release);
-        const Instant turn_end = slice.now + recipient_share;
+        const Instant turn_end = job.now + recipient_share;
         bool has_more = true;
-        slice.hold(feed->call_gate());
-        for (std::size_t calls = 0; has_more && calls < timed_batch_max && slice.now < turn_end; ++calls) {
-            has_more = feed->serve(slice.caller);
-            ++slice.letters;
+        job.hold(feed->call_gate());
+        for (std::size_t calls = 0; has_more && calls < timed_batch_max && job.now < turn_end; ++calls) {
+            has_more = feed->serve(job.caller);
+            ++job.letters;
             if (++untimed < batch && feed->is_quick_) continue;
-            feed->is_quick_ = slice.lap() < quick_call * std::exchange(untimed, 0);
+            feed->is_quick_ = job.lap() < quick_call * std::exchange(untimed, 0);
             batch = feed->is_quick_ ? std::min(2 * batch, timed_batch_max) : 1;
         }
-        slice.hold(nullptr); // the feed may be the last owner of its gate
+        job.hold(nullptr); // the feed may be the last owner of its gate
         current_feed_.store(nullptr, std::memory_order_release);
         if (has_more) feeds_.push_back(std::move(feed));
     }
-    if (untimed != 0) slice.lap();
+    if (untimed != 0) job.lap();
 }
 
 void Inbox::recycle_front() {

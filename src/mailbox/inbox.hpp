@@ -4,7 +4,7 @@
 ///
 /// A sender *publishes* a block when it flushes its batch. Blocks are served in the order of their
 /// publication, so a letter follows all that any thread had published before it was added. The loop works in
-/// *slices* of bounded time, each of which is one *job*, and at most one job is posted or running. An Inbox
+/// *jobs* of bounded time, and at most one job is posted or running. An Inbox
 /// is *crowded* while too many bytes are published and not yet served. A mailbox without an owner is
 /// *retired*: the loop deletes it once it has no load, which includes the letters in batches that are not
 /// published yet.
@@ -68,7 +68,7 @@ private:
     friend class Inbox;
     /// Handles one message, and says whether more are ready.
     virtual bool serve(const Caller& caller) noexcept = 0;
-    /// The gate that serve() passes, if any. The Inbox holds one passage for a whole turn.
+    /// The gate that serve() passes, if any. The Inbox holds one guard for a whole turn.
     virtual CallGate* call_gate() const noexcept { return nullptr; }
 
     const std::string name_;
@@ -76,8 +76,8 @@ private:
     bool is_quick_ = false;
 };
 
-/// The letters for the mailboxes of one loop, in one queue. The loop handles them in slices of bounded time.
-/// A recipient that takes more than its share of a slice gets its letters through its own queue from then
+/// The letters for the mailboxes of one loop, in one queue. The loop handles them in jobs of bounded time.
+/// A recipient that takes more than its share of a job gets its letters through its own queue from then
 /// on, and those recipients take turns.
 class Inbox : public std::enable_shared_from_this<Inbox> {
 public:
@@ -119,7 +119,7 @@ private:
     friend class LetterBatch;
     friend class Feed;
     class Job;
-    class Slice;
+    class JobState;
 
     void add_ready(std::shared_ptr<Mailbox> mailbox);
     void retire(std::unique_ptr<Mailbox> mailbox) noexcept;
@@ -131,11 +131,11 @@ private:
     // The loop of the mailboxes.
     void run(net::Runtime& runtime);
     void take_input();
-    void serve_blocks(Slice& slice);
-    void serve(Letter& letter, Slice& slice);
+    void serve_blocks(JobState& job);
+    void serve(Letter& letter, JobState& job);
     void divert(Letter& letter);
-    void serve_ready(Slice& slice);
-    void serve_feeds(Slice& slice);
+    void serve_ready(JobState& job);
+    void serve_feeds(JobState& job);
     void take_feeds();
     void recycle_front();
     void delete_retired();
@@ -166,7 +166,7 @@ private:
     std::deque<Mailbox*> ready_; ///< they have letters in their own queue
     std::vector<std::unique_ptr<Mailbox>> retiring_;
     std::deque<std::shared_ptr<Feed>> feeds_;
-    std::uint32_t slices_ = 0;
+    std::uint32_t jobs_ = 0;
     std::size_t calls_to_time_singly_ = 0;
     std::atomic<const Mailbox*> current_{nullptr};
     std::atomic<const Feed*> current_feed_{nullptr};

@@ -131,9 +131,9 @@ protected:
     virtual BacklogMonitor* backlog_monitor(const Origin& /*origin*/) const noexcept { return nullptr; }
     /// Memory that handle() is going to read.
     void set_hot(const void* memory) noexcept { hot_ = memory; }
-    /// For a recipient whose calls pass call_gate(). Its Inbox then holds one passage around consecutive
+    /// For a recipient whose calls pass call_gate(). Its Inbox then holds one guard around consecutive
     /// calls of all recipients with that gate.
-    void share_passages() noexcept { shares_passages_ = true; }
+    void share_guards() noexcept { shares_guards_ = true; }
     virtual CallGate* call_gate() const noexcept { return nullptr; }
 
 private:
@@ -221,10 +221,10 @@ private:
     std::atomic<Load> taken_{0};
     std::atomic<const void*> caller_{nullptr}; ///< Caller::thread during a call
     const void* hot_ = nullptr;
-    std::uint32_t slice_ = 0;   ///< the slice of its Inbox for which spent_ counts
+    std::uint32_t job_ = 0;     ///< the job of its Inbox for which spent_ counts
     std::int32_t spent_ns_ = 0; ///< of calls that were timed
     bool is_slow_ = false;      ///< it has used up its share, so its letters go through the own queue
-    bool shares_passages_ = false;
+    bool shares_guards_ = false;
     std::atomic<std::uint8_t> attention_{0};
 
     // What senders use for each letter.

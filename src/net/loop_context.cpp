@@ -2,7 +2,7 @@
 #include <muster/net/loop_context.hpp>
 
 #include "base/fork.hpp"
-#include "send_slice.hpp"
+#include "send_budget.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 
@@ -107,7 +107,7 @@ void LoopContext::turn(Instant limit, UniqueFunction<void()>* report) {
             (*report)();
         }
     };
-    const SendSlice::Iteration iteration{*this};
+    const SendBudget::Iteration iteration{*this};
     take_inbox();
     step([this] { run_timers(); });
     step([this] { run_ready(); });
@@ -152,7 +152,7 @@ void LoopContext::run_timers() {
 }
 
 void LoopContext::run_ready() {
-    const SendSlice& sends = SendSlice::of_this_thread();
+    const SendBudget& sends = SendBudget::of_this_thread();
     for (std::size_t left = ready_per_turn_max; left > 0 && !stop_requested() && !sends.ends_iteration();
          --left) {
         LoopTask* task = ready_.pop();

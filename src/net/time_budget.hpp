@@ -5,12 +5,12 @@
 
 namespace muster::net {
 
-/// The steps within one budget are a *slice*. The next slice starts from a timer, because a posted task would
+/// The steps within one budget are a *batch*. The next batch starts from a timer, because a posted task would
 /// run before the loop's timers and sockets.
 class TimeBudget {
 public:
     static constexpr Duration usual_time = std::chrono::microseconds{500};
-    /// It bounds a slice in virtual time.
+    /// It bounds a batch in virtual time.
     static constexpr std::size_t steps_max = 1024;
 
     /// `loop` is null on an application's executor, where only the steps count.

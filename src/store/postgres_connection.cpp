@@ -14,7 +14,7 @@ namespace muster::store {
 namespace {
 
 /// How often a wait looks for a stop request.
-constexpr std::chrono::milliseconds poll_slice{50};
+constexpr std::chrono::milliseconds poll_timeout{50};
 
 std::string single_line(const char* message) {
     std::string line;
@@ -114,7 +114,7 @@ std::optional<std::string> PostgresConnection::await_result(const std::stop_toke
         pollfd socket{PQsocket(connection), static_cast<short>(unsent == 0 ? POLLIN : POLLIN | POLLOUT), 0};
         const bool has_moved = poll_uninterrupted(socket, wait) > 0;
         silent = has_moved ? std::chrono::milliseconds{0} : silent + wait;
-        wait = has_moved ? std::chrono::milliseconds{0} : poll_slice;
+        wait = has_moved ? std::chrono::milliseconds{0} : poll_timeout;
         if (PQconsumeInput(connection) == 0) return single_line(PQerrorMessage(connection));
     }
     if (!stop.stop_requested()) cancel_query();

@@ -16,7 +16,7 @@ constexpr mail::Limits topic_backlog_limits{.bytes_max = std::size_t{256} << 20,
 
 } // namespace
 
-/// A mailbox on the node's loop, which serves it in slices of time. Its letters go through the Dispatcher
+/// A mailbox on the node's loop, which serves it within a time budget. Its letters go through the Dispatcher
 /// again, so that they reach the subscribers' mailboxes on the same way as those that did not wait.
 class Inlet::DeferredMessages final : public mail::Mailbox {
 public:

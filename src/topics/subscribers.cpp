@@ -157,7 +157,7 @@ void Subscribers::on_consumed(std::uint64_t consumer, const Delivery& message) {
 }
 
 void Subscribers::call_handlers(const Some& subscribers, CallGate& calls, const Delivery& message) const {
-    const GatePassage passage{calls}; // never closed
+    const GateGuard guard{calls}; // never closed
     for (const auto& subscriber : subscribers) {
         if (has_stopped_ || subscriber->has_ended.load(std::memory_order_acquire)) continue;
         try {

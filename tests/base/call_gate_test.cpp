@@ -17,11 +17,11 @@ protected:
 using CallGateKinds = testing::Types<CallGate, StripedGate<64>>;
 TYPED_TEST_SUITE(CallGates, CallGateKinds);
 
-TYPED_TEST(CallGates, MayBeClosedInsideAPassageAndThenRefuseNestedOnes) {
+TYPED_TEST(CallGates, MayBeClosedInsideAGuardAndThenRefuseNestedOnes) {
     TypeParam& own = this->gate;
     TypeParam other;
     const bool has_passed = own.pass([&] {
-        const GatePassage between{other};
+        const GateGuard between{other};
         EXPECT_TRUE(own.pass([&] { own.drain(); }));
         EXPECT_TRUE(own.pass([&] { own.close(); }));
         EXPECT_FALSE(own.pass([] { ADD_FAILURE(); }));
@@ -35,13 +35,13 @@ TYPED_TEST(CallGates, MayBeClosedInsideAPassageAndThenRefuseNestedOnes) {
     EXPECT_TRUE(own.is_closed());
 }
 
-TYPED_TEST(CallGates, CloseWaitsForTheOutermostPassageOfAnotherThread) {
+TYPED_TEST(CallGates, CloseWaitsForTheOutermostGuardOfAnotherThread) {
     for (const bool closes_inside : {false, true}) {
         TypeParam closing;
         std::promise<void> has_entered;
         bool has_left = false;
         const std::jthread user{[&] {
-            const GatePassage outer{closing};
+            const GateGuard outer{closing};
             closing.pass([] {});
             has_entered.set_value();
             while (closing.pass([] {})) std::this_thread::yield();
@@ -65,7 +65,7 @@ TYPED_TEST(CallGates, DrainWaitsForRunningCallsWhileNewOnesKeepComing) {
     std::vector<std::atomic<int>> users_of(rounds + 1);
     const std::jthread user{[&](const std::stop_token& stop) {
         while (!stop.stop_requested()) {
-            const GatePassage passage{this->gate};
+            const GateGuard guard{this->gate};
             std::atomic<int>& users = users_of[current];
             ++users;
             std::this_thread::yield();

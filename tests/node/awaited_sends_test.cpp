@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Coroutines that await async_tell: they go on while there is room, and still share their loop.
-#include "net/send_slice.hpp"
+#include "net/send_budget.hpp"
 #include "node_pair.hpp"
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
@@ -69,34 +69,34 @@ TEST_P(AwaitedSends, DoNotSuspendWhileThereIsRoom) {
 
 TEST_P(AwaitedSends, LetTimersAndOtherSendersRun) {
     start();
-    constexpr std::size_t slice = net::SendSlice::sends_max;
+    constexpr std::size_t budget = net::SendBudget::sends_max;
     std::size_t sent_before_timer = 0;
     std::size_t lead_max = 0;
     std::function<void()> look = [&] {
         if (sent_before_timer == 0) sent_before_timer = first.sent + second.sent;
         lead_max = std::max(lead_max, std::max(first.sent, second.sent) - std::min(first.sent, second.sent));
-        if (first.sent + second.sent < 20 * slice) loop().post(look);
+        if (first.sent + second.sent < 20 * budget) loop().post(look);
     };
     loop().post([&] {
         loop().schedule(loop().monotonic_now(), look);
-        spawn(send(first, 10 * slice));
-        spawn(send(second, 10 * slice));
+        spawn(send(first, 10 * budget));
+        spawn(send(second, 10 * budget));
     });
-    ASSERT_TRUE(world.run_until([&] { return first.sent + second.sent == 20 * slice; }));
+    ASSERT_TRUE(world.run_until([&] { return first.sent + second.sent == 20 * budget; }));
     EXPECT_GT(sent_before_timer, 0U);
-    EXPECT_LT(sent_before_timer, 3 * slice);
-    EXPECT_LT(lead_max, 3 * slice);
+    EXPECT_LT(sent_before_timer, 3 * budget);
+    EXPECT_LT(lead_max, 3 * budget);
 }
 
 TEST_P(AwaitedSends, YieldOnAnApplicationsExecutor) {
     start();
-    constexpr std::size_t count = 3 * std::size_t{net::SendSlice::sends_max};
+    constexpr std::size_t count = 3 * std::size_t{net::SendBudget::sends_max};
     std::size_t sent_before_next_task = count;
     boost::asio::co_spawn(*context, send(first, count), boost::asio::detached);
     boost::asio::post(*context, [&] { sent_before_next_task = first.sent; });
     poll();
     EXPECT_EQ(first.sent, count);
-    EXPECT_LE(sent_before_next_task, net::SendSlice::sends_max);
+    EXPECT_LE(sent_before_next_task, net::SendBudget::sends_max);
 }
 
 TEST_P(AwaitedSends, WaitForRoomInOrderAndCountNoRefusal) {

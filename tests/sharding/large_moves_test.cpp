@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Shards with so many keys that they end and begin in slices, and what may happen between two of those.
+/// Shards with so many keys that they end and begin in batches, and what may happen between two of those.
 #include "actors/probe_nodes.hpp"
 #include "entity_fixture.hpp"
 #include "group_fixture.hpp"

@@ -107,9 +107,9 @@ TEST_F(JoinBursts, LostShardsDoNotWaitForThem) {
     EXPECT_EQ(world.running(), world.count);
 }
 
-using RelayedRoutes = ShardCosts;
+using BroadcastRoutes = ShardCosts;
 
-TEST_F(RelayedRoutes, ALeaveMakesNoHeirTalkToAnybodyButTheLeaverAndTheAdvisor) {
+TEST_F(BroadcastRoutes, ALeaveMakesNoHeirTalkToAnybodyButTheLeaverAndTheAdvisor) {
     form(12);
     world.contacts.clear();
     world.leave(11);
@@ -119,7 +119,7 @@ TEST_F(RelayedRoutes, ALeaveMakesNoHeirTalkToAnybodyButTheLeaverAndTheAdvisor) {
     for (const auto& [lower, higher] : world.contacts) EXPECT_TRUE(lower == 0 || higher == 11) << lower;
 }
 
-TEST_F(RelayedRoutes, ReachEverybodyAfterACrashThroughTheAdvisorAlone) {
+TEST_F(BroadcastRoutes, ReachEverybodyAfterACrashThroughTheAdvisorAlone) {
     form(12);
     world.contacts.clear();
     world.crash(11);
@@ -128,7 +128,7 @@ TEST_F(RelayedRoutes, ReachEverybodyAfterACrashThroughTheAdvisorAlone) {
     for (const auto& [lower, higher] : world.contacts) EXPECT_EQ(lower, 0U);
 }
 
-TEST_F(RelayedRoutes, AreRelayedByTheNextAdvisorIfTheFirstHasNotDoneIt) {
+TEST_F(BroadcastRoutes, AreBroadcastByTheNextAdvisorIfTheFirstHasNotDoneIt) {
     form(6);
     for (std::size_t node = 1; node < 6; ++node) world.nodes[0]->hold(node);
     world.leave(5);
@@ -144,7 +144,7 @@ TEST_F(RelayedRoutes, AreRelayedByTheNextAdvisorIfTheFirstHasNotDoneIt) {
             EXPECT_EQ(world.nodes[4]->core.owner(shard), world.nodes[*owner]->address) << shard;
 }
 
-TEST_F(RelayedRoutes, AreFoundByASenderThatTheAdvisorCannotReach) {
+TEST_F(BroadcastRoutes, AreFoundByASenderThatTheAdvisorCannotReach) {
     form(4);
     world.join(false, 5);
     world.run_for(1s);
@@ -161,7 +161,7 @@ TEST_F(RelayedRoutes, AreFoundByASenderThatTheAdvisorCannotReach) {
     EXPECT_EQ(wrong_routes(4), 0U);
 }
 
-TEST_F(RelayedRoutes, ReachANewcomerThatTheAdvisorAdmitsAfterItsBatch) {
+TEST_F(BroadcastRoutes, ReachANewcomerThatTheAdvisorAdmitsAfterItsBatch) {
     form(4);
     world.nodes[0]->misses_gossip = true;
     world.join(false, 5);
@@ -175,7 +175,7 @@ TEST_F(RelayedRoutes, ReachANewcomerThatTheAdvisorAdmitsAfterItsBatch) {
     EXPECT_EQ(wrong_routes(4), 0U);
 }
 
-TEST_F(RelayedRoutes, ASenderWithUnconfirmedMessagesAsksTheHeirForItsMark) {
+TEST_F(BroadcastRoutes, ASenderWithUnconfirmedMessagesAsksTheHeirForItsMark) {
     form(2);
     world.join(false, 3);
     world.run_for(1s);

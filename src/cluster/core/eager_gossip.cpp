@@ -26,7 +26,7 @@ constexpr Duration unhurried_interval = std::chrono::milliseconds{200};
 /// For as many handshakes of TLS as there are members in members_per_repair_after, one after the other.
 constexpr Duration link_time = std::chrono::milliseconds{50};
 /// How long a follower leaves its rounds to the leader after news from there: so long per member, and at
-/// most so many gossip intervals. That covers a relay, its acks and the leader's next tick.
+/// most so many gossip intervals. That covers a broadcast, its acks and the leader's next tick.
 constexpr Duration rounds_pause_per_member = std::chrono::milliseconds{10};
 constexpr int rounds_paused_max = 3;
 /// Acks kept for nodes whose membership has not arrived yet.
@@ -55,7 +55,7 @@ std::optional<Gossip> EagerGossip::acknowledged() const {
 
 bool EagerGossip::is_work_left() const noexcept {
     const bool same_state = looked_at_ == core_.membership() && acks_done_for_ == core_.membership();
-    return !same_state || look_again_ || ack_again_ || forward_due_ || pace_.has_slices_left() ||
+    return !same_state || look_again_ || ack_again_ || forward_due_ || pace_.has_batches_left() ||
            books_.is_anybody_owed();
 }
 
@@ -242,8 +242,8 @@ void EagerGossip::set_forward_timer(Instant due, Instant now, Effects& out) {
 }
 
 void EagerGossip::forward_when_allowed(const Now& now, Effects& out) {
-    continue_relay(now.monotonic, out);
-    if (pace_.has_slices_left() || (!forward_due_ && !books_.is_anybody_owed())) return;
+    continue_broadcast(now.monotonic, out);
+    if (pace_.has_batches_left() || (!forward_due_ && !books_.is_anybody_owed())) return;
     const Instant allowed = forward_allowed_at(now.monotonic);
     if (now.monotonic < allowed) return set_forward_timer(allowed, now.monotonic, out);
 
@@ -268,15 +268,15 @@ void EagerGossip::forward_when_allowed(const Now& now, Effects& out) {
     count(out, "cluster.eager.relays");
     pace_.begin({gossip().version_id(), kind, gossip().members().size(), is_short_of_cpu()},
                 std::move(targets), now.monotonic);
-    continue_relay(now.monotonic, out);
+    continue_broadcast(now.monotonic, out);
 }
 
-void EagerGossip::continue_relay(Instant now, Effects& out) {
-    if (!pace_.has_slices_left()) return;
+void EagerGossip::continue_broadcast(Instant now, Effects& out) {
+    if (!pace_.has_batches_left()) return;
     if (!is_leader()) return pace_.abandon();
-    // A later slice carries what has changed since the first, so the next relay need not reach it again.
-    for (const UniqueAddress& node : pace_.take_slice(now)) sender_.send_gossip(node, out);
-    if (pace_.has_slices_left()) return set_forward_timer(pace_.next_slice(), now, out);
+    // A later batch carries what has changed since the first, so the next broadcast need not reach it again.
+    for (const UniqueAddress& node : pace_.take_batch(now)) sender_.send_gossip(node, out);
+    if (pace_.has_batches_left()) return set_forward_timer(pace_.next_batch(), now, out);
     if (pace_.version() == gossip().version_id()) sender_.note_relayed();
 }
 
@@ -337,7 +337,7 @@ Duration EagerGossip::repair_patience(Instant now) const {
     const std::size_t members = gossip().members().size();
     const auto links = static_cast<Duration::rep>(1 + members / members_per_repair_after);
     const Duration answer = health_.stretch(core_.settings().eager.repair_after) + 4 * health_.lag(now);
-    // The only answer to a follower is the relay, which the leader may be holding back.
+    // The only answer to a follower is the broadcast, which the leader may be holding back.
     const Duration held_back =
         !hurries_ || is_stand_in_due() ? pace_.hold_max(members) : pace_.batch_window(members);
     return links * answer + (is_leader() ? Duration{} : held_back) +
@@ -365,9 +365,9 @@ void EagerGossip::repair(Instant now, Effects& out) {
     const Duration patience = repair_patience(now);
     // While acks go on arriving the members are busy, not deaf: a repair would only add to their work.
     Instant due = last_awaited_ack_ ? *last_awaited_ack_ + patience : now;
-    // A repair goes to all that lack the version, so it must not overtake a relay that is held back.
-    const bool is_relay_due = forward_due_ || pace_.has_slices_left();
-    if (is_leader()) due = std::max(due, is_relay_due ? now + patience : pace_.flight_end());
+    // A repair goes to all that lack the version, so it must not overtake a broadcast that is held back.
+    const bool is_broadcast_due = forward_due_ || pace_.has_batches_left();
+    if (is_leader()) due = std::max(due, is_broadcast_due ? now + patience : pace_.flight_end());
     if (now < due) return set_timer(out, CoreTimer::EagerRepair, repair_timer, due - now);
     const std::vector<UniqueAddress> targets = repair_targets(now, out);
     ++repairs_;
@@ -380,9 +380,9 @@ std::vector<UniqueAddress> EagerGossip::repair_targets(Instant now, Effects& out
     std::vector<UniqueAddress> unseen = unseen_gossip_targets(state());
     if (is_leader()) {
         // When this many are missing, their acks are most likely late, not lost.
-        if (is_short_of_cpu() && unseen.size() > RelayPace::slice_size) {
-            shuffle_front(unseen, RelayPace::slice_size, core_.random());
-            unseen.resize(RelayPace::slice_size);
+        if (is_short_of_cpu() && unseen.size() > BroadcastPace::batch_size) {
+            shuffle_front(unseen, BroadcastPace::batch_size, core_.random());
+            unseen.resize(BroadcastPace::batch_size);
         }
         return unseen;
     }
@@ -419,7 +419,7 @@ void EagerGossip::check() const {
                   "an installed state is processed and acknowledged before the input ends");
     MUSTER_ENSURE(version_ == gossip().version_id(), "forwarding and repair are about the installed version");
     MUSTER_ENSURE(is_leader() || !books_.is_anybody_awaited(), "only a leader waits for acks");
-    MUSTER_ENSURE(forward_at_ || (!forward_due_ && !pace_.has_slices_left() && !books_.is_anybody_owed()),
+    MUSTER_ENSURE(forward_at_ || (!forward_due_ && !pace_.has_batches_left() && !books_.is_anybody_owed()),
                   "gossip that is due has been sent or has a timer");
     MUSTER_ENSURE(repairs_ <= repairs_max, "a version is repaired a few times");
 }

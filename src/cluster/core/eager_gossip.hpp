@@ -2,13 +2,13 @@
 #pragma once
 /// Eager gossip (protocol.md §6.6): a change reaches everybody, and the leader acts on it, within a few round
 /// trips. Everything here may be lost; the periodic round alone suffices for correctness.
+#include "broadcast_pace.hpp"
 #include "core_state.hpp"
 #include "dial_budget.hpp"
 #include "gossip_sender.hpp"
 #include "leader_links.hpp"
 #include "peer_books.hpp"
 #include "peer_links.hpp"
-#include "relay_pace.hpp"
 #include "settling.hpp"
 #include <cstdint>
 #include <memory>
@@ -87,7 +87,7 @@ public:
     /// Whether `node` was sent the installed version, or is about to be.
     bool tells(const UniqueAddress& node) const {
         return books_.was_sent(node, gossip().version_id()) ||
-               ((forward_due_ || pace_.has_slices_left()) && is_leader() &&
+               ((forward_due_ || pace_.has_batches_left()) && is_leader() &&
                 gossip().reachability().is_reachable(node));
     }
     /// The state is the same, but something changed that convergence may have waited for.
@@ -120,14 +120,14 @@ private:
     /// Who would lead if so many leaders failed in turn.
     std::optional<UniqueAddress> leader_after(std::size_t failures) const;
     std::optional<UniqueAddress> successor() const { return leader_after(1); }
-    /// Whether the next repair is the successor's relay in place of a leader that hangs.
+    /// Whether the next repair is the successor's broadcast in place of a leader that hangs.
     bool is_stand_in_due() const;
     std::vector<UniqueAddress> repair_targets(Instant now, Effects& out);
     Duration interval(Instant now) const;
     Instant forward_allowed_at(Instant now) const;
     void set_forward_timer(Instant due, Instant now, Effects& out);
-    /// Sends the slice of the leader's relay that is due, if any, and sets the timer for the next one.
-    void continue_relay(Instant now, Effects& out);
+    /// Sends the batch of the leader's broadcast that is due, if any, and sets the timer for the next one.
+    void continue_broadcast(Instant now, Effects& out);
     bool is_short_of_cpu() const noexcept { return health_.score() > 0; }
     /// Whether convergence may wait for others to have this version, or they for what it says.
     bool is_urgent(std::span<const UniqueAddress> excused);
@@ -140,7 +140,7 @@ private:
     Settling& settling_;
     LocalHealth& health_;
     std::optional<Links> links_; ///< empty: a link is made in no time
-    RelayPace pace_{core_.settings().gossip_interval};
+    BroadcastPace pace_{core_.settings().gossip_interval};
 
     std::shared_ptr<const MembershipState> looked_at_; ///< by look()
     bool look_again_ = false;

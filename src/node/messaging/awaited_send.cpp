@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/node/awaited_send.hpp>
 
-#include "net/send_slice.hpp"
+#include "net/send_budget.hpp"
 #include <cstring>
 
 namespace muster::detail {
@@ -70,14 +70,14 @@ TellCopy::TellCopy(std::string_view key, const Tell& tell) : tell_(tell) {
 
 TellCopy::~TellCopy() = default;
 
-bool may_go_on_sending() noexcept { return net::SendSlice::of_this_thread().may_go_on(); }
+bool may_go_on_sending() noexcept { return net::SendBudget::of_this_thread().may_go_on(); }
 
 std::uint64_t note_send_yields() noexcept {
-    return static_cast<std::uint64_t>(net::SendSlice::of_this_thread().on_yield());
+    return static_cast<std::uint64_t>(net::SendBudget::of_this_thread().on_yield());
 }
 
 void note_send_resumes(std::uint64_t ticket) noexcept {
-    net::SendSlice::of_this_thread().on_resume(net::SendSlice::Ticket{ticket});
+    net::SendBudget::of_this_thread().on_resume(net::SendBudget::Ticket{ticket});
 }
 
 CoroutineSends::CoroutineSends() noexcept : was_running_(std::exchange(coroutine_sends, true)) {}

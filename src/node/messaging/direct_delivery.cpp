@@ -57,7 +57,7 @@ private:
             detoured_since_.reset();
             has_detoured_watch_ = false;
         }
-        std::optional<GatePassage> sink_call;
+        std::optional<GateGuard> sink_call;
         if (parts.sink_calls != nullptr) sink_call.emplace(*parts.sink_calls);
 
         const HandlerLookup lookup{*parts.table, loop_.port.get(), parts.sink == nullptr};
@@ -68,7 +68,7 @@ private:
         }
         if (loop_.for_sink.empty()) return;
 
-        // Outside the Glance, because the sink may end handlers.
+        // Outside the LookupGuard, because the sink may end handlers.
         const Delivering::Lane lane{origin_.get(), &loop_.batches};
         const Delivering delivering{loop_.port.get(), &lane};
         const mail::ExecutorRunner::Batch jobs;
@@ -79,8 +79,8 @@ private:
     std::span<const ReceivedTell> sort(std::span<const ReceivedTell> tells, const HandlerLookup& lookup,
                                        transport::Detour& detour) {
         HandlerTable& table = *loop_.parts.table;
-        const HandlerTable::Glance glance{table};
-        // Its jobs are posted inside the Glance, while their mailboxes cannot end.
+        const HandlerTable::LookupGuard guard{table};
+        // Its jobs are posted inside the LookupGuard, while their mailboxes cannot end.
         const mail::ExecutorRunner::Batch jobs;
 
         for (std::size_t first = 0; first < tells.size(); first += HandlerTable::queries_max) {

@@ -116,7 +116,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     }
 
     std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) override {
-        table.allow_glances();
+        table.allow_lookups();
         is_rest_on_io_loops = rest && rest->accepts_calls_on_io_loops();
         return make_direct_receiver(io_loop, port->shared_from_this(),
                                     {&table, rest.get(), is_rest_on_io_loops ? &rest_calls : nullptr});
@@ -176,7 +176,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
             port->on_answer(*number, tell);
             return true;
         }
-        if (const auto via = parse_via_path(path)) return relay_to_origin(*via, tell, *port);
+        if (const auto via = parse_via_path(path)) return forward_to_origin(*via, tell, *port);
         return path == watch_path && port->on_watch_tell(tell);
     }
     void bury(std::string_view path, const ReceivedTell& tell, BatchFailures& failures) {

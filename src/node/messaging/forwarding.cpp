@@ -118,7 +118,7 @@ ReplyTarget::ReplyTarget(const ReceivedTell& tell, const Delivery::Port* port)
         path_ = {};
 }
 
-bool relay_to_origin(const ViaPath& target, const ReceivedTell& tell, Delivery::Port& port) {
+bool forward_to_origin(const ViaPath& target, const ReceivedTell& tell, Delivery::Port& port) {
     if (!tell.from || !port.may_forward(*tell.from)) return false;
     const auto to = ActorAddress::parse(target.origin);
     if (!to) return false;

@@ -38,6 +38,6 @@ private:
 
 /// Passes a tell to a via path of this node on to the original sender. False if the peer is not a member or
 /// the path names nobody. Runtime's thread.
-bool relay_to_origin(const ViaPath& target, const ReceivedTell& tell, Delivery::Port& port);
+bool forward_to_origin(const ViaPath& target, const ReceivedTell& tell, Delivery::Port& port);
 
 } // namespace muster

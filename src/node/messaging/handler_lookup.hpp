@@ -18,7 +18,7 @@ struct MailboxEnqueue {
     Delivery::Port* const* port; ///< the Dispatcher's, which changes with its node
 };
 
-/// For any thread, during a Reading or a Glance of the table.
+/// For any thread, during a Reading or a LookupGuard of the table.
 class HandlerLookup {
 public:
     using Found = HandlerTable::Found;
@@ -72,7 +72,7 @@ public:
         }
     }
 
-    /// The sink gets the paths of this incarnation without its uid. It needs no Reading or Glance.
+    /// The sink gets the paths of this incarnation without its uid. It needs no Reading or LookupGuard.
     void give_to_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells,
                       BatchFailures& failures) const;
 

@@ -110,9 +110,9 @@ std::shared_ptr<ActorLife> HandlerTable::remove(std::uint32_t number) noexcept {
         slot.stamp += slots_max;
         ++changes_; // before size_, which a look-up reads without the lock
         --size_;
-        if (allows_glances_) {
+        if (allows_lookups_) {
             lock.unlock();
-            glances_.drain();
+            lookups_.drain();
             lock.lock();
         }
         ended_.push_back(number);
@@ -122,9 +122,9 @@ std::shared_ptr<ActorLife> HandlerTable::remove(std::uint32_t number) noexcept {
     return life;
 }
 
-void HandlerTable::allow_glances() {
+void HandlerTable::allow_lookups() {
     const std::scoped_lock lock{mutex_};
-    allows_glances_ = true;
+    allows_lookups_ = true;
 }
 
 std::uintptr_t HandlerTable::begin_reading() noexcept {

@@ -3,9 +3,9 @@
 /// The handlers of a Dispatcher, found by path or by the tag of an interned text.
 ///
 /// A *reading* is a thread's use of the slots to call handlers, once per batch. One thread reads at a time,
-/// and a handler that ends meanwhile is destroyed by that thread, at the end of its reading. A *glance* is an
-/// I/O loop's use of the slots, in which it calls no handler. Many run side by side, and remove() waits for
-/// them. So no handler is destroyed on an I/O loop, and none gets a letter from there after its removal.
+/// and a handler that ends meanwhile is destroyed by that thread, at the end of its reading. A *look-up* is
+/// an I/O loop's use of the slots, in which it calls no handler. Many run side by side, and remove() waits
+/// for them. So no handler is destroyed on an I/O loop, and none gets a letter from there after its removal.
 #include "base/call_gate.hpp"
 #include "base/prefetch.hpp"
 #include "path_index.hpp"
@@ -28,7 +28,7 @@ namespace muster {
 
 /// Thread-safe. Slots never move, and each has a stamp: its number and a generation. A tag is a copy of the
 /// stamp, so checking it takes one comparison and no lock. Slots may be used only during a Reading or a
-/// Glance.
+/// LookupGuard.
 class HandlerTable {
 public:
     enum class Match : std::uint8_t { Exact, Prefix };
@@ -96,12 +96,12 @@ public:
         HandlerTable& table_;
         const std::uintptr_t outer_;
     };
-    class Glance {
+    class LookupGuard {
     public:
-        explicit Glance(HandlerTable& table) noexcept : passage_(table.glances_) {}
+        explicit LookupGuard(HandlerTable& table) noexcept : guard_(table.lookups_) {}
 
     private:
-        const GatePassage passage_;
+        const GateGuard guard_;
     };
 
     HandlerTable();
@@ -119,8 +119,8 @@ public:
     std::size_t size() const noexcept { return size_.load(std::memory_order_acquire); }
     /// Rises after each addition and removal. Look-ups between two equal readings of it agree.
     std::uint64_t changes() const noexcept { return changes_.load(std::memory_order_acquire); }
-    /// Before the first Glance.
-    void allow_glances();
+    /// Before the first LookupGuard.
+    void allow_lookups();
     /// Returns once the Reading that another thread has now has ended.
     void wait_for_reading() const noexcept;
 
@@ -182,10 +182,10 @@ private:
     alignas(64) std::atomic<std::uintptr_t> reader_{0}; ///< this_reader() and uses_slots; 0 without a Reading
     std::atomic<bool> has_ended_{false};
     std::atomic<std::uint64_t> readings_ended_{0};
-    StripedGate<16> glances_;
+    StripedGate<16> lookups_;
 
     mutable std::mutex mutex_;
-    bool allows_glances_ = false;
+    bool allows_lookups_ = false;
     PathIndex index_;
     std::map<std::size_t, std::size_t, std::greater<>> prefix_sizes_; ///< how many prefixes have each size
     // Both have room for all slots, so that remove() allocates nothing.

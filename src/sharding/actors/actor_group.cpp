@@ -183,8 +183,8 @@ private:
     template <class Use>
     auto with_host(std::size_t shard, Use use) {
         Part& part = part_of(shard);
-        const GatePassage passage{part.loop->calls()};
-        if (!passage) throw ErrorException{{Errc::closed, context_.options.name, "it has stopped"}};
+        const GateGuard guard{part.loop->calls()};
+        if (!guard) throw ErrorException{{Errc::closed, context_.options.name, "it has stopped"}};
         return use(*part.host);
     }
 

@@ -168,8 +168,8 @@ void ActorHost::begin(ShardStart start, std::span<const RunningLoan> loans) {
 void ActorHost::walk(Shard shard, HostQueue::WalkSome some) {
     queue().walk(shard, [this, shard, token = shards_[shard].token,
                          some = std::move(some)](net::TimeBudget& budget) mutable {
-        const GatePassage passage{loop().calls()};
-        return !passage || !shards_[shard].table || shards_[shard].token != token || some(budget);
+        const GateGuard guard{loop().calls()};
+        return !guard || !shards_[shard].table || shards_[shard].token != token || some(budget);
     });
 }
 
@@ -330,12 +330,12 @@ bool ActorHost::evict_dormant() {
 }
 
 void ActorHost::sweep_some() {
-    for (auto slice = loop().time_budget(); swept_shard_ < shards_.size();) {
+    for (auto budget = loop().time_budget(); swept_shard_ < shards_.size();) {
         Hosted& hosted = shards_[swept_shard_];
         if (hosted.is_active && !hosted.is_ending && hosted.unstarted.empty() &&
             swept_slot_ < hosted.table->slots().size()) {
             if (!sweep(hosted, hosted.table->slots()[swept_slot_])) ++swept_slot_;
-            if (swept_slot_ % 16 == 0 && slice.is_over())
+            if (swept_slot_ % 16 == 0 && budget.is_over())
                 return loop().set(sweep_alarm_, loop().now() + Duration{1});
             continue;
         }

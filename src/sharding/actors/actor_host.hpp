@@ -2,7 +2,7 @@
 #pragma once
 /// ActorHost: the shards of one type that run on one loop, and their cells.
 ///
-/// A shard is activated, ended and closed by a *walk* over its keys, which takes many slices
+/// A shard is activated, ended and closed by a *walk* over its keys, which takes many batches
 /// (HostQueue::walk). The keys that a walk has not reached keep running. An ending shard gets no new key, so
 /// its walk completes.
 #include "loans/borrower.hpp"

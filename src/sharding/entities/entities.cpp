@@ -180,7 +180,7 @@ private:
     void sweep_some(sharding::HostQueue& queue, std::size_t part) {
         if (hosted_->sweep_some(*group_address, part, queue.time_budget()))
             return sweep_after(part, sweep_period());
-        queue.post_next_slice([this, &queue, part] { sweep_some(queue, part); }); // none runs after stop()
+        queue.post_next_batch([this, &queue, part] { sweep_some(queue, part); }); // none runs after stop()
     }
 
     ClusterDaemonHandle& node_;

@@ -17,9 +17,9 @@ namespace {
 constexpr std::size_t posted_actions_max = 65'536;
 /// The most actions in one job. On a loop the job also ends with its time budget.
 constexpr std::size_t actions_per_job = 256;
-/// A slice of walks may last half as long as the loop's other work since the previous one, up to this time.
+/// A batch of walks may last half as long as the loop's other work since the previous one, up to this time.
 /// So a host with slow handlers still hands its shards over before its leave times out.
-constexpr Duration walk_slice_max = std::chrono::milliseconds{10};
+constexpr Duration walk_budget_max = std::chrono::milliseconds{10};
 
 /// Fewer entities stay in the caches. Their number is checked again after some messages.
 constexpr std::size_t prefetched_entities_min = 4096;
@@ -96,10 +96,10 @@ void HostQueue::post_own(UniqueFunction<void()> action) {
     if (!context_->is_stopped) add_action({std::move(action)});
 }
 
-void HostQueue::post_next_slice(UniqueFunction<void()> action) {
+void HostQueue::post_next_batch(UniqueFunction<void()> action) {
     const std::scoped_lock lock{mutex_};
     if (context_->is_stopped) return;
-    submit_next_slice([queue = shared_from_this(), action = std::move(action)]() mutable {
+    submit_next_batch([queue = shared_from_this(), action = std::move(action)]() mutable {
         queue->post_own(std::move(action));
     });
 }
@@ -114,7 +114,7 @@ void HostQueue::submit(UniqueFunction<void()> job) {
 }
 
 /// mutex_ is held, on the queue's own thread.
-void HostQueue::submit_next_slice(UniqueFunction<void()> job) {
+void HostQueue::submit_next_batch(UniqueFunction<void()> job) {
     if (!runtime_) return submit(std::move(job));
     if (!context_->is_stopped) runtime_->schedule(runtime_->monotonic_now(), std::move(job));
 }
@@ -135,7 +135,7 @@ void HostQueue::run_actions() {
     }
     const std::scoped_lock lock{mutex_};
     is_scheduled_ = !actions_.empty();
-    if (is_scheduled_) submit_next_slice([queue = shared_from_this()] { queue->run_actions(); });
+    if (is_scheduled_) submit_next_batch([queue = shared_from_this()] { queue->run_actions(); });
 }
 
 HostQueue::Next HostQueue::run_action() {
@@ -151,10 +151,10 @@ HostQueue::Next HostQueue::run_action() {
         MUSTER_ENSURE(posted_ <= actions_.size(), "the application's actions are among those that wait");
         if (action.is_posted && posted_ == actions_.size()) next = Next::Mail;
     }
-    const GatePassage passage{gate_};
+    const GateGuard guard{gate_};
     try {
         net::note_application_call();
-        if (passage && !context_->is_stopped) action.run();
+        if (guard && !context_->is_stopped) action.run();
     } catch (...) {
         note_thrown(what_of(std::current_exception()));
     }
@@ -185,17 +185,17 @@ void HostQueue::run_walks(const std::shared_ptr<Walks>& walks, Duration time) {
 
     const auto loop_time = [loop = runtime_] { return loop ? loop->monotonic_now() : Instant{}; };
     const std::scoped_lock lock{mutex_};
-    submit_next_slice([queue = shared_from_this(), walks, loop_time, since = loop_time()] {
+    submit_next_batch([queue = shared_from_this(), walks, loop_time, since = loop_time()] {
         const Duration share = (loop_time() - since) / 2;
-        queue->run_walks(walks, std::clamp(share, net::TimeBudget::usual_time, walk_slice_max));
+        queue->run_walks(walks, std::clamp(share, net::TimeBudget::usual_time, walk_budget_max));
     });
 }
 
 /// True if the walk has ended.
 bool HostQueue::advance(Walk& walk, net::TimeBudget& budget) {
-    const GatePassage passage{gate_};
+    const GateGuard guard{gate_};
     try {
-        return !passage || context_->is_stopped || walk.some(budget);
+        return !guard || context_->is_stopped || walk.some(budget);
     } catch (...) {
         note_thrown(what_of(std::current_exception()));
         return true;
@@ -254,9 +254,9 @@ void HostQueue::send_receipts() {
 
 void HostQueue::prefetch(std::span<const ReceivedTell> tells) {
     const HostContext& group = *context_;
-    const GatePassage passage{gate_};
+    const GateGuard guard{gate_};
     until_prefetch_ = unprefetched_messages;
-    if (!passage) return;
+    if (!guard) return;
     if (!group.entities_of || group.is_stopped || group.host.entities() < prefetched_entities_min) return;
     std::array<std::pair<const EntityTable*, std::uint32_t>, prefetched_max> found;
     std::size_t count = 0;
@@ -279,8 +279,8 @@ bool HostQueue::may_deliver() {
 
 void HostQueue::deliver(ReceivedTell tell, const Envelope& envelope) {
     const HostContext& group = *context_;
-    const GatePassage passage{gate_};
-    if (!passage || group.is_stopped || !group.host.receive) [[unlikely]]
+    const GateGuard guard{gate_};
+    if (!guard || group.is_stopped || !group.host.receive) [[unlikely]]
         return fail(tell, "sharding.messages.dropped.not_running",
                     "shard " + std::to_string(envelope.shard) + " does not run here, or takes no messages");
     tell.payload = envelope.payload;

@@ -79,7 +79,7 @@ public:
     /// Tries the messages again that wait for the lease.
     void retry();
     bool waits_for_lease() const noexcept { return waits_for_lease_; }
-    /// Whether a walk needs more than one slice, or waits for one that does.
+    /// Whether a walk needs more than one batch, or waits for one that does.
     bool has_long_walk() const noexcept { return has_long_walk_; }
     /// See ~ShardGroup. HostContext::is_stopped is set.
     void stop();
@@ -111,13 +111,13 @@ public:
     // The queue's own thread.
     net::TimeBudget time_budget() const noexcept { return net::TimeBudget{runtime_}; }
     /// post_own() in the loop's next iteration, so that a series of actions lets messages and timers in.
-    void post_next_slice(UniqueFunction<void()> action);
-    /// Runs a walk over the shard's keys after the earlier walks, one slice in each iteration of the loop.
+    void post_next_batch(UniqueFunction<void()> action);
+    /// Runs a walk over the shard's keys after the earlier walks, one batch in each iteration of the loop.
     /// Until it is complete, the shard's call reaches call_timeout only if the executor is stuck.
     void walk(Shard shard, WalkSome some);
     /// Ahead of a message from a mailbox.
     void run_due_actions(const mail::Caller& caller);
-    /// Sends it with the other receipts of this slice or job.
+    /// Sends it with the other receipts of this batch or job.
     void add_receipt(NodeId sender, const Receipt& receipt);
     /// Counts a remote message. True if prefetch() is due.
     bool needs_prefetch() noexcept { return --until_prefetch_ == 0; }
@@ -164,7 +164,7 @@ private:
     void keep(std::weak_ptr<mail::Mailbox> mailbox);
     std::vector<std::shared_ptr<mail::Mailbox>> mailboxes();
     void submit(UniqueFunction<void()> job);
-    void submit_next_slice(UniqueFunction<void()> job);
+    void submit_next_batch(UniqueFunction<void()> job);
     void add_action(Action action);
     void run_actions();
     Next run_action();

@@ -20,7 +20,7 @@ constexpr int untimed_calls_max = 31;
 
 ShardMailbox::ShardMailbox(std::shared_ptr<HostQueue> queue, mail::Place place)
     : Mailbox(queue->context().path, std::move(place), shard_limits), queue_(std::move(queue)) {
-    share_passages();
+    share_guards();
 }
 
 void ShardMailbox::receive(const ReceivedTell& tell, const Envelope& envelope) {

@@ -21,7 +21,7 @@ GroupCore::GroupCore(GroupSettings settings, std::string role, const UniqueAddre
     : settings_(std::move(settings)), role_(std::move(role)), port_(port), roster_(settings_, self, port),
       placement_(settings_.placed_as.value_or(settings_.name), settings_.count), holdings_(settings_, port),
       standings_(settings_, roster_, holdings_), outages_(settings_, roster_, port),
-      directory_(settings_, roster_, port), relay_(settings_, roster_, standings_, port),
+      directory_(settings_, roster_, port), broadcast_(settings_, roster_, standings_, port),
       search_(roster_, standings_, directory_, port), joins_(settings_, role_, roster_, standings_, port),
       host_(settings_, roster_, standings_, holdings_, directory_, placement_, port),
       advisor_(settings_, roster_, standings_, directory_, placement_, joins_, port), takeover_(port),
@@ -79,7 +79,7 @@ Instant GroupCore::tend(Instant now) {
     const Instant due = std::min(roster_.next_due(), ping_at_);
     if (is_halted_) return due;
     return std::min({due, holdings_.next_due(), host_.next_due(), advisor_.next_due(), recovery_.next_due(),
-                     relay_.next_due(), search_.next_due(), creates_at_,
+                     broadcast_.next_due(), search_.next_due(), creates_at_,
                      successor_deadline_ > now ? *successor_deadline_ : Instant::max()});
 }
 
@@ -91,7 +91,7 @@ void GroupCore::advance(Instant now) {
     coordinate(now);
     host_.tend(now);
     holdings_.tend(now);
-    relay_.tend(now);
+    broadcast_.tend(now);
     search_.tend(now);
     standings_.publish();
     if (!holdings_.is_leaving()) return;
@@ -130,7 +130,7 @@ void GroupCore::handle(Roster::Event& event, Instant now) {
     if (!dismissed) {
         directory_.on_admitted(event.node, outages_, now);
         host_.on_admitted(event.node);
-        relay_.on_admitted(event.node);
+        broadcast_.on_admitted(event.node);
         return standings_.on_admitted(event.node);
     }
     standings_.on_dismissed(event.node);
@@ -156,7 +156,7 @@ void GroupCore::dispatch(NodeId from, Message& message, Instant now) {
         else if constexpr (std::is_same_v<T, Hints>)
             on_hints(m, now);
         else if constexpr (std::is_same_v<T, Locate>)
-            relay_.on(from, m);
+            broadcast_.on(from, m);
         else if constexpr (std::is_same_v<T, Demand>)
             joins_.on_demand();
         else if constexpr (std::is_same_v<T, Receipts>)
@@ -175,12 +175,12 @@ void GroupCore::dispatch(NodeId from, Message& message, Instant now) {
 
 void GroupCore::on_whereabouts(NodeId from, const Whereabouts& whereabouts, Instant now) {
     directory_.on(from, whereabouts, outages_, now);
-    relay_.on(from, whereabouts);
+    broadcast_.on(from, whereabouts);
 }
 
 void GroupCore::on_hints(const Hints& hints, Instant now) {
     directory_.on(hints, outages_, now);
-    relay_.on(hints);
+    broadcast_.on(hints);
 }
 
 void GroupCore::on_survey(NodeId from, Survey survey) {

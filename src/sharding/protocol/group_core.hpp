@@ -5,7 +5,7 @@
 #include "advisor.hpp"
 #include "host.hpp"
 #include "recovery.hpp"
-#include "route_relay.hpp"
+#include "route_broadcast.hpp"
 #include "route_search.hpp"
 
 namespace muster::sharding {
@@ -133,7 +133,7 @@ private:
     Standings standings_;
     Outages outages_;
     ShardDirectory directory_;
-    RouteRelay relay_;
+    RouteBroadcast broadcast_;
     RouteSearch search_;
     JoinWatch joins_;
     Host host_;

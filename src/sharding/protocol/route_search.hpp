@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// RouteSearch: asks for the routes that this node lacks, as after a crash of the advisor that should have
-/// relayed them (internals/sharding.md, Routes).
+/// broadcast them (internals/sharding.md, Routes).
 #include "directory.hpp"
 #include "standings.hpp"
 

@@ -35,7 +35,7 @@ public:
 
     /// Tells this node and the advisor at once. Without an advisor, all participants are told in a batch.
     void announce(Shard shard, Instant now);
-    /// A new advisor is told of all shards here, because the previous one may not have relayed them.
+    /// A new advisor is told of all shards here, because the previous one may not have broadcast them.
     void set_advisor(NodeId advisor);
     void on(NodeId from, const MarkRequest& request);
     void on_admitted(NodeId node);

@@ -174,8 +174,8 @@ bool Cell::closes_cycle(const Incoming& message, const detail::ActorHandler* han
 // --- choosing the next turn
 
 void Cell::advance() {
-    for (auto slice = loop().time_budget(); step();)
-        if (slice.is_over()) return drive_at(loop().now());
+    for (auto budget = loop().time_budget(); step();)
+        if (budget.is_over()) return drive_at(loop().now());
     if (pending_ && pending_->is_empty()) pending_.reset();
 }
 

@@ -57,13 +57,13 @@ void ActorLoop::schedule(Instant due) {
 }
 
 void ActorLoop::ring_due() {
-    const GatePassage passage{calls_};
-    if (!passage) return;
+    const GateGuard guard{calls_};
+    if (!guard) return;
     timer_due_ = Instant::min(); // no set() schedules meanwhile
     const Instant start = now();
-    for (auto slice = time_budget(); !is_stopped() && !alarms_.empty() && alarms_.begin()->due_ <= start;) {
+    for (auto budget = time_budget(); !is_stopped() && !alarms_.empty() && alarms_.begin()->due_ <= start;) {
         if (!has_lease()) return schedule(start + lease_poll_interval);
-        if (slice.is_over()) break;
+        if (budget.is_over()) break;
         Alarm& alarm = *alarms_.begin();
         alarm.cancel();
         const auto ring = alarm.ring_;

@@ -67,8 +67,8 @@ bool StartQueue::is_full() const noexcept {
 
 void StartQueue::admit() {
     ActorLoop& loop = loop_;
-    for (auto slice = loop.time_budget(); waiting_ > 0 && loading_ < load_limit(context_);) {
-        if (slice.is_over()) return loop.set(alarm_, loop.now() + Duration{1});
+    for (auto budget = loop.time_budget(); waiting_ > 0 && loading_ < load_limit(context_);) {
+        if (budget.is_over()) return loop.set(alarm_, loop.now() + Duration{1});
         if (is_full()) {
             if (evicted_ < waiting_ && evict()) continue;
             full_since_ = std::min(full_since_, loop.now());

@@ -41,8 +41,8 @@ void VerifyQueue::advance_soon() {
 }
 
 void VerifyQueue::advance() {
-    for (auto slice = loop_.time_budget();;) {
-        if (slice.is_over()) return loop_.set(alarm_, loop_.now() + Duration{1});
+    for (auto budget = loop_.time_budget();;) {
+        if (budget.is_over()) return loop_.set(alarm_, loop_.now() + Duration{1});
         const bool admits = has_room();
         auto& line = admits && !informed_.empty() ? informed_ : waiting_;
         if (line.empty() || (!admits && !is_store_away_)) return;

@@ -59,7 +59,7 @@ void SendIntake::note_read(const SentMessage& send, Instant now) {
 bool SendIntake::end_pass(const SendQueue& queue, bool has_seen_all) {
     is_in_pass_ = false;
     const SenderSet& blocked = queue.blocked_senders();
-    // The pass may have come to the end of such a sender's lane before its last send was stored.
+    // The pass may have come to the end of such a sender's queue before its last send was stored.
     const bool has_missed_sends = has_blocked_news_ && !std::ranges::includes(blocked, blocked_);
     knows_all_blocked_ = has_seen_all && blocked.size() <= blocked_senders_max;
     blocked_ = {blocked.begin(),

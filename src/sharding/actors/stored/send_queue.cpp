@@ -10,12 +10,12 @@ namespace {
 
 /// Of one read. A database returns this many rows in some tens of milliseconds.
 constexpr std::uint32_t page_rows_max = 8192;
-constexpr std::uint32_t page_lanes_max = 256;
+constexpr std::uint32_t page_queues_max = 256;
 /// The first page of a survey has all sends of most keys. Further pages are for many senders, and read little
 /// of each.
-constexpr std::uint32_t first_survey_rows_per_sender = page_rows_max / page_lanes_max;
+constexpr std::uint32_t first_survey_rows_per_sender = page_rows_max / page_queues_max;
 constexpr std::uint32_t later_survey_rows_per_sender = 2;
-/// A lane that has used up its rows reads this many times more, so a long one gets full pages after three
+/// A queue that has used up its rows reads this many times more, so a long one gets full pages after three
 /// reads.
 constexpr std::uint32_t share_growth = 8;
 
@@ -40,24 +40,24 @@ void SendQueue::skip_through(std::string_view name) {
 }
 
 void SendQueue::block(std::string_view sender) {
-    ++blocked_sends_; // the failing one, which is in no lane
-    block_lane(sender);
+    ++blocked_sends_; // the failing one, which is in no queue
+    block_queue(sender);
 }
 
 void SendQueue::restrict_to(const SenderSet& senders) {
     is_surveyed_ = true;
     // Most of them fail again, so the first read of each is short.
-    for (const std::string& sender : senders) lane_of(sender)->second.share = 0;
+    for (const std::string& sender : senders) queue_of(sender)->second.share = 0;
 }
 
-void SendQueue::block_lane(std::string_view sender) {
+void SendQueue::block_queue(std::string_view sender) {
     blocked_.emplace(sender);
-    const auto lane = lanes_.find(sender);
-    if (lane == lanes_.end()) return;
-    blocked_sends_ += lane->second.rows.size();
-    for (const SentMessage& send : lane->second.rows) blocked_bytes_ += send.row_bytes;
-    has_unread_blocked_sends_ = has_unread_blocked_sends_ || lane->second.has_more;
-    remove(lane);
+    const auto queue = queues_.find(sender);
+    if (queue == queues_.end()) return;
+    blocked_sends_ += queue->second.rows.size();
+    for (const SentMessage& send : queue->second.rows) blocked_bytes_ += send.row_bytes;
+    has_unread_blocked_sends_ = has_unread_blocked_sends_ || queue->second.has_more;
+    remove(queue);
 }
 
 std::optional<std::size_t> SendQueue::blocked_sends() const noexcept {
@@ -68,15 +68,15 @@ std::optional<std::size_t> SendQueue::blocked_sends() const noexcept {
 // --- reading
 
 bool SendQueue::needs_read() const noexcept {
-    return !is_surveyed_ || (!order_.empty() && lanes_.find(order_.begin()->second)->second.rows.empty());
+    return !is_surveyed_ || (!order_.empty() && queues_.find(order_.begin()->second)->second.rows.empty());
 }
 
-/// All lanes together are to fit the memory. But if the senders have sent in bursts, a lane reads a whole
+/// All queues together are to fit the memory. But if the senders have sent in bursts, a queue reads a whole
 /// burst.
-std::uint32_t SendQueue::next_share(const Lane& lane) const noexcept {
-    const std::size_t room = std::min(rows_max, bytes_max / std::max<std::size_t>(lane.row_bytes, 1)) / 2;
+std::uint32_t SendQueue::next_share(const SenderQueue& queue) const noexcept {
+    const std::size_t room = std::min(rows_max, bytes_max / std::max<std::size_t>(queue.row_bytes, 1)) / 2;
     const std::size_t fair =
-        std::min<std::size_t>(room / lanes_.size(), std::size_t{lane.share} * share_growth);
+        std::min<std::size_t>(room / queues_.size(), std::size_t{queue.share} * share_growth);
     const std::size_t share = std::max(fair, std::min(2 * burst(), room));
     return static_cast<std::uint32_t>(std::clamp<std::size_t>(share, 1, page_rows_max / 2));
 }
@@ -88,22 +88,22 @@ void SendQueue::add_to(WaitingRowQuery& query) {
         query.senders = {surveyed_to_, page_rows_max / rows, rows};
         return;
     }
-    // The lanes that are next will soon need rows too. Those in the first half of the memory are not shed.
+    // The queues that are next will soon need rows too. Those in the first half of the memory are not shed.
     std::size_t page_rows = 0;
     std::size_t rows_ahead = 0;
     std::size_t bytes_ahead = 0;
-    std::uint32_t lanes = 0;
+    std::uint32_t queues = 0;
     for (const auto& [age, sender] : order_) {
-        const Lane& lane = lanes_.find(sender)->second;
-        std::size_t rows = lane.rows.size();
-        if (lane.has_more && rows <= std::max<std::size_t>(lane.share / 2, burst())) {
-            query.sends.push_back({rows == 0 ? lane.taken_to : lane.rows.back().name, next_share(lane)});
+        const SenderQueue& queue = queues_.find(sender)->second;
+        std::size_t rows = queue.rows.size();
+        if (queue.has_more && rows <= std::max<std::size_t>(queue.share / 2, burst())) {
+            query.sends.push_back({rows == 0 ? queue.taken_to : queue.rows.back().name, next_share(queue)});
             page_rows += query.sends.back().rows_max;
             rows += query.sends.back().rows_max;
         }
         rows_ahead += rows;
-        bytes_ahead += rows * lane.row_bytes;
-        if (++lanes == page_lanes_max || page_rows >= page_rows_max || rows_ahead >= rows_max / 2 ||
+        bytes_ahead += rows * queue.row_bytes;
+        if (++queues == page_queues_max || page_rows >= page_rows_max || rows_ahead >= rows_max / 2 ||
             bytes_ahead >= bytes_max / 2)
             break;
     }
@@ -133,32 +133,32 @@ void SendQueue::take(const WaitingRowQuery& query, std::span<StoredReminder> row
     shed();
 }
 
-SendQueue::Lanes::iterator SendQueue::lane_of(std::string_view sender) {
-    const auto [lane, is_new] = lanes_.try_emplace(std::string{sender});
-    if (!is_new) return lane;
-    const auto skipped = skipped_to_.extract(lane->first);
-    lane->second.taken_to = skipped ? skipped.mapped() : lane->first; // which sorts before all of its sends
-    order_.emplace(lane->second.age, lane->first);
-    return lane;
+SendQueue::SenderQueues::iterator SendQueue::queue_of(std::string_view sender) {
+    const auto [queue, is_new] = queues_.try_emplace(std::string{sender});
+    if (!is_new) return queue;
+    const auto skipped = skipped_to_.extract(queue->first);
+    queue->second.taken_to = skipped ? skipped.mapped() : queue->first; // which sorts before all of its sends
+    order_.emplace(queue->second.age, queue->first);
+    return queue;
 }
 
 void SendQueue::append(std::string_view sender, std::span<StoredReminder> rows, bool has_more, WallTime now) {
-    const auto at = lane_of(sender);
-    Lane& lane = at->second;
-    lane.has_more = has_more;
-    lane.share = static_cast<std::uint32_t>(std::clamp<std::size_t>(rows.size(), 1, page_rows_max));
+    const auto at = queue_of(sender);
+    SenderQueue& queue = at->second;
+    queue.has_more = has_more;
+    queue.share = static_cast<std::uint32_t>(std::clamp<std::size_t>(rows.size(), 1, page_rows_max));
     bool must_wait = blocked_.contains(sender);
     for (StoredReminder& row : rows) {
-        if (row.name <= lane.taken_to) continue;
-        lane.row_bytes = static_cast<std::uint32_t>(row.message.size());
-        const SentMessage& send = lane.rows.emplace_back(std::get<SentMessage>(parse_row(std::move(row))));
+        if (row.name <= queue.taken_to) continue;
+        queue.row_bytes = static_cast<std::uint32_t>(row.message.size());
+        const SentMessage& send = queue.rows.emplace_back(std::get<SentMessage>(parse_row(std::move(row))));
         // Only a head has been attempted.
-        must_wait = must_wait || (lane.rows.size() == 1 && send.attempts > 0 && send.next_attempt_at > now);
+        must_wait = must_wait || (queue.rows.size() == 1 && send.attempts > 0 && send.next_attempt_at > now);
         ++rows_;
         bytes_ += bytes_of(send);
     }
-    if (must_wait) return block_lane(at->first);
-    if (!lane.rows.empty()) return reorder(at, lane.rows.front().sent_at);
+    if (must_wait) return block_queue(at->first);
+    if (!queue.rows.empty()) return reorder(at, queue.rows.front().sent_at);
     if (!has_more) remove(at);
 }
 
@@ -166,9 +166,9 @@ void SendQueue::shed() {
     if (reads_all_) return;
     for (auto at = order_.rbegin();
          (rows_ > rows_max || bytes_ > bytes_max) && std::next(at) != order_.rend(); ++at) {
-        Lane& lane = lanes_.find(at->second)->second;
-        lane.has_more = lane.has_more || !lane.rows.empty();
-        drop_rows(lane);
+        SenderQueue& queue = queues_.find(at->second)->second;
+        queue.has_more = queue.has_more || !queue.rows.empty();
+        drop_rows(queue);
     }
 }
 
@@ -176,45 +176,45 @@ void SendQueue::shed() {
 
 const SentMessage* SendQueue::next() const noexcept {
     if (order_.empty() || needs_read()) return nullptr;
-    return &lanes_.find(order_.begin()->second)->second.rows.front();
+    return &queues_.find(order_.begin()->second)->second.rows.front();
 }
 
 SentMessage SendQueue::pop() {
     MUSTER_ENSURE(next() != nullptr, "only a send that next() has returned leaves the queue");
-    const auto at = lanes_.find(order_.begin()->second);
-    Lane& lane = at->second;
-    SentMessage send = std::move(lane.rows.front());
-    lane.rows.pop_front();
+    const auto at = queues_.find(order_.begin()->second);
+    SenderQueue& queue = at->second;
+    SentMessage send = std::move(queue.rows.front());
+    queue.rows.pop_front();
     --rows_;
     bytes_ -= bytes_of(send);
-    lane.taken_to = send.name;
+    queue.taken_to = send.name;
     if (burst_sender_ != at->first) last_burst_ = std::exchange(burst_, 0);
     burst_sender_ = at->first;
     ++burst_;
-    if (!lane.rows.empty())
-        reorder(at, lane.rows.front().sent_at);
-    else if (!lane.has_more)
+    if (!queue.rows.empty())
+        reorder(at, queue.rows.front().sent_at);
+    else if (!queue.has_more)
         remove(at);
     return send;
 }
 
-void SendQueue::reorder(Lanes::iterator lane, WallTime age) {
-    if (age == lane->second.age) return;
-    auto entry = order_.extract({lane->second.age, lane->first});
-    entry.value().first = lane->second.age = age;
+void SendQueue::reorder(SenderQueues::iterator queue, WallTime age) {
+    if (age == queue->second.age) return;
+    auto entry = order_.extract({queue->second.age, queue->first});
+    entry.value().first = queue->second.age = age;
     order_.insert(std::move(entry));
 }
 
-void SendQueue::remove(Lanes::iterator lane) {
-    drop_rows(lane->second);
-    order_.erase({lane->second.age, lane->first});
-    lanes_.erase(lane);
+void SendQueue::remove(SenderQueues::iterator queue) {
+    drop_rows(queue->second);
+    order_.erase({queue->second.age, queue->first});
+    queues_.erase(queue);
 }
 
-void SendQueue::drop_rows(Lane& lane) noexcept {
-    for (const SentMessage& send : lane.rows) bytes_ -= bytes_of(send);
-    rows_ -= lane.rows.size();
-    lane.rows.clear();
+void SendQueue::drop_rows(SenderQueue& queue) noexcept {
+    for (const SentMessage& send : queue.rows) bytes_ -= bytes_of(send);
+    rows_ -= queue.rows.size();
+    queue.rows.clear();
 }
 
 } // namespace muster::sharding

@@ -12,13 +12,13 @@ namespace muster::sharding {
 
 using SenderSet = std::set<std::string, std::less<>>;
 
-/// The store has each sender's sends in their order, and knows nothing of their age. So the queue first
-/// *surveys* the first sends of all senders, and then merges these *lanes* by the age of their heads.
+/// The store has each sender's sends in their order, and knows nothing of their age. So SendQueue first
+/// *surveys* the first sends of all senders, and then merges the senders' queues by the age of their heads.
 class SendQueue {
 public:
-    /// A survey ends after this many senders, whose lanes take about 12 MB.
+    /// A survey ends after this many senders, whose queues take about 12 MB.
     static constexpr std::size_t senders_max = 32'768;
-    // Beyond either, the lanes with the youngest heads drop their rows, and read them again when it is their
+    // Beyond either, the queues with the youngest heads drop their rows, and read them again when it is their
     // turn.
     static constexpr std::size_t rows_max = 32'768;
     static constexpr std::size_t bytes_max = std::size_t{16} << 20;
@@ -57,7 +57,7 @@ public:
     std::size_t buffered_bytes() const noexcept { return bytes_; }
 
 private:
-    struct Lane {
+    struct SenderQueue {
         std::list<SentMessage> rows;
         std::string taken_to;    ///< the name of the last send that has left it
         WallTime age{};          ///< of its head, or else of that send
@@ -65,26 +65,26 @@ private:
         std::uint32_t row_bytes = 0;
         bool has_more = true;
     };
-    using Lanes = std::map<std::string, Lane, std::less<>>;
+    using SenderQueues = std::map<std::string, SenderQueue, std::less<>>;
 
-    void block_lane(std::string_view sender);
-    Lanes::iterator lane_of(std::string_view sender);
+    void block_queue(std::string_view sender);
+    SenderQueues::iterator queue_of(std::string_view sender);
     /// How many sends of one sender have lately left in a row.
     std::size_t burst() const noexcept { return std::max(burst_, last_burst_); }
-    std::uint32_t next_share(const Lane& lane) const noexcept;
+    std::uint32_t next_share(const SenderQueue& queue) const noexcept;
     void append(std::string_view sender, std::span<StoredReminder> rows, bool has_more, WallTime now);
-    void reorder(Lanes::iterator lane, WallTime age);
-    void remove(Lanes::iterator lane);
-    void drop_rows(Lane& lane) noexcept;
+    void reorder(SenderQueues::iterator queue, WallTime age);
+    void remove(SenderQueues::iterator queue);
+    void drop_rows(SenderQueue& queue) noexcept;
     void shed();
 
     std::string surveyed_to_;
     bool reads_all_;
     bool is_surveyed_ = false;
     std::size_t surveyed_senders_ = 0;
-    std::map<std::string, std::string, std::less<>> skipped_to_; ///< by sender, until its lane exists
-    Lanes lanes_;
-    std::set<std::pair<WallTime, std::string_view>> order_; ///< the age and the sender of each lane
+    std::map<std::string, std::string, std::less<>> skipped_to_; ///< by sender, until its queue exists
+    SenderQueues queues_;
+    std::set<std::pair<WallTime, std::string_view>> order_; ///< the age and the sender of each queue
     std::size_t rows_ = 0;
     std::size_t bytes_ = 0;
     std::string burst_sender_;

@@ -483,7 +483,7 @@ StoredMessages::Step StoredMessages::run_carried(std::size_t waiting) {
     if (yields_to_messages(waiting)) return Step::None;
     if (!writer_.lets_turn_start(TurnKind::Speculative)) return Step::Waits;
     turns_in_a_row_ = turns_in_a_row_max;
-    auto slice = entity_.loop().time_budget();
+    auto budget = entity_.loop().time_budget();
     while (const SentMessage* const send = intake_.next_carried()) {
         const detail::ActorHandler* const handler =
             send->unreadable ? nullptr : entity_.context().find(send->manifest);
@@ -495,7 +495,7 @@ StoredMessages::Step StoredMessages::run_carried(std::size_t waiting) {
         attempt_ = std::make_unique<Attempt>(entity_, intake_.pop_carried());
         run_attempt(TurnKind::Speculative);
         if (wants_any_pass() || !entity_.life().takes_stored_messages() ||
-            !writer_.lets_turn_start(TurnKind::Speculative) || slice.is_over())
+            !writer_.lets_turn_start(TurnKind::Speculative) || budget.is_over())
             break;
     }
     return Step::Started;

@@ -51,8 +51,8 @@ public:
             return function();
         }
         turn_->loop_->post([turn = turn_, function = std::move(function)]() mutable {
-            const GatePassage passage{turn->loop_->calls()};
-            if (passage) return on_ready(turn, std::move(function));
+            const GateGuard guard{turn->loop_->calls()};
+            if (guard) return on_ready(turn, std::move(function));
             turn->loop_->discard([turn, kept = std::move(function)] { static_cast<void>(kept); });
         });
     }
@@ -250,9 +250,9 @@ Turn* Turns::current_on(const boost::asio::any_io_executor& executor) noexcept {
 }
 
 bool Turns::try_resume(Turn& turn, const std::function<void()>& step) {
-    std::shared_ptr<Turn> kept; // with its loop, until the passage has ended
-    const GatePassage passage{turn.loop_->calls()};
-    if (!passage || !turn.self_) return false;
+    std::shared_ptr<Turn> kept; // with its loop, until the guard has ended
+    const GateGuard guard{turn.loop_->calls()};
+    if (!guard || !turn.self_) return false;
     Turns& turns = *turn.turns_;
     if (!turns.held_.empty() || !turns.loop_->has_lease() || is_in_doubt(turn)) return false;
     kept = turn.self_;
@@ -324,8 +324,8 @@ void Turns::on_tick() {
             (turn.plan.code == TurnPlan::Code::StartHook && turn.owner->actor()))
             meter_.record(turn.timing, turn, false);
     }
-    for (auto slice = loop_->time_budget();
-         most_urgent() && most_urgent()->deadline_ <= running && !slice.is_over();)
+    for (auto budget = loop_->time_budget();
+         most_urgent() && most_urgent()->deadline_ <= running && !budget.is_over();)
         on_deadline(*most_urgent());
     set_tick(running);
 }

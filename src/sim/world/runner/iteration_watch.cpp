@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "iteration_watch.hpp"
 
-#include "net/send_slice.hpp"
+#include "net/send_budget.hpp"
 #include "sim/process.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -9,7 +9,7 @@
 namespace muster::sim {
 
 void IterationWatch::on_call() noexcept {
-    const net::SendSlice& running = net::SendSlice::of_this_thread();
+    const net::SendBudget& running = net::SendBudget::of_this_thread();
     const auto* const loop = dynamic_cast<const Process*>(running.loop());
     if (!loop) return;
     if (running.number() != current_.number)

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "route_relay.hpp"
+#include "route_broadcast.hpp"
 
 #include <algorithm>
 
 namespace muster::sharding {
 
-RouteRelay::RouteRelay(const GroupSettings& settings, Roster& roster, const Standings& standings, Port& port)
+RouteBroadcast::RouteBroadcast(const GroupSettings& settings, Roster& roster, const Standings& standings,
+                               Port& port)
     : roster_(roster), standings_(standings), port_(port), running_(settings.is_host ? settings.count : 0) {}
 
-void RouteRelay::on(NodeId from, const Whereabouts& whereabouts) {
+void RouteBroadcast::on(NodeId from, const Whereabouts& whereabouts) {
     if (running_.empty() || !roster_.participant(from)) return;
     // A host greets a newcomer with routes that the others have, and then sends its standing.
     const bool is_news = standings_.of(from) != nullptr;
@@ -16,20 +17,20 @@ void RouteRelay::on(NodeId from, const Whereabouts& whereabouts) {
         // A former owner names the heir before the shard has begun there.
         if (route.host != from || route.tenure <= running_[route.shard].tenure) continue;
         running_[route.shard] = {route.shard, route.tenure, route.since, route.host};
-        if (is_news) unrelayed_.insert(route.shard);
+        if (is_news) to_broadcast_.insert(route.shard);
     }
 }
 
-void RouteRelay::on(const Hints& hints) {
+void RouteBroadcast::on(const Hints& hints) {
     if (running_.empty()) return;
     for (const Hint& hint : hints.hints) {
         if (hint.tenure < running_[hint.shard].tenure) continue;
         running_[hint.shard] = hint;
-        if (hints.is_for_all) unrelayed_.erase(hint.shard);
+        if (hints.is_for_all) to_broadcast_.erase(hint.shard);
     }
 }
 
-void RouteRelay::on(NodeId from, const Locate& locate) {
+void RouteBroadcast::on(NodeId from, const Locate& locate) {
     if (running_.empty()) return;
     std::vector<Hint> hints;
     for (const auto& [shard, known] : locate.shards) {
@@ -39,7 +40,7 @@ void RouteRelay::on(NodeId from, const Locate& locate) {
     for (Hints& message : split(hints)) roster_.send(from, std::move(message));
 }
 
-void RouteRelay::on_admitted(NodeId node) {
+void RouteBroadcast::on_admitted(NodeId node) {
     if (!roster_.participant(node) || standings_.advisor() != roster_.self()) return;
     std::vector<Hint> hints;
     for (const Hint& hint : running_)
@@ -47,21 +48,21 @@ void RouteRelay::on_admitted(NodeId node) {
     for (Hints& message : split(hints)) roster_.send(node, std::move(message));
 }
 
-void RouteRelay::tend(Instant now) {
-    if (unrelayed_.empty() || standings_.advisor() != roster_.self()) return timer_.cancel();
+void RouteBroadcast::tend(Instant now) {
+    if (to_broadcast_.empty() || standings_.advisor() != roster_.self()) return timer_.cancel();
     timer_.start(roster_.entries().size(), port_.patience(), now);
     if (!timer_.expire(now)) return;
 
     std::vector<Hint> hints;
-    hints.reserve(unrelayed_.size());
-    for (const Shard shard : std::exchange(unrelayed_, {})) hints.push_back(running_[shard]);
+    hints.reserve(to_broadcast_.size());
+    for (const Shard shard : std::exchange(to_broadcast_, {})) hints.push_back(running_[shard]);
     for (Hints& message : split(hints)) {
         message.is_for_all = true;
         roster_.send_to_all(std::move(message));
     }
 }
 
-std::vector<Hints> RouteRelay::split(std::span<const Hint> hints) {
+std::vector<Hints> RouteBroadcast::split(std::span<const Hint> hints) {
     std::vector<Hints> messages;
     for (const Hint& hint : hints) {
         if (messages.empty() || messages.back().hints.size() == limits::routes_per_message)

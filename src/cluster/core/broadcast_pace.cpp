@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "relay_pace.hpp"
+#include "broadcast_pace.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -17,43 +17,43 @@ constexpr std::size_t three_quarters_of(std::size_t n) noexcept { return n * 3 /
 
 } // namespace
 
-Duration RelayPace::batch_window(std::size_t members) const noexcept {
+Duration BroadcastPace::batch_window(std::size_t members) const noexcept {
     return std::min(batch_window_per_member * static_cast<Duration::rep>(members), gossip_interval_);
 }
 
-Duration RelayPace::hold_max(std::size_t members) const noexcept {
+Duration BroadcastPace::hold_max(std::size_t members) const noexcept {
     return std::min(hold_per_member * static_cast<Duration::rep>(members), gossip_interval_);
 }
 
-void RelayPace::begin(const Relay& relay, std::vector<UniqueAddress> recipients, Instant now) {
-    version_before_ = std::exchange(last_, relay).version;
+void BroadcastPace::begin(const Broadcast& broadcast, std::vector<UniqueAddress> recipients, Instant now) {
+    version_before_ = std::exchange(last_, broadcast).version;
     waiting_ = std::move(recipients);
     acks_missing_ = three_quarters_of(waiting_.size());
-    began_ = next_slice_ = now;
+    began_ = next_batch_ = now;
     flight_end_ = acks_missing_ == 0 ? now : hold_end();
 }
 
-std::vector<UniqueAddress> RelayPace::take_slice(Instant now) {
-    if (now < next_slice_) return {};
-    if (!last_.is_sliced || waiting_.size() <= slice_size) return std::exchange(waiting_, {});
-    const auto end = waiting_.begin() + slice_size;
-    std::vector<UniqueAddress> slice(waiting_.begin(), end);
+std::vector<UniqueAddress> BroadcastPace::take_batch(Instant now) {
+    if (now < next_batch_) return {};
+    if (!last_.is_batched || waiting_.size() <= batch_size) return std::exchange(waiting_, {});
+    const auto end = waiting_.begin() + batch_size;
+    std::vector<UniqueAddress> batch(waiting_.begin(), end);
     waiting_.erase(waiting_.begin(), end);
-    slice_acks_missing_ = three_quarters_of(slice_size);
-    // Without acks, the slices are spread evenly over the hold.
-    next_slice_ = now + hold_max(last_.members) / static_cast<Duration::rep>(1 + last_.members / slice_size);
-    return slice;
+    batch_acks_missing_ = three_quarters_of(batch_size);
+    // Without acks, the batches are spread evenly over the hold.
+    next_batch_ = now + hold_max(last_.members) / static_cast<Duration::rep>(1 + last_.members / batch_size);
+    return batch;
 }
 
-void RelayPace::on_ack(const Hash128& version, Instant now) noexcept {
+void BroadcastPace::on_ack(const Hash128& version, Instant now) noexcept {
     if (version == version_before_) return;
     if (acks_missing_ == 1) flight_end_ = std::min(flight_end_, now);
     if (acks_missing_ != 0) --acks_missing_;
-    if (slice_acks_missing_ == 1) next_slice_ = std::min(next_slice_, now);
-    if (slice_acks_missing_ != 0) --slice_acks_missing_;
+    if (batch_acks_missing_ == 1) next_batch_ = std::min(next_batch_, now);
+    if (batch_acks_missing_ != 0) --batch_acks_missing_;
 }
 
-Instant RelayPace::next(ChangeKind kind) const noexcept {
+Instant BroadcastPace::next(ChangeKind kind) const noexcept {
     if (kind == ChangeKind::Members || last_.kind == ChangeKind::Members) return flight_end_;
     // Members that were slow to acknowledge get as long again for their heartbeats.
     const Duration flight = flight_end_ - began_;

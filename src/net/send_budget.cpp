@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "send_slice.hpp"
+#include "send_budget.hpp"
 
 #include <bit>
 #include <muster/net/loop_context.hpp>
@@ -7,32 +7,32 @@
 
 namespace muster::net {
 
-SendSlice::Iteration::Iteration(const LoopContext& loop) noexcept
-    : slice_(of_this_thread()), outer_(std::exchange(slice_.loop_, &loop)) {
-    slice_.begin();
+SendBudget::Iteration::Iteration(const LoopContext& loop) noexcept
+    : budget_(of_this_thread()), outer_(std::exchange(budget_.loop_, &loop)) {
+    budget_.begin();
 }
 
-SendSlice::Iteration::~Iteration() {
-    slice_.loop_ = outer_;
-    slice_.begin();
+SendBudget::Iteration::~Iteration() {
+    budget_.loop_ = outer_;
+    budget_.begin();
 }
 
-SendSlice& SendSlice::of_this_thread() noexcept {
-    static thread_local SendSlice slice;
-    return slice;
+SendBudget& SendBudget::of_this_thread() noexcept {
+    static thread_local SendBudget budget;
+    return budget;
 }
 
-void SendSlice::begin() noexcept {
+void SendBudget::begin() noexcept {
     ++number_;
     sends_ = 0;
     is_used_up_ = has_yielded_ = ends_iteration_ = false;
 }
 
-Instant SendSlice::now() const noexcept {
+Instant SendBudget::now() const noexcept {
     return loop_ ? loop_->now() : Instant{Duration{std::chrono::steady_clock::now().time_since_epoch()}};
 }
 
-bool SendSlice::may_go_on() noexcept {
+bool SendBudget::may_go_on() noexcept {
     if (is_used_up_) return false;
     ++sends_;
     if (sends_ == 1)
@@ -42,11 +42,11 @@ bool SendSlice::may_go_on() noexcept {
     return !is_used_up_;
 }
 
-SendSlice::Ticket SendSlice::on_yield() noexcept {
+SendBudget::Ticket SendBudget::on_yield() noexcept {
     return is_used_up_ && std::exchange(has_yielded_, true) ? Ticket{number_} : Ticket::None;
 }
 
-void SendSlice::on_resume(Ticket ticket) noexcept {
+void SendBudget::on_resume(Ticket ticket) noexcept {
     if (ticket != Ticket{number_}) return;
     begin();
     ends_iteration_ = true;

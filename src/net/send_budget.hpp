@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// SendSlice: how long the coroutines of one thread may go on sending without suspending.
+/// SendBudget: how long the coroutines of one thread may go on sending without suspending.
 ///
 /// A send that finds room completes at once, so a coroutine that sends in a loop would keep its thread. The
-/// sends of a thread therefore share a *slice* of time. Once it is used up each send *yields*: its coroutine
-/// resumes behind the executor's other work. The coroutine that has used the slice up cannot begin the next
+/// sends of a thread therefore share a time budget. Once it is used up each send *yields*: its coroutine
+/// resumes behind the executor's other work. The coroutine that has used the budget up cannot begin the next
 /// one with its first yield, so several coroutines take turns. A LoopContext runs up to 1024 ready tasks
-/// before it looks at timers and sockets, so it also ends its iteration when a new slice begins.
+/// before it looks at timers and sockets, so it also ends its iteration when a new budget begins.
 #include <cstdint>
 #include <muster/time.hpp>
 
@@ -14,17 +14,17 @@ namespace muster::net {
 
 class LoopContext;
 
-class SendSlice {
+class SendBudget {
 public:
     static constexpr std::chrono::microseconds time_max{250};
-    /// It bounds a slice in virtual time.
+    /// It bounds a budget in virtual time.
     static constexpr std::uint32_t sends_max = 1024;
 
-    /// Names the slice during which a coroutine has yielded. `None` begins no new slice. In a thread pool it
-    /// may reach another thread, so that a slice begins early or late; that affects only speed.
+    /// Names the budget during which a coroutine has yielded. `None` begins no new budget. In a thread pool
+    /// it may reach another thread, so that a budget begins early or late; that affects only speed.
     enum class Ticket : std::uint64_t { None = 0 };
 
-    /// One iteration of a LoopContext. It has a slice of its own on that loop's clock, so a simulation
+    /// One iteration of a LoopContext. It has a budget of its own on that loop's clock, so a simulation
     /// depends neither on real time nor on what its thread did before.
     class Iteration {
     public:
@@ -34,11 +34,11 @@ public:
         Iteration& operator=(const Iteration&) = delete;
 
     private:
-        SendSlice& slice_;
+        SendBudget& budget_;
         const LoopContext* const outer_;
     };
 
-    static SendSlice& of_this_thread() noexcept;
+    static SendBudget& of_this_thread() noexcept;
 
     /// Counts a send that has completed at once. False if its coroutine has to yield.
     bool may_go_on() noexcept;

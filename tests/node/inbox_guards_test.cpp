@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// For which calls an Inbox holds a passage through the gate of their recipients.
+/// For which calls an Inbox holds a guard on the gate of their recipients.
 #include "mailbox/inbox.hpp"
 #include "mailbox/mailbox.hpp"
 #include "world.hpp"
@@ -8,12 +8,12 @@
 namespace muster::test {
 namespace {
 
-/// Notes for each call whether a passage through `watched` was held for it.
-class PassageWitness final : public detail::mail::Mailbox {
+/// Notes for each call whether a guard on `watched` was held for it.
+class GuardWitness final : public detail::mail::Mailbox {
 public:
-    PassageWitness(detail::mail::Place place, CallGate& watched, bool is_guarded, std::string& notes)
+    GuardWitness(detail::mail::Place place, CallGate& watched, bool is_guarded, std::string& notes)
         : Mailbox("witness", std::move(place), {}), watched_(watched), notes_(notes) {
-        if (is_guarded) share_passages();
+        if (is_guarded) share_guards();
     }
 
 private:
@@ -33,14 +33,14 @@ private:
 };
 
 /// Otherwise a handler that waits for the thread which stops a shard group would deadlock with it.
-TEST(InboxPassages, AreHeldForTheRecipientsOfAGateAndNeverForAnother) {
+TEST(InboxGuards, AreHeldForTheRecipientsOfAGateAndNeverForAnother) {
     CallGate gate;
     std::string notes;
     World world;
     world.start_all(1);
     const auto inbox = NodeServices{world[0].daemon()}.messenger().inbox(0);
     const auto make = [&](bool is_guarded) {
-        return detail::mail::Mailbox::make<PassageWitness>(inbox, gate, is_guarded, notes);
+        return detail::mail::Mailbox::make<GuardWitness>(inbox, gate, is_guarded, notes);
     };
     const auto first = make(true);
     const auto second = make(true);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// RouteRelay: passes on what the hosts have said about their shards (internals/sharding.md, Routes).
+/// RouteBroadcast: passes on what the hosts have said about their shards (internals/sharding.md, Routes).
 /// Only the advisor tells everybody, so a move opens no connection between its hosts and other participants.
 #include "batch_timer.hpp"
 #include "standings.hpp"
@@ -8,9 +8,9 @@
 namespace muster::sharding {
 
 /// It works on every host, because any may become the advisor or get a Locate. A proxy keeps nothing.
-class RouteRelay {
+class RouteBroadcast {
 public:
-    RouteRelay(const GroupSettings& settings, Roster& roster, const Standings& standings, Port& port);
+    RouteBroadcast(const GroupSettings& settings, Roster& roster, const Standings& standings, Port& port);
 
     void on(NodeId from, const Whereabouts& whereabouts);
     void on(const Hints& hints);
@@ -29,7 +29,8 @@ private:
     const Standings& standings_;
     Port& port_;
     std::vector<Hint> running_; ///< by shard: the highest tenure that is known to have begun
-    std::set<Shard> unrelayed_; ///< no advisor has told this node of that tenure, so others may lack it too
+    std::set<Shard>
+        to_broadcast_; ///< no advisor has told this node of that tenure, so others may lack it too
     BatchTimer timer_;
 };
 
