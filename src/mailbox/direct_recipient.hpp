@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// How a recipient of the library's own takes its tells on an I/O loop (internals/workers.md, Delivery on I/O
-/// loops). transport/io_loop_user.hpp defines *detour* and *fence*.
+/// loops). transport/loop_receiver.hpp defines *detour* and *fence*.
 #include "inbox.hpp"
 #include <memory>
 #include <vector>

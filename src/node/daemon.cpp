@@ -4,6 +4,7 @@
 #include "daemon_impl.hpp"
 #include "metadata/service.hpp"
 #include "node/common/downing.hpp"
+#include "node/common/previous_release.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
 #include <exception>
@@ -98,6 +99,20 @@ void Daemon::unbind_dispatcher() {
     ownership_->close();
     metadata_->close();
     messaging_.unbind();
+}
+
+void Daemon::attach(transport::TransportControl& control) {
+    transport_control_ = &control;
+    metadata_->attach(control);
+    ownership_->attach(control);
+}
+
+void disable_metadata_gossip(const ClusterDaemonHandle& node) {
+    Daemon::of(node)->member_metadata().disable_gossip();
+}
+
+void disable_grant_frames(const ClusterDaemonHandle& node) {
+    Daemon::of(node)->ownership()->disable_grant_frames();
 }
 
 bool Daemon::are_removals_settled() {

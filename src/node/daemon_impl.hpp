@@ -5,7 +5,6 @@
 /// otherwise.
 #include "cluster/core/data_center_outage.hpp"
 #include "cluster/core/operator_downs.hpp"
-#include "cluster/failure/local_load.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include "common/callbacks.hpp"
 #include "common/core_timers.hpp"
@@ -18,10 +17,7 @@
 #include "net/timer_slot.hpp"
 #include "service_state.hpp"
 #include "shutdown/graceful_leave.hpp"
-#include "transport/intake.hpp"
-#include "transport/io_loop_user.hpp"
-#include "wire/grant_channel.hpp"
-#include "wire/metadata_channel.hpp"
+#include "transport/node_interface.hpp"
 #include <deque>
 #include <exception>
 #include <list>
@@ -52,11 +48,7 @@ class Service;
 result<void> validate_discovery(const DaemonConfig& config);
 
 class ClusterDaemonHandle::Daemon final : public TransportHandler,
-                                          public LocalLoad,
-                                          public wire::MetadataEndpoint,
-                                          public wire::GrantEndpoint,
-                                          public transport::IoLoopUser,
-                                          public transport::IntakeUser,
+                                          public transport::NodeHooks,
                                           public std::enable_shared_from_this<Daemon> {
 public:
     Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
@@ -161,26 +153,16 @@ public:
     bool keeps_link(const UniqueAddress& peer) const override { return core_.keeps_link(peer); }
     void on_session_ended(const SessionEnd& end) override { messaging_.session_observers().notify(end); }
 
-    // --- LocalLoad
+    // --- transport::NodeHooks
+    void attach(transport::TransportControl& control) override;
     unsigned patience() const noexcept override { return core_.local_health().patience(); }
     bool may_dial_extra(DialPriority priority) override;
-
-    // --- wire::MetadataEndpoint and wire::GrantEndpoint, in daemon_frames.cpp
-    bool attach_metadata(wire::MetadataChannel& channel) override;
-    void on_metadata_link(const UniqueAddress& peer, bool has_feature) override;
-    void on_metadata_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
-    bool attach_grants(wire::GrantChannel& channel) override;
-    void on_grant_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
-    void on_grant_unsent(const UniqueAddress& to, std::span<const std::byte> fields) override;
-    // --- transport::IoLoopUser, in daemon_io_loops.cpp
-    void attach_io_loops(transport::IoLoopControl& control) override { io_loops_ = &control; }
+    // in daemon_io_loops.cpp
     std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) override;
     void publish_detoured() noexcept override;
     Duration io_loop_probe_interval() const noexcept override;
     void on_io_loop_stalled() override;
     void on_io_loops_replied(Instant sent) override;
-    // --- transport::IntakeUser
-    void attach_intake(transport::Intake& intake) override { intake_ = &intake; }
 
 private:
     using Tick = void (ClusterCore::*)(const Now&, Effects&);
@@ -237,9 +219,9 @@ private:
     RandomSource make_random();
 
     // --- daemon_io_loops.cpp
-    /// As IoLoopControl::when_settled(); at once without I/O loops.
+    /// As TransportControl::when_settled(); at once without I/O loops.
     void after_io_loops(UniqueFunction<void()> action);
-    /// As IoLoopControl::after_replies(); at once without I/O loops.
+    /// As TransportControl::after_replies(); at once without I/O loops.
     void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action);
 
     // --- daemon_measures.cpp: metrics of the state
@@ -321,7 +303,7 @@ private:
     net::Notifier gossip_due_{runtime_};
     bool has_gossip_tick_ = false; ///< gossip-interval has passed since the last periodic round
 
-    transport::IoLoopControl* io_loops_ = nullptr; ///< null if the transport has none
+    transport::TransportControl* transport_control_ = nullptr; ///< null if the transport has none
     /// The protocol then pauses as a frozen process would. Otherwise the node would go on with some peers
     /// and not with others, which looks like broken links.
     bool is_io_loop_stalled_ = false;
@@ -376,8 +358,7 @@ private:
     const std::shared_ptr<ShutdownRunner> shutdown_;
     bool may_rejoin_ = true; ///< no shutdown was requested for another reason than Downed
     const std::shared_ptr<Drain> drain_ = std::make_shared<Drain>(runtime_, messaging_);
-    transport::Intake* intake_ = nullptr; ///< null once it is stopped, or if the transport has none
-    bool is_abandoned_ = false;           ///< the shutdown began because the handle was destroyed
+    bool is_abandoned_ = false; ///< the shutdown began because the handle was destroyed
     std::optional<Instant> core_stopped_at_;
     bool transport_closes_ = false;
     bool ended_ = false; ///< everything has ended, and nothing changes any more: post_or_run() relies on it
@@ -396,6 +377,7 @@ public:
         daemon_->unbind_dispatcher();
         daemon_->gate_->close();
         daemon_->replies()->close();
+        daemon_->transport_control_ = nullptr;
         daemon_->transport_.reset();
         // Somebody waits still if the Runtime is being destroyed, and learns now that it is in vain.
         daemon_->up_waiters_.clear();

@@ -37,13 +37,13 @@ void Daemon::on_io_loops_replied(Instant sent) {
 }
 
 void Daemon::after_io_loops(UniqueFunction<void()> action) {
-    if (io_loops_ == nullptr) return action();
-    io_loops_->when_settled(std::move(action));
+    if (transport_control_ == nullptr) return action();
+    transport_control_->when_settled(std::move(action));
 }
 
 void Daemon::after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) {
-    if (io_loops_ == nullptr) return action();
-    io_loops_->after_replies(peer, std::move(action));
+    if (transport_control_ == nullptr) return action();
+    transport_control_->after_replies(peer, std::move(action));
 }
 
 } // namespace muster

@@ -137,7 +137,7 @@ bool Daemon::ends_gracefully() const {
 }
 
 void Daemon::stop_intake() {
-    if (intake_ != nullptr) std::exchange(intake_, nullptr)->stop_intake();
+    if (transport_control_ != nullptr) transport_control_->stop_intake();
 }
 
 void Daemon::finish_accepted_work(UniqueFunction<void()> done) {

@@ -29,7 +29,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     if (resolver_)
         core_.expect_removal_margin(std::min(resolver_->settings().stable_after, removal_margin(config_)));
     transport_->start(*this, messaging_.dispatcher());
-    loop_monitor_.start(io_loops_);
+    loop_monitor_.start(transport_control_);
     tasks_.spawn(publisher());
     tasks_.spawn(ticks());
     tasks_.spawn(gossip_rounds());

@@ -22,15 +22,15 @@ LoopMonitor::LoopMonitor(net::Runtime& runtime, const Messaging& messaging, cons
     : runtime_(runtime), timeout_(config.worker_timeout), messaging_(messaging),
       workers_(messaging.workers().size()), worker_statuses_(workers_.size()) {}
 
-void LoopMonitor::start(const transport::IoLoopControl* io_loops) {
+void LoopMonitor::start(const transport::TransportControl* control) {
     MUSTER_ENSURE(runtime_.in_runtime_thread() && loops_.empty(), "a monitor starts once, on its loop");
-    io_loops_ = io_loops;
+    if (control != nullptr && !control->loops().empty()) io_loops_ = control;
     loads_sampled_at_ = workers_sampled_at_ = runtime_.monotonic_now();
 
     watch(runtime_, std::nullopt);
-    if (io_loops != nullptr) {
+    if (io_loops_ != nullptr) {
         std::size_t number = 0;
-        for (net::Runtime* const loop : io_loops->loops()) watch(*loop, number++);
+        for (net::Runtime* const loop : io_loops_->loops()) watch(*loop, number++);
     }
     if (!workers_.empty()) runtime_.metrics().gauge("node.workers").set(std::ssize(workers_));
     sample();

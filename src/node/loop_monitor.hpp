@@ -9,7 +9,7 @@
 #include "messaging/messaging.hpp"
 #include "net/loop_meter.hpp"
 #include "net/loop_probe.hpp"
-#include "transport/io_loop_user.hpp"
+#include "transport/node_interface.hpp"
 #include <muster/node/daemon.hpp>
 #include <mutex>
 #include <optional>
@@ -35,13 +35,13 @@ public:
 
     LoopMonitor(net::Runtime& runtime, const Messaging& messaging, const DaemonConfig& config);
 
-    /// `io_loops` is null if the transport has none. Otherwise it lives until stop().
-    void start(const transport::IoLoopControl* io_loops);
+    /// `control` is null if the transport has none. Otherwise it lives until stop().
+    void start(const transport::TransportControl* control);
     /// Resets the gauges, because the Runtime may outlive the node.
     void stop();
     /// To be called about once a second, or more often.
     void sample_loads();
-    /// As IoLoopUser.
+    /// As NodeHooks.
     void on_stalled();
     void on_replied();
 
@@ -97,8 +97,8 @@ private:
     net::Runtime& runtime_;
     const std::chrono::milliseconds timeout_; ///< a loop that stalls for this long has failed
     const Messaging& messaging_;
-    const transport::IoLoopControl* io_loops_ = nullptr; ///< null after stop()
-    std::vector<Watched> loops_;                         ///< the node's loop first
+    const transport::TransportControl* io_loops_ = nullptr; ///< null without I/O loops, and after stop()
+    std::vector<Watched> loops_;                            ///< the node's loop first
     std::vector<Worker> workers_;
     Instant loads_sampled_at_{};
     Instant workers_sampled_at_{};

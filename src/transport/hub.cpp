@@ -30,7 +30,7 @@ Quarantined HubView::quarantine_of(const UniqueAddress& node) {
     const Quarantined quarantined = hub_.quarantine_of(node);
     if (quarantined != Quarantined::No)
         hub_.runtime.post([weak = hub_.weak_from_this(), node] {
-            if (const auto context = weak.lock()) context->reporter.quarantined_seen(node);
+            if (const auto context = weak.lock()) context->reporter.report(event::QuarantinedSeen{node});
         });
     return quarantined;
 }
@@ -61,6 +61,17 @@ std::optional<wire::Pairing> HubView::pairing_for(const Address& to) {
 }
 bool HubView::keeps(const UniqueAddress& peer) const { return hub_.reporter.keeps(peer); }
 
+void HubControl::add_service(const wire::ServiceFrame& frame, FrameService& service) {
+    hub_.service_table.add(frame, service);
+}
+bool HubControl::send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
+                            std::span<const std::byte> fields) {
+    return hub_.routes().send_frame(frame, to, fields);
+}
+void HubControl::stop_intake() {
+    if (!hub_.is_intake_stopped) hub_.sessions().stop_intake();
+}
+
 Hub::Hub(net::Runtime& r, TcpTransportOptions o, std::unique_ptr<Guard> g,
          std::unique_ptr<net::Listener> listener, UniqueAddress self)
     : Context(r, std::move(o), std::move(g), std::move(self)),
@@ -80,15 +91,21 @@ Hub::Hub(net::Runtime& io_loop, const Context& node)
 Hub::~Hub() = default;
 
 void Hub::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> s) {
-    reporter.start(handler);
+    serve(attach(handler, control_), std::move(s));
+}
+
+HandlerAdapter& Hub::attach(TransportHandler& handler, TransportControl& control) {
+    HandlerAdapter& adapter = adapter_.emplace(handler, service_table);
+    adapter.hooks().attach(control);
+
     wire::Offer offer = identity.offer();
-    wire::MetadataChannel& metadata = peer_loops ? static_cast<wire::MetadataChannel&>(*peer_loops) : routes_;
-    wire::GrantChannel& grants = peer_loops ? static_cast<wire::GrantChannel&>(*peer_loops) : routes_;
-    if (wire::MetadataEndpoint* const node = reporter.metadata(); node && node->attach_metadata(metadata))
-        offer.features |= wire::feature_metadata_gossip;
-    if (wire::GrantEndpoint* const node = reporter.grants(); node && node->attach_grants(grants))
-        offer.features |= wire::feature_lease_grants;
+    for (const ServiceTable::Entry& entry : service_table.entries()) offer.features |= entry.frame.feature;
     identity.set_offer(offer);
+    return adapter;
+}
+
+void Hub::serve(ReportTarget& node, std::shared_ptr<RemoteMessageSink> s) {
+    reporter.start(node);
     sink = std::move(s);
     started = true;
     neighbours_ = LoopNeighbours::of(runtime);
@@ -155,7 +172,7 @@ void Hub::inbound_established(LiveLink& link) {
         there->dialler().peer_answers();
         link.follow(there->dialler().former_of(link));
     }
-    if (is_new) reporter.link(peer, LinkEvent::Accepted);
+    if (is_new) reporter.report(event::LinkChanged{peer, LinkEvent::Accepted});
 }
 
 void Hub::inbound_proven(const std::shared_ptr<LiveLink>& link) {
@@ -189,7 +206,7 @@ void Hub::answered_at_its_address(const UniqueAddress& node) {
         there->seen_alive(node);
         there->dialler().peer_answers();
     }
-    reporter.link(node, LinkEvent::Answered);
+    reporter.report(event::LinkChanged{node, LinkEvent::Answered});
 }
 
 std::vector<std::shared_ptr<LiveLink>> Hub::mute_links(const UniqueAddress& peer, Instant since) {

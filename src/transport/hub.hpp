@@ -6,6 +6,7 @@
 #include "transport/association/association_table.hpp"
 #include "transport/association/message_routes.hpp"
 #include "transport/common/context.hpp"
+#include "transport/common/handler_adapter.hpp"
 #include "transport/connecting/acceptor.hpp"
 #include "transport/connecting/claim_check.hpp"
 #include "transport/connecting/link_renewal.hpp"
@@ -42,6 +43,23 @@ private:
     Hub& hub_;
 };
 
+/// The TransportControl of a Hub that serves all peers itself.
+class HubControl final : public TransportControl {
+public:
+    explicit HubControl(Hub& hub) noexcept : hub_(hub) {}
+    void add_service(const wire::ServiceFrame& frame, FrameService& service) override;
+    bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
+                    std::span<const std::byte> fields) override;
+    void stop_intake() override;
+    std::span<net::Runtime* const> loops() const noexcept override { return {}; }
+    bool owes_reply(std::size_t /*loop*/) const override { return false; }
+    void when_settled(UniqueFunction<void()> action) override { action(); }
+    void after_replies(const UniqueAddress& /*peer*/, UniqueFunction<void()> action) override { action(); }
+
+private:
+    Hub& hub_;
+};
+
 /// Shared by the transport and its coroutines. All on the Runtime's thread unless marked "any thread".
 /// No part knows it: each reports through the observer interface that its own folder declares.
 class Hub : public Context, private LinkObserver, private ClaimObserver, private AssociationObserver {
@@ -62,6 +80,11 @@ public:
     void shutdown(Instant deadline, UniqueFunction<void()> done);
     /// The transport is destroyed: aborts everything; the coroutines keep the Hub until they have ended.
     void abandon();
+
+    /// The first step of start(): gives `control` to the node, and offers the features of its services.
+    HandlerAdapter& attach(TransportHandler& handler, TransportControl& control);
+    /// The second step: accepts and makes connections.
+    void serve(ReportTarget& node, std::shared_ptr<RemoteMessageSink> sink);
 
     PeerTraffic traffic(const Address& peer); ///< any thread
     /// As Guard::hear_knocks() asks, for the peers of this Hub.
@@ -112,6 +135,8 @@ private:
     static net::Task<void> outlive(std::shared_ptr<Hub> hub);
 
     HubView view_{*this};
+    HubControl control_{*this};
+    std::optional<HandlerAdapter> adapter_; ///< from attach() on
     ReceiveBudget budget_{*this, [this](const Address& peer) { gate_opened(peer); }};
     InboundSessions sessions_{*this, budget_};
     const LinkServices link_services_{*this, view_, *this, sessions_};

@@ -6,7 +6,7 @@ muster_transport_sources = files(
   'link/tell_decoder.cpp', 'link/tell_reader.cpp',
   'session/flight_window.cpp', 'session/undelivered_bytes.cpp', 'session/session_sender.cpp',
   'common/claim_bounds.cpp', 'common/context.cpp', 'common/counters.cpp', 'common/guard.cpp',
-  'common/loop_interner.cpp', 'common/reporter.cpp',
+  'common/handler_adapter.cpp', 'common/loop_interner.cpp', 'common/reporter.cpp',
   'sending/addressed_tells.cpp', 'sending/association_teller.cpp', 'sending/gathering.cpp', 'sending/lane_queue.cpp', 'sending/large_queue.cpp',
   'sending/large_tells.cpp', 'sending/message_output.cpp', 'sending/outbound_session.cpp', 'sending/outbox.cpp',
   'sending/outbox_interning.cpp', 'sending/tell_queues.cpp',
@@ -21,7 +21,8 @@ muster_transport_sources = files(
   'atomr/atomr_transport.cpp', 'atomr/inbound.cpp', 'atomr/options.cpp', 'atomr/outbound.cpp', 'atomr/path_rules.cpp',
   'atomr/send_queue.cpp',
   'loops/detour_delivery.cpp', 'loops/io_loops.cpp', 'loops/loop_hub.cpp', 'loops/loop_sink.cpp',
-  'loops/peer_placement.cpp', 'loops/relay.cpp', 'loops/report_queue.cpp', 'loops/roster.cpp', 'loops/tell_parcel.cpp',
+  'loops/node_side.cpp', 'loops/peer_placement.cpp', 'loops/forwarder.cpp', 'loops/report_queue.cpp',
+  'loops/peer_cache.cpp', 'loops/tell_parcel.cpp',
   'hub.cpp', 'inprocess.cpp', 'recording_sink.cpp', 'tcp.cpp', 'transport.cpp')
 muster_transport_lib = static_library('muster_transport', muster_transport_sources,
   include_directories: includes, cpp_args: layer_args + fuzzed_args, dependencies: [pch['layers'], muster_wire, muster_net, muster_tls], pic: true, override_options: layer_options)

@@ -6,7 +6,6 @@
 #include "base/setting_limits.hpp"
 #include "base/utf8.hpp"
 #include "hub.hpp"
-#include "intake.hpp"
 #include "loops/io_loops.hpp"
 #include "net/io_loops.hpp"
 #include "transport/association/association.hpp"
@@ -20,17 +19,13 @@
 
 namespace muster {
 
-struct TcpClusterTransport::Impl final : transport::Hub, transport::Intake {
+struct TcpClusterTransport::Impl final : transport::Hub {
     using Hub::Hub;
     /// Any thread. Null once a transport with I/O loops shuts down.
     Hub* hub_of(const Address& peer) { return loops ? loops->hub_of(peer) : this; }
     std::shared_ptr<transport::Association> association_with(const Address& peer) {
         Hub* const hub = hub_of(peer);
         return hub ? hub->table().get(peer) : nullptr;
-    }
-    void stop_intake() override {
-        sessions().stop_intake();
-        if (loops) loops->stop_intake();
     }
 
     const ForkStamp fork_stamp{};
@@ -284,7 +279,6 @@ result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Ru
 UniqueAddress TcpClusterTransport::self() const { return impl_->identity.self(); }
 
 void TcpClusterTransport::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) {
-    if (auto* const user = dynamic_cast<transport::IntakeUser*>(&handler)) user->attach_intake(*impl_);
     if (impl_->loops) return impl_->loops->start(handler, std::move(sink));
     impl_->start(handler, std::move(sink));
 }

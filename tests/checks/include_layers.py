@@ -147,7 +147,7 @@ def layer_of(path):
                 'topic_subscription.hpp': 'topics',
                 'entity_store.hpp': 'entity_store', 'memory_entity_store.hpp': 'entity_store'}.get(rest[1], 'sharding')
     if parts[:2] == ('src', 'transport'):
-        if rest[1] in ('io_loop_user.hpp', 'intake.hpp'):  # what the node implements for the transport
+        if rest[1] in ('node_interface.hpp', 'loop_receiver.hpp'):  # what the node implements for the transport
             return 'transport'
         return 'transport/wiring' if len(rest) == 2 or rest[1] == 'loops' else f'transport/{rest[1]}'
     if parts[:2] == ('src', 'node'):

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // New connections fail while open ones work (protocol.md §12.12).
+#include "transport/common/handler_adapter.hpp"
 #include "transport/connecting/name_prefetch.hpp"
 #include "wire/service_path.hpp"
 #include <algorithm>
@@ -338,7 +339,8 @@ TEST(MemberNames, OfLongLivedMembersAreResolvedAgainUnderChurn) {
     OneAcquaintance node;
     const auto context =
         std::make_shared<transport::Context>(*runtime, TcpTransportOptions{}, nullptr, member("self"));
-    context->reporter.start(node);
+    transport::HandlerAdapter adapter{node, context->service_table};
+    context->reporter.start(adapter);
     transport::NamePrefetch names{*context};
     const auto add = [&](const std::string& host) {
         runtime->post([&] { names.add(member(host)); });

@@ -64,28 +64,28 @@ private:
 };
 
 TEST_F(ServiceFrames, MalformedMetadataGossipIsCountedAndTheConnectionStays) {
-    send_junk(wire::metadata_frame_number, wire::features_known);
+    send_junk(wire::metadata_gossip_frame.number, wire::features_known);
     EXPECT_EQ(metric("node.metadata.messages.malformed"), 1);
     EXPECT_EQ(metric("transport.frames.malformed"), 0);
     EXPECT_TRUE(is_connected());
 }
 
 TEST_F(ServiceFrames, AMalformedLeaseGrantIsCountedAndTheConnectionStays) {
-    send_junk(wire::grant_frame_number, wire::features_known);
+    send_junk(wire::lease_grant_frame.number, wire::features_known);
     EXPECT_EQ(metric("node.ownership.messages.ignored"), 1);
     EXPECT_EQ(metric("transport.frames.malformed"), 0);
     EXPECT_TRUE(is_connected());
 }
 
 TEST_F(ServiceFrames, MetadataGossipWithoutItsFeatureClosesTheConnection) {
-    send_junk(wire::metadata_frame_number, wire::features_offered | wire::feature_lease_grants);
+    send_junk(wire::metadata_gossip_frame.number, wire::features_offered | wire::feature_lease_grants);
     EXPECT_EQ(metric("node.metadata.messages.malformed"), 0) << "the service does not get it";
     EXPECT_EQ(metric("transport.frames.malformed"), 1);
     EXPECT_FALSE(is_connected());
 }
 
 TEST_F(ServiceFrames, ALeaseGrantWithoutItsFeatureClosesTheConnection) {
-    send_junk(wire::grant_frame_number, wire::features_offered | wire::feature_metadata_gossip);
+    send_junk(wire::lease_grant_frame.number, wire::features_offered | wire::feature_metadata_gossip);
     EXPECT_EQ(metric("node.ownership.messages.ignored"), 0) << "the service does not get it";
     EXPECT_EQ(metric("transport.frames.malformed"), 1);
     EXPECT_FALSE(is_connected());

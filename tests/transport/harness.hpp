@@ -2,7 +2,7 @@
 #pragma once
 /// Nodes with a transport each, on one Runtime, and a loop that runs until something is true.
 #include "../support/io_loops_switch.hpp"
-#include "cluster/failure/local_load.hpp"
+#include "transport/node_interface.hpp"
 #include <chrono>
 #include <functional>
 #include <gtest/gtest.h>
@@ -30,7 +30,7 @@ std::ostream& operator<<(std::ostream& out, LinkEvent event);
 namespace test {
 
 /// Records what the transport reports to a node, in order.
-struct RecordingHandler final : TransportHandler, LocalLoad {
+struct RecordingHandler final : TransportHandler, transport::NodeHooks {
     struct Received {
         UniqueAddress peer;
         ClusterMessage message;
@@ -60,6 +60,9 @@ struct RecordingHandler final : TransportHandler, LocalLoad {
     bool is_acquainted(const Address& address) const override { return acquainted.contains(address); }
 
     bool is_member(const UniqueAddress& node) const override { return members.contains(node); }
+    void attach(transport::TransportControl& control) override {
+        if (on_attach) on_attach(control);
+    }
     unsigned patience() const noexcept override { return lateness; }
     bool may_dial_extra(DialPriority priority) override { return affordable.contains(priority); }
 
@@ -79,6 +82,7 @@ struct RecordingHandler final : TransportHandler, LocalLoad {
     std::set<UniqueAddress> older;
     unsigned lateness = 1; ///< for patience()
     std::set<DialPriority> affordable{DialPriority::High, DialPriority::Low};
+    std::function<void(transport::TransportControl&)> on_attach;
     net::Runtime* clock = nullptr;
 };
 

@@ -21,7 +21,7 @@ allocation_tests = executable('muster-allocation-tests',
 # A transport with I/O loops.
 transport_loop_tests = executable('muster-transport-loop-tests',
   files('loops/budgets_test.cpp', 'loops/connections_test.cpp', 'loops/delivery_test.cpp', 'loops/tls_test.cpp',
-        'loops/values_test.cpp', '../tls/pki.cpp'),
+        'loops/values_test.cpp', 'loops/service_frames_test.cpp', '../tls/pki.cpp'),
   objects: transport_objects, link_with: transport_harness, kwargs: transport_test_kwargs)
 test('transport-loops', transport_loop_tests, protocol: 'gtest', suite: ['transport', 'waits'], timeout: 300)
 # The room of values: no Runtime, no sockets, no real time.

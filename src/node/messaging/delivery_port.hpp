@@ -10,7 +10,7 @@
 #include "open_count.hpp"
 #include "published_state.hpp"
 #include "replies.hpp"
-#include "transport/io_loop_user.hpp"
+#include "transport/loop_receiver.hpp"
 #include "wire/ask_path.hpp"
 #include <array>
 #include <muster/metrics.hpp>
@@ -46,7 +46,7 @@ public:
     virtual ~NodeHandlers() = default;
     /// As Dispatcher::deliver_batch.
     virtual void dispatch(std::span<const ReceivedTell> tells) = 0;
-    /// As transport::IoLoopUser::make_receiver().
+    /// As transport::NodeHooks::make_receiver().
     virtual std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) = 0;
     /// The mailbox on one of the node's loops that serves the path, if there is one.
     virtual Recipient recipient_of(std::string_view path) = 0;

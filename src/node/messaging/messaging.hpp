@@ -4,7 +4,7 @@
 /// the membership as published states, and knows nothing else of the node.
 #include "delivery_port.hpp"
 #include "session_observers.hpp"
-#include "transport/io_loop_user.hpp"
+#include "transport/loop_receiver.hpp"
 #include "watch_service.hpp"
 #include <memory>
 #include <muster/node/daemon.hpp>
@@ -61,7 +61,7 @@ public:
         port_->uid.store(state->self.uid().value, std::memory_order_relaxed);
         port_->published.set(std::move(state));
     }
-    /// As transport::IoLoopUser::make_receiver() and publish_detoured().
+    /// As transport::NodeHooks::make_receiver() and publish_detoured().
     std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) const;
     void publish_from_loop() const noexcept;
     WatchService& watches() const noexcept { return *watches_; }

@@ -119,12 +119,12 @@ void Service::on_tell(const ReceivedTell& tell) {
     flush();
 }
 
-bool Service::attach(wire::MetadataChannel& channel) {
-    if (is_gossip_disabled_) return false;
-    channel_ = &channel;
+void Service::attach(transport::TransportControl& control) {
+    if (is_gossip_disabled_) return;
+    control.add_service(wire::metadata_gossip_frame, *this);
+    control_ = &control;
     const std::scoped_lock lock{mutex_};
     protocol_.enable_gossip();
-    return true;
 }
 
 void Service::on_link(const UniqueAddress& peer, bool has_feature) {
@@ -185,7 +185,7 @@ void Service::flush() {
 
 void Service::report(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> changes) {
     for (const MetadataChanged& change : changes) observer->waiting.push(change, runtime_.monotonic_now());
-    if (observer->next_slice.is_set() || observer->waiting.is_empty()) return;
+    if (observer->next_batch.is_set() || observer->waiting.is_empty()) return;
 
     for (net::TimeBudget budget{&runtime_}; !budget.is_over();) {
         if (observer->is_over || observer->waiting.is_empty()) return;
@@ -193,7 +193,7 @@ void Service::report(const std::shared_ptr<Observer>& observer, std::span<const 
         count_skipped(*observer);
     }
     const std::weak_ptr<Observer> weak = observer;
-    observer->next_slice.set(runtime_, runtime_.monotonic_now(), weak, [weak](const Observer& waiter) {
+    observer->next_batch.set(runtime_, runtime_.monotonic_now(), weak, [weak](const Observer& waiter) {
         if (const auto self = waiter.service.lock(); self && !self->is_closed_) self->report(weak.lock(), {});
     });
 }
@@ -213,7 +213,8 @@ void Service::count_skipped(Observer& observer) {
 }
 
 void Service::send(const Protocol::Output& out) {
-    for (const auto& [to, frame] : out.frames) channel_->send_metadata(to, frame.encode());
+    for (const auto& [to, frame] : out.frames)
+        control_->send_frame(wire::metadata_gossip_frame, to, frame.encode());
     if (!out.frames.empty()) runtime_.metrics().counter("node.metadata.messages.sent").add(out.frames.size());
 
     for (const auto& [to, message] : out.tells) {
@@ -249,7 +250,7 @@ void Service::count(const Counts& counts) {
 
 void Service::stop() {
     report_newest([](const UniqueAddress&) { return true; });
-    for (const auto& observer : observers_) observer->next_slice.cancel(runtime_);
+    for (const auto& observer : observers_) observer->next_batch.cancel(runtime_);
     timer_.cancel(runtime_);
     close();
 }

@@ -5,7 +5,7 @@
 #include "net/timer_slot.hpp"
 #include "observer_queue.hpp"
 #include "protocol.hpp"
-#include "wire/metadata_channel.hpp"
+#include "transport/node_interface.hpp"
 #include <atomic>
 #include <functional>
 #include <muster/cluster/state/membership.hpp>
@@ -19,7 +19,7 @@ namespace muster::metadata {
 inline constexpr std::string_view manifest = "muster.metadata";
 
 /// Every daemon has one.
-class Service : public std::enable_shared_from_this<Service> {
+class Service final : public transport::FrameService, public std::enable_shared_from_this<Service> {
 public:
     /// `runtime` and `transport` must live until close(). `own` has passed check().
     Service(net::Runtime& runtime, std::shared_ptr<RuntimeGate> gate, ClusterTransport& transport,
@@ -41,10 +41,10 @@ public:
     void on_tell(const ReceivedTell& tell);
     /// Before attach().
     void disable_gossip() noexcept { is_gossip_disabled_ = true; }
-    // As the functions of wire::MetadataEndpoint.
-    bool attach(wire::MetadataChannel& channel);
-    void on_link(const UniqueAddress& peer, bool has_feature);
-    void on_frame(const UniqueAddress& peer, std::span<const std::byte> fields);
+    /// Adds the frame MetadataGossip to the transport.
+    void attach(transport::TransportControl& control);
+    void on_link(const UniqueAddress& peer, bool has_feature) override;
+    void on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
     /// Calls `done` when the members have this node's last update, or after Protocol::exit_wait_max. It is
     /// dropped if the node ends first.
     void before_exit(UniqueFunction<void()> done);
@@ -63,7 +63,7 @@ private:
         std::atomic<bool> is_over{false};
         // The Runtime's thread.
         ObserverQueue waiting;
-        net::TimerSlot next_slice; ///< set once the callback has used up its time budget
+        net::TimerSlot next_batch; ///< set once the callback has used up its time budget
     };
 
     void post(std::function<void(Service&)> action);
@@ -84,7 +84,7 @@ private:
     net::Runtime& runtime_;
     const std::shared_ptr<RuntimeGate> gate_;
     ClusterTransport& transport_;
-    wire::MetadataChannel* channel_ = nullptr; ///< null if the transport has none
+    transport::TransportControl* control_ = nullptr; ///< null: all updates are tells
     bool is_gossip_disabled_ = false;
 
     mutable std::mutex mutex_; ///< of the next five; no callback runs under it

@@ -4,7 +4,7 @@
 #include "net/runtime_gate.hpp"
 #include "net/timer_slot.hpp"
 #include "protocol.hpp"
-#include "wire/grant_channel.hpp"
+#include "transport/node_interface.hpp"
 #include <atomic>
 #include <functional>
 #include <muster/node/daemon.hpp>
@@ -24,7 +24,7 @@ struct Callback final : Registration::Entry {
 };
 
 /// Every daemon has one. It belongs to the Runtime's thread, except where it says otherwise.
-class Service : public std::enable_shared_from_this<Service> {
+class Service final : public transport::FrameService, public std::enable_shared_from_this<Service> {
 public:
     /// `runtime` and `transport` must live until close().
     Service(net::Runtime& runtime, std::shared_ptr<RuntimeGate> gate, ClusterTransport& transport,
@@ -45,10 +45,12 @@ public:
                                     const SbrModel* model);
     void on_mandate(const LeaderMandate& mandate);
     void on_tell(const ReceivedTell& tell);
-    /// As wire::GrantEndpoint.
-    bool attach(wire::GrantChannel& channel) noexcept;
-    void on_grant_frame(const UniqueAddress& from, std::span<const std::byte> fields);
-    void send_as_tell(const UniqueAddress& to, std::span<const std::byte> message);
+    /// Adds the frame LeaseGrant to the transport.
+    void attach(transport::TransportControl& control);
+    void on_frame(const UniqueAddress& from, std::span<const std::byte> fields) override;
+    void on_unsent(const UniqueAddress& to, std::span<const std::byte> fields) override {
+        send_as_tell(to, fields);
+    }
     void disable_grant_frames() noexcept { are_grant_frames_disabled_ = true; }
     void release();
     /// The node has ended.
@@ -60,6 +62,7 @@ private:
     Instant now() const noexcept;
     void take(const UniqueAddress* from, const std::optional<Message>& message);
     void send(const UniqueAddress& to, const Message& message);
+    void send_as_tell(const UniqueAddress& to, std::span<const std::byte> message);
     /// Carries out the effects of an input. It calls nothing of the application.
     void flush();
     void publish_validity(Instant at);
@@ -70,7 +73,7 @@ private:
     net::Runtime& runtime_;
     const std::shared_ptr<RuntimeGate> gate_;
     ClusterTransport& transport_;
-    wire::GrantChannel* grants_ = nullptr; ///< null: grants are tells
+    transport::TransportControl* control_ = nullptr; ///< null: grants are tells
     bool are_grant_frames_disabled_ = false;
     const bool has_real_time_;
     std::atomic<Instant> valid_until_{Instant::min()};

@@ -137,7 +137,7 @@ net::DialFor Association::purpose_of_dial() const {
         messages.size(MessageLane::Heartbeat) + messages.size(MessageLane::HeartbeatReply);
     if (messages.empty() || outgoing_.session.has_tells()) return net::DialFor::Anything;
     if (beats == messages.size()) return net::DialFor::Heartbeats;
-    const std::size_t gossip = messages.size(MessageLane::Gossip) + messages.size(MessageLane::Metadata);
+    const std::size_t gossip = messages.size(MessageLane::Gossip) + messages.size(MessageLane::Background);
     return beats + gossip == messages.size() ? net::DialFor::Gossip : net::DialFor::Anything;
 }
 
@@ -205,9 +205,9 @@ void Association::report_stall(Instant now) {
         const auto context = weak.lock();
         if (!context) return;
         if (report == StallWatch::Report::Stalled)
-            context->reporter.stalled(peer);
+            context->reporter.report(event::Stalled{peer});
         else
-            context->reporter.stall_ended(peer);
+            context->reporter.report(event::StallEnded{peer});
     });
 }
 
@@ -261,7 +261,7 @@ void Association::carry_out(DiallingActions&& actions) {
         Association& self;
         using NodeCarrier<decltype(text)>::operator();
         void operator()(action::ReportConnectRefused&) const {
-            context.reporter.connect_refused(self.address_);
+            context.reporter.report(event::ConnectRefused{self.address_});
         }
         void operator()(action::DropTells& a) const { self.drop_tells(a.as); }
         void operator()(action::DropMessages& a) const {

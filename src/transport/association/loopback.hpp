@@ -6,7 +6,7 @@
 
 namespace muster::transport {
 
-/// Has the lanes, gates and time slices of a session. Runtime's thread.
+/// Has the lanes, gates and time budgets of a session. Runtime's thread.
 class Loopback {
 public:
     Loopback(Context& context, ReceiveBudget& budget, TellQueues& queues) noexcept

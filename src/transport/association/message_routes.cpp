@@ -20,13 +20,12 @@ Dialling::Purpose purpose_of(const ClusterMessage& message) noexcept {
                                                          : Dialling::Purpose::Other;
 }
 
-/// A frame whose fields the node has encoded.
-LateMessage frame_of_node(std::byte number, wire::Feature feature, std::span<const std::byte> fields) {
+LateMessage service_message(const wire::ServiceFrame& type, std::span<const std::byte> fields) {
     std::array<std::byte, wire::frame_header_bytes + 1> head{};
-    *wire::put_frame_length(head.data(), 1 + fields.size()) = number;
+    *wire::put_frame_length(head.data(), 1 + fields.size()) = type.number;
     wire::EncodedMessage frame{.head = Slice::copy_of(head), .body = Slice::copy_of(fields)};
     auto encode_late = [frame = std::move(frame)](const wire::Agreement&) { return std::optional{frame}; };
-    return {{.features = feature}, std::move(encode_late)};
+    return {{.features = type.feature}, std::move(encode_late)};
 }
 
 } // namespace
@@ -143,19 +142,19 @@ void MessageRoutes::send(const Destination& to, MessageLane lane, std::string_vi
         association->send(to.uid, lane, std::move(message));
 }
 
-void MessageRoutes::send_metadata(const UniqueAddress& to, std::span<const std::byte> fields) {
-    send(to, MessageLane::Metadata, "MetadataGossip",
-         frame_of_node(wire::metadata_frame_number, wire::feature_metadata_gossip, fields));
+bool MessageRoutes::has_open_link(const UniqueAddress& peer, std::uint64_t feature) {
+    const std::shared_ptr<Association> association = table_.find(peer.address());
+    LiveLink* const link = association ? association->dialler().link().get() : nullptr;
+    return link != nullptr && link->is_open() && link->peer() == peer &&
+           link->link().about().agreement.meets({.features = feature});
 }
 
-bool MessageRoutes::send_grant(const UniqueAddress& to, std::span<const std::byte> fields) {
-    const std::shared_ptr<Association> association = table_.find(to.address());
-    LiveLink* const link = association ? association->dialler().link().get() : nullptr;
-    if (link == nullptr || !link->is_open() || link->peer() != to ||
-        !link->link().about().agreement.meets({.features = wire::feature_lease_grants}))
-        return false;
-    send(to, MessageLane::Membership, "LeaseGrant",
-         frame_of_node(wire::grant_frame_number, wire::feature_lease_grants, fields));
+bool MessageRoutes::send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
+                               std::span<const std::byte> fields) {
+    if (!frame.may_dial && !has_open_link(to, frame.feature)) return false;
+    const bool can_wait = frame.queue == wire::ServiceFrame::Queue::Background;
+    send(to, can_wait ? MessageLane::Background : MessageLane::Membership, frame.name,
+         service_message(frame, fields));
     return true;
 }
 

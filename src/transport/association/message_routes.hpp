@@ -5,8 +5,7 @@
 #include "transport/connecting/acceptor.hpp"
 #include "transport/link/answer_route.hpp"
 #include "transport/link/message_queue.hpp"
-#include "wire/grant_channel.hpp"
-#include "wire/metadata_channel.hpp"
+#include "wire/service_frames.hpp"
 #include <chrono>
 #include <deque>
 #include <memory>
@@ -21,7 +20,7 @@ namespace muster::transport {
 /// Decides whether and through which association a message goes out, and encodes it. Counts dropped messages.
 /// Answers to strangers wait for one of the limited connections for these. So of a hundred nodes that join at
 /// once each gets its answer, and none has to ask again after its time-out. Runtime's thread.
-class MessageRoutes final : public wire::MetadataChannel, public wire::GrantChannel {
+class MessageRoutes {
 public:
     MessageRoutes(Context& context, AssociationTable& table, const Acceptor& acceptor) noexcept
         : context_(context), table_(table), acceptor_(acceptor) {}
@@ -29,8 +28,9 @@ public:
     void send(const Destination& to, const ClusterMessage& message);
     /// Sends a message that is encoded only once the peer is connected, for the version agreed with it.
     void send(const Destination& to, MessageLane lane, std::string_view name, LateMessage message);
-    void send_metadata(const UniqueAddress& to, std::span<const std::byte> fields) override;
-    bool send_grant(const UniqueAddress& to, std::span<const std::byte> fields) override;
+    /// As TransportControl::send_frame(), and the result is final.
+    bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
+                    std::span<const std::byte> fields);
     /// A connection for an answer to a stranger has been made or has failed, so the next one may begin.
     void stranger_dial_ended();
 
@@ -49,6 +49,7 @@ private:
     /// Null when nothing may be sent there now. `answer`: the message, which may wait if it is an answer.
     std::shared_ptr<Association> way_to(const Destination& to, MessageLane lane, std::string_view name,
                                         const ClusterMessage* answer);
+    bool has_open_link(const UniqueAddress& peer, std::uint64_t feature);
     AnswerRoute answer_route(const Address& to);
     std::optional<wire::EncodedMessage> encode(const ClusterMessage& message,
                                                const wire::Agreement& agreement, const Address& to);

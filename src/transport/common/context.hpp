@@ -11,6 +11,7 @@
 #include "peer_loops.hpp"
 #include "reporter.hpp"
 #include "retained.hpp"
+#include "service_table.hpp"
 #include "transport/link/answer_route.hpp"
 #include "transport/link/frame_reader.hpp"
 #include "transport/link/link.hpp"
@@ -156,6 +157,7 @@ struct Context : std::enable_shared_from_this<Context> {
     Counters counters;
     OwnIdentity identity;
     Reporter reporter;
+    ServiceTable service_table;
     const std::unique_ptr<Guard> guard; ///< null: there is no TLS
     /// All nodes of the loop dial one after the other, also without TLS.
     const std::shared_ptr<net::TurnQueue> handshake_turns;
@@ -177,12 +179,12 @@ struct Context : std::enable_shared_from_this<Context> {
     std::map<Address, std::weak_ptr<SessionAccount>> accounts;
     SplitMix64 random; ///< for jitter
     std::shared_ptr<RemoteMessageSink> sink;
-    std::size_t message_bytes = 0;            ///< of the frame behind the handler's present on_message()
+    std::size_t message_bytes = 0;            ///< of the frame that a link is decoding
     std::size_t tells_detoured = 0;           ///< in the sink's present call
     PeerLoops* peer_loops = nullptr;          ///< only on the node's loop, and only if there are I/O loops
     bool node_has_waiting_handshakes = false; ///< only on an I/O loop
     bool is_delivery_paused = false;          ///< only on an I/O loop, whose node does not run
-    bool is_intake_stopped = false;           ///< see Intake
+    bool is_intake_stopped = false;           ///< see TransportControl
     bool started = false;
     bool stopping = false;    ///< shuts down in order, or is abandoned
     Instant flush_deadline{}; ///< while stopping: until when confirmations are awaited
@@ -214,8 +216,10 @@ struct NodeCarrier {
     void operator()(action::Log& a) const {
         context.log().write(a.level, a.code, peer_text(), std::move(a.fields));
     }
-    void operator()(action::Report& a) const { context.reporter.link(a.peer, a.event); }
-    void operator()(action::ReportQuarantinedBy& a) const { context.reporter.quarantined_by(a.peer); }
+    void operator()(action::Report& a) const { context.reporter.report(event::LinkChanged{a.peer, a.event}); }
+    void operator()(action::ReportQuarantinedBy& a) const {
+        context.reporter.report(event::QuarantinedBy{a.peer});
+    }
 };
 
 } // namespace muster::transport

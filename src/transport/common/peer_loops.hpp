@@ -2,15 +2,13 @@
 #pragma once
 /// What the parts on the node's loop use of the I/O loops (io-loops.md, Accepted connections).
 #include "wire/extensions.hpp"
-#include "wire/grant_channel.hpp"
-#include "wire/metadata_channel.hpp"
 #include <memory>
 #include <muster/net/runtime.hpp>
 
 namespace muster::transport {
 
 /// The node's loop.
-class PeerLoops : public wire::MetadataChannel, public wire::GrantChannel {
+class PeerLoops {
 public:
     /// False for this node's own address, and for one that cannot be a peer's.
     virtual bool serves(const Address& address) const noexcept = 0;

@@ -82,7 +82,7 @@ net::Task<void> ClaimCheck::dial_once(std::shared_ptr<Context> keep, UniqueAddre
             if (!listened || stopped_ || keep->cancelled()) co_return;
             if (observer_.is_connected(node) && observer_.mute_links(node, began).empty()) co_return;
         }
-        context_.reporter.link(node, LinkEvent::ReconnectRefused);
+        context_.reporter.report(event::LinkChanged{node, LinkEvent::ReconnectRefused});
     }
     if (answer.from != node || observer_.mute_links(node, began).empty()) co_return;
     auto waited = co_await context_.runtime.sleep_for(context_.stretched(word_awaited));

@@ -22,7 +22,7 @@ net::Task<void> watch_end(std::shared_ptr<Context> context, UniqueAddress peer,
                           std::unique_ptr<net::PeerProcess> process) {
     for (std::chrono::milliseconds waited{0}; waited < process_end_max; waited += process_end_step) {
         if (process->has_ended()) {
-            context->reporter.link(peer, LinkEvent::ProcessEnded);
+            context->reporter.report(event::LinkChanged{peer, LinkEvent::ProcessEnded});
             co_return;
         }
         auto slept = co_await context->runtime.sleep_for(process_end_step);
@@ -49,13 +49,14 @@ net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::Con
                                      net::NamedBy by, std::vector<net::Endpoint> tried) {
     const Instant deadline = options.deadline;
     ConnectOutcome outcome;
-    DeadlineTimer slow{context.runtime, [&context, &address] { context.reporter.lookup_delayed(address); }};
+    DeadlineTimer slow{context.runtime,
+                       [&context, &address] { context.reporter.report(event::LookupDelayed{address}); }};
     if (!net::Endpoint::parse(*address.host, *address.port)) slow.set(context.now() + lookup_slow_after);
     auto resolved = co_await context.runtime.resolve(*address.host, *address.port, deadline, by);
     slow.set(std::nullopt);
     if (!resolved) {
         outcome.error = resolved.error();
-        if (is_temporary(resolved.error())) context.reporter.lookup_delayed(address);
+        if (is_temporary(resolved.error())) context.reporter.report(event::LookupDelayed{address});
         co_return outcome;
     }
     std::vector<net::Endpoint> endpoints = std::move(*resolved);

@@ -186,7 +186,7 @@ net::Task<bool> Dialler::secure(std::shared_ptr<net::Connection> connection, Ins
     pair_.has_failed();
     context_.refused_by_tls(why, address_.to_string(), dialling_.level_of_failure());
     drive([this](Dialling&, DiallingActions& out) { handshake_failed(false, out); });
-    if (is_refusal_over_tls(why)) context_.reporter.handshake_refused(address_, why);
+    if (is_refusal_over_tls(why)) context_.reporter.report(event::HandshakeRefused{address_, why});
     co_return false;
 }
 
@@ -265,15 +265,14 @@ void Dialler::shaken(const action::Shaken& shaken) {
         break;
     }
     observer_.carry_out(std::move(actions));
-    if (shaken.refusal) context_.reporter.handshake_refused(address_, *shaken.refusal);
+    if (shaken.refusal) context_.reporter.report(event::HandshakeRefused{address_, *shaken.refusal});
     if (!shaken.has_other_address) return;
     // Only the uid tells this node from a clone or a predecessor, which may be a member.
     const UniqueAddress self = context_.identity.get().self;
     if (shaken.peer.address() != self.address() || shaken.peer == self)
-        return context_.reporter.other_address(address_, shaken.peer.address());
-    context_.reporter.handshake_refused(
-        address_,
-        Error{Errc::mismatch, shaken.peer.to_string(), "another process advertises this node's address", {}});
+        return context_.reporter.report(event::OtherAddress{address_, shaken.peer.address()});
+    Error why{Errc::mismatch, shaken.peer.to_string(), "another process advertises this node's address", {}};
+    context_.reporter.report(event::HandshakeRefused{address_, std::move(why)});
 }
 
 void Dialler::link_ended(LiveLink& link) {

@@ -303,19 +303,12 @@ bool LiveLink::take_frame(FrameReader::Frame& frame) {
         budget_.frame(TurnBudget::Cost::Light, clock);
         return true;
     }
-    if (const auto fields = link_.metadata_frame(frame.body)) {
+    const auto* const entry = frame.body.empty() ? nullptr : context_.service_table.find(frame.body.front());
+    if (entry != nullptr && link_.service_frame(entry->frame.feature)) {
         context_.counters.messages_received.add();
-        if (wire::MetadataEndpoint* const node = context_.reporter.metadata())
-            node->on_metadata_frame(peer(), *fields);
-        else
-            context_.counters.messages_shutdown.add();
-        budget_.frame(TurnBudget::Cost::Heavy, clock);
-        return true;
-    }
-    if (const auto fields = link_.grant_frame(frame.body)) {
-        context_.counters.messages_received.add();
-        if (wire::GrantEndpoint* const node = context_.reporter.grants())
-            node->on_grant_frame(peer(), *fields);
+        if (context_.reporter.is_open())
+            context_.reporter.report(
+                event::FrameReceived{peer(), entry->service, Slice{frame.body.subspan(1)}});
         else
             context_.counters.messages_shutdown.add();
         budget_.frame(TurnBudget::Cost::Heavy, clock);
@@ -419,8 +412,10 @@ void LiveLink::carry_out(LinkActions&& actions) {
         void operator()(action::Assembled&) const {} // only a lane's decoder has it
         void operator()(action::CloseStream& a) const { self.connection_->close(how_of(a)); }
         void operator()(action::Deliver& a) const {
-            if (TransportHandler* const handler = context.reporter.handler())
-                handler->on_message(self.peer(), std::move(a.message), self.link_.about().last_received);
+            if (context.reporter.is_open())
+                context.reporter.report(event::Message{self.peer(), std::move(a.message),
+                                                       self.link_.about().last_received,
+                                                       context.message_bytes});
             else
                 context.counters.messages_shutdown.add();
         }

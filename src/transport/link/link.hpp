@@ -14,8 +14,6 @@
 #include "quarantine_list.hpp"
 #include "tell_decoder.hpp"
 #include "wire/extensions.hpp"
-#include "wire/grant_channel.hpp"
-#include "wire/metadata_channel.hpp"
 #include "wire/session_frames.hpp"
 #include <cstdint>
 #include <muster/address.hpp>
@@ -68,7 +66,7 @@ struct LinkLimits {
 };
 
 /// How to drive it. dialled() or accepted() first. Then: what the connection brings goes into a FrameReader,
-/// received() says when, and each frame goes to session_frame(), metadata_frame(), grant_frame() or else to
+/// received() says when, and each frame goes to session_frame(), service_frame() or else to
 /// frame(). frames_taken() when the reader has no more. While phase() is Replying or Claiming nothing is
 /// read. written() after each action::Write, stream_ended() when receiving fails, time() at deadline() and
 /// every now and then. over() once, when nothing is received any more.
@@ -133,15 +131,12 @@ public:
         outflow_.use().note(Traffic::Needed, about_.last_received);
         return wire::parse_session_frame(body);
     }
-    /// The fields of the MetadataGossip in `body`, for the node. If empty, `body` goes to frame().
-    std::optional<std::span<const std::byte>> metadata_frame(std::span<const std::byte> body) {
-        if (!wire::is_metadata_frame(body)) return std::nullopt;
-        return fields_for_node(body, wire::feature_metadata_gossip);
-    }
-    /// The same of a LeaseGrant.
-    std::optional<std::span<const std::byte>> grant_frame(std::span<const std::byte> body) {
-        if (!wire::is_grant_frame(body)) return std::nullopt;
-        return fields_for_node(body, wire::feature_lease_grants);
+    /// A service frame that needs `feature` has arrived. True: the driver passes it to its service. False: it
+    /// goes to frame().
+    bool service_frame(std::uint64_t feature) {
+        if (!about_.agreement.meets({.features = feature}) || !is_main() || !takes_frames()) return false;
+        outflow_.use().note(Traffic::Needed, about_.last_received);
+        return true;
     }
     /// The reader has no further frame. `any`: it had one; `incomplete`: it has the beginning of one.
     void frames_taken(bool any, bool incomplete) noexcept {
@@ -230,13 +225,6 @@ public:
 
 private:
     bool dials() const noexcept { return role_ == Role::Dialler; }
-    std::optional<std::span<const std::byte>> fields_for_node(std::span<const std::byte> body,
-                                                              wire::Feature feature) {
-        if (!about_.agreement.meets({.features = feature}) || !is_main() || !takes_frames())
-            return std::nullopt;
-        outflow_.use().note(Traffic::Needed, about_.last_received);
-        return body.subspan(1);
-    }
     /// Whether both sides may send on it: it is neither a side channel nor an address check.
     bool is_main() const noexcept { return about_.lane == 0; }
     bool is_served() const noexcept { return dials() || served_; }

@@ -35,7 +35,7 @@ std::size_t MessageQueue::limit(MessageLane lane) const noexcept {
     case MessageLane::Heartbeat:
     case MessageLane::HeartbeatReply: return heartbeats_max;
     case MessageLane::Answer: return answers_max;
-    case MessageLane::Metadata: return metadata_max;
+    case MessageLane::Background: return background_max;
     case MessageLane::Membership:
     case MessageLane::Gossip: break;
     }
@@ -80,7 +80,8 @@ std::optional<QueuedMessage> MessageQueue::pop() {
             if (queue.size() > 0 && (!next || queue.front().number < next->front().number)) next = &queue;
         }
     }
-    if (Lane& metadata = lanes_[index(MessageLane::Metadata)]; !next && metadata.size() > 0) next = &metadata;
+    if (Lane& background = lanes_[index(MessageLane::Background)]; !next && background.size() > 0)
+        next = &background;
     if (!next) return std::nullopt;
     QueuedMessage message = std::move(next->front().message);
     next->drop_front();

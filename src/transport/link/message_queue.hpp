@@ -24,7 +24,7 @@ enum class MessageLane : std::uint8_t {
     Membership,     ///< joining, leaving
     Gossip,         ///< gossip, and what is said about it
     Answer,         ///< to whoever asked: InitJoinAck, InitJoinNack, NotMember, JoinDeferred, JoinRefused
-    Metadata,       ///< MetadataGossip
+    Background,     ///< service frames that can wait
 };
 inline constexpr std::size_t message_lane_count = 6;
 MessageLane lane_of(const ClusterMessage& message) noexcept;
@@ -44,7 +44,7 @@ struct QueuedMessage {
     Instant expires;
 };
 
-/// Heartbeats come out first, their answers next, metadata last, and the rest in the order it came. A full
+/// Heartbeats come out first, their answers next, Background last, and the rest in the order it came. A full
 /// lane drops its oldest: the newest of periodic messages supersede it. Empty it holds no memory after
 /// trim().
 class MessageQueue {
@@ -53,7 +53,7 @@ public:
     /// and all of them expire soon.
     static constexpr std::size_t heartbeats_max = 64;
     static constexpr std::size_t answers_max = 256;
-    static constexpr std::size_t metadata_max = 256;
+    static constexpr std::size_t background_max = 256;
 
     explicit MessageQueue(std::size_t membership_max) noexcept
         : membership_max_(static_cast<std::uint32_t>(std::min<std::size_t>(membership_max, INT32_MAX))) {}

@@ -13,9 +13,9 @@ namespace muster::transport {
 DetourDelivery::DetourDelivery(Context& node, OnProgress on_progress)
     : node_(node), on_progress_(std::move(on_progress)), next_iteration_(node.runtime, [this] { run(); }) {}
 
-void DetourDelivery::start(std::shared_ptr<RemoteMessageSink> sink, IoLoopUser* user) noexcept {
+void DetourDelivery::start(std::shared_ptr<RemoteMessageSink> sink, NodeHooks& hooks) noexcept {
     sink_ = std::move(sink);
-    user_ = user;
+    hooks_ = &hooks;
 }
 
 void DetourDelivery::add(DetourBatch batch) {
@@ -46,10 +46,11 @@ void DetourDelivery::run() {
             break;
         }
 
-        const Duration slice = std::max(TurnBudget::time_min, TurnBudget::time_max / std::ssize(queues_));
+        const Duration time_budget =
+            std::max(TurnBudget::time_min, TurnBudget::time_max / std::ssize(queues_));
         queues_.splice(queues_.end(), queues_, queue);
         served.set(queue->lane->loop);
-        serve(*queue, std::min(end, now + slice));
+        serve(*queue, std::min(end, now + time_budget));
         if (queue->batches.empty()) queues_.erase(queue);
     }
     if (is_stopped_) return stop();
@@ -84,7 +85,7 @@ void DetourDelivery::serve(Queue& queue, Instant deadline) {
 void DetourDelivery::finish_batch(Queue& queue) {
     DetourBatch& batch = queue.batches.front();
     // From here on the I/O loop may deliver later tells itself, and they must find these queued.
-    if (user_ != nullptr && !is_stopped_) user_->publish_detoured();
+    if (!is_stopped_) hooks_->publish_detoured();
     const std::size_t bytes = batch.tells.bytes();
     const std::size_t counted = queue.lane->bytes.fetch_sub(bytes, std::memory_order_release);
     MUSTER_ENSURE(counted >= bytes, "a detour has counted the bytes of its batches");

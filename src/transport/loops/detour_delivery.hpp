@@ -3,7 +3,7 @@
 /// The end of the detours: gives their tells to the sink on the node's loop (io-loops.md, Delivery).
 #include "tell_parcel.hpp"
 #include "transport/common/context.hpp"
-#include "transport/io_loop_user.hpp"
+#include "transport/node_interface.hpp"
 #include "transport/receiving/receive_budget.hpp"
 #include <atomic>
 #include <deque>
@@ -40,13 +40,12 @@ public:
 
     DetourDelivery(Context& node, OnProgress on_progress);
 
-    /// `user` may be null.
-    void start(std::shared_ptr<RemoteMessageSink> sink, IoLoopUser* user) noexcept;
+    void start(std::shared_ptr<RemoteMessageSink> sink, NodeHooks& hooks) noexcept;
     void add(DetourBatch batch);
     /// The sink has released a lane.
     void retry() { schedule(); }
 
-    /// As IoLoopControl::after_replies().
+    /// As TransportControl::after_replies().
     void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action);
     /// Drops and counts the tells of a quarantined peer, but not its replies. Its sessions must have ended.
     void drop_tells_of(const UniqueAddress& peer);
@@ -69,8 +68,8 @@ private:
     Context& node_;
     OnProgress on_progress_;
     std::shared_ptr<RemoteMessageSink> sink_;
-    IoLoopUser* user_ = nullptr;
-    std::list<Queue> queues_; ///< none is empty, and each lane has at most one
+    NodeHooks* hooks_ = nullptr; ///< from start() on
+    std::list<Queue> queues_;    ///< none is empty, and each lane has at most one
     DeadlineTimer next_iteration_;
     bool is_serving_ = false;
     bool is_stopped_ = false;

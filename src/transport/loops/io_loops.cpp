@@ -25,7 +25,7 @@ IoLoops::IoLoops(Hub& home, std::vector<net::Runtime*> loops)
     : home_(home), runtimes_(std::move(loops)),
       commands_dropped_(home.runtime.metrics().counter("transport.io_loops.commands.dropped")),
       sink_calls_(std::make_shared<RuntimeGate>(home.runtime)), placement_(runtimes_.size()),
-      node_(home, roster_listener(), [this](std::size_t loop) { confirm_detoured(loop); }),
+      node_(home, peer_cache_listener(), [this](std::size_t loop) { confirm_detoured(loop); }),
       probes_(runtimes_.size()), probe_timer_(home.runtime, [this] { on_probe_timer(); }),
       shutdown_timer_(home.runtime, [this] { finish(); }) {
     const WayToNode way{home.runtime, std::shared_ptr<NodeSide>{home.shared_from_this(), &node_}};
@@ -135,22 +135,21 @@ PeerTraffic IoLoops::traffic(const Address& peer) {
 // --- the node's calls
 
 void IoLoops::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) {
-    home_.start(handler, sink);
-    node_.session_handler = &handler;
-    user_ = dynamic_cast<IoLoopUser*>(&handler);
-    if (user_ != nullptr) user_->attach_io_loops(*this);
-    const Duration interval = user_ != nullptr ? user_->io_loop_probe_interval() : probe_interval_default;
+    node_.adapter = &home_.attach(handler, *this);
+    home_.serve(*node_.adapter, sink);
+    NodeHooks& hooks = node_.adapter->hooks();
+    const Duration interval = hooks.io_loop_probe_interval();
 
     for (std::size_t loop = 0; loop < loops_.size(); ++loop) {
-        std::unique_ptr<LoopReceiver> receiver;
-        if (user_ != nullptr)
-            receiver = user_->make_receiver(*runtimes_[loop]);
-        else if (sink && sink->accepts_calls_on_io_loops())
+        std::unique_ptr<LoopReceiver> receiver = hooks.make_receiver(*runtimes_[loop]);
+        if (!receiver && sink && sink->accepts_calls_on_io_loops())
             receiver = receiver_that_calls(sink, sink_calls_);
-        post(loop, [offer = home_.identity.offer(), receiver = std::move(receiver),
-                    interval](LoopHub& hub) mutable { hub.begin(offer, std::move(receiver), interval); });
+        post(loop, [offer = home_.identity.offer(), services = home_.service_table,
+                    receiver = std::move(receiver), interval](LoopHub& hub) mutable {
+            hub.begin(offer, std::move(services), std::move(receiver), interval);
+        });
     }
-    node_.detours.start(std::move(sink), user_);
+    node_.detours.start(std::move(sink), hooks);
     probe_interval_ = interval;
     if (!is_closed_) probe_timer_.set(home_.now() + interval);
 }
@@ -159,16 +158,17 @@ void IoLoops::send(const Destination& to, const ClusterMessage& message) {
     post_for(to, [to, message](Hub& hub) { hub.routes().send(to, message); });
 }
 
-void IoLoops::send_metadata(const UniqueAddress& to, std::span<const std::byte> fields) {
-    post_for(to,
-             [to, copy = Slice::copy_of(fields)](Hub& hub) { hub.routes().send_metadata(to, copy.bytes()); });
+void IoLoops::add_service(const wire::ServiceFrame& frame, FrameService& service) {
+    home_.service_table.add(frame, service);
 }
 
-bool IoLoops::send_grant(const UniqueAddress& to, std::span<const std::byte> fields) {
-    if (!serves(to.address())) return false;
-    return post_if_room(placement_.loop_of(to.address()), [to, copy = Slice::copy_of(fields)](LoopHub& hub) {
-        if (!hub.routes().send_grant(to, copy.bytes())) hub.relay().on_grant_unsent(to, copy.bytes());
-    });
+bool IoLoops::send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
+                         std::span<const std::byte> fields) {
+    if (!serves(to.address())) return home_.routes().send_frame(frame, to, fields);
+    if (frame.may_dial) node_.look_at(to);
+    return post_if_room(
+        placement_.loop_of(to.address()),
+        [frame, to, copy = Slice::copy_of(fields)](LoopHub& hub) { hub.send_frame(frame, to, copy); });
 }
 
 void IoLoops::prove(const UniqueAddress& node) {
@@ -262,11 +262,11 @@ net::Task<bool> IoLoops::answer_knock(wire::Token held, wire::Token challenge) {
 
 // --- what the loops learn of the node, and the node of them
 
-Roster::Listener IoLoops::roster_listener() {
-    const auto changed = [this](const Address& address, const Standing& standing) {
+PeerCache::Listener IoLoops::peer_cache_listener() {
+    const auto changed = [this](const Address& address, const PeerState& state) {
         const std::size_t loop = placement_.loop_of(address);
-        if (standing.is_acquainted) placement_.set_active(address, true);
-        post(loop, [address, standing](LoopHub& hub) { hub.relay().set_standing(address, standing); });
+        if (state.is_acquainted) placement_.set_active(address, true);
+        post(loop, [address, state](LoopHub& hub) { hub.forwarder().set_peer_state(address, state); });
     };
     return {changed, [this](const Address& address) { placement_.set_active(address, false); }};
 }
@@ -276,7 +276,7 @@ Roster::Listener IoLoops::roster_listener() {
 void IoLoops::on_probe_timer() {
     if (std::ranges::any_of(probes_, &net::LoopProbe::is_pending)) {
         node_.reports.set_held(true);
-        if (user_ != nullptr) user_->on_io_loop_stalled();
+        if (node_.adapter != nullptr) node_.adapter->hooks().on_io_loop_stalled();
         return;
     }
 
@@ -297,18 +297,19 @@ void IoLoops::on_probe_reply() {
     if (is_closed_ || std::ranges::any_of(probes_, &net::LoopProbe::is_pending)) return;
     probe_timer_.set(home_.now() + probe_interval_);
 
-    if (const TransportHandler* const handler = home_.reporter.handler())
-        node_.roster.review(*handler, home_.now());
+    if (home_.reporter.is_open()) node_.peer_cache.review(node_.adapter->handler(), home_.now());
     // Ahead of the commands that the waiting reports cause, such as a quarantine.
     for (std::size_t loop = 0; node_.reports.is_held() && loop < loops_.size(); ++loop)
         post(loop, [](LoopHub& hub) { hub.resume_delivery(); });
     node_.reports.set_held(false);
-    if (user_ != nullptr) user_->on_io_loops_replied(probed_at_);
+    if (node_.adapter != nullptr) node_.adapter->hooks().on_io_loops_replied(probed_at_);
 }
 
 // --- the end
 
 void IoLoops::stop_intake() {
+    if (home_.is_intake_stopped) return;
+    home_.sessions().stop_intake();
     for (std::size_t loop = 0; loop < loops_.size(); ++loop)
         post_and_settle(
             loop, [](LoopHub& hub) { hub.sessions().stop_intake(); }, [] {});
@@ -362,9 +363,8 @@ void IoLoops::stop_reporting() {
     probe_timer_.set(std::nullopt);
     node_.detours.stop();
     node_.reports.stop();
-    node_.session_handler = nullptr;
+    node_.adapter = nullptr;
     home_.reporter.finish();
-    user_ = nullptr;
     waiters_.clear();
 }
 

@@ -17,12 +17,10 @@
 namespace muster::transport {
 
 /// It belongs to the Hub on the node's loop, and to that thread unless marked "any thread".
-class IoLoops final : public PeerLoops, public IoLoopControl {
+class IoLoops final : public PeerLoops, public TransportControl {
 public:
     /// Commands that wait for one loop. Beyond it, those that are best effort are dropped and counted.
     static constexpr std::size_t commands_max = 16'384;
-    /// For a handler that is no IoLoopUser.
-    static constexpr Duration probe_interval_default = std::chrono::milliseconds{100};
 
     /// `home` is owned by a shared_ptr.
     IoLoops(Hub& home, std::vector<net::Runtime*> loops);
@@ -46,8 +44,6 @@ public:
     void probe(const UniqueAddress& node);
     void renew_incarnation(Uid uid);
     void shutdown(Instant deadline, UniqueFunction<void()> done);
-    /// The loops' part of Intake::stop_intake().
-    void stop_intake();
     /// As Hub::abandon(). Waits for the sink's calls on I/O loops. Each loop releases its part when it next
     /// runs, or when it is destroyed.
     void abandon();
@@ -55,9 +51,11 @@ public:
     bool serves(const Address& address) const noexcept override;
     void hand_over(UniqueAddress peer, std::shared_ptr<net::Connection> connection, Slice received) override;
     net::Task<bool> answer_knock(wire::Token held, wire::Token challenge) override;
-    void send_metadata(const UniqueAddress& to, std::span<const std::byte> fields) override;
-    bool send_grant(const UniqueAddress& to, std::span<const std::byte> fields) override;
 
+    void add_service(const wire::ServiceFrame& frame, FrameService& service) override;
+    bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
+                    std::span<const std::byte> fields) override;
+    void stop_intake() override;
     std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }
     bool owes_reply(std::size_t loop) const override { return probes_.at(loop).is_pending(); }
     void when_settled(UniqueFunction<void()> action) override;
@@ -87,7 +85,7 @@ private:
     void confirm_detoured(std::size_t loop);
     net::Task<void> move_connection(std::shared_ptr<Context> keep, UniqueAddress peer,
                                     std::shared_ptr<net::Connection> connection, Slice received);
-    Roster::Listener roster_listener();
+    PeerCache::Listener peer_cache_listener();
     void on_probe_timer();
     void on_probe_reply();
     void refuse_tells();
@@ -109,7 +107,6 @@ private:
     DeadlineTimer probe_timer_;
     Duration probe_interval_{};
     Instant probed_at_{};
-    IoLoopUser* user_ = nullptr;
 
     std::uint64_t next_command_ = 0;
     std::set<std::uint64_t> unsettled_; ///< the numbers of the commands that when_settled() waits for

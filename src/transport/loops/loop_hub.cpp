@@ -18,14 +18,15 @@ LoopHub::LoopHub(net::Runtime& loop, std::size_t index, const Context& node, Way
         StrangerDials{(StrangerDials::unfinished_max + options.io_loops - 1 - index) / options.io_loops};
 }
 
-void LoopHub::begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> receiver,
+void LoopHub::begin(const wire::Offer& offer, ServiceTable services, std::unique_ptr<LoopReceiver> receiver,
                     Duration probe_interval) {
     MUSTER_ENSURE(runtime.in_runtime_thread() && !loop_sink_, "an I/O loop's Hub begins once, on that loop");
     identity.set_offer(offer);
+    service_table = std::move(services);
     loop_sink_ = std::make_shared<LoopSink>(*this, index_, way_, std::move(receiver));
-    relay_.start(*loop_sink_);
+    forwarder_.start(*loop_sink_);
     if (!stopping) listen_on_this_host();
-    start(relay_, loop_sink_);
+    serve(forwarder_, loop_sink_);
     probe_awaited_max_ = probes_missed_max * probe_interval;
     if (!stopping) deliver_until(now() + probe_awaited_max_);
 }
@@ -49,14 +50,21 @@ void LoopHub::adopt(MovingConnection& moving) {
     acceptor().serve(std::move(*attached), std::move(moving.received));
 }
 
+void LoopHub::send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to, const Slice& fields) {
+    if (routes().send_frame(frame, to, fields.bytes())) return;
+    const ServiceTable::Entry* const entry = service_table.find(frame.number);
+    MUSTER_ENSURE(entry != nullptr, "a node sends only the service frames that it has added");
+    forwarder_.report(event::FrameUnsent{to, entry->service, fields});
+}
+
 void LoopHub::follow_renewal(Uid uid, std::shared_ptr<const tls::IncarnationKey> key) {
     if (guard) guard->set_next_key(std::move(key));
-    relay_.note_renewal();
+    forwarder_.note_renewal();
     take_uid(uid);
 }
 
 void LoopHub::on_probe(unsigned patience, bool has_waiting_handshakes) {
-    relay_.set_patience(patience);
+    forwarder_.set_patience(patience);
     node_has_waiting_handshakes = has_waiting_handshakes;
     resume_delivery();
     if (now() - trimmed_at_ < loop_trim_interval) return;

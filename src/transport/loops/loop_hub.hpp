@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The part of a transport that runs on one I/O loop.
+#include "forwarder.hpp"
 #include "net/connection_transfer.hpp"
-#include "relay.hpp"
 #include "tls/connection.hpp"
 #include "transport/hub.hpp"
 
@@ -21,7 +21,7 @@ struct MovingConnection {
     std::unique_ptr<net::DetachedConnection> socket;
 };
 
-/// A Hub without a TCP listener, which reports to a Relay and delivers to a LoopSink. It is made on any
+/// A Hub without a TCP listener, which reports to a Forwarder and delivers to a LoopSink. It is made on any
 /// thread, and then belongs to its I/O loop, except for what a Hub allows on any thread.
 class LoopHub final : public Hub {
 public:
@@ -32,9 +32,12 @@ public:
     LoopHub(net::Runtime& loop, std::size_t index, const Context& node, WayToNode way);
 
     /// `receiver` may be null.
-    void begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> receiver, Duration probe_interval);
+    void begin(const wire::Offer& offer, ServiceTable services, std::unique_ptr<LoopReceiver> receiver,
+               Duration probe_interval);
     /// Goes on with the handshake of a connection that the node's loop has accepted.
     void adopt(MovingConnection& moving);
+    /// Reports a frame that has no connection as event::FrameUnsent.
+    void send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to, const Slice& fields);
     /// `key` is null without TLS.
     void follow_renewal(Uid uid, std::shared_ptr<const tls::IncarnationKey> key);
     /// The node's state comes with each probe.
@@ -48,7 +51,7 @@ public:
     /// As abandon().
     void release();
 
-    Relay& relay() noexcept { return relay_; }
+    Forwarder& forwarder() noexcept { return forwarder_; }
     const WayToNode& way_to_node() const noexcept { return way_; }
 
 private:
@@ -58,7 +61,7 @@ private:
 
     const std::size_t index_;
     const WayToNode way_;
-    Relay relay_{*this, way_};
+    Forwarder forwarder_{*this, way_};
     std::shared_ptr<LoopSink> loop_sink_; ///< from begin() on
     Instant trimmed_at_{};
     Duration probe_awaited_max_{};

@@ -2,28 +2,31 @@
 #pragma once
 /// What the I/O loops reach on the node's loop, and their way there.
 #include "detour_delivery.hpp"
+#include "peer_cache.hpp"
 #include "report_queue.hpp"
-#include "roster.hpp"
+#include "transport/common/handler_adapter.hpp"
 
 namespace muster::transport {
 
 /// The node's loop.
 struct NodeSide {
-    NodeSide(Context& of_node, Roster::Listener listener, DetourDelivery::OnProgress on_progress)
-        : context(of_node), roster(std::move(listener)), reports(of_node),
+    NodeSide(Context& of_node, PeerCache::Listener listener, DetourDelivery::OnProgress on_progress)
+        : context(of_node), peer_cache(std::move(listener)), reports(of_node),
           detours(of_node, std::move(on_progress)) {}
 
     void look_at(const Destination& peer) {
-        if (const TransportHandler* const handler = context.reporter.handler())
-            roster.look_at(peer, *handler, context.now());
+        if (context.reporter.is_open()) peer_cache.look_at(peer, adapter->handler(), context.now());
     }
+    /// Reports an I/O loop's event to the node, unless it has become obsolete on its way. The loop had
+    /// followed `loop_renewals` of the node's renewals when it sent the event.
+    void deliver(Event&& event, std::uint64_t loop_renewals);
 
-    Context& context; ///< its reporter has the node's handler
-    Roster roster;
+    Context& context;
+    PeerCache peer_cache;
     ReportQueue reports;
     DetourDelivery detours;
     /// From the start until the last loop has stopped, which is later than the reporter's end.
-    TransportHandler* session_handler = nullptr;
+    HandlerAdapter* adapter = nullptr;
     std::uint64_t renewals = 0; ///< how often the node has taken a new uid
     /// No tell or report is wanted any more. The loops read it.
     const std::shared_ptr<std::atomic<bool>> has_ended = std::make_shared<std::atomic<bool>>(false);

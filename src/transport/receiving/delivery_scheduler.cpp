@@ -28,10 +28,11 @@ void DeliveryScheduler::run() {
     Instant now = context_.now();
     const Instant end = now + TurnBudget::time_max;
     while (!ready_.empty() && now < end) {
-        const Duration slice = std::max(TurnBudget::time_min, TurnBudget::time_max / std::ssize(ready_));
+        const Duration time_budget =
+            std::max(TurnBudget::time_min, TurnBudget::time_max / std::ssize(ready_));
         Entry entry = std::move(ready_.front());
         ready_.erase(ready_.begin());
-        serve(std::move(entry), std::min(end, now + slice));
+        serve(std::move(entry), std::min(end, now + time_budget));
         now = context_.now();
     }
     if (now < end || context_.cancelled()) return;

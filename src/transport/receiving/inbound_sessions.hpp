@@ -29,7 +29,7 @@ public:
     /// Ends the sessions of other incarnations at the address of `peer`.
     void end_predecessors(const UniqueAddress& peer);
     void end_all();
-    /// As Intake::stop_intake(), for the peers of this loop.
+    /// As TransportControl::stop_intake(), for the peers of this loop.
     void stop_intake();
     void sweep(Instant now);
     bool empty() const noexcept { return by_address_.empty(); }

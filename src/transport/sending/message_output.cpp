@@ -15,8 +15,7 @@ std::optional<wire::EncodedMessage> encoded_for(const wire::Agreement& agreement
     auto& late = std::get<LateMessage>(message);
     if (agreement.meets(late.needs)) return late.encode(agreement);
     context.counters.messages_unknown_to_peer.add();
-    if (TransportHandler* const handler = context.reporter.handler())
-        handler->on_features_missing(peer, late.needs.features & ~agreement.features);
+    context.reporter.report(event::FeaturesMissing{peer, late.needs.features & ~agreement.features});
     return std::nullopt;
 }
 

@@ -163,7 +163,7 @@ struct MessageQueueTest : testing::Test {
 
 TEST_F(MessageQueueTest, HeartbeatsAndGossipGoAheadOfMetadata) {
     MessageQueue queue{8};
-    queue.push(MessageLane::Metadata, message("metadata"));
+    queue.push(MessageLane::Background, message("metadata"));
     queue.push(MessageLane::Gossip, message("gossip"));
     queue.push(MessageLane::Heartbeat, message("beat"));
     for (const char* expected : {"beat", "gossip", "metadata", "nothing"}) EXPECT_EQ(pop(queue), expected);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tells and reports on their way from the I/O loops, also when the transport ends.
 #include "fixture.hpp"
-#include "transport/loops/relay.hpp"
+#include "transport/loops/forwarder.hpp"
 #include <atomic>
 #include <thread>
 
@@ -176,7 +176,7 @@ TEST_P(IoLoopReports, OfNonMembersWaitUpToTheirSizeLimitAndDisplaceNoOthers) {
     NumberingNode& member = add_member();
     NumberingNode& stranger = add_stranger();
     ASSERT_TRUE(delivers(member, centre) && delivers(stranger, centre));
-    constexpr std::size_t quarter = transport::Relay::waiting_bytes_max / 4;
+    constexpr std::size_t quarter = transport::Forwarder::waiting_bytes_max / 4;
 
     pause_node_loop();
     for (int i = 0; i < 10; ++i) send_to_centre(stranger, large_message(stranger.self(), quarter));

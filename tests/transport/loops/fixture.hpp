@@ -199,11 +199,13 @@ protected:
 
     NumberingNode centre;
     std::deque<NumberingNode> peers;
+    std::function<void(transport::TransportControl&)> on_next_attach; ///< for the next node that starts
 
 private:
-    static void start(NumberingNode& one, net::Runtime& on, TcpTransportOptions with) {
+    void start(NumberingNode& one, net::Runtime& on, TcpTransportOptions with) {
         one.transport = TcpClusterTransport::listen(on, std::move(with)).value();
         one.address = one.self().address();
+        one.handler.on_attach = std::exchange(on_next_attach, nullptr);
         one.transport->start(one.handler, one.sink);
     }
 };

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts of a transport with I/O loops that need no Runtime.
 #include "../harness.hpp"
+#include "transport/loops/peer_cache.hpp"
 #include "transport/loops/peer_placement.hpp"
-#include "transport/loops/roster.hpp"
 #include "transport/loops/tell_parcel.hpp"
 #include <array>
 #include <gmock/gmock.h>
@@ -12,9 +12,9 @@ namespace muster::test {
 namespace {
 
 using namespace std::chrono_literals;
+using transport::PeerCache;
 using transport::PeerPlacement;
-using transport::Roster;
-using transport::Standing;
+using transport::PeerState;
 
 Address numbered_address(std::size_t number) {
     return Address::remote("akka.tcp", "test", "10.0.0.1", static_cast<std::uint16_t>(1 + number));
@@ -62,7 +62,7 @@ TEST(PeerPlacement, WithAFullTablePlacesByAStableHash) {
     EXPECT_EQ(placement.loop_of(numbered_address(1)), 1U);
 }
 
-class Rosters : public testing::Test {
+class PeerCaches : public testing::Test {
 protected:
     void make_member(const UniqueAddress& node) {
         handler.acquainted.insert(node.address());
@@ -70,25 +70,25 @@ protected:
     }
 
     RecordingHandler handler;
-    std::map<Address, Standing> said;
+    std::map<Address, PeerState> said;
     std::size_t changes = 0;
     std::vector<Address> dropped;
-    Roster roster{{[this](const Address& address, const Standing& standing) {
-                       said[address] = standing;
-                       ++changes;
-                   },
-                   [this](const Address& address) { dropped.push_back(address); }}};
+    PeerCache peer_cache{{[this](const Address& address, const PeerState& state) {
+                              said[address] = state;
+                              ++changes;
+                          },
+                          [this](const Address& address) { dropped.push_back(address); }}};
     const Instant start{1h};
     const UniqueAddress peer{numbered_address(0), Uid{1}};
 };
 
-TEST_F(Rosters, ReportEachChangeOnce) {
-    roster.look_at(peer, handler, start);
+TEST_F(PeerCaches, ReportEachChangeOnce) {
+    peer_cache.look_at(peer, handler, start);
     EXPECT_EQ(changes, 0U) << "a non-member is the default";
 
     make_member(peer);
-    roster.review(handler, start);
-    roster.look_at(peer, handler, start);
+    peer_cache.review(handler, start);
+    peer_cache.look_at(peer, handler, start);
     EXPECT_EQ(changes, 1U);
     EXPECT_TRUE(said[peer.address()].is_acquainted);
     EXPECT_TRUE(said[peer.address()].of(peer.uid()).is_member);
@@ -96,44 +96,44 @@ TEST_F(Rosters, ReportEachChangeOnce) {
 
     handler.acquainted.clear();
     handler.members.clear();
-    roster.review(handler, start);
+    peer_cache.review(handler, start);
     EXPECT_TRUE(said[peer.address()].is_default());
 }
 
-TEST_F(Rosters, KeepAMemberAmongManyOtherIncarnationsInItsName) {
+TEST_F(PeerCaches, KeepAMemberAmongManyOtherIncarnationsInItsName) {
     make_member(peer);
-    roster.look_at(peer, handler, start);
+    peer_cache.look_at(peer, handler, start);
     for (std::int64_t uid = 2; uid < 100; ++uid)
-        roster.look_at(UniqueAddress{peer.address(), Uid{uid}}, handler, start);
+        peer_cache.look_at(UniqueAddress{peer.address(), Uid{uid}}, handler, start);
     EXPECT_EQ(changes, 1U);
 
     for (const std::int64_t uid : {2, 99}) make_member({peer.address(), Uid{uid}});
-    roster.review(handler, start);
+    peer_cache.review(handler, start);
     EXPECT_TRUE(said[peer.address()].of(peer.uid()).is_member);
     EXPECT_TRUE(said[peer.address()].of(Uid{99}).is_member);
     EXPECT_FALSE(said[peer.address()].of(Uid{2}).is_member) << "it was forgotten";
 }
 
-TEST_F(Rosters, DropOnlyUnusedNonMembers) {
+TEST_F(PeerCaches, DropOnlyUnusedNonMembers) {
     make_member(peer);
-    for (std::size_t i = 0; i < 3; ++i) roster.look_at(numbered_address(i), handler, start);
-    roster.look_at(numbered_address(2), handler, start + 1s);
-    roster.review(handler, start + Roster::unused_max);
+    for (std::size_t i = 0; i < 3; ++i) peer_cache.look_at(numbered_address(i), handler, start);
+    peer_cache.look_at(numbered_address(2), handler, start + 1s);
+    peer_cache.review(handler, start + PeerCache::unused_max);
     EXPECT_THAT(dropped, testing::ElementsAre(numbered_address(1)));
 }
 
-TEST_F(Rosters, WhenFullStillTakeMembersAndReviewAllInTurn) {
-    for (std::size_t i = 1; i <= Roster::entries_max + 10; ++i)
-        roster.look_at(numbered_address(i), handler, start);
+TEST_F(PeerCaches, WhenFullStillTakeMembersAndReviewAllInTurn) {
+    for (std::size_t i = 1; i <= PeerCache::entries_max + 10; ++i)
+        peer_cache.look_at(numbered_address(i), handler, start);
     make_member(peer);
-    roster.look_at(peer, handler, start);
+    peer_cache.look_at(peer, handler, start);
     EXPECT_TRUE(said[peer.address()].is_acquainted);
 
-    roster.review(handler, start + Roster::unused_max);
-    EXPECT_LE(dropped.size(), Roster::entries_per_review);
-    for (std::size_t i = 0; i < Roster::entries_max / Roster::entries_per_review + 1; ++i)
-        roster.review(handler, start + Roster::unused_max);
-    EXPECT_EQ(dropped.size(), Roster::entries_max);
+    peer_cache.review(handler, start + PeerCache::unused_max);
+    EXPECT_LE(dropped.size(), PeerCache::entries_per_review);
+    for (std::size_t i = 0; i < PeerCache::entries_max / PeerCache::entries_per_review + 1; ++i)
+        peer_cache.review(handler, start + PeerCache::unused_max);
+    EXPECT_EQ(dropped.size(), PeerCache::entries_max);
 }
 
 /// What a ReceivedTell refers to.

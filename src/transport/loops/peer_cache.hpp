@@ -9,7 +9,7 @@
 namespace muster::transport {
 
 /// The answers of a TransportHandler about one address. The default value is that of a non-member.
-struct Standing {
+struct PeerState {
     struct Incarnation {
         Uid uid;
         bool is_member = false;
@@ -19,7 +19,7 @@ struct Standing {
     /// The default value, with that uid, if it is not listed.
     Incarnation of(Uid uid) const noexcept;
     bool is_default() const noexcept { return !is_acquainted && incarnations.empty(); }
-    bool operator==(const Standing&) const = default;
+    bool operator==(const PeerState&) const = default;
 
     bool is_acquainted = false;
     std::vector<Incarnation> incarnations; ///< those for which an answer is true
@@ -27,7 +27,7 @@ struct Standing {
 
 /// Asks the handler about an address whenever the node has to do with it, and about all of them in turn. The
 /// listener has had every change. The node's loop.
-class Roster {
+class PeerCache {
 public:
     /// Addresses of non-members are not recorded beyond this size. They need no entry to be served.
     static constexpr std::size_t entries_max = 16'384;
@@ -36,10 +36,10 @@ public:
     static constexpr std::size_t entries_per_review = 128;
 
     struct Listener {
-        std::function<void(const Address&, const Standing&)> changed;
+        std::function<void(const Address&, const PeerState&)> changed;
         std::function<void(const Address&)> dropped;
     };
-    explicit Roster(Listener listener) noexcept : listener_(std::move(listener)) {}
+    explicit PeerCache(Listener listener) noexcept : listener_(std::move(listener)) {}
 
     void look_at(const Destination& peer, const TransportHandler& handler, Instant now);
     /// Looks at the next entries_per_review addresses.
@@ -50,7 +50,7 @@ private:
     static constexpr std::size_t candidates_max = 2;
 
     struct Entry {
-        Standing standing;
+        PeerState state;
         std::vector<UniqueAddress> incarnations; ///< in the order in which they were first seen
         Instant used_at{};
     };

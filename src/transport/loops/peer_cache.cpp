@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "roster.hpp"
+#include "peer_cache.hpp"
 
 #include <algorithm>
 
 namespace muster::transport {
 
-Standing::Incarnation Standing::of(Uid uid) const noexcept {
+PeerState::Incarnation PeerState::of(Uid uid) const noexcept {
     const auto found = std::ranges::find(incarnations, uid, &Incarnation::uid);
     return found == incarnations.end() ? Incarnation{.uid = uid} : *found;
 }
 
-void Roster::look_at(const Destination& peer, const TransportHandler& handler, Instant now) {
+void PeerCache::look_at(const Destination& peer, const TransportHandler& handler, Instant now) {
     auto found = entries_.find(peer.address);
     if (found == entries_.end()) {
         if (entries_.size() >= entries_max && !handler.is_acquainted(peer.address)) return;
@@ -25,7 +25,7 @@ void Roster::look_at(const Destination& peer, const TransportHandler& handler, I
     update(found->first, entry, handler);
 }
 
-void Roster::review(const TransportHandler& handler, Instant now) {
+void PeerCache::review(const TransportHandler& handler, Instant now) {
     auto next = reviewed_ ? entries_.upper_bound(*reviewed_) : entries_.begin();
     for (std::size_t left = std::min(entries_per_review, entries_.size()); left != 0; --left) {
         if (next == entries_.end()) next = entries_.begin();
@@ -33,28 +33,28 @@ void Roster::review(const TransportHandler& handler, Instant now) {
         auto& [address, entry] = *current;
         reviewed_ = address;
         update(address, entry, handler);
-        if (!entry.standing.is_default() || now - entry.used_at < unused_max) continue;
+        if (!entry.state.is_default() || now - entry.used_at < unused_max) continue;
         listener_.dropped(address);
         entries_.erase(current);
     }
 }
 
-void Roster::update(const Address& address, Entry& entry, const TransportHandler& handler) const {
-    Standing standing{.is_acquainted = handler.is_acquainted(address), .incarnations = {}};
+void PeerCache::update(const Address& address, Entry& entry, const TransportHandler& handler) const {
+    PeerState state{.is_acquainted = handler.is_acquainted(address), .incarnations = {}};
     for (const UniqueAddress& node : entry.incarnations) {
-        const Standing::Incarnation answers{node.uid(), handler.is_member(node), handler.keeps_link(node)};
-        if (answers.is_member || answers.keeps_link) standing.incarnations.push_back(answers);
+        const PeerState::Incarnation answers{node.uid(), handler.is_member(node), handler.keeps_link(node)};
+        if (answers.is_member || answers.keeps_link) state.incarnations.push_back(answers);
     }
 
-    const auto is_candidate = [&standing](const UniqueAddress& node) {
-        return standing.of(node.uid()) == Standing::Incarnation{.uid = node.uid()};
+    const auto is_candidate = [&state](const UniqueAddress& node) {
+        return state.of(node.uid()) == PeerState::Incarnation{.uid = node.uid()};
     };
-    while (entry.incarnations.size() > standing.incarnations.size() + candidates_max)
+    while (entry.incarnations.size() > state.incarnations.size() + candidates_max)
         entry.incarnations.erase(std::ranges::find_if(entry.incarnations, is_candidate));
 
-    if (standing == entry.standing) return;
-    entry.standing = std::move(standing);
-    listener_.changed(address, entry.standing);
+    if (state == entry.state) return;
+    entry.state = std::move(state);
+    listener_.changed(address, entry.state);
 }
 
 } // namespace muster::transport

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The private interface between a node and a TcpClusterTransport (transport.md, The interface to the node).
+///
+/// NodeHooks extends the public TransportHandler, and TransportControl the public ClusterTransport. Either
+/// side works without the other, because applications have their own transports and handlers. All calls are
+/// made on the node's loop.
+#include "loop_receiver.hpp"
+#include "wire/service_frames.hpp"
+#include <muster/cluster/failure/local_health.hpp>
+
+namespace muster::transport {
+
+/// The receiver of one wire::ServiceFrame. `fields` are the bytes after the frame's number, and are valid
+/// during the call.
+class FrameService {
+public:
+    /// It may send.
+    virtual void on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) = 0;
+    /// See TransportControl::send_frame(). It may send.
+    virtual void on_unsent(const UniqueAddress& /*to*/, std::span<const std::byte> /*fields*/) {}
+    /// `peer` has answered a handshake at its address, so frames on an earlier connection may be lost. Also
+    /// called when a frame is dropped because `peer` lacks the feature. It must not use the transport.
+    virtual void on_link(const UniqueAddress& /*peer*/, bool /*has_feature*/) {}
+
+protected:
+    ~FrameService() = default;
+};
+
+/// The transport's side.
+class TransportControl {
+public:
+    /// Offers the frame's feature to all peers. Call it inside NodeHooks::attach(), once for a frame.
+    /// `service` must live as long as the handler.
+    virtual void add_service(const wire::ServiceFrame& frame, FrameService& service) = 0;
+    /// Sends a frame that was added, with best effort, as a membership message. A frame that may not dial
+    /// needs an open connection with `to` that has the feature. Without one, either this returns false, or
+    /// FrameService::on_unsent() follows.
+    virtual bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
+                            std::span<const std::byte> fields) = 0;
+
+    /// From now on the ordinary tells of peers are neither delivered nor confirmed (protocol.md §17).
+    /// Replies, priority tells and the node's tells to itself go on. A second call does nothing.
+    virtual void stop_intake() = 0;
+
+    /// The I/O loops. If there are none, when_settled() and after_replies() call their action at once.
+    virtual std::span<net::Runtime* const> loops() const noexcept = 0;
+    /// Whether that loop has not yet replied to the last probe.
+    virtual bool owes_reply(std::size_t loop) const = 0;
+    /// Calls `action` once the loops have executed every quarantine(), expect(), renew_incarnation() and
+    /// stop_intake() so far. Of a quarantined peer only replies are delivered after that. It may be inside
+    /// this call. Actions keep their order. They are dropped if the transport is destroyed before its
+    /// shutdown.
+    virtual void when_settled(UniqueFunction<void()> action) = 0;
+    /// Calls `action` once the replies of `peer` that now wait on a detour have been delivered, perhaps
+    /// inside this call. The actions for one peer keep their order. They are dropped if the transport stops
+    /// first.
+    virtual void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) = 0;
+
+protected:
+    ~TransportControl() = default;
+};
+
+/// The node's side, which a TransportHandler may implement too. The defaults apply to one that does not.
+class NodeHooks {
+public:
+    /// When the transport starts. `control` lives as long as the transport. This call may only add services.
+    virtual void attach(TransportControl& /*control*/) {}
+
+    // --- local health (protocol.md §12.9)
+    /// The factor by which the node stretches its waits because it is late itself. At least 1.
+    virtual unsigned patience() const noexcept { return 1; }
+    /// Takes one connection from the node's dial budget. False: there is none now, which the node counts.
+    virtual bool may_dial_extra(DialPriority /*priority*/) { return true; }
+
+    // --- I/O loops (io-loops.md)
+    /// Null: all tells take the detour, unless the sink accepts calls on I/O loops.
+    virtual std::unique_ptr<LoopReceiver> make_receiver(net::Runtime& /*io_loop*/) { return nullptr; }
+    /// Hands the tells that the sink has gathered on the node's loop to their recipients' queues.
+    virtual void publish_detoured() noexcept {}
+    /// How often the loops are probed, and how long they may take to reply.
+    virtual Duration io_loop_probe_interval() const noexcept { return std::chrono::milliseconds{100}; }
+    /// A loop has not replied in time. The transport reports nothing until on_io_loops_replied().
+    virtual void on_io_loop_stalled() {}
+    /// All loops have replied to the probe that was sent at `sent`.
+    virtual void on_io_loops_replied(Instant /*sent*/) {}
+
+protected:
+    ~NodeHooks() = default;
+};
+
+} // namespace muster::transport
