@@ -386,8 +386,10 @@ TEST_P(Association, ANewIncarnationThatConnectsEndsTheLinkToTheFormerOne) {
     peer.stop_reading();
     peer.keep_connections();
     peer.send(reply_of(former));
-    for (int i = 0; i < 40; ++i) a->transport->tell(there, Told{.text = std::string(1'000'000, 'x')}.tell());
+    // Connect first. The peer cannot reply while this thread queues 40 MB, so an I/O loop would probe it.
+    a->transport->tell(there, Told{.text = "xxx"}.tell());
     ASSERT_TRUE(run_until([&] { return a->handler.saw(former, LinkEvent::Established); }));
+    for (int i = 0; i < 40; ++i) a->transport->tell(there, Told{.text = std::string(1'000'000, 'x')}.tell());
     run_for(100ms);
 
     RawPeer restarted{*runtime_};
@@ -400,6 +402,7 @@ TEST_P(Association, ANewIncarnationThatConnectsEndsTheLinkToTheFormerOne) {
     EXPECT_EQ(logged("transport.link.superseded"), 0U) << "a claim alone ends nothing";
     peer.send(reply_of(present));
     ASSERT_TRUE(run_until([&] { return logged_about("transport.link.superseded", former.to_string()); }));
+    await_io_loops(); // the loop logs that before it marks the queued tells as the former one's
     a->transport->send(present, heartbeat(*a, 1));
     a->transport->tell(there, Told{.text = "for the present one"}.tell());
     ASSERT_TRUE(run_until([&] { return peer.accepted() == 3; }));
@@ -407,7 +410,7 @@ TEST_P(Association, ANewIncarnationThatConnectsEndsTheLinkToTheFormerOne) {
     ASSERT_TRUE(run_until([&] { return peer.has_received("for the present one"); }));
     EXPECT_FALSE(peer.has_received("xxx"));
     EXPECT_TRUE(peer.first<ClusterMessage>().has_value());
-    EXPECT_TRUE(a->handler.saw(former, LinkEvent::OtherIncarnation));
+    EXPECT_TRUE(run_until([&] { return a->handler.saw(former, LinkEvent::OtherIncarnation); }));
     EXPECT_GT(metric("transport.tells.dropped.unconfirmed"), 0);
     EXPECT_EQ(metric("transport.links.half_open"), 0);
     stop(*a, 100ms);
