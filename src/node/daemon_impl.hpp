@@ -5,9 +5,9 @@
 /// otherwise.
 #include "cluster/core/data_center_outage.hpp"
 #include "cluster/core/operator_downs.hpp"
-#include "cluster/failure/local_load.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include "common/callbacks.hpp"
+#include "common/core_timers.hpp"
 #include "common/tick_schedule.hpp"
 #include "common/vote_pacer.hpp"
 #include "lease/lease_keeper.hpp"
@@ -17,14 +17,10 @@
 #include "net/timer_slot.hpp"
 #include "service_state.hpp"
 #include "shutdown/graceful_leave.hpp"
-#include "transport/intake.hpp"
-#include "transport/io_loop_user.hpp"
-#include "wire/grant_channel.hpp"
-#include "wire/metadata_channel.hpp"
+#include "transport/node_interface.hpp"
 #include <deque>
 #include <exception>
 #include <list>
-#include <map>
 #include <memory>
 #include <muster/cluster/core/core.hpp>
 #include <muster/cluster/sbr/runtime.hpp>
@@ -34,7 +30,6 @@
 #include <muster/node/event_bus.hpp>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -53,11 +48,7 @@ class Service;
 result<void> validate_discovery(const DaemonConfig& config);
 
 class ClusterDaemonHandle::Daemon final : public TransportHandler,
-                                          public LocalLoad,
-                                          public wire::MetadataEndpoint,
-                                          public wire::GrantEndpoint,
-                                          public transport::IoLoopUser,
-                                          public transport::IntakeUser,
+                                          public transport::NodeHooks,
                                           public std::enable_shared_from_this<Daemon> {
 public:
     Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
@@ -106,7 +97,6 @@ public:
     std::shared_ptr<const FormerCluster> former_cluster() const;
     bool is_downed_by_operator() const noexcept { return operator_downs_.includes_self(); }
     const std::shared_ptr<ownership::Service>& ownership() const noexcept { return ownership_; }
-    bool lacks_sessions(const UniqueAddress& peer) const { return without_sessions_.contains(peer); }
     metadata::Service& member_metadata() const noexcept { return *metadata_; }
     const std::shared_ptr<RuntimeGate>& gate() const noexcept { return gate_; }
     ServiceState& services() noexcept { return services_; }
@@ -164,26 +154,16 @@ public:
     void on_session_ended(const SessionEnd& end) override;
     void on_asks_dropped(const detail::DroppedAsks& asks) override { messaging_.on_asks_dropped(asks); }
 
-    // --- LocalLoad
+    // --- transport::NodeHooks
+    void attach(transport::TransportControl& control) override;
     unsigned patience() const noexcept override { return core_.local_health().patience(); }
     bool may_dial_extra(DialPriority priority) override;
-
-    // --- wire::MetadataEndpoint and wire::GrantEndpoint, in daemon_frames.cpp
-    bool attach_metadata(wire::MetadataChannel& channel) override;
-    void on_metadata_link(const UniqueAddress& peer, bool has_feature) override;
-    void on_metadata_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
-    bool attach_grants(wire::GrantChannel& channel) override;
-    void on_grant_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
-    void on_grant_unsent(const UniqueAddress& to, std::span<const std::byte> fields) override;
-    // --- transport::IoLoopUser, in daemon_io_loops.cpp
-    void attach_io_loops(transport::IoLoopControl& control) override { io_loops_ = &control; }
+    // in daemon_io_loops.cpp
     std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) override;
     void publish_detoured() noexcept override;
     Duration io_loop_probe_interval() const noexcept override;
     void on_io_loop_stalled() override;
     void on_io_loops_replied(Instant sent) override;
-    // --- transport::IntakeUser
-    void attach_intake(transport::Intake& intake) override { intake_ = &intake; }
 
 private:
     using Tick = void (ClusterCore::*)(const Now&, Effects&);
@@ -228,6 +208,9 @@ private:
     void carry_out(effect::Record& e);
     void carry_out(effect::Evidence& e);
     void on_timer(TimerKey key);
+    /// Feeds the first due timer of that kind to the core or the resolver. False: there is none, or the
+    /// protocol pauses.
+    bool run_due_timer(CoreTimer kind);
     void complete_up_waiters();
     Error never_up() const;
     void update_snapshot(const effect::Publish& published);
@@ -237,9 +220,9 @@ private:
     RandomSource make_random();
 
     // --- daemon_io_loops.cpp
-    /// As IoLoopControl::when_settled(); at once without I/O loops.
+    /// As TransportControl::when_settled(); at once without I/O loops.
     void after_io_loops(UniqueFunction<void()> action);
-    /// As IoLoopControl::after_replies(); at once without I/O loops.
+    /// As TransportControl::after_replies(); at once without I/O loops.
     void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action);
 
     // --- daemon_measures.cpp: metrics of the state
@@ -252,6 +235,8 @@ private:
 
     // --- daemon_tasks.cpp: the coroutines that wait
     net::Task<void> run(std::unique_ptr<Stake> stake);
+    net::Task<void> gossip_rounds();
+    net::Task<void> heartbeats();
     TickSchedule tick_schedule();
     net::Task<void> ticks();
     /// Reports the lateness of a tick to the core, before its work.
@@ -314,15 +299,16 @@ private:
 
     std::deque<Effect> effects_;
     bool draining_ = false;
-    std::map<TimerKey, net::TimerId> timers_;
+    CoreTimers timers_{runtime_};
+    net::Notifier heartbeat_due_{runtime_};
+    net::Notifier gossip_due_{runtime_};
+    bool has_gossip_tick_ = false; ///< gossip-interval has passed since the last periodic round
 
-    transport::IoLoopControl* io_loops_ = nullptr; ///< null if the transport has none
+    transport::TransportControl* transport_control_ = nullptr; ///< null if the transport has none
     /// The protocol then pauses as a frozen process would. Otherwise the node would go on with some peers
     /// and not with others, which looks like broken links.
     bool is_io_loop_stalled_ = false;
-    std::vector<TimerKey> postponed_timers_; ///< they were due meanwhile
     net::Notifier io_loops_replied_{runtime_};
-    LoopMonitor loop_monitor_{runtime_, config_};
     struct Publication {
         std::shared_ptr<const MembershipState> state;
         std::vector<ClusterEvent> events;
@@ -336,6 +322,7 @@ private:
     net::TaskGroup main_;  ///< run(), which owns this object while it runs
 
     Messaging messaging_;
+    LoopMonitor loop_monitor_{runtime_, messaging_, config_};
     ServiceState services_;
     std::shared_ptr<ownership::Service> ownership_; ///< never null
     std::shared_ptr<metadata::Service> metadata_;   ///< never null
@@ -365,16 +352,14 @@ private:
     net::TimerSlot vote_timer_;
     OutageWait outage_wait_;
     OperatorDowns operator_downs_{config_.former_cluster.get()};
-    std::vector<UniqueAddress> departed_;      ///< as told to the resolver
-    std::set<UniqueAddress> without_sessions_; ///< at most 1 024 more than there are members
+    std::vector<UniqueAddress> departed_; ///< as told to the resolver
 
     const std::shared_ptr<LeaseKeeper> lease_;
     const std::shared_ptr<GracefulLeave> leave_;
     const std::shared_ptr<ShutdownRunner> shutdown_;
     bool may_rejoin_ = true; ///< no shutdown was requested for another reason than Downed
     const std::shared_ptr<Drain> drain_ = std::make_shared<Drain>(runtime_, messaging_);
-    transport::Intake* intake_ = nullptr; ///< null once it is stopped, or if the transport has none
-    bool is_abandoned_ = false;           ///< the shutdown began because the handle was destroyed
+    bool is_abandoned_ = false; ///< the shutdown began because the handle was destroyed
     std::optional<Instant> core_stopped_at_;
     bool transport_closes_ = false;
     bool ended_ = false; ///< everything has ended, and nothing changes any more: post_or_run() relies on it
@@ -393,6 +378,7 @@ public:
         daemon_->unbind_dispatcher();
         daemon_->gate_->close();
         daemon_->replies()->close();
+        daemon_->transport_control_ = nullptr;
         daemon_->transport_.reset();
         // Somebody waits still if the Runtime is being destroyed, and learns now that it is in vain.
         daemon_->up_waiters_.clear();

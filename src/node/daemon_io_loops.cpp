@@ -30,20 +30,20 @@ void Daemon::on_io_loops_replied(Instant sent) {
     note_tick(sent);
     io_loops_replied_.notify();
     // Heartbeats may still wait when these fire. After note_tick() the core accuses nobody for that.
-    for (const TimerKey key : std::exchange(postponed_timers_, {})) {
+    for (const TimerKey key : timers_.take_all_due()) {
         effect::SetTimer again{.key = key, .delay = {}};
         carry_out(again);
     }
 }
 
 void Daemon::after_io_loops(UniqueFunction<void()> action) {
-    if (io_loops_ == nullptr) return action();
-    io_loops_->when_settled(std::move(action));
+    if (transport_control_ == nullptr) return action();
+    transport_control_->when_settled(std::move(action));
 }
 
 void Daemon::after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) {
-    if (io_loops_ == nullptr) return action();
-    io_loops_->after_replies(peer, std::move(action));
+    if (transport_control_ == nullptr) return action();
+    transport_control_->after_replies(peer, std::move(action));
 }
 
 } // namespace muster

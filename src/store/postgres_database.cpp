@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Batches on PostgreSQL: one call of the stored procedure each.
+#include "base/byte_order.hpp"
 #include "database.hpp"
 #include "entity_store/location.hpp"
 #include "postgres_connection.hpp"
@@ -153,7 +154,7 @@ private:
 
     BatchResult run_read(const Request& request, const std::stop_token& stop) {
         std::string count;
-        append_big_endian(count, request.number, 8);
+        append_big_endian<std::uint64_t>(count, request.number);
         const StoreScope& scope = *request.claim.scope;
         const std::array<PostgresConnection::Parameter, 6> parameters{{{bytea_oid, scope.cluster},
                                                                        {bytea_oid, scope.data_center},
@@ -189,9 +190,15 @@ private:
         return connection_.query(postgres_apply_1, std::span{parameters}.first(2), stop);
     }
 
+    /// The first two procedures return a bigint, and the later ones an integer. 0 for anything else.
+    static std::size_t count_of(std::string_view column) noexcept {
+        if (column.size() == sizeof(std::uint64_t)) return read_big_endian<std::uint64_t>(column);
+        return column.size() == sizeof(std::uint32_t) ? read_big_endian<std::uint32_t>(column) : 0;
+    }
+
     BatchResult result_of(const QueryResult& reply, std::size_t calls_sent) {
         if (reply.has_failed()) return statement_failure(reply);
-        const std::size_t calls = read_big_endian(reply.column(0).value_or(""));
+        const std::size_t calls = count_of(reply.column(0).value_or(""));
         if (const auto problem = reply.column(2);
             problem && problem->size() >= sqlstate_size && calls < calls_sent)
             return call_failure(problem->substr(0, sqlstate_size),

@@ -10,11 +10,11 @@ node_tests = executable('muster-node-tests',
         'dispatcher_test.cpp', 'downing_test.cpp', 'event_bus_test.cpp', 'file_lease_test.cpp',
         'late_io_loop_test.cpp', 'lease_test.cpp', 'mailbox_test.cpp', 'questions_test.cpp', 'reference_names_test.cpp', 'replay.cpp',
         'replies_test.cpp', 'service_paths_test.cpp', 'sessions_test.cpp', 'shards_test.cpp', 'two_clusters_test.cpp', 'versions_test.cpp',
-        'discovery_test.cpp', 'inbox_passages_test.cpp', 'broken_link_test.cpp', 'removed_sides_test.cpp',
+        'discovery_test.cpp', 'inbox_guards_test.cpp', 'broken_link_test.cpp', 'removed_sides_test.cpp',
         'atomr_receive_test.cpp', 'atomr_send_test.cpp', 'workers_test.cpp', 'futures_test.cpp', 'responder_test.cpp', 'sink_test.cpp',
         'direct_delivery_test.cpp', 'service_frames_test.cpp', 'tick_schedule_test.cpp',
         'metadata_test.cpp', 'metadata/codec_test.cpp', 'metadata/model.cpp', 'metadata/protocol_test.cpp', 'copies_test.cpp',
-        'world_test.cpp', 'graceful_end_test.cpp', 'failing_asks_test.cpp'),
+        'world_test.cpp', 'graceful_end_test.cpp', 'core_timers_test.cpp', 'failing_asks_test.cpp'),
   objects: world_objects, cpp_args: test_args, override_options: test_units,
   dependencies: [node_world, muster_runtime, boost_json, source_path, gtest, gmock, threads])
 has_asan = get_option('sanitize_layers') or get_option('b_sanitize').contains('address')

@@ -19,7 +19,7 @@ struct MailboxEnqueue {
     Delivery::Port* const* port; ///< the Dispatcher's, which changes with its node
 };
 
-/// For any thread, during a Reading or a Glance of the table.
+/// For any thread, during a Reading or a LookupGuard of the table.
 class HandlerLookup {
 public:
     using Found = HandlerTable::Found;
@@ -74,7 +74,7 @@ public:
     }
 
     /// The sink gets the paths of this incarnation without its uid, and no expired ask. It needs no Reading
-    /// or Glance.
+    /// or LookupGuard.
     void give_to_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells, AskAdmission& admission,
                       BatchFailures& failures) const;
     /// Whether the node's asks_expire applies.

@@ -5,9 +5,8 @@
 #include "base/dropped_asks.hpp"
 #include "delivery_port.hpp"
 #include "session_observers.hpp"
-#include "transport/io_loop_user.hpp"
+#include "transport/loop_receiver.hpp"
 #include "watch_service.hpp"
-#include "worker_monitor.hpp"
 #include <memory>
 #include <muster/node/daemon.hpp>
 #include <vector>
@@ -48,7 +47,6 @@ public:
     Registration call_after(LoopMessaging& loop, std::chrono::milliseconds delay,
                             SyncFunction<void()> callback) const;
     std::span<net::Runtime* const> workers() const noexcept { return workers_; }
-    std::vector<WorkerStatus> worker_statuses() const { return monitor_->statuses(); }
 
     const Loops& loops() const noexcept { return port_->loops; }
     /// That of the calling worker, and the node's loop on any other thread.
@@ -58,10 +56,11 @@ public:
     SessionObservers& session_observers() noexcept { return session_observers_; }
 
     // --- the Runtime's thread
-    void start() { monitor_->start(); }
+    /// The periodic task of a worker: it calls `started`, and releases idle send buffers.
+    void tend_worker(std::size_t worker, UniqueFunction<void()> started) const;
     /// Also fails the FailFast asks to unreachable members.
     void set_state(std::shared_ptr<const MembershipState> state);
-    /// As transport::IoLoopUser::make_receiver() and publish_detoured().
+    /// As transport::NodeHooks::make_receiver() and publish_detoured().
     std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) const;
     void publish_from_loop() const noexcept;
     WatchService& watches() const noexcept { return *watches_; }
@@ -92,7 +91,6 @@ private:
     const std::shared_ptr<Sender> sender_;
     const std::shared_ptr<Delivery::Port> port_;
     const std::shared_ptr<WatchService> watches_;
-    const std::shared_ptr<WorkerMonitor> monitor_;
     SessionObservers session_observers_;
     bool is_bound_ = false;
 };

@@ -6,7 +6,7 @@
 /// keeps the listener, and the tells that the node sends to itself. A *command* is a call of the node that is
 /// posted to a loop, and a *report* goes the other way. Each keeps its order.
 #include "loop_hub.hpp"
-#include "loop_probe.hpp"
+#include "net/loop_probe.hpp"
 #include "peer_placement.hpp"
 #include "transport/common/peer_loops.hpp"
 #include <array>
@@ -17,12 +17,10 @@
 namespace muster::transport {
 
 /// It belongs to the Hub on the node's loop, and to that thread unless marked "any thread".
-class IoLoops final : public PeerLoops, public IoLoopControl {
+class IoLoops final : public PeerLoops, public TransportControl {
 public:
     /// Commands that wait for one loop. Beyond it, those that are best effort are dropped and counted.
     static constexpr std::size_t commands_max = 16'384;
-    /// For a handler that is no IoLoopUser.
-    static constexpr Duration probe_interval_default = std::chrono::milliseconds{100};
 
     /// `home` is owned by a shared_ptr.
     IoLoops(Hub& home, std::vector<net::Runtime*> loops);
@@ -46,8 +44,6 @@ public:
     void probe(const UniqueAddress& node);
     void renew_incarnation(Uid uid);
     void shutdown(Instant deadline, UniqueFunction<void()> done);
-    /// The loops' part of Intake::stop_intake().
-    void stop_intake();
     /// As Hub::abandon(). Waits for the sink's calls on I/O loops. Each loop releases its part when it next
     /// runs, or when it is destroyed.
     void abandon();
@@ -55,11 +51,13 @@ public:
     bool serves(const Address& address) const noexcept override;
     void hand_over(UniqueAddress peer, std::shared_ptr<net::Connection> connection, Slice received) override;
     net::Task<bool> answer_knock(wire::Token held, wire::Token challenge) override;
-    void send_metadata(const UniqueAddress& to, std::span<const std::byte> fields) override;
-    bool send_grant(const UniqueAddress& to, std::span<const std::byte> fields) override;
 
+    void add_service(const wire::ServiceFrame& frame, FrameService& service) override;
+    bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
+                    std::span<const std::byte> fields) override;
+    void stop_intake() override;
     std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }
-    bool owes_reply(std::size_t loop) const override { return probe_.is_awaited(loop); }
+    bool owes_reply(std::size_t loop) const override { return probes_.at(loop).is_pending(); }
     void when_settled(UniqueFunction<void()> action) override;
     void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) override {
         node_.detours.after_replies(peer, std::move(action));
@@ -87,8 +85,9 @@ private:
     void confirm_detoured(std::size_t loop);
     net::Task<void> move_connection(std::shared_ptr<Context> keep, UniqueAddress peer,
                                     std::shared_ptr<net::Connection> connection, Slice received);
-    Roster::Listener roster_listener();
-    LoopProbe::Listener probe_listener();
+    PeerCache::Listener peer_cache_listener();
+    void on_probe_timer();
+    void on_probe_reply();
     void refuse_tells();
     void on_loop_ended();
     void finish();
@@ -104,8 +103,10 @@ private:
     std::atomic<bool> is_closed_{false};
     std::vector<Loop> loops_;
     NodeSide node_;
-    LoopProbe probe_;
-    IoLoopUser* user_ = nullptr;
+    std::vector<net::LoopProbe> probes_; ///< by loop
+    DeadlineTimer probe_timer_;
+    Duration probe_interval_{};
+    Instant probed_at_{};
 
     std::uint64_t next_command_ = 0;
     std::set<std::uint64_t> unsettled_; ///< the numbers of the commands that when_settled() waits for
