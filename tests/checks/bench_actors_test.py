@@ -15,7 +15,7 @@ sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
 from suite import actor_report, actors, callgrind, io_loops, markdown, patterns, published  # noqa: E402
-from suite import round_trips, series, spread, workers  # noqa: E402
+from suite import baselines, floods, paired, round_trips, series, spread, workers  # noqa: E402
 from suite.rounds import Failed  # noqa: E402
 
 PAGES = ('README.md', 'src/doc/performance.md', 'bench/README.md', 'bench/clusters.md')
@@ -233,6 +233,38 @@ class Suite(unittest.TestCase):
         self.assertEqual(self.publish().returncode, 0)
         self.assertNotIn('0.5.0', self.pages(self.root)[1])
 
+    def measure_floods(self, own, other, pairs, names=('ask-1k',)):
+        """`own` and `other` set $rate. $pair counts from 1."""
+        for side, script in (('new', own), ('old', other)):
+            for file in floods.targets(names):
+                self.program(f'{side}/{file}', f'cd {self.root}; echo {side} >>order; pair=$(grep -c {side} order)\n'
+                             f'{script}\n' + (REPORT.replace('msgs_', 'ops_') if 'patterns' in file else REPORT))
+        baseline = baselines.Baseline(self.root / 'old', {'version': '0.6.0'})
+        result = floods.measure(self.root / 'new', actors.Method(pairs, 30), lambda _: None, baseline, names)
+        return {**result, 'build': {'version': '0.7.0'}}
+
+    def test_alternating_pairs_show_a_loss_that_is_smaller_than_the_drift_of_the_machine(self):
+        result = self.measure_floods('rate=$((pair == 1 ? 5000 : 90 * pair))', 'rate=$((100 * pair))', 9)
+        self.assertEqual((self.root / 'order').read_text().split()[:6], ['new', 'old', 'old', 'new', 'new', 'old'])
+        self.assertIn('| Flood | 0.7.0 | 0.6.0 |', floods.details(result))
+        self.assertIn('| ask-1k | 540/s | 500/s | 0.900 | 0.900 to 0.900 | 1 of 9 | slower |', floods.details(result))
+
+    def test_both_builds_run_every_flood_with_the_same_arguments(self):
+        result = self.measure_floods('rate=2', 'rate=1', 1, names=())
+        self.assertEqual(floods.details(result).count('| 2.000 | | 1 of 1 | undecided |'), len(floods.FLOODS))
+        for sides in result['runs'].values():
+            self.assertEqual(sides['own'][0]['words'], sides['baseline'][0]['words'])
+
+    def test_a_flood_that_fails_on_one_build_has_no_ratio(self):
+        result = self.measure_floods('rate=100', 'rate=1; [ $pair -lt 7 ] || exit 1', 8)
+        self.assertIn('| ask-1k | 100/s | | | | | failed |', floods.details(result))
+        self.assertEqual(len(result['failed']), 1)
+
+    def test_floods_need_a_baseline(self):
+        done = self.tool('run', '--only=floods', '--build', self.root, '--out', self.root)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn('floods needs --baseline', done.stderr)
+
     def measure_io_loops(self, loops_ns, *arguments, status=0):
         self.program(io_loops.TARGETS[0],
                      f'case $1 in io_loops=0) t=8000;; *) t=\'400,"io_loops_cpu_ns":{loops_ns}\';; esac; '
@@ -338,6 +370,23 @@ class Spread(unittest.TestCase):
 
     def test_zeros_agree_and_one_round_is_called_a_trial(self):
         self.assertEqual([spread.cell(values) for values in ([0, 0], [7], [])], ['0 (0 to 0)', '7.00 (one trial)', ''])
+
+
+class Paired(unittest.TestCase):
+    def test_the_interval_has_the_ranks_of_the_sign_test(self):
+        for pairs, ranks in ((5, None), (6, (1, 6)), (9, (2, 8)), (36, (12, 25)), (100, (40, 61))):
+            self.assertEqual(paired.compare(range(pairs, 0, -1)).interval, ranks)
+
+    def test_a_good_median_is_not_enough_for_no_slower(self):
+        self.assertEqual(paired.compare([1.2] * 5).verdict, paired.UNDECIDED)
+        self.assertEqual(paired.compare([1.2] * 24 + [0.9] * 12).verdict, paired.UNDECIDED)
+        self.assertEqual(paired.compare([1.2] * 25 + [0.9] * 11).verdict, paired.NO_SLOWER)
+
+    def test_slower_needs_a_loss_that_is_significant_and_above_the_tolerance(self):
+        self.assertEqual(paired.compare([0.9] * 25 + [1.2] * 11).verdict, paired.SLOWER)
+        self.assertEqual(paired.compare([0.9] * 24 + [1.2] * 12).verdict, paired.UNDECIDED)
+        self.assertEqual(paired.compare([0.98] * 24 + [0.9] * 12).verdict, paired.UNDECIDED)
+        self.assertEqual(paired.compare([0.98] * 36).verdict, paired.NO_SLOWER)
 
 
 class Series(unittest.TestCase):

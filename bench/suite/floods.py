@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The benchmark `floods`: whether this build has the rates of a baseline, in alternating pairs of runs."""
+
+import functools
+import statistics
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Callable, Sequence
+
+from . import actors, baselines, paired, patterns, series, spread
+from .actor_report import method_sentence
+from .actors import Method
+from .baselines import BASELINE, OWN, Baseline
+from .markdown import figure, table
+from .programs import machine, told_by
+from .series import Result, Run
+
+NAME = "floods"
+TITLE = "The rates of floods, relative to those of --baseline"
+# Rates differ more between processes than within one, so many short runs say more than a few long ones.
+PAIRS = 36
+WINDOW_MS = 300
+
+_WORKLOADS, _ENTITIES, _PATTERNS = "bench/actor_workloads", "bench/entity_tells", patterns.PROGRAMS["muster"]
+
+
+@dataclass(frozen=True)
+class Flood:
+    words: tuple[str, ...]
+    file: str = _WORKLOADS
+    rate_key: str = "msgs_per_s"
+    backend: str = "uring"
+
+
+def _workload(name: str, backend: str = "uring") -> Flood:
+    workload = next(one for one in actors.WORKLOADS if one.name == name)
+    return Flood((f"actors={workload.actors}", *workload.traffic, *workload.words), backend=backend)
+
+
+def _pattern(name: str) -> Flood:
+    return Flood((*patterns.PATTERNS[name].words(2, False), "nodes=2", "workers=1"), _PATTERNS, "ops_per_s")
+
+
+FLOODS = {
+    **{name: _workload(name) for name in ("actor-1k", "threads-1k", "ask-1k", "peers-ask-1k")},
+    "peers-ask-1k-epoll": _workload("peers-ask-1k", "epoll"),
+    "entity-1k": Flood(("actors=1000",), _ENTITIES),
+    "ring-1": _pattern("ring, 1 token"),
+    "ring-1k": _pattern("ring, 1 000 tokens"),
+    "pairs-1k": _pattern("1 000 pairs"),
+    **{f"worker-{label}": Flood(("workers=1", f"payload={size}"))
+       for label, size in (("4-kib", 4 << 10), ("64-kib", 64 << 10), ("1-mib", 1 << 20))},
+}
+
+
+def targets(names: Sequence[str]) -> list[str]:
+    """The programs of these floods, or of all. Not every program compiles against an old baseline."""
+    return sorted({FLOODS[name].file for name in names or FLOODS})
+
+
+def measure(build: Path, method: Method, say: Callable[[str], None], baseline: Baseline,
+            names: Sequence[str]) -> Result:
+    """Returns the content of floods.json. Without `names` it measures all floods."""
+    def run(folder: Path, flood: Flood) -> Run:
+        command = [str(folder / flood.file), f"backend={flood.backend}", *flood.words, *method.window_words]
+        return told_by(command, method.seconds_max)
+
+    hardware = machine()
+    folders = baselines.folders(build, baseline)
+    cells = {name: {side: functools.partial(run, folder, FLOODS[name]) for side, folder in folders.items()}
+             for name in names or FLOODS}
+    return {"question": NAME, "title": TITLE, "machine": hardware, "method": method.described,
+            "baseline": baseline.described, **series.measure(cells, method.rounds, say)}
+
+
+def _row(result: Result, name: str) -> list[str]:
+    own, other = (series.values(result, name, side, FLOODS[name].rate_key) for side in (OWN, BASELINE))
+    rates = [f"{figure(statistics.median(values))}/s" if values else "" for values in (own, other)]
+    ratios = spread.ratios(own, other)
+    if not ratios:
+        return [name, *rates, "", "", "", "failed"]
+    found = paired.compare(ratios)
+    interval = " to ".join(f"{end:.3f}" for end in found.interval or ())
+    return [name, *rates, f"{found.median:.3f}", interval, f"{found.won} of {found.pairs}", found.verdict]
+
+
+def details(result: Result) -> str:
+    head = ["Flood", *baselines.headings(result).values(), "Median ratio", f"{100 * paired.CONFIDENCE:.0f} % interval",
+            "Pairs won", "Verdict"]
+    return "\n\n".join([method_sentence(result), table(head, (_row(result, name) for name in result["runs"])),
+                        *series.notes(result)])
