@@ -40,6 +40,12 @@ test('time-budgets', executable('muster-time-budget-tests',
     files('large_moves_test.cpp', '../node/many_callbacks_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
   protocol: 'gtest', suite: 'sharding', timeout: 300)
+# It replaces memcpy for the whole program.
+copy_counter = static_library('copy-counter', files('../support/copy_counter.cpp'),
+  cpp_args: is_sanitized ? ['-DMUSTER_SANITIZED'] : [], dependencies: cpp.find_library('dl', required: false))
+test('large-payloads', executable('muster-large-payload-tests', files('copy_counts_test.cpp', 'large_payloads_test.cpp'),
+    kwargs: sharding_test_kwargs, link_with: copy_counter, dependencies: [sharding_test_dependencies, gtest]),
+  protocol: 'gtest', suite: 'sharding', timeout: 300)
 refused = find_program('../wire/refused/run')
 refused_args = ['-std=c++20', '-I' + meson.project_source_root() / 'include']
 test('actors-refused', refused, args: [files('actors/refused.cpp'), cpp.cmd_array(), refused_args], timeout: 300)

@@ -15,12 +15,15 @@ struct Envelope {
 
     std::size_t bytes() const noexcept { return overhead_bytes + key.size() + payload.size(); }
     /// `out` has room for bytes().
-    void write(std::byte* out) const noexcept {
+    void write(std::byte* out) const noexcept { wire::put_bytes(write_around_payload(out), payload); }
+    /// As write(), but leaves the place of the payload as it is, and returns it.
+    std::byte* write_around_payload(std::byte* out) const noexcept {
         const Shard field =
             shard | stamp_flag | (wants_receipt ? receipt_flag : 0) | (is_probe ? probe_flag : 0);
         out = wire::put_raw(wire::put_raw(out, sequence), field);
         out = wire::put_bytes(wire::put_raw(out, static_cast<std::uint16_t>(key.size())), key);
-        std::memcpy(wire::put_bytes(out, payload), &stamp, sizeof stamp);
+        std::memcpy(out + payload.size(), &stamp, sizeof stamp);
+        return out;
     }
     static std::optional<Envelope> read(std::span<const std::byte> bytes) noexcept {
         if (bytes.size() < overhead_bytes) return std::nullopt;

@@ -32,11 +32,18 @@ bool has_reserve(const Unconfirmed& sent) noexcept {
 
 } // namespace
 
+Slice Router::Outgoing::large_payload() const {
+    if (!is_large_payload(tell.payload)) return {};
+    return margins == Margins::Yes ? Slice{tell.payload, tell.payload_owner}
+                                   : copy_with_margins(key, tell.payload);
+}
+
 /// Only the copy of a KeptTell owns its memory.
-Router::Waiting::Waiting(const Outgoing& out)
+Router::Waiting::Waiting(const Outgoing& out, const Slice& large)
     : tell(static_cast<const KeptTell&>(KeptTell{{.manifest = out.tell.manifest,
-                                                  .payload = out.tell.payload,
+                                                  .payload = large.empty() ? out.tell.payload : large.bytes(),
                                                   .sender_path = out.tell.sender_path,
+                                                  .payload_owner = large.owner(),
                                                   .trace_context = out.tell.trace_context}})),
       key(out.key), asker(out.asker), deadline(out.deadline), reserved_bytes(out.reserved_bytes) {}
 
@@ -60,10 +67,10 @@ Error Router::error_of(std::size_t shard, Errc code, std::string advice) const {
     return {code, "shard " + std::to_string(shard) + " of " + name_, std::move(advice)};
 }
 
-TellResult Router::tell(std::size_t shard, std::string_view key, const Tell& message) {
+TellResult Router::tell(std::size_t shard, std::string_view key, const Tell& message, Margins margins) {
     if (shard >= paths_.size()) return TellResult::NoRoute;
     if (key.size() > ShardGroup::key_bytes_max) return TellResult::TooLarge;
-    return submit(static_cast<Shard>(shard), {key, message, nullptr, {}, Instant::max()});
+    return submit(static_cast<Shard>(shard), {key, message, nullptr, {}, Instant::max(), margins});
 }
 
 result<void> Router::check(std::size_t shard, std::string_view key) const {
@@ -88,7 +95,7 @@ Error Router::refusal_of(std::size_t shard, TellResult told) const {
 }
 
 void Router::ask(std::size_t shard, std::string_view key, const Tell& question,
-                 std::chrono::milliseconds timeout, const Asker& asker, Urgency urgency) {
+                 std::chrono::milliseconds timeout, const Asker& asker, Urgency urgency, Margins margins) {
     if (auto ok = check(shard, key); !ok) return asker->complete(std::move(ok).error());
     const auto limit = std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
     TellResult told = TellResult::NoRoute;
@@ -96,7 +103,7 @@ void Router::ask(std::size_t shard, std::string_view key, const Tell& question,
     const auto ask_now = [&](net::Runtime& runtime) {
         const Instant now = runtime.monotonic_now();
         told = submit(static_cast<Shard>(shard),
-                      {key, question, asker, now, now + limit, urgency == Urgency::Urgent});
+                      {key, question, asker, now, now + limit, margins, urgency == Urgency::Urgent});
     };
     node_.with_runtime([&ask_now](net::Runtime& runtime) { ask_now(runtime); });
     if (told != TellResult::Queued) asker->complete(refusal_of(shard, told));
@@ -244,7 +251,13 @@ TellResult Router::send(Shard shard, Path& path, const Outgoing& out) {
     envelope.stamp = path.stamp;
     envelope.wants_receipt =
         traffic.unasked_messages + 1 >= limits::messages_per_receipt || unasked_bytes >= receipt_bytes_;
-    routed.payload = traffic.sent.add(routed, envelope);
+    if (is_large_payload(envelope.payload)) [[unlikely]] {
+        const Slice large = out.large_payload();
+        routed.payload = traffic.sent.add_shared(routed, envelope, large);
+        routed.payload_owner = large.owner();
+    } else {
+        routed.payload = traffic.sent.add(routed, envelope);
+    }
     if (path.local && has_valid_texts(routed)) {
         path.local->context().waiting_keys.add(out.key);
         path.local->note_mail();

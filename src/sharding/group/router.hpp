@@ -39,13 +39,14 @@ public:
            std::weak_ptr<void> owner);
 
     // Any thread.
-    TellResult tell(std::size_t shard, std::string_view key, const Tell& message);
+    TellResult tell(std::size_t shard, std::string_view key, const Tell& message,
+                    Margins margins = Margins::No);
     /// An Urgent ask passes the tells that wait for room, and may use a second window's worth.
     enum class Urgency : bool { Ordinary, Urgent };
     void ask(std::size_t shard, std::string_view key, const Tell& question, std::chrono::milliseconds timeout,
-             const Asker& asker, Urgency urgency = Urgency::Ordinary);
+             const Asker& asker, Urgency urgency = Urgency::Ordinary, Margins margins = Margins::No);
     void tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
-                        std::chrono::milliseconds timeout, Caller caller);
+                        std::chrono::milliseconds timeout, Caller caller, Margins margins = Margins::No);
     bool is_too_large(std::string_view key, const Tell& message) const noexcept {
         const Asker none;
         return is_too_large({key, message, none, {}, {}});
@@ -114,16 +115,23 @@ private:
         std::vector<Shard> shards;
     };
     struct Outgoing {
+        /// With margins, for which it is copied unless it has them. Empty if the payload is small.
+        Slice large_payload() const;
+
         std::string_view key;
         const Tell& tell;
         const Asker& asker; ///< null for a tell
         Instant now;        ///< of an ask
         Instant deadline;
+        Margins margins = Margins::No;
         bool is_urgent = false;
         std::size_t reserved_bytes = 0; ///< what it counts in Traffic::asks
     };
     struct Waiting {
-        explicit Waiting(const Outgoing& out);
+        explicit Waiting(const Outgoing& out) : Waiting(out, out.large_payload()) {}
+        Waiting(const Outgoing& out, const Slice& large);
+        /// A large payload waits with margins, so no attempt to send it copies it.
+        Margins margins() const noexcept { return Margins{is_large_payload(tell.view().payload)}; }
         std::size_t bytes() const noexcept { return bytes_of(key, tell.view()); }
         KeptTell tell;
         std::string key;
@@ -229,7 +237,8 @@ private:
     /// Drops those that have timed out or were cancelled. Returns the next deadline.
     Instant expire_tells(Instant now);
     void fail_tells();
-    // The shard's mutex is held for these two. enlist() takes `caller`, unless too many tells wait.
+    // The shard's mutex is held for these three. enlist() takes `caller`, unless too many tells wait.
+    static bool waits_for_lane(const Path& path, const Outgoing& out) noexcept;
     bool enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& caller);
     void delist_if_empty(Shard shard, const Traffic& traffic);
 
@@ -247,7 +256,7 @@ private:
     TellResult send(Shard shard, Path& path, const Outgoing& out);
     /// Numbers the ask that is going to be the next message of the window. 0 if it has failed.
     std::uint64_t open_ask(Path& path, const Outgoing& out);
-    /// Sends or defers the newest message of the window, whose record has `bytes`.
+    /// Sends or defers the newest message of the window, which counts `bytes` there.
     TellResult transmit(Shard shard, Path& path, const Tell& routed, std::size_t bytes);
     /// Whether the calling worker has sent to the shard before, and so will send what is deferred for it.
     bool may_defer(Shard shard, std::size_t loop);

@@ -16,6 +16,8 @@ namespace {
 
 constexpr std::size_t deferred_bytes_max = 4096;
 constexpr std::size_t tells_per_batch = 32;
+static_assert(deferred_bytes_max < wire::referred_payload_bytes_min,
+              "a deferred envelope lies in its record");
 
 } // namespace
 
@@ -30,7 +32,8 @@ TellResult Router::transmit(Shard shard, Path& path, const Tell& routed, std::si
         traffic.deferred_bytes += bytes;
         return TellResult::Queued;
     }
-    if (traffic.deferred_bytes != 0 && !send_deferred(path, bytes)) return TellResult::Full;
+    if (traffic.deferred_bytes != 0 && !send_deferred(path, traffic.sent.newest_record_bytes()))
+        return TellResult::Full;
     const TellResult told = path.owner->route.tell(routed);
     traffic.accepted_bytes = told == TellResult::Queued ? std::max(traffic.accepted_bytes, bytes) : 0;
     return told;
@@ -60,7 +63,7 @@ bool Router::may_defer(Shard shard, std::size_t loop) {
 bool Router::send_deferred(Path& path, std::size_t newer_bytes) {
     Traffic& traffic = *path.traffic;
     while (path.owner && traffic.deferred_bytes != 0) {
-        MUSTER_ENSURE(!path.local && traffic.deferred_bytes + newer_bytes <= traffic.sent.bytes(),
+        MUSTER_ENSURE(!path.local && traffic.deferred_bytes + newer_bytes <= traffic.sent.records().size(),
                       "deferred messages are the end of a remote shard's window");
         auto unsent =
             traffic.sent.records().last(traffic.deferred_bytes + newer_bytes).first(traffic.deferred_bytes);

@@ -59,6 +59,7 @@ bool Router::serve(Shard shard, HostQueue& queue, const mail::Caller& caller) {
         if (Unconfirmed::Records next = traffic.sent.oldest(); !Unconfirmed::pop(next).sender_path)
             return traffic.is_scheduled = false;
     }
+    const Slice shared = Unconfirmed::shared_envelope(traffic.sent.records()); // outlives its record
     fmt::basic_memory_buffer<std::byte> copy;
     copy.resize(traffic.sent.oldest().size());
     std::memcpy(copy.data(), traffic.sent.oldest().data(), copy.size());
@@ -76,6 +77,7 @@ bool Router::serve(Shard shard, HostQueue& queue, const mail::Caller& caller) {
     queue.deliver({.target_path = path_,
                    .manifest = tell.manifest,
                    .sender_path = tell.sender_path,
+                   .payload_owner = shared.owner(),
                    .from = &group.messenger.self(queue.loop()),
                    .trace_context = tell.trace_context,
                    .ask = tell.ask},

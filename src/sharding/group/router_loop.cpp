@@ -141,7 +141,7 @@ void Router::forget(Traffic& traffic, std::uint64_t sequence) {
     if (sequence <= traffic.sent.confirmed()) return;
     traffic.sent.confirm(sequence);
     traffic.quiet_scans = 0;
-    traffic.deferred_bytes = std::min(traffic.deferred_bytes, traffic.sent.bytes());
+    traffic.deferred_bytes = std::min(traffic.deferred_bytes, traffic.sent.records().size());
     if (traffic.sent.size() == 0) traffic.unasked_messages = traffic.unasked_bytes = 0;
     traffic.sent.trim(2 * receipt_bytes_);
     // All shards share the sum, so it is not changed for each local message.
@@ -162,7 +162,8 @@ void Router::abandon(Traffic& traffic) {
     forget(traffic, traffic.sent.last());
 }
 
-/// They were accepted, so they return to the buffer even beyond its limit.
+/// They were accepted, so they return to the buffer even beyond its limit. Large payloads are copied too,
+/// because the transport may still send their margins to the previous owner.
 void Router::take_back(Path& path) {
     Traffic& traffic = *path.traffic;
     const auto younger = traffic.buffer.begin();
@@ -208,9 +209,8 @@ Router::Flushed Router::flush(Shard shard, Instant now, std::size_t& budget) {
                 error_of(shard, Errc::timed_out, "it had no running owner, so the ask was not handled"));
         if (!next.asker || !next.asker->is_over()) {
             const bool has_window = has_room(path);
-            const TellResult told =
-                has_window ? send(shard, path, {next.key, next.tell.view(), next.asker, now, next.deadline})
-                           : TellResult::Full;
+            const Outgoing out{next.key, next.tell.view(), next.asker, now, next.deadline, next.margins()};
+            const TellResult told = has_window ? send(shard, path, out) : TellResult::Full;
             if (told == TellResult::Full) {
                 if (has_window || !traffic.is_paused)
                     traffic.closes_at = std::min(traffic.closes_at, now + congested_buffer_closes_after);

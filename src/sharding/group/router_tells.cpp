@@ -17,17 +17,25 @@ constexpr std::size_t admitted_per_shard_min = 16;
 } // namespace
 
 void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
-                            std::chrono::milliseconds timeout, Caller caller) {
+                            std::chrono::milliseconds timeout, Caller caller, Margins margins) {
     if (auto ok = check(shard, key); !ok) return fail_tell(shard, key, caller, std::move(ok).error());
+    if (is_large_payload(message.payload) && margins == Margins::No && !is_too_large(key, message))
+        [[unlikely]] {
+        // One copy serves both the first attempt and the wait.
+        const Slice large = copy_with_margins(key, message.payload);
+        Tell copied = message;
+        margins = use_large_payload(copied, large);
+        return tell_when_room(shard, key, copied, timeout, std::move(caller), margins);
+    }
     const Asker none;
-    Outgoing out{key, message, none, {}, Instant::max()};
+    Outgoing out{key, message, none, {}, Instant::max(), margins};
     const Placed too_large{TellResult::TooLarge, refused_too_large};
     const auto attempt = [&](Shard number) -> std::optional<Placed> {
         if (is_too_large(out)) return too_large;
         const Sending sending{*this, number};
         if (is_closed_) return Placed{TellResult::NoRoute};
         Path& path = used_path(number);
-        if (path.traffic->tells.empty()) [[likely]] {
+        if (path.traffic->tells.empty() && !waits_for_lane(path, out)) [[likely]] {
             if (const Placed placed = place(number, path, out); placed.told != TellResult::Full)
                 return placed;
         }
@@ -51,6 +59,13 @@ void Router::fail_tell(std::size_t shard, std::string_view key, const Caller& ca
     node_.count("sharding.tells.failed");
     error.subject = message_subject(name_, shard, key);
     caller->complete(std::move(error));
+}
+
+/// One buffered message claims a shard's share of a congested lane. A stream of large tells would fill the
+/// whole buffer behind it, with memory that has left the CPU's cache by the time it is sent.
+bool Router::waits_for_lane(const Path& path, const Outgoing& out) noexcept {
+    return is_large_payload(out.tell.payload) && path.owner && path.owner->is_congested &&
+           !path.traffic->buffer.empty();
 }
 
 /// As with the buffer, a shard takes no more than it leaves for the others.
@@ -100,7 +115,9 @@ bool Router::admit(Shard shard, Instant now, std::size_t budget) {
             const WaitingTell& next = traffic.tells.front();
             Placed placed{TellResult::Full};
             if (!next.caller->is_over() && next.message.deadline > now) {
-                const Outgoing out{next.message.key, next.message.tell.view(), nullptr, now, Instant::max()};
+                const Waiting& kept = next.message;
+                const Outgoing out{kept.key, kept.tell.view(), nullptr, now, Instant::max(), kept.margins()};
+                if (waits_for_lane(path, out)) break;
                 placed = place(shard, path, out);
                 if (placed.is_lane_full) { // only buffers get their share of a congested lane
                     placed = buffer(shard, traffic, out, now);

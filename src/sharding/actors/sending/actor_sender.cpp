@@ -5,6 +5,7 @@
 #include "sharding/actors/turns/call.hpp"
 #include "sharding/group/message_subject.hpp"
 #include "sharding/group/named_ask.hpp"
+#include "wire/payload_margins.hpp"
 #include <boost/core/demangle.hpp>
 
 namespace muster {
@@ -95,6 +96,19 @@ void note_call(ShardGroup::Impl& group, std::string_view key) {
     group.node().fail_leave(why);
 }
 
+static_assert(Envelope::header_bytes + ShardGroup::key_bytes_max <= wire::payload_margin_bytes,
+              "the Router refuses a key that does not fit into the margin");
+
+/// The value and then `trailer`, with margins. A value that has a buffer of its own stays there.
+Slice with_margins(std::string_view key, const Encoded& encoded, std::string_view trailer) {
+    const Tell value = encoded.tell({});
+    if (!value.payload_owner || trailer.size() + sizeof(Stamp) > wire::payload_margin_bytes)
+        return copy_with_margins(key, value.payload, trailer);
+    std::byte* const begin = value.payload_owner->data();
+    return {{begin, wire::put_bytes(begin + value.payload.size(), trailer)},
+            wire::block_around(*value.payload_owner)};
+}
+
 } // namespace
 
 std::span<const std::byte> trace_context_for(const detail::ActorLink& link) noexcept {
@@ -102,9 +116,9 @@ std::span<const std::byte> trace_context_for(const detail::ActorLink& link) noex
     return call ? call->trace_context() : link.trace_context;
 }
 
-result<void> encode_request(fmt::memory_buffer& out, const detail::ActorLink& link, std::string_view key,
-                            const detail::ActorMessage& message, std::chrono::milliseconds& timeout,
-                            detail::ActorLink::Purpose purpose) {
+result<void> encode_request(fmt::memory_buffer& out, Slice& large, const detail::ActorLink& link,
+                            std::string_view key, const detail::ActorMessage& message,
+                            std::chrono::milliseconds& timeout, detail::ActorLink::Purpose purpose) {
     using Purpose = detail::ActorLink::Purpose;
     if (!link.sender) return not_started(link);
     note_call(link.sender->group(), key);
@@ -112,7 +126,10 @@ result<void> encode_request(fmt::memory_buffer& out, const detail::ActorLink& li
     if (const auto& error = encoded.error())
         return link.sender->paused_keys().error_of(key, error->code,
                                                    "the message cannot be encoded: " + error->message());
-    out.append(Slice{encoded.tell({}).payload}.text());
+    const std::size_t begin = out.size();
+    const bool is_large = is_large_payload(payload_of(encoded.view()));
+    if (!is_large) [[likely]]
+        out.append(encoded.view());
     const Call* const awaiter = purpose == Purpose::AwaitedAsk ? Call::current() : nullptr;
     if (awaiter) timeout = awaiter->limit_timeout(timeout);
     if (link.idempotency_key.size() > idempotency_key_bytes_max)
@@ -123,6 +140,10 @@ result<void> encode_request(fmt::memory_buffer& out, const detail::ActorLink& li
     else if (!link.idempotency_key.empty())
         return link.sender->paused_keys().error_of(key, Errc::invalid_argument,
                                                    "only an ask has an idempotency key");
+    if (is_large) [[unlikely]] {
+        large = with_margins(key, encoded, {out.data() + begin, out.size() - begin});
+        out.resize(begin);
+    }
     return {};
 }
 
@@ -146,7 +167,11 @@ result<void> ActorSender::tell(std::string_view key, const detail::ActorMessage&
         return paused_->error_of(key, error->code, "the message cannot be encoded: " + error->message());
     Tell tell = encoded.tell(message.manifest);
     tell.trace_context = trace_context;
-    const TellResult told = group_->router().tell(shard_of_key(key, group_->options().count), key, tell);
+    const Margins margins{tell.payload_owner != nullptr};
+    if (margins == Margins::Yes) [[unlikely]]
+        tell.payload_owner = wire::block_around(*tell.payload_owner);
+    const TellResult told =
+        group_->router().tell(shard_of_key(key, group_->options().count), key, tell, margins);
     if (told == TellResult::Queued) [[likely]]
         return {};
     if (told == TellResult::Full)
@@ -234,9 +259,11 @@ ActorRequest ActorLink::prepare(std::string_view key, const ActorMessage& messag
                          .timeout = timeout,
                          .is_awaited = purpose == Purpose::AwaitedAsk || purpose == Purpose::AwaitedTell};
     fmt::memory_buffer payload;
-    if (auto ok = sharding::encode_request(payload, *this, key, message, request.timeout, purpose); !ok)
+    Slice large;
+    if (auto ok = sharding::encode_request(payload, large, *this, key, message, request.timeout, purpose);
+        !ok)
         request.error = std::move(ok).error();
-    request.payload = fmt::to_string(payload);
+    request.payload = large.empty() ? fmt::to_string(payload) : std::string{large.text()};
     return request;
 }
 

@@ -34,10 +34,11 @@ private:
 };
 
 std::span<const std::byte> trace_context_for(const detail::ActorLink& link) noexcept;
-/// Appends the payload of an ask, or of a tell that may wait. May shorten the timeout.
-result<void> encode_request(fmt::memory_buffer& out, const detail::ActorLink& link, std::string_view key,
-                            const detail::ActorMessage& message, std::chrono::milliseconds& timeout,
-                            detail::ActorLink::Purpose purpose);
+/// Appends the payload of an ask, or of a tell that may wait. A large one is put into `large` instead,
+/// with margins. May shorten the timeout.
+result<void> encode_request(fmt::memory_buffer& out, Slice& large, const detail::ActorLink& link,
+                            std::string_view key, const detail::ActorMessage& message,
+                            std::chrono::milliseconds& timeout, detail::ActorLink::Purpose purpose);
 
 /// The types that a node has started, for Actor::actors(). Any thread.
 class ActorRegistry {

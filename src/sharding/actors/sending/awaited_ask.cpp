@@ -18,8 +18,8 @@ public:
         payload_at_ = key.size() + trace.size();
         bytes_.resize(payload_at_);
         wire::put_bytes(wire::put_bytes(reinterpret_cast<std::byte*>(bytes_.data()), key), trace);
-        if (auto ok =
-                encode_request(bytes_, link, key, message, timeout_, detail::ActorLink::Purpose::AwaitedAsk);
+        if (auto ok = encode_request(bytes_, large_, link, key, message, timeout_,
+                                     detail::ActorLink::Purpose::AwaitedAsk);
             !ok)
             error = std::make_unique<Error>(std::move(ok).error());
     }
@@ -43,11 +43,13 @@ public:
                 if (const auto kept = weak.lock()) cancel();
             });
         const auto bytes = std::as_bytes(std::span{bytes_.data(), bytes_.size()});
-        sender_->group().router().ask(shard(), key(),
-                                      {.manifest = manifest_,
-                                       .payload = bytes.subspan(payload_at_),
-                                       .trace_context = bytes.first(payload_at_).subspan(trace_at_)},
-                                      timeout_, asker);
+        const Slice large = std::move(large_); // not kept until the reply
+        Tell ask{.manifest = manifest_,
+                 .payload = bytes.subspan(payload_at_),
+                 .trace_context = bytes.first(payload_at_).subspan(trace_at_)};
+        const Margins margins = use_large_payload(ask, large);
+        sender_->group().router().ask(shard(), key(), ask, timeout_, asker, Router::Urgency::Ordinary,
+                                      margins);
     }
 
     void complete(result<Answer> answer) override {
@@ -95,7 +97,8 @@ private:
     std::size_t payload_at_ = 0;
     const bool interleaves_;
     std::atomic<bool> is_over_{false};
-    fmt::memory_buffer bytes_; ///< the key, the trace context and the payload
+    Slice large_;              ///< a large payload, with margins
+    fmt::memory_buffer bytes_; ///< the key, the trace context and a small payload
 };
 
 } // namespace

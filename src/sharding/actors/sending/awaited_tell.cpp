@@ -16,8 +16,8 @@ public:
         bytes_.append(key);
         bytes_.append(Slice{trace_context_for(link)}.text());
         payload_at_ = bytes_.size();
-        if (auto ok =
-                encode_request(bytes_, link, key, message, timeout_, detail::ActorLink::Purpose::AwaitedTell);
+        if (auto ok = encode_request(bytes_, large_, link, key, message, timeout_,
+                                     detail::ActorLink::Purpose::AwaitedTell);
             !ok)
             complete(std::move(ok));
     }
@@ -38,13 +38,15 @@ public:
                                                .payload = std::string{payload},
                                                .trace_context = std::string{trace_context},
                                                .timeout = timeout_},
-                                              std::move(self));
+                                              std::move(self), std::move(large_));
         ShardGroup::Impl& group = sender->group();
-        group.router().tell_when_room(shard_of_key(key, group.options().count), key,
-                                      {.manifest = manifest_,
-                                       .payload = payload_of(payload),
-                                       .trace_context = payload_of(trace_context)},
-                                      timeout_, std::move(self));
+        const Slice large = std::move(large_);
+        Tell tell{.manifest = manifest_,
+                  .payload = payload_of(payload),
+                  .trace_context = payload_of(trace_context)};
+        const Margins margins = use_large_payload(tell, large);
+        group.router().tell_when_room(shard_of_key(key, group.options().count), key, tell, timeout_,
+                                      std::move(self), margins);
     }
 
 private:
@@ -54,7 +56,8 @@ private:
     const std::size_t trace_at_;
     std::size_t payload_at_ = 0;
     const bool interleaves_;
-    fmt::memory_buffer bytes_; ///< the key, the trace context and the payload
+    Slice large_;              ///< a large payload, with margins
+    fmt::memory_buffer bytes_; ///< the key, the trace context and a small payload
 };
 
 } // namespace

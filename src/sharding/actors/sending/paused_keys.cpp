@@ -16,17 +16,19 @@ constexpr std::size_t paused_keys_max = 16'384;
 constexpr std::size_t paused_tell_bytes_max = std::size_t{64} << 20;
 constexpr std::chrono::seconds room_timeout{10};
 
-std::size_t waiting_bytes_of(const detail::ActorRequest& request) noexcept {
+std::size_t waiting_bytes_of(const detail::ActorRequest& request, const Slice& large) noexcept {
     constexpr std::size_t overhead = 512;
-    return overhead + request.key.size() + request.payload.size() + request.trace_context.size();
+    return overhead + request.key.size() + request.payload.size() + large.size() +
+           request.trace_context.size();
 }
 
 } // namespace
 
 /// Only its line owns it.
 struct PausedKeys::Waiting {
-    std::size_t bytes() const noexcept { return waiting_bytes_of(request); }
+    std::size_t bytes() const noexcept { return waiting_bytes_of(request, large); }
     detail::ActorRequest request;
+    Slice large;
     Caller caller;
     Instant deadline;
     Line::Position position{};
@@ -86,30 +88,32 @@ void PausedKeys::on_room(const std::string& key, unsigned failures, const result
     if (found == keys_.end()) return;
     for (const auto& waiting : found->second.waiting.take_all()) {
         if (!waiting->caller->is_over())
-            send(waiting->request, std::chrono::ceil<std::chrono::milliseconds>(waiting->deadline - time),
+            send(waiting->request, waiting->large,
+                 std::chrono::ceil<std::chrono::milliseconds>(waiting->deadline - time),
                  std::move(waiting->caller));
     }
     keys_.erase(found);
     count_ = keys_.size();
 }
 
-void PausedKeys::send(const detail::ActorRequest& request, std::chrono::milliseconds timeout,
-                      Caller caller) const {
-    ShardGroup::StartTell{{}, group_}.start(shard_of_key(request.key, group_->options().count), request.key,
-                                            {.manifest = request.manifest,
-                                             .payload = payload_of(request.payload),
-                                             .trace_context = payload_of(request.trace_context)},
-                                            timeout, std::move(caller));
+void PausedKeys::send(const detail::ActorRequest& request, const Slice& large,
+                      std::chrono::milliseconds timeout, Caller caller) const {
+    Tell tell{.manifest = request.manifest,
+              .payload = payload_of(request.payload),
+              .trace_context = payload_of(request.trace_context)};
+    const Margins margins = use_large_payload(tell, large);
+    group_->router().tell_when_room(shard_of_key(request.key, group_->options().count), request.key, tell,
+                                    timeout, std::move(caller), margins);
 }
 
-void PausedKeys::tell(detail::ActorRequest request, Caller caller) {
+void PausedKeys::tell(detail::ActorRequest request, Caller caller, Slice large) {
     std::unique_lock lock{mutex_};
     const auto found = keys_.find(request.key);
     if (found == keys_.end() || (request.interleaves && !found->second.refuses_all)) {
         lock.unlock();
-        return send(request, request.timeout, std::move(caller));
+        return send(request, large, request.timeout, std::move(caller));
     }
-    const std::size_t bytes = waiting_bytes_of(request);
+    const std::size_t bytes = waiting_bytes_of(request, large);
     if (!fits_or_has_share(found->second.waiting.bytes() + bytes, waiting_bytes_ + bytes,
                            paused_tell_bytes_max, reserve_beside(paused_tell_bytes_max))) {
         group_->node().count("sharding.messages.refused.key_busy");
@@ -118,8 +122,8 @@ void PausedKeys::tell(detail::ActorRequest request, Caller caller) {
     }
     request.sender.reset(); // which owns this object
     const auto timeout = std::clamp<std::chrono::milliseconds>(request.timeout, {}, setting_duration_max);
-    const auto waiting =
-        std::make_shared<Waiting>(Waiting{std::move(request), std::move(caller), now() + timeout});
+    const auto waiting = std::make_shared<Waiting>(
+        Waiting{std::move(request), std::move(large), std::move(caller), now() + timeout});
     waiting->timeout =
         group_->node().call_after(timeout, [weak = weak_from_this(), tell = std::weak_ptr{waiting}] {
             if (const auto self = weak.lock()) self->on_timeout(tell);

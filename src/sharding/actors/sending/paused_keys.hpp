@@ -22,8 +22,9 @@ public:
     bool refuses(std::string_view key, bool interleaves) const {
         return count_.load(std::memory_order_acquire) != 0 && is_paused(key, interleaves);
     }
-    /// Passes the tell to the group once its key is not paused.
-    void tell(detail::ActorRequest request, Caller caller);
+    /// Passes the tell to the group once its key is not paused. `large` is empty, or its payload with
+    /// margins.
+    void tell(detail::ActorRequest request, Caller caller, Slice large = {});
     /// Fails the waiting tells.
     void stop();
 
@@ -43,7 +44,8 @@ private:
     void ask_for_room(const std::string& key, unsigned failures = 0);
     void on_room(const std::string& key, unsigned failures, const result<Answer>& answer);
     void on_timeout(const std::weak_ptr<Waiting>& tell);
-    void send(const detail::ActorRequest& request, std::chrono::milliseconds timeout, Caller caller) const;
+    void send(const detail::ActorRequest& request, const Slice& large, std::chrono::milliseconds timeout,
+              Caller caller) const;
 
     const std::shared_ptr<ShardGroup::Impl> group_;
     std::atomic<std::size_t> count_{0};

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The window, the buffer and the transport share a large payload. Limits and order are as for a copied one.
+#include "group_fixture.hpp"
+
+namespace muster::test {
+namespace {
+
+using sharding::Envelope;
+using sharding::Unconfirmed;
+
+TEST(SharedEnvelopes, CountInTheWindowAndAreReleasedHoweverTheyLeaveIt) {
+    const std::string content(wire::referred_payload_bytes_min, 'c');
+    Envelope large{.key = "key", .payload = payload_of(content)};
+    Envelope small{.key = "key"};
+    std::array<Slice, 4> payloads;
+    const auto references = [&] {
+        std::string counts;
+        for (const Slice& payload : payloads) counts += std::to_string(payload.owner()->references());
+        return counts;
+    };
+    std::optional<Unconfirmed> window{std::in_place, 0};
+    for (Slice& payload : payloads) {
+        payload = sharding::copy_with_margins(large.key, large.payload);
+        window->add({}, small);
+        const Envelope written = Envelope::read(window->add_shared({}, large, payload)).value();
+        EXPECT_EQ(written.payload.data(), payload.data());
+        EXPECT_EQ(written.sequence, window->last());
+    }
+    const std::size_t pair_bytes = Unconfirmed::bytes_of({}, small) + Unconfirmed::bytes_of({}, large);
+    EXPECT_EQ(window->bytes(), 4 * pair_bytes);
+    window->take_back();
+    EXPECT_EQ(references(), "2221");
+    window->confirm(3);
+    EXPECT_EQ(references(), "1221");
+    EXPECT_EQ(window->bytes(), 2 * pair_bytes);
+    window.reset();
+    EXPECT_EQ(references(), "1111");
+}
+
+class LargePayloads : public GroupedNodes {
+protected:
+    static constexpr std::size_t chunk_bytes = std::size_t{64} << 10;
+
+    /// The next message, which differs from those before it.
+    std::string next(std::size_t bytes) {
+        std::string message(bytes, static_cast<char>('a' + sent++ % 26));
+        expected += message;
+        return message;
+    }
+    void tell_mixed_sizes(std::size_t from) {
+        for (const std::size_t bytes : {10, 10, 10, 8191, 10, 8192, 10, 10, 300'000, 40'000, 10})
+            EXPECT_EQ(groups.at(from).tell(0, "key", text(next(bytes))), TellResult::Queued);
+    }
+    void expect_all_handled() {
+        ASSERT_TRUE(world.run_until([&] { return sent != 0 && handled >= sent; }));
+        run_for(2s);
+        EXPECT_TRUE(state(0) == expected);
+    }
+
+    std::size_t sent = 0;
+    std::string expected;
+};
+
+TEST_F(LargePayloads, FillAWindowByTheirBytes) {
+    form(1, 1);
+    while (expected.size() < sharding::limits::window_bytes)
+        ASSERT_EQ(groups.at(0).tell(0, "key", text(next(chunk_bytes))), TellResult::Queued);
+    EXPECT_EQ(groups.at(0).tell(0, "key", text("more")), TellResult::Full);
+    expect_all_handled();
+    tell_mixed_sizes(0);
+    expect_all_handled();
+}
+
+TEST_F(LargePayloads, KeepTheirPlaceAmongTheDeferredTellsOfAWorker) {
+    workers = 1;
+    form(2, 1);
+    start_proxy(1);
+    ASSERT_TRUE(ask(1, 0));
+    worker_of(1).post([this] { tell_mixed_sizes(1); });
+    expect_all_handled();
+}
+
+TEST_F(LargePayloads, AreSentAgainAfterAMove) {
+    form(3, 1);
+    start(1);
+    start_proxy(2);
+    ASSERT_TRUE(settle());
+    ASSERT_TRUE(ask(2, 0));
+    const std::size_t first = owner(0).value();
+    world.cut({world.hosts[2]}, {world.hosts[first]});
+    tell_mixed_sizes(2);
+    start_leave(first);
+    ASSERT_TRUE(world.run_until([&] { return owner(0) == 1 - first; }));
+    world.heal();
+    expect_all_handled();
+    EXPECT_EQ(metric(2, "sharding.messages.resent"), static_cast<std::int64_t>(sent));
+}
+
+TEST_F(LargePayloads, WaitForACongestedLaneInsteadOfFillingTheBuffer) {
+    form(2, 1);
+    start_proxy(1);
+    ASSERT_TRUE(ask(1, 0));
+    world[0].runtime->pause();
+    const std::size_t lane = world.config(1).transport.association_bytes_max / chunk_bytes;
+    std::size_t accepted = 0;
+    const std::function<void()> stream = [&] {
+        groups.at(1).async_tell(sent % 2, "key", text(std::string(chunk_bytes, 'c')), 1h,
+                                [&](const result<void>& told) {
+                                    EXPECT_TRUE(told);
+                                    if (++accepted < 3 * lane) stream();
+                                });
+        ++sent;
+    };
+    stream();
+    run_for(500ms);
+    EXPECT_LE(accepted, lane + 4);
+    world[0].runtime->resume();
+    EXPECT_TRUE(world.run_until([&] { return handled == 1 + 3 * lane; }));
+}
+
+} // namespace
+} // namespace muster::test
