@@ -25,6 +25,8 @@ executable('entity_moves', files('entity_moves.cpp'), dependencies: [muster_dep,
 executable('patterns', files('patterns.cpp'), dependencies: [muster_dep, fmt])
 # Two nodes with a worker each: counts under callgrind, and idle CPU.
 executable('node_pair', files('node_pair.cpp'), dependencies: [muster_dep, fmt])
+# One stream of large messages.
+executable('bulk_stream', files('bulk_stream.cpp'), dependencies: [muster_dep, fmt])
 # One key that gets more asks than it can answer.
 executable('overload', files('overload.cpp'), dependencies: [muster_dep, fmt])
 # Durable updates on the PostgreSQL that bench/run starts: one line of JSON.

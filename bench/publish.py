@@ -20,7 +20,7 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
-from suite import actor_report, actors, bars, builds, clusters, durable, entities, headline, instructions  # noqa: E402
+from suite import actor_report, actors, bars, builds, bulk, clusters, durable, entities, headline, instructions  # noqa: E402
 from suite import io_loops, markdown, patterns, removal, round_trips, spread  # noqa: E402
 from suite.clusters import charts as cluster_charts, report  # noqa: E402
 
@@ -39,6 +39,7 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     durable.NAME: [(PERFORMANCE, "durable", durable.details)],
     io_loops.NAME: [(PERFORMANCE, "io-loops", io_loops.details)],
     actors.NAME: [(PERFORMANCE, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],
+    bulk.NAME: [(PERFORMANCE, "bulk", bulk.details)],
     entities.NAME: [(PERFORMANCE, "entities", entities.details)],
     removal.NAME: [(PERFORMANCE, "removal", removal.details)],
     instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],

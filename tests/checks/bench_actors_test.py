@@ -15,7 +15,7 @@ sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
 from suite import actor_report, actors, callgrind, io_loops, markdown, patterns, published  # noqa: E402
-from suite import baselines, floods, paired, round_trips, series, spread, workers  # noqa: E402
+from suite import baselines, bulk, floods, paired, round_trips, series, spread, workers  # noqa: E402
 from suite.rounds import Failed  # noqa: E402
 
 PAGES = ('README.md', 'src/doc/performance.md', 'bench/README.md', 'bench/clusters.md')
@@ -284,6 +284,18 @@ class Suite(unittest.TestCase):
         result = self.measure_io_loops([2000], status=1)
         self.assertEqual(list(result['runs']['asks']), ['0'])
         self.assert_refused('no CPU time of 5 network threads')
+
+    def test_bulk_publishes_bytes_a_second_beside_the_socket_with_the_same_encryption(self):
+        own, socket, openssl = bulk.TARGETS
+        self.program(own, 'case "$1 $2" in *actor*0) rate=200;; *actor*) rate=50;; *0) rate=400;; *) rate=100;; esac\n'
+                     + REPORT)
+        self.reports(socket, 500)
+        self.reports(openssl, 150)
+        self.measure(only='bulk')
+        self.assertEqual(self.publish().returncode, 0)
+        page = self.pages(self.root)[1].replace(' (one trial)', '')
+        self.assertIn('| 4 MiB | 2 100 MB/s | 1 680 MB/s | 839 MB/s |', page)
+        self.assertIn('| 4 MiB, TLS | 629 MB/s | 419 MB/s | 210 MB/s |', page)
 
     def test_a_question_without_an_answer_does_not_end_the_others(self):
         self.program(io_loops.TARGETS[0], 'echo no JSON')
