@@ -9,6 +9,8 @@
 ///
 /// A thread's outermost passage through a gate costs two atomic instructions, and a *nested* one none. So
 /// hold one around a slice of work, unless that runs application code for which the owner must not wait.
+/// Detecting the nesting takes a thread-local variable, which is a call in a shared library. A *leaf* passage
+/// does without it, and is for a call per message that is rarely nested.
 #include <array>
 #include <atomic>
 #include <cstddef>
@@ -32,21 +34,12 @@ public:
             return;
         }
         // Any stripe would do. A hash of a thread-local address gives most threads a cache line of their own.
-        const std::uint64_t hash =
-            (reinterpret_cast<std::uintptr_t>(&innermost) >> 12U) * 0x9e37'79b9'7f4a'7c15U;
-        word_ = &gate.stripes_[(hash >> 40U) % Stripes].word;
-        is_open_ = (word_->fetch_add(1, std::memory_order_acquire) & closed) == 0;
+        word_ = &gate.word_for(reinterpret_cast<std::uintptr_t>(&innermost) >> 12U);
+        is_open_ = enter(*word_);
     }
     ~GatePassage() {
         innermost = outer_;
-        if (is_nested_) return;
-        std::uint32_t before = word_->load(std::memory_order_relaxed);
-        while (!word_->compare_exchange_weak(before,
-                                             (before & count_mask) == 1 ? before & closed : before - 1,
-                                             std::memory_order_release, std::memory_order_relaxed)) {
-        }
-        if ((before & awaited) != 0) [[unlikely]]
-            word_->notify_all();
+        if (!is_nested_) leave(*word_);
     }
     GatePassage(const GatePassage&) = delete;
     GatePassage& operator=(const GatePassage&) = delete;
@@ -65,6 +58,23 @@ private:
     /// even if the next passage has begun before it wakes.
     static constexpr std::uint32_t awaited = 1U << 30U;
     static constexpr std::uint32_t count_mask = awaited - 1;
+
+    /// Counts a passage, also one that is refused. False if the gate is closed.
+    static bool enter(Word& word) noexcept {
+        return (word.fetch_add(1, std::memory_order_acquire) & closed) == 0;
+    }
+    [[gnu::always_inline]] static void leave(Word& word) noexcept {
+        std::uint32_t before = 1; // the usual value; a guess does not wait for a load
+        if (!word.compare_exchange_strong(before, 0, std::memory_order_release, std::memory_order_relaxed))
+            [[unlikely]]
+            leave_contended(word, before);
+    }
+    [[gnu::noinline]] static void leave_contended(Word& word, std::uint32_t before) noexcept {
+        while (!word.compare_exchange_weak(before, (before & count_mask) == 1 ? before & closed : before - 1,
+                                           std::memory_order_release, std::memory_order_relaxed)) {
+        }
+        if ((before & awaited) != 0) word.notify_all();
+    }
 
     /// Where this thread's passage through `gate` is counted. Null if it holds none.
     static Word* counted_at(const void* gate) noexcept {
@@ -99,6 +109,15 @@ public:
         if (passage) use();
         return static_cast<bool>(passage);
     }
+    /// The same with a leaf passage. The gate takes it for that of another thread, so `use` must not close or
+    /// drain the gate.
+    template <class Use>
+    [[gnu::always_inline]] bool pass_as_leaf(Use&& use) {
+        // The stacks of two threads are usually megabytes apart.
+        const Leaf leaf{word_for(reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0)) >> 20U)};
+        if (leaf.is_open) use();
+        return leaf.is_open;
+    }
     bool is_closed() const noexcept {
         return (stripes_[0].word.load(std::memory_order_acquire) & GatePassage::closed) != 0;
     }
@@ -116,7 +135,20 @@ private:
     struct alignas(Stripes == 1 ? alignof(GatePassage::Word) : 64) Stripe {
         GatePassage::Word word{0};
     };
+    struct Leaf {
+        explicit Leaf(GatePassage::Word& stripe) noexcept
+            : word(stripe), is_open(GatePassage::enter(stripe)) {}
+        ~Leaf() { GatePassage::leave(word); }
+        Leaf(const Leaf&) = delete;
+        Leaf& operator=(const Leaf&) = delete;
 
+        GatePassage::Word& word;
+        const bool is_open;
+    };
+
+    GatePassage::Word& word_for(std::uint64_t thread) noexcept {
+        return stripes_[(thread * 0x9e37'79b9'7f4a'7c15U >> 40U) % Stripes].word;
+    }
     void mark_and_wait(std::uint32_t flags) noexcept {
         for (Stripe& stripe : stripes_) stripe.word.fetch_or(flags, std::memory_order_acq_rel);
         const GatePassage::Word* const own = GatePassage::counted_at(this);

@@ -21,6 +21,11 @@ public:
     bool pass(Use&& use) {
         return !made_.refuses_use() && gate_.pass([&] { use(runtime_); });
     }
+    /// The same with a leaf passage: `use` must not close the gate.
+    template <class Use>
+    bool pass_as_leaf(const Use& use) {
+        return !made_.refuses_use() && gate_.pass_as_leaf([&] { use(runtime_); });
+    }
     bool is_closed() const noexcept { return is_orphaned() || gate_.is_closed(); }
     bool is_orphaned() const noexcept { return made_.is_orphaned(); }
     /// Lets no further call through, and waits for those of other threads.

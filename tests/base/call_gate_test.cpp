@@ -59,6 +59,30 @@ TYPED_TEST(CallGates, CloseWaitsForTheOutermostPassageOfAnotherThread) {
     }
 }
 
+TYPED_TEST(CallGates, CloseWaitsForALeafPassageAndRefusesLaterOnes) {
+    TypeParam& own = this->gate;
+    std::promise<void> has_entered;
+    std::promise<void> has_closed;
+    const std::jthread user{[&, closing = has_closed.get_future()] {
+        EXPECT_TRUE(own.pass_as_leaf([&] {
+            EXPECT_TRUE(own.pass([] {}));
+            has_entered.set_value();
+            while (!own.is_closed()) std::this_thread::yield();
+            EXPECT_EQ(closing.wait_for(std::chrono::milliseconds{50}), std::future_status::timeout);
+        }));
+    }};
+    has_entered.get_future().wait();
+    own.close();
+    has_closed.set_value();
+    EXPECT_FALSE(own.pass_as_leaf([] { ADD_FAILURE(); }));
+    own.close(); // the refused passage has left too
+}
+
+TYPED_TEST(CallGates, ALeafPassageEndsWithAnException) {
+    EXPECT_THROW(this->gate.pass_as_leaf([] { throw std::bad_alloc{}; }), std::bad_alloc);
+    this->gate.close();
+}
+
 TYPED_TEST(CallGates, DrainWaitsForRunningCallsWhileNewOnesKeepComing) {
     constexpr std::size_t rounds = 200;
     std::atomic<std::size_t> current{0};

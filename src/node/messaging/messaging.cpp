@@ -85,14 +85,15 @@ bool Messaging::bind(std::function<bool(const ReceivedTell&)> take_own_tell) {
 TellResult Messaging::tell(const Address& to, const Tell& tell) const {
     if (Outlet* const outlet = sender_->outlet()) return outlet->tell(to, tell);
     auto told = TellResult::NoRoute;
-    port_->node.gate->pass([&](net::Runtime&) { told = port_->node.transport->tell(to, tell); });
+    port_->node.gate->pass_as_leaf([&](net::Runtime&) { told = port_->node.transport->tell(to, tell); });
     return told;
 }
 
 TellResult Messaging::tell_actor(const ActorAddress& to, const Tell& tell) const {
     if (Outlet* const outlet = sender_->outlet()) return outlet->tell_actor(to, tell);
     auto told = TellResult::NoRoute;
-    port_->node.gate->pass([&](net::Runtime&) { told = port_->node.transport->tell_actor(to, tell); });
+    port_->node.gate->pass_as_leaf(
+        [&](net::Runtime&) { told = port_->node.transport->tell_actor(to, tell); });
     return told;
 }
 
@@ -137,7 +138,7 @@ void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::m
             Errc::invalid_argument, "the target of the ask", "give it a path like \"/user/greeter\"", {}});
     Outlet* const outlet = sender_->outlet();
     LoopMessaging& loop = loop_of(asker, outlet);
-    const bool runs = port_->node.gate->pass([&](net::Runtime& runtime) {
+    const bool runs = port_->node.gate->pass_as_leaf([&](net::Runtime& runtime) {
         const auto number =
             loop.add_ask(to, port_->published, runtime.monotonic_now() + within_setting_range(limit), asker,
                          Asks::Kind::Plain);

@@ -73,7 +73,8 @@ Replies::Drop Replies::drop_of(TellResult result) noexcept {
 
 TellResult Replies::send(const Address& to, const Tell& reply, const Wait& wait, const UniqueAddress* peer) {
     TellResult told = TellResult::NoRoute;
-    const bool runs = node_.pass([&](net::Runtime&, const Sender& transport) {
+    const bool runs = node_.gate->pass_as_leaf([&](net::Runtime&) {
+        const Sender& transport = *node_.sender;
         if (transport.reply_locally(to, reply))
             told = TellResult::Queued;
         else if (has_queue(to, reply)) // it must not overtake those: the first reply to an ask counts
