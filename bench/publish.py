@@ -20,8 +20,8 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
-from suite import actor_report, actors, bars, builds, bulk, clusters, durable, entities, headline, instructions  # noqa: E402
-from suite import io_loops, markdown, patterns, removal, round_trips, spread  # noqa: E402
+from suite import actor_report, actors, bars, builds, bulk, clusters, durable, entities, headline  # noqa: E402
+from suite import instructions, io_loops, markdown, patterns, removal, round_trips, spread  # noqa: E402
 from suite.clusters import charts as cluster_charts, report  # noqa: E402
 
 Result = dict[str, Any]

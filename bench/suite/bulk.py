@@ -28,13 +28,14 @@ _ROUNDS_MAX = 8
 _WINDOW_MS_MAX = 400
 # The raw sockets send a number of messages, which takes about one window at this rate.
 _SOCKET_BYTES_PER_MS = 1_500_000
+_TCP_CONGESTION = 13  # of <netinet/tcp.h>; older versions of mypy do not know socket.TCP_CONGESTION
 
 
 def _congestion_control() -> str:
     """What muster chooses between two nodes of one host. The system's default may pace a raw socket."""
     with socket.socket() as unconnected:
         try:
-            unconnected.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, b"cubic")
+            unconnected.setsockopt(socket.IPPROTO_TCP, _TCP_CONGESTION, b"cubic")
         except OSError:
             return "reno"
     return "cubic"
