@@ -84,10 +84,11 @@ check_atomr_api() {
 }
 
 # The service's test mostly waits, so it goes on in the background. The caller must `wait`.
-start_service_checks() { # NAME: of the guide's page and of its example
-    run_page "$1.md" 'Run it' env CXX="$clangxx" || return
-    check_balances "$1.md"
-    check "the $1 service passes its own tests" "$logs/$1" meson test -C "build-manual/$1/build" --print-errorlogs &
+start_service_checks() { # PAGE: its example has the same name
+    local name=${1%.*}
+    run_page "$1" 'Run it' env CXX="$clangxx" || return
+    check_balances "$1"
+    check "the $name service passes its own tests" "$logs/$name" meson test -C "build-manual/$name/build" --print-errorlogs &
 }
 
 # The manual's C++ blocks compile, and the guide's commands work as written. Like a reader's programs, they link against a
@@ -104,8 +105,8 @@ stage_manual() {
     # shellcheck disable=SC2046,SC2086 # flags are words
     check "the manual's C++ blocks compile" "$logs/snippets.build" \
         $clangxx -std=c++20 -fsyntax-only build-manual/snippets.cpp $(pkg-config --cflags muster)
-    start_service_checks routing
-    start_service_checks streaming
+    start_service_checks routing.md
+    start_service_checks streaming.md
     check_first_path
     check_atomr_api
     wait

@@ -12,7 +12,6 @@ import contextlib
 import os
 import random
 import re
-import select
 import signal
 import socket
 import subprocess
@@ -150,15 +149,22 @@ class Routing(unittest.TestCase):
                 self.assertEqual(victim.process.wait(TIMEOUT), 0)
                 victim.start(self.command)
 
-    def test_a_process_that_stops_finishes_the_jobs_of_its_clients(self) -> None:
-        node = self.nodes[1]
+    def test_a_process_that_stops_finishes_its_jobs_and_refuses_new_ones(self) -> None:
+        node, others = self.nodes[1], self.nodes[::2]
+        for other in others:  # holds up the jobs and the leave
+            other.process.send_signal(signal.SIGSTOP)
         with contextlib.ExitStack() as stack:
-            connections = [stack.enter_context(node.connect()) for _ in range(6)]
+            connections = [stack.enter_context(node.connect()) for _ in range(20)]
             for connection in connections:
-                connection.sendall(b'1000000\n')
-            select.select(connections, [], [], TIMEOUT)  # until the first reply
+                connection.sendall(b'100\n')
+            with node.connect() as last:  # when the server closes it, it has read the jobs
+                last.shutdown(socket.SHUT_WR)
+                last.recv(1)
             node.process.terminate()
-            self.assertEqual([connection.recv(1024) for connection in connections], [b'78498\n'] * 6)
+            wait_until('it refuses jobs', lambda: 'stopping' in node.ask('100'))
+            for other in others:
+                other.process.send_signal(signal.SIGCONT)
+            self.assertEqual([connection.recv(1024) for connection in connections], [b'25\n'] * 20)
         self.assertEqual(node.process.wait(TIMEOUT), 0)
 
 
