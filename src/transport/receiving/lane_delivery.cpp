@@ -96,7 +96,7 @@ std::optional<DeliveryStop> LaneDelivery::collect(std::size_t count) {
         } else if (decoder_.assembly().waits_for_room()) [[unlikely]] {
             carry_out(decoder_.settle(acquainted_, actions_));
             if (decoder_.assembly().waits_for_room()) return DeliveryStop::NoMemory;
-        } else if (const std::size_t tells = take_run(count); tells != 0) {
+        } else if (const std::size_t tells = next_time_ ? 0 : take_run(count); tells != 0) {
             count -= tells - 1;
         } else {
             for (FrameReader::Next next; (next = reader_.next(frame)) != FrameReader::Next::Frame;)
@@ -138,7 +138,7 @@ std::size_t LaneDelivery::take_run(std::size_t count) {
     const TellReader::Run run =
         decoder_.reader().read_run(frames.body, reader_.frame_bytes_max(), tells_.next_run(count));
     if (run.tells == 0) return 0;
-    tells_.add_run(run.tells, frames, take_time());
+    tells_.add_run(run.tells, frames);
     reader_.skip(run.bytes);
     frames_ += run.tells;
     delivered_ += run.tells;

@@ -89,8 +89,8 @@ public:
         return std::span{batch_}.subspan(count_, std::min(count, batch_max - count_));
     }
     /// Collects the first `count` of those, which lie in `frames`. It can_share(), and not parts_with().
-    /// `time` is that of the first. The others have none, because a Deadline frame ends a run.
-    void add_run(std::size_t count, const FrameReader::Frame& frames, muster::detail::AskTime time) {
+    /// None of them has a deadline.
+    void add_run(std::size_t count, const FrameReader::Frame& frames) {
         if (!hold_ || hold_->source() != frames.owner) [[unlikely]]
             hold(*frames.owner);
         for (ReceivedTell& tell : next_run(count)) {
@@ -98,7 +98,6 @@ public:
             tell.gate = &gate_;
             tell.time = {};
         }
-        next().time = time;
         count_ += count;
     }
     /// Hands over a tell that lies in `memory`. Call flush() before.
