@@ -152,10 +152,10 @@ public:
     bool is_member(const UniqueAddress& node) const override;
     bool keeps_link(const UniqueAddress& peer) const override { return core_.keeps_link(peer); }
     void on_session_ended(const SessionEnd& end) override;
-    void on_asks_dropped(const detail::DroppedAsks& asks) override { messaging_.on_asks_dropped(asks); }
 
     // --- transport::NodeHooks
     void attach(transport::TransportControl& control) override;
+    void on_asks_dropped(const detail::DroppedAsks& asks) override { messaging_.on_asks_dropped(asks); }
     unsigned patience() const noexcept override { return core_.local_health().patience(); }
     bool may_dial_extra(DialPriority priority) override;
     // in daemon_io_loops.cpp

@@ -26,7 +26,7 @@ struct RoutedJob {
 /// "/mute".
 struct UnreachableNodes : testing::Test {
     using Outcomes = std::vector<std::string>;
-    static constexpr AskOptions fast{.fail_fast = true};
+    static constexpr ClusterDaemonHandle::AskOptions fast{.fail_fast = true};
 
     UnreachableNodes() {
         for (int i = 0; i < 4; ++i) world.add_host();
@@ -64,8 +64,8 @@ struct UnreachableNodes : testing::Test {
             outcomes.emplace_back(reply ? std::string_view{"done"} : muster::to_string(reply.error().code));
         };
     }
-    void ask(const ActorAddress& to, AskOptions options = {}, const std::string& job = "job",
-             std::chrono::milliseconds timeout = 10min) {
+    void ask(const ActorAddress& to, ClusterDaemonHandle::AskOptions options = {},
+             const std::string& job = "job", std::chrono::milliseconds timeout = 10min) {
         const auto send = [this, to, options, job, timeout] {
             world[0].daemon().async_ask(to, text(job), timeout, options, recorder());
         };

@@ -255,11 +255,12 @@ public:
     template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
     auto async_ask(const ActorAddress& to, const T& question, std::chrono::milliseconds timeout,
                    Token&& token) {
-        return async_ask<Reply>(to, question, timeout, AskOptions{}, std::forward<Token>(token));
+        return async_ask<Reply>(to, question, timeout, ClusterDaemonHandle::AskOptions{},
+                                std::forward<Token>(token));
     }
     template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
     auto async_ask(const ActorAddress& to, const T& question, std::chrono::milliseconds timeout,
-                   AskOptions ask_options, Token&& token) {
+                   ClusterDaemonHandle::AskOptions ask_options, Token&& token) {
         detail::TypedTell encoded{*codec_, question, options()};
         return boost::asio::async_initiate<Token, void(result<Reply>)>(
             Start<Reply>{node_->executor(), node_->daemon_, codec_, ask_options}, token, to,
@@ -290,7 +291,7 @@ private:
         executor_type fallback;
         std::shared_ptr<ClusterDaemonHandle::Daemon> daemon;
         std::shared_ptr<const wire::Codec> codec;
-        AskOptions ask_options;
+        ClusterDaemonHandle::AskOptions ask_options;
         template <class Handler>
         void operator()(Handler handler, const ActorAddress& to, const KeptTell& question,
                         std::chrono::milliseconds timeout, const Error& error) const {

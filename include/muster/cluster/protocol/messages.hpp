@@ -181,7 +181,7 @@ struct VoteReply {
     UniqueAddress to;
     VotePhase phase{};
     Ballot ballot;   ///< of the request
-    Ballot promised; ///< the request is refused if this is higher than `ballot`. Poll: see protocol.md §15.13
+    Ballot promised; ///< the request is refused if this is higher than `ballot`
     Ballot accepted; ///< Prepare: the ballot in which `nodes` was accepted. Poll: see protocol.md §15.11
     /// Poll: the members whose probe has failed. Prepare: the accepted value.
     std::vector<UniqueAddress> nodes;

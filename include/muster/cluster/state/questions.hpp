@@ -13,8 +13,8 @@ namespace muster {
 /// age means nothing between two.
 std::vector<Member> up_by_age(const MembershipState& state, std::string_view role = {});
 
-/// As up_by_age(), without the unreachable members. WeaklyUp members follow at the end, because a joiner
-/// cannot become Up while a voter is unreachable. The state's own node always counts as reachable.
+/// As up_by_age(), without the unreachable members. WeaklyUp members follow at the end.
+/// The state's own node always counts as reachable.
 std::vector<Member> available_by_age(const MembershipState& state, std::string_view role = {});
 
 /// The oldest voting member with this role that has ever been Up, of the own data center. It may be leaving,
