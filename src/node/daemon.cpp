@@ -249,16 +249,16 @@ void Daemon::on_link(const UniqueAddress& peer, LinkEvent event) {
                            event == LinkEvent::OtherIncarnation || event == LinkEvent::ProcessEnded;
     if (!has_ended) return;
     const Asks::End end = kind_of_end(core_.state()->latest(), peer, event);
-    after_replies(peer, [this, peer, end] { end_asks_to(peer, end); });
+    after_replies(peer.address(), [this, peer, end] { end_asks_to(peer, end); });
 }
 
 void Daemon::on_connect_refused(const Address& peer) {
     feed([&](const Now& now, Effects& out) { core_.on_connect_refused(peer, now, out); });
-    messaging_.on_connect_refused(peer);
+    after_replies(peer, [this, peer] { messaging_.on_connect_refused(peer); });
 }
 
 void Daemon::on_session_ended(const SessionEnd& end) {
-    after_replies(end.peer, [this, end] { messaging_.on_session_ended(end); });
+    after_replies(end.peer.address(), [this, end] { messaging_.on_session_ended(end); });
     messaging_.session_observers().notify(end);
 }
 
@@ -443,7 +443,7 @@ void Daemon::carry_out(effect::Quarantine& e) {
     // Not at the removal, which overtakes the last replies of a node that leaves gracefully.
     if (!core_.is_stopped())
         after_io_loops([this, node = e.node, end = e.harmless ? Asks::End::Left : Asks::End::Failed] {
-            after_replies(node, [this, node, end] {
+            after_replies(node.address(), [this, node, end] {
                 end_asks_to(node, end);
                 messaging_.watches().on_removed(node);
             });

@@ -223,7 +223,7 @@ private:
     /// As TransportControl::when_settled(); at once without I/O loops.
     void after_io_loops(UniqueFunction<void()> action);
     /// As TransportControl::after_replies(); at once without I/O loops.
-    void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action);
+    void after_replies(const Address& peer, UniqueFunction<void()> action);
 
     // --- daemon_measures.cpp: metrics of the state
     /// publish-stats-interval: the size of what this node knows, as gauges.

@@ -29,6 +29,7 @@ void Daemon::on_io_loops_replied(Instant sent) {
     is_io_loop_stalled_ = false;
     note_tick(sent);
     io_loops_replied_.notify();
+    if (has_gossip_tick_) gossip_due_.notify();
     // Heartbeats may still wait when these fire. After note_tick() the core accuses nobody for that.
     for (const TimerKey key : timers_.take_all_due()) {
         effect::SetTimer again{.key = key, .delay = {}};
@@ -41,7 +42,7 @@ void Daemon::after_io_loops(UniqueFunction<void()> action) {
     transport_control_->when_settled(std::move(action));
 }
 
-void Daemon::after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) {
+void Daemon::after_replies(const Address& peer, UniqueFunction<void()> action) {
     if (transport_control_ == nullptr) return action();
     transport_control_->after_replies(peer, std::move(action));
 }

@@ -387,7 +387,7 @@ void Publisher::on_resume(const UniqueAddress& node) {
 
 void Publisher::on_reachability() {
     const auto state = services_.snapshot().state;
-    outcomes_.queue_waits->on_reachability(state->latest().reachability());
+    outcomes_.queue_waits->on_reachability(state->latest().reachability(), state->self);
     const std::scoped_lock lock{mutex_};
     for (auto& [node, peer] : peers_) {
         const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();

@@ -13,14 +13,15 @@ void QueueWaits::add(const UniqueAddress& node, const std::shared_ptr<Wait>& wai
     fail_if_unreachable(entries_.back());
 }
 
-void QueueWaits::on_reachability(const Reachability& reachability) {
+void QueueWaits::on_reachability(const Reachability& reachability, const UniqueAddress& self) {
     const std::scoped_lock lock{mutex_};
     reachability_ = reachability;
+    self_ = self;
     for (const Entry& entry : entries_) fail_if_unreachable(entry);
 }
 
 void QueueWaits::fail_if_unreachable(const Entry& entry) const {
-    if (reachability_.is_reachable(entry.node)) return;
+    if (entry.node == self_ || reachability_.is_reachable(entry.node)) return;
     if (const std::shared_ptr<Wait> wait = entry.wait.lock())
         wait->settle(Error{Errc::unreachable, entry.node.address().to_string(),
                            "the subscribing node is unreachable, and the queue of tells to it is full"});

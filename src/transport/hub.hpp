@@ -54,7 +54,7 @@ public:
     std::span<net::Runtime* const> loops() const noexcept override { return {}; }
     bool owes_reply(std::size_t /*loop*/) const override { return false; }
     void when_settled(UniqueFunction<void()> action) override { action(); }
-    void after_replies(const UniqueAddress& /*peer*/, UniqueFunction<void()> action) override { action(); }
+    void after_replies(const Address& /*peer*/, UniqueFunction<void()> action) override { action(); }
 
 private:
     Hub& hub_;

@@ -56,7 +56,7 @@ public:
     /// Calls `action` once the replies of `peer` that now wait on a detour have been delivered, perhaps
     /// inside this call. The actions for one peer keep their order. They are dropped if the transport stops
     /// first.
-    virtual void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) = 0;
+    virtual void after_replies(const Address& peer, UniqueFunction<void()> action) = 0;
 
 protected:
     ~TransportControl() = default;

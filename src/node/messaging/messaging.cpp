@@ -247,7 +247,9 @@ void Messaging::fail_asks(const std::function<void(Asks&)>& fail) const {
 
 void Messaging::set_state(std::shared_ptr<const MembershipState> state) {
     port_->uid.store(state->self.uid().value, std::memory_order_relaxed);
-    const bool is_all_reachable = state->latest().reachability().records().empty();
+    const bool is_all_reachable =
+        state->latest().reachability().records().empty() &&
+        std::ranges::count(state->latest().members(), MemberStatus::Down, &Member::status) == 0;
     port_->published.set(std::move(state));
     if (is_all_reachable || std::ranges::none_of(loops(), &LoopMessaging::has_fail_fast_asks)) return;
     // A worker reads the state when it gets to this, since the member may be reachable again by then.
@@ -259,13 +261,16 @@ void Messaging::set_state(std::shared_ptr<const MembershipState> state) {
 void Messaging::on_connect_refused(const Address& peer) const {
     if (std::ranges::none_of(loops(), &LoopMessaging::has_fail_fast_asks)) return;
     fail_asks([peer](Asks& asks) {
-        asks.fail_fast([&peer](const Address& asked) { return asked == peer; },
-                       {Errc::refused, "nobody listens there; the ask may still run if a node starts there"});
+        asks.fail_fast(
+            [&peer](const Address& asked) { return asked == peer; },
+            {Errc::refused, "nobody listens there; the ask may have run, or may run if a node starts there"});
     });
 }
 
 void Messaging::on_session_ended(const SessionEnd& end) const {
     if (end.reason == SessionEnd::Reason::Shutdown) return; // stop() fails the asks, with Errc::closed
+    // The peer still runs and may reply, and the asks that are still queued go into the next session.
+    if (end.reason == SessionEnd::Reason::Lost) return;
     fail_asks([peer = end.peer](Asks& asks) { asks.end_of_session(peer); });
 }
 

@@ -107,8 +107,10 @@ void DetourDelivery::deliver(std::span<const ReceivedTell> tells) {
     }
 }
 
-void DetourDelivery::after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) {
-    const auto is_of_peer = [&peer](const DetourBatch& batch) { return batch.tells.from() == peer; };
+void DetourDelivery::after_replies(const Address& peer, UniqueFunction<void()> action) {
+    const auto is_of_peer = [&peer](const DetourBatch& batch) {
+        return batch.tells.from().address() == peer;
+    };
     for (Queue& queue : queues_) {
         if (!queue.lane->account.is_reply_lane()) continue;
         const auto last = std::find_if(queue.batches.rbegin(), queue.batches.rend(), is_of_peer);

@@ -46,7 +46,7 @@ public:
     void retry() { schedule(); }
 
     /// As TransportControl::after_replies().
-    void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action);
+    void after_replies(const Address& peer, UniqueFunction<void()> action);
     /// Drops and counts the tells of a quarantined peer, but not its replies. Its sessions must have ended.
     void drop_tells_of(const UniqueAddress& peer);
     /// Drops and counts what is left, and what comes later.

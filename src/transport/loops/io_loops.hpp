@@ -59,7 +59,7 @@ public:
     std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }
     bool owes_reply(std::size_t loop) const override { return probes_.at(loop).is_pending(); }
     void when_settled(UniqueFunction<void()> action) override;
-    void after_replies(const UniqueAddress& peer, UniqueFunction<void()> action) override {
+    void after_replies(const Address& peer, UniqueFunction<void()> action) override {
         node_.detours.after_replies(peer, std::move(action));
     }
 
