@@ -302,8 +302,8 @@ bool Daemon::is_member(const UniqueAddress& node) const {
 
 void Daemon::on_timer(TimerKey key) {
     timers_.mark_due(key);
-    if (key.timer == CoreTimer::Beat) return heartbeat_due_.notify();
-    if (key.timer == CoreTimer::GossipSpeedUp) return gossip_due_.notify();
+    if (key.timer == CoreTimer::Beat) return heartbeat_due_.fire();
+    if (key.timer == CoreTimer::GossipSpeedUp) return gossip_due_.fire();
     run_due_timer(key.timer);
 }
 

@@ -9,6 +9,7 @@
 #include "common/callbacks.hpp"
 #include "common/core_timers.hpp"
 #include "common/tick_schedule.hpp"
+#include "common/trigger.hpp"
 #include "common/vote_pacer.hpp"
 #include "lease/lease_keeper.hpp"
 #include "loop_monitor.hpp"
@@ -299,8 +300,8 @@ private:
     std::deque<Effect> effects_;
     bool draining_ = false;
     CoreTimers timers_{runtime_};
-    net::Notifier heartbeat_due_{runtime_};
-    net::Notifier gossip_due_{runtime_};
+    Trigger heartbeat_due_{runtime_};
+    Trigger gossip_due_{runtime_};
     bool has_gossip_tick_ = false; ///< gossip-interval has passed since the last periodic round
 
     transport::TransportControl* transport_control_ = nullptr; ///< null if the transport has none

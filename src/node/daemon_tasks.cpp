@@ -46,6 +46,8 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     metadata_->stop();
     bus_.close();
     tasks_.cancel();
+    gossip_due_.fire();
+    heartbeat_due_.fire();
     co_await tasks_.join();
     timers_.cancel_all();
     settle_timer_.cancel(runtime_);
@@ -73,11 +75,11 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
 /// (protocol.md §6.5). ticks() keeps the interval, so that a round needs no wake-up of the thread for itself.
 net::Task<void> Daemon::gossip_rounds() {
     while (!tasks_.stopping()) {
-        if (run_due_timer(CoreTimer::GossipSpeedUp)) continue;
-        if (!is_io_loop_stalled_ && std::exchange(has_gossip_tick_, false))
+        run_due_timer(CoreTimer::GossipSpeedUp);
+        if (std::exchange(has_gossip_tick_, false))
             feed([&](const Now& now, Effects& out) { core_.tick_gossip(now, out); });
-        auto woken = co_await gossip_due_.wait();
-        if (!woken) co_return;
+        auto due = gossip_due_.wait();
+        co_await std::move(due);
     }
 }
 
@@ -86,11 +88,12 @@ net::Task<void> Daemon::gossip_rounds() {
 net::Task<void> Daemon::heartbeats() {
     auto& lateness = runtime_.metrics().histogram("node.tick.lateness_us");
     while (!tasks_.stopping()) {
-        auto woken = co_await heartbeat_due_.wait();
-        if (!woken) co_return;
-        if (!run_due_timer(CoreTimer::Beat)) continue;
-        const Duration late = core_.heartbeats().last_tick_lateness();
-        lateness.record(static_cast<std::uint64_t>(late / std::chrono::microseconds{1}));
+        if (run_due_timer(CoreTimer::Beat)) {
+            const Duration late = core_.heartbeats().last_tick_lateness();
+            lateness.record(static_cast<std::uint64_t>(late / std::chrono::microseconds{1}));
+        }
+        auto due = heartbeat_due_.wait();
+        co_await std::move(due);
     }
 }
 
@@ -127,7 +130,7 @@ TickSchedule Daemon::tick_schedule() {
     });
     schedule.add(first_due(settings.gossip_interval), [this]() -> Duration {
         has_gossip_tick_ = true;
-        gossip_due_.notify();
+        gossip_due_.fire();
         return config_.cluster.gossip_interval;
     });
     add_for_core(settings.leader_actions_interval, &ClusterCore::tick_leader_actions);

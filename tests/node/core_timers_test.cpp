@@ -45,12 +45,5 @@ TEST_F(FiredCoreTimer, ThatIsMovedIsDueOnlyAtItsLastTime) {
     EXPECT_EQ(timers->take_all_due(), std::vector{beat});
 }
 
-TEST_F(FiredCoreTimer, ThatIsSetWithoutADelayStaysDueAndDoesNotFireAgain) {
-    set(beat, 0ms);
-    EXPECT_EQ(timers->take_due(CoreTimer::Beat), beat);
-    world.network.run_for(1s);
-    EXPECT_FALSE(timers->take_due(CoreTimer::Beat));
-}
-
 } // namespace
 } // namespace muster::test

@@ -2,9 +2,8 @@
 #pragma once
 /// CoreTimers: the timers that the core and the resolver have set.
 ///
-/// A timer that has fired is *due* until the node takes it, which may be later: a coroutine resumes behind
-/// the loop's ready work, and nothing is taken while an I/O loop is stalled. A due timer can still be moved
-/// or cancelled, so the core never gets a timer that it has replaced.
+/// A timer that has fired is *due* until the node takes it, which it does not while an I/O loop is stalled. A
+/// due timer can still be moved or cancelled, so the core never gets a timer that it has replaced.
 #include <algorithm>
 #include <map>
 #include <muster/cluster/protocol/effects.hpp>
@@ -23,8 +22,6 @@ public:
     /// Replaces the timer of `key`. After `delay`, `fired` runs, and has to call mark_due() if this object
     /// lives.
     void set(TimerKey key, Duration delay, UniqueFunction<void()> fired) {
-        // The core sets an overdue timer again with each input. Steady input must not postpone it for ever.
-        if (delay <= Duration{} && std::ranges::find(due_, key) != due_.end()) return;
         cancel(key);
         running_[key] = runtime_.schedule(runtime_.monotonic_now() + delay, std::move(fired));
     }
