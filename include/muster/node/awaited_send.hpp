@@ -3,7 +3,7 @@
 /// How a coroutine awaits a send that may wait for room, such as async_tell. Internal.
 ///
 /// A send that finds room completes while it is being started. Its coroutine then goes on at once, until the
-/// sends of its thread have used up their slice of time (internals/runtime.md, Awaited sends). Any other
+/// sends of its thread have used up their time budget (internals/runtime.md, Awaited sends). Any other
 /// completion handler is posted, as Asio requires.
 #include <array>
 #include <atomic>
@@ -74,7 +74,7 @@ private:
     std::array<char, 384> small_;
 };
 
-// The slice of this thread, as net::SendSlice.
+// The time budget of this thread, as net::SendBudget.
 bool may_go_on_sending() noexcept;
 std::uint64_t note_send_yields() noexcept;
 void note_send_resumes(std::uint64_t ticket) noexcept;

@@ -49,8 +49,7 @@ public:
     /// As ClusterDaemonHandle::call_after, but always on the Runtime's thread.
     Registration call_after(std::chrono::milliseconds delay, SyncFunction<void()> callback) const;
     const DaemonConfig& config() const noexcept;
-    /// Whether `member` runs 0.2.0, which has no services and may never answer. That is known from the
-    /// first connection with it. On the Runtime's thread only.
+    /// Always false: every release that can share a cluster with this one has services.
     bool runs_older_release(const UniqueAddress& member) const;
     /// Absent until the node has learned it. On the Runtime's thread only.
     std::optional<ClusterId> cluster_id() const;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "roster.hpp"
 
+#include "base/back_off.hpp"
 #include "timer_grid.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
@@ -11,7 +12,7 @@ namespace {
 
 /// After a greeting without a reply. It doubles with each further one, up to 0.8 s.
 constexpr std::chrono::milliseconds greet_again_after{100};
-constexpr unsigned greeting_doublings_max = 3;
+constexpr BackOff greeting_back_off{greet_again_after, 8 * greet_again_after};
 /// A joiner is normally Up within this time, and then has to greet only once.
 constexpr std::chrono::seconds early_greeting_after{1};
 
@@ -216,8 +217,8 @@ void Roster::greet_at(const Entry& entry, Instant due) {
 }
 
 void Roster::greet_again(Entry& entry, Instant now) {
-    const unsigned doublings = std::min(entry.failed_greetings++, greeting_doublings_max);
-    greet_at(entry, on_timer_grid(now + port_.patience() * greet_again_after * (1U << doublings)));
+    greet_at(entry,
+             on_timer_grid(now + port_.patience() * greeting_back_off.after(entry.failed_greetings++)));
 }
 
 void Roster::note_reply(Entry& entry) {
