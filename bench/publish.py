@@ -37,16 +37,17 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     round_trips.NAME: [(PERFORMANCE, "round-trips", round_trips.details)],
     patterns.NAME: [(PERFORMANCE, "patterns", patterns.details)],
     durable.NAME: [(PERFORMANCE, "durable", durable.details)],
-    io_loops.NAME: [(PERFORMANCE, "io-loops", io_loops.details)],
+    io_loops.NAME: [(PERFORMANCE, "io-loops", io_loops.relative), (COMPONENTS, "io-loops", io_loops.absolute)],
     actors.NAME: [(PERFORMANCE, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],
     entities.NAME: [(PERFORMANCE, "entities", entities.details)],
     removal.NAME: [(PERFORMANCE, "removal", removal.details)],
     instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],
-    clusters.NAME: [(CLUSTERS, "clusters", report.circumstances), (PERFORMANCE, "start", report.start),
-                    (PERFORMANCE, "idle", report.idle), (PERFORMANCE, "detection", report.detection),
-                    (PERFORMANCE, "changes", report.gossip), (SIZING, "largest", report.largest)],
+    clusters.NAME: [(CLUSTERS, "clusters", report.circumstances), (CLUSTERS, "start", report.start),
+                    (CLUSTERS, "idle", report.idle), (PERFORMANCE, "detection", report.detection),
+                    (PERFORMANCE, "changes", report.gossip), (SIZING, "largest", report.largest),
+                    (CLUSTERS, "faults", report.kinds_of_fault), (CLUSTERS, "changes", report.other_changes)],
 }
-# The block of each of these begins with a chart.
+# The first block of each of these begins with a chart.
 PANELS: dict[str, Callable[[Result], list[bars.Panel]]] = {
     round_trips.NAME: round_trips.panels, patterns.NAME: patterns.panels, durable.NAME: durable.panels,
     io_loops.NAME: io_loops.panels}
@@ -74,6 +75,7 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
         unsteady += content.count(spread.UNSTEADY)
         pages[root / page] = markdown.replace_block(read(page), name,
                                                     f"{chart}{content}\n\n{builds.provenance(result)}")
+        chart = ""
     if question in headline.QUESTIONS:
         pages[root / README] = headline.updated(read(README), result)
     return unsteady

@@ -81,21 +81,27 @@ def panels(result: Result) -> list[bars.Panel]:
 
 _COLUMNS = {"busiest_us": ("Busiest network thread", " µs"), "all_us": ("All network threads", " µs"),
             "process_us": ("Whole process", " µs"), "msgs_per_s": ("Rate on this machine", "/s")}
+_HEAD = ["Traffic", "I/O loops", *(heading for heading, _ in _COLUMNS.values())]
 
 
-def details(result: Result) -> str:
-    def figures(name: str, side: str) -> list[str]:
+def absolute(result: Result) -> str:
+    def cells(name: str, side: str) -> list[str]:
         return [spread.cell(series.values(result, name, side, key), unit) for key, (_, unit) in _COLUMNS.items()]
 
-    def relative(name: str, side: str) -> list[str]:
+    return table(_HEAD, ([CASES[name].label, side, *cells(name, side)]
+                         for name, sides in result["runs"].items() for side in sides))
+
+
+def relative(result: Result) -> str:
+    def cells(name: str, side: str) -> list[str]:
         return [spread.cell(spread.ratios(*(series.values(result, name, one, key) for one in (side, "0"))), digits=2)
                 for key in _COLUMNS]
 
-    head = ["Traffic", "I/O loops", *(heading for heading, _ in _COLUMNS.values())]
-    measured = [(name, side) for name, sides in result["runs"].items() for side in sides]
-    return "\n\n".join([
-        method_sentence(result),
-        table(head, ([CASES[name].label, side, *figures(name, side)] for name, side in measured)),
-        "Relative to the default of 0 in the same round:",
-        table(head, ([CASES[name].label, side, *relative(name, side)] for name, side in measured if side != "0")),
-        *series.notes(result)])
+    rows = ([CASES[name].label, side, *cells(name, side)]
+            for name, sides in result["runs"].items() for side in sides if side != "0")
+    return "\n\n".join([method_sentence(result), "CPU time and rate, relative to the default of 0 in the same round:",
+                        table(_HEAD, rows), *series.notes(result)])
+
+
+def details(result: Result) -> str:
+    return f"{absolute(result)}\n\n{relative(result)}"

@@ -245,7 +245,9 @@ class Suite(unittest.TestCase):
                       result['runs']['asks-tls']['3'][0]['words'])
         self.assertEqual(self.publish().returncode, 0)
         page = self.pages(self.root)[1].replace(' (one trial)', '')
-        self.assertIn('| tells of 4 KiB | 3 | 4.80 µs | 9.60 µs | 20.0 µs | 9.00/s |', page)
+        self.assertIn('| tells of 4 KiB | 3 | 4.80 µs | 9.60 µs | 20.0 µs | 9.00/s |',
+                      self.pages(self.root)[2].replace(' (one trial)', ''))
+        self.assertNotIn('charts/io-loops.svg', self.pages(self.root)[2])
         self.assertIn('| tells of 4 KiB | 3 | 0.60 | 1.2 | 1.0 | 1.0 |', page)
 
     def test_io_loops_whose_threads_are_not_found_have_no_figure(self):

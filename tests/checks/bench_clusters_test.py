@@ -472,7 +472,7 @@ class Tables(unittest.TestCase):
 
     def test_a_saturated_host_keeps_the_costs_and_flags_the_times(self):
         figures = {'batch': 3, **delays.summary([0.1, 0.2, NEVER]), **Cost(0.006, 6000, 60).figures(2, 30)}
-        text = report.gossip(result(joins=outcomes.measured(figures, 1)))
+        text = report.other_changes(result(joins=outcomes.measured(figures, 1)))
         self.assertIn('| 30 | muster | 3 | 200 ms † | missed | 100 µs | 100 B | 1.00 | 3 | 1 |', text)
         self.assertIn("† A host's CPUs were saturated", text)
 
@@ -494,7 +494,7 @@ class Tables(unittest.TestCase):
     def test_simulated_counts_are_labelled(self):
         counts = dict.fromkeys(('idle', 'join', 'leave', 'update', 'stream'),
                                {'segments': 5, 'bytes': 610, 'connections': 0.02})
-        text = report.gossip(result() | {'simulated': [{'nodes': 1000, 'figures': counts}]})
+        text = report.other_changes(result() | {'simulated': [{'nodes': 1000, 'figures': counts}]})
         self.assertRegex(text, r'(?s)Counted in virtual time.*\| 1 000 \| a join \| 5.00 \| 610 B \| 0.0200 \|')
 
     def test_the_largest_cluster_became_idle_and_lost_no_node(self):
@@ -565,8 +565,8 @@ class Tables(unittest.TestCase):
         subprocess.run([sys.executable, '-S', ROOT / 'bench/publish.py', '--root', root, root / 'clusters.json'],
                        check=True, stdout=subprocess.DEVNULL)
         self.assertIn('| muster 7.1.0 | 40.0/s |\n| | memberlist | not measured |', (root / pages[0]).read_text())
-        self.assertEqual((root / pages[1]).read_text().count('Measured on 7.1.0'), 4)
-        self.assertIn('Measured on 7.1.0', (root / pages[3]).read_text())
+        self.assertEqual((root / pages[1]).read_text().count('Measured on 7.1.0'), 2)
+        self.assertEqual((root / pages[3]).read_text().count('Measured on 7.1.0'), 5)
         for name in drawn:
             self.assertEqual((root / 'src/doc/charts' / name).read_text(), f'<svg id="{name}"/>')
 

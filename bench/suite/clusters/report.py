@@ -131,8 +131,11 @@ def _suspicions(result: Result, condition: str) -> str:
 
 
 def detection(result: Result) -> str:
-    return _joined("A frozen node in an idle cluster:", _freezes(result),
-                   "First suspicion by fault, idle:", _suspicions(result, "idle"),
+    return _joined("A frozen node in an idle cluster:", _freezes(result))
+
+
+def kinds_of_fault(result: Result) -> str:
+    return _joined("First suspicion by fault, idle:", _suspicions(result, "idle"),
                    "First suspicion by fault, under load:", _suspicions(result, "loaded"))
 
 
@@ -169,12 +172,16 @@ def _simulated(result: Result) -> str:
 
 
 def gossip(result: Result) -> str:
+    return _joined("CPU, bytes and packets are per change and member. Metadata updates:", _search(result, updates.NAME))
+
+
+def other_changes(result: Result) -> str:
     first = _plain_table(result, updates.FIRST, [*_DELAY_HEAD, *_COST_HEAD, "New descriptors per node"],
                          *_DELAYS, *_COSTS, Column("new_descriptors", ""))
     changes = (text for name in batches.NAMES for text in (f"{name.capitalize()}, in batches:", _plain_table(
         result, name, ["Batch", *_DELAY_HEAD, *_COST_HEAD, "Samples", "Missed"],
         Column("batch"), *_DELAYS, *_COSTS, Column("samples"), Column("missed"))))
-    real = _joined("CPU, bytes and packets are per change and member. Metadata updates:", _search(result, updates.NAME),
+    real = _joined("CPU, bytes and packets are per change and member.",
                    f"The first updates of an idle cluster, at {updates.RATES.first} a second:", first,
                    *changes, "Churn, where a change is one join and one leave:", _search(result, churn.NAME))
     return (f"{real}\n\nCounted in virtual time, for muster with its defaults. These are not measurements of real "
@@ -247,6 +254,7 @@ def circumstances(result: Result) -> str:
 
 
 def details(result: Result) -> str:
-    sections = {"Start": start, "Idle cost per node": idle, "Failure detection": detection, "Gossip throughput": gossip}
+    sections = {"Start": start, "Idle cost per node": idle, "Failure detection": detection,
+                "Kinds of fault": kinds_of_fault, "Gossip throughput": gossip, "Other changes": other_changes}
     return "\n\n".join([*(f"## {title}\n\n{render(result)}" for title, render in sections.items()),
                         circumstances(result)])
