@@ -245,10 +245,9 @@ class Suite(unittest.TestCase):
                       result['runs']['asks-tls']['3'][0]['words'])
         self.assertEqual(self.publish().returncode, 0)
         page = self.pages(self.root)[1].replace(' (one trial)', '')
-        self.assertIn('| tells of 4 KiB | 3 | 4.80 µs | 9.60 µs | 20.0 µs | 9.00/s |',
-                      self.pages(self.root)[2].replace(' (one trial)', ''))
-        self.assertNotIn('charts/io-loops.svg', self.pages(self.root)[2])
+        self.assertIn('| tells of 4 KiB | 3 | 4.80 µs | 9.60 µs | 20.0 µs | 9.00/s |', page)
         self.assertIn('| tells of 4 KiB | 3 | 0.60 | 1.2 | 1.0 | 1.0 |', page)
+        self.assertEqual(page.count('(charts/io-loops.svg)'), 1)
 
     def test_io_loops_whose_threads_are_not_found_have_no_figure(self):
         result = self.measure_io_loops([2000], status=1)
@@ -307,7 +306,8 @@ class Suite(unittest.TestCase):
 
     def test_the_page_has_a_block_for_each_published_benchmark(self):
         for name in published.NAMES:
-            self.assertEqual(self.pages(ROOT)[1].count(f'<!-- bench: {name} -->'), 2 if name == 'actors' else 1, name)
+            blocks = 2 if name in ('actors', 'io-loops') else 1
+            self.assertEqual(self.pages(ROOT)[1].count(f'<!-- bench: {name} -->'), blocks, name)
 
     def test_messages_leaves_out_the_membership_benchmarks(self):
         done = self.tool('run', '--messages', '--only=joins', '--build', self.root)
