@@ -29,7 +29,6 @@ void Daemon::on_io_loops_replied(Instant sent) {
     is_io_loop_stalled_ = false;
     note_tick(sent);
     io_loops_replied_.notify();
-    if (has_gossip_tick_) gossip_due_.notify();
     // Heartbeats may still wait when these fire. After note_tick() the core accuses nobody for that.
     for (const TimerKey key : timers_.take_all_due()) {
         effect::SetTimer again{.key = key, .delay = {}};

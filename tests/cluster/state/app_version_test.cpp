@@ -35,7 +35,7 @@ std::optional<ReleasedKey> released_key(const std::string& text) {
     return ReleasedKey{.rest = text};
 }
 
-class AppVersionOrder : public testing::TestWithParam<unsigned> {
+class AppVersionOrder : public ::testing::TestWithParam<unsigned> {
 protected:
     std::string pick(const std::vector<std::string>& choices) { return choices[random() % choices.size()]; }
 
@@ -59,7 +59,7 @@ protected:
     std::mt19937 random{GetParam()};
 };
 
-INSTANTIATE_TEST_SUITE_P(Seeds, AppVersionOrder, testing::Range(1U, 6U));
+INSTANTIATE_TEST_SUITE_P(Seeds, AppVersionOrder, ::testing::Range(1U, 6U));
 
 TEST_P(AppVersionOrder, IsTotal) {
     const std::vector<AppVersion> versions = any_versions();
