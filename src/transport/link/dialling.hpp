@@ -139,9 +139,9 @@ private:
     bool persists_ = false;
     Purpose purpose_ = Purpose::Other; // of the last message
     Failure last_failure_ = Failure::Other;
+    std::uint8_t probes_left_ = 0;
     Instant failed_at_{};
     Resident resident_;
-    std::uint8_t probes_left_ = 0;
     std::uint32_t failures_ = 0;             // attempts in a row
     std::uint32_t young_links_ = 0;          // in a row: a peer that takes connections and drops them
     std::optional<Instant> dial_once_until_; // set: the attempt is one of StrangerDials

@@ -285,7 +285,7 @@ private:
     std::atomic<bool> has_had_deadlines_{false};
 
     std::atomic<bool> interning_{false}; // written under mutex_
-    std::uint32_t misses_ = 0;           // tells with a text for which no number was free
+    std::uint16_t misses_ = 0;           // tells with a text for which no number was free; it may wrap
     InternTable texts_;
     std::uint64_t compact_until_ = 0; // the end of the last CompactTell
     std::uint64_t marked_ = 0;        // by mark(), last
