@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// A host that keeps crashing at one address keeps no shard away.
+/// A host that keeps crashing keeps no shard away.
 #include "tally_cluster.hpp"
 
 namespace muster::test {
@@ -44,6 +44,22 @@ TEST_F(HostInACrashLoop, DelaysItsShardsByTwoLeasesAtMost) {
     }
     world->crash(4);
     world->run_for(1500ms);
+    EXPECT_EQ(shards_on_hosts_before(4), options.count);
+}
+
+TEST_F(HostInACrashLoop, AtANewAddressDoesNotDelayTheShardsOfItsPredecessor) {
+    failover_after = 3s;
+    form(5);
+    world->run_for(10s);
+    world->crash(4);
+    world->run_for(1s);
+    const std::size_t successor = join();
+    ASSERT_TRUE(world->run_until([&] { return !(*world)[0].snapshot().find((*world)[4].address); }, 5s));
+    world->run_for(200ms);
+    ASSERT_LT(shards_on_hosts_before(4), options.count) << "the takeover is under way";
+
+    world->crash(successor);
+    world->run_for(2500ms);
     EXPECT_EQ(shards_on_hosts_before(4), options.count);
 }
 

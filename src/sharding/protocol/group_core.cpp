@@ -84,7 +84,8 @@ Instant GroupCore::tend(Instant now) {
 }
 
 void GroupCore::advance(Instant now) {
-    if (roster_.is_holding_back()) roster_.tend_hold(standings_.is_any_host_leaving(), now);
+    if (roster_.is_holding_back())
+        roster_.tend_hold(standings_.is_any_host_leaving(), !directory_.missing().shards.empty(), now);
     standings_.publish();
     if (survey_) answer_survey();
     joins_.tend(now);

@@ -139,6 +139,15 @@ void Roster::set_accused(const std::set<NodeId>& accused) {
     if (phase_ < Phase::Greeting) accused_ = accused;
 }
 
+/// A host that has started beside a dead one may soon die too. The lost shards would then wait for its
+/// removal, so it lets the other hosts create them first.
+bool Roster::awaits_recovery() const {
+    if (!settings_.is_host || !has_existed_ || !are_shards_missing_) return false;
+    return std::ranges::any_of(entries_, [this](const auto& item) {
+        return item.second.is_host() && !accused_.contains(item.first);
+    });
+}
+
 /// False if no other host could run the shards meanwhile.
 bool Roster::may_be_in_crash_loop() const {
     if (!settings_.is_host || !settings_.has_restarted_often) return false;
@@ -164,12 +173,14 @@ bool Roster::holds_back(Instant now) {
         return node != self() && found != entries_.end() && found->second.member.is_voting() &&
                !found->second.has_replied;
     };
-    if (std::ranges::none_of(accused_, is_silent_voter) && !may_be_in_crash_loop()) return false;
+    if (std::ranges::none_of(accused_, is_silent_voter) && !awaits_recovery() && !may_be_in_crash_loop())
+        return false;
     if (hold_until_ == Instant::max()) hold_until_ = now + hold_back_max;
     return now < hold_until_;
 }
 
-void Roster::tend_hold(bool is_needed, Instant now) {
+void Roster::tend_hold(bool is_needed, bool are_shards_missing, Instant now) {
+    are_shards_missing_ = are_shards_missing;
     if (is_needed) hold_until_ = now;
     advance_phase(now);
 }

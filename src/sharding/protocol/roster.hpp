@@ -79,7 +79,7 @@ public:
     void set_accused(const std::set<NodeId>& accused);
     bool is_holding_back() const noexcept { return phase_ == Phase::Early && hold_until_ != Instant::max(); }
     /// `is_needed`: a host waits for a successor, so the hold ends now.
-    void tend_hold(bool is_needed, Instant now);
+    void tend_hold(bool is_needed, bool are_shards_missing, Instant now);
     /// The reply to a greeting.
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs);
     void on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now);
@@ -140,6 +140,7 @@ private:
     bool gives_way_to(const Entry& other);
     /// How another host differs from this one, if it does.
     std::optional<std::string> conflict_with(const Profile& theirs) const;
+    bool awaits_recovery() const;
     bool may_be_in_crash_loop() const;
     void note_crash_loop();
     bool holds_back(Instant now);
@@ -171,6 +172,7 @@ private:
     Instant early_greeting_at_ = Instant::max(); ///< in the phase Early, until it has greeted
     Instant hold_until_ = Instant::max();        ///< set when this node first holds back
     std::set<NodeId> accused_;                   ///< only until this node greets
+    bool are_shards_missing_ = false;            ///< only while this node holds back
     CrashLoops crash_loops_;
     bool is_in_crash_loop_ = false; ///< as a host has replied
     std::optional<HostTraits> traits_ = settings_.traits;
