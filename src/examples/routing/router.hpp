@@ -9,6 +9,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <random>
 #include <set>
+#include <sstream>
 
 namespace routing {
 
@@ -70,8 +71,9 @@ private:
         std::vector<Candidate> found;
         for (const muster::Member& member : node_.snapshot().available_members()) {
             const muster::MemberMetadata metadata = node_.metadata_of(member.unique_address());
-            if (const auto load = metadata.find(key_); load != metadata.end())
-                found.push_back({member.unique_address(), std::stoi(load->second)});
+            const auto entry = metadata.find(key_);
+            if (int load = 0; entry != metadata.end() && std::istringstream{entry->second} >> load)
+                found.push_back({member.unique_address(), load});
         }
         return found;
     }

@@ -6,6 +6,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/read_until.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/write.hpp>
 #include <functional>
@@ -38,14 +39,19 @@ private:
 
     asio::awaitable<void> accept() {
         for (;;) {
+            tcp::socket client{acceptor_.get_executor()};
             try {
-                tcp::socket client = co_await acceptor_.async_accept(asio::use_awaitable);
+                co_await acceptor_.async_accept(client, asio::use_awaitable);
                 co_await serve(client);
             } catch (const boost::system::system_error& error) {
                 if (error.code() != asio::error::eof) std::cerr << "connection: " << error.what() << '\n';
             } catch (const std::exception& error) {
                 std::cerr << "request: " << error.what() << '\n';
             }
+            if (client.is_open()) continue;
+            // Accepting has failed, perhaps for want of descriptors.
+            asio::steady_timer pause{acceptor_.get_executor(), std::chrono::seconds{1}};
+            co_await pause.async_wait(asio::use_awaitable);
         }
     }
 
