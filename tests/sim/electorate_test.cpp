@@ -169,6 +169,15 @@ TEST_F(LastingConditions, AReplacementDoesNotPutOffTheRemovalOfItsPredecessor) {
     EXPECT_TRUE(world_.run_until([&] { return !is_member(2); }, 8s));
 }
 
+TEST_F(LastingConditions, TheGuardVotesBeforeItsDeadlineAndLogsTheLimitThatHasPassed) {
+    form(nodes_from(0, 7));
+    world_.crash(6);
+    world_.run_for(15s);
+    world_.crash(5); // the stable timer starts again
+    EXPECT_TRUE(world_.run_until([&] { return !is_member(6); }, 17s));
+    EXPECT_THAT(last_record(0, "cluster.sbr.unstable"), testing::HasSubstr("limit_ms=25000"));
+}
+
 TEST_F(LastingConditions, AMemberThatLostItsVoteInAPauseGetsItBack) {
     form({0, 1, 2, 3});
     world_.pause(3, 8s);

@@ -9,6 +9,16 @@
 #include <utility>
 
 namespace muster {
+namespace {
+
+/// The unrest after which the leader's guard votes. With an electorate the removal follows at once, so an
+/// earlier verdict brings the shards back sooner. The guard then waits only as long as the stable timer can
+/// take for one failure: see patience().
+Duration guard_vote_time(const SbrModel& model, const SbrSettings& settings, Duration deadline) {
+    return model.electorate() ? std::min<Duration>(deadline, settings.stable_after * 5 / 4) : deadline;
+}
+
+} // namespace
 
 Duration SbrRuntime::unstable_after(const Now& now) const {
     const bool is_quiet = now.monotonic - stable_since_ > settings_.stable_after;
@@ -89,14 +99,9 @@ DowningVerdict SbrRuntime::verdict_when_unstable(const Now& now) const {
 bool SbrRuntime::is_unstable(const Now& now) {
     const std::optional<Duration> time = guard_time(now);
     // The other members act on their deadline by the roll call alone.
-    if (time && spares_quorum()) {
-        // With an electorate the removal follows at once, so an earlier verdict brings the shards back
-        // sooner. The guard waits only as long as the stable timer can take for one failure: see patience().
-        const Duration wait =
-            model_.electorate() ? std::min<Duration>(*time, settings_.stable_after * 5 / 4) : *time;
+    if (time && spares_quorum())
         return is_deciding() && !model_.all_unreachable_down_or_exiting() &&
-               now.monotonic - guard_start(now) > wait;
-    }
+               now.monotonic - guard_start(now) > guard_vote_time(model_, settings_, *time);
     if (changes_.count == 0) return false;
     if (!time) {
         // Keeps old changes out of later records.
@@ -120,13 +125,15 @@ bool SbrRuntime::is_unstable(const Now& now) {
 }
 
 void SbrRuntime::report_unstable(const Now& now, Effects& out) const {
-    out.push_back(
-        effect::Log{LogLevel::Warning,
-                    sbr_code::unstable,
-                    {},
-                    about_decision({{"changes", std::to_string(changes_.count)},
-                                    {"since_first_change_ms", ms_text(now.monotonic - guard_start(now))},
-                                    {"limit_ms", ms_text(guard_time(now).value_or(Duration{}))}})});
+    const Duration unrest = now.monotonic - guard_start(now);
+    const Duration deadline = guard_time(now).value_or(Duration{});
+    const Duration limit = unrest >= deadline ? deadline : guard_vote_time(model_, settings_, deadline);
+    out.push_back(effect::Log{LogLevel::Warning,
+                              sbr_code::unstable,
+                              {},
+                              about_decision({{"changes", std::to_string(changes_.count)},
+                                              {"since_first_change_ms", ms_text(unrest)},
+                                              {"limit_ms", ms_text(limit)}})});
 }
 
 SbrAction SbrRuntime::call_roll(const Now& now, Effects& out) {
