@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Membership makes progress while members keep dying (protocol.md §15.12). The settings are the defaults.
 #include <algorithm>
+#include <deque>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <muster/node/ownership_lease.hpp>
@@ -227,6 +228,26 @@ TEST_F(LastingConditions, BrokenLinksThatNoMinorityExplainsCostNobody) {
     world_.run_for(2min);
     world_.heal();
     expect_survivors(nodes_from(0, 6));
+}
+
+/// Each member reaches a majority, but no three reach each other.
+TEST_F(LastingConditions, ARingOfBrokenLinksCostsNoMemberOrLeaseAndIsNamed) {
+    form(nodes_from(0, 5));
+    std::deque<OwnershipLease> leases;
+    for (const std::size_t node : nodes_from(0, 5)) leases.emplace_back(world_[node].daemon());
+    world_.run_for(2s);
+    for (const std::size_t node : nodes_from(0, 5)) cut({node}, {(node + 2) % 5});
+    const auto lacks_lease = [&] { return !std::ranges::all_of(leases, &OwnershipLease::is_valid); };
+    EXPECT_FALSE(world_.run_until(lacks_lease, 2min));
+
+    std::string cause;
+    world_[0].daemon().not_converged_report(
+        [&](const ConvergenceReport& why) { cause = why.resolver_waits_for; });
+    world_.run_for(1s);
+    EXPECT_THAT(cause, testing::HasSubstr("no minority explains the broken links"));
+
+    world_.heal();
+    expect_survivors(nodes_from(0, 5));
 }
 
 TEST_F(LastingConditions, AJoinerComesUpAlthoughEveryMemberHasABrokenLink) {
