@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "base/byte_order.hpp"
 #include "base/split_mix64.hpp"
 #include "cluster/sbr/early_verdict.hpp"
 #include "daemon_impl.hpp"
@@ -105,6 +106,25 @@ void Daemon::attach(transport::TransportControl& control) {
     transport_control_ = &control;
     metadata_->attach(control);
     ownership_->attach(control);
+    control.add_service(wire::down_notice_frame, down_notices_);
+}
+
+void Daemon::send_down_notices(std::span<const DownNotice> notices) {
+    if (transport_control_ == nullptr) return;
+    for (const DownNotice& notice : notices) {
+        std::string fields;
+        append_little_endian<std::int64_t>(fields, notice.downed.value);
+        transport_control_->send_frame(wire::down_notice_frame, notice.to, std::as_bytes(std::span{fields}));
+    }
+}
+
+/// It counts also after the core has stopped, because the gossip that stops it may overtake the notice.
+void Daemon::DownNoticeReceiver::on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) {
+    if (fields.size() < sizeof(std::int64_t)) return;
+    const Uid downed{read_little_endian<std::int64_t>(fields)};
+    daemon_.feed([&](const Now&, Effects& out) {
+        daemon_.operator_downs_.on_notice(*daemon_.core_.state(), peer, downed, out);
+    });
 }
 
 void disable_metadata_gossip(const ClusterDaemonHandle& node) {
@@ -203,10 +223,13 @@ void Daemon::execute(DaemonCmd::Any command) {
             d.feed([&](const Now& now, Effects& out) { d.core_.leave(c.node, now, out); });
         }
         void operator()(DaemonCmd::Down& c) const {
-            d.feed([&](const Now& now, Effects& out) {
-                if (!d.core_.is_stopped()) d.operator_downs_.on_command(*d.core_.state(), c.node, out);
-                d.core_.down(c.node, now, out);
+            std::vector<DownNotice> notices;
+            d.feed([&](const Now&, Effects& out) {
+                if (!d.core_.is_stopped())
+                    notices = d.operator_downs_.on_command(*d.core_.state(), c.node, out);
             });
+            d.send_down_notices(notices); // ahead of the gossip that stops the member
+            d.feed([&](const Now& now, Effects& out) { d.core_.down(c.node, now, out); });
         }
         void operator()(DaemonCmd::PrepareForShutdown&) const {
             d.feed([&](const Now& now, Effects& out) { d.core_.prepare_for_shutdown(now, out); });
@@ -236,9 +259,6 @@ void Daemon::execute(DaemonCmd::Any command) {
 
 void Daemon::on_message(const UniqueAddress&, ClusterMessage message, Instant received) {
     if (pass_to_resolver(message)) return;
-    // The gossip that stops the core may have overtaken it.
-    if (const auto* const refusal = std::get_if<JoinRefused>(&message))
-        feed([&](const Now&, Effects& out) { operator_downs_.on_refusal(*core_.state(), *refusal, out); });
     feed([&](const Now& now, Effects& out) { core_.on_message(message, received, now, out); });
 }
 
@@ -370,8 +390,7 @@ void Daemon::carry_out(effect::Publish& e) {
     expect_newcomers(e.events);
     update_departed();
     tell_resolver(e);
-    if (operator_downs_.awaits_successors())
-        feed([&](const Now&, Effects& out) { operator_downs_.on_published(*e.state, out); });
+    send_down_notices(operator_downs_.on_published(*e.state));
     if (!ownership_->on_published(e, snapshot_.converged, resolver_ ? &resolver_->model() : nullptr))
         feed([&](const Now& now, Effects& out) { core_.down(std::vector{core_.self()}, now, out); });
     // A core that stops withdraws all members, which says nothing of them.

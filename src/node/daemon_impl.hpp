@@ -190,6 +190,7 @@ private:
         drain();
     }
     void drain();
+    void send_down_notices(std::span<const DownNotice> notices);
     void carry_out(effect::Send& e);
     void carry_out(effect::Publish& e);
     void carry_out(effect::SetTimer& e);
@@ -352,7 +353,16 @@ private:
     VotePacer vote_pacer_;
     net::TimerSlot vote_timer_;
     OutageWait outage_wait_;
+    class DownNoticeReceiver final : public transport::FrameService {
+    public:
+        explicit DownNoticeReceiver(Daemon& daemon) noexcept : daemon_(daemon) {}
+        void on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
+
+    private:
+        Daemon& daemon_;
+    };
     OperatorDowns operator_downs_{config_.former_cluster.get()};
+    DownNoticeReceiver down_notices_{*this};
     std::vector<UniqueAddress> departed_; ///< as told to the resolver
 
     const std::shared_ptr<LeaseKeeper> lease_;

@@ -24,7 +24,7 @@ struct ServiceFrame {
     bool may_dial = false; ///< false: it is sent only on a connection that is open already
 };
 
-/// Their numbers end before session_frame_number_first.
+/// Their numbers end before session_frame_number_first. Deadline has 51.
 inline constexpr std::uint32_t service_frame_number_first = 49;
 static_assert(frame_number_end <= service_frame_number_first);
 
@@ -38,5 +38,10 @@ inline constexpr ServiceFrame lease_grant_frame{.number = std::byte{50},
                                                 .feature = feature_lease_grants,
                                                 .queue = ServiceFrame::Queue::Membership,
                                                 .may_dial = false};
+inline constexpr ServiceFrame down_notice_frame{.number = std::byte{52},
+                                                .name = "DownNotice",
+                                                .feature = feature_down_notices,
+                                                .queue = ServiceFrame::Queue::Membership,
+                                                .may_dial = true};
 
 } // namespace muster::wire

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Bad input in MetadataGossip and LeaseGrant, the frames that a transport passes to its node undecoded.
+/// Bad input in the frames that a transport passes to its node undecoded.
 #include "transport/common/guard.hpp"
 #include "transport/hub.hpp"
 #include "world.hpp"
@@ -73,6 +73,12 @@ TEST_F(ServiceFrames, MalformedMetadataGossipIsCountedAndTheConnectionStays) {
 TEST_F(ServiceFrames, AMalformedLeaseGrantIsCountedAndTheConnectionStays) {
     send_junk(wire::lease_grant_frame.number, wire::features_known);
     EXPECT_EQ(metric("node.ownership.messages.ignored"), 1);
+    EXPECT_EQ(metric("transport.frames.malformed"), 0);
+    EXPECT_TRUE(is_connected());
+}
+
+TEST_F(ServiceFrames, AShortDownNoticeIsIgnoredAndTheConnectionStays) {
+    send_junk(wire::down_notice_frame.number, wire::features_known);
     EXPECT_EQ(metric("transport.frames.malformed"), 0);
     EXPECT_TRUE(is_connected());
 }

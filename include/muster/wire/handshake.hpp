@@ -45,16 +45,18 @@ enum Feature : std::uint64_t {
     feature_metadata_gossip = 1U << 21U,  ///< takes MetadataGossip, and forwards its entries
     feature_lease_grants = 1U << 22U,     ///< takes LeaseGrant
     feature_release_0_8 = 1U << 23U,      ///< lets the next release check its upgrade window
+    feature_down_notices = 1U << 24U,     ///< takes DownNotice
 };
 inline constexpr std::uint64_t features_known =
     feature_tell_parts | feature_interned_tells | feature_open_reasons | feature_tell_all | feature_credit |
     feature_both_ways | feature_deltas | feature_beats | feature_fast_failover | feature_questions |
     feature_traces | feature_sessions | feature_votes | feature_cluster_identity | feature_bootstrap |
     feature_compact_tells | feature_non_voting | feature_release_0_5 | feature_release_0_6 |
-    feature_release_0_7 | feature_metadata_gossip | feature_lease_grants | feature_release_0_8;
-/// The features of every transport of this build. One that serves a node adds the other two.
+    feature_release_0_7 | feature_metadata_gossip | feature_lease_grants | feature_release_0_8 |
+    feature_down_notices;
+/// The features of every transport of this build. One that serves a node adds the other three.
 inline constexpr std::uint64_t features_offered =
-    features_known & ~std::uint64_t{feature_metadata_gossip | feature_lease_grants};
+    features_known & ~std::uint64_t{feature_metadata_gossip | feature_lease_grants | feature_down_notices};
 
 /// The offer of one side in its Hello, which the other compares with its own.
 struct Offer {

@@ -2,15 +2,22 @@
 #pragma once
 /// Keeps a node that an operator has downed from rejoining (protocol.md §5.11).
 ///
-/// The gossip does not say who has downed a member. So the node that takes the command refuses that member's
-/// return with a JoinRefused, whose reason names the downed incarnation. That incarnation may be cut off, so
-/// the next one at its address gets the refusal too. A new process does not know the name, and ignores it.
+/// The gossip does not say who has downed a member. So the node that takes the command sends that member a
+/// DownNotice. That incarnation may be cut off, so the next one at its address gets the notice too. A new
+/// process does not know the uid in it, and ignores it.
 #include "rejoin.hpp"
 #include <cstddef>
 #include <muster/cluster/state/membership.hpp>
 #include <vector>
 
 namespace muster {
+
+struct DownNotice {
+    UniqueAddress to;
+    Uid downed; ///< an incarnation at that address
+
+    bool operator==(const DownNotice&) const = default;
+};
 
 class OperatorDowns {
 public:
@@ -20,12 +27,12 @@ public:
     /// `former` is null unless this node follows a downed incarnation.
     explicit OperatorDowns(const FormerCluster* former);
 
-    /// Call it before the core gets the command to down `node`.
-    void on_command(const MembershipState& state, const Address& node, Effects& out);
-    void on_published(const MembershipState& state, Effects& out);
-    /// Has this node leave if the refusal names its predecessor.
-    void on_refusal(const MembershipState& state, const JoinRefused& m, Effects& out);
-    bool awaits_successors() const noexcept { return !downed_.empty(); }
+    /// Call it before the core gets the command to down `node`. Returns the notices to send.
+    std::vector<DownNotice> on_command(const MembershipState& state, const Address& node, Effects& out);
+    /// Returns the notices to send.
+    std::vector<DownNotice> on_published(const MembershipState& state);
+    /// Has this node leave if `downed` is its predecessor.
+    void on_notice(const MembershipState& state, const UniqueAddress& from, Uid downed, Effects& out);
     /// Whether an operator has downed this incarnation or its predecessor.
     bool includes_self() const noexcept { return includes_self_; }
 
