@@ -2,6 +2,7 @@
 #include "dialler.hpp"
 
 #include "connections.hpp"
+#include <boost/endian/conversion.hpp>
 #include <muster/hash.hpp>
 
 namespace muster::transport {
@@ -14,8 +15,9 @@ constexpr std::chrono::milliseconds proof_timeout{1000};
 wire::Token name_of_dial(const Address& from, const Address& to) {
     const Hash128 digest = Hasher{"muster dial"}.add(from.to_string()).add(to.to_string()).finish();
     wire::Token name{};
-    for (std::size_t i = 0; i < name.size(); ++i)
-        name[i] = static_cast<std::byte>((i < 8 ? digest.high : digest.low) >> (8 * (i % 8)));
+    auto* const bytes = reinterpret_cast<unsigned char*>(name.data());
+    boost::endian::store_little_u64(bytes, digest.high);
+    boost::endian::store_little_u64(bytes + sizeof digest.high, digest.low);
     return name;
 }
 

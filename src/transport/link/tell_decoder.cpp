@@ -64,7 +64,6 @@ void TellDecoder::begin(TellOrigin origin) {
     origin_ = std::move(origin);
     const wire::Agreement& agreement = origin_.agreement;
     reader_.begin(origin_.peer, agreement.meets(all_needs),
-
                   agreement.meets({.features = wire::feature_traces}));
 }
 
