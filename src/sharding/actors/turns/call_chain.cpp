@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "call_chain.hpp"
 
+#include "base/byte_order.hpp"
 #include "base/setting_limits.hpp"
-#include <array>
-
 #include "sharding/group/message_subject.hpp"
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <cstring>
 
 namespace muster::sharding {
@@ -86,15 +87,13 @@ void append_chain(fmt::memory_buffer& out, std::string_view chain, std::uint64_t
         out[name_at - 1] = static_cast<char>(out.size() - name_at);
     }
     out.append(timeout_link(timeout));
-    const std::size_t length = out.size() - first;
-    out.push_back(static_cast<char>(length));
-    out.push_back(static_cast<char>(length >> 8U));
+    const auto length = boost::endian::native_to_little(static_cast<std::uint16_t>(out.size() - first));
+    out.append(std::bit_cast<std::array<char, sizeof length>>(length));
 }
 
 std::optional<ChainedPayload> split_chain(std::string_view bytes) noexcept {
-    std::uint16_t length = 0;
-    if (bytes.size() < sizeof length) return std::nullopt;
-    std::memcpy(&length, bytes.data() + bytes.size() - sizeof length, sizeof length);
+    if (bytes.size() < sizeof(std::uint16_t)) return std::nullopt;
+    const auto length = read_little_endian<std::uint16_t>(bytes, bytes.size() - sizeof(std::uint16_t));
     bytes.remove_suffix(sizeof length);
     if (bytes.size() < length) return std::nullopt;
     return ChainedPayload{bytes.substr(0, bytes.size() - length), bytes.substr(bytes.size() - length)};
