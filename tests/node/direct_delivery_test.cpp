@@ -286,6 +286,37 @@ TEST_F(DirectDelivery, TheEndOfAPeerKeepsTheTimeBudgetAndFailsNoAskThatItHasAnsw
     EXPECT_LT(longest, 50ms);
 }
 
+/// The peer is a non-member, because a member would become unreachable, which fails such asks at once.
+TEST_F(DirectDelivery, ARefusedDialFailsNoAskWhoseReplyIsOnTheDetour) {
+    constexpr std::size_t backlog = 100;
+    start_pair();
+    world.add_host();
+    RemoteAdapterConfig outsider = world.config(2);
+    outsider.daemon.cluster.seed_nodes.clear();
+    world.start(2, std::move(outsider));
+    handlers["echo"] = node(2).receive(path, recorder()).value();
+    node(1).async_ask(worker(2), text("warm-up"), 1s, replies.token());
+    ASSERT_TRUE(wait_for(replies, 2));
+
+    const auto slowly = [this](const result<Answer>& reply) {
+        world[1].runtime->spend(5ms);
+        asks.token()(reply);
+    };
+    for (std::size_t i = 0; i < backlog; ++i)
+        node(1).async_ask(worker(2), text("?"), 1h, {.fail_fast = true}, slowly);
+    world.network.run_for(50ms);
+    const std::int64_t refused = metric(1, "transport.connects.refused");
+    handlers.erase("echo");
+    world[2].kill();
+    world.network.run_for(way_time);
+    tell(1, 2, 1); // a reason to dial
+    ASSERT_TRUE(world.run_until([&] { return metric(1, "transport.connects.refused") > refused; }));
+    EXPECT_LT(asks.ended, backlog / 2);
+
+    ASSERT_TRUE(wait_for(asks, backlog));
+    EXPECT_EQ(asks.succeeded, backlog) << asks.last_error;
+}
+
 TEST_F(DirectDelivery, AFullMailboxPausesItsLaneAndLosesNothing) {
     start_pair(small_queues);
     record(path, MailboxOptions{.tells_max = 100, .worker = 0});

@@ -135,6 +135,21 @@ TEST_F(UnreachableNodes, FailEveryFormOfAnAskWithTheOption) {
     EXPECT_EQ(after(10ms), thrice("unreachable"));
 }
 
+TEST_F(UnreachableNodes, IncludeADownMemberWithoutAReachabilityRecord) {
+    ask(at(2, "/mute"), fast);
+    ask(at(2, "/mute"));
+    ASSERT_EQ(after(100ms), Outcomes{});
+
+    // Otherwise the member would stop or be removed, which fails every ask.
+    world[1].runtime->pause();
+    world[2].runtime->pause();
+    world[0].daemon().down(world.address_of(2));
+    EXPECT_EQ(after(10ms), thrice("reset"));
+    const DaemonSnapshot now = world[0].snapshot();
+    EXPECT_TRUE(now.state->latest().has_member(world[2].unique_address()));
+    EXPECT_TRUE(now.state->latest().reachability().records().empty());
+}
+
 TEST_F(UnreachableNodes, IncludeARemovedMemberUntilItsSuccessorJoins) {
     world[2].node->leave();
     ASSERT_TRUE(world.run_until([&] { return world[0].snapshot().members().size() == 2; }));

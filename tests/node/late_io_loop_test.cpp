@@ -2,6 +2,7 @@
 // A late I/O loop counts as the node's own lateness.
 #include "net/io_loops.hpp"
 #include "world.hpp"
+#include <muster/wire/frame.hpp>
 #include <set>
 
 namespace muster::test {
@@ -23,7 +24,20 @@ protected:
         return dynamic_cast<sim::Runtime&>(*net::io_loop_of(*world[2].runtime, index).value());
     }
     std::int64_t health_score() { return world[2].runtime->metrics().value("cluster.local_health"); }
+    /// In a converged cluster, each round sends one GossipStatus. A segment holds whole frames.
+    void count_gossip_rounds() {
+        world.network.on_trace([this, host = world[2].host](const sim::TraceEvent& event) {
+            if (event.kind != sim::TraceEvent::Kind::Sent || event.segment.from != host) return;
+            const std::span<const std::byte> bytes = event.payload;
+            for (std::size_t at = 0; at + wire::frame_header_bytes < bytes.size();
+                 at += wire::frame_header_bytes + wire::get_frame_length(&bytes[at]))
+                if (bytes[at + wire::frame_header_bytes] ==
+                    static_cast<std::byte>(wire::FrameKind::GossipStatus))
+                    ++gossip_rounds;
+        });
+    }
 
+    int gossip_rounds = 0;
     World world;
 };
 
@@ -41,6 +55,19 @@ TEST_F(LateIoLoop, RaisesTheLocalHealthScoreUntilItKeepsUpAgain) {
         EXPECT_FALSE(node->saw<UnreachableMember>(world[2].unique_address()));
     for (const SimNode* const other : world.all_but(world[2]))
         EXPECT_EQ(other->runtime->metrics().value("cluster.heartbeat.starved"), 0);
+}
+
+TEST_F(LateIoLoop, DelaysAGossipRoundOnlyUntilTheEndOfItsStall) {
+    count_gossip_rounds();
+    ASSERT_TRUE(world.run_until([this] { return gossip_rounds == 1; }));
+    world.network.run_for(750ms);
+    io_loop(0).pause(); // noticed within 200 ms, so before the next round
+    world.network.run_for(300ms);
+    ASSERT_EQ(gossip_rounds, 1);
+
+    io_loop(0).resume();
+    world.network.run_for(10ms);
+    EXPECT_EQ(gossip_rounds, 2);
 }
 
 /// Otherwise a subscriber's tell to the successor of a quarantined node could find its route still closed.

@@ -69,6 +69,33 @@ TEST_F(NodeSessions, ReportTheOwnShutdownBeforeTheNodeStops) {
     expect_one_end(SessionEnd::Reason::Shutdown);
 }
 
+TEST_F(NodeSessions, ThatThePeerHasForgottenFailNoAskThatIsQueuedOrStillToBeAnswered) {
+    start([this](RemoteAdapterConfig& config) {
+        if (config.transport.listen_host == world.config(1).transport.listen_host)
+            config.transport.session_timeout = 2s;
+    });
+    const auto observer = observe();
+    std::vector<Responder> responders;
+    const auto keep_asks = [&](const Delivery& delivery) {
+        if (delivery.is_question()) responders.push_back(delivery.responder());
+    };
+    const auto handler = node(1).receive(path, keep_asks).value();
+    ask(0, 1);
+    leave_five_tells_unconfirmed();
+    world.network.run_for(100ms);
+    world.network.reset_connections(world.hosts[0], world.hosts[1]);
+    world.network.run_for(10s); // node 1 forgets the session after twice its timeout
+    ask(0, 1);
+    ASSERT_EQ(responders.size(), 1U);
+
+    world.heal();
+    expect_one_end(SessionEnd::Reason::Lost);
+    EXPECT_EQ(asks.ended, 0U) << asks.last_error;
+    for (Responder& responder : responders) responder.reply(text("done"));
+    ASSERT_TRUE(wait_for(asks, 2));
+    EXPECT_EQ(asks.succeeded, 2U) << asks.last_error;
+}
+
 TEST_F(NodeSessions, ALeaverDeliversItsTellsAfterItsRemoval) {
     start({}, 3);
     const auto observer = observe();

@@ -111,5 +111,34 @@ TEST_F(TopicsBesideAFrozenMember, ASubscriptionThatSkipsItSucceedsOnceItIsUnreac
     EXPECT_EQ(topics[2]->subscribing_nodes("room"), 1U);
 }
 
+TEST_F(TopicFlow, APublisherThatIsAccusedDoesNotSkipItsOwnSubscribers) {
+    keep(topics[0]->subscribe("own", in_order()));
+    ASSERT_TRUE(wait(subscribed(0, "own")));
+    world.cut({world.hosts[0]}, {world.hosts[2]}); // node 1 passes the accusation on
+    ASSERT_TRUE(world.run_until([&] {
+        return !world[0].snapshot().state->latest().reachability().is_reachable(world[0].unique_address());
+    }));
+
+    // A full mailbox pauses the node's tells to itself, so that their queue stays full.
+    const auto ignore = [](const Delivery&) {};
+    keep(world[0].daemon().receive("/user/other", ignore, MailboxOptions{.tells_max = 10, .worker = 0}));
+    worker(0).pause();
+    const std::string bytes(10'000, ' ');
+    const Tell other{.target_path = "/user/other", .payload = payload_of(bytes)};
+    for (int round = 0; round < 3; ++round) {
+        while (world[0].daemon().tell(world[0].address(), other) == TellResult::Queued) {
+        }
+        world.network.run_for(10ms);
+    }
+    const Outcome outcome = std::make_shared<Outcome::element_type>();
+    topics[0]->async_publish("own", text(next_text()), {.skip_unreachable = true}, record(outcome));
+    world.network.run_for(10ms);
+    EXPECT_FALSE(outcome->has_value());
+
+    worker(0).resume();
+    EXPECT_TRUE(wait(outcome));
+    EXPECT_TRUE(world.run_until([&] { return heard == sent; }));
+}
+
 } // namespace
 } // namespace muster::test
