@@ -40,6 +40,33 @@ bool is_held_by_quorum(const DecreeBasis& basis, std::span<const UniqueAddress> 
            is_quorum(basis.strategy, basis.model, holders);
 }
 
+/// Those of `candidates` that lead in their own view of this gossip, and may find that it has converged. That
+/// view is not this node's: no member counts an accusation of itself, and any leaver may have departed.
+std::vector<UniqueAddress> acting_leaders(const MembershipState& state, std::span<const Member> candidates) {
+    if (candidates.empty()) return {};
+    std::vector<UniqueAddress> leavers;
+    for (const Member& member : state.latest().members())
+        if (member.status() == MemberStatus::Leaving) leavers.push_back(member.unique_address());
+    const std::vector<UniqueAddress> blocking = state.convergence_blocking_unreachable(leavers);
+    if (blocking.size() > 1) return {};
+
+    const Reachability accusations = state.dc_reach();
+    bool has_common_view = false; // which all members share that nobody accuses
+    std::vector<UniqueAddress> leaders;
+    for (const Member& candidate : candidates) {
+        const UniqueAddress& node = candidate.unique_address();
+        if (!blocking.empty() && blocking.front() != node) continue;
+        if (accusations.is_reachable(node) && std::exchange(has_common_view, true)) continue;
+
+        const MembershipState view{node, state.self_data_center, state.gossip};
+        const std::optional<UniqueAddress> leader = view.leader();
+        if (leader && std::ranges::count(candidates, *leader, &Member::unique_address) != 0 &&
+            view.convergence_blocking_unreachable(leavers).empty())
+            leaders.push_back(*leader);
+    }
+    return leaders;
+}
+
 } // namespace
 
 void Reconfiguration::on_events(std::span<const ClusterEvent> events) {
@@ -63,7 +90,7 @@ void Reconfiguration::look(const Situation& at, Effects& out) {
     plan_ = {};
     const SbrElectorate& electorate = *sync_.electorate();
     std::erase_if(removed_, [&](const UniqueAddress& node) { return electorate.find(node) == nullptr; });
-    note_unlisted_leader(at);
+    note_unlisted_leaders(at, out);
 
     const Member* const self = at.model.find(at.state.self);
     if (self != nullptr && self->status() != MemberStatus::Down && leader_) {
@@ -76,25 +103,43 @@ void Reconfiguration::look(const Situation& at, Effects& out) {
     has_ticked_ = false;
 }
 
-/// A joiner leads if it leaves before it is Up, or if no member is Up. One of 0.7.0 then acts on convergence,
-/// so only on a version that this node has seen too.
-void Reconfiguration::note_unlisted_leader(const Situation& at) {
+/// A joiner leads if it leaves before it is Up, or if all Up members are accused. One of 0.7.0 then acts on
+/// convergence, so only on a version that this node has seen too.
+void Reconfiguration::note_unlisted_leaders(const Situation& at, Effects& out) {
     const SbrElectorate& electorate = *sync_.electorate();
     if (!electorate.is_in_force) return unlisted_leaders_.clear();
+
+    // Convergence does not wait for joiners, and one that is behind may yet act, or know of an action.
     const auto is_harmless = [&](const Member& member) {
-        return is_joiner(member) || electorate.find(member.unique_address()) != nullptr;
+        const UniqueAddress& node = member.unique_address();
+        if (!is_joiner(member) && electorate.find(node) == nullptr) return false;
+        return at.state.latest().seen_by(node) ||
+               !(is_joiner(member) || sorted_contains(unlisted_leaders_, node));
     };
     if (may_be_bypassed() && at.state.convergence() &&
         std::ranges::all_of(at.model.all_members(), is_harmless))
         unlisted_leaders_.clear();
 
-    const Member* const leading = leader_ ? at.model.find(*leader_) : nullptr;
-    if (leading != nullptr && leading->up_number() == Member::never_up &&
-        electorate.find(leading->unique_address()) == nullptr &&
-        at.state.convergence_blocking_unreachable().empty())
-        sorted_insert(unlisted_leaders_, leading->unique_address());
-    std::erase_if(unlisted_leaders_,
-                  [this](const UniqueAddress& node) { return sync_.peer(node).id.has_value(); });
+    const auto is_known = [&](const UniqueAddress& node) {
+        return electorate.has(node, ElectorStatus::Voting) || sync_.peer(node).id.has_value();
+    };
+    std::vector<Member> joiners;
+    for (const Member& member : at.model.all_members()) {
+        const UniqueAddress& node = member.unique_address();
+        if (member.up_number() == Member::never_up && electorate.find(node) == nullptr && !is_known(node))
+            joiners.push_back(member);
+    }
+    for (const UniqueAddress& node : acting_leaders(at.state, joiners))
+        sorted_insert(unlisted_leaders_, node);
+    std::erase_if(unlisted_leaders_, is_known);
+
+    // Most such leaders turn out to be compatible.
+    for (const UniqueAddress& node : unlisted_leaders_) {
+        const ElectorateSync::Peer peer = sync_.peer(node);
+        if (peer.is_incompatible || at.model.find(node) == nullptr) continue;
+        needs_ticks_ = true;
+        if (has_ticked_ || !peer.is_asked) sync_.ask(node, out);
+    }
 }
 
 void Reconfiguration::follow(const Member& leading, const Member& self, Effects& out) {
@@ -123,6 +168,10 @@ void Reconfiguration::lead(const Situation& at, Effects& out) {
     const Census census = poll_members(basis, out);
     needs_ticks_ = needs_ticks_ || at.unrest_since.has_value();
     if (electorate.is_in_force && awaits_more_joiners(basis, census, at.now)) basis.ready.clear();
+    // New members on this side alone could outweigh those that a node of 0.7.0 has made Up on the other.
+    if (may_be_bypassed())
+        std::erase_if(basis.ready,
+                      [&](const UniqueAddress& node) { return is_joiner(*at.model.find(node)); });
     if (has_released_leaver(basis)) {
         plan_.lets_leavers_exit = is_held_by_quorum(basis, census.holders);
         plan_.awaits_reports = !plan_.lets_leavers_exit;

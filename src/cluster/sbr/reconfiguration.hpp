@@ -67,7 +67,7 @@ private:
     };
 
     void follow(const Member& leading, const Member& self, Effects& out);
-    void note_unlisted_leader(const Situation& at);
+    void note_unlisted_leaders(const Situation& at, Effects& out);
     void lead(const Situation& at, Effects& out);
     Census poll_members(DecreeBasis& basis, Effects& out);
     bool awaits_more_joiners(const DecreeBasis& basis, const Census& census, Instant now);
