@@ -94,7 +94,7 @@ private:
         });
         ChainState next = state;
         next.ended |= static_cast<std::uint8_t>(only(node));
-        if (!is_decreed && !drops(Dropped::NoOperatorDownsRunningNode)) {
+        if (!is_decreed && !bounds_.ended_run_on && !drops(Dropped::NoOperatorDownsRunningNode)) {
             next.stopped |= static_cast<std::uint8_t>(only(node));
             next.voters[node] = {.version = state.voters[node].version};
         }

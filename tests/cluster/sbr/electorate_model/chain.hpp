@@ -28,9 +28,10 @@ struct ChainBounds {
     std::size_t electors = 3;
     std::size_t joiners = 0; ///< at most five nodes in all
     std::uint8_t votes = 2;
-    std::uint8_t changes = 0; ///< proposals of a join or leave, each of which may also drop a silent elector
-    std::uint8_t ends = 0;    ///< members that unanimity no longer asks: restarted, Down or Exiting
-    bool interleaves = false; ///< other steps may come between the two phases of a vote
+    std::uint8_t changes = 0;  ///< proposals of a join or leave, each of which may also drop a silent elector
+    std::uint8_t ends = 0;     ///< members that unanimity no longer asks: restarted, Down or Exiting
+    bool interleaves = false;  ///< other steps may come between the two phases of a vote
+    bool ended_run_on = false; ///< an operator has downed them; only the others must then agree
 };
 
 struct ChainResult {

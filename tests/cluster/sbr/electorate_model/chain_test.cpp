@@ -43,6 +43,10 @@ TEST_P(ElectorateChain, IsOneWhenUnanimousVotesAndQuorumsAlternate) {
     expect_safe({.electors = 3, .votes = 3, .changes = 1, .ends = 2});
 }
 
+TEST_P(ElectorateChain, IsOneForTheOthersWhenAnOperatorDownsRunningMembers) {
+    expect_safe({.electors = 3, .joiners = 1, .votes = 2, .changes = 1, .ends = 2, .ended_run_on = true});
+}
+
 INSTANTIATE_TEST_SUITE_P(, ElectorateChain, ::testing::ValuesIn(deployments()),
                          ::testing::PrintToStringParamName());
 

@@ -89,6 +89,17 @@ void Cluster::stop(NodeSet nodes) {
     running_ &= ~nodes;
 }
 
+void Cluster::depart(std::size_t leaver, NodeSet receivers) {
+    stop(only(leaver));
+    record(names_of(only(leaver)) + " says goodbye to " + names_of(receivers & running_));
+    for (const std::size_t index : each_of(receivers & running_))
+        feed(index, [&](Node& fed, Effects&) { fed.note_goodbye(leaver); });
+}
+
+void Cluster::make_joiners_weakly_up(std::size_t index) {
+    feed(index, [](Node& fed, Effects&) { fed.make_joiners_weakly_up(); });
+}
+
 void Cluster::down(std::size_t index, NodeSet nodes) {
     record(names_of(only(index)) + " downs without a vote: " + names_of(nodes));
     feed(index, [&](Node& fed, Effects&) { fed.down(nodes); });
@@ -147,6 +158,11 @@ bool Cluster::spread_gossip(NodeSet side) {
         }
     }
     return false;
+}
+
+void Cluster::spread_only_gossip(NodeSet side) {
+    while (spread_gossip(side)) continue;
+    lose_all();
 }
 
 bool Cluster::step(NodeSet side) { return deliver_oldest(side) || spread_gossip(side); }

@@ -45,6 +45,9 @@ public:
     void join(std::size_t joiner, std::size_t contact, Release release = Release::Current);
     void leave(std::size_t index);
     void stop(NodeSet nodes);
+    /// The leaver stops, and only `receivers` get its goodbye.
+    void depart(std::size_t leaver, NodeSet receivers);
+    void make_joiners_weakly_up(std::size_t index);
     /// Without a vote, as after a restart, by an operator, or by the node itself.
     void down(std::size_t index, NodeSet nodes);
     void accuse(std::size_t index, NodeSet nodes);
@@ -58,6 +61,11 @@ public:
 
     /// Delivers the oldest message within `side`, or else one gossip that has news. False: there is neither.
     bool step(NodeSet side);
+    void finish_steps(NodeSet side);
+    /// Delivers one gossip within `side` that has news. False: there is none.
+    bool spread_gossip(NodeSet side);
+    /// Gossip spreads within `side`, and all other messages are lost.
+    void spread_only_gossip(NodeSet side);
     /// Delivers the messages in flight within `side`, and their replies, but sends no gossip.
     void deliver_all(NodeSet side);
     /// Lets the running nodes of `side` accuse all others, and talk among themselves for some ticks.
@@ -75,8 +83,6 @@ private:
     template <class Input>
     void feed(std::size_t index, Input input);
     bool deliver_oldest(NodeSet side);
-    bool spread_gossip(NodeSet side);
-    void finish_steps(NodeSet side);
     void record(std::string text);
     void report(Violation violation, std::string text);
     void check_electorate(std::size_t index);

@@ -2,6 +2,7 @@
 #include "deployment.hpp"
 
 #include "cluster/sbr/electorate.hpp"
+#include <algorithm>
 #include <cstdlib>
 
 namespace muster::electorate_model {
@@ -52,7 +53,8 @@ const UniqueAddress& address_of(std::size_t node) {
         std::vector<UniqueAddress> made;
         made.reserve(nodes_max);
         for (std::size_t i = 0; i < nodes_max; ++i)
-            made.emplace_back(Address::remote("akka.tcp", "sys", names_of(only(i)), 1),
+            made.emplace_back(Address::remote("akka.tcp", "sys",
+                                              names_of(only(i == successor_of_b ? std::size_t{B} : i)), 1),
                               Uid{static_cast<std::int64_t>(i) + 1});
         return made;
     }();
@@ -66,6 +68,7 @@ std::size_t node_at(const UniqueAddress& address) {
 std::vector<UniqueAddress> addresses_of(NodeSet nodes) {
     std::vector<UniqueAddress> addresses;
     for (const std::size_t node : each_of(nodes)) addresses.push_back(address_of(node));
+    if (has(nodes, successor_of_b)) std::ranges::sort(addresses);
     return addresses;
 }
 

@@ -13,7 +13,10 @@ namespace muster::electorate_model {
 /// Node 0 is called a, and has the lowest address.
 inline constexpr std::size_t nodes_max = 10;
 
-enum NodeName : std::uint8_t { A, B, C, D, E, F };
+/// The last node is the next incarnation of b, the referee, and has its address.
+inline constexpr std::size_t successor_of_b = nodes_max - 1;
+
+enum NodeName : std::uint8_t { A, B, C, D, E, F, G };
 
 /// One bit per node.
 using NodeSet = unsigned;
@@ -29,6 +32,7 @@ NodeSet nodes_named(std::string_view names);
 
 const UniqueAddress& address_of(std::size_t node);
 std::size_t node_at(const UniqueAddress& address);
+/// Sorted.
 std::vector<UniqueAddress> addresses_of(NodeSet nodes);
 NodeSet nodes_at(std::span<const UniqueAddress> addresses);
 /// Every third node, from c on, has the role y. The others have x.

@@ -42,6 +42,18 @@ void Node::leave() {
     if (!leaving.empty()) change(gossip().update(leaving));
 }
 
+void Node::note_goodbye(std::size_t leaver) {
+    goodbyes_ |= only(leaver);
+    model_.set_departed(departed());
+    if (Reconfiguration* const changes = consultation_.reconfiguration()) changes->invalidate();
+}
+
+void Node::make_joiners_weakly_up() {
+    if (!state_.is_leader(state_.self)) return;
+    const std::vector<Member> changed = state_.joining_to_weakly_up({});
+    if (!changed.empty()) change(gossip().update(changed));
+}
+
 void Node::down(NodeSet nodes) {
     nodes &= nodes_at(not_yet_down(gossip().members()));
     if (nodes != 0) change(gossip().mark_down(addresses_of(nodes)));
@@ -103,6 +115,16 @@ bool Node::react(const Now& now, Effects& out) {
     return false;
 }
 
+std::vector<UniqueAddress> Node::departed() const {
+    std::vector<UniqueAddress> nodes = addresses_of(goodbyes_);
+    std::erase_if(nodes, [this](const UniqueAddress& node) {
+        const Member* const member = gossip().find(node);
+        return member == nullptr ||
+               (member->status() != MemberStatus::Leaving && member->status() != MemberStatus::Exiting);
+    });
+    return nodes;
+}
+
 void Node::change(const Gossip& changed) { install(changed_by(state_.self, changed)); }
 
 void Node::install(Gossip next) {
@@ -131,7 +153,8 @@ void Node::update_model() {
     }
     model_.set_reachability(gossip().reachability());
     model_.set_seen_by(gossip().seen_nodes());
-    if (!model_.removed_members().empty() && state_.convergence()) model_.settle_removals();
+    model_.set_departed(departed());
+    if (!model_.removed_members().empty() && state_.convergence(departed())) model_.settle_removals();
 }
 
 void Node::carry_out(const std::optional<SbrResolution>& resolution) {
@@ -156,10 +179,11 @@ void Node::reconfigure(const Now& now, Effects& out) {
 bool Node::lead() {
     if (!state_.is_leader(state_.self)) return false;
     const bool has_mandate = release_ == Release::Current;
-    if (!(has_mandate ? may_act_under(mandate_, state_, {}) : state_.convergence())) return false;
+    const std::vector<UniqueAddress> excused = departed();
+    if (!(has_mandate ? may_act_under(mandate_, state_, excused) : state_.convergence(excused))) return false;
 
     LeaderActions actions = state_.leader_actions({});
-    if (has_mandate) restrict_to(mandate_, state_, {}, actions);
+    if (has_mandate) restrict_to(mandate_, state_, excused, actions);
     if (actions.empty()) return false;
     change(apply_actions(actions, {}, {}, gossip()));
     return true;

@@ -27,6 +27,10 @@ public:
     // Each input is to be followed by react().
     void admit(std::size_t joiner);
     void leave();
+    /// `leaver` has said goodbye and closed its connections (protocol.md §11.1 d).
+    void note_goodbye(std::size_t leaver);
+    /// The leader's step after a long wait for convergence.
+    void make_joiners_weakly_up();
     void down(NodeSet nodes);
     /// Withdraws all other accusations of this node.
     void accuse(NodeSet nodes);
@@ -40,6 +44,7 @@ public:
 
 private:
     bool is_down() const noexcept { return state_.self_status() == MemberStatus::Down; }
+    std::vector<UniqueAddress> departed() const;
     void change(const Gossip& changed);
     void install(Gossip next);
     void update_model();
@@ -50,6 +55,7 @@ private:
     const Deployment* deployment_;
     Release release_;
     MembershipState state_;
+    NodeSet goodbyes_ = 0;
     SbrModel model_;
     Consultation consultation_;
     LeaderMandate mandate_;

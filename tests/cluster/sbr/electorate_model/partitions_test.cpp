@@ -69,6 +69,25 @@ TEST_P(ElectoratePartitions, LeaveOneGroupAfterTheMajorityHasRestarted) {
     EXPECT_EQ(electors_at(cluster, C), "cde");
 }
 
+/// The Downs are those of `muster down --data-center`. Only `informed` have got the old electorate.
+void rebuild_site(const Deployment& deployment, NodeSet informed) {
+    Cluster cluster{deployment, nodes_named("abc")};
+    for (const std::size_t joiner : {D, E, F}) cluster.join(joiner, A);
+    cluster.spread_only_gossip(cluster.running());
+    cluster.tick(A);
+    cluster.deliver_all(informed | only(A));
+    ASSERT_EQ(cluster.node(E).electorate().is_in_force, has(informed, E));
+    cluster.lose_all();
+    cluster.stop(nodes_named("abc"));
+    cluster.down(F, nodes_named("abc"));
+    interrupt_everywhere(cluster, cluster.running());
+    EXPECT_EQ(electors_at(cluster, D), "def");
+}
+
+TEST_P(ElectoratePartitions, LeaveOneGroupWhileASiteIsRebuilt) {
+    for (const NodeSet informed : {NodeSet{0}, only(D), only(E)}) rebuild_site(GetParam(), informed);
+}
+
 TEST_P(ElectoratePartitions, LeaveOneGroupWhileAnUpgradeEnds) {
     Cluster cluster{GetParam(), nodes_named("abc"), only(A)};
     cluster.leave(A);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Single schedules with keep-majority: those that a rule exists for, and the limits of protocol.md §19.1.
 #include "cluster.hpp"
+#include <algorithm>
 #include <gtest/gtest.h>
 
 namespace muster::electorate_model {
@@ -8,11 +9,11 @@ namespace {
 
 Cluster cluster_of(std::string_view members) { return {deployments().front(), nodes_named(members)}; }
 
-/// Gossip spreads within `side`, but every message of the vote is lost.
-void gossip_only(Cluster& cluster, NodeSet side) {
-    do {
-        cluster.lose_all();
-    } while (cluster.step(side));
+void deliver_first(Cluster& cluster, std::size_t from, std::size_t to) {
+    const auto first = std::ranges::find_if(cluster.in_flight(), [&](const Message& message) {
+        return message.from == from && message.to == to;
+    });
+    cluster.deliver(static_cast<std::size_t>(first - cluster.in_flight().begin()));
 }
 
 TEST(ElectorateScenario, ALeaderWithAnOldViewGivesARemovedMemberNoVote) {
@@ -47,7 +48,7 @@ TEST(ElectorateScenario, ADownEntryStaysUntilTheJoinersKnowOfTheRemoval) {
 TEST(ElectorateScenario, ALeaverStaysUntilTheNextQuorumHoldsItsDecree) {
     Cluster cluster = cluster_of("ab");
     cluster.leave(A);
-    gossip_only(cluster, cluster.running());
+    cluster.spread_only_gossip(cluster.running());
     EXPECT_EQ(cluster.node(A).state().self_status(), MemberStatus::Leaving);
 
     cluster.run(cluster.running());
@@ -85,7 +86,7 @@ TEST(ElectorateScenario, AJoinerOfThePreviousReleaseThatLeadsMakesNoSecondQuorum
     Cluster cluster = cluster_of("d");
     for (const std::size_t joiner : {A, B, C}) cluster.join(joiner, D, Release::Previous);
     cluster.leave(A);
-    gossip_only(cluster, cluster.running());
+    cluster.spread_only_gossip(cluster.running());
     ASSERT_EQ(cluster.node(B).state().self_status(), MemberStatus::Up);
 
     cluster.resolve(nodes_named("bc"));
@@ -93,6 +94,148 @@ TEST(ElectorateScenario, AJoinerOfThePreviousReleaseThatLeadsMakesNoSecondQuorum
     EXPECT_EQ(names_of(cluster.node(B).group()), "bc");
     EXPECT_NE(names_of(cluster.node(D).group()), "d");
     EXPECT_EQ(cluster.violation(), Violation::None) << cluster.history();
+}
+
+/// The `joiners` run the previous release. Only the gossip about them has spread.
+Cluster cluster_in_rollback(std::string_view members, std::string_view joiners = "abc") {
+    Cluster cluster = cluster_of(members);
+    for (const std::size_t joiner : each_of(nodes_named(joiners))) cluster.join(joiner, D, Release::Previous);
+    cluster.spread_only_gossip(cluster.running());
+    return cluster;
+}
+
+NodeSet previous_release_of(const Cluster& cluster) {
+    NodeSet nodes = 0;
+    for (const std::size_t index : each_of(cluster.running()))
+        if (cluster.node(index).release() == Release::Previous) nodes |= only(index);
+    return nodes;
+}
+
+/// The nodes of the previous release down all others, which then try the same.
+void expect_only_previous_release_survives(Cluster& cluster) {
+    const NodeSet previous = previous_release_of(cluster);
+    cluster.resolve(previous);
+    ASSERT_EQ(cluster.node(B).group() & ~previous, 0U) << cluster.history();
+    cluster.resolve(~previous);
+    EXPECT_EQ(cluster.violation(), Violation::None) << cluster.history();
+}
+
+TEST(ElectorateRollback, AJoinerThatLeadsWhileItIsAccusedMakesNoSecondQuorum) {
+    Cluster cluster = cluster_in_rollback("d");
+    cluster.accuse(D, only(A));
+    cluster.leave(A);
+    cluster.spread_only_gossip(cluster.running());
+    expect_only_previous_release_survives(cluster);
+}
+
+TEST(ElectorateRollback, AJoinerThatLeadsBecauseADownMemberAccusesAllOthersMakesNoSecondQuorum) {
+    Cluster cluster = cluster_in_rollback("def");
+    cluster.accuse(F, nodes_named("de"));
+    cluster.down(F, only(F));
+    cluster.spread_only_gossip(cluster.running());
+    expect_only_previous_release_survives(cluster);
+}
+
+TEST(ElectorateRollback, AJoinerThatLeadsWithoutADepartedMemberMakesNoSecondQuorum) {
+    Cluster cluster = cluster_in_rollback("de");
+    cluster.leave(E);
+    cluster.spread_only_gossip(nodes_named("ae"));
+    cluster.depart(E, only(A));
+    cluster.accuse(D, only(E));
+    cluster.leave(A);
+    cluster.spread_only_gossip(cluster.running());
+    expect_only_previous_release_survives(cluster);
+}
+
+/// Leaves a gossip in flight to the joiner a, in which it leads. Meanwhile d and e converge on later ones.
+void delay_gossip_in_which_joiner_leads(Cluster& cluster) {
+    cluster.accuse(F, nodes_named("de"));
+    cluster.down(F, only(F));
+    cluster.spread_only_gossip(nodes_named("def"));
+    cluster.send_gossip(D, A);
+    cluster.accuse(D, only(F));
+    for (int ticks = 0; ticks < 3; ++ticks) {
+        cluster.tick(D);
+        cluster.finish_steps(nodes_named("de"));
+    }
+    ASSERT_TRUE(cluster.node(E).gossip().is_tombstoned(address_of(F)));
+}
+
+void deliver_delayed_gossip(Cluster& cluster) {
+    const auto late = std::ranges::find_if(cluster.in_flight(), &Message::is_gossip);
+    cluster.deliver(static_cast<std::size_t>(late - cluster.in_flight().begin()));
+    cluster.spread_only_gossip(previous_release_of(cluster));
+}
+
+TEST(ElectorateRollback, AJoinerThatLeadsOnAnOldGossipMakesNoSecondQuorum) {
+    Cluster cluster = cluster_in_rollback("def");
+    delay_gossip_in_which_joiner_leads(cluster);
+    deliver_delayed_gossip(cluster);
+    expect_only_previous_release_survives(cluster);
+}
+
+TEST(ElectorateRollback, AJoinerThatLeadsAfterItsDownMakesNoSecondQuorum) {
+    Cluster cluster = cluster_in_rollback("def", "abcgh");
+    delay_gossip_in_which_joiner_leads(cluster);
+    cluster.down(D, only(A));
+    cluster.deliver_all(nodes_named("de"));
+    while (cluster.spread_gossip(nodes_named("bcdegh"))) continue;
+    deliver_delayed_gossip(cluster);
+    expect_only_previous_release_survives(cluster);
+}
+
+TEST(ElectorateRollback, JoinsAfterAJoinerHasLedMakeNoSecondQuorum) {
+    Cluster cluster = cluster_in_rollback("d");
+    cluster.leave(A);
+    cluster.spread_only_gossip(cluster.running());
+    cluster.accuse(D, nodes_named("abc"));
+    for (const std::size_t joiner : {E, F, G}) cluster.join(joiner, D);
+    cluster.run(nodes_named("defg"));
+    expect_only_previous_release_survives(cluster);
+}
+
+TEST(ElectorateLimit, AMemberThatMissedJoinsSurvivesBesideThemIfAllThatItKnowsDepart) {
+    Cluster cluster = cluster_of("cde");
+    for (const std::size_t leaver : {C, D}) {
+        cluster.leave(leaver);
+        cluster.spread_only_gossip(only(leaver) | only(E));
+    }
+    cluster.accuse(C, only(E));
+    cluster.join(A, C);
+    cluster.join(B, C);
+    cluster.run(nodes_named("abcd"), 4);
+    for (const std::size_t leaver : {C, D}) cluster.depart(leaver, cluster.running());
+    cluster.resolve(nodes_named("ab"));
+    ASSERT_EQ(cluster.violation(), Violation::None);
+
+    cluster.run(only(E), 4);
+    EXPECT_EQ(cluster.violation(), Violation::TwoGroups) << cluster.history();
+}
+
+TEST(ElectorateLimit, ADecreeOfADepartedQuorumThatArrivesAfterAUnanimousVoteForksTheChain) {
+    Cluster cluster = cluster_of("abcde");
+    const NodeSet leavers = nodes_named("cde");
+    for (const std::size_t leaver : each_of(leavers)) cluster.leave(leaver);
+    cluster.spread_only_gossip(cluster.running());
+    for (int votes = 0; votes < 2; ++votes) {
+        cluster.tick(C, only(A));
+        cluster.deliver_all(leavers);
+    }
+    ASSERT_TRUE(cluster.node(C).electorate().has(address_of(A), ElectorStatus::Down));
+
+    const ElectorateId before = cluster.node(A).electorate().id;
+    for (const std::size_t leaver : each_of(leavers)) cluster.depart(leaver, only(A));
+    while (cluster.node(A).electorate().id == before) {
+        deliver_first(cluster, A, B);
+        deliver_first(cluster, B, A);
+    }
+    cluster.deliver_all(leavers | only(B));
+    ASSERT_NE(cluster.node(A).electorate().id, cluster.node(B).electorate().id);
+
+    for (const std::size_t leaver : each_of(leavers)) cluster.depart(leaver, only(B));
+    cluster.resolve(only(A));
+    cluster.run(only(B), 5);
+    EXPECT_EQ(cluster.violation(), Violation::MutualDowns) << cluster.history();
 }
 
 TEST(ElectorateLimit, UnanimityWaitsForAnElectorThatNoGossipHas) {

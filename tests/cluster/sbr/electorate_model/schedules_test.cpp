@@ -11,18 +11,25 @@
 namespace muster::electorate_model {
 namespace {
 
+enum class Releases : std::uint8_t {
+    Current,
+    Mixed,
+    Rollback, ///< begins with joiners of the previous release, before any decree has named them
+};
+
 class Schedule {
 public:
-    Schedule(const Deployment& deployment, std::uint64_t seed, bool has_previous_release)
-        : numbers_(seed), has_previous_release_(has_previous_release), cluster_(first_cluster(deployment)) {}
+    Schedule(const Deployment& deployment, std::uint64_t seed, Releases releases)
+        : numbers_(seed), releases_(releases), cluster_(first_cluster(deployment)) {}
 
     Cluster run() && {
-        constexpr std::size_t periods = 10;
+        if (releases_ == Releases::Rollback) begin_rollback();
+        const std::size_t periods = releases_ == Releases::Rollback ? below(4) : 10;
         for (std::size_t i = 0; i < periods && cluster_.violation() == Violation::None; ++i) {
             if (cluster_.staying() != 0) change_a_member();
             if (cluster_.running() != 0) run_period();
         }
-        const NodeSet side = some_of(cluster_.running());
+        const NodeSet side = releases_ == Releases::Rollback ? previous_ : some_of(cluster_.running());
         cluster_.resolve(side);
         cluster_.resolve(~side);
         return std::move(cluster_);
@@ -37,9 +44,29 @@ private:
 
     Cluster first_cluster(const Deployment& deployment) {
         NodeSet members = only(1); // the referee
-        for (std::size_t more = 1 + below(4); more > 0; --more)
-            members |= only(one_of(first_nodes(nodes_max) & ~members));
-        return {deployment, members, has_previous_release_ ? few_of(members) : 0};
+        for (std::size_t more = releases_ == Releases::Rollback ? below(3) : 1 + below(4); more > 0; --more)
+            members |= only(one_of(first_nodes(successor_of_b) & ~members));
+        return {deployment, members, releases_ == Releases::Mixed ? few_of(members) : 0};
+    }
+
+    /// Only gossip arrives, so a joiner may come to lead while the electorate is in force.
+    void begin_rollback() {
+        const NodeSet members = cluster_.running();
+        for (std::size_t joiners = 3 + below(2); joiners > 0; --joiners) {
+            const std::size_t joiner = one_of(first_nodes(successor_of_b) & ~cluster_.started());
+            cluster_.join(joiner, one_of(members), Release::Previous);
+            previous_ |= only(joiner);
+        }
+        cluster_.spread_only_gossip(cluster_.running());
+        for (std::size_t changes = 1 + below(4); changes > 0 && cluster_.staying() != 0; --changes) {
+            const std::size_t index = one_of(cluster_.staying());
+            if (one_in(2)) cluster_.accuse(index, one_in(2) ? members : few_of(cluster_.running()));
+            if (one_in(3))
+                cluster_.down(index, only(index));
+            else if (one_in(2))
+                cluster_.leave(index);
+            cluster_.spread_only_gossip(one_in(2) ? cluster_.running() : some_of(cluster_.running()));
+        }
     }
 
     void change_a_member() {
@@ -54,13 +81,16 @@ private:
         case 6: return cluster_.stop(only(index));
         case 7: return one_in(2) ? cluster_.down(index, only(index)) : prove_restarts_to(index);
         case 8: return stop_ended_nodes();
-        default: return;
+        case 9: return cluster_.make_joiners_weakly_up(index);
+        case 10: return let_a_leaver_depart();
+        default: return restart_b_at(index);
         }
     }
 
     void join_at(std::size_t contact) {
-        const NodeSet unused = first_nodes(nodes_max) & ~cluster_.started();
-        const Release release = has_previous_release_ && one_in(3) ? Release::Previous : Release::Current;
+        const NodeSet unused = first_nodes(successor_of_b) & ~cluster_.started();
+        const Release release =
+            releases_ != Releases::Current && one_in(3) ? Release::Previous : Release::Current;
         if (unused != 0) cluster_.join(one_of(unused), contact, release);
     }
 
@@ -68,6 +98,28 @@ private:
     void prove_restarts_to(std::size_t contact) {
         if ((cluster_.staying() & ~cluster_.node(contact).group()) == 0)
             cluster_.down(contact, cluster_.started() & ~cluster_.running());
+    }
+
+    /// The new incarnation is admitted once `contact` has removed the old one (protocol.md §5.6).
+    void restart_b_at(std::size_t contact) {
+        if (contact == B || has(cluster_.started(), successor_of_b)) return;
+        cluster_.stop(only(B));
+        prove_restarts_to(contact);
+        cluster_.run(some_of(cluster_.running()) | only(contact));
+        if (!cluster_.node(contact).gossip().has_member(address_of(B)))
+            cluster_.join(successor_of_b, contact);
+    }
+
+    /// ElectorateLimit.* shows what happens if its messages are late, or a receiver has missed a join.
+    void let_a_leaver_depart() {
+        for (const std::size_t leaver : each_of(cluster_.running())) {
+            if (cluster_.node(leaver).state().self_status() != MemberStatus::Leaving) continue;
+            NodeSet receivers = some_of(cluster_.running());
+            for (const std::size_t index : each_of(receivers))
+                if ((cluster_.staying() & ~cluster_.node(index).group()) != 0) receivers &= ~only(index);
+            cluster_.lose_all();
+            return cluster_.depart(leaver, receivers);
+        }
     }
 
     void stop_ended_nodes() {
@@ -128,7 +180,8 @@ private:
     }
 
     SplitMix64 numbers_;
-    bool has_previous_release_;
+    Releases releases_;
+    NodeSet previous_ = 0; ///< the joiners with which a rollback begins
     Cluster cluster_;
 };
 
@@ -182,11 +235,11 @@ std::uint64_t number_from(const char* variable, std::uint64_t otherwise) {
     return text == nullptr ? otherwise : std::stoull(text);
 }
 
-void check_schedules(const Deployment& deployment, bool has_previous_release) {
+void check_schedules(const Deployment& deployment, Releases releases) {
     const std::uint64_t first = number_from("MUSTER_SCHEDULE_SEED", 1);
     const std::uint64_t count = number_from("MUSTER_SCHEDULES", is_full_run() ? 5000 : 400);
     for (std::uint64_t seed = first; seed < first + count; ++seed) {
-        Cluster cluster = Schedule{deployment, seed, has_previous_release}.run();
+        Cluster cluster = Schedule{deployment, seed, releases}.run();
         if (cluster.violation() == Violation::None) heal(cluster);
         EXPECT_TRUE(cluster.violation() == Violation::None && has_recovered(cluster))
             << "seed " << seed << cluster.history();
@@ -195,9 +248,15 @@ void check_schedules(const Deployment& deployment, bool has_previous_release) {
 
 using ElectorateSchedules = ::testing::TestWithParam<Deployment>;
 
-TEST_P(ElectorateSchedules, AreSafeAndRecover) { check_schedules(GetParam(), false); }
+TEST_P(ElectorateSchedules, AreSafeAndRecover) { check_schedules(GetParam(), Releases::Current); }
 
-TEST_P(ElectorateSchedules, AreSafeAndRecoverBesideThePreviousRelease) { check_schedules(GetParam(), true); }
+TEST_P(ElectorateSchedules, AreSafeAndRecoverBesideThePreviousRelease) {
+    check_schedules(GetParam(), Releases::Mixed);
+}
+
+TEST_P(ElectorateSchedules, AreSafeAndRecoverWhenARollbackBegins) {
+    check_schedules(GetParam(), Releases::Rollback);
+}
 
 INSTANTIATE_TEST_SUITE_P(, ElectorateSchedules, ::testing::ValuesIn(deployments()),
                          ::testing::PrintToStringParamName());
