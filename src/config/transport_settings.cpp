@@ -173,7 +173,7 @@ void add_atomr(Settings& s, AtomrOptions& a) {
 Value log_level(LogLevel& field) {
     Value value = choice(field, {"debug", "info", "warning", "error", "off"});
     value.parse = [parse = std::move(value.parse)](const Items& items) {
-        const auto level = parse_log_level(items.front());
+        const auto level = parse_log_level(ascii::trimmed(items.front()));
         return parse(level ? Items{std::string{to_string(*level)}} : items);
     };
     return value;

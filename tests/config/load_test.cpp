@@ -116,6 +116,8 @@ TEST(Descriptors, EachHaveAFieldOfTheirOwn) {
 
 TEST(Load, TakesWarnForWarning) {
     EXPECT_EQ(loaded({"--log-level=warn"}, {"MUSTER_LOG_LEVEL=debug"}).runtime.log.level, LogLevel::Warning);
+    EXPECT_EQ(loaded({"--log-level= warn "}, {"MUSTER_LOG_LEVEL=debug"}).runtime.log.level,
+              LogLevel::Warning);
 }
 
 TEST(Load, PrefersFlagToEnvironmentToFileToProgram) {
