@@ -23,6 +23,7 @@ sys.dont_write_bytecode = True
 from suite import actor_report, actors, bars, builds, bulk, clusters, durable, entities, headline  # noqa: E402
 from suite import instructions, io_loops, markdown, patterns, removal, round_trips, spread  # noqa: E402
 from suite.clusters import charts as cluster_charts, report  # noqa: E402
+from suite.lean_svg import lean  # noqa: E402
 
 Result = dict[str, Any]
 
@@ -93,7 +94,7 @@ def publish(path: Path, root: Path, pages: dict[Path, str]) -> None:
     suffixes = {clusters.NAME: list(cluster_charts.CHARTS), removal.NAME: [""]}
     for suffix in suffixes.get(str(result["question"]), []):
         drawn = path.with_name(f"{path.stem}{suffix}.svg")
-        pages[root / CHARTS / f"{result['question']}{suffix}.svg"] = drawn.read_text(encoding="utf-8")
+        pages[root / CHARTS / f"{result['question']}{suffix}.svg"] = lean(drawn.read_text(encoding="utf-8"))
 
 
 def main() -> int:

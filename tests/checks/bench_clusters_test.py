@@ -601,10 +601,16 @@ class RemovalAgainstPause(unittest.TestCase):
         for page in ('README.md', 'src/doc/performance.md'):
             shutil.copy(ROOT / page, root / page)
         (root / 'removal.json').write_text(json.dumps(result() | self.result()))
-        (root / 'removal.svg').write_text('<svg/>')
+        (root / 'removal.svg').write_text(
+            '<svg>\n <metadata>\n</metadata>\n <g id="text_1">\n  <use xlink:href="#m1" id="m2"/>\n'
+            '  <text style="font: 8px \'DejaVu Sans\', \'Arial\', sans-serif" transform="rotate(-0 1 2)"> a</text>\n'
+            '  <text transform="rotate(-90 1 2)">b</text></g></svg>')
         subprocess.run([ROOT / 'bench/publish.py', '--root', root, root / 'removal.json'], check=True,
                        stdout=subprocess.DEVNULL)
-        self.assertEqual((root / 'src/doc/charts/removal.svg').read_text(), '<svg/>')
+        self.assertEqual((root / 'src/doc/charts/removal.svg').read_text(),
+                         '<svg>\n<g>\n<use xlink:href="#m1" id="m2"/>\n'
+                         '<text style="font: 8px \'DejaVu Sans\', sans-serif"> a</text>\n'
+                         '<text transform="rotate(-90 1 2)">b</text></g></svg>')
         self.assertIn('(charts/removal.svg)', (root / 'src/doc/performance.md').read_text(encoding='utf-8'))
         old, new = ((folder / 'README.md').read_text(encoding='utf-8') for folder in (ROOT, root))
         self.assertIn('| muster 7.1.0 `--crash-after=4s` | 0.260 s | 0.700 s | 0.300 s | 0.200 s |\n'
