@@ -33,6 +33,12 @@ private:
 class Deadlines : public testing::Test {
 protected:
     void start(std::optional<bool> asks_expire = {}) {
+        start_without_ask(asks_expire);
+        ask("/loop", 1s);
+        run_for(200ms);
+        errors.clear();
+    }
+    void start_without_ask(std::optional<bool> asks_expire = {}) {
         sim::WorldOptions options{.nodes = 2};
         options.config.daemon.sbr.reset(); // a pause removes nobody
         options.config.daemon.workers = 1;
@@ -51,9 +57,6 @@ protected:
             node(i).receive("/loop", record).value().detach();
             node(i).receive("/worker", record, on_worker()).value().detach();
         }
-        ask("/loop", 1s);
-        run_for(200ms);
-        errors.clear();
     }
     ClusterDaemonHandle& node(std::size_t i) { return (*world)[i].daemon(); }
     ActorAddress at(std::string_view path, std::size_t i = 1) {
@@ -127,6 +130,16 @@ TEST_F(Deadlines, CountAPauseOfEitherProcess) {
         ask("/loop", 5s);
         EXPECT_THAT(run_for(3200ms), ElementsAre(about(2000))) << paused;
     }
+}
+
+TEST_F(Deadlines, CountAPauseThatBeganBeforeTheFirstAskOfASession) {
+    start_without_ask();
+    node(0).tell(at("/loop"), text("opens the session"));
+    ASSERT_THAT(run_for(200ms), ElementsAre(no_deadline));
+
+    world->pause(1, 3s);
+    ask("/loop", 5s);
+    EXPECT_THAT(run_for(3200ms), ElementsAre(about(2000)));
 }
 
 TEST_F(Deadlines, CountTheTimeUntilAReconnect) {

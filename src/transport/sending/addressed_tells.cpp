@@ -60,10 +60,8 @@ AddressedTells::HandedOver AddressedTells::hand_over() {
         Buffer* const buffer = Buffer::allocate(size);
         const Slice frames = Slice::adopt(buffer, {buffer->data(), size});
         std::byte* out = buffer->data();
-        for (const Tell& tell : rest) {
-            outbox_.note_time(tell.time);
+        for (const Tell& tell : rest)
             out = wire::write_tell(wire::write_deadline(out, tell.time), tell, wire::tell_frame_bytes(tell));
-        }
         const auto put = outbox_.put_gathered(frames, static_cast<std::uint32_t>(rest.size()), {});
         done.wakes = done.wakes || put == Outbox::Put::Wake;
         if (put == Outbox::Put::Closed) done.lost = rest.size();

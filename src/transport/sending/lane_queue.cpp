@@ -60,7 +60,6 @@ TellBatchResult LaneQueue::tell_batch(std::span<const Tell> tells) {
 
 /// A tell that Outbox::put_interned() does not take.
 TellResult LaneQueue::tell_plain(const Tell& tell) {
-    outbox_.note_time(tell.time);
     const std::size_t bytes = wire::tell_frame_bytes(tell);
     const std::size_t tell_bytes_max = large_.tell_bytes_max();
     if (!wire::tell_is_sendable(tell, tell_bytes_max)) [[unlikely]] {
@@ -136,7 +135,6 @@ TellResult LaneQueue::answer(Outbox::Put put, const Tell& tell) {
 }
 
 void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
-    outbox_.note_time(tell.time);
     const std::size_t bytes = wire::tell_frame_bytes(tell);
     const std::size_t tell_bytes_max = large_.tell_bytes_max();
     TellResult result{};

@@ -128,15 +128,11 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
 
 void OutboundSession::add_segment(wire::Lane lane, SendBatch& batch) {
     stream_->sent_at = context_.now();
-    if (stream_->sent_at >= stream_->clock_sample_due) add_clock_sample(lane, batch);
+    // Also without an ask: the first one may wait in the socket of a paused peer, together with its sample.
+    if (stream_->sent_at >= stream_->clock_sample_due && takes_deadlines())
+        stream_->sample_clock(stream_->sent_at, batch);
     batch.add_frame(stream_->sender.cut(lane, stream_->parts, stream_->sent_at));
     batch.add_all(stream_->parts);
-}
-
-void OutboundSession::add_clock_sample(wire::Lane lane, SendBatch& batch) {
-    LaneQueue* const queue = queues_.find(lane);
-    if (queue && queue->outbox().has_had_deadlines() && takes_deadlines())
-        stream_->sample_clock(stream_->sent_at, batch);
 }
 
 /// While the peer has received everything and its handlers are behind, only keepalives show that it lives.

@@ -135,7 +135,6 @@ Outbox::Put Outbox::put_in_reserve(const Tell& ask, std::size_t plain_bytes, Nam
         return Put::Full;
     std::byte* const frame = room_for(total);
     held.asks.add(recipient, total, accepted_bytes() + total);
-    note_time(ask.time);
     wire::write_tell(wire::write_deadline(frame, ask.time), ask, plain_bytes);
     wrote(total, 1);
     return accepted();

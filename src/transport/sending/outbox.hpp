@@ -92,13 +92,6 @@ public:
     /// Whether it is closed, or takes `size` bytes and has a quarter of its room free.
     bool is_worth_retrying(std::size_t size) const;
 
-    /// To be called before a tell with this time is queued on the lane.
-    void note_time(const muster::detail::AskTime& time) noexcept {
-        if (time) has_had_deadlines_.store(true, std::memory_order_relaxed);
-    }
-    /// Whether the peer needs samples of this node's clock.
-    bool has_had_deadlines() const noexcept { return has_had_deadlines_.load(std::memory_order_relaxed); }
-
     // --- a Teller, which writes frames outside of the lock
     struct NumberedText {
         std::uint32_t number = 0;
@@ -282,7 +275,6 @@ private:
     /// Nothing has changed since sleep() returned true, so the writer's next sleep() or take() needs no lock.
     /// A put() that it misses that way finds the writer asleep, and wakes it. Written under mutex_.
     std::atomic<bool> is_idle_{false};
-    std::atomic<bool> has_had_deadlines_{false};
 
     std::atomic<bool> interning_{false}; // written under mutex_
     std::uint16_t misses_ = 0;           // tells with a text for which no number was free; it may wrap

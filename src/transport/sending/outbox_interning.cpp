@@ -116,7 +116,6 @@ Outbox::put_compact(const wire::CompactTell& frame, const muster::detail::AskTim
     if (!has_room && !takes(total)) [[unlikely]]
         return refusal(total);
     if (time) {
-        note_time(time);
         wire::write_deadline(room_for(total), time);
         wrote(wire::deadline_frame_bytes, 0);
     }

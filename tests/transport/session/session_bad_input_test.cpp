@@ -32,7 +32,8 @@ protected:
         wire::Resumed reply{true, credit, {}};
         reply.lanes.items.fill({.limit = credit});
         raw.send(reply);
-        ASSERT_TRUE(run_until([&] { return raw.session_frames().size() == 2; }));
+        ASSERT_TRUE(
+            run_until([&] { return std::holds_alternative<wire::Segment>(raw.session_frames().back()); }));
     }
     void resume(RawPeer& peer, std::uint16_t from, const wire::Resume& frame) {
         peer.dial(*own->address().port);
