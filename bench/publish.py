@@ -7,6 +7,7 @@
 Other blocks stay as they are. Each ends with the version that it was measured on, except in the main README,
 where the rows name it and a result replaces only its own (suite/headline.py).
 A figure on which the two halves of the rounds disagree is marked as unsteady (suite/spread.py), and counted here.
+Charts are copied without their padding (suite/lean_svg.py).
 Results that no page shows are skipped, and so are the figures of a --baseline.
 Nothing is written if a result is incomplete or comes from a --quick run.
 The clusters may have marks in place of figures, if at least one cluster of muster had CPU to spare and lost no node."""
