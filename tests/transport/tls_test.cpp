@@ -128,7 +128,10 @@ TEST_P(EncryptedLinks, OfTwoThatAreDialledAtOnceShakeHandsOnce) {
     b->transport->tell(a->address(), Told{}.tell());
     EXPECT_TRUE(run_until([&] { return a->sink->count() == 1 && b->sink->count() == 1; }));
     EXPECT_EQ(metric("transport.handshakes.done"), 2) << "one on each side";
-    EXPECT_EQ(metric("transport.handshakes.spared"), 1);
+    // Real I/O loops dial on threads of their own. A knock that comes before the lower address has dialled
+    // gets a whole TLS handshake, and the pair still keeps one link.
+    const bool dials_overlap = GetParam().simulated || forced_io_loops() == 0;
+    if (dials_overlap) EXPECT_EQ(metric("transport.handshakes.spared"), 1);
     EXPECT_EQ(metric("transport.handshakes.failed") + metric("transport.links.broken"), 0);
     stop(*a);
     stop(*b);
