@@ -128,7 +128,7 @@ TEST_P(EncryptedLinks, OfTwoThatAreDialledAtOnceShakeHandsOnce) {
     b->transport->tell(a->address(), Told{}.tell());
     EXPECT_TRUE(run_until([&] { return a->sink->count() == 1 && b->sink->count() == 1; }));
     EXPECT_EQ(metric("transport.handshakes.done"), 2) << "one on each side";
-    // Real I/O loops dial on threads of their own. A knock that comes before the lower address has dialled
+    // Real I/O loops dial on threads of their own. A knock that comes before the lower address has connected
     // gets a whole TLS handshake, and the pair still keeps one link.
     const bool dials_overlap = GetParam().simulated || forced_io_loops() == 0;
     if (dials_overlap) EXPECT_EQ(metric("transport.handshakes.spared"), 1);
