@@ -65,8 +65,10 @@ void send(const Options& options, std::uint16_t port, std::size_t bytes, bool to
         if (to_actor) return readers.async_tell("key", chunk, patience, use_awaitable);
         return running.node.async_tell(handler, muster::text(chunk.bytes), use_awaitable);
     };
-    if (to_actor) // so that the stream does not begin by filling the buffer of a shard without a route
-        readers.async_ask("key", Chunk{}, patience, boost::asio::use_future).get().value();
+    if (to_actor) { // so that the stream does not begin by filling the buffer of a shard without a route
+        const Chunk empty;
+        readers.async_ask("key", empty, patience, boost::asio::use_future).get().value();
+    }
     co_spawn(running.runtime->executor(), stream(send_one), boost::asio::use_future).get();
 }
 
