@@ -73,6 +73,27 @@ TEST_F(ManyCallbacks, ALaggingMetadataObserverSkipsToTheNewestStateAndAQuickOneM
     EXPECT_LE(iterations.longest_span(), 30ms);
 }
 
+TEST_F(ManyCallbacks, QuickMetadataObserversMissNothingWhenTheProcessPauses) {
+    const auto observe_and_pause_once = [this](std::vector<int>& seen, Duration pause) {
+        registrations.push_back(node().on_metadata([this, &seen, pause](const MetadataChanged& event) {
+            seen.push_back(std::stoi(event.metadata.at("n")));
+            if (seen.size() == 10) world[0].runtime->spend(pause);
+        }));
+    };
+    // The long pause falls between two batches of the first observer, and into a batch of the second.
+    std::vector<int> first;
+    std::vector<int> second;
+    observe_and_pause_once(first, 1ms);
+    observe_and_pause_once(second, 150ms);
+    update(1, 1s);
+    update(100, {});
+    world.network.run_for(1s);
+    EXPECT_EQ(first.size(), 100U);
+    EXPECT_EQ(second.size(), 100U);
+    EXPECT_EQ(world[0].runtime->metrics().value("node.metadata.events.skipped"), 0);
+    registrations.clear();
+}
+
 TEST_F(ManyCallbacks, AMetadataObserverWithABacklogGetsALeaversLastUpdateBeforeItsRemoval) {
     observe(slow, 900us);
     update(1, 1s);

@@ -3,15 +3,17 @@
 
 namespace muster::metadata {
 
-void ObserverQueue::push(MetadataChanged change, Instant now) {
-    Places& places = by_member_[change.member];
-    places.push_back(order_.insert(order_.end(), Waiting{std::move(change), now}));
-    if (places.size() > changes_per_member_max || now - places.front()->since >= lag_max) merge(places);
+void ObserverQueue::push(std::span<const MetadataChanged> changes, Instant now) {
+    for (const MetadataChanged& change : changes) {
+        Places& places = by_member_[change.member];
+        places.push_back(order_.insert(order_.end(), Waiting{change, now}));
+        if (places.size() > changes_per_member_max || is_overdue(*places.front())) merge(places);
+    }
 }
 
-MetadataChanged ObserverQueue::pop(Instant now) {
+MetadataChanged ObserverQueue::pop() {
     const auto member = by_member_.find(order_.front().change.member);
-    if (now - order_.front().since >= lag_max) merge(member->second);
+    if (is_overdue(order_.front())) merge(member->second);
     return take_oldest(member);
 }
 

@@ -184,16 +184,25 @@ void Service::flush() {
 }
 
 void Service::report(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> changes) {
-    for (const MetadataChanged& change : changes) observer->waiting.push(change, runtime_.monotonic_now());
-    if (observer->next_batch.is_set() || observer->waiting.is_empty()) return;
+    ObserverQueue& waiting = observer->waiting;
+    if (observer->next_batch.is_set()) return waiting.push(changes, runtime_.monotonic_now());
 
     for (net::TimeBudget budget{&runtime_}; !budget.is_over();) {
-        if (observer->is_over || observer->waiting.is_empty()) return;
-        observer->callback(observer->waiting.pop(runtime_.monotonic_now()));
-        count_skipped(*observer);
+        if (observer->is_over || (waiting.is_empty() && changes.empty())) return;
+        if (waiting.is_empty()) {
+            observer->callback(changes.front());
+            changes = changes.subspan(1);
+        } else {
+            observer->callback(waiting.pop());
+            count_skipped(*observer);
+        }
     }
+
+    const Instant now = runtime_.monotonic_now();
+    waiting.push(changes, now);
+    waiting.end_batch(now);
     const std::weak_ptr<Observer> weak = observer;
-    observer->next_batch.set(runtime_, runtime_.monotonic_now(), weak, [weak](const Observer& waiter) {
+    observer->next_batch.set(runtime_, now, weak, [weak](const Observer& waiter) {
         if (const auto self = waiter.service.lock(); self && !self->is_closed_) self->report(weak.lock(), {});
     });
 }
