@@ -73,7 +73,7 @@ TEST_F(ManyCallbacks, ALaggingMetadataObserverSkipsToTheNewestStateAndAQuickOneM
     EXPECT_LE(iterations.longest_span(), 30ms);
 }
 
-TEST_F(ManyCallbacks, QuickMetadataObserversMissNothingWhenTheProcessPauses) {
+TEST_F(ManyCallbacks, QuickMetadataObserversCatchUpAfterAPauseOfTheProcess) {
     const auto observe_and_pause_once = [this](std::vector<int>& seen, Duration pause) {
         registrations.push_back(node().on_metadata([this, &seen, pause](const MetadataChanged& event) {
             seen.push_back(std::stoi(event.metadata.at("n")));

@@ -6,7 +6,8 @@
 /// a change that has waited for lag_max. That member's newest state then replaces all its changes, in the
 /// place of the oldest. So no member's state goes back, and no member starves another.
 ///
-/// Age alone is no lag, because a quick callback catches up in one batch after a pause of the process.
+/// Age alone is no lag, because a quick callback usually catches up in one batch after a pause of the
+/// process.
 #include <cstdint>
 #include <list>
 #include <map>

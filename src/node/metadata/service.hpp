@@ -75,7 +75,7 @@ private:
     void flush();
     void send(const Protocol::Output& out);
     void count(const Counts& counts);
-    /// Queues `changes`, and calls back within the observer's time budget.
+    /// Calls back within the observer's time budget, and queues the remaining `changes`.
     void report(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> changes);
     /// Calls back at once with the newest waiting state of each chosen member.
     void report_newest(const std::function<bool(const UniqueAddress&)>& is_chosen);
