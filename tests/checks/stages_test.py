@@ -3,6 +3,7 @@
 """Tests the control flow of tests/run in a scratch tree, with stand-ins for setup and the build tools."""
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -85,9 +86,20 @@ class Stages(unittest.TestCase):
             ahead_lint() { cat installed && cat /proc/self/stat >stat; cat /proc/self/autogroup >group; : >worked; }
             stage_unit() { await worked; pass; }""")
         output = self.output('--only', 'setup,unit,threads,lint')
-        self.assertRegex(output, r'  unit +\d+ s\n  threads +\d+ s\n  lint +\d+ s\n  total .*\n4 passed, 0 failed\n$')
+        self.assertRegex(output, r'  unit +\d+ s .*\n  threads +\d+ s .*\n  lint +\d+ s .*\n  total .*\n4 passed, 0 failed\n$')
         self.assertEqual(int((self.root / 'stat').read_text().split()[40]), os.SCHED_IDLE)
         self.assertRegex((self.root / 'group').read_text(), r'^$|nice 19')
+
+    def test_the_cpu_time_of_work_ahead_counts_once_and_for_its_own_stage(self):
+        self.need_idle_priority()
+        self.stages("""
+            compute() { python3 -c 'while __import__("time").process_time() < 2: pass'; }
+            ahead_lint() { compute; }
+            stage_unit() { await "$logs/ahead/lint.cpu"; sleep 0.2; pass; }
+            stage_threads() { compute; pass; }""")
+        cpu = dict(re.findall(r'(?m)^  (\w+) +\d+ s +(\d+) CPU-s$', self.output('--only', 'unit,threads,lint')))
+        self.assertLess(int(cpu['unit']), 2)
+        self.assertGreaterEqual(min(int(cpu['threads']), int(cpu['lint'])), 2)
 
     def test_a_stage_stops_its_work_ahead_and_waits_for_all_its_processes(self):
         self.need_idle_priority()

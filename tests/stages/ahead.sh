@@ -8,7 +8,7 @@
 
 start_ahead() { # STAGE..: those that follow the current one
     local name list=''
-    rm -rf "$logs/ahead" && mkdir -p "$logs/ahead"
+    mkdir -p "$logs/ahead"
     for name; do
         if declare -F "ahead_$name" >/dev/null; then list+=,$name; fi
     done
@@ -24,4 +24,8 @@ stop_ahead() { # STAGE: returns when no process works for it any more
     flock "$job.lock" true
     if [ -f "$job.log" ]; then echo "  the work ahead $(tail -n 1 "$job.log")"; fi
     if [ -s "$logs/ahead/errors" ]; then echo "  no work ahead: $(tail -n 1 "$logs/ahead/errors")"; fi
+}
+
+cpu_seconds_ahead() { # STAGE, after stop_ahead
+    cat "$logs/ahead/$1.cpu" 2>/dev/null || echo 0
 }

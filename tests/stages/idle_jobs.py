@@ -6,6 +6,7 @@
 
 A job is `COMMAND.. JOB`, with its output in FOLDER/JOB.log. It is stopped or skipped once FOLDER/JOB.stop exists, or
 the process PARENT has ended. FOLDER/JOB.lock is locked for as long as any process of the job lives.
+FOLDER/JOB.cpu then has the CPU seconds that the job has used.
 """
 import contextlib
 import ctypes
@@ -34,8 +35,13 @@ def become_idle():
     os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
 
 
+def cpu_seconds_of_jobs():
+    times = os.times()
+    return times.children_user + times.children_system
+
+
 def run(command, log, is_stopped):
-    started = time.monotonic()
+    started, cpu_before = time.monotonic(), cpu_seconds_of_jobs()
     with log.open('w') as output:
         job = subprocess.Popen(command, stdout=output, stderr=output, preexec_fn=os.setpgrp)
         # Without reaping it, so that the id of its group stays in use.
@@ -46,6 +52,7 @@ def run(command, log, is_stopped):
             while True:
                 os.wait()
         print(f'\n{"ended" if ended else "stopped"} after {time.monotonic() - started:.0f} s', file=output)
+    log.with_suffix('.cpu').write_text(f'{cpu_seconds_of_jobs() - cpu_before:.0f}\n')
 
 
 def main(parent, folder, jobs, *command):
@@ -63,6 +70,9 @@ def main(parent, folder, jobs, *command):
             fcntl.flock(lock, fcntl.LOCK_EX)
             if not is_stopped():
                 run([*command, job], path.with_suffix('.log'), is_stopped)
+    # If this process ended first, its parent would count the CPU time of all jobs a second time.
+    while os.getppid() == int(parent):
+        time.sleep(POLL_SECONDS)
 
 
 if __name__ == '__main__':

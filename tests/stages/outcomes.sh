@@ -42,13 +42,20 @@ counted_beside() { # NAME COMMAND..: `counted` in the background, once a core is
     counted "$@" &
 }
 
-summarize() { # "STAGE SECONDS"..: prints the totals, and fails if a check failed or none ran
+# The CPU time of this run and of the processes that it has waited for: fields 14 to 17 in proc(5), in hundredths of a second.
+cpu_seconds() {
+    awk '{ sub(/.*\) /, ""); printf "%.0f\n", ($12 + $13 + $14 + $15) / 100 }' /proc/$$/stat
+}
+
+summarize() { # "STAGE SECONDS CPU-SECONDS"..: prints the totals, and fails if a check failed or none ran
     local passed failed not_run
     passed=$(awk '$1 == "passed" { n += $2 } END { print n + 0 }' "$record")
     failed=$(grep -c '^failed ' "$record")
     not_run=$(grep -c '^not-run ' "$record")
-    echo "== seconds of each stage"
-    printf '%s\n' "$@" | awk '{ printf "  %-16s %5d s\n", $1, $2; n += $2 } END { printf "  %-16s %5d s\n", "total", n }'
+    echo "== seconds of each stage; its CPU time includes its work ahead"
+    printf '%s\n' "$@" | awk -v row='  %-16s %5d s %6d CPU-s\n' '
+        { printf row, $1, $2, $3; seconds += $2; cpu += $3 }
+        END { printf row, "total", seconds, cpu }'
     if [ "$not_run" -gt 0 ]; then
         echo "== not run: $not_run"
         sed -n 's/^not-run [^ ]* /  /p' "$record"
