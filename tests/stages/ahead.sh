@@ -29,3 +29,11 @@ stop_ahead() { # STAGE: returns when no process works for it any more
 cpu_seconds_ahead() { # STAGE, after stop_ahead
     cat "$logs/ahead/$1.cpu" 2>/dev/null || echo 0
 }
+
+# For work ahead that needs the result of an earlier stage.
+announce_ahead() { # EVENT
+    [ ! -d "$logs/ahead" ] || : >"$logs/ahead/$1"
+}
+await_announcement() { # EVENT; in a function ahead_STAGE, whose $logs is the folder of the work ahead
+    until [ -e "$logs/$1" ]; do sleep 0.2; done
+}

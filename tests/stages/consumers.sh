@@ -112,6 +112,11 @@ stage_manual() {
     wait
 }
 
+ahead_compat() {
+    await_announcement installed
+    mkdir -p build-compat
+    PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig make -B -j "$jobs" -C tests/compat CXX="$clangxx" OUT="$root/build-compat"
+}
 stage_compat() {
     need default || return
     CXX=$clangxx counted compat tests/compat/run --prefix "$root/build-test/prefix" --out "$root/build-compat"
