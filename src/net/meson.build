@@ -7,7 +7,7 @@ muster_net_sources = files(
         'send_budget.cpp', 'socket_directory.cpp', 'task_group.cpp', 'runtime_gate.cpp', 'timer_heap.cpp', 'turn_queue.cpp', 'unix_socket.cpp', 'waiter.cpp',
         'loop_meter.cpp', 'reusable_task.cpp', 'application_calls.cpp')
 # A unit's size must not divide the number of files (src/meson.build).
-net_options = layer_options + (muster_net_sources.length() % 32 == 0 ? ['unity_size=33'] : [])
+net_options = layer_options + (muster_net_sources.length() % unit_sources == 0 ? [larger_unit_size] : [])
 muster_net_lib = static_library('muster_net', muster_net_sources,
   include_directories: includes, cpp_args: layer_args, dependencies: [pch['layers'], muster_base], pic: true, override_options: net_options)
 muster_net = declare_dependency(link_with: muster_net_lib, include_directories: includes, dependencies: [muster_base])
