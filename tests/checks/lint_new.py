@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lints the named files, or all files added after the baseline commit. A file that only moved is not new.
 
-clang-tidy is slow, so it skips C++ files that are unchanged since the last release, whose CI has linted them.
+clang-tidy is slow, so it skips C++ files that are unchanged since LAST_LINTED, a commit that has passed CI.
 It reads them again if a .clang-tidy has changed, and with --all.
 
 C++ gets clang-tidy, shell gets shellcheck, and Python gets flake8 and, outside tests/, mypy --strict.
@@ -22,7 +22,7 @@ import tempfile
 import lint
 
 BASELINE = '5f064bc'
-LAST_RELEASE = 'fbb22fe0'
+LAST_LINTED = '3718619b'
 # Most of clang-tidy's time goes into system headers, so this many files share one translation unit.
 UNIT_FILES_MAX = 100
 TSC = ('tsc --allowJs --checkJs --noEmit --strict --noUnusedLocals --noUnusedParameters --noImplicitReturns '
@@ -45,10 +45,10 @@ def added_files(root, baseline):
     return differing_files(root, baseline, '--find-renames', '-l0', '--diff-filter=A')
 
 
-def without_released_cpp(root, release, files):
-    if findings_of(root, 'git', 'cat-file', '-e', release):
+def without_linted_cpp(root, commit, files):
+    if findings_of(root, 'git', 'cat-file', '-e', commit):
         return files
-    changed = set(differing_files(root, release, '--no-renames'))
+    changed = set(differing_files(root, commit, '--no-renames'))
     if any(file.name == '.clang-tidy' for file in changed):
         return files
     return [file for file in files if file in changed or language_of(file) != 'c++']
@@ -108,15 +108,25 @@ def findings_of(root, *command):
     return (done.stdout or f'exit status {done.returncode}') if done.returncode else ''
 
 
+def script_commands(root, build, files):
+    """Yields (command, files). flake8 and mypy start slowly, so each run of them gets as many files as it can."""
+    python = [file for file in files if language_of(file) == 'python']
+    if python:
+        yield ['flake8'], python
+    typed = [file for file in python if not file.is_relative_to(root / 'tests')]
+    for folder in sorted({file.parent for file in typed}):
+        cache = build / 'mypy' / folder.relative_to(root)
+        yield (['mypy', '--strict', '--follow-imports=silent', '--scripts-are-modules', f'--cache-dir={cache}'],
+               [file for file in typed if file.parent == folder])
+    for file in files:
+        if language_of(file) == 'shell':
+            yield ['shellcheck', '--external-sources'], [file]
+
+
 def start_linters(pool, root, build, files):
     """Yields (linter, files, future findings)."""
-    for file in files:
-        commands = {'python': [['flake8']], 'shell': [['shellcheck', '--external-sources']]}.get(language_of(file), [])
-        if language_of(file) == 'python' and not file.is_relative_to(root / 'tests'):
-            cache = build / 'mypy' / file.relative_to(root)
-            commands.append(['mypy', '--strict', '--follow-imports=silent', f'--cache-dir={cache}'])
-        for command in commands:
-            yield command[0], [file], pool.submit(findings_of, root, *command, file.relative_to(root))
+    for command, scripts in script_commands(root, build, files):
+        yield command[0], scripts, pool.submit(findings_of, root, *command, *(file.relative_to(root) for file in scripts))
     for folder in sorted({file.parent for file in files if file.suffix == '.js'}):
         scripts = sorted(folder.glob('*.js'))
         yield 'tsc', scripts, pool.submit(findings_of, root, *TSC, *scripts)
@@ -131,7 +141,7 @@ def main():
     parser.add_argument('build', type=pathlib.Path, help='a configured build directory without unity units')
     parser.add_argument('files', nargs='*', help='relative to root')
     parser.add_argument('--baseline', default=BASELINE)
-    parser.add_argument('--release', default=LAST_RELEASE)
+    parser.add_argument('--linted', default=LAST_LINTED)
     parser.add_argument('--all', action='store_true')
     options = parser.parse_args()
     root = options.root.resolve()
@@ -145,7 +155,7 @@ def main():
     if not files:
         files = added_files(root, options.baseline)
         if not options.all:
-            files = without_released_cpp(root, options.release, files)
+            files = without_linted_cpp(root, options.linted, files)
     # It includes what protoc generates, so the stage protobuf lints it.
     files = [file for file in files if file != root / 'tests/protobuf/protobuf_test.cpp']
     for peer in unbuilt_peers(root, options.build.resolve(), files):
@@ -155,8 +165,9 @@ def main():
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         work = list(start_linters(pool, root, options.build.resolve(), files))
         for linter, linted, future in work:
-            name = ' '.join([linter, *(str(file.relative_to(root)) for file in linted)])
             findings = future.result()
+            names = [str(file.relative_to(root)) for file in linted]
+            name = ' '.join([linter, *([name for name in names if f'{name}:' in findings] or names)])
             failed += bool(findings)
             # The dots keep the runner's silence timeout from expiring.
             print(f'\nFAILED: {name}\n{findings}\n' if findings else '.', end='', flush=True)

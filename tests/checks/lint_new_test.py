@@ -86,16 +86,16 @@ class Lint(unittest.TestCase):
         self.write({'src/a.cpp': 'static int same;\n', 'src/b.cpp': 'static int same;\n'})
         self.assertEqual(self.failures(), set())
 
-    def test_released_cpp_is_linted_again_once_it_or_the_configuration_changes(self):
+    def test_linted_cpp_is_linted_again_once_it_or_the_configuration_changes(self):
         self.write({'src/a.hpp': 'void BadName();\n'})
-        subprocess.run('git add . && git tag released $(git -c user.name=test -c user.email=test@localhost '
-                       'commit-tree -m release $(git write-tree))', shell=True, cwd=self.root, check=True)
-        self.assertEqual(self.failures('--release', 'released'), set())
-        self.assertEqual(self.failures('--release', 'released', '--all'), {'clang-tidy src/a.hpp'})
+        subprocess.run('git add . && git tag passed $(git -c user.name=test -c user.email=test@localhost '
+                       'commit-tree -m passed $(git write-tree))', shell=True, cwd=self.root, check=True)
+        self.assertEqual(self.failures('--linted', 'passed'), set())
+        self.assertEqual(self.failures('--linted', 'passed', '--all'), {'clang-tidy src/a.hpp'})
         for name in 'src/a.hpp', '.clang-tidy':
             text = (self.root / name).read_text()
             self.write({name: text + '\n'})
-            self.assertEqual(self.failures('--release', 'released'), {'clang-tidy src/a.hpp'}, name)
+            self.assertEqual(self.failures('--linted', 'passed'), {'clang-tidy src/a.hpp'}, name)
             self.write({name: text})
 
     def test_only_named_files_are_linted(self):
