@@ -40,7 +40,9 @@ stage_includes() {
 
 stage_declarations() {
     counted declarations-self-test tests/compat/declarations_test.py
-    counted declarations tests/compat/declarations.py
+    local releases=()
+    [ "$tier" != full ] || releases=(--all)
+    counted declarations tests/compat/declarations.py "${releases[@]}"
 }
 
 # Every header that is installed compiles alone and twice in one file. (Objects, not -fsyntax-only: those ccache keeps.)
