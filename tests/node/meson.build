@@ -12,6 +12,8 @@ node_tests = executable('muster-node-tests',
         'replies_test.cpp', 'service_paths_test.cpp', 'sessions_test.cpp', 'shards_test.cpp', 'two_clusters_test.cpp', 'versions_test.cpp',
         'discovery_test.cpp', 'inbox_guards_test.cpp', 'broken_link_test.cpp', 'removed_sides_test.cpp',
         'atomr_receive_test.cpp', 'atomr_send_test.cpp', 'workers_test.cpp', 'futures_test.cpp', 'responder_test.cpp', 'sink_test.cpp',
+        'incarnations_test.cpp', 'deadlines_test.cpp',
+        'ownership/fallback_test.cpp', 'ownership/lease_test.cpp', 'ownership/values_test.cpp',
         'direct_delivery_test.cpp', 'service_frames_test.cpp', 'tick_schedule_test.cpp',
         'metadata_test.cpp', 'metadata/codec_test.cpp', 'metadata/model.cpp', 'metadata/protocol_test.cpp', 'copies_test.cpp',
         'world_test.cpp', 'graceful_end_test.cpp', 'core_timers_test.cpp', 'failing_asks_test.cpp'),
@@ -28,23 +30,10 @@ ask_allocation_tests = executable('muster-ask-allocation-tests',
   objects: muster_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_node, muster_runtime, gtest, threads])
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
 test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
-test('failing-dials', executable('muster-failing-dials-tests', files('failing_dials_test.cpp'), objects: world_objects,
-    cpp_args: test_args, dependencies: [node_world, muster_runtime, gtest, gmock, threads]),
+# Apart from the others, because they do not run again with I/O loops.
+test('outages', executable('muster-outage-tests', files('failing_dials_test.cpp', 'rejoin_test.cpp'), objects: world_objects,
+    cpp_args: test_args, override_options: test_units, dependencies: [node_world, muster_runtime, gtest, gmock, threads]),
   protocol: 'gtest', suite: 'node', timeout: 600)
-test('incarnations', executable('muster-incarnation-tests', files('incarnations_test.cpp'), objects: world_objects,
-    cpp_args: test_args, dependencies: [muster_sim_world, muster_runtime, gtest, threads]),
-  protocol: 'gtest', suite: 'node', timeout: 120)
-test('deadlines', executable('muster-deadline-tests', files('deadlines_test.cpp'), objects: world_objects,
-    cpp_args: test_args, dependencies: [muster_sim_world, muster_runtime, gtest, gmock, threads]),
-  protocol: 'gtest', suite: 'node', timeout: 300)
-test('rejoin', executable('muster-rejoin-tests', files('rejoin_test.cpp'), objects: world_objects,
-    cpp_args: test_args, dependencies: [node_world, muster_runtime, gtest, gmock, threads]),
-  protocol: 'gtest', suite: 'node', timeout: 300)
-# Tests of the ownership lease: its values, and whole nodes in the simulated world.
-ownership_tests = executable('muster-ownership-tests',
-  files('ownership/fallback_test.cpp', 'ownership/lease_test.cpp', 'ownership/values_test.cpp'),
-  objects: world_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, muster_runtime, gtest, threads])
-test('ownership', ownership_tests, protocol: 'gtest', suite: 'node', timeout: 120)
 # The callbacks that refuse a coroutine: one compilation.
 test('callbacks-refused', find_program('refused/coroutines.py'), suite: 'node', timeout: 300,
   args: [meson.project_source_root() / 'include', files('refused/callbacks.cpp'), cpp.cmd_array(), '-std=c++20',

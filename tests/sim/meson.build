@@ -46,12 +46,9 @@ test('sim-actors', executable('muster-sim-actor-tests',
           'activation/stored_messages_test.cpp'),
     cpp_args: test_args, kwargs: world_test_kwargs),
   protocol: 'gtest', timeout: 900, priority: 10)
-test('sim-combined', executable('muster-sim-combined-tests', files('combined_test.cpp'), cpp_args: test_args, kwargs: world_test_kwargs),
-  protocol: 'gtest', timeout: 900)
-test('sim-electorate', executable('muster-sim-electorate-tests', files('electorate_test.cpp'), cpp_args: test_args, kwargs: world_test_kwargs),
-  protocol: 'gtest', timeout: 900)
-test('sim-detection', executable('muster-sim-detection-tests', files('detection_test.cpp'), cpp_args: test_args, kwargs: world_test_kwargs),
-  protocol: 'gtest', timeout: 900)
+test('sim-failures', executable('muster-sim-failure-tests', files('combined_test.cpp', 'electorate_test.cpp', 'detection_test.cpp'),
+    cpp_args: test_args, kwargs: world_test_kwargs),
+  protocol: 'gtest', timeout: 900, priority: 20)
 has_many_worlds = get_option('optimization') != '0' and not is_sanitized
 sim_world_tests = executable('muster-sim-world-tests', sim_world_test_sources,
   cpp_args: test_args + (has_many_worlds ? ['-DMUSTER_MANY_WORLDS'] : []), kwargs: world_test_kwargs)

@@ -33,8 +33,7 @@ with_io_loops() { # RECORD COMMAND..
 }
 
 stage_io-loops() {
-    local scenario programs='transport|node|typed|ownership|sharding|shard-moves|actors|durable|durable-queue|rollouts'
-    programs+='|topics|management|sim-actors|threads|incarnations|deadlines'
+    local scenario programs='transport|node|typed|sharding|actors|durable|topics|management|sim-actors|threads'
     local had_loops=$logs/had-io-loops
     [ "$tier" != full ] || programs+='|sim-world-.'
     need ci-programs || return

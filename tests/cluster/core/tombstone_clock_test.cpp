@@ -13,7 +13,7 @@ using std::chrono::minutes;
 
 constexpr Duration step_max = seconds{10};
 const UniqueAddress gone = node("gone");
-const UniqueAddress other = node("other");
+const UniqueAddress also_gone = node("other");
 
 Gossip with_tombstones(std::vector<UniqueAddress> nodes, std::int64_t wall = 0) {
     std::vector<Tombstone> tombstones;
@@ -60,7 +60,7 @@ TEST(TombstoneClock, CountsFromWhenThisNodeLearntOfIt) {
     clock.step(now, true);
     clock.follow(with_tombstones({gone}));
     run(clock, now, minutes{5});
-    clock.follow(with_tombstones({gone, other}, -1'000'000'000'000));
+    clock.follow(with_tombstones({gone, also_gone}, -1'000'000'000'000));
     run(clock, now, minutes{5});
     EXPECT_EQ(clock.older_than(minutes{10}), std::vector{gone}) << "the wall time in it says nothing";
 }
@@ -221,7 +221,7 @@ TEST(DataCenterWatch, ALostOneIsBackWithItsFirstReachableMemberThatIsMonitored) 
 
 // --- the leader
 
-ClusterSettings pruning_after(milliseconds age) {
+ClusterSettings near_site_pruning_after(milliseconds age) {
     ClusterSettings settings = ClusterSettings::classic();
     settings.prune_gossip_tombstones_after = age;
     settings.multi_dc.self_data_center = "near";
@@ -243,7 +243,7 @@ void tick(ClusterCore& core, int from, int to, Duration wall_ahead = {}) {
 }
 
 TEST(Leader, PrunesATombstoneThatItHasKnownForSoLong) {
-    ClusterCore core = core_with(a, with_grave({in("near", a)}), pruning_after(seconds{30}));
+    ClusterCore core = core_with(a, with_grave({in("near", a)}), near_site_pruning_after(seconds{30}));
     tick(core, 1, 29);
     EXPECT_TRUE(core.is_tombstoned(gone)) << "its wall time is long past, its age is not";
     tick(core, 30, 31);
@@ -251,7 +251,7 @@ TEST(Leader, PrunesATombstoneThatItHasKnownForSoLong) {
 }
 
 TEST(Leader, WithAWallClockTwoDaysAheadPrunesNothing) {
-    ClusterCore core = core_with(a, with_grave({in("near", a)}), pruning_after(hours{24}));
+    ClusterCore core = core_with(a, with_grave({in("near", a)}), near_site_pruning_after(hours{24}));
     tick(core, 1, 3600, hours{48});
     EXPECT_TRUE(core.is_tombstoned(gone));
 }
@@ -259,7 +259,7 @@ TEST(Leader, WithAWallClockTwoDaysAheadPrunesNothing) {
 TEST(Leader, PrunesNothingWhileADataCenterIsUnreachable) {
     ClusterCore core =
         core_with(a, with_grave({in("near", a), in("far", b)}, Reachability{}.unreachable(a, b)),
-                  pruning_after(seconds{30}));
+                  near_site_pruning_after(seconds{30}));
     tick(core, 1, 600);
     EXPECT_TRUE(core.is_tombstoned(gone));
 }
@@ -268,7 +268,7 @@ TEST(Leader, PrunesNothingHoweverOftenTheRowsChangeWhileADataCenterIsUnreachable
     // The tombstone clock might advance at each change of rows, and not only at the leader's ticks.
     const std::vector members{in("near", a), in("near", d), in("far", b)};
     const Reachability cut = Reachability{}.unreachable(a, b);
-    ClusterCore core = core_with(a, with_grave(members, cut), pruning_after(seconds{30}));
+    ClusterCore core = core_with(a, with_grave(members, cut), near_site_pruning_after(seconds{30}));
     Gossip next = core.state()->latest();
     for (int s = 1; s <= 100; ++s) {
         const Reachability& rows = next.reachability();
@@ -287,7 +287,7 @@ TEST(Leader, PrunesNothingHoweverOftenTheRowsChangeWhileADataCenterIsUnreachable
 TEST(Leader, ADataCenterThatIsLostIsWarnedOfOnceByNameWithTheCommandThatForgetsIt) {
     ClusterCore core =
         core_with(a, with_grave({in("near", a), in("far", b)}, Reachability{}.unreachable(a, b)),
-                  pruning_after(seconds{30}));
+                  near_site_pruning_after(seconds{30}));
     Effects out;
     core.down(b.address(), at(), out);
     for (int s = 1; s <= 100; ++s) core.tick_leader_actions(at(seconds{s}), out);
@@ -306,7 +306,7 @@ TEST(Leader, ADataCenterThatIsLostIsWarnedOfOnceByNameWithTheCommandThatForgetsI
 TEST(Leader, PrunesAgainWhenTheOperatorForgetsTheLostDataCenter) {
     ClusterCore core =
         core_with(a, with_grave({in("near", a), in("far", b)}, Reachability{}.unreachable(a, b)),
-                  pruning_after(seconds{30}));
+                  near_site_pruning_after(seconds{30}));
     Effects out;
     core.down(b.address(), at(), out);
     tick(core, 1, 100);
@@ -325,7 +325,7 @@ TEST(Leader, PrunesAgainWhenTheOperatorForgetsTheLostDataCenter) {
 TEST(Leader, ANewOneCountsFromWhenItLearntOfTheTombstone) {
     // b has led for long and a joined late: a counts the tombstone's age from when it learnt of it.
     ClusterCore core =
-        core_with(a, gossip_of({in("near", a), in("near", b)}, {a, b}), pruning_after(seconds{30}));
+        core_with(a, gossip_of({in("near", a), in("near", b)}, {a, b}), near_site_pruning_after(seconds{30}));
     tick(core, 1, 20);
     auto later =
         Gossip::from_parts({in("near", a), in("near", b)}, std::vector{a, b}, {},
