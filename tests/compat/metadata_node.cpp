@@ -23,9 +23,8 @@ int main(int argc, char** argv) {
     config.daemon.cluster.seed_nodes = {muster::Address::remote(
         "akka.tcp", "upgrade", "127.0.0.1", static_cast<std::uint16_t>(std::stoi(argv[3])))};
     config.daemon.sbr.emplace();
-    // A node of 0.7.0 cannot parse this form, but must accept members that have it.
-    if (const auto version = muster::AppVersion::parse("v1.4.0-rc.1+build.7"))
-        config.daemon.cluster.app_version = *version;
+    // Both releases must exchange and hash this form alike.
+    config.daemon.cluster.app_version = muster::AppVersion::parse("v1.4.0-rc.1+build.7").value();
     if (const char* const count = std::getenv("IO_LOOPS")) config.transport.io_loops = std::stoul(count);
     config.daemon.metadata = {{"name", name}, {"number", "0"}};
     const auto runtime = muster::make_runtime().value();

@@ -13,6 +13,8 @@ using namespace std::chrono_literals;
 
 class Agreement : public TransportTest {
 protected:
+    static constexpr std::uint64_t of_0_7_0 = wire::features_offered & (wire::feature_release_0_8 - 1);
+
     void SetUp() override {
         auto with = options();
         with.backoff_min = 5ms;
@@ -85,19 +87,18 @@ TEST_P(Agreement, TheHelloSaysWhatThisBuildOffers) {
 }
 
 TEST_P(Agreement, AnOlderPeerIsReportedOnlyIfItAnswersAtItsAddress) {
-    const std::uint64_t of_0_6_0 = wire::features_known & (wire::feature_release_0_7 - 1);
-    reply_to({.features = of_0_6_0});
+    reply_to({.features = of_0_7_0});
     EXPECT_TRUE(node_->handler.older.empty());
     RawPeer raw{*runtime_};
-    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, of_0_6_0});
+    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, of_0_7_0});
     EXPECT_TRUE(run_until([&] { return node_->handler.older.contains(peer); }));
 }
 
 TEST_P(Agreement, APeerOfThePreviousReleaseIsNotReported) {
-    const std::uint64_t of_0_7_0 = wire::features_offered & (wire::feature_release_0_8 - 1);
+    const std::uint64_t of_0_8_0 = wire::features_offered & (wire::feature_release_0_9 - 1);
     RawPeer raw{*runtime_};
     raw.accept_sessions();
-    dialled_by_node(raw, wire::HelloAccepted{1, of_0_7_0});
+    dialled_by_node(raw, wire::HelloAccepted{1, of_0_8_0});
     EXPECT_TRUE(run_until([&] { return raw.has_received(Told{}.text); }));
     EXPECT_TRUE(node_->handler.older.empty());
 }
@@ -106,7 +107,7 @@ TEST_P(Agreement, WithoutSessionsALinkCarriesMembershipMessagesAndNoTells) {
     RawPeer raw{*runtime_};
     const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, 0});
     ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 1; }));
-    EXPECT_TRUE(logged_about("transport.tell.outside_window", "to 0.7.0 first"));
+    EXPECT_TRUE(logged_about("transport.tell.outside_window", "to 0.8.0 first"));
     node_->transport->tell(peer.address(), Told{}.tell());
     ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 2; }));
 
