@@ -65,13 +65,13 @@ struct Ack {
     bool operator==(const Ack&) const = default;
 };
 
-/// The receiver will deliver no further tell of the lane. It needs feature_release_0_8.
+/// The receiver will deliver no further tell of the lane.
 struct LaneClosed {
     Lane lane{};
     bool operator==(const LaneClosed&) const = default;
 };
 
-/// The sender's monotonic time, to which its deadlines refer. It needs feature_release_0_8.
+/// The sender's monotonic time, to which its deadlines refer.
 struct ClockSample {
     std::uint64_t nanoseconds = 0;
     bool operator==(const ClockSample&) const = default;

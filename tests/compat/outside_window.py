@@ -71,6 +71,12 @@ def expect_reason_in(cluster, nodes):
         f'no log names the old node and the step to take; see {cluster.folder}'
 
 
+def expect_no_protocol_error(cluster):
+    """An old node and a new one have no session, but keep their link. Neither may get a frame that it rejects."""
+    for code in 'transport.link.malformed', 'transport.session.failed':
+        assert logged(cluster.started, code) == 0, f'a node has logged {code}; see {cluster.folder}'
+
+
 def join_by_mistake(folder, commands, case, joiner_is_lowest, meet_late):
     running, joining, seed, code = case
     # The lowest address leads, and wins ties.
@@ -97,6 +103,7 @@ def join_by_mistake(folder, commands, case, joiner_is_lowest, meet_late):
             leaver.process.stdin.close()
             counting.expect_exit(leaver, LEFT)
             counting.settle()
+        expect_no_protocol_error(cluster)
 
 
 def run_cases(report, old, new, out):

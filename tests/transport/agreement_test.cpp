@@ -120,6 +120,22 @@ TEST_P(Agreement, WithoutSessionsALinkCarriesMembershipMessagesAndNoTells) {
     EXPECT_FALSE(raw.has_received(Told{}.text));
 }
 
+TEST_P(Agreement, APeerOutsideTheWindowGetsNoSessionAndKeepsItsLink) {
+    RawPeer raw{*runtime_};
+    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, of_0_7_0});
+    ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 1; }));
+    EXPECT_TRUE(logged_about("transport.tell.outside_window", "to 0.8.0 first"));
+
+    raw.send(wire::Resume{{}, 1, 1});
+    raw.send(ClusterMessage{Heartbeat{peer.address(), 1, 0}});
+    ASSERT_TRUE(run_until([&] { return !node_->handler.messages.empty(); }));
+    node_->transport->send(peer, Heartbeat{node_->address(), 1, 0});
+    ASSERT_TRUE(run_until([&] { return raw.first<ClusterMessage>().has_value(); }));
+    EXPECT_TRUE(raw.session_frames().empty());
+    EXPECT_EQ(metric("transport.frames.skipped.foreign"), 1);
+    EXPECT_EQ(metric("transport.frames.malformed"), 0);
+}
+
 TEST(AgreementOfAReply, HasNoFeatureThatWasNotOffered) {
     const transport::Identity mine{"test", {}, wire::Offer{1, 3, 0b101}};
     EXPECT_EQ(transport::agreement_of(mine, {2, 0b111}), (wire::Agreement{2, 0b101}));

@@ -2,7 +2,6 @@
 /// The frames of deadlines, and the conversion between two clocks.
 #include "harness.hpp"
 #include "raw_peer.hpp"
-#include "sending/deadline_filter.hpp"
 #include "session/peer_clock.hpp"
 #include "wire/deadline_frame.hpp"
 
@@ -26,21 +25,6 @@ TEST(DeadlineFrames, HaveFixedBytes) {
     std::array<std::byte, wire::session_frame_bytes_max> bytes{};
     const std::span sample{bytes.data(), wire::write_session_frame(bytes.data(), wire::ClockSample{300})};
     EXPECT_EQ(Slice{sample}.text(), "\0\0\0\4\x45\xfb\x2c\1"sv);
-}
-
-TEST(DeadlineFrames, AreRemovedWhereverTheSlicesEnd) {
-    const std::string tell = std::string{"\0\0\0\x12\1", 5} + deadline_frame(); // its payload resembles one
-    const Slice stream = Slice::copy_of(deadline_frame() + tell + tell + deadline_frame() + tell);
-    const std::string tells = tell + tell + tell;
-    for (std::size_t first = 0; first <= stream.size(); ++first)
-        for (std::size_t second = first; second <= stream.size(); ++second) {
-            std::vector<Slice> parts{stream.sub(0, first), stream.sub(first, second - first),
-                                     stream.sub(second, stream.size() - second)};
-            transport::remove_deadlines(parts);
-            std::string left;
-            for (const Slice& part : parts) left += part.text();
-            ASSERT_EQ(left, tells) << first << ' ' << second;
-        }
 }
 
 class PeerClocks : public testing::Test {
@@ -82,13 +66,11 @@ TEST_F(PeerClocks, RecoverASecondAfterTheSendersClockHasStoodStill) {
 
 class DeadlinesOnTheWire : public TransportTest {
 protected:
-    static constexpr std::uint64_t of_0_7_0 = wire::features_offered & (wire::feature_release_0_8 - 1);
-
     void SetUp() override { node_ = node(options()); }
     void TearDown() override { stop(*node_, 100ms); }
 
     /// Sends one ask before the handshake, and one after it.
-    void ask_twice(RawPeer& raw, std::uint64_t features) {
+    void ask_twice(RawPeer& raw) {
         const Address there = Address::remote("akka.tcp", "test", "127.0.0.1", raw.listen());
         const auto ask = [&](std::string_view manifest) {
             node_->transport->tell(there, {.target_path = "/user/a",
@@ -102,7 +84,7 @@ protected:
         wire::HelloReply reply;
         reply.cluster_name = "test";
         reply.from = UniqueAddress{there, Uid{7}};
-        reply.answer = wire::HelloAccepted{1, features};
+        reply.answer = accepts_all;
         raw.send(reply);
         ASSERT_TRUE(run_until([&] { return raw.has_received("the first"); }));
         ask("the second");
@@ -113,10 +95,10 @@ protected:
             return std::holds_alternative<wire::ClockSample>(frame);
         });
     }
-    void expect_violation(std::uint64_t features, const std::string& lane) {
+    void expect_violation(const std::string& lane) {
         RawPeer raw{*runtime_};
         wire::Hello hello;
-        hello.features = features;
+        hello.features = wire::features_offered;
         hello.cluster_name = "test";
         hello.from = {Address::remote("akka.tcp", "test", "127.0.0.1", raw.listen()), Uid{42}};
         hello.to = node_->address();
@@ -134,25 +116,14 @@ protected:
     std::unique_ptr<Node> node_;
 };
 
-TEST_P(DeadlinesOnTheWire, ReachAPeerOfThisRelease) {
+TEST_P(DeadlinesOnTheWire, ReachThePeerWithAClockSample) {
     RawPeer raw{*runtime_};
-    ask_twice(raw, wire::features_offered);
+    ask_twice(raw);
     EXPECT_TRUE(raw.has_received(deadline_frame()));
     EXPECT_TRUE(has_clock_sample(raw));
 }
 
-TEST_P(DeadlinesOnTheWire, DoNotReachAPeerOfThePreviousRelease) {
-    RawPeer raw{*runtime_};
-    ask_twice(raw, of_0_7_0);
-    EXPECT_FALSE(raw.has_received(deadline_frame()));
-    EXPECT_FALSE(has_clock_sample(raw));
-}
-
-TEST_P(DeadlinesOnTheWire, AreMalformedWithoutTheFeature) { expect_violation(of_0_7_0, deadline_frame()); }
-
-TEST_P(DeadlinesOnTheWire, AreMalformedTwiceInARow) {
-    expect_violation(wire::features_offered, deadline_frame() + deadline_frame());
-}
+TEST_P(DeadlinesOnTheWire, AreMalformedTwiceInARow) { expect_violation(deadline_frame() + deadline_frame()); }
 
 INSTANTIATE_TEST_SUITE_P(On, DeadlinesOnTheWire, testing::ValuesIn(backends()), backend_name);
 

@@ -203,11 +203,12 @@ public:
     // --- queries
     Phase phase() const noexcept { return phase_; }
     bool is_open() const noexcept { return phase_ == Phase::Open; }
-    /// False for a side channel, and for a peer that is far outside the upgrade window. Such a link carries
-    /// only membership messages (protocol.md §5.9).
+    /// False for a side channel, and for a peer that is outside the upgrade window. Such a link carries
+    /// no tells (protocol.md §5.9).
     bool has_sessions() const noexcept {
         constexpr std::uint64_t used = wire::feature_sessions | wire::feature_compact_tells |
-                                       wire::feature_tell_all | wire::feature_traces;
+                                       wire::feature_tell_all | wire::feature_traces |
+                                       wire::feature_release_0_8;
         return is_main() && about_.agreement.meets({.features = used});
     }
     const TellOrigin& origin() const noexcept { return origin_; }
@@ -259,6 +260,8 @@ private:
     bool on_goodbye(const wire::Goodbye& goodbye, Instant now, LinkActions& out);
     bool on_proof(const wire::Proof& proof, LinkActions& out);
     bool on_bare_tell(Instant now, LinkActions& out);
+    bool opens_unserved_session(std::span<const std::byte> body) const noexcept;
+    bool skip_tells(LinkActions& out);
     void announce_limits(LinkActions& out) const;
 
     void malformed(const std::string& detail, Instant now, LinkActions& out);

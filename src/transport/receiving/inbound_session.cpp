@@ -79,8 +79,7 @@ bool InboundSession::owes_lane_closed() noexcept {
     if (context_.takes(wire::Lane::Ordinary) || has_sent_lane_closed_) [[likely]]
         return false;
     const UndeliveredBytes& lane = receiver_.undelivered(wire::Lane::Ordinary);
-    return (lane.backlog() != 0 || lane.awaits_detour()) &&
-           origin_.agreement.meets({.features = wire::feature_release_0_8});
+    return lane.backlog() != 0 || lane.awaits_detour();
 }
 
 void InboundSession::collect(SendBatch& batch, AckPacing pacing) {

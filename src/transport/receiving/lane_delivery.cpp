@@ -148,8 +148,7 @@ std::size_t LaneDelivery::take_run(std::size_t count) {
 /// False for any other frame, and for a Deadline that is not allowed, which the decoder then rejects.
 bool LaneDelivery::take_deadline(const FrameReader::Frame& frame) noexcept {
     const auto time = wire::parse_deadline(frame.body);
-    if (!time || next_time_ || !decoder_.origin().agreement.meets({.features = wire::feature_release_0_8}))
-        return false;
+    if (!time || next_time_) return false;
     next_time_ = *time;
     return true;
 }

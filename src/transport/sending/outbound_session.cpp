@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "outbound_session.hpp"
 
-#include "deadline_filter.hpp"
 #include <fmt/format.h>
 
 namespace muster::transport {
@@ -117,7 +116,6 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
     const LaneQueue::Taken taken = queue.take(stream_->parts, refill_bytes_max);
     if (taken.bytes == 0) return 0;
     Stream::Pending& pending = stream_->pending[lane].push_back({0, taken});
-    if (!takes_deadlines()) remove_deadlines(stream_->parts);
     pending.end = stream_->sender.append(lane, stream_->parts, taken.tells);
     // A fragmented tell holds all its room until its end is confirmed.
     if (taken.of_large.large != 0) stream_->sender.request_ack(lane);
@@ -129,8 +127,7 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
 void OutboundSession::add_segment(wire::Lane lane, SendBatch& batch) {
     stream_->sent_at = context_.now();
     // Also without an ask: the first one may wait in the socket of a paused peer, together with its sample.
-    if (stream_->sent_at >= stream_->clock_sample_due && takes_deadlines())
-        stream_->sample_clock(stream_->sent_at, batch);
+    if (stream_->sent_at >= stream_->clock_sample_due) stream_->sample_clock(stream_->sent_at, batch);
     batch.add_frame(stream_->sender.cut(lane, stream_->parts, stream_->sent_at));
     batch.add_all(stream_->parts);
 }

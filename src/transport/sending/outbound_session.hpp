@@ -53,9 +53,6 @@ private:
     void connect(SendBatch& batch);
     std::size_t refill(wire::Lane lane, LaneQueue& queue);
     void add_segment(wire::Lane lane, SendBatch& batch);
-    bool takes_deadlines() const noexcept {
-        return agreement_.meets({.features = wire::feature_release_0_8});
-    }
     Violation resumed(const wire::Resumed& reply);
     void release(wire::Lane lane, std::uint64_t consumed);
     void settle(wire::Lane lane);
