@@ -107,12 +107,7 @@ bool Directory::on_update(const UniqueAddress& from, const Update& update) {
         set_subscriber(change.topic, from, change.is_subscribed);
     }
 
-    const auto awaited = awaited_.find(from);
-    if (awaited == awaited_.end() || update.changes.empty()) return true;
-    if (update.changes.size() < changes_per_update_max)
-        awaited_.erase(awaited);
-    else
-        awaited->second.quiet_acknowledgements = 0;
+    if (!update.changes.empty() && update.changes.size() < changes_per_update_max) awaited_.erase(from);
     return true;
 }
 
@@ -133,14 +128,8 @@ void Directory::on_acknowledged(const UniqueAddress& by, std::uint64_t id, Insta
     peer->failures = 0;
     peer->silent_since.reset();
     peer->answered = id;
-    const bool was_probed = peer->is_probed;
     meet(by, *peer, instance);
-
-    const auto awaited = awaited_.find(by);
-    if (awaited == awaited_.end() || progress == Progress::Sending) return;
-    if (progress == Progress::Complete ||
-        (was_probed && ++awaited->second.quiet_acknowledgements == quiet_acknowledgements_min))
-        awaited_.erase(awaited);
+    if (progress == Progress::Complete) awaited_.erase(by);
 }
 
 void Directory::on_absent(const UniqueAddress& node, std::uint64_t id) {
@@ -177,7 +166,6 @@ std::vector<Directory::Send> Directory::take_sends(Instant now) {
         if (peer.unacknowledged.empty() && peer.instance != Instance::None && !peer.is_absent && !probes)
             continue;
         if (probes) awaited->second.probe_at = now + probe_interval;
-        peer.is_probed = probes;
         peer.in_flight = ++last_id_;
         if (!peer.silent_since) peer.silent_since = now;
         sends.push_back({node, peer.in_flight, {instance_, peer.instance, peer.unacknowledged}});

@@ -32,11 +32,7 @@ public:
     using Nodes = std::vector<UniqueAddress>;
     using Names = std::set<std::string, std::less<>>;
     /// What an acknowledgement says about its sender's own subscriptions.
-    enum class Progress : std::uint8_t {
-        Unknown, ///< release 0.6.0 does not say
-        Sending,
-        Complete,
-    };
+    enum class Progress : std::uint8_t { Sending, Complete };
     struct Send {
         UniqueAddress to;
         std::uint64_t id = 0; ///< for on_acknowledged, on_absent or on_failed
@@ -78,8 +74,7 @@ public:
     /// False if `from` is not a member, or exceeds topics_max: the update must not be acknowledged.
     bool on_update(const UniqueAddress& from, const Update& update);
     void on_goodbye(const UniqueAddress& from, Instance instance);
-    void on_acknowledged(const UniqueAddress& by, std::uint64_t id, Instance instance,
-                         Progress progress = Progress::Unknown);
+    void on_acknowledged(const UniqueAddress& by, std::uint64_t id, Instance instance, Progress progress);
     /// The peer runs no directory. It greets this node when it starts one.
     void on_absent(const UniqueAddress& node, std::uint64_t id);
     void on_failed(const UniqueAddress& node, std::uint64_t id, Instant now);
@@ -92,13 +87,9 @@ public:
 private:
     static constexpr BackOff retry_back_off{std::chrono::milliseconds{50}, std::chrono::seconds{5}};
     static constexpr std::chrono::milliseconds probe_interval{100};
-    /// A member of 0.6.0 sends its next update as soon as the last is acknowledged. So it has none left if it
-    /// acknowledges this many probes in a row without sending one.
-    static constexpr std::size_t quiet_acknowledgements_min = 3;
 
     struct Awaited {
         std::optional<Instant> probe_at; ///< nothing: at once
-        std::size_t quiet_acknowledgements = 0;
     };
 
     struct Peer {
@@ -111,7 +102,6 @@ private:
         std::set<std::string> unsent_subscribed, unsent_unsubscribed;
         std::vector<Change> unacknowledged;
         std::uint64_t in_flight = 0; ///< the id of a Send, or 0
-        bool is_probed = false;      ///< that Send counts as a probe
         std::optional<Instant> silent_since;
         std::optional<Instant> retry_at;
         unsigned failures = 0;

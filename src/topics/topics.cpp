@@ -23,7 +23,7 @@ constexpr std::string_view topic_directory_path = "/temp/ask/muster/topics";
 /// "update" is reserved. A member that uses it is outside the upgrade window, and counts as without Topics.
 constexpr std::string_view topic_update_manifest = "update2";
 constexpr std::string_view topic_goodbye_manifest = "goodbye";
-/// Of acknowledgements. Release 0.6.0 sends topic_update_manifest, and ignores theirs.
+/// The manifests of acknowledgements.
 constexpr std::string_view topic_sending_manifest = "sending";
 constexpr std::string_view topic_complete_manifest = "complete";
 constexpr std::chrono::milliseconds catch_up_tick{500};
@@ -45,8 +45,7 @@ result<void> check_topic(std::string_view name) {
 
 topics::Directory::Progress topic_progress_of(std::string_view manifest) noexcept {
     using enum topics::Directory::Progress;
-    if (manifest == topic_complete_manifest) return Complete;
-    return manifest == topic_sending_manifest ? Sending : Unknown;
+    return manifest == topic_complete_manifest ? Complete : Sending;
 }
 
 } // namespace

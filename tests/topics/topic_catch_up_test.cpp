@@ -232,37 +232,36 @@ TEST_F(TopicCatchUp, ALeaveThatCannotSendTheKeptMessagesLogsThem) {
 }
 
 /// The subscriber has none, full updates only, or a last one that is not full.
-TEST(TopicDirectory, AwaitsAMemberUntilAllItsSubscriptionsAreKnownAlsoIfItRunsTheLastRelease) {
+TEST(TopicDirectory, AwaitsAMemberUntilAllItsSubscriptionsAreKnown) {
     using topics::Directory;
     const UniqueAddress joiner_node{Address::parse("akka.tcp://test@h:1").value(), Uid{1}};
     const UniqueAddress member_node{Address::parse("akka.tcp://test@h:2").value(), Uid{2}};
-    for (const bool is_last_release : {false, true})
-        for (const std::size_t count : {0U, 1U, 128U, 129U, 1280U, 1281U}) {
-            Directory joiner{joiner_node, topics::Instance{1}, 2000};
-            Directory member{member_node, topics::Instance{1}, 2000};
-            for (std::size_t i = 0; i < count; ++i) member.set_subscribed(std::to_string(i), true);
-            member.add_member(joiner_node);
-            joiner.await_member(member_node);
-            joiner.add_member(member_node);
+    for (const std::size_t count : {0U, 1U, 128U, 129U, 1280U, 1281U}) {
+        Directory joiner{joiner_node, topics::Instance{1}, 2000};
+        Directory member{member_node, topics::Instance{1}, 2000};
+        for (std::size_t i = 0; i < count; ++i) member.set_subscribed(std::to_string(i), true);
+        member.add_member(joiner_node);
+        joiner.await_member(member_node);
+        joiner.add_member(member_node);
 
-            for (Instant now{}; joiner.is_awaited(member_node); now += 60ms) {
-                ASSERT_LT(now - Instant{}, 2s) << count;
-                for (const auto& send : joiner.take_sends(now)) {
-                    ASSERT_TRUE(member.on_update(joiner_node, send.update));
-                    joiner.on_acknowledged(member_node, send.id, member.instance(),
-                                           is_last_release ? Directory::Progress::Unknown
-                                                           : member.progress_towards(joiner_node));
-                }
-                if (!joiner.is_awaited(member_node)) break;
-                ASSERT_TRUE(joiner.next_retry());
-                for (const auto& send : member.take_sends(now)) {
-                    ASSERT_TRUE(joiner.on_update(member_node, send.update));
-                    member.on_acknowledged(joiner_node, send.id, joiner.instance());
-                }
+        for (Instant now{}; joiner.is_awaited(member_node); now += 60ms) {
+            ASSERT_LT(now - Instant{}, 2s) << count;
+            for (const auto& send : joiner.take_sends(now)) {
+                ASSERT_TRUE(member.on_update(joiner_node, send.update));
+                joiner.on_acknowledged(member_node, send.id, member.instance(),
+                                       member.progress_towards(joiner_node));
             }
-            EXPECT_EQ(joiner.topics_of(member_node).size(), count) << is_last_release;
-            EXPECT_FALSE(joiner.next_retry());
+            if (!joiner.is_awaited(member_node)) break;
+            ASSERT_TRUE(joiner.next_retry());
+            for (const auto& send : member.take_sends(now)) {
+                ASSERT_TRUE(joiner.on_update(member_node, send.update));
+                member.on_acknowledged(joiner_node, send.id, joiner.instance(),
+                                       joiner.progress_towards(member_node));
+            }
         }
+        EXPECT_EQ(joiner.topics_of(member_node).size(), count);
+        EXPECT_FALSE(joiner.next_retry());
+    }
 }
 
 } // namespace

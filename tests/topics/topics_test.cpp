@@ -199,7 +199,8 @@ TEST(TopicDirectory, ConvergesDespiteLossAndRestarts) {
                 if (fate < 2)
                     sides[side]->on_failed(send.to, send.id, now);
                 else
-                    sides[side]->on_acknowledged(send.to, send.id, sides[1 - side]->instance());
+                    sides[side]->on_acknowledged(send.to, send.id, sides[1 - side]->instance(),
+                                                 sides[1 - side]->progress_towards(nodes[side]));
             }
         }
         for (int number = 0; number < 8; ++number)

@@ -217,30 +217,18 @@ struct Wake {
     bool is_from_sender() const noexcept { return !carried.empty() || !announced.empty(); }
 
     std::int64_t now_ms = 0; ///< of the poll that has found the key; 0 from a sender
-    // A Wake of 0.5.0 ends here. A sender fills one of these two.
+    // A sender fills one of these two.
     std::vector<CarriedSend> carried{};
     std::vector<AnnouncedSends> announced{};
-    // A Wake of 0.6.0 ends here.
     /// From a poll: the senders whose first sends it has found, possibly none. Absent: any may be due.
     std::optional<std::vector<std::string>> due_senders{};
-
-    template <class Archive>
-    void serialize(Archive& archive, unsigned format) {
-        serialize_fields(archive, now_ms);
-        if (format >= 1) serialize_fields(archive, carried, announced);
-        if (format >= 2) serialize_fields(archive, due_senders);
-    }
+    MUSTER_RECORD_FIELDS(now_ms, carried, announced, due_senders)
 };
 /// Sent only if the senders are to pause.
 struct WakeReply {
     std::map<std::string, std::int64_t> pause_ms_by_sender{}; ///< unused; it keeps its place in the format
     std::int64_t pause_ms = 0;
-
-    template <class Archive>
-    void serialize(Archive& archive, unsigned format) {
-        serialize_fields(archive, pause_ms_by_sender);
-        if (format >= 1) serialize_fields(archive, pause_ms);
-    }
+    MUSTER_RECORD_FIELDS(pause_ms_by_sender, pause_ms)
 };
 
 /// From the host that fetches the reminders to the others, and back.
@@ -250,14 +238,8 @@ struct Pulse {
     bool has_polled = false;      ///< just now, with success
     bool hears_half = false;      ///< PollDuty::hears_half()
     std::uint64_t generation = 0; ///< Generation::newest()
-    // A Pulse of 0.6.0 ends here.
     std::uint32_t reconnects = 0; ///< Storage::reconnects()
-
-    template <class Archive>
-    void serialize(Archive& archive, unsigned format) {
-        serialize_fields(archive, wall_ms, is_reply, has_polled, hears_half, generation);
-        if (format >= 1) serialize_fields(archive, reconnects);
-    }
+    MUSTER_RECORD_FIELDS(wall_ms, is_reply, has_polled, hears_half, generation, reconnects)
 };
 
 /// StoredReminder::message.
@@ -334,6 +316,7 @@ result<Record> decode_record(std::string_view bytes);
 BOOST_CLASS_VERSION(muster::sharding::Inheritance, 2)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 3)
 BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)
+// The previous release reads the later fields of these three only if their numbers announce them.
 BOOST_CLASS_VERSION(muster::sharding::Wake, 2)
 BOOST_CLASS_VERSION(muster::sharding::WakeReply, 1)
 BOOST_CLASS_VERSION(muster::sharding::Pulse, 1)
