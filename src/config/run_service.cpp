@@ -25,7 +25,7 @@ void apply_rejoin_defaults(Config& config) {
 
     std::optional<SbrSettings>& sbr = config.node.daemon.sbr;
     if (!sbr || sbr->crash_after) return;
-    // A member of 0.7.0 would look for the setting's role in this node's certificate, and refuse the join.
+    // The setting works with role certificates, but programs of 0.8.0 that use them have it off by default.
     if (!config.node.transport.tls.role_uri.empty()) return;
     sbr->crash_after = default_crash_after;
     if (!config.node.validate()) sbr->crash_after.reset();

@@ -91,7 +91,6 @@ public:
         void greet(const UniqueAddress& to, const Profile& own) override {
             if (is_displaced) return;
             ++world_.greetings;
-            EXPECT_TRUE(own.takes_hints) << "0.7.0 reads it";
             later([this, &other = world_.node(id_of(to)), own] {
                 Greeted outcome{.has_replied = other.core.has_ended() || other.is_displaced};
                 if (!other.is_stopped && !other.is_displaced && world_.now >= other.frozen_until)

@@ -94,7 +94,7 @@ protected:
     }
 
     SbrSettings resolver_;
-    Nodes incompatible_; ///< they keep no electorate, like nodes of 0.7.0
+    Nodes incompatible_; ///< they keep no electorate, like nodes with dry-run
     std::optional<std::size_t> gateway_;
     std::size_t seed_ = 0;
     World world_{options()};

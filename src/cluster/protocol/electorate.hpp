@@ -54,7 +54,7 @@ struct SbrElectorate {
     static constexpr std::uint64_t version_max = std::uint64_t{1} << 62U;
 
     ElectorateId id;
-    /// Otherwise quorums follow from the members' statuses, as in release 0.7.0 (protocol.md §15.10).
+    /// Otherwise quorums follow from the members' statuses (protocol.md §15.10).
     bool is_in_force = false;
     std::vector<ElectorateEntry> entries{}; ///< sorted by node
 

@@ -80,7 +80,7 @@ public:
     std::optional<SbrResolution> reconfigure(const Reconfiguration::Situation& at, WallTime wall,
                                              Effects& out);
     LeaderMandate mandate() const;
-    /// Whether `nodes` (sorted) may be a quorum by the rules of 0.7.0, and follow those rules.
+    /// Whether `nodes` (sorted) may be a quorum by statuses (§15.10), and keep no electorate.
     bool may_outvote_this_side(std::span<const UniqueAddress> nodes, const Electors& electors) const;
 
 private:

@@ -192,7 +192,8 @@ private:
     bool is_needed_ = false;
 };
 
-/// Whether an entry still lets a leader act without convergence. The rules of 0.7.0 do not allow for that.
+/// Whether an entry still lets a leader act without convergence. A member that keeps no electorate
+/// does not allow for that.
 bool has_open_mandate(const DecreeBasis& basis) {
     return std::ranges::any_of(basis.electorate.entries, [&](const ElectorateEntry& entry) {
         if (entry.status == ElectorStatus::Incompatible) return false;

@@ -31,7 +31,7 @@ struct DecreeBasis {
 };
 
 /// Whether an incompatible member keeps the electorate suspended. Until it is Down or Exiting, no decree
-/// puts the electorate in force, so the leader may act by the rules of release 0.7.0.
+/// puts the electorate in force, so the leader may act on convergence alone (protocol.md §9.3).
 bool stays_suspended(const DecreeBasis& basis);
 
 /// Nothing if the electorate needs no change, or if the change has to wait.

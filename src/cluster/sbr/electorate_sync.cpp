@@ -57,7 +57,7 @@ void ElectorateSync::announce(const SbrDecree& decree, const SbrModel& model, Ef
 void ElectorateSync::ask(const UniqueAddress& node, Effects& out) {
     Peer& peer = peers_[node];
     peer.is_asked = true;
-    // A transport of the application's own may not tell a node of 0.7.0 to skip the field.
+    // A member that keeps no electorate has no use for the field.
     const bool is_compatible = peer.id.has_value() || electorate_->has(node, ElectorStatus::Voting);
     const auto info = is_compatible ? shared_info(own_info(false)) : nullptr;
     const Ballot ballot{electorate_->id.version, kind_sync};

@@ -3,8 +3,9 @@
 /// Holds a node's version of the electorate, and exchanges versions with the other members (protocol.md
 /// §15.12).
 ///
-/// Members compare versions by a poll, and the one that is behind gets a snapshot. A node of 0.7.0 answers
-/// that poll without a version, which shows that it is incompatible. The version held only ever rises.
+/// Members compare versions by a poll, and the one that is behind gets a snapshot. A member that keeps no
+/// electorate, such as one with dry-run, answers that poll without a version, and is called *incompatible*.
+/// A rolling restart may change such a setting in any release. The version held only ever rises.
 #include "cluster/protocol/electorate.hpp"
 #include <map>
 #include <muster/cluster/protocol/effects.hpp>

@@ -103,8 +103,8 @@ void Reconfiguration::look(const Situation& at, Effects& out) {
     has_ticked_ = false;
 }
 
-/// A joiner leads if it leaves before it is Up, or if all Up members are accused. One of 0.7.0 then acts on
-/// convergence, so only on a version that this node has seen too.
+/// A joiner leads if it leaves before it is Up, or if all Up members are accused. One that keeps no
+/// electorate then acts on convergence, so only on a version that this node has seen too.
 void Reconfiguration::note_unlisted_leaders(const Situation& at, Effects& out) {
     const SbrElectorate& electorate = *sync_.electorate();
     if (!electorate.is_in_force) return unlisted_leaders_.clear();
@@ -168,7 +168,8 @@ void Reconfiguration::lead(const Situation& at, Effects& out) {
     const Census census = poll_members(basis, out);
     needs_ticks_ = needs_ticks_ || at.unrest_since.has_value();
     if (electorate.is_in_force && awaits_more_joiners(basis, census, at.now)) basis.ready.clear();
-    // New members on this side alone could outweigh those that a node of 0.7.0 has made Up on the other.
+    // New members on this side alone could outweigh those that a member that keeps no electorate has
+    // made Up on the other.
     if (may_be_bypassed())
         std::erase_if(basis.ready,
                       [&](const UniqueAddress& node) { return is_joiner(*at.model.find(node)); });
@@ -178,7 +179,7 @@ void Reconfiguration::lead(const Situation& at, Effects& out) {
     }
 
     if (stays_suspended(basis)) {
-        // A member that has missed the suspension would not vote with a node of 0.7.0.
+        // A member that has missed the suspension would not vote with one that keeps no electorate.
         const auto has_been_up = [&](const UniqueAddress& node) { return !is_joiner(*at.model.find(node)); };
         plan_.is_unrestricted = census.is_current || std::ranges::any_of(basis.incompatible, has_been_up);
         return;

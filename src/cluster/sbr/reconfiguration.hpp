@@ -36,7 +36,7 @@ public:
     ElectorateSync& sync() noexcept { return sync_; }
     const ElectorateSync& sync() const noexcept { return sync_; }
     const Plan& plan() const noexcept { return plan_; }
-    /// Whether a node of 0.7.0 may have led, and made members Up that count by statuses.
+    /// Whether a member that keeps no electorate may have led, and made members Up that count by statuses.
     bool may_be_bypassed() const noexcept { return !unlisted_leaders_.empty(); }
 
     void on_events(std::span<const ClusterEvent> events);

@@ -194,7 +194,8 @@ std::vector<UniqueAddress> Vote::unanswered(const SbrModel& model) const {
     const auto is_asked = [&](const UniqueAddress& node) {
         if (!proposal_->unanimous.empty()) return sorted_contains(proposal_->unanimous, node);
         if (is_in_force()) return electorate_->has(node, ElectorStatus::Voting);
-        // A joiner or an Exiting member may run 0.7.0, and would accept the ballot without its decree.
+        // A joiner or an Exiting member may keep no electorate, and would accept the ballot without its
+        // decree.
         const Member& member = *model.find(node);
         return proposal_->phase == VotePhase::Prepare || !proposal_->decree ||
                (member.up_number() != Member::never_up && member.status() != MemberStatus::Exiting);

@@ -71,8 +71,8 @@ std::optional<VersionQualifier> read_semver_qualifier(std::string_view qualifier
     return VersionQualifier{.rest = pre_release};
 }
 
-/// "v1.4.0-rc.1" becomes "1.4.0+(v1,4,0-rc,1)", which a node of 0.7.0 accepts and orders by its three
-/// numbers.
+/// "v1.4.0-rc.1" becomes "1.4.0+(v1,4,0-rc,1)". Released nodes exchange and hash this form, so it must not
+/// change.
 std::string wrap_version(std::string text, std::span<const std::int64_t> numbers) {
     std::ranges::replace(text, '.', ',');
     return fmt::format("{}.{}.{}+({})", numbers[0], numbers[1], numbers[2], text);

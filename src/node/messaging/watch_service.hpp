@@ -13,8 +13,8 @@ namespace muster {
 /// The Runtime's thread, except where a comment says otherwise.
 class WatchService : public std::enable_shared_from_this<WatchService> {
 public:
-    /// The ids of watches start at `random`, because a node of 0.7.0 also sends this process the notices for
-    /// its predecessor.
+    /// The ids of watches start at `random`, so that a notice for this process's predecessor matches none of
+    /// them.
     WatchService(net::Runtime& runtime, std::shared_ptr<Delivery::Port> port, std::uint64_t random) noexcept
         : runtime_(runtime), port_(std::move(port)), actor_watches_(ActorWatches::watches_max, random / 2) {}
 

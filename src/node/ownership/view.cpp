@@ -24,7 +24,7 @@ void View::set(std::shared_ptr<const MembershipState> state, const SbrModel* mod
 
 void View::set_mandate(const LeaderMandate& mandate) {
     electorate_ = mandate.electorate;
-    // Beside nodes of 0.7.0 the members need not hold the same suspended version.
+    // Beside a member that keeps no electorate, the others need not hold the same suspended version.
     grants_from_version_ = electorate_->is_in_force ? electorate_->id.version : 0;
     if (mandate.has_accepted_decree) grants_from_version_ = electorate_->id.version + 1;
 }

@@ -31,7 +31,7 @@ struct Profile {
     bool is_early = false;    ///< it has not been Up yet, or is not prepared, so it only sends
     bool is_ready = false;
     HostTraits traits{};
-    /// Always sent as true, because 0.7.0 sends Hints only to such a node. This release ignores it.
+    /// Sent as true, and never read. It keeps its place on the wire.
     bool takes_hints = false;
     /// In a greeting: the incarnation without whose reply the sender does not become ready, if any.
     NodeId awaited{};
