@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Compares the public declarations and type traits of this tree with those of every release in the git history.
+"""Compares the public declarations and type traits of this tree with those of the last release in the git history.
 
+That release was itself compared with all earlier ones, and --all repeats those comparisons for this tree.
 Additions are allowed. Any other change fails, unless changed_declarations.txt lists it.
 It runs with the system's Python, which has the package python3-clang.
 """
@@ -52,13 +53,16 @@ def breaks(version, released, current):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('--include', type=pathlib.Path, default=ROOT / 'include', help='the headers to check')
-    parser.add_argument('--release', action='append', choices=list(releases.COMMITS), help='only this release')
+    which = parser.add_mutually_exclusive_group()
+    which.add_argument('--release', action='append', choices=list(releases.COMMITS), help='compare with this release')
+    which.add_argument('--all', action='store_true', help='compare with every release')
     arguments = parser.parse_args()
+    versions = releases.COMMITS if arguments.all else arguments.release or [releases.PREVIOUS]
     report = Report()
     with concurrent.futures.ProcessPoolExecutor(2) as pool:
         current = pool.submit(public_api.describe, arguments.include)
         released = {}
-        for version in arguments.release or releases.COMMITS:
+        for version in versions:
             if releases.is_in_history(version):
                 released[version] = pool.submit(describe_release, version)
             else:
