@@ -6,6 +6,7 @@
     release_numbers.py --self-test   show what is refused and what is not
 
 The releases are those in the table of compatibility.md, with any patch number, so the versions of other software pass.
+So does the one behind "atomr-cluster", whose series is also one of muster's.
 A number such as 0.5 is usually a quantity, and counts only behind "muster", "release" or "version".
 """
 import pathlib
@@ -18,7 +19,8 @@ GUARANTEES = 'src/doc/guarantees.md'
 GUIDE = 'src/doc/guide'
 VERSION_ROW = re.compile(r'^\| Version \|.*', re.MULTILINE)
 NUMBER = re.compile(r'(?P<word>(?<!find_package\()\b(?:muster|release|version)\s+)?'
-                    r'(?<![\d.])(?P<series>\d+\.\d+)(?P<patch>\.(?:\d+|x))?(?!\.?\d)', re.IGNORECASE)
+                    r'(?<![\d.])(?<!atomr-cluster )(?P<series>\d+\.\d+)(?P<patch>\.(?:\d+|x))?(?!\.?\d)',
+                    re.IGNORECASE)
 
 
 def released_series(root: pathlib.Path) -> set[str]:
@@ -55,7 +57,7 @@ def report(root: pathlib.Path) -> int:
 
 
 PAGE = 'src/doc/guide/topics.md'
-SELF_TEST_TREE = {COMPATIBILITY: '| Version | 0.1.0 | 0.5.0 | 1.0.0 |\n', GUARANTEES: '', PAGE: ''}
+SELF_TEST_TREE = {COMPATIBILITY: '| Version | 0.1.0 | 0.5.0 | 0.9.0 | 1.0.0 |\n', GUARANTEES: '', PAGE: ''}
 # A file, its content (None: it is missing), and the start of the one problem (None: there is none).
 SELF_TEST: list[tuple[str, str | None, str | None]] = [
     (PAGE, 'Topics\n\nA node of 0.5.0 drops it.', f'{PAGE}:3: names 0.5.0;'),
