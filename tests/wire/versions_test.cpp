@@ -10,6 +10,7 @@
 #include <boost/json.hpp>
 #include <fstream>
 #include <gtest/gtest.h>
+#include <set>
 #include <sstream>
 
 namespace muster::wire {
@@ -19,12 +20,14 @@ Slice body_in(const Slice& frame) { return frame.sub(frame_header_bytes, frame.s
 
 constexpr Agreement version_1{1, features_known};
 
-boost::json::array frames_of_version_1() {
-    std::ifstream file(test::source_path("tests/wire/golden/frames_v1.json"));
+boost::json::array recorded_frames(const std::string& file_name, std::string_view list) {
+    std::ifstream file(test::source_path("tests/wire/golden/" + file_name));
     std::stringstream text;
     text << file.rdbuf();
-    return boost::json::parse(text.str()).at("own_frames").as_array();
+    return boost::json::parse(text.str()).at(list).as_array();
 }
+
+boost::json::array frames_of_version_1() { return recorded_frames("frames_v1.json", "own_frames"); }
 
 TEST(FramesOfVersion1, AreStillReadAndWrittenByteForByte) {
     for (const auto& golden : frames_of_version_1()) {
@@ -79,6 +82,34 @@ TEST(FramesOfVersion1, KeepTheirReasons) {
         }
     }
     EXPECT_EQ(reasons, 15U);
+}
+
+// --- release 0.8.0
+
+constexpr Agreement with_0_8_0{1, features_known&(feature_release_0_9 - 1)};
+
+TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
+    std::size_t compared = 0;
+    for (const std::string_view list : {"own_frames", "votes_with_an_electorate"})
+        for (const auto& golden : recorded_frames("frames_3718619b.json", list)) {
+            const auto bytes = unhex(golden.at("frame_hex").as_string());
+            const auto decoded = decode_frame(body_in(Slice{bytes}), {.agreement = with_0_8_0});
+            ASSERT_TRUE(decoded) << golden.at("name") << ": " << decoded.error().message();
+            const Slice again = encode_frame(*decoded, frame_bytes_max_default, with_0_8_0).value();
+            EXPECT_EQ(hex(again.bytes()), golden.at("frame_hex").as_string()) << golden.at("name");
+            ++compared;
+        }
+    EXPECT_EQ(compared, 46U);
+}
+
+/// The recorded values stay in samples.hpp unchanged. A later frame or field gets a further value.
+TEST(ReleasedFrames, AreWhatTheSameValuesAreEncodedToToday) {
+    std::set<std::string> today;
+    for (const ClusterFrame& sample : samples::frames())
+        if (const auto frame = encode_frame(sample, frame_bytes_max_default, with_0_8_0))
+            today.insert(hex(frame->bytes()));
+    for (const auto& golden : recorded_frames("frames_3718619b.json", "own_frames"))
+        EXPECT_TRUE(today.contains(std::string{golden.at("frame_hex").as_string()})) << golden.at("name");
 }
 
 // --- the table
