@@ -36,7 +36,7 @@ class Cluster:
         return long if self.options.long else short
 
     def io_loop_flags(self):
-        """For a program of this build. Those of a release would refuse them."""
+        """For a program of this build. The nodes of a release keep their one loop."""
         return ["--io-loops", str(self.options.io_loops)] if self.options.io_loops else []
 
     def live(self):

@@ -43,11 +43,6 @@ void print(std::string_view event, json::object line) {
     std::cout << json::serialize(line) << std::endl;
 }
 
-template <class Settings>
-void set_failover_after(Settings& settings, std::chrono::milliseconds time) {
-    if constexpr (requires { settings.failover_after; }) settings.failover_after = time;
-}
-
 /// The settings of muster::start_node, with TLS and same_host as the options ask.
 muster::RemoteAdapterConfig config_of(const json::value& options) {
     const auto self = address_of(options.at("listen"));
@@ -57,7 +52,7 @@ muster::RemoteAdapterConfig config_of(const json::value& options) {
     config.transport.listen_port = *self.port;
     config.daemon.sbr.emplace();
     if (const auto* time = options.as_object().if_contains("failover_after_ms"))
-        set_failover_after(*config.daemon.sbr, std::chrono::milliseconds{time->as_int64()});
+        config.daemon.sbr->failover_after = std::chrono::milliseconds{time->as_int64()};
     if (const auto* time = options.as_object().if_contains("stable_after_ms"))
         config.daemon.sbr->stable_after = std::chrono::milliseconds{time->as_int64()};
     if (const auto* voting = options.as_object().if_contains("voting"))
