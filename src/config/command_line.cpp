@@ -56,10 +56,10 @@ private:
         const std::string name = argument == "-h" ? "help" : argument.substr(0, equals).substr(2);
         std::optional<std::string> value;
         if (equals != std::string::npos) value = argument.substr(equals + 1);
-        const Setting* const setting = known_.find(name);
-        if (setting == nullptr && name != "config" && !is_action(name)) return unknown(argument, name);
+        const Setting* const setting = argument == "-h" ? nullptr : known_.find(name);
+        if (setting == nullptr && !is_built_in_flag(name)) return unknown(argument, name);
         if (value && value->empty()) return refusal(name, empty_value);
-        if (is_action(name)) return action(name, value.value_or("true"));
+        if (setting == nullptr && is_action(name)) return action(name, value.value_or("true"));
         if (setting != nullptr && setting->value.kind == Value::Kind::Boolean) {
             if (!value) value = next_is_boolean() ? take() : "true";
             line_.settings[name] = {{std::move(*value)}, "flag"};
@@ -141,7 +141,7 @@ private:
     bool is_known_flag(std::string_view argument) const {
         if (!argument.starts_with("--")) return false;
         const auto name = argument.substr(0, argument.find('=')).substr(2);
-        return known_.find(name) != nullptr || name == "config" || is_action(name);
+        return known_.find(name) != nullptr || is_built_in_flag(name);
     }
 
     /// A program's own argument, such as a number, must not be taken for the value.
@@ -158,6 +158,8 @@ private:
 };
 
 } // namespace
+
+bool is_built_in_flag(std::string_view name) { return name == "config" || is_action(name); }
 
 result<CommandLine> parse_command_line(const std::vector<std::string>& arguments, const Settings& known,
                                        bool takes_arguments) {

@@ -23,6 +23,9 @@ inline constexpr Action actions[] = {
     {"settings-page", {}},
 };
 
+/// Whether `name` is an action or "config". A setting of the same name hides that flag.
+bool is_built_in_flag(std::string_view name);
+
 struct CommandLine {
     GivenSettings settings;
     std::string config_file;

@@ -17,6 +17,21 @@ constexpr std::string_view forms_help =
     "Each flag is also an environment variable (MUSTER_STABLE_AFTER) and a TOML key (stable-after), in this "
     "order of precedence. Write durations as 500ms, 1.5s or 1m30s, and sizes as 4096, 64KiB or 16MB.";
 
+struct BuiltInFlag {
+    std::string_view name;
+    std::string_view type;
+    std::string_view help;
+};
+
+/// Those that are listed, and that no setting hides.
+std::vector<BuiltInFlag> built_in_flags(const Settings& settings) {
+    std::vector<BuiltInFlag> flags{{"config", "FILE", config_help}};
+    for (const Action& action : actions)
+        if (!action.help.empty()) flags.push_back({action.name, {}, action.help});
+    std::erase_if(flags, [&](const BuiltInFlag& flag) { return settings.find(flag.name) != nullptr; });
+    return flags;
+}
+
 /// In the order of their first settings.
 Items groups_of(const Settings& settings) {
     Items groups;
@@ -134,18 +149,18 @@ std::string help_text(const Program& program, const Settings& settings, Level le
                     help_entry(setting.name, type_of(setting), default_of(setting), explanation(setting));
         if (!entries.empty()) help += fmt::format("\n{}:\n{}", group, entries);
     }
-    help += "\nConfiguration:\n" + help_entry("config", "FILE", {}, config_help);
-    for (const Action& action : actions)
-        if (!action.help.empty()) help += help_entry(action.name, {}, {}, action.help);
+    help += "\nConfiguration:\n";
+    for (const BuiltInFlag& flag : built_in_flags(settings))
+        help += help_entry(flag.name, flag.type, {}, flag.help);
     return program.footer.empty() ? help : help + '\n' + program.footer + '\n';
 }
 
 std::string manual_page(const Program& program, const Settings& settings) {
     std::string page =
         manual_head(program.name, program.description, program.takes_arguments ? " [arguments]" : "") +
-        troff_text(forms_help) + '\n' + manual_flag("--config", "FILE", config_help, {});
-    for (const Action& action : actions)
-        if (!action.help.empty()) page += manual_flag(fmt::format("--{}", action.name), {}, action.help, {});
+        troff_text(forms_help) + '\n';
+    for (const BuiltInFlag& flag : built_in_flags(settings))
+        page += manual_flag(fmt::format("--{}", flag.name), flag.type, flag.help, {});
     for (const std::string& group : groups_of(settings)) {
         page += ".SS " + troff_text(group) + '\n';
         for (const Setting& setting : settings.all())
@@ -157,11 +172,10 @@ std::string manual_page(const Program& program, const Settings& settings) {
 }
 
 std::string completion_script(const Program& program, const Settings& settings) {
-    std::string words = "--config";
-    for (const Action& action : actions)
-        if (!action.help.empty()) words += fmt::format(" --{}", action.name);
-    for (const Setting& setting : settings.all()) words += " --" + setting.name;
-    return bash_completion(program.name, words);
+    Items words;
+    for (const BuiltInFlag& flag : built_in_flags(settings)) words.push_back(fmt::format("--{}", flag.name));
+    for (const Setting& setting : settings.all()) words.push_back("--" + setting.name);
+    return bash_completion(program.name, joined(words, " "));
 }
 
 std::string settings_page(const Program& program, const Settings& settings) {

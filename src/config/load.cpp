@@ -19,7 +19,6 @@
 #include <filesystem>
 #include <fmt/format.h>
 #include <muster/config/values.hpp>
-#include <muster/ensure.hpp>
 #include <muster/version.hpp>
 #include <unistd.h>
 
@@ -54,17 +53,20 @@ void hide_passwords_of(const Items& inputs, std::string& message) {
     }
 }
 
-Settings all_settings(const Program& program, Draft& draft) {
+Settings library_settings(Draft& draft) {
     Settings settings;
-    for (const Setting& own : program.settings.all()) {
-        MUSTER_ENSURE(own.name != "config" && std::ranges::count(actions, own.name, &Action::name) == 0,
-                      "the name of setting '" + own.name + "' is reserved");
-        settings.add(own);
-    }
     add_cluster_settings(settings, draft);
     add_security_settings(settings, draft);
     add_transport_settings(settings, draft);
     add_process_settings(settings, draft);
+    return settings;
+}
+
+/// A program may have had a name before muster did, so its setting hides that of the library.
+Settings all_settings(const Program& program, const Settings& library) {
+    Settings settings = program.settings;
+    for (const Setting& setting : library.all())
+        if (program.settings.find(setting.name) == nullptr) settings.add(setting);
     return settings;
 }
 
@@ -79,7 +81,7 @@ Items split_items(const Items& items) {
 }
 
 /// The error of a validate() function, with the flag in place of the library's name for the setting.
-std::string in_terms_of_flags(const Settings& settings, const Error& error) {
+std::string in_terms_of_flags(const Settings& settings, const Settings& own, const Error& error) {
     constexpr std::string_view front = "setting ";
     if (!error.subject.starts_with(front)) return error.message();
     const std::string rest = error.subject.substr(front.size());
@@ -87,7 +89,8 @@ std::string in_terms_of_flags(const Settings& settings, const Error& error) {
     std::string flag = name;
     std::ranges::replace_if(
         flag, [](char c) { return c == '_' || c == '.'; }, '-');
-    std::string subject = settings.find(flag) ? "--" + flag + rest.substr(name.size()) : error.subject;
+    const bool has_flag = settings.find(flag) != nullptr && own.find(flag) == nullptr;
+    std::string subject = has_flag ? "--" + flag + rest.substr(name.size()) : error.subject;
     for (const Setting& setting : settings.all()) {
         const std::string& known = setting.library_name;
         if (known == name) subject = "--" + setting.name + rest.substr(name.size());
@@ -104,7 +107,7 @@ class Loader {
 public:
     Loader(std::shared_ptr<const Sources> sources, bool is_first)
         : sources_(std::move(sources)), program_(sources_->program), is_first_(is_first),
-          settings_(all_settings(program_, draft_)) {}
+          library_(library_settings(draft_)), settings_(all_settings(program_, library_)) {}
     Loader(const Loader&) = delete;
     Loader& operator=(const Loader&) = delete;
 
@@ -129,16 +132,16 @@ public:
             return EarlyExit{to_toml(config.settings), ExitCode::Stopped, config.warnings};
         if (!asks("check-config")) return std::move(config);
         if (auto ok = check_start(config); !ok)
-            return EarlyExit{for_output(in_terms_of_flags(settings_, ok.error())), ExitCode::CannotStart};
+            return EarlyExit{for_output(in_terms_of_flags(settings_, program_.settings, ok.error())),
+                             ExitCode::CannotStart};
         return EarlyExit{"the settings are valid\n", ExitCode::Stopped, config.warnings};
     }
 
 private:
     bool asks(std::string_view action) const { return line_.actions.contains(action); }
+    bool is_own(std::string_view name) const { return program_.settings.find(name) != nullptr; }
     /// During a reload the program is using its fields.
-    bool may_touch(const Setting& setting) const {
-        return is_first_ || !sources_->own_defaults.contains(setting.name);
-    }
+    bool may_touch(const Setting& setting) const { return is_first_ || !is_own(setting.name); }
     Items value_of(const Setting& setting) const {
         return may_touch(setting) ? setting.value.print() : sources_->own_defaults.at(setting.name);
     }
@@ -175,13 +178,28 @@ private:
         return refusal(name, file + " is a pipe, which is read only at the start");
     }
 
+    void warn_of_hidden_names() {
+        std::vector<std::string>& warnings = draft_.config.warnings;
+        for (const Setting& own : program_.settings.all()) {
+            if (library_.find(own.name) != nullptr)
+                warnings.push_back(fmt::format("the program's setting '{}' hides muster's setting of that "
+                                               "name, which only code can now set",
+                                               own.name));
+            else if (is_built_in_flag(own.name))
+                warnings.push_back(
+                    fmt::format("the program's setting '{0}' hides muster's flag --{0}", own.name));
+        }
+    }
+
     /// merge() keeps what is there, so the order is that of precedence.
     result<void> gather() {
         draft_.config.warnings = std::move(line_.warnings);
+        warn_of_hidden_names();
         GivenSettings given = std::move(line_.settings);
         given.merge(read_environment(sources_->environment, settings_, draft_.config.warnings));
         std::string file = line_.config_file;
-        if (file.empty()) file = environment_value(sources_->environment, "MUSTER_CONFIG");
+        if (file.empty() && !is_own("config"))
+            file = environment_value(sources_->environment, "MUSTER_CONFIG");
         if (!file.empty()) {
             if (auto ok = check_rereadable("config", file); !ok) return ok;
             auto in_file = read_config(file, settings_);
@@ -232,8 +250,10 @@ private:
         const CredentialFiles& files = draft_.config.files;
         auto ok = check_rereadable("management-read-token-file", files.read_token);
         if (ok) ok = check_rereadable("management-write-token-file", files.write_token);
-        if (ok) ok = resolve_security(draft_, given_);
-        if (ok) ok = resolve_node(draft_, given_);
+        GivenSettings for_library = given_;
+        std::erase_if(for_library, [this](const auto& entry) { return is_own(entry.first); });
+        if (ok) ok = resolve_security(draft_, for_library);
+        if (ok) ok = resolve_node(draft_, for_library);
         for (const auto& [name, problem] : out_of_range_)
             if (!ok || settings_.find(name)->requirement.holds()) return refusal(name, problem);
         if (!ok) return ok;
@@ -257,7 +277,7 @@ private:
         auto ok = config.node.validate();
         if (ok && config.management) ok = config.management->validate();
         if (ok) return {};
-        return Error{Errc::invalid_argument, in_terms_of_flags(settings_, ok.error()), {}};
+        return Error{Errc::invalid_argument, in_terms_of_flags(settings_, program_.settings, ok.error()), {}};
     }
 
     std::vector<EffectiveSetting> effective_settings() const {
@@ -296,9 +316,7 @@ private:
         std::string message = problem_text(error);
         // A parser may quote any part of a database's URL that has strayed to its setting.
         for (const auto& [name, given] : given_) {
-            if (name == "entity-store" || sources_->own_defaults.contains(name) ||
-                !message.starts_with("--" + name + ':'))
-                continue;
+            if (name == "entity-store" || is_own(name) || !message.starts_with("--" + name + ':')) continue;
             for (const std::string& item : given.values)
                 if (item.find("postgres") < item.find("://") && !secret_url_in(item).empty())
                     message =
@@ -311,7 +329,8 @@ private:
     const Program& program_;
     const bool is_first_;
     Draft draft_;
-    const Settings settings_; ///< refer to draft_
+    const Settings library_;  ///< refer to draft_
+    const Settings settings_; ///< the program's, and those of library_ that they do not hide
     CommandLine line_;
     GivenSettings given_;
     std::set<std::string> changed_; ///< given, and not with the default value
@@ -331,7 +350,7 @@ Loaded load_again(const std::shared_ptr<const Sources>& sources) { return Loader
 
 bool is_reloadable(const Sources& sources, std::string_view name) {
     Draft draft;
-    const Settings settings = all_settings(sources.program, draft);
+    const Settings settings = all_settings(sources.program, library_settings(draft));
     const Setting* const setting = settings.find(name);
     return setting != nullptr && setting->reloads;
 }
