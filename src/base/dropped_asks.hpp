@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What a transport reports of asks that it has accepted, and then dropped without sending any of their
-/// bytes.
+/// What a transport reports of asks that it has accepted and then dropped. Unless their session has timed
+/// out, it has sent none of their bytes.
 #include <cstdint>
 #include <muster/address.hpp>
 #include <vector>
@@ -10,9 +10,10 @@ namespace muster::detail {
 
 struct DroppedAsks {
     enum class Reason : std::uint8_t {
-        NoConnection, ///< within association_idle_timeout
-        Refused,      ///< in the handshake, or the peer's release is too old for tells
-        TooLarge,     ///< for the limit that the peer has announced since
+        NoConnection,    ///< within association_idle_timeout
+        Refused,         ///< in the handshake, or the peer's release is too old for tells
+        TooLarge,        ///< for the limit that the peer has announced since
+        SessionTimedOut, ///< before the peer confirmed them
     };
     Address peer;
     Reason reason{};

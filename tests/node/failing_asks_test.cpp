@@ -2,10 +2,12 @@
 /// Plain asks that fail before their timeout, and how a node counts and names failed asks.
 #include "base/failed_asks.hpp"
 #include "transport/sending/asks_in_frames.hpp"
+#include "wire/compact_tell.hpp"
 #include "world.hpp"
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/deferred.hpp>
+#include <boost/asio/io_context.hpp>
 #include <gmock/gmock.h>
 #include <muster/node/services.hpp>
 #include <muster/node/typed.hpp>
@@ -202,6 +204,81 @@ TEST_F(UnreachableNodes, FailAnAskWhenTheirSessionTimesOut) {
     EXPECT_EQ(world[0].snapshot().up_members().size(), 3U);
 }
 
+/// Node 2 keeps the asks to "/long" open.
+struct TimedOutSessions : UnreachableNodes {
+    TimedOutSessions() {
+        const auto keep = [this](const Delivery& job) { jobs.push_back(job.responder()); };
+        handlers.push_back(world[2].node->receive("/long", keep).value());
+    }
+    void cut() { world.cut({world.hosts[0]}, {world.hosts[2]}); }
+    Outcomes finish_jobs() {
+        EXPECT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
+        for (Responder& job : jobs) job.reply(text("done"));
+        return after(10s);
+    }
+
+    std::vector<Responder> jobs;
+};
+
+TEST_F(TimedOutSessions, FailTheUnconfirmedAsksOfAnySizeAndNoOthers) {
+    const auto ask_in_all_sizes = [this] {
+        for (const std::size_t bytes : {0U, 20'000U, 400'000U})
+            ask(at(2, "/long"), {}, std::string(bytes, '7'));
+    };
+    ask_in_all_sizes();
+    ASSERT_EQ(after(1s), Outcomes{});
+    cut();
+    ask_in_all_sizes();
+    EXPECT_EQ(after(25s), Outcomes(9, "reset"));
+    world.heal();
+    EXPECT_EQ(finish_jobs(), Outcomes(9, "done"));
+}
+
+TEST_F(TimedOutSessions, FailAPartlySentAsk) {
+    ask(at(2, "/long"));
+    ASSERT_EQ(after(1s), Outcomes{});
+    cut();
+    world[0].daemon().async_ask(at(2, "/long"), text(std::string(3'000'000, '7')), 10min, recorder());
+    EXPECT_EQ(after(25s), Outcomes{"reset"});
+    world.heal();
+    EXPECT_EQ(finish_jobs(), thrice("done"));
+}
+
+TEST_F(TimedOutSessions, FailTheAsksThatThePeerHasReceivedButNotDelivered) {
+    boost::asio::io_context idle;
+    const MailboxOptions one_tell{.executor = idle.get_executor(), .tells_max = 1};
+    const Registration stuck = world[2]
+                                   .node
+                                   ->receive(
+                                       "/stuck", [](const Delivery&) {}, one_tell)
+                                   .value();
+    ask(at(2));
+    ASSERT_EQ(after(1s), thrice("done"));
+
+    // They are sent together, and the full mailbox pauses the lane between the two asks.
+    world[0].runtime->post([this] {
+        world[0].daemon().async_ask(at(2, "/long"), {}, 10min, recorder());
+        for (int i = 0; i < 500; ++i) world[0].daemon().tell(at(2, "/stuck"), {});
+        world[0].daemon().async_ask(at(2, "/long"), {}, 10min, recorder());
+    });
+    ASSERT_EQ(after(1s), Outcomes{});
+    ASSERT_EQ(jobs.size(), 1U);
+    cut();
+    EXPECT_EQ(after(25s), Outcomes{"reset"});
+    world.heal();
+    EXPECT_EQ(finish_jobs(), Outcomes{"done"});
+}
+
+TEST_F(TimedOutSessions, LeaveAConfirmedAskToTheRemovalOfItsNode) {
+    ask(at(2, "/long"));
+    ASSERT_EQ(after(1s), Outcomes{});
+    world[2].runtime->pause();
+    ask(at(2));
+    EXPECT_EQ(after(25s), thrice("reset"));
+    EXPECT_EQ(after(60s), thrice("reset"));
+    EXPECT_EQ(world[0].snapshot().members().size(), 2U);
+}
+
 using FailingAsks = UnreachableNodes;
 
 TEST_F(FailingAsks, IncludeOneAboveALimitThatThePeerAnnouncesLater) {
@@ -284,11 +361,33 @@ TEST(AsksInFrames, AreFoundWhereverTheFramesAreCutButNotInAPayload) {
     append(wire::InternedTell{1, 2, std::nullopt, decoy});
     append(wire::RemoteTell{"/a", "", decoy, "/user/9"});
     append(wire::TracedTell{decoy, {"/a", "", decoy, "akka.tcp://a@b:1/temp/ask/18446744073709551615"}});
+    const std::size_t plain_bytes = stream.size();
+
+    using Form = wire::CompactText::Form;
+    const auto append_compact = [&](const wire::CompactText& sender) {
+        const wire::CompactTell tell{{Form::Question, 1, 6}, {Form::Inline, 2, 0, "ab"}, sender, {}, {}};
+        std::string frame(wire::compact_frame_bytes(tell), '\0');
+        wire::write_compact_head(reinterpret_cast<std::byte*>(frame.data()), tell, frame.size());
+        stream += frame;
+    };
+    append_compact({Form::Question, 2, 8});
+    append_compact({Form::Number, 3});
+    append_compact({Form::Inline, 12, 0, "/temp/ask/10"});
+    append(wire::TellPart{1, 24, 0, decoy});
+    append(wire::TellPart{1, 24, 11, Slice::copy_of(payload_of("/temp/ask/1"))});
+    append_compact({});
+    append(wire::TellPart{1, 24, 22, Slice::copy_of(payload_of("23"))});
     for (std::size_t size = 1; size <= stream.size(); ++size) {
         std::vector<Slice> pieces;
         for (std::size_t first = 0; first < stream.size(); first += size)
             pieces.push_back(Slice::copy_of(payload_of(std::string_view{stream}.substr(first, size))));
-        EXPECT_THAT(transport::asks_in_frames(pieces), testing::ElementsAre(7U, UINT64_MAX)) << size;
+        EXPECT_THAT(transport::asks_in_frames(pieces), testing::ElementsAre(7U, UINT64_MAX, 8U, 10U, 123U))
+            << size;
+        const auto asks_after = [&](std::size_t bytes) {
+            return transport::asks_in_frames(transport::frames_ending_after(pieces, bytes));
+        };
+        EXPECT_THAT(asks_after(plain_bytes - 1), testing::ElementsAre(UINT64_MAX, 8U, 10U, 123U)) << size;
+        EXPECT_THAT(asks_after(plain_bytes), testing::ElementsAre(8U, 10U, 123U)) << size;
     }
 }
 

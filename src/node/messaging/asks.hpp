@@ -105,7 +105,7 @@ public:
     void end_of(const UniqueAddress& node, bool has_successor, End end = End::Failed);
     /// Fails the FailFast asks to the nodes for which `is_lost` holds. It is called under the lock.
     void fail_fast(const std::function<bool(const Address&)>& is_lost, Cause cause);
-    /// Fails the application's asks to `peer`, any of which the session may have lost.
+    /// Fails the application's asks to `peer`, with which there will be no further session.
     void end_of_session(const UniqueAddress& peer);
     /// Fails those of `numbers` that are the application's asks to `node`.
     void fail_dropped(const Address& node, std::span<const std::uint64_t> numbers, Cause cause);

@@ -33,6 +33,8 @@ Asks::Cause cause_of_drop(detail::DroppedAsks::Reason reason) noexcept {
     case Reason::TooLarge: return {Errc::too_large, "send less, or raise tell-bytes-max on that node"};
     case Reason::Refused:
         return {Errc::unreachable, "that node accepts no tells from this one, so the ask has not run"};
+    case Reason::SessionTimedOut:
+        return {Errc::reset, "the session with that node has timed out; the ask may have run"};
     case Reason::NoConnection: break;
     }
     return {Errc::unreachable, "no connection could be made, so the ask has not run"};
@@ -271,6 +273,8 @@ void Messaging::on_session_ended(const SessionEnd& end) const {
     if (end.reason == SessionEnd::Reason::Shutdown) return; // stop() fails the asks, with Errc::closed
     // The peer still runs and may reply, and the asks that are still queued go into the next session.
     if (end.reason == SessionEnd::Reason::Lost) return;
+    // The peer may still reply to the confirmed asks. The others come to on_asks_dropped().
+    if (end.reason == SessionEnd::Reason::TimedOut) return;
     fail_asks([peer = end.peer](Asks& asks) { asks.end_of_session(peer); });
 }
 

@@ -8,8 +8,12 @@
 
 namespace muster::transport {
 
-/// The numbers of the asks in `frames`, which are whole frames cut into pieces anywhere. It passes over
-/// frames with interned texts, which only a session has, and copies no payload.
+// `frames` are whole frames, cut into pieces anywhere. No payload is copied.
+
+/// The numbers of the asks in `frames`. A fragmented ask counts if the fragments with its sender are among
+/// them.
 std::vector<std::uint64_t> asks_in_frames(std::span<const Slice> frames);
+/// `frames` without those that end within the first `bytes`.
+std::vector<Slice> frames_ending_after(std::span<const Slice> frames, std::uint64_t bytes);
 
 } // namespace muster::transport

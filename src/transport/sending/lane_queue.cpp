@@ -289,8 +289,7 @@ std::size_t LaneQueue::drop_marked() {
     return small + large;
 }
 
-std::size_t LaneQueue::drop_and_report(DroppedAsks::Reason reason) {
-    std::vector<Slice> frames;
+std::size_t LaneQueue::drop_and_report(DroppedAsks::Reason reason, std::vector<Slice> frames) {
     const std::size_t dropped = drop_all(&frames);
     owner_.report_dropped(frames, reason);
     return dropped;

@@ -20,7 +20,7 @@ public:
     virtual void kick() = 0;
     /// For the borrower of the Runtime's loop: writes the queued tells. False if kick() is still needed.
     virtual bool send_directly() noexcept { return false; }
-    /// These whole frames were dropped unsent. Runtime's thread, or the borrower of its loop.
+    /// These whole frames were dropped. Runtime's thread, or the borrower of its loop.
     virtual void report_dropped(std::span<const Slice> /*frames*/, DroppedAsks::Reason /*reason*/) {}
 };
 
@@ -83,8 +83,8 @@ public:
     /// What was accepted before suspend().
     std::size_t drop_marked();
     std::size_t drop_queued() { return drop_all(nullptr); }
-    /// The same, and reports them to the owner.
-    std::size_t drop_and_report(DroppedAsks::Reason reason);
+    /// The same, and reports them to the owner, behind `frames` that were taken before.
+    std::size_t drop_and_report(DroppedAsks::Reason reason, std::vector<Slice> frames = {});
     /// Completes the calls that wait for room with `result`.
     std::size_t drop_waiting(TellResult result);
 

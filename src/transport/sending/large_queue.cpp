@@ -229,6 +229,12 @@ void LargeQueue::mark() noexcept {
 }
 
 std::size_t LargeQueue::drop(bool only_marked, std::vector<Slice>* frames) {
+    if (frames && !recipients_.empty()) {
+        Item& first = recipients_.front().items.front();
+        Taken ignored;
+        while (first.offset != 0 && first.offset < first.bytes - wire::frame_header_bytes)
+            take_part(first, *frames, ignored);
+    }
     std::size_t dropped = 0;
     for (Recipient& recipient : recipients_)
         std::erase_if(recipient.items, [&](const Item& item) {

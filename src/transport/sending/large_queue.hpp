@@ -78,7 +78,7 @@ public:
     /// Marks all queued tells as meant for the peer of the connection that ends.
     void mark() noexcept;
     /// Drops the marked tells, or all. Returns how many.
-    /// Frames of which no part was taken are appended to `frames`, unless that is null.
+    /// They are appended to `frames`, unless that is null: a partly taken one as its remaining parts.
     std::size_t drop(bool only_marked, std::vector<Slice>* frames = nullptr);
 
 private:

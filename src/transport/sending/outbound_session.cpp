@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "outbound_session.hpp"
 
+#include "asks_in_frames.hpp"
 #include "deadline_filter.hpp"
 #include <fmt/format.h>
 
@@ -228,6 +229,7 @@ void OutboundSession::release(wire::Lane lane, std::uint64_t consumed) {
     LaneQueue::Taken sum; // one release takes the queue's lock once
     for (; !pending.empty() && pending.front().end <= consumed; pending.pop_front()) {
         const LaneQueue::Taken& taken = pending.front().taken;
+        stream_->sender.release(lane, pending.front().end);
         sum.bytes += taken.bytes;
         sum.of_outbox += taken.of_outbox;
         sum.of_large.large += taken.of_large.large;
@@ -254,7 +256,7 @@ void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
     const bool is_final = reason != SessionEnd::Reason::TimedOut && reason != SessionEnd::Reason::Lost;
     std::uint64_t tells = 0;
     for (const wire::Lane lane : wire::all_lanes) {
-        const SessionAccount::Loss loss = drop(lane, unsent);
+        const SessionAccount::Loss loss = drop(lane, reason, unsent);
         tells += loss.of_application + (is_final ? 0 : loss.own);
         if (is_final) context_.counters.own_tells_dropped.add(loss.own);
     }
@@ -269,14 +271,23 @@ void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
     attempts_ = 0;
 }
 
-SessionAccount::Loss OutboundSession::drop(wire::Lane lane, Unsent unsent) {
+std::vector<Slice> OutboundSession::unconfirmed_frames(wire::Lane lane) const {
+    if (!stream_) return {};
+    const ReplayBuffer& frames = stream_->sender.frames(lane);
+    return frames_ending_after(frames.slices(), stream_->sender.consumed(lane) - frames.released());
+}
+
+SessionAccount::Loss OutboundSession::drop(wire::Lane lane, SessionEnd::Reason reason, Unsent unsent) {
     LaneQueue* const queue = queues_.find(lane);
     if (!queue) return {};
     SessionAccount::Balance balance{.which = unsent};
     if (unsent == Unsent::All) {
         // These were never answered Queued.
         context_.counters.tells_refused_no_route.add(queue->drop_waiting(TellResult::NoRoute));
-        balance.dropped = queue->drop_queued();
+        balance.dropped =
+            reason == SessionEnd::Reason::TimedOut
+                ? queue->drop_and_report(DroppedAsks::Reason::SessionTimedOut, unconfirmed_frames(lane))
+                : queue->drop_queued();
     }
     if (unsent == Unsent::Marked) balance.dropped = queue->drop_marked();
     if (stream_) {

@@ -60,7 +60,8 @@ private:
     void release(wire::Lane lane, std::uint64_t consumed);
     void settle(wire::Lane lane);
     void reset_account();
-    SessionAccount::Loss drop(wire::Lane lane, Unsent unsent);
+    SessionAccount::Loss drop(wire::Lane lane, SessionEnd::Reason reason, Unsent unsent);
+    std::vector<Slice> unconfirmed_frames(wire::Lane lane) const;
     void report(SessionEnd::Reason reason, std::uint64_t tells);
 
     Context& context_;

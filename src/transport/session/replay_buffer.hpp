@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The bytes of a lane that may have to be sent again.
+/// The bytes of a lane that may have to be sent again, or whose tells are unconfirmed.
 #include "fifo.hpp"
 #include <algorithm>
 #include <cstdint>
@@ -13,9 +13,17 @@ namespace muster::transport {
 /// session.
 class ReplayBuffer {
 public:
+    std::uint64_t released() const noexcept { return begin_; }
     std::uint64_t sent() const noexcept { return sent_; }
     std::uint64_t end() const noexcept { return end_; }
     std::size_t unsent() const noexcept { return end_ - sent_; }
+    /// From released() to end().
+    std::vector<Slice> slices() const {
+        std::vector<Slice> all;
+        all.reserve(slices_.size());
+        for (std::size_t i = 0; i < slices_.size(); ++i) all.push_back(slices_[i]);
+        return all;
+    }
 
     void append(Slice bytes) {
         if (bytes.empty()) return;

@@ -47,7 +47,6 @@ Violation SessionSender::resumed(const wire::Resumed& reply, Instant now) {
         if (reply.lanes[id].received > lane.acked.received) ++progress_;
         lane.acked = reply.lanes[id];
         lane.bytes.rewind(lane.acked.received);
-        lane.bytes.release(lane.acked.received);
     }
     window_ = FlightWindow{now - progress_at_};
     state_ = State::Attached;
@@ -64,7 +63,6 @@ Violation SessionSender::acknowledged(const wire::Ack& ack, Instant now) {
         progress_at_ = now;
     }
     lane.acked = ack.position;
-    lane.bytes.release(lane.acked.received);
     for (; !lane.segments.empty() && lane.segments.front().end <= lane.acked.received;
          lane.segments.pop_front()) {
         const InFlight& segment = lane.segments.front();

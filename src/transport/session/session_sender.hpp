@@ -32,6 +32,10 @@ public:
 
     /// Takes `frames`, which complete `tells` tells. Returns the position of their end.
     std::uint64_t append(wire::Lane lane, std::span<Slice> frames, std::uint64_t tells);
+    /// Frees the frames up to `end`, which append() has returned and the peer has consumed.
+    void release(wire::Lane lane, std::uint64_t end) noexcept { lanes_[lane].bytes.release(end); }
+    /// The whole frames that are not released.
+    const ReplayBuffer& frames(wire::Lane lane) const noexcept { return lanes_[lane].bytes; }
     /// What was appended so far shall be acknowledged without delay.
     void request_ack(wire::Lane lane) noexcept { lanes_[lane].ack_at = lanes_[lane].bytes.end(); }
     /// Appends as many unsent bytes to `out` as there is room() for, and returns their header. An empty
