@@ -96,26 +96,62 @@ TEST_F(LargePayloads, AreSentAgainAfterAMove) {
     EXPECT_EQ(metric(2, "sharding.messages.resent"), static_cast<std::int64_t>(sent));
 }
 
-TEST_F(LargePayloads, WaitForACongestedLaneInsteadOfFillingTheBuffer) {
-    form(2, 1);
-    start_proxy(1);
-    ASSERT_TRUE(ask(1, 0));
-    world[0].runtime->pause();
-    const std::size_t lane = world.config(1).transport.association_bytes_max / chunk_bytes;
-    std::size_t accepted = 0;
-    const std::function<void()> stream = [&] {
-        groups.at(1).async_tell(sent % 2, "key", text(std::string(chunk_bytes, 'c')), 1h,
-                                [&](const result<void>& told) {
-                                    EXPECT_TRUE(told);
-                                    if (++accepted < 3 * lane) stream();
+/// Node 1 sends three times what its lane to node 0 holds, and awaits each tell.
+class AwaitedLargeTells : public LargePayloads {
+protected:
+    void pause_host_and_stream(std::chrono::milliseconds timeout) {
+        if (lane == 0) {
+            form(2, 1);
+            start_proxy(1);
+            ASSERT_TRUE(ask(1, 0));
+            lane = world.config(1).transport.association_bytes_max / chunk_bytes;
+        }
+        world[0].runtime->pause();
+        accepted = 0;
+        stream(timeout);
+    }
+    void stream(std::chrono::milliseconds timeout) {
+        groups.at(1).async_tell(sent++ % 2, "key", text(std::string(chunk_bytes, 'c')), timeout,
+                                [this, timeout](const result<void>& told) {
+                                    ASSERT_TRUE(told) << told.error().message();
+                                    if (++accepted < 3 * lane) stream(timeout);
                                 });
-        ++sent;
-    };
-    stream();
-    run_for(500ms);
+    }
+    void resume_host() {
+        world[0].runtime->resume();
+        EXPECT_TRUE(world.run_until([&] { return accepted == 3 * lane && handled == 1 + sent; }));
+    }
+
+    std::size_t lane = 0; ///< in tells
+    std::size_t accepted = 0;
+};
+
+TEST_F(AwaitedLargeTells, WaitForACongestedLaneInsteadOfFillingTheBuffer) {
+    pause_host_and_stream(1h);
+    run_for(30ms);
     EXPECT_LE(accepted, lane + 4);
-    world[0].runtime->resume();
-    EXPECT_TRUE(world.run_until([&] { return handled == 1 + 3 * lane; }));
+    resume_host();
+}
+
+TEST_F(AwaitedLargeTells, AreBufferedWhileTheirLaneIsStalledAndWaitAgainAfterwards) {
+    pause_host_and_stream(1s);
+    run_for(200ms);
+    EXPECT_EQ(accepted, 3 * lane);
+    run_for(2s);
+    resume_host();
+
+    run_for(5s);
+    pause_host_and_stream(1s);
+    run_for(30ms);
+    EXPECT_LE(accepted, lane + 4);
+    resume_host();
+}
+
+TEST_F(AwaitedLargeTells, AreBufferedAtOnceIfTheirTimeoutIsShort) {
+    pause_host_and_stream(10ms);
+    run_for(200ms);
+    EXPECT_EQ(accepted, 3 * lane);
+    resume_host();
 }
 
 } // namespace

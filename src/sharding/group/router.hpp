@@ -95,6 +95,8 @@ private:
         TellRoute route; ///< resolved before a shard is routed here; a proxy never needs it
         std::atomic<bool> is_congested{false}; ///< buffered messages wait for room, and get it first
         std::atomic<bool> is_held{false};      ///< see Router::hold()
+        /// A tell has waited for the congested lane in vain, and no buffer has been flushed to it since.
+        std::atomic<bool> is_stalled{false};
     };
     /// Holds a shard's mutex, and then lets its loop handle the local messages.
     class Sending {
@@ -143,10 +145,12 @@ private:
     };
     /// An async_tell that waits for room. Unlike a buffered message, it has not been accepted.
     struct WaitingTell {
-        WaitingTell(const Outgoing& out, Caller waits) : message(out), caller(std::move(waits)) {}
+        WaitingTell(const Outgoing& out, Caller waits)
+            : message(out), caller(std::move(waits)), since(out.now) {}
         std::size_t bytes() const noexcept { return message.bytes(); }
         Waiting message;
         Caller caller;
+        Instant since;
     };
     using Buffer = WaitingLine<Waiting>;
     using WaitingTells = WaitingLine<WaitingTell>;
@@ -242,7 +246,7 @@ private:
     Instant expire_tells(Instant now);
     void fail_tells();
     // The shard's mutex is held for these three. enlist() takes `caller`, unless too many tells wait.
-    static bool waits_for_lane(const Path& path, const Outgoing& out) noexcept;
+    static bool waits_for_lane(const Path& path, const Outgoing& out, Duration timeout) noexcept;
     bool enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& caller);
     void delist_if_empty(Shard shard, const Traffic& traffic);
 

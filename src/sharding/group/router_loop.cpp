@@ -228,6 +228,7 @@ Router::Flushed Router::flush(Shard shard, Instant now, std::size_t& budget) {
                 return has_window ? Flushed::UntilLane : Flushed::UntilWindow;
             }
             if (told != TellResult::Queued) node_.count("sharding.messages.dropped.unsendable");
+            path.owner->is_stalled.store(false, std::memory_order_relaxed);
         }
         budget -= std::min<std::size_t>(budget, 1);
     }

@@ -13,6 +13,8 @@ namespace {
 /// Per loop iteration. The shards share it equally, but each gets at least admitted_per_shard_min.
 constexpr std::size_t admitted_tells_max = 4096;
 constexpr std::size_t admitted_per_shard_min = 16;
+/// A lane counts as stalled once a large tell has waited this long for it.
+constexpr std::chrono::milliseconds lane_wait_max{50};
 
 } // namespace
 
@@ -29,19 +31,20 @@ void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell&
     }
     const Asker none;
     Outgoing out{key, message, none, {}, Instant::max(), margins};
+    const Duration limit = std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
     const Placed too_large{TellResult::TooLarge, refused_too_large};
     const auto attempt = [&](Shard number) -> std::optional<Placed> {
         if (is_too_large(out)) return too_large;
         const Sending sending{*this, number};
         if (is_closed_) return Placed{TellResult::NoRoute};
         Path& path = used_path(number);
-        if (path.traffic->tells.empty() && !waits_for_lane(path, out)) [[likely]] {
+        if (path.traffic->tells.empty() && !waits_for_lane(path, out, limit)) [[likely]] {
             if (const Placed placed = place(number, path, out); placed.told != TellResult::Full)
                 return placed;
         }
         if (!node_.with_runtime([&out](net::Runtime& runtime) { out.now = runtime.monotonic_now(); }))
             return Placed{TellResult::NoRoute};
-        out.deadline = out.now + std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
+        out.deadline = out.now + limit;
         const bool waits = enlist(number, *path.traffic, out, caller);
         note_full(number, *path.traffic, !waits);
         if (waits) return std::nullopt;
@@ -63,9 +66,11 @@ void Router::fail_tell(std::size_t shard, std::string_view key, const Caller& ca
 
 /// One buffered message claims a shard's share of a congested lane. A stream of large tells would fill the
 /// whole buffer behind it, with memory that has left the CPU's cache by the time it is sent.
-bool Router::waits_for_lane(const Path& path, const Outgoing& out) noexcept {
+///
+/// That is only worth it while the lane moves. No tell shall time out beside a buffer that has room.
+bool Router::waits_for_lane(const Path& path, const Outgoing& out, Duration timeout) noexcept {
     return is_large_payload(out.tell.payload) && path.owner && path.owner->is_congested &&
-           !path.traffic->buffer.empty();
+           !path.owner->is_stalled && !path.traffic->buffer.empty() && timeout >= 2 * lane_wait_max;
 }
 
 /// As with the buffer, a shard takes no more than it leaves for the others.
@@ -117,7 +122,10 @@ bool Router::admit(Shard shard, Instant now, std::size_t budget) {
             if (!next.caller->is_over() && next.message.deadline > now) {
                 const Waiting& kept = next.message;
                 const Outgoing out{kept.key, kept.tell.view(), nullptr, now, Instant::max(), kept.margins()};
-                if (waits_for_lane(path, out)) break;
+                if (waits_for_lane(path, out, kept.deadline - next.since)) {
+                    if (now - next.since < lane_wait_max) break;
+                    path.owner->is_stalled = true;
+                }
                 placed = place(shard, path, out);
                 if (placed.is_lane_full) { // only buffers get their share of a congested lane
                     placed = buffer(shard, traffic, out, now);
