@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// One event that is due to many callbacks, or many events that are due to a slow one.
+#include "node/metadata/observer_queue.hpp"
 #include "sim/world/runner/iteration_watch.hpp"
 #include "world.hpp"
 #include <gmock/gmock.h>
@@ -63,14 +64,72 @@ protected:
 TEST_F(ManyCallbacks, ALaggingMetadataObserverSkipsToTheNewestStateAndAQuickOneMissesNone) {
     observe(slow, 30ms);
     observe(quick, {});
-    update(300, 10ms);
-    world.network.run_for(300ms);
-    ASSERT_LT(slow.size(), 150U);
+    update(900, 10ms);
+    world.network.run_for(metadata::ObserverQueue::lag_max + 300ms);
+    ASSERT_LT(slow.size(), 450U);
     EXPECT_TRUE(std::ranges::is_sorted(slow));
-    EXPECT_EQ(slow.back(), 300);
-    EXPECT_EQ(world[0].runtime->metrics().value("node.metadata.events.skipped"), 300 - std::ssize(slow));
-    EXPECT_EQ(quick.size(), 300U);
+    EXPECT_EQ(slow.back(), 900);
+    EXPECT_EQ(world[0].runtime->metrics().value("node.metadata.events.skipped"), 900 - std::ssize(slow));
+    EXPECT_EQ(quick.size(), 900U);
     EXPECT_LE(iterations.longest_span(), 30ms);
+}
+
+TEST_F(ManyCallbacks, AMetadataObserverThatIsSlowNowAndThenMissesNoUpdate) {
+    registrations.push_back(node().on_metadata([this](const MetadataChanged& event) {
+        slow.push_back(std::stoi(event.metadata.at("n")));
+        const bool is_slow = slow.size() == 50 || slow.size() == 53 || slow.size() == 56;
+        world[0].runtime->spend(is_slow ? 300ms : 1ms);
+    }));
+    update(300, 10ms);
+    world.network.run_for(1s);
+    EXPECT_EQ(slow.size(), 300U);
+    registrations.clear();
+}
+
+TEST(WaitingMetadata, IsMergedOnlyAtItsLimitOfMemory) {
+    constexpr std::size_t value_bytes = 1000;
+    constexpr std::size_t values_max = metadata::ObserverQueue::bytes_max / value_bytes;
+    metadata::ObserverQueue queue;
+    const auto push = [&queue](std::size_t count, char letter) {
+        const MetadataChanged change{{}, {{"k", std::string(value_bytes, letter)}}};
+        for (std::size_t i = 0; i < count; ++i) queue.push({&change, 1}, Instant{});
+    };
+    for (int round = 0; round < 2; ++round) { // what has left the queue counts no longer
+        push(values_max / 2, 'a');
+        EXPECT_EQ(queue.take_skipped(), 0U);
+        push(values_max / 2, 'b');
+        const std::uint64_t skipped = queue.take_skipped();
+        EXPECT_GT(skipped, values_max / 2);
+
+        std::size_t reported = 0;
+        for (; !queue.is_empty(); ++reported) ASSERT_EQ(queue.pop().metadata.at("k").front(), 'b');
+        EXPECT_EQ(reported + skipped, values_max / 2 * 2);
+    }
+}
+
+class FirstMetadataReport : public ManyCallbacks {
+protected:
+    /// How many members an observer has got when a later call_after(0) runs, and when a later post does.
+    std::vector<std::size_t> reported_to_later_calls(Duration each) {
+        for (std::size_t i = 0; i < 3; ++i) EXPECT_TRUE(world[i].daemon().set_metadata({{"n", "1"}}));
+        world.network.run_for(3s);
+
+        std::vector<std::size_t> reported;
+        observe(slow, each);
+        registrations.push_back(node().call_after(0ms, [&] { reported.push_back(slow.size()); }));
+        world[0].runtime->post([&] { reported.push_back(slow.size()); });
+        world.network.run_for(3s);
+        EXPECT_EQ(slow.size(), 3U);
+        return reported;
+    }
+};
+
+TEST_F(FirstMetadataReport, HasEveryMemberBeforeLaterCallsRun) {
+    EXPECT_THAT(reported_to_later_calls(200ms), testing::ElementsAre(3U, 3U));
+}
+
+TEST_F(FirstMetadataReport, GivesUpTheLoopAfterASecond) {
+    EXPECT_THAT(reported_to_later_calls(1100ms), testing::Contains(testing::Lt(3U)));
 }
 
 TEST_F(ManyCallbacks, QuickMetadataObserversCatchUpAfterAPauseOfTheProcess) {
@@ -84,10 +143,10 @@ TEST_F(ManyCallbacks, QuickMetadataObserversCatchUpAfterAPauseOfTheProcess) {
     std::vector<int> first;
     std::vector<int> second;
     observe_and_pause_once(first, 1ms);
-    observe_and_pause_once(second, 150ms);
+    observe_and_pause_once(second, metadata::ObserverQueue::lag_max + 50ms);
     update(1, 1s);
     update(100, {});
-    world.network.run_for(1s);
+    world.network.run_for(metadata::ObserverQueue::lag_max + 1s);
     EXPECT_EQ(first.size(), 100U);
     EXPECT_EQ(second.size(), 100U);
     EXPECT_EQ(world[0].runtime->metrics().value("node.metadata.events.skipped"), 0);

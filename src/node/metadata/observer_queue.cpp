@@ -2,12 +2,24 @@
 #include "observer_queue.hpp"
 
 namespace muster::metadata {
+namespace {
+
+std::size_t memory_of(const MetadataChanged& change) noexcept {
+    constexpr std::size_t change_overhead_bytes = 256;
+    constexpr std::size_t pair_overhead_bytes = 112;
+    std::size_t bytes = change_overhead_bytes;
+    for (const auto& [key, value] : change.metadata) bytes += pair_overhead_bytes + key.size() + value.size();
+    return bytes;
+}
+
+} // namespace
 
 void ObserverQueue::push(std::span<const MetadataChanged> changes, Instant now) {
     for (const MetadataChanged& change : changes) {
         Places& places = by_member_[change.member];
-        places.push_back(order_.insert(order_.end(), Waiting{change, now}));
-        if (places.size() > changes_per_member_max || is_overdue(*places.front())) merge(places);
+        places.push_back(order_.insert(order_.end(), Waiting{change, now, memory_of(change)}));
+        bytes_ += places.back()->bytes;
+        if (bytes_ > bytes_max || is_overdue(*places.front())) merge(places);
     }
 }
 
@@ -34,14 +46,19 @@ void ObserverQueue::merge(Places& places) {
     if (places.size() == 1) return;
     skipped_ += places.size() - 1;
     places.front()->change = std::move(places.back()->change);
-    for (; places.size() > 1; places.pop_back()) order_.erase(places.back());
+    std::swap(places.front()->bytes, places.back()->bytes);
+    for (; places.size() > 1; places.pop_back()) {
+        bytes_ -= places.back()->bytes;
+        order_.erase(places.back());
+    }
 }
 
 MetadataChanged ObserverQueue::take_oldest(ByMember::iterator member) {
     Places& places = member->second;
     MetadataChanged change = std::move(places.front()->change);
+    bytes_ -= places.front()->bytes;
     order_.erase(places.front());
-    places.erase(places.begin());
+    places.pop_front();
     if (places.empty()) by_member_.erase(member);
     return change;
 }

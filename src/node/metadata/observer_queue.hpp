@@ -6,9 +6,12 @@
 /// a change that has waited for lag_max. That member's newest state then replaces all its changes, in the
 /// place of the oldest. So no member's state goes back, and no member starves another.
 ///
+/// A member's changes are also merged when one of them arrives while the queue has more than bytes_max.
+///
 /// Age alone is no lag, because a quick callback usually catches up in one batch after a pause of the
 /// process.
 #include <cstdint>
+#include <deque>
 #include <list>
 #include <map>
 #include <muster/node/metadata.hpp>
@@ -21,9 +24,9 @@ namespace muster::metadata {
 
 class ObserverQueue {
 public:
-    static constexpr Duration lag_max = std::chrono::milliseconds{100};
-    /// More changes of one member are merged at once.
-    static constexpr std::size_t changes_per_member_max = 256;
+    static constexpr Duration lag_max = std::chrono::seconds{2};
+    /// An estimate of the memory. The queue exceeds it by one change per member at most.
+    static constexpr std::size_t bytes_max = std::size_t{64} << 20;
 
     void push(std::span<const MetadataChanged> changes, Instant now);
     /// The queue must not be empty.
@@ -43,9 +46,10 @@ private:
     struct Waiting {
         MetadataChanged change;
         Instant since;
+        std::size_t bytes;
     };
     /// Of one member's changes, oldest first; never empty.
-    using Places = std::vector<std::list<Waiting>::iterator>;
+    using Places = std::deque<std::list<Waiting>::iterator>;
     using ByMember = std::map<UniqueAddress, Places>;
 
     bool is_overdue(const Waiting& waiting) const noexcept { return waiting.since <= overdue_until_; }
@@ -54,6 +58,7 @@ private:
 
     std::list<Waiting> order_;
     ByMember by_member_;
+    std::size_t bytes_ = 0; ///< of order_
     Instant overdue_until_ = Instant::min();
     std::uint64_t skipped_ = 0;
 };

@@ -9,6 +9,8 @@ namespace muster::metadata {
 namespace {
 
 constexpr std::string_view metadata_path = "/temp/ask/0";
+/// Of a first report in one piece. A longer stall would put the node's membership and its shards at risk.
+constexpr std::chrono::seconds first_report_time_max{1};
 
 } // namespace
 
@@ -84,9 +86,18 @@ Registration Service::observe(std::function<void(const MetadataChanged&)> callba
         std::unique_lock lock{self.mutex_};
         const std::vector<MetadataChanged> current = self.protocol_.table().all();
         lock.unlock();
-        self.report(observer, current);
+        self.report_first(observer, current);
     });
     return Registration{observer};
+}
+
+void Service::report_first(const std::shared_ptr<Observer>& observer,
+                           std::span<const MetadataChanged> members) {
+    const Instant ends_at = runtime_.monotonic_now() + first_report_time_max;
+    for (; !members.empty() && !observer->is_over && runtime_.monotonic_now() < ends_at;
+         members = members.subspan(1))
+        observer->callback(members.front());
+    report(observer, members);
 }
 
 void Service::before_published(const MembershipState& state) {

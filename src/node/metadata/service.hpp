@@ -75,6 +75,9 @@ private:
     void flush();
     void send(const Protocol::Output& out);
     void count(const Counts& counts);
+    /// Calls back in one piece, so that what the application has posted after on_metadata() finds all
+    /// `members` reported. Those that are left after first_report_time_max go to report().
+    void report_first(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> members);
     /// Calls back within the observer's time budget, and queues the remaining `changes`.
     void report(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> changes);
     /// Calls back at once with the newest waiting state of each chosen member.
