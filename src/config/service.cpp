@@ -6,6 +6,7 @@
 #include "net/haltable.hpp"
 #include "net/owned_run.hpp"
 #include "net/port_wait.hpp"
+#include "node/common/exit_deadline.hpp"
 #include "service_impl.hpp"
 #include <cstdlib>
 #include <fmt/format.h>
@@ -160,13 +161,16 @@ void Service::Impl::on_started(const result<void>& started) const {
 
 void Service::Impl::stop_gracefully() {
     if (std::exchange(stopping, true)) return;
-    if (config.exit_deadline.count() != 0)
-        runtime->schedule(runtime->monotonic_now() + config.exit_deadline, [this] {
+    if (config.exit_deadline.count() != 0) {
+        const Instant deadline = runtime->monotonic_now() + config.exit_deadline;
+        muster::detail::set_exit_deadline(*node, deadline);
+        runtime->schedule(deadline, [this] {
             say(fmt::format("not stopped within --exit-deadline ({} ms)", config.exit_deadline.count()));
             NodeServices{*node}.announce_exit();
             exit_code = ExitCode::Deadline;
             runtime->stop();
         });
+    }
     node->shutdown();
 }
 

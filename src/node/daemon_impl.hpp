@@ -117,6 +117,7 @@ public:
     void start(std::unique_ptr<Stake> stake);
     void execute(DaemonCmd::Any command);
     void begin_shutdown(ShutdownReason reason);
+    void set_exit_deadline(Instant deadline);
     void on_stopped(UniqueFunction<void(ShutdownReason)> callback);
     void add_shutdown_task(ShutdownPhase phase, std::string name, ShutdownTask task) {
         shutdown_->add_task(phase, std::move(name), std::move(task));
@@ -370,7 +371,8 @@ private:
     const std::shared_ptr<ShutdownRunner> shutdown_;
     bool may_rejoin_ = true; ///< no shutdown was requested for another reason than Downed
     const std::shared_ptr<Drain> drain_ = std::make_shared<Drain>(runtime_, messaging_);
-    bool is_abandoned_ = false; ///< the shutdown began because the handle was destroyed
+    Instant flush_ends_by_ = Instant::max(); ///< in time for the exit deadline
+    bool is_abandoned_ = false;              ///< the shutdown began because the handle was destroyed
     std::optional<Instant> core_stopped_at_;
     bool transport_closes_ = false;
     bool ended_ = false; ///< everything has ended, and nothing changes any more: post_or_run() relies on it

@@ -3,6 +3,7 @@
 #include "daemon_impl.hpp"
 #include "metadata/service.hpp"
 #include "node/common/downing.hpp"
+#include "node/common/exit_deadline.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
 
@@ -13,6 +14,8 @@ namespace {
 constexpr std::chrono::milliseconds stranger_shutdown_timeout{250};
 /// Mailboxes get this long for the last tells, even if the transport has used all of its time.
 constexpr std::chrono::milliseconds last_tells_time_min{250};
+/// The drain leaves this much of the time to an exit deadline, or a quarter if that is less.
+constexpr std::chrono::milliseconds exit_reserve_max = 2 * last_tells_time_min;
 
 /// From the node's removal. It leaves time for the flush before the peers quarantine the node.
 std::chrono::milliseconds drain_time_max(const DaemonConfig& config) {
@@ -123,6 +126,18 @@ void Daemon::begin_shutdown(ShutdownReason reason) {
     shutdown_->start(reason);
 }
 
+void detail::set_exit_deadline(const ClusterDaemonHandle& node, Instant deadline) {
+    Daemon::of(node)->post([deadline](Daemon& daemon) { daemon.set_exit_deadline(deadline); });
+}
+
+/// The flush and the last tells share the reserve.
+void Daemon::set_exit_deadline(Instant deadline) {
+    const Duration reserve =
+        std::clamp<Duration>((deadline - runtime_.monotonic_now()) / 4, {}, exit_reserve_max);
+    drain_->end_by(deadline - reserve);
+    flush_ends_by_ = deadline - reserve / 2;
+}
+
 void Daemon::abandon() {
     // Without a handle nobody waits for a leave: peers see the connections end with Goodbye.
     if (ended_ || shutdown_->reason()) return;
@@ -160,10 +175,15 @@ void Daemon::close_transport(UniqueFunction<void()> done) {
         drain_->stop();
     }
     // A node that never was a member sends no farewell, and does not wait for silent seeds.
-    const Duration patience = ever_joined_
-                                  ? config_.transport_shutdown_timeout
-                                  : std::min(config_.transport_shutdown_timeout, stranger_shutdown_timeout);
-    const Instant deadline = runtime_.monotonic_now() + patience;
+    const Duration timeout = ever_joined_
+                                 ? config_.transport_shutdown_timeout
+                                 : std::min(config_.transport_shutdown_timeout, stranger_shutdown_timeout);
+    // The transport has been sending during the drain, so the flush may give up that time for the exit
+    // deadline.
+    const Instant now = runtime_.monotonic_now();
+    const Instant earliest = std::max(now, drain_->began_at().value_or(now) + timeout);
+    const Instant deadline = std::clamp(flush_ends_by_, earliest, now + timeout);
+    const Duration patience = deadline - now;
     auto closed = [weak = weak_from_this(), deadline, done = std::move(done)]() mutable {
         const auto self = weak.lock();
         if (!self) return;

@@ -44,6 +44,22 @@ TEST(Service, ExitsWithAnErrorIfItsLeaveLostState) {
     EXPECT_EQ(service.run(), static_cast<int>(ExitCode::LeaveUnfinished));
 }
 
+TEST(Service, StopsWithinItsExitDeadlineBesideAnOpenResponder) {
+    Service service = Service::start(quiet_config({"--exit-deadline", "2s"})).value();
+    std::optional<Responder> poll;
+    const auto keep_and_stop = [&](const Delivery& ask) {
+        poll = ask.responder();
+        service.stop();
+    };
+    const Registration handler = service.node().receive("/poll", keep_and_stop).value();
+    service.node().on_member_up([&] {
+        service.node().async_ask(service.node().actor("/poll"), {}, std::chrono::minutes{1},
+                                 [](const result<Answer>&) {});
+    });
+    EXPECT_EQ(service.run(), 0);
+    EXPECT_EQ(service.runtime().metrics().value("node.drain.unfinished.responders"), 1);
+}
+
 TEST(Service, GoesOnAndLeavesAfterACompletionHasThrown) {
     Service service = Service::start(quiet_config()).value();
     service.node().on_member_up([&] {

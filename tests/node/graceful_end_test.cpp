@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The order of a graceful end: stop taking work, finish what was accepted, flush, close.
+#include "node/common/exit_deadline.hpp"
 #include "node/messaging/drain.hpp"
 #include "node_pair.hpp"
 #include <muster/sharding/topics.hpp>
@@ -44,6 +45,9 @@ public:
         EXPECT_TRUE(stops_within(100ms));
         EXPECT_EQ(world[1].log->count("node.drain.incomplete"), 0U);
         EXPECT_EQ(world[1].log->count("node.shutdown.phase_timeout"), 0U);
+    }
+    void exit_in(Duration time) {
+        muster::detail::set_exit_deadline(node(1), world[1].runtime->monotonic_now() + time);
     }
     static void echo(const Delivery& ask) { ask.reply(text("done")); }
 
@@ -188,6 +192,40 @@ TEST_P(GracefulEnd, CountsAndLogsWhatIsLeftAtItsTimeout) {
     EXPECT_EQ(metric(1, "node.drain.unfinished.tells"), 7);
     EXPECT_EQ(metric(1, "node.drain.unfinished.responders"), 3);
     EXPECT_EQ(world[1].log->count("node.drain.incomplete"), 1U);
+}
+
+TEST_P(GracefulEnd, WaitsForRespondersUntilShortlyBeforeTheExitDeadline) {
+    start_nodes();
+    keep_responders();
+    ask(0, 1, 2);
+    exit_in(2s);
+    begin_leave();
+    EXPECT_FALSE(stops_within(300ms));
+    responders.front().reply(text("done"));
+    EXPECT_TRUE(stops_within(400ms));
+    EXPECT_EQ(asks.succeeded, 1U);
+    EXPECT_EQ(metric(1, "node.drain.unfinished.responders"), 1);
+}
+
+TEST_P(GracefulEnd, MeetsAnExitDeadlineThatIsSetDuringTheDrain) {
+    start_nodes();
+    keep_responders();
+    ask(0, 1);
+    begin_leave();
+    exit_in(400ms);
+    EXPECT_TRUE(stops_within(390ms));
+}
+
+TEST_P(GracefulEnd, ShortensTheFlushByTheTimeOfTheDrainToMeetTheExitDeadline) {
+    start_nodes();
+    keep_responders();
+    ask(0, 1);
+    exit_in(4500ms);
+    begin_leave();
+    world[2].runtime->pause();
+    tell(1, 2, 1);
+    EXPECT_FALSE(stops_within(3s));
+    EXPECT_TRUE(stops_within(390ms));
 }
 
 TEST_P(GracefulEnd, DoesNotDelayAnIdleNodeWhoseExecutorDoesNotRun) {

@@ -32,12 +32,23 @@ private:
 void Drain::start(Instant deadline, UniqueFunction<void()> done) {
     if (is_over_) return;
     done_ = std::move(done);
+    began_at_ = runtime_.monotonic_now();
+    deadline_ = std::min(deadline_, deadline);
+    await_deadline();
+    begin_round();
+}
 
+void Drain::end_by(Instant deadline) {
+    if (is_over_ || deadline >= deadline_) return;
+    deadline_ = deadline;
+    if (began_at_) await_deadline();
+}
+
+void Drain::await_deadline() {
     const mail::Token late = token_for(&Drain::finish);
-    const Duration left = std::max(deadline - runtime_.monotonic_now(), Duration{});
+    const Duration left = std::max(deadline_ - runtime_.monotonic_now(), Duration{});
     port_.loops.front()->call_after(std::chrono::ceil<std::chrono::milliseconds>(left), [late] {}).detach();
     messaging_.drain_workers([late] {});
-    begin_round();
 }
 
 mail::Token Drain::token_for(Step step) {
@@ -115,8 +126,9 @@ void Drain::stop() {
         "node.drain.incomplete", {},
         {{"tells", std::to_string(tells)},
          {"responders", std::to_string(responders)},
-         {"advice", "the node stops sending before this work is done; the shutdown phase "
-                    "before-actor-system-terminate and quarantine-removed-after limit the wait"}});
+         {"advice",
+          "the node stops sending before this work is done; the shutdown phase "
+          "before-actor-system-terminate, quarantine-removed-after and exit-deadline limit the wait"}});
 }
 
 } // namespace muster

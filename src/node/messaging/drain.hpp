@@ -21,12 +21,16 @@ public:
 
     /// Beyond `deadline` it waits only for the tells that the workers have now. Does nothing after stop().
     void start(Instant deadline, UniqueFunction<void()> done);
+    /// Brings the deadline forward, before or after start().
+    void end_by(Instant deadline);
+    std::optional<Instant> began_at() const noexcept { return began_at_; }
     /// Counts and logs the work that is left. Call it once, when the node stops sending.
     void stop();
 
 private:
     using Step = void (Drain::*)();
 
+    void await_deadline();
     void begin_round();
     void pass_executors(const mail::Token& token, std::size_t position);
     void pass_own_tells();
@@ -43,6 +47,8 @@ private:
     const Messaging& messaging_;
     const Delivery::Port& port_;
     UniqueFunction<void()> done_;
+    std::optional<Instant> began_at_;
+    Instant deadline_ = Instant::max();
     int rounds_left_ = rounds;
     std::uint64_t closed_before_round_ = 0; ///< Responders and pauses
     bool is_over_ = false;
