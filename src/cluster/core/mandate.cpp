@@ -20,9 +20,10 @@ bool allows_change(const LeaderMandate& mandate, const Member& changed, bool has
     if (!changed.is_voting()) return has_converged || mandate.has_quorum;
     switch (changed.status()) {
     case MemberStatus::Up:
+        // A node starts its work with the members of the gossip that makes it Up, so that must be current.
+        if (mandate.electorate->has(node, ElectorStatus::Voting)) return has_converged || mandate.has_quorum;
         // With convergence the promotion travels beside the vote, which saves the joiner a round trip.
-        return mandate.electorate->has(node, ElectorStatus::Voting) ||
-               (has_converged && is_proposed_as_elector(mandate, node));
+        return has_converged && is_proposed_as_elector(mandate, node);
     case MemberStatus::Exiting:
         return mandate.lets_leavers_exit && mandate.electorate->has(node, ElectorStatus::Leaving);
     default: return has_converged;
@@ -42,8 +43,11 @@ bool allows_removal(const LeaderMandate& mandate, const MembershipState& state, 
 
 bool may_act_under(const LeaderMandate& mandate, const MembershipState& state,
                    std::span<const UniqueAddress> excused) {
-    return mandate.electorate->is_in_force ? have_reachable_converged(state, excused)
-                                           : state.convergence(excused);
+    // A joiner may hold only the gossip of a removed member, in which all others are accused.
+    const Member* const self = state.latest().find(state.self);
+    const bool has_been_up = self != nullptr && self->up_number() != Member::never_up;
+    const bool needs_convergence = !mandate.electorate->is_in_force || !(has_been_up || mandate.has_quorum);
+    return needs_convergence ? state.convergence(excused) : have_reachable_converged(state, excused);
 }
 
 void restrict_to(const LeaderMandate& mandate, const MembershipState& state,

@@ -84,6 +84,45 @@ TEST(Leadership, WithoutConvergenceJoiningMembersBecomeWeaklyUpAfterTheirTime) {
     EXPECT_EQ(status_in_gossip(*wait.weakly_up, b), MemberStatus::WeaklyUp);
 }
 
+/// The electorate has a later version than the gossip, in which the joiner `c` has a vote and `a` is accused.
+class LeadershipWithAnOldGossip : public ::testing::Test {
+protected:
+    static LeaderMandate mandate(bool has_quorum) {
+        const SbrDecree decree{a, true, {{a}, {c}, {d}}};
+        return {.electorate = std::make_shared<const SbrElectorate>(SbrElectorate{}.after(decree)),
+                .has_quorum = has_quorum};
+    }
+    static CoreState core_at(const UniqueAddress& self, MemberStatus status_of_b) {
+        const Gossip gossip =
+            gossip_of({up(a, 1), member(b, status_of_b, 2), member(c, MemberStatus::Joining)}, {b, c});
+        return core_of(self, gossip.with_reachability(Reachability{}.unreachable(b, a).unreachable(c, a)));
+    }
+};
+
+TEST_F(LeadershipWithAnOldGossip, AJoinerLeadsOnlyOnceAQuorumHasSeenIt) {
+    const CoreState core = core_at(c, MemberStatus::Down);
+    ASSERT_TRUE(core.membership()->is_leader(c));
+    Leadership leadership(core);
+    leadership.follow(mandate(false));
+    EXPECT_FALSE(leadership.may_act({}));
+    leadership.follow(mandate(true));
+    EXPECT_TRUE(leadership.may_act({}));
+}
+
+TEST_F(LeadershipWithAnOldGossip, AMemberPromotesAnElectorOnlyOnceAQuorumHasSeenIt) {
+    const CoreState core = core_at(b, MemberStatus::Up);
+    Leadership leadership(core);
+    Effects out;
+    leadership.follow(mandate(false));
+    ASSERT_TRUE(leadership.may_act({}));
+    EXPECT_FALSE(leadership.act({}, WallTime{1}, out).has_value());
+
+    leadership.follow(mandate(true));
+    const auto step = leadership.act({}, WallTime{1}, out);
+    ASSERT_TRUE(step.has_value());
+    EXPECT_EQ(status_in_gossip(step->next, c), MemberStatus::Up);
+}
+
 TEST(Leadership, SaysWhyAfterTwentyTicksAndThatItActsAgain) {
     CoreState core = core_of(a, gossip_of({up(a, 1), up(b, 2)}, {a}));
     Leadership leadership(core);
