@@ -7,7 +7,7 @@ test('sharding', executable('muster-sharding-tests',
           'placement_test.cpp', 'slow_hooks_test.cpp', 'workers_test.cpp',
           'group_bad_input_test.cpp', 'group_test.cpp', 'leave_test.cpp', 'protocol_test.cpp', 'protocol_cost_test.cpp',
           'awaited_tells_test.cpp', 'late_replies_test.cpp', 'waiting_tells_test.cpp', 'receipts_test.cpp',
-          'direct_messages_test.cpp'),
+          'direct_messages_test.cpp', 'stale_members_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
   protocol: 'gtest', suite: 'sharding', timeout: 240)
 test('shard-moves', executable('muster-move-tests',

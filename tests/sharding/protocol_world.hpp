@@ -147,7 +147,10 @@ public:
         void count_move(Duration) override { ++world_.moves; }
 
         void update_members() {
-            if (!misses_gossip) core.on_members(world_.members_, world_.now);
+            if (misses_gossip) return;
+            std::vector<Member> members = world_.members_;
+            std::erase_if(members, [this](const Member& m) { return unknown.contains(m.unique_address()); });
+            core.on_members(members, world_.now);
         }
         /// Segments to that node wait until release().
         void hold(std::size_t to) { held_[to]; }
@@ -221,6 +224,7 @@ public:
         std::map<Incident, std::size_t> incidents;
         unsigned lateness = 1;
         bool misses_gossip = false;
+        std::set<UniqueAddress> unknown; ///< members that its gossip lacks
         bool is_leaving = false;
         bool is_stopped = false;
         bool is_displaced = false; ///< cut off, while a process without the group has its address

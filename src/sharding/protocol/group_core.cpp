@@ -11,6 +11,8 @@ namespace {
 constexpr std::chrono::seconds ping_interval{5};
 /// The last host waits this long for a member that may be about to start the group, or to leave as well.
 constexpr std::chrono::seconds successor_wait{3};
+/// The coordinator meets a new member soon, because one that dies unmet holds up recovery until its removal.
+constexpr std::chrono::milliseconds coordinator_meeting_after{100};
 
 template <class T, class... Types>
 constexpr bool is_any_of = (std::is_same_v<T, Types> || ...);
@@ -37,7 +39,13 @@ void GroupCore::on_members(std::span<const Member> members, Instant now) {
     // Only now: a removed node sees no members, and halt() asks who remains.
     const Roster::MemberChanges changes = roster_.on_members(members, now);
     if (changes.has_lost_holder) takeover_.on_removal();
+    if (changes.has_lost_unmet) on_host_gone();
     for (const Roster::Entry* const entry : changes.added) joins_.on_member_added(*entry, now);
+}
+
+void GroupCore::on_host_gone() {
+    takeover_.on_host_gone();
+    recovery_.restart();
 }
 
 void GroupCore::on_takeover(Epoch lease_epoch) {
@@ -104,6 +112,8 @@ void GroupCore::advance(Instant now) {
 
 void GroupCore::coordinate(Instant now) {
     is_coordinator_ = roster_.is_ready() && roster_.oldest_host() == roster_.self();
+    if (is_coordinator_)
+        roster_.hasten_meetings(recovery_.is_needed() ? now : now + coordinator_meeting_after);
     const Instant creates_at = is_coordinator_ && recovery_.is_needed() ? joins_.creation_at(now) : now;
     creates_at_ = now < creates_at ? creates_at : Instant::max();
     if (!is_coordinator_ || now < creates_at) {
@@ -141,8 +151,7 @@ void GroupCore::handle(Roster::Event& event, Instant now) {
     if (!dismissed->was_host) return;
     directory_.on_dismissed(event.node);
     outages_.on_dismissed(dismissed->address, now);
-    takeover_.on_host_gone();
-    recovery_.restart();
+    on_host_gone();
 }
 
 void GroupCore::dispatch(NodeId from, Message& message, Instant now) {

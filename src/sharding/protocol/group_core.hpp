@@ -114,6 +114,7 @@ private:
 
     void handle(Roster::Event& event, Instant now);
     void dispatch(NodeId from, Message& message, Instant now);
+    void on_host_gone();
     void on_whereabouts(NodeId from, const Whereabouts& whereabouts, Instant now);
     void on_hints(const Hints& hints, Instant now);
     void on_survey(NodeId from, Survey survey);

@@ -35,7 +35,7 @@ struct Profile {
     bool takes_hints = false;
     /// In a greeting: the incarnation without whose reply the sender does not become ready, if any.
     NodeId awaited{};
-    /// In the reply to a greeting: the processes at the greeter's address keep crashing.
+    /// The processes at the recipient's address keep crashing.
     bool sees_crash_loop = false;
 };
 

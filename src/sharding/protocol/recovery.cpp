@@ -50,7 +50,7 @@ void Recovery::on(const SurveyRefusal& refusal) {
 
 std::optional<Recovery::Missing> Recovery::tend(bool is_demanded, Instant now) {
     due_ = Instant::max();
-    if (!is_needed_) return std::nullopt;
+    if (!is_needed_ || !roster_.has_met_all()) return std::nullopt;
     if (survey_ && (version_ != roster_.voters_version() || roster_.promised() > survey_->epoch))
         survey_.reset();
     if (survey_) return awaited_.empty() ? conclude(is_demanded) : std::nullopt;

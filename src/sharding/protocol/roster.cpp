@@ -16,6 +16,11 @@ constexpr BackOff greeting_back_off{greet_again_after, 8 * greet_again_after};
 /// A joiner is normally Up within this time, and then has to greet only once.
 constexpr std::chrono::seconds early_greeting_after{1};
 
+/// A member that runs the group greets within this time of becoming Up, and then needs no greeting.
+constexpr std::chrono::seconds meeting_after{2};
+/// One that does not run it is greeted by all participants, at this interval on average.
+constexpr std::chrono::milliseconds meeting_spacing{10};
+
 /// A node that has stayed up for this long is in no crash loop, and takes part although members keep dying.
 constexpr std::chrono::seconds hold_back_max{60};
 
@@ -80,6 +85,7 @@ std::optional<std::string> Roster::conflict_with(const Profile& theirs) const {
 Roster::MemberChanges Roster::on_members(std::span<const Member> members, Instant now) {
     MemberChanges changes;
     const bool greets_early = phase_ == Phase::Early && early_greeting_at_ == Instant::max();
+    const bool has_begun_to_greet = phase_ == Phase::Greeting || is_ready();
     std::vector<NodeId> present;
     present.reserve(members.size());
     for (const Member& member : members) {
@@ -88,8 +94,12 @@ Roster::MemberChanges Roster::on_members(std::span<const Member> members, Instan
         const bool has_come_up = has_been_up(member) && (is_new || !has_been_up(entry.member));
         entry.member = member;
         present.push_back(entry.id);
-        if (is_new) entry.may_have_hosted = member.is_voting() && !is_ready();
-        if (is_new) changes.added.push_back(&entry);
+        if (is_new) {
+            entry.may_have_hosted = member.is_voting() && (!is_ready() || has_come_up);
+            entry.is_unmet = member.is_voting() && has_begun_to_greet;
+            changes.added.push_back(&entry);
+        }
+        if (has_come_up && entry.is_unmet) plan_meeting(entry, members.size(), now);
         if (greets_early && has_come_up && entry.id != self()) greet_at(entry, now);
     }
 
@@ -98,6 +108,7 @@ Roster::MemberChanges Roster::on_members(std::span<const Member> members, Instan
         const auto at = next++;
         if (std::ranges::binary_search(present, at->first)) continue;
         changes.has_lost_holder = changes.has_lost_holder || at->second.may_have_hosted;
+        if (meetings_.erase(at->first) != 0) changes.has_lost_unmet = true;
         if (at->second.member.is_voting()) crash_loops_.on_removed(at->second.member, now);
         dismiss(at->second);
         awaited_voters_.erase(at->first);
@@ -157,6 +168,10 @@ bool Roster::may_be_in_crash_loop() const {
         if (is_in_crash_loop_) return entry.is_host();
         return entry.member.is_voting() && has_been_up(entry.member) && !entry.has_replied && !entry.profile;
     });
+}
+
+bool Roster::sees_crash_loop(const Entry& entry) const {
+    return settings_.is_host && is_ready() && crash_loops_.is_looping(entry.member.address());
 }
 
 void Roster::note_crash_loop() {
@@ -223,6 +238,24 @@ void Roster::start_early_greeting_if_due(Instant now) {
         if (id != self() && has_been_up(entry.member) && !entry.profile) greet_at(entry, now);
 }
 
+void Roster::plan_meeting(Entry& entry, std::size_t members, Instant now) {
+    const std::uint64_t place =
+        (static_cast<std::uint64_t>(self()) ^ static_cast<std::uint64_t>(entry.id)) % members;
+    const Duration wait = meeting_after + static_cast<Duration::rep>(place) * meeting_spacing;
+    const Instant due = on_timer_grid(now + port_.patience() * wait);
+    entry.must_reply = true;
+    meetings_.emplace(entry.id, due);
+    greet_at(entry, due);
+}
+
+void Roster::hasten_meetings(Instant due) {
+    for (auto& [id, planned] : meetings_) {
+        if (planned <= due) continue;
+        planned = due;
+        greet_at(entries_.at(id), due);
+    }
+}
+
 void Roster::greet_at(const Entry& entry, Instant due) {
     greetings_.schedule(entry.id, entry.member.is_voting(), due);
 }
@@ -234,7 +267,9 @@ void Roster::greet_again(Entry& entry, Instant now) {
 
 void Roster::note_reply(Entry& entry) {
     entry.failed_greetings = 0;
+    entry.is_unmet = false;
     if (!std::exchange(entry.must_reply, false)) return;
+    meetings_.erase(entry.id);
     greetings_.cancel(entry.id);
     awaited_voters_.erase(entry.id);
     check_ready();
@@ -308,6 +343,10 @@ Greeted Roster::on_greeting(const UniqueAddress& from, const Profile& theirs) {
     if (is_silent()) return {.has_replied = true};
     Entry* const entry = find(from);
     if (!entry) return {};
+    // Even an early sender has this node among its members, and so greets it again before it is ready.
+    if (entry->is_unmet) note_reply(*entry);
+    // This node sends no early greeting to a participant, and would miss the news in its reply.
+    if (theirs.sees_crash_loop) note_crash_loop();
     entry->differs = !matches(theirs) || conflict_with(theirs);
     if (matches(theirs)) {
         if (!entry->differs) admit(*entry, theirs);
@@ -321,7 +360,7 @@ Greeted Roster::on_greeting(const UniqueAddress& from, const Profile& theirs) {
         return {.has_replied = true};
     }
     Profile own = own_profile();
-    own.sees_crash_loop = settings_.is_host && is_ready() && crash_loops_.is_looping(from.address());
+    own.sees_crash_loop = sees_crash_loop(*entry);
     return {true, own};
 }
 
@@ -348,7 +387,7 @@ void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant
         return;
     }
     if (const auto conflict = outcome.profile ? conflict_with(*outcome.profile) : std::nullopt) {
-        if (is_ready()) return;
+        if (is_ready()) return note_reply(*entry);
         if (outcome.profile->is_ready || (by < self_ && now >= phase_since_ + rival_wait))
             return refuse(by.address().to_string() + ' ' + *conflict);
         greet_at(*entry, now + greet_again_after);
@@ -471,6 +510,7 @@ void Roster::flush(Instant now) {
         entry.is_greeting_sent = entry.is_greeting_sent || entry.must_reply;
         Profile own = own_profile();
         if (awaited_voters_.contains(entry.id)) own.awaited = entry.id;
+        own.sees_crash_loop = sees_crash_loop(entry);
         port_.greet(entry.member.unique_address(), own);
     }
 }

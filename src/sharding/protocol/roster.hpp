@@ -3,7 +3,8 @@
 /// Roster: which members take part in a group, and the channels to them.
 ///
 /// A node greets every member once it is Up, and is ready when all have replied. Of any two participants the
-/// later one has greeted the earlier one. So all ready participants know each other.
+/// later one has normally greeted the earlier one. But its members may have been out of date then. So a node
+/// also greets each later voter that is Up and does not greet it. The two have *met* after either greeting.
 /// Of two nodes that are to greet each other, one skips its greeting if the other's arrives first.
 /// Before it is Up a node greets *early*, only to learn routes. Those greetings count for nothing else.
 /// A node that is Up *holds back*, and stays early, while an accused member does not reply. It could not
@@ -41,13 +42,14 @@ public:
         bool shares_address = false;    ///< with another incarnation that is a member
         std::optional<Profile> profile; ///< set for a participant
         std::uint64_t ended_instance = 0;
-        /// False for a member that came after this node was ready, and has not greeted it as a host since.
+        /// False for a member that joined after this node was ready, and has not greeted it as a host since.
         bool may_have_hosted = false;
-        bool differs = false; ///< by its last greeting, so it is refused
+        bool is_unmet = false; ///< a voter that came after this node had begun to greet, until they have met
+        bool differs = false;  ///< by its last greeting, so it is refused
         /// Of a participant.
         std::shared_ptr<SharedChannel> channel;
         Instant flush_at = Instant::max(); ///< when the channel has work
-        bool must_reply = false;           ///< before this node is ready, unless the member does not vote
+        bool must_reply = false;           ///< it is greeted until it does
         bool is_greeting_sent = false;     ///< the one that must_reply is about, at least once
         unsigned failed_greetings = 0;     ///< in a row
         /// While a greeting is under way: the participant's instance at its start, or 0.
@@ -70,6 +72,7 @@ public:
     struct MemberChanges {
         std::vector<const Entry*> added;
         bool has_lost_holder = false;
+        bool has_lost_unmet = false; ///< a voter that has been Up, and may have been a host
     };
 
     /// `members`: those of the own data center.
@@ -80,6 +83,8 @@ public:
     bool is_holding_back() const noexcept { return phase_ == Phase::Early && hold_until_ != Instant::max(); }
     /// `is_needed`: a host waits for a successor, so the hold ends now.
     void tend_hold(bool is_needed, bool are_shards_missing, Instant now);
+    /// Greets the unmet voters that are Up by `due` at the latest.
+    void hasten_meetings(Instant due);
     /// The reply to a greeting.
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs);
     void on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now);
@@ -102,6 +107,8 @@ public:
     void ping(NodeId to);
 
     bool is_ready() const noexcept { return phase_ == Phase::Ready; }
+    /// Otherwise a host that this node does not know may run shards.
+    bool has_met_all() const noexcept { return is_ready() && meetings_.empty(); }
     bool has_ended() const noexcept { return phase_ == Phase::Ended; }
     bool has_events() const noexcept { return !events_.empty() || (is_ready() && !deferred_.empty()); }
     const std::optional<Error>& refusal() const noexcept { return refusal_; }
@@ -142,11 +149,13 @@ private:
     std::optional<std::string> conflict_with(const Profile& theirs) const;
     bool awaits_recovery() const;
     bool may_be_in_crash_loop() const;
+    bool sees_crash_loop(const Entry& entry) const;
     void note_crash_loop();
     bool holds_back(Instant now);
     void advance_phase(Instant now);
     void start_greeting(Instant now);
     void start_early_greeting_if_due(Instant now);
+    void plan_meeting(Entry& entry, std::size_t members, Instant now);
     void greet_at(const Entry& entry, Instant due);
     void greet_again(Entry& entry, Instant now);
     void note_reply(Entry& entry);
@@ -178,7 +187,8 @@ private:
     std::optional<HostTraits> traits_ = settings_.traits;
     std::map<NodeId, Entry> entries_; ///< all members
     std::vector<const Entry*> by_age_;
-    std::set<NodeId> awaited_voters_;              ///< those with must_reply
+    std::set<NodeId> awaited_voters_;    ///< whose replies make this node ready
+    std::map<NodeId, Instant> meetings_; ///< the unmet voters that are Up, and when each is first greeted
     std::set<std::pair<Instant, NodeId>> flushes_; ///< by Entry::flush_at
     GreetingQueue greetings_;
     std::deque<Event> events_;
