@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::string_view catch_up_dropped_counter = "sharding.topics.dropped.catch_up";
 /// The member that admitted this node may not have known all others yet. A member that appears still later
-/// has joined after this node, and gets no old messages.
+/// gets the old messages only if it was Up before this node.
 constexpr std::chrono::seconds late_member_delay_max{2};
 
 } // namespace
@@ -29,6 +29,10 @@ CatchUp::Outcome CatchUp::keep(std::string_view topic, const Tell& message,
 
     const TopicKey key = key_of(topic);
     if (!has_share(bytes_.of(key), bytes_.total(), bytes_max)) {
+        if (awaits_only_promotion()) {
+            finish({});
+            return outcome;
+        }
         const bool is_refused = !publication || !has_share(bytes_.of(key), bytes_.total(), 2 * bytes_max);
         // A silent member may not subscribe at all, so only the counter tells of what it may miss.
         const bool is_silent = is_stalled(now);
@@ -51,30 +55,42 @@ CatchUp::Outcome CatchUp::keep(std::string_view topic, const Tell& message,
 
 void CatchUp::on_member(const UniqueAddress& member, const DaemonSnapshot& state, Instant now) {
     if (is_over_) return;
-    const bool is_member = state.state->latest().has_member(state.self());
+    const Member* const self = state.state->latest().find(state.self());
+    const bool is_member = self != nullptr;
     // A node that ends reports all members as removed, although they still have their subscriptions.
     if (deadline_ && (!is_member || (state.shutdown_reason && awaited_.contains(member) &&
                                      !state.state->latest().has_member(member))))
         return stop();
-    if (!deadline_) {
-        if (!is_member) return;
-        deadline_ = now + duration_max;
-        for (const Member& found : state.members()) await(found.unique_address());
+    if (!is_member) return;
+
+    const bool is_joiner =
+        self->status() == MemberStatus::Joining || self->status() == MemberStatus::WeaklyUp;
+    // The catch-up may end before the events of the other members in this state arrive.
+    if (!deadline_ || is_joiner != is_joiner_) {
+        deadline_ = deadline_.value_or(now + duration_max);
+        is_joiner_ = is_joiner;
+        for (const Member& found : state.members()) await_if_earlier(found, *self, now);
+    } else if (const Member* const found = state.state->latest().find(member)) {
+        await_if_earlier(*found, *self, now);
     }
-    const Instant joined = *deadline_ - duration_max;
-    if (now - joined <= late_member_delay_max && state.state->latest().has_member(member)) await(member);
 }
 
-void CatchUp::await(const UniqueAddress& member) {
-    if (!seen_.insert(member).second) return;
-    directory_.await_member(member);
-    if (directory_.is_awaited(member)) awaited_.insert(member);
+void CatchUp::await_if_earlier(const Member& member, const Member& self, Instant now) {
+    const UniqueAddress& node = member.unique_address();
+    if (!seen_.insert(node).second) return;
+    const Instant joined = *deadline_ - duration_max;
+    const bool was_up_before =
+        member.up_number() != Member::never_up && member.up_number() <= self.up_number();
+    if (now - joined > late_member_delay_max && !was_up_before) return;
+    directory_.await_member(node);
+    if (directory_.is_awaited(node)) awaited_.insert(node);
 }
 
 void CatchUp::on_progress(const UniqueAddress& member) {
     if (!awaits_members()) return;
     if (!directory_.is_awaited(member) && awaited_.erase(member) != 0) replay_to(member);
-    if (awaited_.empty()) finish({});
+    if (!awaited_.empty()) return;
+    is_joiner_ ? release_waiting({}) : finish({});
 }
 
 void CatchUp::on_tick(Instant now) {
@@ -124,7 +140,7 @@ void CatchUp::replay_to(const UniqueAddress& member) {
 }
 
 void CatchUp::report_loss() const {
-    if (kept_.empty()) return;
+    if (kept_.empty() || awaits_only_promotion()) return;
     services_.count(catch_up_dropped_counter, kept_.size());
     if (awaited_.empty()) return;
     services_.log(LogLevel::Warning, "sharding.topics.catch_up_incomplete",

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The *catch-up* of a new Topics lasts from its start until it knows the subscriptions of the members that
-/// it has found. Meanwhile it keeps what it publishes. A member gets nothing while the Directory awaits it,
-/// and then a *replay* of the kept messages of its topics. So no member waits for another, and each gets a
-/// message once and in order.
+/// The *catch-up* of a new Topics lasts from its start until its node is Up, and it knows the subscriptions
+/// of the members that it has found. Meanwhile it keeps what it publishes. A member gets nothing while the
+/// Directory awaits it, and then a *replay* of the kept messages of its topics. So no member waits for
+/// another, and each gets a message once and in order.
 #include "directory.hpp"
 #include "publisher.hpp"
 
@@ -53,7 +53,8 @@ private:
     bool awaits_members() const noexcept { return deadline_ && !is_over_; }
     /// Whether it waits only for unreachable or silent members, or for a join that takes long.
     bool is_stalled(Instant now) const;
-    void await(const UniqueAddress& member);
+    bool awaits_only_promotion() const noexcept { return deadline_ && awaited_.empty(); }
+    void await_if_earlier(const Member& member, const Member& self, Instant now);
     void replay_to(const UniqueAddress& member);
     void report_loss() const;
     void release_waiting(const result<void>& outcome);
@@ -64,6 +65,7 @@ private:
     Publisher& publisher_;
     const Instant started_;
     std::optional<Instant> deadline_; ///< set by the join
+    bool is_joiner_ = true;           ///< so its members may be out of date
     bool is_over_ = false;
     bool has_overflowed_ = false;
     std::set<UniqueAddress> awaited_; ///< they have had no replay

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// What a node publishes before it knows the subscriptions.
 #include "topic_fixture.hpp"
+#include "topics/catch_up.hpp"
 #include "topics/directory.hpp"
 #include <gmock/gmock.h>
 
@@ -126,6 +127,48 @@ TEST_F(TopicCatchUp, AMemberThatJoinsLaterGetsNoOldMessage) {
     ASSERT_TRUE(world.run_until([&] { return topics[3]->subscribing_nodes("news") == 2; }));
     publish(1, 1s);
     EXPECT_EQ(paths.size(), 1U);
+}
+
+TEST_F(TopicCatchUp, AnOlderMemberThatTheSeedDidNotKnowGetsTheOldMessages) {
+    world.add_host();
+    world.cut({world.hosts[0], world.hosts[3]}, {world.hosts[1], world.hosts[2], world.hosts[4]});
+    auto config = patient_config(4);
+    config.daemon.cluster.seed_nodes = {world[1].address()};
+    world.start(4, config);
+    start(4);
+    keep(topics[4]->subscribe("news",
+                              [this](const Delivery& message) { paths.emplace_back(message.path()); }));
+    ASSERT_TRUE(world.run_until([&] { return world[4].snapshot().self_status() == MemberStatus::Up; }));
+
+    start_joiner();
+    publish(5, 1s);
+    ASSERT_FALSE(world[3].snapshot().find(world[4].address()));
+    world.heal();
+    ASSERT_TRUE(world.run_until([&] { return topics[3]->subscribing_nodes("news") == 2; }));
+    EXPECT_TRUE(hears_all());
+    EXPECT_EQ(paths.size(), sent);
+}
+
+TEST_F(TopicCatchUp, LastsUntilTheNodeIsUpAndAwaitsTheMembersOfThatState) {
+    const NodeServices services{world[0].daemon()};
+    const UniqueAddress self = world[0].daemon().unique_address();
+    const UniqueAddress older = world[1].daemon().unique_address();
+    topics::Directory directory{self, topics::Instance{1}, 1};
+    const auto publisher = std::make_shared<topics::Publisher>(services);
+    topics::CatchUp catch_up{services, directory, *publisher, Instant{}};
+    const auto on_own_event = [&](const std::vector<Member>& members, Instant now) {
+        DaemonSnapshot state;
+        state.state = std::make_shared<const MembershipState>(
+            self, "default", std::make_shared<const Gossip>(Gossip{}.update(members)));
+        catch_up.on_member(self, state, now);
+        catch_up.on_progress(self);
+    };
+
+    on_own_event({{self, MemberStatus::Joining}}, Instant{});
+    EXPECT_FALSE(catch_up.is_over());
+    on_own_event({{self, MemberStatus::Up, {}, 2}, {older, MemberStatus::Up, {}, 1}}, Instant{10s});
+    EXPECT_TRUE(directory.is_awaited(older));
+    EXPECT_FALSE(catch_up.is_over());
 }
 
 TEST_F(TopicCatchUp, BeyondItsShareATopicWaitsOrIsDroppedAndOthersAreStillKept) {
