@@ -20,6 +20,7 @@ protected:
     void start(std::size_t nodes, std::uint64_t seed = 1) {
         WorldOptions options{.seed = seed, .nodes = nodes, .seed_nodes = seed_nodes};
         options.configure = [this](std::size_t node, RemoteAdapterConfig& config) {
+            config.daemon.cluster.bootstrap_expect = bootstrap_expect;
             config.daemon.sbr = without_settings.contains(node) ? SbrSettings{} : settings;
             config.daemon.sbr->dry_run = node == dry_runner;
         };
@@ -68,6 +69,7 @@ protected:
     static constexpr std::size_t shards = 10;
     SbrSettings settings;
     std::size_t seed_nodes = WorldOptions{}.seed_nodes;
+    std::size_t bootstrap_expect = 0;
     std::set<std::size_t> without_settings;
     std::optional<std::size_t> dry_runner;
     std::unique_ptr<World> world;
@@ -237,6 +239,38 @@ TEST_F(CrashAfter, ARemovedNodeNeverResumesThoughAllOthersRestartAndJoinIt) {
     ASSERT_TRUE(world->run_until([&] { return lease.is_valid() || !at(2).running(); }, 15s));
     EXPECT_FALSE(lease.is_valid());
     EXPECT_EQ(at(2).log->count("node.ownership.forfeited"), 1U);
+}
+
+TEST_F(CrashAfter, OneOfTwoThatWasRemovedInAPauseNeverResumesThoughTheOtherRestartsAndJoinsIt) {
+    bootstrap_expect = 2;
+    form(2);
+    const UniqueAddress paused = at(1).identity.value();
+    world->partition({1});
+    world->pause(1, 40s);
+    world->run_for(38s);
+    ASSERT_FALSE(at(0).snapshot().state->latest().has_member(paused));
+    ASSERT_EQ(running_shards(), shards);
+    world->crash(0);
+    world->run_for(1s);
+    world->start(0);
+    world->after(1s, [this] { world->heal(); });
+
+    const OwnershipLease lease{at(1).daemon()};
+    ASSERT_TRUE(world->run_until([&] { return lease.is_valid() || !at(1).running(); }, 30s));
+    EXPECT_FALSE(lease.is_valid());
+    EXPECT_EQ(at(1).log->count("node.ownership.forfeited"), 1U);
+}
+
+TEST_F(CrashAfter, OneOfTwoSurvivesACrashOfTheOtherThatIsBackWithinStableAfter) {
+    for (const Duration back_after : {1s, 10s, 19s}) {
+        form(2);
+        world->crash(0);
+        world->run_for(back_after);
+        world->start(0);
+        expect_all_to_stay();
+        EXPECT_EQ(at(1).log->count("node.ownership.forfeited"), 0U);
+        EXPECT_TRUE(at(1).snapshot().find(at(0).address));
+    }
 }
 
 TEST_F(CrashAfter, TheMarginEndsNoSoonerThanWithoutIt) {

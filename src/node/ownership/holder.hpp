@@ -37,6 +37,11 @@ public:
     bool has_expired(Instant now) const noexcept {
         return is_wanted_ && valid_until() != Instant::min() && valid_until() <= now;
     }
+    /// For how long its renewals have certainly failed; a healthy lease has lost at most two intervals.
+    /// Only if has_expired().
+    Duration failing_for(Instant now) const noexcept {
+        return now - valid_until() + length_ - 2 * interval();
+    }
     /// When on_time() has work; Instant::max() if never.
     Instant due() const noexcept { return due_; }
 

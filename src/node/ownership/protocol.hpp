@@ -12,10 +12,11 @@ namespace muster::ownership {
 class Protocol {
 public:
     /// `strategy` defines the quorums. Null: the margin rule applies. `short_length` is that of this node's
-    /// lease while all members have failover-after.
+    /// lease while all members have failover-after. `stable_after` is the resolver's.
     Protocol(std::shared_ptr<const DowningStrategy> strategy, Duration removal_margin,
-             Duration short_length = lease_length)
-        : view_(std::move(strategy)), ledger_(removal_margin), short_length_(short_length) {}
+             Duration short_length = lease_length, Duration stable_after = Duration::max())
+        : view_(std::move(strategy)), ledger_(removal_margin), short_length_(short_length),
+          stable_after_(stable_after) {}
 
     void set_wanted(bool is_wanted, Instant now) { holder_.set_wanted(is_wanted, view_, now, out_); }
     /// Ends the lease for good, and tells the members, so that no successor waits for it. The node grants no
@@ -41,6 +42,7 @@ public:
     Instant due() const noexcept { return std::min(holder_.due(), claims_.due(view_)); }
 
 private:
+    bool must_forfeit(const MembershipState& after, std::span<const ClusterEvent> events, Instant now) const;
     bool owes_records_at_up() const noexcept;
     void send_to_all(const Message& message);
 
@@ -48,6 +50,7 @@ private:
     Holder holder_;
     Ledger ledger_;
     Duration short_length_;
+    Duration stable_after_;
     Claims claims_;
     Outbox out_;
     std::uint64_t owed_records_ = 0; ///< not 0: the Records to send, as soon as leases are in use
