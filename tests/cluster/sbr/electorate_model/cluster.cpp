@@ -38,6 +38,7 @@ void Cluster::feed(std::size_t index, Input input) {
     now_.wall.ms += 1000;
 
     Effects out;
+    fed.set_newly_accused(newly_accused_);
     input(fed, out);
     if (!fed.react(now_, out)) report(Violation::MessageLoop, "the messages of one input do not end");
     for (Effect& effect : out) {

@@ -51,6 +51,8 @@ public:
     /// Without a vote, as after a restart, by an operator, or by the node itself.
     void down(std::size_t index, NodeSet nodes);
     void accuse(std::size_t index, NodeSet nodes);
+    /// Until the next call, every node takes the accusations of `nodes` for less than 3 s old.
+    void set_newly_accused(NodeSet nodes) noexcept { newly_accused_ = nodes; }
     void tick(std::size_t index, NodeSet verdict = 0);
     void send_gossip(std::size_t from, std::size_t to);
 
@@ -97,6 +99,7 @@ private:
     NodeSet started_ = 0;
     NodeSet running_ = 0;
     NodeSet ending_ = 0;
+    NodeSet newly_accused_ = 0;
     NodeSet electors_ = 0;                    ///< of any version
     std::map<ElectorateId, NodeSet> holders_; ///< now or earlier
     std::array<std::optional<ElectorateId>, nodes_max> downed_in_{};

@@ -34,6 +34,8 @@ public:
     void down(NodeSet nodes);
     /// Withdraws all other accusations of this node.
     void accuse(NodeSet nodes);
+    /// The accusations of `nodes` are so new that those may only be pausing. All others are old.
+    void set_newly_accused(NodeSet nodes) noexcept { newly_accused_ = nodes; }
     void receive(std::size_t from, const Gossip& theirs);
     void receive(const VoteRequest& request, Effects& out);
     void receive(const VoteReply& reply, const Now& now, Effects& out);
@@ -56,6 +58,7 @@ private:
     Release release_;
     MembershipState state_;
     NodeSet goodbyes_ = 0;
+    NodeSet newly_accused_ = 0;
     SbrModel model_;
     Consultation consultation_;
     LeaderMandate mandate_;

@@ -16,6 +16,64 @@ void deliver_first(Cluster& cluster, std::size_t from, std::size_t to) {
     cluster.deliver(static_cast<std::size_t>(first - cluster.in_flight().begin()));
 }
 
+std::string electors_of(const Cluster& cluster) {
+    return names_of(nodes_at(cluster.node(A).electorate().nodes_with(ElectorStatus::Voting)));
+}
+
+TEST(DISABLED_SilentElector, KeepsItsVoteIfFewerThanThreeElectorsWouldRemain) {
+    Cluster cluster = cluster_of("abc");
+    cluster.leave(B);
+    cluster.run(nodes_named("ab"), 4);
+    EXPECT_EQ(electors_of(cluster), "ac");
+
+    cluster.stop(only(B));
+    cluster.join(D, A);
+    cluster.run(nodes_named("ad"), 4);
+    EXPECT_EQ(electors_of(cluster), "acd");
+}
+
+TEST(DISABLED_SilentElector, KeepsItsVoteIfAllLeaversTogetherWouldLeaveFewerThanThree) {
+    Cluster cluster = cluster_of("abcde");
+    for (const std::size_t leaver : {B, C}) cluster.leave(leaver);
+    cluster.spread_only_gossip(nodes_named("abcd"));
+    cluster.run(nodes_named("abcd"), 4);
+    EXPECT_EQ(electors_of(cluster), "ade");
+}
+
+TEST(DISABLED_SilentElector, KeepsItsVoteWhileItMayOnlyBePausing) {
+    Cluster cluster = cluster_of("abcd");
+    cluster.set_newly_accused(only(D));
+    cluster.join(E, A);
+    cluster.run(nodes_named("abce"), 4);
+    EXPECT_EQ(electors_of(cluster), "abcde");
+}
+
+TEST(DISABLED_SilentElector, HoldsUpAJoinerWithoutWhichNoMajorityWouldAnswer) {
+    Cluster cluster = cluster_of("abc");
+    cluster.set_newly_accused(only(C));
+    cluster.join(D, A);
+    cluster.run(nodes_named("abd"), 4);
+    EXPECT_EQ(electors_of(cluster), "abc");
+
+    cluster.set_newly_accused(0);
+    cluster.run(nodes_named("abd"));
+    EXPECT_EQ(electors_of(cluster), "abd");
+}
+
+TEST(DISABLED_SilentElector, KeepsItsVoteIfItsAccuserIsSilentToo) {
+    Cluster cluster = cluster_of("abcde");
+    cluster.accuse(D, only(E));
+    cluster.spread_only_gossip(nodes_named("abcd"));
+    cluster.stop(only(D));
+    cluster.accuse(A, only(D));
+    cluster.join(F, A);
+    for (int ticks = 0; ticks < 3; ++ticks) {
+        cluster.tick(A);
+        cluster.finish_steps(nodes_named("abcf"));
+    }
+    EXPECT_EQ(electors_of(cluster), "abcef");
+}
+
 TEST(ElectorateScenario, ALeaderWithAnOldViewGivesARemovedMemberNoVote) {
     Cluster cluster = cluster_of("abcde");
     const NodeSet side = nodes_named("bcd");

@@ -132,6 +132,7 @@ private:
         const NodeSet running = cluster_.running();
         const NodeSet side = one_in(2) ? running : running & ~few_of(running);
         if (side == 0) return;
+        cluster_.set_newly_accused(few_of(cluster_.started()));
         switch (below(8)) {
         case 0: return cluster_.run(side, 1);
         case 1: return cluster_.resolve(side);
@@ -197,6 +198,7 @@ bool has_unknown_elector(const Node& node) {
 /// ones.
 void heal(Cluster& cluster) {
     cluster.lose_all();
+    cluster.set_newly_accused(0);
     constexpr std::size_t rounds = 6;
     for (std::size_t i = 0; i < rounds; ++i) {
         cluster.run(cluster.running(), 4);
