@@ -182,10 +182,32 @@ TEST_F(LastingConditions, TheGuardVotesBeforeItsDeadlineAndLogsTheLimitThatHasPa
 TEST_F(LastingConditions, AMemberThatLostItsVoteInAPauseGetsItBack) {
     form({0, 1, 2, 3});
     world_.pause(3, 8s);
-    EXPECT_TRUE(comes_up(4, 5s));
+    world_.run_for(5s);
+    EXPECT_TRUE(comes_up(4, 1s));
     world_.run_for(20s);
     world_.crash(0);
     world_.crash(1);
+    expect_survivors({2, 3, 4});
+}
+
+TEST_F(LastingConditions, AMemberThatPausesDuringARestartStillVotesAtTheNextDeath) {
+    form({0, 1, 2});
+    world_.pause(2, 12s);
+    world_.run_for(2s);
+    world_.leave(1);
+    ASSERT_TRUE(world_.run_until([&] { return !world_[1].running(); }, 7s));
+    ASSERT_TRUE(comes_up(1, 2s));
+    world_.power_off(0);
+    expect_survivors({1, 2});
+}
+
+TEST_F(LastingConditions, JoinersThatCrashDuringAPauseOfThreeSecondsCostNoMember) {
+    form({2, 3, 4});
+    world_.pause(4, 3s);
+    world_.run_for(1s);
+    for (const std::size_t joiner : {0U, 1U}) start(joiner);
+    world_.run_for(1900ms);
+    for (const std::size_t joiner : {0U, 1U}) world_.crash(joiner);
     expect_survivors({2, 3, 4});
 }
 

@@ -6,6 +6,8 @@
 #include "electorate.hpp"
 #include <algorithm>
 #include <functional>
+#include <limits>
+#include <map>
 #include <muster/cluster/state/gossip_check.hpp>
 
 namespace muster {
@@ -14,6 +16,9 @@ namespace {
 /// A member that has missed a removal must not make that node an elector again. So until all have seen it,
 /// the entries of removed members stay, up to this many beyond the number of members.
 constexpr std::size_t removed_entries_max = 256;
+
+/// Fewer electors may not survive the failure of one of them, even if the silent member is back by then.
+constexpr std::size_t electors_min = 3;
 
 /// 0 if the tombstone has expired.
 std::int64_t removal_time_ms(const Gossip& gossip, const UniqueAddress& node) {
@@ -45,11 +50,43 @@ std::vector<std::string> counted_roles(const SbrSettings& settings, const Member
     return roles;
 }
 
+/// The electors that the strategy counts.
+std::size_t counted_electors(const SbrSettings& settings, const SbrElectorate& electorate) {
+    const RoleWeights weights = settings.role_weights();
+    return static_cast<std::size_t>(
+        std::ranges::count_if(electorate.entries, [&](const ElectorateEntry& entry) {
+            const Member elector{entry.node, MemberStatus::Up, entry.roles};
+            return entry.status == ElectorStatus::Voting && weights.weight_of(elector) > 0 &&
+                   (settings.role.empty() || elector.has_role(settings.role));
+        }));
+}
+
+/// The members that a witness accuses, and that have not seen the gossip. The lists are sorted and disjoint.
+struct SilentMembers {
+    std::vector<UniqueAddress> pausing; ///< for so short a time that they may only be pausing
+    std::vector<UniqueAddress> absent;  ///< for longer
+};
+
+SilentMembers silent_members(const DecreeBasis& basis, const Reachability& accusations) {
+    const Gossip& gossip = basis.state.latest();
+    SilentMembers silent;
+    for (const Suspicion& record : suspicions_of(accusations)) {
+        // A joiner that accuses a member may be at fault itself, and a dead observer withdraws no record.
+        const bool is_witness = gossip.seen_by(record.observer) && !is_joiner(*gossip.find(record.observer));
+        if (!is_witness || gossip.seen_by(record.subject)) continue;
+        const bool is_old = std::ranges::binary_search(basis.old_accusations, record);
+        sorted_insert(is_old ? silent.absent : silent.pausing, record.subject);
+    }
+    for (const UniqueAddress& node : silent.absent) sorted_erase(silent.pausing, node);
+    return silent;
+}
+
 /// A decree under construction.
 class Draft {
 public:
     explicit Draft(const DecreeBasis& basis)
-        : basis_(basis), accusations_(basis.state.dc_reach_excl_downed()), decree_{basis.state.self} {
+        : basis_(basis), accusations_(basis.state.dc_reach_excl_downed()),
+          silent_(silent_members(basis, accusations_)), decree_{basis.state.self} {
         for (const Member& member : basis.model.all_members())
             if (member.up_number() != Member::never_up)
                 last_up_number_ = std::max(last_up_number_, static_cast<std::uint32_t>(member.up_number()));
@@ -86,18 +123,23 @@ public:
 
     /// Also the members that lost their vote while they were silent, and are back.
     void add_electors() {
+        CountByRoles limits;
         for (const Member& member : basis_.model.all_members()) {
             const UniqueAddress& node = member.unique_address();
             if (basis_.electorate.find(node) != nullptr || !may_be_elector(member)) continue;
 
             const bool is_new = member.up_number() == Member::never_up;
-            if (is_new) last_up_number_ = std::min<std::uint32_t>(last_up_number_ + 1, up_number_max);
+            const std::vector<std::string> roles = counted_roles(basis_.settings, member);
+            if (is_new) {
+                if (!limits.contains(roles)) limits.emplace(roles, joiners_max(roles));
+                if (joins_and_leaves_[roles] == limits.at(roles)) continue;
+                ++joins_and_leaves_[roles];
+                last_up_number_ = std::min<std::uint32_t>(last_up_number_ + 1, up_number_max);
+            }
+
             const std::uint32_t age =
                 is_new ? last_up_number_ : static_cast<std::uint32_t>(member.up_number());
-            const ElectorateEntry entry{node, ElectorStatus::Voting, age,
-                                        counted_roles(basis_.settings, member)};
-            put(entry);
-            if (is_new) drop_silent_elector_like(entry);
+            put({node, ElectorStatus::Voting, age, roles});
         }
     }
 
@@ -110,7 +152,23 @@ public:
 
             put({node, ElectorStatus::Leaving});
             if (const ElectorateEntry* const entry = basis_.electorate.find(node))
-                drop_silent_elector_like(*entry);
+                ++joins_and_leaves_[entry->roles];
+        }
+    }
+
+    /// Each joiner and leaver takes the vote of one absent elector with its roles, the youngest first. So
+    /// neither a crash loop nor a series of leaves raises their share. It is the last step, because it counts
+    /// the electors that remain.
+    void drop_absent_electors() {
+        if (joins_and_leaves_.empty() || silent_.absent.empty()) return;
+        std::size_t remaining = counted_electors(basis_.settings, basis_.electorate.after(decree_));
+        for (const auto& [roles, changes] : joins_and_leaves_) {
+            std::vector<const ElectorateEntry*> absent = electors_among(silent_.absent, roles);
+            std::ranges::stable_sort(absent, std::greater{}, &ElectorateEntry::up_number);
+            for (std::size_t i = 0; i < std::min(changes, absent.size()) && remaining > electors_min; ++i) {
+                sorted_insert(decree_.erased, absent[i]->node);
+                --remaining;
+            }
         }
     }
 
@@ -138,6 +196,9 @@ public:
     const SbrDecree& decree() const noexcept { return decree_; }
 
 private:
+    /// The key is the counted roles.
+    using CountByRoles = std::map<std::vector<std::string>, std::size_t>;
+
     bool is_accused(const UniqueAddress& node) const {
         return node != basis_.state.self && !accusations_.is_reachable(node);
     }
@@ -160,25 +221,29 @@ private:
         is_needed_ = true;
     }
 
-    /// So neither a crash loop nor a series of leaves raises the share of the silent electors.
-    void drop_silent_elector_like(const ElectorateEntry& changed) {
-        const ElectorateEntry* youngest = nullptr;
-        for (const Reachability::Record& record : accusations_.records()) {
-            const ElectorateEntry* const entry = basis_.electorate.find(record.subject);
-            if (entry == nullptr || entry->status != ElectorStatus::Voting || entry->roles != changed.roles)
-                continue;
-            if (shows_silence(record) && !is_changed(entry->node) &&
-                (youngest == nullptr || entry->up_number > youngest->up_number))
-                youngest = entry;
+    /// Those of `nodes` that vote with these counted roles, and that this decree leaves as they are.
+    std::vector<const ElectorateEntry*> electors_among(std::span<const UniqueAddress> nodes,
+                                                       const std::vector<std::string>& roles) const {
+        std::vector<const ElectorateEntry*> electors;
+        for (const UniqueAddress& node : nodes) {
+            const ElectorateEntry* const entry = basis_.electorate.find(node);
+            if (entry != nullptr && entry->status == ElectorStatus::Voting && entry->roles == roles &&
+                !is_changed(node))
+                electors.push_back(entry);
         }
-        if (youngest != nullptr) sorted_insert(decree_.erased, youngest->node);
+        return electors;
     }
 
-    /// A joiner that accuses a member may be at fault itself.
-    bool shows_silence(const Reachability::Record& record) const {
-        const Gossip& gossip = basis_.state.latest();
-        return record.status != ReachabilityStatus::Reachable && !gossip.seen_by(record.subject) &&
-               !is_joiner(*gossip.find(record.observer));
+    /// How many joiners with these counted roles may become electors now. None can replace an elector that
+    /// may only be pausing. If that one is dead, a joiner raises the quorum, and the next death could end the
+    /// cluster. So joiners wait, unless the electors that answer would be a majority without them.
+    std::size_t joiners_max(const std::vector<std::string>& roles) const {
+        const std::size_t pausing = electors_among(silent_.pausing, roles).size();
+        if (pausing == 0) return std::numeric_limits<std::size_t>::max();
+
+        const std::size_t answering = electors_among(basis_.state.latest().seen_nodes(), roles).size();
+        const std::size_t replacements = electors_among(silent_.absent, roles).size();
+        return std::max(replacements, answering > pausing ? answering - pausing - 1 : 0);
     }
 
     bool is_changed(const UniqueAddress& node) const {
@@ -187,7 +252,9 @@ private:
 
     const DecreeBasis& basis_;
     Reachability accusations_;
+    SilentMembers silent_;
     SbrDecree decree_;
+    CountByRoles joins_and_leaves_;
     std::uint32_t last_up_number_ = 0;
     bool is_needed_ = false;
 };
@@ -243,8 +310,10 @@ std::optional<SbrDecree> decree_without_convergence(const DecreeBasis& basis) {
     Draft with_leavers = with_joiners;
     if (basis.is_unrest_lasting) with_leavers.release_leavers();
 
-    for (const Draft* const draft : {&with_leavers, &with_joiners, &least})
+    for (Draft* const draft : {&with_leavers, &with_joiners, &least}) {
+        draft->drop_absent_electors();
         if (draft->is_needed() && draft->keeps_a_quorum()) return draft->decree();
+    }
     return std::nullopt;
 }
 

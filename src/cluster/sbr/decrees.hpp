@@ -2,6 +2,7 @@
 #pragma once
 /// The decrees by which the electorate follows the membership (protocol.md §15.12). Pure functions.
 #include "cluster/protocol/electorate.hpp"
+#include <muster/cluster/sbr/blame.hpp>
 #include <muster/cluster/sbr/settings.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
 #include <muster/cluster/state/membership.hpp>
@@ -10,6 +11,10 @@
 #include <vector>
 
 namespace muster {
+
+/// A member that pauses for this long keeps its vote. The time counts from the accusation, so the member has
+/// the detection time to be heard again.
+inline constexpr Duration elector_pause_max = std::chrono::seconds{3};
 
 /// What the leader knows at one moment. `model` is that of `state` and `electorate`. The lists are sorted.
 struct DecreeBasis {
@@ -28,6 +33,8 @@ struct DecreeBasis {
     std::vector<UniqueAddress> departed{};
     /// Members have been unreachable for so long that leavers no longer wait for them.
     bool is_unrest_lasting = false;
+    /// The reachability records that have stood for elector_pause_max.
+    std::span<const Suspicion> old_accusations{};
 };
 
 /// Whether an incompatible member keeps the electorate suspended. Until it is Down or Exiting, no decree

@@ -69,6 +69,12 @@ bool FailureHistory::is_first_witness(const SbrModel& model, Duration patience, 
     return false;
 }
 
+std::vector<Suspicion> FailureHistory::standing_since(Instant time) const {
+    std::vector<Suspicion> records = standing_;
+    std::erase_if(records, [&](const Suspicion& record) { return ages_.at(record).changed > time; });
+    return records;
+}
+
 void FailureHistory::observe_records(const Reachability& table, Duration remembered, Instant now) {
     if (table == table_) return;
     table_ = table;

@@ -56,6 +56,8 @@ public:
     /// `patience` ago. Their timers have started late, so in a crash loop they would never decide.
     bool is_first_witness(const SbrModel& model, Duration patience, Instant now) const;
     DowningGrounds grounds(const SbrModel& model, const Times& times) const;
+    /// The records that have stood without a break since `time`, sorted.
+    std::vector<Suspicion> standing_since(Instant time) const;
 
 private:
     struct Absence {

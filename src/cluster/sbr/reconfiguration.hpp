@@ -19,6 +19,7 @@ public:
         const MembershipState& state;
         std::optional<Instant> unrest_since;
         Instant now;
+        std::span<const Suspicion> old_accusations; ///< as in DecreeBasis
     };
     /// Empty unless this node leads.
     struct Plan {

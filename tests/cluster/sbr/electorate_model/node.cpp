@@ -168,8 +168,12 @@ void Node::reconfigure(const Now& now, Effects& out) {
             model_.set_electorate(changes.sync().electorate());
         // Any unrest counts as lasting, so leavers never wait.
         const auto unrest_since = model_.unreachable().empty() ? std::nullopt : std::optional{Instant{}};
-        const Reconfiguration::Situation at{deployment_->settings, *deployment_->strategy, model_, state_,
-                                            unrest_since,          now.monotonic};
+        std::vector<Suspicion> old_accusations = suspicions_of(model_.reachability());
+        std::erase_if(old_accusations,
+                      [this](const Suspicion& one) { return has(newly_accused_, node_at(one.subject)); });
+        const Reconfiguration::Situation at{
+            deployment_->settings, *deployment_->strategy, model_,         state_,
+            unrest_since,          now.monotonic,          old_accusations};
         carry_out(consultation_.reconfigure(at, now.wall, out));
     }
     mandate_ = consultation_.mandate();

@@ -56,7 +56,8 @@ TEST_P(ElectoratePartitions, LeaveOneGroupWhileAJoinerReplacesASilentElector) {
     Cluster cluster{GetParam(), nodes_named("bcd")};
     cluster.join(A, B);
     interrupt_everywhere(cluster, nodes_named("abc"));
-    EXPECT_EQ(electors_at(cluster, B), "abc");
+    // With a role c is not counted, so d is one of the last three electors.
+    EXPECT_EQ(electors_at(cluster, B), GetParam().settings.role.empty() ? "abc" : "abcd");
 }
 
 TEST_P(ElectoratePartitions, LeaveOneGroupAfterTheMajorityHasRestarted) {

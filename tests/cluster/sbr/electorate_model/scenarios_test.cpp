@@ -20,7 +20,7 @@ std::string electors_of(const Cluster& cluster) {
     return names_of(nodes_at(cluster.node(A).electorate().nodes_with(ElectorStatus::Voting)));
 }
 
-TEST(DISABLED_SilentElector, KeepsItsVoteIfFewerThanThreeElectorsWouldRemain) {
+TEST(SilentElector, KeepsItsVoteIfFewerThanThreeElectorsWouldRemain) {
     Cluster cluster = cluster_of("abc");
     cluster.leave(B);
     cluster.run(nodes_named("ab"), 4);
@@ -32,7 +32,7 @@ TEST(DISABLED_SilentElector, KeepsItsVoteIfFewerThanThreeElectorsWouldRemain) {
     EXPECT_EQ(electors_of(cluster), "acd");
 }
 
-TEST(DISABLED_SilentElector, KeepsItsVoteIfAllLeaversTogetherWouldLeaveFewerThanThree) {
+TEST(SilentElector, KeepsItsVoteIfAllLeaversTogetherWouldLeaveFewerThanThree) {
     Cluster cluster = cluster_of("abcde");
     for (const std::size_t leaver : {B, C}) cluster.leave(leaver);
     cluster.spread_only_gossip(nodes_named("abcd"));
@@ -40,7 +40,7 @@ TEST(DISABLED_SilentElector, KeepsItsVoteIfAllLeaversTogetherWouldLeaveFewerThan
     EXPECT_EQ(electors_of(cluster), "ade");
 }
 
-TEST(DISABLED_SilentElector, KeepsItsVoteWhileItMayOnlyBePausing) {
+TEST(SilentElector, KeepsItsVoteWhileItMayOnlyBePausing) {
     Cluster cluster = cluster_of("abcd");
     cluster.set_newly_accused(only(D));
     cluster.join(E, A);
@@ -48,7 +48,7 @@ TEST(DISABLED_SilentElector, KeepsItsVoteWhileItMayOnlyBePausing) {
     EXPECT_EQ(electors_of(cluster), "abcde");
 }
 
-TEST(DISABLED_SilentElector, HoldsUpAJoinerWithoutWhichNoMajorityWouldAnswer) {
+TEST(SilentElector, HoldsUpAJoinerWithoutWhichNoMajorityWouldAnswer) {
     Cluster cluster = cluster_of("abc");
     cluster.set_newly_accused(only(C));
     cluster.join(D, A);
@@ -60,7 +60,7 @@ TEST(DISABLED_SilentElector, HoldsUpAJoinerWithoutWhichNoMajorityWouldAnswer) {
     EXPECT_EQ(electors_of(cluster), "abd");
 }
 
-TEST(DISABLED_SilentElector, KeepsItsVoteIfItsAccuserIsSilentToo) {
+TEST(SilentElector, KeepsItsVoteIfItsAccuserIsSilentToo) {
     Cluster cluster = cluster_of("abcde");
     cluster.accuse(D, only(E));
     cluster.spread_only_gossip(nodes_named("abcd"));
