@@ -37,6 +37,7 @@ sim_world_test_sources = files(
   'topic_scenario_test.cpp',
   'workers_test.cpp',
   'world_test.cpp',
+  'data_center_reunion_test.cpp',
 )
 world_test_kwargs = {'objects': world_objects, 'override_options': test_units,
                      'dependencies': [muster_sim_world, muster_runtime, openssl, gtest, gmock, threads]}

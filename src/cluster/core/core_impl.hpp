@@ -99,6 +99,9 @@ struct ClusterCore::Impl {
     void on_envelope(const GossipEnvelope& m, Instant received, const Now& now, Effects& out);
     /// §6.3.
     void take(const UniqueAddress& from, const GossipPtr& remote, const Now& now, Effects& out);
+    /// Takes the gossip of another data center that has lost touch with this one (§13). False if it is not
+    /// that.
+    bool reunite(const UniqueAddress& from, const GossipPtr& remote, const Now& now, Effects& out);
     void forget_newcomers(const Gossip& before);
     void on(const GossipStatus& m, const Now& now, Effects& out);
     /// To who holds another version, as `m` says: what changed since, or all.

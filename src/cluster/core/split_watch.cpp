@@ -26,30 +26,34 @@ bool is_staying_voter(const Member& member) noexcept {
 
 // --- contacting seeds
 
-std::vector<Address> SplitWatch::seeds_to_contact() const {
-    const Gossip& gossip = core_.gossip();
-    const auto is_present = [&](const Member& member) {
-        return member.status() != MemberStatus::Down &&
-               gossip.reachability().is_reachable(member.unique_address());
-    };
-    std::vector<Address> absent;
-    for (const Address& seed : seeds_.addresses)
-        if (seed != core_.self().address() && std::ranges::none_of(gossip.find_all(seed), is_present))
-            absent.push_back(seed);
-    if (absent.empty()) return absent;
+bool SplitWatch::is_present(const Member& member) const {
+    return member.status() != MemberStatus::Down &&
+           core_.gossip().reachability().is_reachable(member.unique_address());
+}
+
+bool SplitWatch::is_watcher() const {
     std::size_t rank = 0;
-    for (const Member& member : gossip.members()) {
+    for (const Member& member : core_.gossip().members()) {
         if (member.unique_address() == core_.self()) break;
         const bool watches = member.data_center() == core_.settings().multi_dc.self_data_center &&
                              is_staying_voter(member) && is_present(member);
-        if (watches && ++rank == watchers) return {};
+        if (watches && ++rank == watchers) return false;
     }
-    return absent;
+    return true;
+}
+
+std::vector<Address> SplitWatch::seeds_to_contact() const {
+    const auto is_there = [this](const Member& member) { return is_present(member); };
+    std::vector<Address> absent;
+    for (const Address& seed : seeds_.addresses)
+        if (seed != core_.self().address() && std::ranges::none_of(core_.gossip().find_all(seed), is_there))
+            absent.push_back(seed);
+    return absent.empty() || is_watcher() ? absent : std::vector<Address>{};
 }
 
 bool SplitWatch::has_work() const {
     return !identity_.id() || !contacts_.empty() || poll_ || is_alarmed() || rival_.has_work() ||
-           !seeds_to_contact().empty();
+           !seeds_to_contact().empty() || (is_watcher() && reunion_.is_searching());
 }
 
 void SplitWatch::look(Effects& out) {
@@ -67,6 +71,7 @@ void SplitWatch::on_timer(Instant now, Effects& out) {
     expire(now, out);
     identity_.ask(now, out);
     for (const Address& seed : seeds_to_contact()) contact_seed(seed, now, out);
+    tend_reunion(now, out);
     tend_rival(now, out);
     poll_members(now, out);
 }
@@ -119,7 +124,12 @@ bool SplitWatch::has_place_for(const Address& node) const {
 }
 
 bool SplitWatch::is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const {
-    return claim.is_member && (claim.deployment == seeds_.deployment || is_of_rival(claim)) &&
+    // Each data center may list its own seeds. The identity 0 is shared by all clusters that know none.
+    const bool may_be_of_other_data_center = claim.cluster == identity_.id() &&
+                                             claim.cluster.value_or(ClusterId{}) != ClusterId{} &&
+                                             !core_.membership()->is_all_own_dc();
+    return claim.is_member &&
+           (claim.deployment == seeds_.deployment || is_of_rival(claim) || may_be_of_other_data_center) &&
            !core_.gossip().has_member(node);
 }
 
@@ -158,6 +168,8 @@ void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
         contacts_.erase(asked);
         return;
     }
+    if ((foreign || is_member) && m.claim.is_member && m.claim.cluster && m.claim.cluster == identity_.id())
+        reunion_.on_verified(m.from, now);
     if (foreign) return on_foreign(m.from, m.claim, now, out);
     undecided_.erase(m.from.address());
 }
@@ -194,6 +206,17 @@ void SplitWatch::raise_alarm(const Address& node, const std::optional<ClusterId>
     const auto text = [](const std::optional<ClusterId>& id) { return id ? to_string(*id) : "unknown"; };
     log(out, LogLevel::Error, "cluster.split.detected", node.to_string(),
         {{"own_cluster", text(identity_.id())}, {"their_cluster", text(theirs)}, {"next", next}});
+}
+
+// --- data centers that have lost touch
+
+void SplitWatch::tend_reunion(Instant now, Effects& out) {
+    // Of two sides that have removed each other, one yields instead.
+    if (rival_.is_met()) return;
+    reunion_.tick(now, out);
+    if (!is_watcher()) return;
+    if (const auto address = reunion_.next_probe(now); address && has_place_for(*address))
+        probe(*address, now, out);
 }
 
 // --- sides that have removed each other

@@ -4,6 +4,7 @@
 /// yields (protocol.md §5.7).
 #include "cluster_identity.hpp"
 #include "core_state.hpp"
+#include "data_center_reunion.hpp"
 #include "peer_links.hpp"
 #include "rival_side.hpp"
 #include "seed_list.hpp"
@@ -37,7 +38,7 @@ public:
     /// All arguments must live as long as this.
     SplitWatch(const CoreState& core, const SeedList& seeds, const PeerLinks& links,
                ClusterIdentity& identity) noexcept
-        : core_(core), seeds_(seeds), links_(links), identity_(identity), rival_(core) {}
+        : core_(core), seeds_(seeds), links_(links), identity_(identity), rival_(core), reunion_(core) {}
 
     void begin() noexcept { is_on_ = true; }
     bool is_on() const noexcept { return is_on_; }
@@ -55,6 +56,12 @@ public:
     void on_quarantined_by(const UniqueAddress& node, Instant now, Effects& out);
     /// Somebody claims that `node` runs. If it was removed, it is probed.
     void on_removed_seen(const UniqueAddress& node, Instant now, Effects& out);
+
+    /// Whether `remote` comes from another data center that has lost touch with this one, and is to be
+    /// merged.
+    bool is_reunion(const UniqueAddress& from, const Gossip& remote, Instant now) const {
+        return !rival_.is_met() && reunion_.accepts(from, remote, now);
+    }
 
     bool is_alarmed() const noexcept { return alarm_logged_at_.has_value(); }
     /// Set when an older cluster or a larger side is verified and every reachable member has agreed to yield.
@@ -78,6 +85,9 @@ private:
         std::set<UniqueAddress> agreed;
     };
 
+    bool is_present(const Member& member) const;
+    /// Whether this node is one of the `watchers` of its data center.
+    bool is_watcher() const;
     std::vector<Address> seeds_to_contact() const;
     bool has_work() const;
     bool has_place_for(const Address& node) const;
@@ -90,6 +100,7 @@ private:
     void raise_alarm(const Address& node, const std::optional<ClusterId>& theirs, const char* next,
                      Instant now, Effects& out);
     bool is_of_rival(const ClusterClaim& claim) const;
+    void tend_reunion(Instant now, Effects& out);
     void tend_rival(Instant now, Effects& out);
     void propose_yield(Winner winner, Instant now, Effects& out);
     bool must_agree(const Member& member) const;
@@ -100,6 +111,7 @@ private:
     const PeerLinks& links_;
     ClusterIdentity& identity_;
     RivalSide rival_;
+    DataCenterReunion reunion_;
     bool is_on_ = false;
     bool is_timer_set_ = false;
     std::optional<Hash128> idle_at_; ///< the gossip version that gave no work

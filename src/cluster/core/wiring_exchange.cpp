@@ -22,6 +22,7 @@ void ClusterCore::Impl::on_envelope(const GossipEnvelope& m, Instant received, c
         count(out, ignored);
         return;
     }
+    if (m.to == self && reunite(m.from, m.gossip, now, out)) return;
     if (!is_sender_valid(m.from, m.to, ignored, now, out)) return;
     if (!m.gossip->has_member(self)) {
         const bool is_credible = !settings.voting || !is_non_voting(gossip(), m.from);
@@ -94,6 +95,16 @@ void ClusterCore::Impl::take(const UniqueAddress& from, const GossipPtr& remote,
     } else if (verdict.outcome == GossipOutcome::Same) {
         settling.answer(from, remote->seen_digest(), out);
     }
+}
+
+bool ClusterCore::Impl::reunite(const UniqueAddress& from, const GossipPtr& remote, const Now& now,
+                                Effects& out) {
+    if (!remote || !split_watch.is_reunion(from, *remote, now.monotonic)) return false;
+    if (!exchange.is_possible(from, *remote, out)) return true;
+    count(out, "cluster.data_center.reunited");
+    log(out, LogLevel::Info, "cluster.data_center.reunited", from.to_string());
+    take(from, remote, now, out);
+    return true;
 }
 
 void ClusterCore::Impl::forget_newcomers(const Gossip& before) {
