@@ -38,6 +38,7 @@ sim_world_test_sources = files(
   'workers_test.cpp',
   'world_test.cpp',
   'data_center_reunion_test.cpp',
+  'data_center_joiner_test.cpp',
 )
 world_test_kwargs = {'objects': world_objects, 'override_options': test_units,
                      'dependencies': [muster_sim_world, muster_runtime, openssl, gtest, gmock, threads]}

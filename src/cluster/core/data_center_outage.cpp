@@ -120,6 +120,14 @@ std::optional<DataCenterOutage> outage_of_joiner(const MembershipState& state) {
     return outage_of(state, state.self_data_center);
 }
 
+bool may_be_unknown_to_old_member(const MembershipState& state) {
+    return joins_old_members(state) &&
+           std::ranges::any_of(state.latest().members(), [&](const Member& member) {
+               return state.is_own_dc(member) && is_old_member(member) &&
+                      !remove_unreachable.contains(member.status());
+           });
+}
+
 bool OutageWait::is_waiting(const MembershipState& state, Instant now) const {
     return now < waits_until_ && joins_old_members(state);
 }

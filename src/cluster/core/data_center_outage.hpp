@@ -35,6 +35,10 @@ std::vector<DataCenterOutage> data_center_outages(const MembershipState& state);
 /// The outage of this node's data center, if this node has never been Up and is not Down.
 std::optional<DataCenterOutage> outage_of_joiner(const MembershipState& state);
 
+/// Whether this node has never been Up, and its data center, one of several, has an old member that is
+/// neither Down nor Exiting. That member may not know this node, if another data center has admitted it.
+bool may_be_unknown_to_old_member(const MembershipState& state);
+
 /// Decides whether a joiner's resolver pauses, and logs why.
 class OutageWait {
 public:

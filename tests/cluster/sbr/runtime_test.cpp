@@ -357,6 +357,17 @@ TEST(DownAllWhenUnstable, CountsFromTheFirstChangeAndActsOnEveryNode) {
     EXPECT_EQ(r.take_downs(), "acb");
 }
 
+TEST(DownAllWhenUnstable, DoesNotCountTheTimeInWhichAJoinerGivesNoVerdict) {
+    SbrSettings settings = unstable_settings(2000, 1000);
+    settings.indirect = SbrSettings::Indirect::All;
+    Resolver r = three_nodes(settings, "b");
+    r.runtime.consult_members();
+    r.unreachable(0, "ac");
+    r.runtime.tick_electorate(at(10'000), r.effects);
+    r.reachable(10'500, "a");
+    EXPECT_EQ(r.runtime.explain(at(11'000)).since_first_change, milliseconds{500});
+}
+
 TEST(DownAllWhenUnstable, StartsAnewWhenEverythingHealed) {
     Resolver r = three_nodes(unstable_settings(2000, 1000), "b");
     r.unreachable(0, "c");
