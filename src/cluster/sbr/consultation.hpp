@@ -93,7 +93,7 @@ private:
     std::optional<SbrResolution> resolve(Vote::Chosen chosen, const Electors& electors, Effects& out);
 
     Instant listens_until_ = Instant::min();
-    Poll poll_;
+    Poll poll_{SbrPollKind::Verdict};
     Vote vote_;
     EarlyVerdict early_;
     FailureHistory history_;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "electorate_sync.hpp"
 
+#include "poll_kind.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 #include <string>
@@ -9,8 +10,8 @@
 namespace muster {
 namespace {
 
-/// The kind of poll, after those of the roll call. Its round is the sender's version, or 0 with a snapshot.
-constexpr std::uint64_t kind_sync = 4;
+/// The round is the sender's version, or 0 with a snapshot.
+Ballot sync_ballot(std::uint64_t round) noexcept { return poll_ballot(SbrPollKind::ElectorateSync, round); }
 
 std::shared_ptr<const SbrElectorateInfo> shared_info(SbrElectorateInfo info) {
     return std::make_shared<const SbrElectorateInfo>(std::move(info));
@@ -22,7 +23,9 @@ std::shared_ptr<const SbrElectorateInfo> electorate_info_of(const SbrModel& mode
     return model.electorate() ? shared_info({model.electorate()->id}) : nullptr;
 }
 
-bool ElectorateSync::owns(const Ballot& ballot) noexcept { return ballot.proposer == kind_sync; }
+bool ElectorateSync::owns(const Ballot& ballot) noexcept {
+    return has_poll_kind(ballot, SbrPollKind::ElectorateSync);
+}
 
 ElectorateSync::Peer ElectorateSync::peer(const UniqueAddress& node) const {
     if (node == self_) return {.id = electorate_->id, .is_heard = is_heard_, .is_asked = true};
@@ -43,7 +46,7 @@ void ElectorateSync::announce(const SbrDecree& decree, const SbrModel& model, Ef
     adopt(electorate_->after(decree), decree.author == self_, out);
     out.emplace_back(effect::Count{"cluster.sbr.electorate.decrees"});
 
-    const Ballot ballot{electorate_->id.version, kind_sync};
+    const Ballot ballot = sync_ballot(electorate_->id.version);
     for (const Member& member : model.all_members()) {
         const UniqueAddress& node = member.unique_address();
         const bool is_down =
@@ -60,13 +63,13 @@ void ElectorateSync::ask(const UniqueAddress& node, Effects& out) {
     // A transport of the application's own may not tell a node of 0.7.0 to skip the field.
     const bool is_compatible = peer.id.has_value() || electorate_->has(node, ElectorStatus::Voting);
     const auto info = is_compatible ? shared_info(own_info(false)) : nullptr;
-    const Ballot ballot{electorate_->id.version, kind_sync};
+    const Ballot ballot = sync_ballot(electorate_->id.version);
     out.emplace_back(effect::Send{node, VoteRequest{self_, node, VotePhase::Poll, ballot, {}, info}});
 }
 
 void ElectorateSync::send_snapshot(const UniqueAddress& node, Effects& out) const {
     const auto info = shared_info(own_info(true));
-    out.emplace_back(effect::Send{node, VoteRequest{self_, node, VotePhase::Poll, {0, kind_sync}, {}, info}});
+    out.emplace_back(effect::Send{node, VoteRequest{self_, node, VotePhase::Poll, sync_ballot(0), {}, info}});
 }
 
 void ElectorateSync::compare_with(const VoteRequest& request, Effects& out) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Collects fresh evidence from the accusers before a resolver decides (protocol.md §15.1).
+#include "poll_kind.hpp"
 #include <cstdint>
 #include <map>
 #include <muster/cluster/protocol/effects.hpp>
@@ -16,8 +17,7 @@ public:
     /// Which of the unreachable members that can be downed have failed an accuser's probe.
     enum class Confirmed : std::uint8_t { None, Some, AllLost };
 
-    /// `kind` tells the replies to two polls of one node apart.
-    explicit Poll(std::uint64_t kind = 0) noexcept : ballot_{0, kind} {}
+    explicit Poll(SbrPollKind kind) noexcept : ballot_(poll_ballot(kind, 0)) {}
 
     /// Begins the poll, or repeats it. A node that only needs one confirmation asks the accusers alone.
     void ask(const SbrModel& model, bool accusers_only, Instant now, Effects& out);

@@ -2,8 +2,14 @@
 #pragma once
 /// Decides when the electorate changes (protocol.md §15.12).
 ///
-/// A joiner reports to the leader that it is ready. The leader finds out which version each member holds, and
-/// plans the next decree. Nothing here affects which decree is chosen; Vote does that.
+/// The electorate must follow the joins and leaves, also while members are unreachable. But a vote that goes
+/// to a node which cannot use it, or is taken from one that is needed, can leave the cluster without a
+/// quorum.
+///
+/// So the leader plans a decree only when every reachable member has seen its gossip, and gives a vote only
+/// to a *ready* member: one that holds the current version and, if it is a joiner, has reached its monitors.
+/// A joiner reports that to the leader, which polls the other members for their versions. next_decree() says
+/// what the decree contains. Nothing here affects which decree is chosen; Vote does that.
 #include "decrees.hpp"
 #include "electorate_sync.hpp"
 #include <muster/time.hpp>

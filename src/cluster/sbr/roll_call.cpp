@@ -4,17 +4,13 @@
 #include "base/sorted_vector.hpp"
 #include "electorate.hpp"
 #include "electorate_sync.hpp"
+#include "poll_kind.hpp"
 #include <algorithm>
 #include <muster/cluster/sbr/runtime.hpp>
 #include <utility>
 
 namespace muster {
 namespace {
-
-/// Kinds of poll, after those of the resolver (0) and of early verdicts (1). Release 0.6.0 answers every poll
-/// with the kind of the request, so its answers count, and it never vouches.
-constexpr std::uint64_t kind_roll_call = 2;
-constexpr std::uint64_t kind_vouched = 3;
 
 /// A node that wakes from a stall has asked nobody yet. It gives up only after this many rounds to all.
 constexpr unsigned rounds_to_all_min = 2;
@@ -118,15 +114,16 @@ void RollCall::ask(Call& call, const SbrModel& model, std::size_t deputy_count, 
         asked = model.downable();
     sorted_erase(asked, model.self());
     const auto electorate = electorate_info_of(model);
+    const Ballot ballot = poll_ballot(SbrPollKind::RollCall, round_);
     for (const UniqueAddress& node : asked)
-        out.emplace_back(effect::Send{
-            node,
-            VoteRequest{model.self(), node, VotePhase::Poll, {round_, kind_roll_call}, {}, electorate}});
+        out.emplace_back(
+            effect::Send{node, VoteRequest{model.self(), node, VotePhase::Poll, ballot, {}, electorate}});
     out.emplace_back(effect::Count{sbr_code::roll_call_requests, asked.size()});
 }
 
 bool RollCall::owns(const Ballot& ballot) noexcept {
-    return ballot.proposer == kind_roll_call || ballot.proposer == kind_vouched;
+    return has_poll_kind(ballot, SbrPollKind::RollCall) ||
+           has_poll_kind(ballot, SbrPollKind::VouchedRollCall);
 }
 
 void RollCall::expire_vouching(Instant now) noexcept {
@@ -134,7 +131,8 @@ void RollCall::expire_vouching(Instant now) noexcept {
 }
 
 VoteReply RollCall::reply_to(const VoteRequest& request) const {
-    const Ballot ballot{request.ballot.round, vouches_until_ ? kind_vouched : kind_roll_call};
+    const SbrPollKind kind = vouches_until_ ? SbrPollKind::VouchedRollCall : SbrPollKind::RollCall;
+    const Ballot ballot = poll_ballot(kind, request.ballot.round);
     return {request.to, request.from, VotePhase::Poll, ballot, {}, {}, {}};
 }
 
@@ -145,7 +143,7 @@ bool RollCall::on_reply(const VoteReply& reply) {
     std::uint64_t& last = call_->heard[reply.from];
     last = std::max(last, round->first);
     // Only direct answers let this node vouch in turn. Otherwise two nodes could keep each other running.
-    if (reply.ballot.proposer == kind_vouched) call_->on_quorum(round->second);
+    if (has_poll_kind(reply.ballot, SbrPollKind::VouchedRollCall)) call_->on_quorum(round->second);
     return true;
 }
 

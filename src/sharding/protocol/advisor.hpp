@@ -1,7 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Advisor: suggests the moves that balance a group. Its view may be wrong, and two nodes may advise at once.
-/// That costs needless moves, and never safety.
+/// Suggests the moves that balance a shard group.
+///
+/// Only a shard's owner may hand it over. If each owner balanced by itself, all would pick the same idle host
+/// and overload it. So one node, the *advisor*, plans the moves of the whole group and sends each owner a
+/// suggestion, which the owner may decline. It counts a suggested move as done until the shard changes hands
+/// or the suggestion expires, and so does not suggest it twice.
+///
+/// The advisor decides nothing. Its view may be wrong, and two nodes may advise at once. That costs needless
+/// moves, and never safety.
 #include "directory.hpp"
 #include "join_watch.hpp"
 #include "standings.hpp"
