@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "call_queue.hpp"
 
+#include "base/invariants.hpp"
 #include <fmt/format.h>
+#include <muster/ensure.hpp>
 
 namespace muster::store {
 namespace {
@@ -62,6 +64,7 @@ void CallQueue::push(Call call) {
     meter->waiting_calls.store(waiting_.size(), std::memory_order_relaxed);
     // Under the lock, because the call's completion may destroy the store.
     if (std::exchange(is_clock_idle_, false)) needs_clock_.notify_one();
+    if (checks_invariants) check();
     has_work_.notify_one();
 }
 
@@ -88,6 +91,7 @@ bool CallQueue::take(Jobs& jobs, std::size_t count_max, std::chrono::millisecond
         const std::size_t size = jobs.back()->bytes();
         bytes += size >= FairOrder::large_bytes_min ? large_call_weight * size : size;
     }
+    if (checks_invariants) check();
     return !stop_.stop_requested();
 }
 
@@ -99,6 +103,7 @@ void CallQueue::complete(std::vector<std::pair<std::uint64_t, Outcome>> outcomes
     for (auto& [id, outcome] : outcomes)
         if (const auto entry = waiting_.find(id); entry != waiting_.end())
             remove(entry, std::move(outcome), completions);
+    if (checks_invariants) check();
     lock.unlock();
     deliver(std::move(completions));
 }
@@ -133,6 +138,7 @@ void CallQueue::keep_time() {
             if (const auto entry = next++; is_overdue(entry->second.progress_tick.value_or(progress_tick_)))
                 remove(entry, timeout_of(*entry->second.job), completions);
         if (!completions.empty()) meter->fail(completions.front().second.error(), is_overdue(progress_tick_));
+        if (checks_invariants) check();
         lock.unlock();
         deliver(std::move(completions));
     }
@@ -143,6 +149,7 @@ void CallQueue::close() {
     std::unique_lock lock{mutex_};
     stop_.request_stop();
     while (!waiting_.empty()) remove(waiting_.begin(), closed_error(), completions);
+    if (checks_invariants) check();
     lock.unlock();
     has_work_.notify_all();
     needs_clock_.notify_all();
@@ -168,6 +175,20 @@ Error CallQueue::timeout_of(const Job& job) const {
 
 void CallQueue::deliver(Completions completions) {
     for (auto& [done, outcome] : completions) done(std::move(outcome));
+}
+
+void CallQueue::check() const noexcept {
+    order_.check({waiting_.size(), bytes_});
+    MUSTER_ENSURE(meter->waiting_calls.load(std::memory_order_relaxed) == waiting_.size(),
+                  "the gauge shows the waiting calls");
+    if (waiting_.empty()) return;
+    MUSTER_ENSURE(!stop_.stop_requested(), "a closed queue has completed all calls");
+    MUSTER_ENSURE(!is_clock_idle_, "the clock runs while a call can time out");
+    const Waiting& oldest = waiting_.begin()->second;
+    const Waiting& newest = waiting_.rbegin()->second;
+    MUSTER_ENSURE(!oldest.job->is_completed && !newest.job->is_completed, "a completed call does not wait");
+    MUSTER_ENSURE(oldest.first_tick <= newest.first_tick && newest.first_tick <= tick_,
+                  "calls wait in the order of their start");
 }
 
 } // namespace muster::store

@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The calls of a store from their start to their completion, with the limits of their number, size and time.
+///
+/// A database may be slow or away, but every caller needs one outcome in time. A call is *queued* until
+/// take() gives it to a connection, and is then *in a batch*. The first of its result, its timeout and
+/// close() completes it, and later ones are ignored.
+///
+/// So each call is queued, in a batch or completed, and counts against the limits until it is completed.
 #include "base/fork.hpp"
 #include "database.hpp"
 #include "entity_store/store_meter.hpp"
@@ -83,6 +89,8 @@ private:
     void remove(Table::iterator entry, Outcome outcome, Completions& completions);
     Error timeout_of(const Job& job) const;
     static void deliver(Completions completions);
+    /// Invariants (ENSURE), at the end of an input and under the lock.
+    void check() const noexcept;
 
     const std::string name_;
     const std::chrono::milliseconds timeout_;

@@ -2,6 +2,7 @@
 #include "fair_order.hpp"
 
 #include <algorithm>
+#include <muster/ensure.hpp>
 
 namespace muster::store {
 namespace {
@@ -65,6 +66,20 @@ FairOrder::Ticket FairOrder::pop(Type& type, Line& line) {
     if (const auto key = type.keys.find(ticket.key_hash); --key->second.tickets == 0) type.keys.erase(key);
     --queued_;
     return ticket;
+}
+
+void FairOrder::check(Usage all) const noexcept {
+    Usage sum;
+    std::size_t tickets = 0;
+    for (const auto& [name, type] : types_) {
+        const std::size_t queued = type.loads.size() + type.others.size() + type.large.size();
+        MUSTER_ENSURE(queued <= type.usage.calls, "a call that has ended is no longer queued");
+        tickets += queued;
+        sum.calls += type.usage.calls;
+        sum.bytes += type.usage.bytes;
+    }
+    MUSTER_ENSURE(tickets == queued_, "each queued call has one ticket");
+    MUSTER_ENSURE(sum.calls == all.calls && sum.bytes == all.bytes, "the types add up to all waiting calls");
 }
 
 } // namespace muster::store

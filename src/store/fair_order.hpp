@@ -30,6 +30,8 @@ public:
     void remove(std::uint64_t id, const Request& request, std::size_t bytes, std::size_t reply_bytes);
     /// The calls of the request's type, from add() to remove().
     Usage usage_of(const Request& request) const;
+    /// Invariants (ENSURE). `all`: the calls between add() and remove(), as the caller counts them.
+    void check(Usage all) const noexcept;
 
 private:
     struct Ticket {

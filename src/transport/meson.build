@@ -25,5 +25,5 @@ muster_transport_sources = files(
   'loops/peer_cache.cpp', 'loops/tell_parcel.cpp',
   'hub.cpp', 'inprocess.cpp', 'recording_sink.cpp', 'tcp.cpp', 'transport.cpp')
 muster_transport_lib = static_library('muster_transport', muster_transport_sources,
-  include_directories: includes, cpp_args: layer_args + fuzzed_args, dependencies: [pch['layers'], muster_wire, muster_net, muster_tls], pic: true, override_options: layer_options)
+  include_directories: includes, cpp_args: layer_args + fuzzed_args + checked_args, dependencies: [pch['layers'], muster_wire, muster_net, muster_tls], pic: true, override_options: layer_options)
 muster_transport = declare_dependency(link_with: muster_transport_lib, include_directories: includes, dependencies: [muster_wire, muster_net, muster_tls])

@@ -1,6 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Outlet: gathers what one worker sends, and passes it on when the worker's running handlers have returned.
+///
+/// A peer's queue is shared with other threads, so a lock and a wake-up for each tell would cost more than
+/// the tell. A worker therefore writes into a buffer of its own for each peer, and *flushes* these buffers
+/// once per loop iteration. The first tell after a flush posts the next flush, so no tell stays behind.
+///
+/// The worker's tells to one recipient keep their order. A tell that waits for room in a peer's queue flushes
+/// the earlier ones first. While tells wait for a mailbox of this node, later ordinary ones are refused,
+/// except for asks to other recipients.
 #include "base/actor_access.hpp"
 #include "local_tells.hpp"
 #include <boost/unordered/unordered_flat_map.hpp>

@@ -2,6 +2,7 @@
 /// The Router's part that any thread runs: a message is sent, buffered or refused.
 #include "router.hpp"
 
+#include "base/invariants.hpp"
 #include "base/setting_limits.hpp"
 #include "mailbox/mailbox.hpp"
 #include "sharding/limits.hpp"
@@ -9,6 +10,7 @@
 #include "wire/tell_bytes.hpp"
 #include <algorithm>
 #include <bit>
+#include <muster/ensure.hpp>
 #include <muster/net/runtime.hpp>
 #include <muster/wire/frame.hpp>
 #include <utility>
@@ -73,7 +75,7 @@ TellResult Router::tell(std::size_t shard, std::string_view key, const Tell& mes
     return submit(static_cast<Shard>(shard), {key, message, nullptr, {}, Instant::max(), margins});
 }
 
-result<void> Router::check(std::size_t shard, std::string_view key) const {
+result<void> Router::validate(std::size_t shard, std::string_view key) const {
     if (fork_stamp_.refuses_use()) return orphaned_by_fork("the node");
     if (shard >= paths_.size())
         return error_of(shard, Errc::invalid_argument,
@@ -96,7 +98,7 @@ Error Router::refusal_of(std::size_t shard, TellResult told) const {
 
 void Router::ask(std::size_t shard, std::string_view key, const Tell& question,
                  std::chrono::milliseconds timeout, const Asker& asker, Urgency urgency, Margins margins) {
-    if (auto ok = check(shard, key); !ok) return asker->complete(std::move(ok).error());
+    if (auto ok = validate(shard, key); !ok) return asker->complete(std::move(ok).error());
     const auto limit = std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
     TellResult told = TellResult::NoRoute;
     // One guard on the node's gate for the whole ask. Passed by reference, it needs no allocation.
@@ -347,6 +349,7 @@ std::size_t Router::drop_buffered() {
         abandon(traffic);
         traffic.feed = nullptr;
         dropped.splice(dropped.end(), traffic.buffer.take_all());
+        if (checks_invariants) check(shard);
     }
     std::unique_lock lock{mutex_};
     const Error why = closed_by_.value_or(Error{Errc::closed, name_, {}});
@@ -374,6 +377,26 @@ std::size_t Router::unrouted() const {
         }
     }
     return count;
+}
+
+void Router::check(Shard shard) const {
+    const Path& path = paths_[shard];
+    if (!path.traffic) return;
+    const Traffic& traffic = *path.traffic;
+    traffic.sent.check();
+    MUSTER_ENSURE(traffic.deferred_bytes <= (path.local ? 0 : traffic.sent.records().size()),
+                  "deferred messages are the end of a remote shard's window");
+    MUSTER_ENSURE(traffic.is_empty() || traffic.is_busy, "the scans visit every shard that has messages");
+    MUSTER_ENSURE(traffic.sent.size() > 0 || (traffic.charged_bytes == 0 && traffic.unasked_messages == 0),
+                  "an empty window takes no room from other shards, and needs no receipt");
+    MUSTER_ENSURE(traffic.charged_bytes <= unconfirmed_bytes_ && traffic.buffer.bytes() <= buffered_bytes_ &&
+                      traffic.tells.bytes() <= waiting_bytes_,
+                  "the totals of the group include each shard");
+    MUSTER_ENSURE(traffic.tells_by_key.total() == traffic.tells.size(),
+                  "each waiting tell counts for its key");
+    if (traffic.tells.empty()) return;
+    const std::scoped_lock lock{mutex_};
+    MUSTER_ENSURE(waiting_.contains(shard), "tend() visits every shard that has waiting tells");
 }
 
 } // namespace muster::sharding

@@ -12,6 +12,10 @@
 ///
 /// A shard is *busy* from its first message until a *scan* finds its line empty. A *probe* asks the owner of
 /// a quiet window for a receipt. Each line is under its shard's mutex. Only the node's loop changes routes.
+///
+/// The owner must handle a line in order and each message once, wherever the shard moves. So a message gets
+/// its number only behind all earlier ones, and a new route begins with an empty window: what the previous
+/// owner has not handled returns to the front of the buffer.
 #include "base/ask_reserve.hpp"
 #include "base/backlog.hpp"
 #include "base/brief_mutex.hpp"
@@ -204,7 +208,7 @@ private:
     /// The timeout of a message that has waited for an owner. Takes mutex_.
     Error no_owner(Shard shard, std::string advice) const;
     /// Errors for a shard or a key outside its range.
-    result<void> check(std::size_t shard, std::string_view key) const;
+    result<void> validate(std::size_t shard, std::string_view key) const;
     Error refusal_of(std::size_t shard, TellResult told) const;
     TellResult submit(Shard shard, const Outgoing& out);
     bool is_too_large(const Outgoing& out) const noexcept;
@@ -280,6 +284,8 @@ private:
     void set_route(Shard shard, HostRoute* owner, const Redirection& to, HostQueue* local);
     void probe(Shard shard, Path& path);
     void flush_later(Shard shard, Path& path);
+    /// Invariants (ENSURE) of the shard's line, at the end of an input.
+    void check(Shard shard) const;
 
     const NodeServices node_;
     const NodeServices::Messenger messenger_ = node_.messenger();

@@ -6,6 +6,7 @@
 /// A worker's Teller cannot batch these. It keeps tells where no other thread can send them, but an owner
 /// must get a shard's messages in the order of their numbers, whichever threads have sent them. Deferring has
 /// no queue of its own, and copies nothing.
+#include "base/invariants.hpp"
 #include "router.hpp"
 #include <boost/container/static_vector.hpp>
 #include <muster/ensure.hpp>
@@ -50,6 +51,7 @@ bool Router::may_defer(Shard shard, std::size_t loop) {
                 if (std::exchange(own.by_shard[used], None) != Deferred) continue;
                 const std::scoped_lock lock{mutex_of(used)};
                 if (!send_deferred(paths_[used])) flush_soon(used);
+                if (checks_invariants) check(used);
             }
             own.shards.clear();
         });

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The Router's part for the shards of this node. Their window is their queue: the shard's loop takes each
 /// message out just before it handles it. So whatever is left after a move goes to the next owner.
+#include "base/invariants.hpp"
 #include "router.hpp"
 #include <fmt/format.h>
 #include <muster/ensure.hpp>
@@ -26,6 +27,7 @@ private:
 
 Router::Sending::~Sending() {
     std::unique_lock lock{router_.mutex_of(shard_), std::adopt_lock};
+    if (checks_invariants && std::uncaught_exceptions() == 0) router_.check(shard_);
     const Path& path = router_.paths_[shard_];
     Traffic* const traffic = path.traffic.get();
     if (!path.local || !traffic || traffic->sent.size() == 0 || std::exchange(traffic->is_scheduled, true))
@@ -66,6 +68,7 @@ bool Router::serve(Shard shard, HostQueue& queue, const mail::Caller& caller) {
     forget(traffic, traffic.sent.confirmed() + 1);
     const bool has_more = traffic.is_scheduled = traffic.sent.size() > 0;
     const bool is_room_awaited = !traffic.buffer.empty() || !traffic.tells.empty();
+    if (checks_invariants) check(shard);
     lock.unlock();
 
     Unconfirmed::Records record{copy.data(), copy.size()};

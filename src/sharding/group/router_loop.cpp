@@ -2,6 +2,7 @@
 /// The Router's part on the Runtime's thread: routes, receipts, probes and the flushing of buffers.
 #include "router.hpp"
 
+#include "base/invariants.hpp"
 #include "net/loop_check.hpp"
 #include <algorithm>
 #include <array>
@@ -104,6 +105,7 @@ void Router::set_route(Shard shard, HostRoute* owner, const Redirection& to, Hos
     path.local = local;
     path.stamp = to.stamp;
     flush_later(shard, path);
+    if (checks_invariants) check(shard);
 }
 
 bool Router::confirm(const Receipt& receipt) {
@@ -134,6 +136,7 @@ bool Router::take_receipt(Path& path, const Receipt& receipt) {
     if (!path.local) forget(traffic, receipt.handled);
     traffic.is_paused = receipt.is_paused;
     if (traffic.is_paused) traffic.closes_at = Instant::max();
+    if (checks_invariants) check(receipt.shard);
     return true;
 }
 
@@ -272,6 +275,7 @@ void Router::expire(Instant now) {
         });
         if (traffic.asks && !taken.empty()) recount_reserve(traffic);
         if (traffic.buffer.empty()) traffic.closes_at = Instant::max();
+        if (checks_invariants) check(shard);
     }
     lock.lock();
     next_deadline_ = std::min(next_deadline_, next);
@@ -316,6 +320,7 @@ void Router::scan() {
                    scans > 1 && (std::has_single_bit(scans) || scans % scans_per_probe_max == 0)) {
             probe(shard, path);
         }
+        if (checks_invariants) check(shard);
     }
 }
 
@@ -344,6 +349,7 @@ bool Router::confirm_all(bool only_routed) {
         const std::scoped_lock lock{mutex_of(shard)};
         Path& path = paths_[shard];
         if (path.traffic->buffer.empty()) forget_replied(*path.traffic);
+        if (checks_invariants) check(shard);
         if (path.traffic->is_empty() || (only_routed && !path.owner)) continue;
         is_confirmed = false;
         if (!path.local && path.traffic->probed != path.traffic->sent.last()) probe(shard, path);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The Router's tells that wait for room. Whatever frees room ends in tend(), which admits them: a receipt, a
 /// new owner, or a buffer that was flushed.
+#include "base/invariants.hpp"
 #include "base/setting_limits.hpp"
 #include "message_subject.hpp"
 #include "router.hpp"
@@ -18,7 +19,7 @@ constexpr std::size_t admitted_per_shard_min = 16;
 
 void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
                             std::chrono::milliseconds timeout, Caller caller, Margins margins) {
-    if (auto ok = check(shard, key); !ok) return fail_tell(shard, key, caller, std::move(ok).error());
+    if (auto ok = validate(shard, key); !ok) return fail_tell(shard, key, caller, std::move(ok).error());
     if (is_large_payload(message.payload) && margins == Margins::No && !is_too_large(key, message))
         [[unlikely]] {
         // One copy serves both the first attempt and the wait.
@@ -166,6 +167,7 @@ Instant Router::expire_tells(Instant now) {
             });
             for (const WaitingTell& tell : ended) traffic.tells_by_key.remove(party_named(tell.message.key));
             delist_if_empty(shard, traffic);
+            if (checks_invariants) check(shard);
         }
         for (const WaitingTell& tell : ended) fail_tell(shard, tell.message.key, tell.caller, no_room(shard));
     }
@@ -181,6 +183,7 @@ void Router::fail_tells() {
             ended = traffic.tells.take_all();
             traffic.tells_by_key = {};
             delist_if_empty(shard, traffic);
+            if (checks_invariants) check(shard);
         }
         for (const WaitingTell& tell : ended)
             fail_tell(shard, tell.message.key, tell.caller, refusal_of(shard, TellResult::NoRoute));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "unconfirmed.hpp"
 
+#include "base/invariants.hpp"
 #include "base/prefetch.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
@@ -114,6 +115,23 @@ Tell Unconfirmed::pop(Records& records) noexcept {
                 header.has_sender ? std::optional{std::string_view{sender, header.sender}} : std::nullopt,
             .trace_context = {trace, header.trace},
             .ask = {header.ask != 0 ? sender + header.digits_at : nullptr, header.ask}};
+}
+
+void Unconfirmed::check() const noexcept {
+    MUSTER_ENSURE(begin_ <= end_ && end_ <= block_.size(), "the records lie in the block");
+    Records rest = records();
+    std::size_t sum = 0;
+    for (std::size_t at = 0; at < std::min(size_, checked_items_max); ++at) {
+        MUSTER_ENSURE(rest.size() >= sizeof(Header) && rest.size() >= header_of(rest).bytes(),
+                      "each message of the window has a record");
+        const Header header = header_of(rest);
+        const std::span<const std::byte> bytes = pop(rest).payload;
+        const std::optional<Envelope> envelope = Envelope::read(bytes);
+        MUSTER_ENSURE(envelope && envelope->sequence == confirmed_ + at + 1, "the numbers have no gap");
+        sum += header.bytes() - header.body + bytes.size();
+    }
+    MUSTER_ENSURE(size_ > checked_items_max ? sum < bytes() : sum == bytes(),
+                  "the window's bytes are the sum of its messages");
 }
 
 } // namespace muster::sharding

@@ -2,8 +2,11 @@
 #pragma once
 /// Unconfirmed: the messages that one node has sent to one shard, until the owner has handled them.
 ///
+/// A shard may move while messages are on their way to it, so the sender keeps them to send them again. The
+/// owner confirms with one number, which covers all messages up to it.
+///
 /// This is the Router's *window*. Each message is a *record*, and their numbers run without a gap from
-/// confirmed() + 1 to last().
+/// confirmed() + 1 to last(). bytes() is the sum of their sizes.
 #include "large_payload.hpp"
 #include <muster/wire/tell.hpp>
 
@@ -62,6 +65,9 @@ public:
     std::size_t bytes() const noexcept { return end_ - begin_ + shared_bytes_; }
     std::uint64_t confirmed() const noexcept { return confirmed_; }
     std::uint64_t last() const noexcept { return confirmed_ + size_; }
+
+    /// Invariants (ENSURE). Of a long window it reads only the oldest records.
+    void check() const noexcept;
 
 private:
     /// To a shared envelope. Its record holds a reference on the buffer.

@@ -2,7 +2,9 @@
 #include "holdings.hpp"
 
 #include "base/back_off.hpp"
+#include "base/invariants.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 namespace {
@@ -28,15 +30,18 @@ const Holdings::Held* Holdings::find(Shard shard) const noexcept {
 }
 
 void Holdings::add(Shard shard, std::string state, StateOrigin origin, bool is_unlent) {
+    const CheckOnReturn checked{[this, shard] { check(shard); }};
     shards_.try_emplace(shard, Held{.state = std::move(state), .origin = origin, .is_unlent = is_unlent});
 }
 
 void Holdings::erase(Shard shard) {
+    const CheckOnReturn checked{[this, shard] { check(shard); }};
     shards_.erase(shard);
     version_ += pinned_.erase(shard);
 }
 
 void Holdings::begin(Shard shard, FencingToken token) {
+    const CheckOnReturn checked{[this, shard] { check(shard); }};
     const auto at = shards_.find(shard);
     if (at == shards_.end() || at->second.phase != Phase::Parked) return;
     at->second.token = token;
@@ -44,6 +49,7 @@ void Holdings::begin(Shard shard, FencingToken token) {
 }
 
 bool Holdings::park(Shard shard) {
+    const CheckOnReturn checked{[this, shard] { check(shard); }};
     Held& held = shards_.at(shard);
     if (held.phase == Phase::Beginning) held.must_end = true;
     if (held.phase == Phase::Running) end(shard, held);
@@ -52,6 +58,7 @@ bool Holdings::park(Shard shard) {
 }
 
 bool Holdings::prepare_move(Shard shard) {
+    const CheckOnReturn checked{[this, shard] { check(shard); }};
     Held& held = shards_.at(shard);
     if (held.state.size() <= settings_.state_bytes_max) return true;
     const std::string cause = "its state has " + std::to_string(held.state.size()) +
@@ -97,6 +104,7 @@ void Holdings::on_parked(Shard shard, Held& held) {
 }
 
 void Holdings::on_returned(Shard shard, Returned returned, Instant now) {
+    const CheckOnReturn checked{[this, shard] { check(shard); }};
     if (overdue_.contains(shard)) return on_late_return(shard, returned);
     Held& held = shards_.at(shard);
     if (held.phase == Phase::Beginning)
@@ -143,6 +151,7 @@ void Holdings::on_end_returned(Shard shard, Held& held, Returned returned) {
 }
 
 void Holdings::on_overdue(Shard shard, Instant now) {
+    const CheckOnReturn checked{[this, shard] { check(shard); }};
     if (overdue_.contains(shard)) return;
     const Phase phase = shards_.at(shard).phase;
     on_returned(shard, {Returned::Kind::Threw, "it did not complete within call_timeout"}, now);
@@ -166,6 +175,7 @@ void Holdings::halt() {
     changed_.clear();
     for (auto at = shards_.begin(); at != shards_.end();) {
         auto& [shard, held] = *at++;
+        const CheckOnReturn checked{[this, halted = shard] { check(halted); }};
         if (held.phase == Phase::Running) end(shard, held);
         if (held.phase == Phase::Parked) on_parked(Shard{shard}, held);
     }
@@ -177,6 +187,7 @@ void Holdings::tend(Instant now) {
     if (begins_.empty() || !port_.has_lease()) return;
     while (!begins_.empty() && begins_.begin()->first <= now) {
         const Shard shard = begins_.extract(begins_.begin()).value().second;
+        const CheckOnReturn checked{[this, shard] { check(shard); }};
         const auto at = shards_.find(shard);
         if (at == shards_.end() || overdue_.contains(shard)) continue;
         Held& held = at->second;
@@ -186,6 +197,24 @@ void Holdings::tend(Instant now) {
         port_.call_begin({shard, held.state, held.origin, *held.token}, held.is_unlent);
     }
     if (!begins_.empty()) due_ = begins_.begin()->first;
+}
+
+void Holdings::check(Shard shard) const {
+    const Held* const held = find(shard);
+    MUSTER_ENSURE(held || !pinned_.contains(shard), "only a shard that is here is pinned");
+    if (!held) return;
+    if (held->phase == Phase::Parked) {
+        MUSTER_ENSURE(!held->must_end, "a parked shard has no begin to undo");
+        MUSTER_ENSURE(!held->token || is_halted_ || overdue_.contains(shard) ||
+                          begins_.contains({held->begin_at, shard}),
+                      "a begin that was ordered is scheduled, or waits for an overdue call");
+        return;
+    }
+    MUSTER_ENSURE(held->token.has_value(), "a shard begins, runs and ends under a fencing token");
+    MUSTER_ENSURE(!overdue_.contains(shard), "a shard stays parked until its overdue call has returned");
+    if (held->phase != Phase::Running) return;
+    MUSTER_ENSURE(!is_halted_ && !held->must_end, "a shard that has to end does not run");
+    MUSTER_ENSURE(held->state.empty(), "only the application has the state of a running shard");
 }
 
 } // namespace muster::sharding

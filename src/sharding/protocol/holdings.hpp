@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Holdings: the shards whose state is on this node, and the calls of their begin and end.
+///
+/// The application's begin() and end() take time, and may fail or hang, while the protocol wants to start or
+/// move a shard at any moment. A shard is *parked* while no call counts for it and this class holds its
+/// state. Only a parked shard begins or moves, and each begin has a fencing token of its own.
+///
+/// A shard has at most one call under way. A call that is *overdue* counts as failed, but the shard stays
+/// parked until that call has returned.
 #include "failed_begins.hpp"
 #include "port.hpp"
 #include <deque>
@@ -82,6 +89,8 @@ private:
     void on_end_returned(Shard shard, Held& held, Returned returned);
     void on_late_return(Shard shard, const Returned& returned);
     void on_parked(Shard shard, Held& held);
+    /// Invariants (ENSURE), at the end of an input that concerns this shard.
+    void check(Shard shard) const;
 
     const GroupSettings& settings_;
     Port& port_;

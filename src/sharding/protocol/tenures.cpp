@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tenures.hpp"
 
+#include "base/invariants.hpp"
 #include "base/split_mix64.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 namespace {
@@ -37,6 +39,7 @@ void Tenures::start(Shard shard, FencingToken name, FencingToken since, std::vec
     // A sender that still uses an earlier tenure here relies on these marks, whatever `since` is.
     if (const Tenure* const earlier = find(shard)) merge_marks(marks, earlier->marks);
     const FencingToken floor{settings_.epoch_floor + 1, 0};
+    if (checks_invariants && find(shard)) check_succession(*find(shard), std::max(name, floor));
     tenures_.insert_or_assign(
         shard,
         Tenure{name, since, {roster_.self(), roster_.instance()}, std::move(marks), std::max(name, floor)});
@@ -44,17 +47,22 @@ void Tenures::start(Shard shard, FencingToken name, FencingToken since, std::vec
     roster_.promise(std::max(roster_.promised(), name.epoch));
     roster_.note_existence();
     port_.open_queue(shard, stamp_of(name));
+    if (checks_invariants) check(tenures_.at(shard));
 }
 
 FencingToken Tenures::next_token(Shard shard) {
     FencingToken& token = tenures_.at(shard).last_token;
     ++token.counter;
+    if (checks_invariants)
+        MUSTER_ENSURE(is_here(tenures_.at(shard)) && token > tenures_.at(shard).name,
+                      "only a shard's host issues tokens, each above the name of its tenure");
     return token;
 }
 
 const Tenures::Tenure& Tenures::update(Shard shard) {
     Tenure& tenure = tenures_.at(shard);
     merge_marks(tenure.marks, port_.handled(shard));
+    if (checks_invariants) check(tenure);
     return tenure;
 }
 
@@ -64,6 +72,7 @@ void Tenures::pass_on(Shard shard, FencingToken name, Participant heir) {
     tenure.name = name;
     tenure.host = heir;
     tenure.told.clear();
+    if (checks_invariants) check(tenure);
     tell(roster_.self(), shard);
 }
 
@@ -159,6 +168,7 @@ void Tenures::prune() {
         if (is_here(tenure)) update(shard);
         std::erase_if(tenure.marks, is_long_gone);
         std::erase_if(tenure.told, [this](NodeId node) { return !roster_.participant(node); });
+        if (checks_invariants) check(tenure);
     }
     absences_ = std::move(absences);
 }
@@ -168,6 +178,16 @@ std::vector<Sighting> Tenures::sightings() const {
     all.reserve(tenures_.size());
     for (const auto& [shard, tenure] : tenures_) all.push_back({shard, tenure.name, tenure.host});
     return all;
+}
+
+void Tenures::check(const Tenure& tenure) {
+    MUSTER_ENSURE(tenure.name <= tenure.last_token, "the next token is above the name of the tenure");
+    MUSTER_ENSURE(std::ranges::is_sorted(tenure.marks, {}, &Mark::node), "marks ascend by node");
+}
+
+void Tenures::check_succession(const Tenure& earlier, FencingToken next) const {
+    MUSTER_ENSURE(!is_here(earlier), "a shard has one tenure at a time");
+    MUSTER_ENSURE(earlier.last_token <= next, "a shard that returns continues above its earlier tokens");
 }
 
 } // namespace muster::sharding

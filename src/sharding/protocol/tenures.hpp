@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Tenures: this host's first-hand knowledge of where shards are, and who has been told.
+///
+/// A *tenure* is one stay of a shard on a host, and is named by a fencing token. A sender may still use a
+/// tenure that has ended. It must then learn where the shard went, and which of its messages were handled:
+/// its *mark*. So a host remembers the successor of each shard that has left, and the marks.
+///
+/// A shard has one tenure here at a time, and its tokens only rise, also from one tenure to the next.
 #include "batch_timer.hpp"
 #include "roster.hpp"
 #include <set>
@@ -60,6 +66,10 @@ private:
     void tell_running(NodeId node);
     void send_batch();
     void flush();
+    /// Invariants (ENSURE), at the end of an input that has changed this tenure.
+    static void check(const Tenure& tenure);
+    /// The same, before `next` replaces `earlier`.
+    void check_succession(const Tenure& earlier, FencingToken next) const;
 
     const GroupSettings& settings_;
     Roster& roster_;

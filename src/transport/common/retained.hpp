@@ -28,10 +28,12 @@ public:
         if (total_) total_->add(n);
     }
     void remove(std::size_t n) noexcept {
-        bytes_.fetch_sub(n, std::memory_order_relaxed);
+        bytes_.fetch_sub(n, std::memory_order_release);
         if (total_) total_->remove(n);
     }
     std::size_t bytes() const noexcept { return bytes_.load(std::memory_order_relaxed); }
+    /// Of a total: what this count no longer includes is gone from its parts too, if they are read later.
+    std::size_t bytes_before_parts() const noexcept { return bytes_.load(std::memory_order_acquire); }
 
 private:
     const std::size_t bytes_max_;

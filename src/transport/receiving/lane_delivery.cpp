@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lane_delivery.hpp"
 
+#include "base/invariants.hpp"
 #include "wire/deadline_frame.hpp"
 #include <fmt/format.h>
 
@@ -21,11 +22,11 @@ LaneDelivery::LaneDelivery(Context& context, ReceiveBudget& budget, const TellOr
         decoder_.reader().take_compact_tells(context.text_credits);
     tells_.open(budget.account(origin.peer.address(), lane));
     look_at_membership();
-    budget_.window_changed(0, undelivered_.window());
+    budget_.add_lane(undelivered_.window());
 }
 
 LaneDelivery::~LaneDelivery() {
-    budget_.window_changed(undelivered_.window(), 0);
+    budget_.remove_lane(undelivered_.window());
     budget_.remove_assembly(decoder_.assembly());
 }
 
@@ -81,6 +82,7 @@ bool LaneDelivery::grant() {
     const std::size_t window = undelivered_.window();
     undelivered_.grant(budget_.window_max(window, acquainted_));
     budget_.window_changed(window, undelivered_.window());
+    if (checks_invariants) budget_.check();
     return true;
 }
 

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "receive_budget.hpp"
 
+#include "base/invariants.hpp"
 #include "transport/link/assembly.hpp"
+#include "transport/session/undelivered_bytes.hpp"
+#include <muster/ensure.hpp>
 
 namespace muster::transport {
 namespace {
@@ -10,6 +13,10 @@ namespace {
 constexpr std::chrono::milliseconds stall_check_interval{20};
 
 } // namespace
+
+ReceiveAccount::~ReceiveAccount() {
+    if (checks_invariants) MUSTER_ENSURE(kept_bytes() == 0, "an account leaves nothing behind in the total");
+}
 
 std::shared_ptr<void> ReceiveAccount::hold() { return is_reply_lane() ? nullptr : count_in(holds_); }
 
@@ -46,6 +53,18 @@ std::size_t ReceiveBudget::window_max(std::size_t window, bool acquainted) const
     return std::min(std::max(free, acquainted ? share() : 0), context_.options.tell_window_bytes);
 }
 
+void ReceiveBudget::add_lane(std::size_t window) noexcept {
+    ++lanes_;
+    window_changed(0, window);
+    if (checks_invariants) check();
+}
+
+void ReceiveBudget::remove_lane(std::size_t window) noexcept {
+    --lanes_;
+    window_changed(window, 0);
+    if (checks_invariants) check();
+}
+
 void ReceiveBudget::set_stalled_tells_aside() {
     const Instant now = context_.now();
     if (now < next_stall_check_) return;
@@ -66,6 +85,27 @@ void ReceiveBudget::sweep() {
     std::erase_if(accounts_, [](const auto& entry) { return entry.second.expired(); });
     account_count_.set(accounts_.size());
     if (shortages_seen_ != context_.budgets->assembly_shortages) set_own_stalled_tells_aside();
+    if (checks_invariants) check_accounts();
+}
+
+void ReceiveBudget::check() const noexcept {
+    constexpr std::size_t smallest = UndeliveredBytes::window_initial;
+    const std::size_t largest = std::max(smallest, context_.options.tell_window_bytes);
+    const std::size_t windows = windows_.own();
+    MUSTER_ENSURE(lanes_ == 0 ? windows == 0 : windows / lanes_ >= smallest && windows / lanes_ <= largest,
+                  "each living lane has one window within its bounds, and no other window counts");
+    MUSTER_ENSURE(windows <= windows_.total(), "the node's total includes the windows of this loop");
+}
+
+/// Other loops add to the total too, and any thread may release bytes meanwhile. So the sum may be lower.
+void ReceiveBudget::check_accounts() const {
+    check();
+    MUSTER_ENSURE(assemblies_.size() <= lanes_, "only a living lane has an assembly");
+    const std::size_t total = kept_->bytes_before_parts();
+    std::size_t sum = 0;
+    for (const auto& entry : accounts_)
+        if (const auto account = entry.second.lock()) sum += account->kept_bytes();
+    MUSTER_ENSURE(sum <= total, "the node's total includes the accounts of all peers");
 }
 
 } // namespace muster::transport

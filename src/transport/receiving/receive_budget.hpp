@@ -1,6 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Divides the memory for received tells among peers (sessions.md, Delivery).
+///
+/// All peers share one limit, yet a peer whose tells are kept for long must not stop the others. Each lane of
+/// an address has an *account* of the bytes that sinks keep, and a *window* of credit for further bytes. A
+/// lane gets credit while the node's total is below the limit, and a member's lane also while its account is
+/// below an equal share.
+///
+/// The totals are the sums of the accounts and of the windows, over all loops. An account ends only when it
+/// is empty, and a lane gives its window back when it ends, so neither total drifts.
 #include "transport/common/context.hpp"
 #include "wire/session_frames.hpp"
 #include <functional>
@@ -20,6 +28,7 @@ public:
                    wire::Lane lane, std::function<void()> released)
         : kept_(0, total), total_(*total), buffers_(std::move(buffers)), lane_(lane),
           released_(std::move(released)) {}
+    ~ReceiveAccount() override;
 
     std::shared_ptr<void> hold() override;
     bool is_reply_lane() const noexcept override { return lane_ == wire::Lane::Reply; }
@@ -78,6 +87,9 @@ public:
 
     /// The largest credit window for a lane that has `window` now.
     std::size_t window_max(std::size_t window, bool acquainted) const noexcept;
+    /// A lane's window counts from add_lane() until remove_lane().
+    void add_lane(std::size_t window) noexcept;
+    void remove_lane(std::size_t window) noexcept;
     void window_changed(std::size_t from, std::size_t to) noexcept {
         windows_.set(windows_.own() + to - from);
     }
@@ -89,12 +101,15 @@ public:
     void set_stalled_tells_aside();
     /// Forgets accounts that neither a lane nor a sink uses.
     void sweep();
+    /// Invariants (ENSURE), at the end of an input. sweep() also adds up the accounts.
+    void check() const noexcept;
 
 private:
     std::size_t share() const noexcept {
         return context_.options.retained_bytes_max / std::max<std::size_t>(account_count_.total(), 1);
     }
     void set_own_stalled_tells_aside();
+    void check_accounts() const;
 
     Context& context_;
     UniqueFunction<void(const Address&)> released_;
@@ -102,6 +117,7 @@ private:
     std::map<std::pair<Address, wire::Lane>, std::weak_ptr<ReceiveAccount>> accounts_;
     BudgetShare account_count_;
     BudgetShare windows_;
+    std::size_t lanes_ = 0; ///< whose windows are in windows_
     std::vector<Assembly*> assemblies_;
     std::uint64_t shortages_seen_ = 0; ///< of NodeBudgets::assembly_shortages
     Instant next_stall_check_{};

@@ -3,9 +3,11 @@
 
 #include "base/first_attempt.hpp"
 #include "base/incarnation_path.hpp"
+#include "base/invariants.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/shared_payloads.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 
 namespace muster::transport {
 namespace {
@@ -213,6 +215,7 @@ TellBatchResult LaneQueue::tell_all(const Tell& tell, std::span<const std::strin
 // --- the Runtime's thread
 
 std::size_t LaneQueue::begin(const LaneTerms& terms) {
+    const CheckOnReturn checked{[this] { check(); }};
     Outbox::Beginning beginning = outbox_.begin(terms.interns);
     definitions_ = std::move(beginning.definitions);
     interns_ = terms.interns;
@@ -222,6 +225,7 @@ std::size_t LaneQueue::begin(const LaneTerms& terms) {
 }
 
 void LaneQueue::suspend(bool resumable) {
+    const CheckOnReturn checked{[this] { check(); }};
     mark_ = outbox_.mark(resumable);
     large_.mark();
 }
@@ -231,6 +235,7 @@ void LaneQueue::resume() {
 }
 
 LaneQueue::Taken LaneQueue::take(std::vector<Slice>& out, std::size_t bytes_max) {
+    const CheckOnReturn checked{[this] { check(); }};
     Taken taken{.bytes = definitions_.size()};
     if (!definitions_.empty()) out.push_back(std::exchange(definitions_, Slice{}));
     // One fragment, what is queued, and more fragments if there is room: neither holds up the other.
@@ -255,12 +260,14 @@ void LaneQueue::take_large(std::vector<Slice>& out, std::size_t bytes_max, Taken
 }
 
 void LaneQueue::release(const Taken& taken) {
+    const CheckOnReturn checked{[this] { check(); }};
     const bool granted = taken.of_outbox != 0 && outbox_.sent(taken.of_outbox);
     if (large_.sent(taken.of_large) || granted) complete_granted();
     report_room();
 }
 
 void LaneQueue::set_closed(bool closed) {
+    const CheckOnReturn checked{[this] { check(); }};
     outbox_.set_closed(closed);
     report_room();
 }
@@ -277,12 +284,14 @@ void LaneQueue::wake() {
 }
 
 std::size_t LaneQueue::drop_unfinished() {
+    const CheckOnReturn checked{[this] { check(); }};
     const std::size_t dropped = large_.end();
     complete_granted();
     return dropped;
 }
 
 std::size_t LaneQueue::drop_marked() {
+    const CheckOnReturn checked{[this] { check(); }};
     const std::size_t small = outbox_.drop_before(mark_).frames;
     const std::size_t large = large_.drop_marked();
     complete_granted();
@@ -297,6 +306,7 @@ std::size_t LaneQueue::drop_and_report(DroppedAsks::Reason reason) {
 }
 
 std::size_t LaneQueue::drop_all(std::vector<Slice>* frames) {
+    const CheckOnReturn checked{[this] { check(); }};
     std::vector<Outbox::Done> failed;
     const std::size_t small = outbox_.drop_all(failed, frames).frames;
     const std::size_t large = large_.drop_all(failed, frames);
@@ -306,6 +316,7 @@ std::size_t LaneQueue::drop_all(std::vector<Slice>* frames) {
 }
 
 std::size_t LaneQueue::drop_waiting(TellResult result) {
+    const CheckOnReturn checked{[this] { check(); }};
     std::vector<Outbox::Done> failed;
     outbox_.drop_waiting(failed);
     large_.drop_waiting(failed);
@@ -341,6 +352,12 @@ void LaneQueue::report_room() {
     if (room_waiters_->empty()) room_waiters_.reset();
     room_awaited_.fetch_sub(static_cast<std::uint32_t>(ready.size()), std::memory_order_relaxed);
     for (auto& callback : ready) lifeline_.post_callback(std::move(callback));
+}
+
+void LaneQueue::check() const {
+    outbox_.check();
+    MUSTER_ENSURE(!room_waiters_ || room_waiters_->size() <= room_awaited_.load(std::memory_order_relaxed),
+                  "each caller that waits for room counts against the limit of waiters");
 }
 
 } // namespace muster::transport

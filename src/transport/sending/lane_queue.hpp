@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The queued and unconfirmed tells of one lane.
+///
+/// A slow peer must not fill this node's memory, and a tell needs its memory until the peer has confirmed it.
+/// So a tell counts against the lane's limit from its acceptance on. The writer *takes* tells in order to
+/// send them, and *releases* them when they are confirmed or lost. Only a release or a drop makes room.
+///
+/// Every byte that was taken is released exactly once. A missing release would shrink the queue for ever.
 #include "base/dropped_asks.hpp"
 #include "base/observed_count.hpp"
 #include "large_tells.hpp"
@@ -117,6 +123,8 @@ private:
     void complete_granted();
     bool has_room_for(const RoomWaiter& waiter);
     void report_room();
+    /// Invariants (ENSURE), at the end of an input on the Runtime's thread. That covers the tells before it.
+    void check() const;
 
     QueueOwner& owner_;
     Lifeline& lifeline_;

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "large_queue.hpp"
 
+#include "base/invariants.hpp"
 #include "wire/shared_payloads.hpp"
 #include <algorithm>
 #include <cstring>
 #include <initializer_list>
 #include <iterator>
+#include <muster/ensure.hpp>
 #include <muster/wire/frame.hpp>
 #include <span>
 #include <utility>
@@ -207,6 +209,8 @@ void LargeQueue::pass_on() {
 }
 
 void LargeQueue::sent(const Held& held) noexcept {
+    if (checks_invariants)
+        MUSTER_ENSURE(held.large <= large_ && held.small <= small_, "taken bytes are released once");
     large_ -= held.large;
     small_ -= held.small;
 }

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "outbound_session.hpp"
 
+#include "base/invariants.hpp"
 #include "deadline_filter.hpp"
 #include <fmt/format.h>
+#include <muster/ensure.hpp>
 
 namespace muster::transport {
 namespace {
@@ -53,6 +55,7 @@ OutboundSession::~OutboundSession() = default;
 const SessionSender* OutboundSession::sender() const noexcept { return stream_ ? &stream_->sender : nullptr; }
 
 void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& agreement) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (exists() && peer != peer_) end(SessionEnd::Reason::Restarted, Unsent::None);
     peer_ = peer;
     agreement_ = agreement;
@@ -68,6 +71,7 @@ void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& a
 }
 
 void OutboundSession::detach() {
+    const CheckOnReturn checked{[this] { check(); }};
     attached_ = false;
     if (stream_ && !stream_->sender.is_established()) stream_.reset();
     if (stream_ && !has_tells()) {
@@ -82,6 +86,7 @@ void OutboundSession::detach() {
 // --- sending
 
 std::size_t OutboundSession::collect(SendBatch& batch) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (!attached_) return 0;
     if (!stream_ || !stream_->sender.is_connected()) {
         if (has_tells()) connect(batch);
@@ -166,6 +171,7 @@ std::optional<Instant> OutboundSession::flush_deadline(wire::GoodbyeReason reaso
 // --- acknowledgements
 
 Violation OutboundSession::receive(const wire::SessionFrame& frame) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (!attached_) return std::nullopt;
     if (const auto* const closed = std::get_if<wire::LaneClosed>(&frame); closed && stream_) {
         stream_->sender.note_closed(closed->lane);
@@ -249,6 +255,7 @@ bool OutboundSession::has_expired(Instant now) {
 }
 
 void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (!exists()) return;
     // Once one of the two incarnations is gone, muster's own messages between them have no purpose.
     const bool is_final = reason != SessionEnd::Reason::TimedOut && reason != SessionEnd::Reason::Lost;
@@ -299,6 +306,29 @@ void OutboundSession::report(SessionEnd::Reason reason, std::uint64_t tells) {
                             {"reason", std::string{to_string(reason)}},
                             {"unconfirmed", fmt::to_string(tells)}});
     context_.report({peer_, reason, tells});
+}
+
+// --- invariants
+
+void OutboundSession::check() const {
+    MUSTER_ENSURE(account_ || (!attached_ && !stream_), "tells are sent only in a session with an account");
+    if (!account_) return; // a Loopback may empty the queues instead
+    for (const wire::Lane lane : wire::all_lanes)
+        if (LaneQueue* const queue = queues_.find(lane)) check(lane, *queue);
+}
+
+void OutboundSession::check(wire::Lane lane, LaneQueue& queue) const {
+    std::size_t bytes = 0;
+    if (stream_) {
+        const Fifo<Stream::Pending>& pending = stream_->pending[lane];
+        MUSTER_ENSURE(pending.empty() == stream_->sender.is_settled(lane) &&
+                          (pending.empty() || pending.front().end > stream_->sender.consumed(lane)),
+                      "bytes are pending until the peer has consumed them, and no longer");
+        if (pending.size() > checked_items_max) return;
+        for (std::size_t at = 0; at < pending.size(); ++at) bytes += pending[at].taken.of_outbox;
+    }
+    MUSTER_ENSURE(bytes == queue.outbox().unreleased_bytes(),
+                  "bytes that were taken are pending or released");
 }
 
 } // namespace muster::transport

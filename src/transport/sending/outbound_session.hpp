@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Drives the sending end of the sessions to one address, and accounts for their tells (sessions.md).
+///
+/// The LaneQueues know tells and room, and the SessionSender knows only positions in a stream. This class
+/// connects them: what it takes from a queue is *pending* until the peer has consumed the stream up to its
+/// end, and is released then. If the session ends first, the pending tells are released and reported as
+/// unconfirmed.
+///
+/// So the pending bytes of a lane are exactly those that its queue has given out and not got back.
 #include "tell_queues.hpp"
 #include "transport/common/send_batch.hpp"
 #include "transport/session/session_sender.hpp"
@@ -62,6 +69,9 @@ private:
     void reset_account();
     SessionAccount::Loss drop(wire::Lane lane, Unsent unsent);
     void report(SessionEnd::Reason reason, std::uint64_t tells);
+    /// Invariants (ENSURE), at the end of an input.
+    void check() const;
+    void check(wire::Lane lane, LaneQueue& queue) const;
 
     Context& context_;
     TellQueues& queues_;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "outbox.hpp"
 
+#include "base/invariants.hpp"
 #include <algorithm>
 #include <cstring>
 #include <muster/ensure.hpp>
@@ -393,6 +394,25 @@ std::size_t Outbox::bytes() const {
 Outbox::Progress Outbox::progress() const {
     const std::scoped_lock lock{mutex_};
     return {accepted_bytes(), taken_bytes_, waited_, waited_ - (waiting_.size() - first_waiting_)};
+}
+
+std::size_t Outbox::unreleased_bytes() const {
+    const std::scoped_lock lock{mutex_};
+    return bytes_ - (sealed_bytes_ - taken_bytes_);
+}
+
+void Outbox::check() const {
+    const std::scoped_lock lock{mutex_};
+    MUSTER_ENSURE(taken_bytes_ <= sealed_bytes_, "only accepted bytes are taken or dropped");
+    const std::uint64_t untaken = sealed_bytes_ - taken_bytes_;
+    MUSTER_ENSURE(untaken <= bytes_, "bytes are released once, and only after they were taken");
+    MUSTER_ENSURE(first_waiting_ == waiting_.size() ||
+                      shares_->waiting_tells.total() == waiting_.size() - first_waiting_,
+                  "each waiting tell counts for its recipient");
+    if (pieces_.size() - first_piece_ > checked_items_max) return;
+    std::size_t bytes = 0;
+    for (const Piece& piece : std::span{pieces_}.subspan(first_piece_)) bytes += piece.bytes.size();
+    MUSTER_ENSURE(bytes == untaken, "the pieces hold the bytes that were accepted and not taken");
 }
 
 } // namespace muster::transport

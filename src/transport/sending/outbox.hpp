@@ -168,6 +168,10 @@ public:
 
     bool empty() const;
     std::size_t bytes() const;
+    /// Of bytes(), those that take() has given and sent() has not freed.
+    std::size_t unreleased_bytes() const;
+    /// Invariants (ENSURE).
+    void check() const;
     /// For whoever sends something behind what was told before it. That has left when as much is taken as was
     /// accepted by then; or, if tells waited for room, by the time when the last of those had got it.
     struct Progress {

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "session_sender.hpp"
 
+#include "base/invariants.hpp"
 #include "base/mutants.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 
 namespace muster::transport {
 namespace {
@@ -12,6 +14,7 @@ constexpr std::size_t unrequested_bytes_max = 1024 * 1024;
 } // namespace
 
 wire::Resume SessionSender::connect(const wire::Token& token, std::uint64_t attempt, Instant now) {
+    const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
     if (!established_) id_ = attempt;
     state_ = State::Resuming;
     progress_at_ = now;
@@ -19,11 +22,12 @@ wire::Resume SessionSender::connect(const wire::Token& token, std::uint64_t atte
 }
 
 void SessionSender::disconnect() noexcept {
+    const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
     state_ = State::Detached;
     for (LaneState& lane : lanes_.items) lane.segments.clear();
 }
 
-Violation SessionSender::check(const LaneState& lane, const wire::LanePosition& position) noexcept {
+Violation SessionSender::validate(const LaneState& lane, const wire::LanePosition& position) noexcept {
     if (position.received > lane.bytes.sent() || position.consumed > position.received ||
         position.tells > lane.tells)
         return "the peer acknowledges more than was sent";
@@ -34,10 +38,11 @@ Violation SessionSender::check(const LaneState& lane, const wire::LanePosition& 
 }
 
 Violation SessionSender::resumed(const wire::Resumed& reply, Instant now) {
+    const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
     if (state_ != State::Resuming) return "the peer sent Resumed without a request";
     if (!reply.known) return established_ ? Violation{} : "the peer refused to open a new session";
     for (const wire::Lane id : wire::all_lanes)
-        if (const Violation wrong = check(lanes_[id], reply.lanes[id])) return wrong;
+        if (const Violation wrong = validate(lanes_[id], reply.lanes[id])) return wrong;
     for (const wire::Lane id : wire::all_lanes) {
         LaneState& lane = lanes_[id];
         if (established_ && MUSTER_MUTANT(requeued_after_loss)) {
@@ -56,9 +61,10 @@ Violation SessionSender::resumed(const wire::Resumed& reply, Instant now) {
 }
 
 Violation SessionSender::acknowledged(const wire::Ack& ack, Instant now) {
+    const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
     if (state_ != State::Attached) return "the peer sent Ack before Resumed";
     LaneState& lane = lanes_[ack.lane];
-    if (const Violation wrong = check(lane, ack.position)) return wrong;
+    if (const Violation wrong = validate(lane, ack.position)) return wrong;
     if (ack.position.received > lane.acked.received || flight() == 0) {
         ++progress_;
         progress_at_ = now;
@@ -74,6 +80,7 @@ Violation SessionSender::acknowledged(const wire::Ack& ack, Instant now) {
 }
 
 std::uint64_t SessionSender::append(wire::Lane id, std::span<Slice> frames, std::uint64_t tells) {
+    const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
     LaneState& lane = lanes_[id];
     lane.tells += tells;
     for (Slice& bytes : frames) lane.bytes.append(std::move(bytes));
@@ -97,6 +104,7 @@ std::size_t SessionSender::room(wire::Lane id) const noexcept {
 }
 
 wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant now) {
+    const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
     LaneState& lane = lanes_[id];
     if (flight() == 0) window_.age(now);
     // Replies carry the Acks of their asks, so there is nothing to request, however small the window is.
@@ -135,6 +143,31 @@ std::optional<Duration> SessionSender::stalled(Instant now) const noexcept {
     const std::optional<Instant> oldest = oldest_send();
     if (!oldest) return std::nullopt;
     return now - std::max(*oldest, progress_at_);
+}
+
+wire::PerLane<wire::LanePosition> SessionSender::acked_positions() const noexcept {
+    wire::PerLane<wire::LanePosition> positions;
+    for (const wire::Lane id : wire::all_lanes) positions[id] = lanes_[id].acked;
+    return positions;
+}
+
+void SessionSender::check(const wire::PerLane<wire::LanePosition>& before) const noexcept {
+    MUSTER_ENSURE(established_ || state_ != State::Attached, "an attached session was accepted by the peer");
+    for (const wire::Lane id : wire::all_lanes) {
+        const LaneState& lane = lanes_[id];
+        const wire::LanePosition& acked = lane.acked;
+        const std::uint64_t sent = lane.bytes.sent();
+        MUSTER_ENSURE(acked.consumed <= acked.received && acked.received <= sent && sent <= lane.bytes.end(),
+                      "bytes are appended, sent, received and consumed in this order");
+        MUSTER_ENSURE(sent <= acked.limit, "nothing is sent without credit");
+        MUSTER_ENSURE(acked.tells <= lane.tells, "only tells that were appended are confirmed");
+        MUSTER_ENSURE(acked.consumed >= before[id].consumed && acked.received >= before[id].received &&
+                          acked.limit >= before[id].limit && acked.tells >= before[id].tells,
+                      "no acknowledged position decreases");
+        if (state_ != State::Attached) continue;
+        MUSTER_ENSURE((lane.segments.empty() ? acked.received : lane.segments.back().end) == sent,
+                      "the segments in flight cover all bytes that were sent and not received");
+    }
 }
 
 } // namespace muster::transport

@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The sending end of a session (sessions.md).
+///
+/// A connection may break with bytes in flight, and no tell may be lost or delivered twice because of that.
+/// So each lane is one stream of bytes across connections, and a *position* counts from its start. The peer
+/// reports how far it has *received* the stream, how far its handlers have *consumed* it, and the *limit* of
+/// its credit. The sender keeps all bytes that were not received, and continues there on the next connection.
+///
+/// In each lane, consumed <= received <= sent <= limit. Only `sent` ever decreases, when the session resumes.
 #include "fifo.hpp"
 #include "flight_window.hpp"
 #include "replay_buffer.hpp"
@@ -87,7 +94,10 @@ private:
         bool is_closed = false;
     };
 
-    static Violation check(const LaneState& lane, const wire::LanePosition& position) noexcept;
+    static Violation validate(const LaneState& lane, const wire::LanePosition& position) noexcept;
+    wire::PerLane<wire::LanePosition> acked_positions() const noexcept;
+    /// Invariants (ENSURE), at the end of an input. `before`: acked_positions() at its start.
+    void check(const wire::PerLane<wire::LanePosition>& before) const noexcept;
     std::size_t flight() const noexcept;
     std::optional<Instant> oldest_send() const noexcept;
 
