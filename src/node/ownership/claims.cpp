@@ -57,10 +57,20 @@ void Claims::on_members_changed(bool has_removals, const View& view, Ledger& led
         call.scope->removed_by = now;
         call.scope->leases_end = Instant::max();
     }
+    recheck_margins(view);
     if (has_removals) round_.reset(); // the answers so far do not cover them
     if (!round_ || round_->members == 0 || round_->members == view.digest()) return;
     round_->repeat_at = Instant::min();
     round_->sends = 0;
+}
+
+/// A member that has become Up may be the successor that ends a margin.
+void Claims::recheck_margins(const View& view) {
+    for (Call& call : calls_) {
+        if (!call.margin_members || *call.margin_members == view.digest()) continue;
+        call.margin_members.reset();
+        call.not_before = Instant::min();
+    }
 }
 
 void Claims::on_claim(const UniqueAddress& from, const Message& claim, const View& view, Ledger& ledger,
@@ -109,7 +119,10 @@ void Claims::Round::add(std::span<const FormerLease> leases) {
 void Claims::start_round(const Call& call, std::uint64_t spread, const View& view, WallTime now) {
     epoch_max_ = std::max({epoch_max_, call.floor, epoch_by_clock(now)}) + 1 + spread;
     const bool is_past_leases = round_ && round_->call == call.id && round_->is_past_leases;
-    round_ = Round{.call = call.id, .epoch = epoch_max_, .is_past_leases = is_past_leases};
+    round_ = Round{.call = call.id,
+                   .epoch = epoch_max_,
+                   .first_members = view.digest(),
+                   .is_past_leases = is_past_leases};
     // The members that have joined intersect every quorum, and a joiner that never answers must not block.
     for (const Member& peer : view.peers())
         if (has_joined(peer)) round_->missing.insert(peer.unique_address());
@@ -176,6 +189,9 @@ std::optional<Claims::Progress> Claims::advance(const View& view, Ledger& ledger
     if (progress.remaining > Duration{}) {
         call->not_before = now.monotonic + progress.remaining; // then a new round confirms it
         if (call->scope) call->scope->leases_end = std::min(call->scope->leases_end, call->not_before);
+        call->margin_members.reset();
+        if (progress.remaining > grant_length) call->margin_members = round_->first_members;
+        recheck_margins(view);
     } else {
         progress.epoch = round_->epoch;
         calls_.erase(call);

@@ -22,6 +22,8 @@ public:
         bool takes_over = false; ///< waits for the leases of removed members
         Instant not_before = Instant::min();
         std::optional<Scope> scope{};
+        /// While it waits for a removal margin: the View::digest() at which the members were first asked.
+        std::optional<std::uint64_t> margin_members{};
     };
     struct Progress {
         std::uint64_t call = 0;
@@ -50,7 +52,8 @@ private:
     struct Round {
         std::uint64_t call = 0;
         std::uint64_t epoch = 0;
-        std::uint64_t members = 0; ///< the digest in the latest Claim; 0 unless the call takes over
+        std::uint64_t members = 0;       ///< the digest in the latest Claim; 0 unless the call takes over
+        std::uint64_t first_members = 0; ///< the digest at its start
         Instant repeat_at = Instant::min();
         unsigned sends = 0;
         bool is_refused = false;
@@ -68,6 +71,7 @@ private:
         std::uint64_t members = 0; ///< not 0: the answer waits for this digest
     };
     void start_round(const Call& call, std::uint64_t spread, const View& view, WallTime now);
+    void recheck_margins(const View& view);
     void hasten_call_past_leases(const View& view, Ledger& ledger, const Now& now);
     static bool has_enough_answers(const Round& round, const Call& call, const View& view);
     void answer_waiting(const View& view, Ledger& ledger, Instant now, Outbox& out);

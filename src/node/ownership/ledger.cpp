@@ -3,6 +3,7 @@
 
 #include "base/sorted_vector.hpp"
 #include <algorithm>
+#include <limits>
 #include <muster/cluster/state/questions.hpp>
 #include <ranges>
 
@@ -89,6 +90,10 @@ void Ledger::on_events(const View& before, const MembershipState& after, std::sp
         if (std::holds_alternative<MemberUp>(event) && member->unique_address() == after.self)
             change.is_first_known = true;
     }
+    // Only now, because the same events may remove the predecessor.
+    for (const ClusterEvent& event : events)
+        if (const auto* const up = std::get_if<MemberUp>(&event); up != nullptr && !before.is_margin_rule())
+            end_margins_at(up->member.address());
     if (change.is_first_known && !after.latest().tombstones().empty()) {
         unknown_margin_until_ = now + std::max(grant_length, removal_margin_);
         unknown_until_ = before.is_margin_rule() ? unknown_margin_until_ : now + grant_length;
@@ -147,6 +152,14 @@ void Ledger::on_removed(const MemberRemoved& removal, const View& before, Instan
     const Member* const self = before.find(before.self());
     former.is_older = self == nullptr || removal.member.is_older_than(*self);
     formers_.insert_or_assign(node, former);
+}
+
+/// The margin is for a process that runs on until it stops itself, and one with a successor has ended. A
+/// Terminated record does not show that, because a quarantine makes the same record.
+void Ledger::end_margins_at(const Address& address) {
+    const UniqueAddress first{address, Uid{std::numeric_limits<std::int64_t>::min()}};
+    for (auto at = formers_.lower_bound(first); at != formers_.end() && at->first.address() == address; ++at)
+        at->second.margin_until = std::min(at->second.margin_until, at->second.removed_at + grant_length);
 }
 
 void Ledger::add_change(Change change, const View& view, Instant now) {

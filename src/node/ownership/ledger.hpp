@@ -56,7 +56,7 @@ private:
     };
     struct Former : Account {
         Instant removed_at{};
-        Instant margin_until{}; ///< void once its removal is known to have left a quorum
+        Instant margin_until{}; ///< shortened if its removal has left a quorum, or by a successor
         bool is_older = false;  ///< than this node
         std::optional<Instant> converged_at{};
     };
@@ -74,6 +74,7 @@ private:
     };
 
     void on_removed(const MemberRemoved& removal, const View& before, Instant now);
+    void end_margins_at(const Address& address);
     void add_change(Change change, const View& view, Instant now);
     void note_outvoted(const SbrElectoratePtr& before, const View& view);
     void converge_up_to(Instant changed_at, Instant now);

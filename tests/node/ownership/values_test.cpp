@@ -67,6 +67,13 @@ protected:
         publish(events);
         return youngest_up(protocol.view().state(), events);
     }
+    /// Another process at the address of the removed member `i` becomes Up.
+    void join_successor_of(std::size_t i) {
+        const Member successor{{node(i).address(), Uid{99}}, MemberStatus::Up, {}, 200};
+        members_.push_back(successor);
+        std::ranges::sort(members_, {}, &Member::unique_address);
+        publish({MemberUp{successor}});
+    }
     /// `records` are those of its Release; 0.6.0 sends none.
     void leave(std::size_t i, std::vector<FormerLease> records) {
         receive(i, {.kind = Kind::Release, .formers = std::move(records)});
@@ -184,6 +191,53 @@ TEST_F(OwnershipWithElectorate, AQuorumThatAnOperatorDownsCostsTheMargin) {
     decree({2, 3, 4}, ElectorStatus::Down);
     remove({2, 3, 4});
     EXPECT_EQ(wait(), margin);
+}
+
+/// The members 2 to 4 were Terminated and downed without a vote, after a restart or a quarantine.
+class TerminatedQuorum : public OwnershipWithElectorate {
+protected:
+    TerminatedQuorum() {
+        for (const std::size_t i : {2, 3, 4}) accusations = accusations.terminated(node(0), node(i));
+        publish({});
+        decree({2, 3, 4}, ElectorStatus::Down);
+        accusations = {};
+        remove({2, 3, 4});
+    }
+    std::uint64_t start_takeover() {
+        protocol.add_call({.id = 1, .takes_over = true});
+        protocol.advance({now, {}});
+        return protocol.take_outbox(now).at(0).message.epoch;
+    }
+    void report_margin(std::uint64_t epoch) {
+        receive(1, {.kind = Kind::ClaimGranted, .epoch = epoch, .formers = {{node(4).key(), margin}}});
+        EXPECT_EQ(protocol.advance({now, {}}).value_or(Claims::Progress{}).remaining, margin);
+    }
+};
+
+TEST_F(TerminatedQuorum, CostsTheMarginIfItWasOnlyQuarantined) {
+    join({5, 6, 7});
+    EXPECT_EQ(wait(), margin);
+}
+
+TEST_F(TerminatedQuorum, CostsOneGrantLengthOnceEachHasASuccessor) {
+    for (const std::size_t i : {2, 3}) join_successor_of(i);
+    EXPECT_EQ(wait(), margin);
+    join_successor_of(4);
+    EXPECT_EQ(wait(), grant_length);
+}
+
+TEST_F(TerminatedQuorum, ATakeoverThatWaitsForTheMarginAsksAgainWhenAMemberIsUp) {
+    report_margin(start_takeover());
+    EXPECT_EQ(protocol.due(), now + margin);
+    join_successor_of(4);
+    EXPECT_LE(protocol.due(), now);
+}
+
+TEST_F(TerminatedQuorum, ATakeoverAsksAgainIfAMemberBecameUpWhileItAsked) {
+    const std::uint64_t epoch = start_takeover();
+    join_successor_of(4);
+    report_margin(epoch);
+    EXPECT_LE(protocol.due(), now);
 }
 
 TEST_F(OwnershipWithElectorate, ATakeoverNeedsOnlyAQuorumOnceTheLeasesHaveRunOut) {
@@ -533,6 +587,12 @@ TEST_F(OwnershipWithoutQuorums, UsesTheMarginRule) {
     EXPECT_EQ(protocol.valid_until(), now + lease_length) << "without a grant";
     protocol.take_outbox(now);
     remove({4});
+    EXPECT_EQ(wait(), margin);
+}
+
+TEST_F(OwnershipWithoutQuorums, KeepsTheMarginOfAMemberWithASuccessor) {
+    remove({4});
+    join_successor_of(4);
     EXPECT_EQ(wait(), margin);
 }
 
