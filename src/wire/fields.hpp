@@ -3,6 +3,7 @@
 /// What the fields() of frame_table.hpp are called with: FieldWriter and FieldReader go through the same
 /// (name, field) lists, so what one writes the other reads, and a failure names the field. Internal to
 /// src/wire.
+#include "bootstrap_fields.hpp"
 #include "electorate_fields.hpp"
 #include <algorithm>
 #include <muster/cluster/protocol/messages.hpp>

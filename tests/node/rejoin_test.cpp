@@ -139,6 +139,31 @@ TEST_F(Rejoining, DoesNotSupportTheBootstrapOfANewProcessInAMinority) {
     EXPECT_TRUE(stays_outside(0));
 }
 
+TEST_F(Rejoining, AlsoWaitsForTheVotersThatItsOwnVotersWaitFor) {
+    form(3);
+    cut({0});
+    restart_when_downed({0});
+    for (const std::size_t host : {3, 4}) launch(host);
+    ASSERT_TRUE(agree({at[1], at[2], at[3], at[4]}, 60s));
+    at[2]->daemon().leave(world.address_of(2));
+    await_stop(2);
+    at[2]->kill();
+    ASSERT_TRUE(agree({at[1], at[3], at[4]}));
+
+    // The first seed knows only 1 and 2. Both come to be in no cluster, while 3 and 4 run on.
+    cut({1});
+    cut({2});
+    restart_when_downed({1});
+    launch(2);
+    world.heal();
+    cut({0, 1, 2});
+    EXPECT_TRUE(stays_outside(0));
+    EXPECT_TRUE(has_logged(0, world.address_of(3).host_port()));
+
+    world.heal();
+    EXPECT_TRUE(agree({at.begin(), at.end()}, 30s));
+}
+
 TEST_F(Rejoining, JoinsAFormerVoterWithoutAnySeed) {
     form(3);
     cut({2});

@@ -4,6 +4,7 @@
 #include "../fuzz/check.hpp"
 #include "../support/source_path.hpp"
 #include "base/split_mix64.hpp"
+#include "cluster/protocol/bootstrap_messages.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include "golden_case.hpp"
 #include "samples.hpp"
@@ -133,6 +134,22 @@ TEST(Mutation, AnElectorateOutOfOrderOrOutOfRangeIsRefused) {
     wrong[3].snapshot->entries[0].up_number = ~std::uint32_t{0};
     wrong[4].id.version = SbrElectorate::version_max + 1;
     for (const SbrElectorateInfo& info : wrong) EXPECT_FALSE(decode_frame(Slice::copy_of(vote_with(info))));
+}
+
+Bytes info_with(std::vector<Address> voters) {
+    ClusterInfo info{samples::node(1), samples::node(2), 77, {}};
+    info.detail = std::make_shared<const ClusterInfoDetail>(ClusterInfoDetail{std::move(voters)});
+    return body_of(encode_frame(ClusterMessage{info})->bytes());
+}
+
+TEST(Mutation, AwaitedVotersComeBackWholeAndMustBeRemoteAndInOrder) {
+    const std::vector<Address> voters{samples::node(3).address(), samples::node(4).address()};
+    const ClusterFrame frame = decode_frame(Slice::copy_of(info_with(voters))).value();
+    EXPECT_EQ(std::get<ClusterInfo>(std::get<ClusterMessage>(frame)).detail->voters, voters);
+    mutate_all({info_with(voters)}, 500, fuzz::check_frame_body);
+
+    EXPECT_FALSE(decode_frame(Slice::copy_of(info_with({voters[1], voters[0]}))));
+    EXPECT_FALSE(decode_frame(Slice::copy_of(info_with({Address::local("akka", "shop")}))));
 }
 
 TEST(Mutation, NoBytesMakeTheArchiveFailOtherThanWithAnError) {

@@ -375,10 +375,12 @@ void fields(Fields& f, Like<TellAll> auto& m) {
 template <class Fields>
 void fields(Fields& f, Like<ClusterProbe> auto& m) {
     f("from", m.from)("nonce", m.nonce)("claim", m.claim);
+    f.if_present("query", m.query);
 }
 template <class Fields>
 void fields(Fields& f, Like<ClusterInfo> auto& m) {
     f("from", m.from)("to", m.to)("nonce", m.nonce)("claim", m.claim);
+    f.if_present("detail", m.detail);
 }
 template <class Fields>
 void fields(Fields& f, Like<ClusterYield> auto& m) {

@@ -420,7 +420,7 @@ bool Joining::on_other_address(const Address& dialled, const Address& advertised
 
 bool Joining::on_info(const ClusterInfo& m, const Now& now, Effects& out) {
     const Address& node = m.from.address();
-    if (process_ && rejoin_ && rejoin_->on_info(m, seeds_.deployment))
+    if (process_ && rejoin_ && rejoin_->on_info(m, seeds_.deployment, out))
         send(out, node, InitJoin{core_.self().address(), config_.required_digests()});
     const std::optional<Address> name = process_ ? process_->name_of(node) : std::nullopt;
     if (!name) return false;
@@ -437,6 +437,13 @@ bool Joining::on_info(const ClusterInfo& m, const Now& now, Effects& out) {
     if (!is_same && m.claim.is_member && other_members_.size() < other_members_max)
         other_members_.emplace(node, OtherMember{*name, m.claim.deployment});
     return carry_out(process(now).on_deployment(node, is_same, now.monotonic), now, out);
+}
+
+std::shared_ptr<const ClusterInfoDetail> Joining::detail_for(const ClusterProbe& m) const {
+    if (!m.query) return nullptr;
+    ClusterInfoDetail detail;
+    if (rejoin_ && !core_.is_initialized()) detail.voters = rejoin_->voters_for(*m.query);
+    return std::make_shared<const ClusterInfoDetail>(std::move(detail));
 }
 
 void Joining::on_probe(const ClusterProbe& m, const Now& now, Effects& out) {

@@ -7,6 +7,7 @@
 #include "seed_list.hpp"
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <muster/cluster/core/join_process.hpp>
 #include <muster/cluster/core/report.hpp>
 #include <muster/cluster/protocol/config_compat.hpp>
@@ -58,6 +59,8 @@ public:
     bool on_other_address(const Address& dialled, const Address& advertised, const Now& now, Effects& out);
     /// The reply of a former voter, or of a node that was found under a seed's name.
     bool on_info(const ClusterInfo& m, const Now& now, Effects& out);
+    /// The end of the reply to `m`; null unless `m` asks for it.
+    std::shared_ptr<const ClusterInfoDetail> detail_for(const ClusterProbe& m) const;
     /// A member of this deployment that contacts this node is asked like a seed.
     void on_probe(const ClusterProbe& m, const Now& now, Effects& out);
     void on_init_join(const InitJoin& m, const Now& now, Effects& out);

@@ -4,6 +4,8 @@
 #include "emit.hpp"
 #include "listed.hpp"
 #include <algorithm>
+#include <iterator>
+#include <memory>
 
 namespace muster {
 namespace {
@@ -13,12 +15,23 @@ constexpr Duration rejoin_round_interval = std::chrono::milliseconds{250};
 constexpr std::size_t rejoin_fanout = 8;
 /// A reply counts until the voter's next turn, and this much longer.
 constexpr Duration rejoin_reply_margin = std::chrono::seconds{2};
-constexpr const char* rejoin_advice =
-    "start the missing nodes, or repair the network; if they have stopped for good, restart this process";
+constexpr const char* rejoin_advice = "start the missing nodes, or repair the network; if they have stopped "
+                                      "for good, restart the waiting processes";
 
 } // namespace
 
-Rejoin::Rejoin(CoreState& core, const FormerCluster& former) : core_(core), former_id_(former.id) {
+Hash128 digest_of_voters(const Address& self, std::span<const Address> voters) {
+    const auto digest_of = [](const Address& node) {
+        return Hasher("muster.former_voter").add(node.to_string()).finish();
+    };
+    Hash128 sum = digest_of(self);
+    for (const Address& voter : voters) sum = sum + digest_of(voter);
+    return sum;
+}
+
+Rejoin::Rejoin(CoreState& core, const FormerCluster& former)
+    : core_(core), former_id_(former.id),
+      voters_digest_(digest_of_voters(core.self().address(), former.voters)) {
     for (const Address& voter : former.voters) voters_.push_back({.address = voter});
 }
 
@@ -26,6 +39,7 @@ void Rejoin::tick(const Hash128& deployment, Instant now, Effects& out) {
     if (now < next_round_) return;
     next_round_ = now + rejoin_round_interval;
 
+    const auto query = std::make_shared<const ClusterProbeQuery>(ClusterProbeQuery{voters_digest_});
     for (std::size_t i = 0; i < std::min(rejoin_fanout, voters_.size()); ++i) {
         Voter& voter = voters_[next_voter_];
         next_voter_ = (next_voter_ + 1) % voters_.size();
@@ -33,14 +47,19 @@ void Rejoin::tick(const Hash128& deployment, Instant now, Effects& out) {
             voter.nonce = core_.random()() | 1U;
             voter.asked_at = now;
         }
-        send(out, voter.address, ClusterProbe{core_.self(), voter.nonce, {.deployment = deployment}});
+        send(out, voter.address, ClusterProbe{core_.self(), voter.nonce, {.deployment = deployment}, query});
     }
 }
 
-bool Rejoin::on_info(const ClusterInfo& m, const Hash128& deployment) {
-    const auto voter = std::ranges::lower_bound(voters_, m.from.address(), {}, &Voter::address);
+bool Rejoin::on_info(const ClusterInfo& m, const Hash128& deployment, Effects& out) {
+    const auto find_sender = [&] {
+        return std::ranges::lower_bound(voters_, m.from.address(), {}, &Voter::address);
+    };
+    auto voter = find_sender();
     if (voter == voters_.end() || voter->address != m.from.address()) return false;
     if (voter->nonce == 0 || voter->nonce != m.nonce) return false;
+    if (m.detail && !add_voters(m.detail->voters, out)) return false;
+    voter = find_sender();
 
     // Rounds begin at join ticks, so each may come late.
     const auto rounds = static_cast<Duration::rep>(voters_.size() / rejoin_fanout);
@@ -55,14 +74,48 @@ bool Rejoin::on_info(const ClusterInfo& m, const Hash128& deployment) {
     return voter->reply == Reply::Member;
 }
 
+bool Rejoin::add_voters(std::span<const Address> named, Effects& out) {
+    const auto is_new = [this](const Address& node) {
+        return node != core_.self().address() &&
+               !std::ranges::binary_search(voters_, node, {}, &Voter::address);
+    };
+    std::vector<Address> added;
+    std::ranges::copy_if(named, std::back_inserter(added), is_new);
+    if (added.empty()) return true;
+    if (voters_.size() + added.size() > voters_max) {
+        count(out, "cluster.rejoin.replies_dropped");
+        return false;
+    }
+
+    for (Address& node : added) voters_.push_back({.address = std::move(node), .is_own = false});
+    std::ranges::sort(voters_, {}, &Voter::address);
+    voters_digest_ = digest_of_voters(core_.self().address(), voters());
+    return true;
+}
+
+std::vector<Address> Rejoin::voters() const {
+    std::vector<Address> all;
+    all.reserve(voters_.size());
+    for (const Voter& voter : voters_) all.push_back(voter.address);
+    return all;
+}
+
+/// Those that have replied are named too: they may be reachable only from here, and wait for others in turn.
+std::vector<Address> Rejoin::voters_for(const ClusterProbeQuery& query) const {
+    if (!query.voters_digest || *query.voters_digest == voters_digest_) return {};
+    return voters();
+}
+
 bool Rejoin::is_cluster_gone(Instant now) const {
     return std::ranges::all_of(
         voters_, [now](const Voter& voter) { return voter.recent_reply(now) == Reply::InNoCluster; });
 }
 
-const char* Rejoin::describe(Reply reply) noexcept {
-    switch (reply) {
-    case Reply::None: return "it was a voter of this node's last cluster, and does not reply";
+const char* Rejoin::describe(const Voter& voter, Instant now) noexcept {
+    switch (voter.recent_reply(now)) {
+    case Reply::None:
+        return voter.is_own ? "it was a voter of this node's last cluster, and does not reply"
+                            : "it was a voter of another waiting node's last cluster, and does not reply";
     case Reply::Stopping: return "it is still in a cluster, but admits no node";
     case Reply::Member: return "it is a member, but has not admitted this node yet";
     case Reply::OtherDeployment: return "it is now a member of a cluster with other seeds";
@@ -74,8 +127,8 @@ const char* Rejoin::describe(Reply reply) noexcept {
 std::vector<BootstrapHold> Rejoin::holds(Instant now) const {
     std::vector<BootstrapHold> all;
     for (const Voter& voter : voters_)
-        if (const Reply reply = voter.recent_reply(now); reply != Reply::InNoCluster)
-            all.push_back({voter.address, describe(reply), rejoin_advice});
+        if (voter.recent_reply(now) != Reply::InNoCluster)
+            all.push_back({voter.address, describe(voter, now), rejoin_advice});
     return all;
 }
 

@@ -5,12 +5,18 @@
 /// It probes the voters that its predecessor knew. One that is a member is asked like a seed. Each of the
 /// others holds back a bootstrap until it has recently confirmed that it is in no cluster. Silence and a
 /// refused connection confirm nothing, because a partition or a firewall causes them too.
+///
+/// A voter that is in no cluster may itself wait for a later cluster, which this node has never seen. Its
+/// reply names the voters that it waits for, and they become this node's too. The set only grows.
+#include "cluster/protocol/bootstrap_messages.hpp"
 #include "core_state.hpp"
 #include <cstddef>
 #include <cstdint>
 #include <muster/cluster/core/report.hpp>
 #include <muster/cluster/protocol/effects.hpp>
+#include <muster/cluster/state/gossip_limits.hpp>
 #include <optional>
+#include <span>
 #include <vector>
 
 namespace muster {
@@ -22,14 +28,24 @@ struct FormerCluster {
     std::vector<Address> voters; ///< of all data centers; sorted, and without this node
 };
 
+/// For ClusterProbeQuery::voters_digest. The order of `voters` does not matter, and `self` is none of them.
+Hash128 digest_of_voters(const Address& self, std::span<const Address> voters);
+
 class Rejoin {
 public:
+    /// At this limit a reply that names further voters confirms nothing.
+    static constexpr std::size_t voters_max = gossip_members_max;
+
     Rejoin(CoreState& core, const FormerCluster& former);
 
     /// Probes the next voters if a round is due.
     void tick(const Hash128& deployment, Instant now, Effects& out);
     /// True if the sender is a member that this node should join.
-    bool on_info(const ClusterInfo& m, const Hash128& deployment);
+    bool on_info(const ClusterInfo& m, const Hash128& deployment, Effects& out);
+    /// The voters to name in the reply to `query`.
+    std::vector<Address> voters_for(const ClusterProbeQuery& query) const;
+    /// Sorted.
+    std::vector<Address> voters() const;
     /// Whether every voter has recently confirmed that it is in no cluster.
     bool is_cluster_gone(Instant now) const;
     /// The voters that have not.
@@ -41,6 +57,7 @@ private:
     enum class Reply : std::uint8_t { None, InNoCluster, Stopping, Member, OtherDeployment };
     struct Voter {
         Address address;
+        bool is_own = true;      ///< false: another node has named it
         std::uint64_t nonce = 0; ///< of the unanswered probes; 0 if there is none
         Instant asked_at{};      ///< when the first of them was sent
         Reply reply = Reply::None;
@@ -48,11 +65,14 @@ private:
 
         Reply recent_reply(Instant now) const noexcept { return now < reply_expires ? reply : Reply::None; }
     };
-    static const char* describe(Reply reply) noexcept;
+    static const char* describe(const Voter& voter, Instant now) noexcept;
+    /// False if there is no room for them.
+    bool add_voters(std::span<const Address> named, Effects& out);
 
     CoreState& core_;
     std::optional<ClusterId> former_id_;
     std::vector<Voter> voters_; ///< sorted by address
+    Hash128 voters_digest_;
     std::size_t next_voter_ = 0;
     Instant next_round_{};
     std::optional<Instant> next_report_;

@@ -27,7 +27,7 @@ void log_yield(const UniqueAddress& witness, const ClusterId& theirs, const std:
 void ClusterCore::Impl::on(const ClusterProbe& m, const Now& now, Effects& out) {
     if (m.from.address() == self.address()) return;
     identity.learn(m.from, m.claim);
-    send(out, m.from, ClusterInfo{self, m.from, m.nonce, identity.claim()});
+    send(out, m.from, ClusterInfo{self, m.from, m.nonce, identity.claim(), joining.detail_for(m)});
     joining.on_probe(m, now, out);
     split_watch.on_probe(m, now.monotonic, out);
 }

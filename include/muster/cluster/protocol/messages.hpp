@@ -202,11 +202,14 @@ struct ClusterClaim {
     std::optional<ClusterId> cluster; ///< absent until it has learned the identity
     bool yields = false;              ///< ClusterSettings::yield_to_older_cluster
 };
+struct ClusterProbeQuery; // internal (protocol.md §5.11)
+struct ClusterInfoDetail; // internal
 /// Asks for a ClusterInfo.
 struct ClusterProbe {
     UniqueAddress from;
     std::uint64_t nonce{};
     ClusterClaim claim;
+    std::shared_ptr<const ClusterProbeQuery> query = nullptr;
 };
 /// The reply to a ClusterProbe. It also precedes a Welcome, with nonce 0.
 struct ClusterInfo {
@@ -214,6 +217,7 @@ struct ClusterInfo {
     UniqueAddress to;
     std::uint64_t nonce{};
     ClusterClaim claim;
+    std::shared_ptr<const ClusterInfoDetail> detail = nullptr; ///< only in reply to a query
 };
 /// Tells a member why the gossip that follows downs it.
 struct ClusterYield {

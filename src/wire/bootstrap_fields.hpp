@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The fields of cluster/protocol/bootstrap_messages.hpp.
+#include "cluster/protocol/bootstrap_messages.hpp"
+#include "electorate_fields.hpp"
+#include <algorithm>
+#include <muster/wire/frame_table.hpp>
+#include <vector>
+
+namespace muster::wire::detail {
+
+inline bool is_set_of_remote_addresses(const std::vector<Address>& addresses) {
+    const auto is_remote = [](const Address& address) { return address.host && address.port; };
+    return is_strictly_ascending(addresses) && std::ranges::all_of(addresses, is_remote);
+}
+
+template <class Fields>
+void fields(Fields& f, Like<ClusterProbeQuery> auto& query) {
+    f("voters_digest", query.voters_digest);
+}
+
+template <class Fields>
+void fields(Fields& f, Like<ClusterInfoDetail> auto& detail) {
+    f("voters", detail.voters);
+    f.check(is_set_of_remote_addresses(detail.voters), "the voters must have host and port, and be in order");
+}
+
+} // namespace muster::wire::detail
