@@ -40,6 +40,27 @@ Value app_version(AppVersion& field) {
         [&field] { return Items{std::string{field.text()}}; });
 }
 
+Value number_of_nodes_or_all(ClusterSettings& cluster) {
+    const auto store = [&cluster](std::uint64_t number, bool is_all) {
+        cluster.bootstrap_expect = number;
+        cluster.bootstrap_expect_all = is_all;
+    };
+    Value value = integer([&cluster] { return cluster.bootstrap_expect; },
+                          [store](std::uint64_t number) { store(number, false); }, 0, 1000);
+    value.type += "|all";
+    value.parse = [parse = std::move(value.parse), store](const Items& items) -> result<Parsed> {
+        const std::string_view item = ascii::trimmed(items.front());
+        if (item == "all") return Parsed{{"all"}, [store] { store(0, true); }};
+        auto number = parse(items);
+        if (number || (!item.empty() && ascii::is_digit(item.front()))) return number;
+        return bad_value(item, "is neither all nor a number of nodes");
+    };
+    value.print = [print = std::move(value.print), &cluster] {
+        return cluster.bootstrap_expect_all ? Items{"all"} : print();
+    };
+    return value;
+}
+
 /// A list of KEY=VALUE, whose default is empty. `parse` reads one pair.
 Value assignments(
     const std::string& type,
@@ -148,9 +169,9 @@ void add_membership(Settings& s, Draft& d) {
           "Seed nodes, the same list on every node. Without seeds or discovery the node forms its own "
           "cluster.")
         .known_as("seed-nodes");
-    s.add("bootstrap-expect", integer(c.bootstrap_expect, 0, 1000),
-          "Nodes that must agree before one of them forms a cluster. Use the number of all voters; 0 is "
-          "off.");
+    s.add("bootstrap-expect", number_of_nodes_or_all(c),
+          "Nodes that must agree before one of them forms a cluster. Use all with kubernetes: or file: "
+          "discovery, and otherwise the number of all voters; 0 is off.");
     s.add("no-bootstrap", negated(c.bootstrap), "Only joins an existing cluster and never forms one.");
     s.add(
         "non-voting", negated(c.voting),

@@ -189,9 +189,7 @@ ConvergenceReport Daemon::report() const {
             why.empty() ? "in effect, after " + std::to_string(config_.sbr->failover_after.count()) + " ms"
                         : "not in effect: " + why;
     }
-    for (BootstrapHold& hold : report.bootstrap_holds)
-        if (hold.is_terminating)
-            hold.advice = config_.discovery->advice_on_terminating(hold.node) + "; " + hold.advice;
+    advise_on_terminating(report.bootstrap_holds);
     return report;
 }
 
@@ -429,6 +427,7 @@ void Daemon::update_snapshot(const effect::Publish& published) {
     const std::lock_guard lock(snapshot_mutex_);
     snapshot_.state = published.state;
     snapshot_.joined = joined;
+    if (joined) join_wait_.reset();
     for (const auto& event : published.events) {
         if (const auto* leader = std::get_if<LeaderChanged>(&event)) snapshot_.leader = leader->to;
         if (const auto* seen = std::get_if<SeenChanged>(&event)) snapshot_.converged = seen->convergence;

@@ -17,6 +17,8 @@ namespace {
 /// together then make at most 10 lookups a second, and all joiners 100.
 constexpr std::chrono::milliseconds member_pause_per_node{100};
 constexpr std::chrono::milliseconds joiner_pause_per_node{10};
+/// How often a joiner looks whether its bootstrap waits for a lookup.
+constexpr std::chrono::milliseconds awaited_lookup_pause{100};
 
 struct DiscoveredAddresses {
     std::vector<Address> all;
@@ -75,14 +77,26 @@ result<void> validate_discovery(const DaemonConfig& config) {
                                      std::pair{"discovery-join-interval", config.discovery_join_interval},
                                      std::pair{"discovery-timeout", config.discovery_timeout}})
         if (time.count() <= 0 || time > setting_duration_max) return bad(name, "use 1 ms to 8760 hours");
+    const bool expects_all = config.cluster.voting && config.cluster.bootstrap_expect_all;
+    if (expects_all && !config.discovery)
+        return bad("bootstrap-expect",
+                   "all needs discovery by kubernetes: or file:; with seeds, give the number of all voters");
     if (!config.discovery) return {};
     if (!config.cluster.seed_nodes.empty()) return bad("discovery", "use either discovery or seed-nodes");
-    if (config.cluster.voting && config.cluster.bootstrap && config.cluster.bootstrap_expect == 0)
-        return bad("discovery", "set bootstrap-expect to the number of all voters, or set no-bootstrap");
+    if (expects_all && config.discovery->node_coverage() == DiscoveryCoverage::Partial)
+        return bad("bootstrap-expect", "all needs a complete list of the nodes, and " +
+                                           config.discovery->name() +
+                                           " may omit some; use discovery by kubernetes: or file:, or a "
+                                           "source whose node_coverage() promises more");
+    if (config.cluster.voting && config.cluster.bootstrap && config.cluster.bootstrap_expect == 0 &&
+        !expects_all)
+        return bad("discovery", "set bootstrap-expect to the number of all voters, or set no-bootstrap; with "
+                                "kubernetes: or file:, use bootstrap-expect all");
     return {};
 }
 
 void Daemon::start_discovery() {
+    core_.set_discovery_coverage(config_.discovery->node_coverage());
     feed([&](const Now& now, Effects& out) { core_.join_by_discovery(config_.discovery->name(), now, out); });
     tasks_.spawn(discovery_ticks());
 }
@@ -120,8 +134,13 @@ net::Task<void> Daemon::discovery_ticks() {
             next_report = runtime_.monotonic_now() + config_.cluster.seed_node_timeout;
             log_terminating(report(), runtime_.log());
         }
-        auto slept = co_await runtime_.sleep_for(discovery_pause());
-        if (!slept) co_return;
+        const Instant next_lookup = runtime_.monotonic_now() + discovery_pause();
+        do {
+            const Instant soon = runtime_.monotonic_now() + awaited_lookup_pause;
+            const Instant until = core_.is_joined() ? next_lookup : std::min(next_lookup, soon);
+            auto slept = co_await runtime_.sleep_until(until);
+            if (!slept) co_return;
+        } while (runtime_.monotonic_now() < next_lookup && !core_.awaits_lookup());
     }
 }
 

@@ -131,6 +131,10 @@ public:
     void add_quorum_observer(std::shared_ptr<QuorumObserver> observer);
     void remove_quorum_observer(const std::shared_ptr<QuorumObserver>& observer);
     ConvergenceReport report() const;
+    /// Any thread.
+    std::optional<JoinWait> join_wait() const;
+    void force_bootstrap(std::vector<Address> confirmed_off,
+                         UniqueFunction<void(result<ForcedBootstrap>)> done);
     std::vector<PeerHealth> peers() const;
     result<void> forget_data_center(std::string_view name);
     /// Called when the handle is destroyed: no graceful end can be requested any more.
@@ -233,6 +237,11 @@ private:
     void measure_tombstones();
     void measure_identity();
     void report_failing_dials();
+    void update_join_wait();
+    /// Calls back if force_bootstrap() has an outcome.
+    void finish_forced_bootstrap();
+    /// Only the source knows what a terminating node is called.
+    void advise_on_terminating(std::vector<BootstrapHold>& holds) const;
     void measure_convergence(const std::vector<ClusterEvent>& events);
 
     // --- daemon_tasks.cpp: the coroutines that wait
@@ -335,6 +344,10 @@ private:
 
     mutable std::mutex snapshot_mutex_;
     DaemonSnapshot snapshot_;
+    /// Under snapshot_mutex_.
+    std::optional<JoinWait> join_wait_ = JoinWait{.reason = "this node is starting"};
+    Instant next_join_wait_{};
+    UniqueFunction<void(result<ForcedBootstrap>)> on_forced_bootstrap_; ///< set while an attempt runs
     std::deque<std::shared_ptr<const SbrDecisionRecord>>
         decisions_;                        ///< under snapshot_mutex_; the latest ones
     std::vector<UniqueAddress> monitored_; ///< under snapshot_mutex_

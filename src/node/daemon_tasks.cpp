@@ -64,6 +64,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
         snapshot_.stopped = true;
         snapshot_.shutdown_reason = reason;
     }
+    finish_forced_bootstrap();
     for (auto& done : std::exchange(start_waiters_, {}))
         done(Error{Errc::closed, core_.self().to_string(), "the node stopped before it started", {}});
     for (auto& callback : std::exchange(stopped_callbacks_, {})) callback(reason);
@@ -123,6 +124,8 @@ TickSchedule Daemon::tick_schedule() {
 
     schedule.add(start + join_tick_interval(), [this] {
         if (!core_.is_joined()) feed([&](const Now& now, Effects& out) { core_.tick_join(now, out); });
+        update_join_wait();
+        finish_forced_bootstrap();
         measure_identity();
         report_failing_dials();
         loop_monitor_.sample_loads();

@@ -21,8 +21,17 @@ void fields(Fields& f, Like<ClusterProbeQuery> auto& query) {
 
 template <class Fields>
 void fields(Fields& f, Like<ClusterInfoDetail> auto& detail) {
-    f("voters", detail.voters);
+    f("voters", detail.voters)("standing", detail.standing);
+    f.check(detail.standing <= JoinStanding::InCluster, "this is no standing of a node");
     f.check(is_set_of_remote_addresses(detail.voters), "the voters must have host and port, and be in order");
+}
+
+template <class Fields>
+void fields(Fields& f, Like<BootstrapTerms> auto& terms) {
+    f("rule", terms.rule)("confirmed_off", terms.confirmed_off);
+    f.check(terms.rule <= BootstrapRule::Forced, "this is no rule of a bootstrap");
+    f.check(is_set_of_remote_addresses(terms.confirmed_off),
+            "the nodes must have host and port, and be in order");
 }
 
 } // namespace muster::wire::detail

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <muster/address.hpp>
+#include <muster/cluster/core/bootstrap.hpp>
 #include <muster/net/runtime.hpp>
 #include <string>
 #include <vector>
@@ -20,7 +21,8 @@ struct DiscoveredNode {
     bool operator==(const DiscoveredNode&) const = default;
 };
 
-/// A source of addresses, for DaemonConfig::discovery. Answers may be late, partial or stale.
+/// A source of addresses, for DaemonConfig::discovery. Answers may be late, partial or stale, unless
+/// node_coverage() promises more.
 class Discovery {
 public:
     using Nodes = result<std::vector<DiscoveredNode>>;
@@ -40,6 +42,9 @@ public:
     virtual std::string advice_on_terminating(const Address& node) const {
         return "if " + node.host_port() + " has stopped for good, remove it from " + name();
     }
+    /// What this source promises about its answers; always the same. ClusterSettings::bootstrap_expect_all
+    /// needs more than Partial, and a broken promise can then form a second cluster.
+    virtual DiscoveryCoverage node_coverage() const noexcept { return DiscoveryCoverage::Partial; }
 };
 
 } // namespace muster

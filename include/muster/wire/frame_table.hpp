@@ -389,6 +389,7 @@ void fields(Fields& f, Like<ClusterYield> auto& m) {
 template <class Fields>
 void fields(Fields& f, Like<BootstrapRequest> auto& m) {
     f("from", m.from)("attempt", m.attempt);
+    f.if_present("terms", m.terms);
 }
 template <class Fields>
 void fields(Fields& f, Like<BootstrapCommit> auto& m) {

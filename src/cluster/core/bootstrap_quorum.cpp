@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bootstrap_quorum.hpp"
 
+#include "base/sorted_vector.hpp"
 #include "emit.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster {
@@ -10,49 +12,96 @@ namespace {
 
 /// Supporters confirm with each InitJoin. One that stopped may have restarted and forgotten its commitment.
 constexpr Duration commit_counts_for = std::chrono::seconds{3};
+/// A commitment outlasts its forced attempt by this, in which the supporter joins the new cluster.
+constexpr Duration forced_commit_margin = std::chrono::seconds{5};
 
 } // namespace
 
-void BootstrapQuorum::propose() noexcept {
-    if (!committed_to_ && !std::exchange(is_proposing_, true)) ++attempt_;
+void BootstrapQuorum::begin(BootstrapTerms terms) {
+    rule_ = terms.rule;
+    terms_ = terms.rule == BootstrapRule::Count ? nullptr
+                                                : std::make_shared<const BootstrapTerms>(std::move(terms));
+    renew();
 }
 
-void BootstrapQuorum::abandon() noexcept {
-    is_proposing_ = false;
+void BootstrapQuorum::propose(BootstrapRule rule) {
+    if (!committed_to_ && rule_ != rule) begin({rule});
+}
+
+void BootstrapQuorum::force(std::vector<Address> confirmed_off) {
+    forget_proposer_among(confirmed_off);
+    begin({BootstrapRule::Forced, std::move(confirmed_off)});
+}
+
+void BootstrapQuorum::renew() noexcept {
+    ++attempt_;
     commits_.clear();
 }
 
-void BootstrapQuorum::send_commit(Effects& out) const {
+void BootstrapQuorum::abandon() noexcept {
+    rule_.reset();
+    terms_.reset();
+    commits_.clear();
+}
+
+void BootstrapQuorum::request(const Address& node, Effects& out) const {
+    if (rule_) send(out, node, BootstrapRequest{core_.self(), attempt_, terms_});
+}
+
+void BootstrapQuorum::repeat_commit(Effects& out) const {
+    if (!committed_to_) return;
     send(out, committed_to_->from.address(),
          BootstrapCommit{core_.self(), committed_to_->from, committed_to_->attempt});
 }
 
 void BootstrapQuorum::on_candidate(const Address& node, Effects& out) const {
-    if (is_proposing_) send(out, node, BootstrapRequest{core_.self(), attempt_});
-    if (committed_to_) send_commit(out); // released if that attempt is over
+    request(node, out);
+    repeat_commit(out);
 }
 
-void BootstrapQuorum::on_request(const BootstrapRequest& m, Effects& out) {
-    // Of two proposers the lower address goes on.
-    if (is_proposing_ && core_.self().address() < m.from.address()) return;
+/// Of two proposers with the same rule, the lower address goes on.
+bool BootstrapQuorum::outranks(const BootstrapRequest& other) const noexcept {
+    if (!rule_) return false;
+    return *rule_ == rule_of(other) ? core_.self().address() < other.from.address() : *rule_ > rule_of(other);
+}
+
+/// Two operators who cannot reach each other's node may each confirm it as off. So their word ends only
+/// commitments to attempts that are not forced.
+void BootstrapQuorum::forget_proposer_among(const std::vector<Address>& confirmed_off) noexcept {
+    if (committed_to_ && !supports(BootstrapRule::Forced) && sorted_contains(confirmed_off, *proposer()))
+        committed_to_.reset();
+}
+
+void BootstrapQuorum::on_request(const BootstrapRequest& m, Instant now, Effects& out) {
+    if (outranks(m)) return;
     abandon();
+    if (rule_of(m) == BootstrapRule::Forced) forget_proposer_among(m.terms->confirmed_off);
     const bool is_free =
         !committed_to_ || (committed_to_->from.address() == m.from.address() &&
-                           (committed_to_->from != m.from || committed_to_->attempt < m.attempt));
-    if (is_free) committed_to_ = m;
-    send_commit(out); // to an earlier proposer: released if that attempt is over
+                           (committed_to_->from != m.from || committed_to_->attempt <= m.attempt));
+    if (is_free) {
+        committed_to_ = m;
+        requested_at_ = now;
+    }
+    repeat_commit(out); // to an earlier proposer: released if that attempt is over
 }
 
-void BootstrapQuorum::on_commit(const BootstrapCommit& m, Instant now, Effects& out) {
+bool BootstrapQuorum::on_commit(const BootstrapCommit& m, Instant now, Effects& out) {
     // A member releases nobody: its supporters have to join it.
-    if (core_.is_initialized() || core_.phase() == CorePhase::AwaitingIncarnation) return;
-    if (!is_proposing_ || m.proposer != core_.self() || m.attempt != attempt_) {
+    if (core_.is_initialized() || core_.phase() == CorePhase::AwaitingIncarnation) return false;
+    if (!rule_ || m.proposer != core_.self() || m.attempt != attempt_) {
         count(out, "cluster.bootstrap.ignored");
-        return send(out, m.from, BootstrapRelease{core_.self(), m.proposer, m.attempt});
+        send(out, m.from, BootstrapRelease{core_.self(), m.proposer, m.attempt});
+        return false;
     }
+    if (*rule_ > BootstrapRule::Count) return true; // Unanimity keeps these
+
     std::erase_if(commits_, [&](const auto& commit) { return !is_fresh(commit.second, now); });
-    if (commits_.size() >= commits_max) return count(out, "cluster.bootstrap.ignored");
-    commits_.insert_or_assign(m.from.address(), now);
+    if (commits_.size() < commits_max)
+        commits_.insert_or_assign(m.from.address(), now);
+    else
+        count(out, "cluster.bootstrap.ignored");
+    return true;
 }
 
 void BootstrapQuorum::on_release(const BootstrapRelease& m, Effects& out) {
@@ -65,20 +114,36 @@ void BootstrapQuorum::on_release(const BootstrapRelease& m, Effects& out) {
 
 void BootstrapQuorum::on_gone(const Address& node) noexcept {
     commits_.erase(node);
-    if (committed_to_ && committed_to_->from.address() == node) committed_to_.reset();
+    if (committed_to_ && *proposer() == node && !supports(BootstrapRule::Forced)) committed_to_.reset();
 }
 
-bool BootstrapQuorum::is_fresh(Instant confirmed, Instant now) const noexcept {
+void BootstrapQuorum::expire(Instant now) noexcept {
+    if (supports(BootstrapRule::Forced) && now - requested_at_ >= forced_attempt_lasts + forced_commit_margin)
+        committed_to_.reset();
+}
+
+bool BootstrapQuorum::is_fresh(Instant heard, Instant now) const noexcept {
     const ClusterSettings& settings = core_.settings();
     // The classic preset repeats InitJoin only after the seed timeout.
     const Duration pause = settings.seed_ask_again_after ? Duration{} : settings.seed_node_timeout;
-    return now - confirmed < commit_counts_for + pause;
+    return now - heard < commit_counts_for + pause;
 }
 
 std::size_t BootstrapQuorum::supporters(Instant now) const {
-    if (!is_proposing_) return 0;
+    if (!rule_) return 0;
     const auto counts = [&](const auto& commit) { return is_fresh(commit.second, now); };
     return 1 + static_cast<std::size_t>(std::ranges::count_if(commits_, counts));
+}
+
+bool BootstrapQuorum::is_supported_by(const Address& node, Instant now) const {
+    const auto commit = commits_.find(node);
+    return commit != commits_.end() && is_fresh(commit->second, now);
+}
+
+void BootstrapQuorum::check() const {
+    MUSTER_ENSURE(!rule_ || !committed_to_ || rule_ == BootstrapRule::Forced,
+                  "a node supports one attempt at a time");
+    MUSTER_ENSURE(rule_ || commits_.empty(), "commits end with their attempt");
 }
 
 } // namespace muster

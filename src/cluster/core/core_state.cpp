@@ -16,6 +16,7 @@ ClusterSettings with_implied(ClusterSettings settings) {
     if (settings.voting) return settings;
     settings.bootstrap = false;
     settings.bootstrap_expect = 0;
+    settings.bootstrap_expect_all = false;
     if (!settings.shutdown_after_unsuccessful_join_seed_nodes)
         settings.shutdown_after_unsuccessful_join_seed_nodes = non_voting_join_timeout;
     return settings;

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/core/join_process.hpp>
 
+#include "base/sorted_vector.hpp"
 #include <algorithm>
+#include <map>
 #include <muster/ensure.hpp>
 #include <utility>
 
@@ -60,6 +62,33 @@ bool SeedProcess::lists_self() const noexcept {
     return is_self_listed_ || std::ranges::any_of(seeds_, is_self);
 }
 
+std::vector<Address> SeedProcess::nodes_at(std::span<const Address> listed) const {
+    std::map<Address, Address> by_name;
+    for (const Seed& seed : seeds_)
+        if (seed.leads_to) by_name.emplace(seed.address, *seed.leads_to);
+    std::vector<Address> nodes;
+    nodes.reserve(listed.size());
+    for (const Address& address : listed) {
+        const auto named = by_name.find(address);
+        nodes.push_back(named == by_name.end() ? address : named->second);
+    }
+    return sorted_unique(std::move(nodes));
+}
+
+std::vector<SeedProcess::Peer> SeedProcess::peers(Instant now) const {
+    Duration pause = options_.ask_again_after ? Duration{} : options_.seed_node_timeout;
+    // Rounds begin at join ticks, so each may come late.
+    if (options_.is_discovered)
+        pause += 2 * static_cast<Duration::rep>(seeds_.size() / discovered_fanout) * options_.retry_interval;
+    std::vector<Peer> all;
+    for (const Seed& seed : seeds_) {
+        if (seed.leads_to) continue;
+        const bool has_replied = seed.answered_at && now - *seed.answered_at < answer_lasts + pause;
+        all.push_back({seed.address, !has_replied, seed.terminating_since.has_value()});
+    }
+    return all;
+}
+
 void SeedProcess::relist(std::span<const Address> seeds, std::span<const Address> terminating, Instant now) {
     const auto is_in = [](std::span<const Address> list, const Seed& seed) {
         return std::ranges::binary_search(list, seed.address) ||
@@ -84,7 +113,9 @@ void SeedProcess::relist(std::span<const Address> seeds, std::span<const Address
         track(seed.unlisted_since, !is_in(seeds, seed));
     }
     // A partial answer must not lift a hold.
-    std::erase_if(seeds_, [&](const Seed& seed) { return seed.unlisted_since && !hold_of(seed, now); });
+    std::erase_if(seeds_, [&](const Seed& seed) {
+        return seed.unlisted_since && (options_.is_list_current || !hold_of(seed, now));
+    });
     std::ranges::sort(seeds_, {}, &Seed::address);
 }
 
@@ -165,6 +196,7 @@ SeedProcess::Step SeedProcess::on_ack(const Address& from, Instant) {
 }
 
 bool SeedProcess::may_bootstrap(Instant now) const {
+    if (is_suspended_) return false;
     if (kind_ != SeedChoice::FirstSeed || (options_.needs_permission && !is_permitted_)) return false;
     const Duration waited = now - started_;
     if (options_.is_discovered) {
@@ -276,8 +308,8 @@ SeedProcess::Step SeedProcess::on_other_address(const Address& seed, const Addre
     if (ended_ || listed == nullptr || listed->name) return {};
     // A configured name may have further addresses, so only the timeout ends the wait for it.
     listed->is_absent = options_.is_discovered;
+    listed->leads_to = advertised;
     if (options_.is_discovered) {
-        listed->leads_to = advertised;
         listed->answered_at = now;
         listed->objected_at.reset();
     }

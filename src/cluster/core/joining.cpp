@@ -3,10 +3,11 @@
 
 #include "base/sorted_vector.hpp"
 #include "emit.hpp"
+#include "listed.hpp"
 #include "upgrade_window.hpp"
 #include <algorithm>
 #include <boost/algorithm/string/join.hpp>
-#include <muster/cluster/state/member.hpp>
+#include <memory>
 #include <muster/ensure.hpp>
 #include <string>
 #include <utility>
@@ -23,7 +24,14 @@ constexpr Duration proposer_unlisted_max = std::chrono::seconds{10};
 constexpr Duration commit_repeat_interval = std::chrono::milliseconds{100};
 /// As many as a seed process finds under its seeds' names. Further ones are only logged.
 constexpr std::size_t other_members_max = 256;
-constexpr const char* terminating_advice = "discovery-terminating-timeout limits this wait";
+constexpr Duration forced_follow_interval = std::chrono::milliseconds{250};
+
+JoinStanding standing_of(const CoreState& core) {
+    if (core.phase() == CorePhase::TryingToJoin) return JoinStanding::SentJoin;
+    if (core.phase() != CorePhase::Uninitialized) return JoinStanding::InCluster;
+    if (!core.settings().voting) return JoinStanding::NonVoting;
+    return core.settings().bootstrap ? JoinStanding::Waiting : JoinStanding::JoinsOnly;
+}
 
 } // namespace
 
@@ -41,25 +49,28 @@ void warn_of_settings(const std::vector<std::string>& keys, const Address& peer,
                     "nodes; ignore this if the record has just been created again"}});
 }
 
-Join own_join(const CoreState& core) {
-    std::vector<std::string> roles = core.settings().roles;
-    roles.push_back(dc_role(core.settings().multi_dc.self_data_center));
-    if (!core.settings().voting) roles.emplace_back(NON_VOTING_ROLE);
-    return {core.self(), sorted_unique(std::move(roles)), core.settings().app_version};
-}
-
 bool Joining::join(const Address& to, const Now& now, Effects& out) {
     // Only the reply to an InitJoin shows, before it is too late, that the member would count this node.
     if (!core_.settings().voting) return join_seed_nodes({to}, now, out);
-    if (to != core_.self().address() || core_.is_initialized()) return join_now(to, now, out);
+    if (to != core_.self().address() && core_.phase() == CorePhase::Uninitialized && !may_join()) {
+        unlisted_target_ = to;
+        log(out, LogLevel::Info, "cluster.join.waits_for_listing", to.to_string());
+        return false;
+    }
+    if (to != core_.self().address() || core_.is_initialized()) return join_now(to, false, now, out);
     if (core_.settings().bootstrap)
-        return needs_permission() ? join_seed_nodes({to}, now, out) : join_now(to, now, out);
+        return needs_permission() ? join_seed_nodes({to}, now, out) : join_now(to, false, now, out);
     log(out, LogLevel::Error, "cluster.join.bootstrap_disabled", {},
         {{"reason", "this node was told to join itself, but the setting bootstrap is off"}});
     return false;
 }
 
-bool Joining::join_now(const Address& to, const Now& now, Effects& out) {
+/// Before its first lookup a rejoining node relies on its predecessor, which was listed.
+bool Joining::may_join() const noexcept {
+    return !expects_all() || (discovered_ && discovered_->lists_self.value_or(rejoin_.has_value()));
+}
+
+bool Joining::join_now(const Address& to, bool is_member, const Now& now, Effects& out) {
     if (core_.phase() == CorePhase::AwaitingIncarnation)
         return false; // the self-join goes on with the fresh uid
     if (core_.is_initialized()) {
@@ -73,6 +84,7 @@ bool Joining::join_now(const Address& to, const Now& now, Effects& out) {
         return false;
     }
     end_seed_process();
+    unlisted_target_.reset();
     given_up_ = false;
     if (version_pending_) {
         waiting_target_ = to;
@@ -83,14 +95,9 @@ bool Joining::join_now(const Address& to, const Now& now, Effects& out) {
     core_.enter(CorePhase::Uninitialized);
     if (to == core_.self().address()) return self_join(out);
     core_.enter(CorePhase::TryingToJoin);
-    target_ = to;
     has_sent_join_ = true;
-    retry_at_.reset();
-    ask_again_at_.reset();
-    if (core_.settings().retry_unsuccessful_join_after)
-        retry_at_ = now.monotonic + *core_.settings().retry_unsuccessful_join_after;
     log(out, LogLevel::Info, "cluster.join.asking", to.to_string());
-    send(out, to, own_join(core_));
+    pending_.emplace(core_, to, is_member, now.monotonic, out);
     return false;
 }
 
@@ -173,7 +180,7 @@ bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Eff
     if (!core_.settings().bootstrap) choice = SeedChoice::OtherSeed;
     if (discovered_) choice = SeedChoice::FirstSeed; // process() decides whether it proposes
     if (choice == SeedChoice::JoinSelf && needs_permission()) choice = SeedChoice::FirstSeed;
-    if (choice == SeedChoice::JoinSelf) return join_now(core_.self().address(), now, out);
+    if (choice == SeedChoice::JoinSelf) return join_now(core_.self().address(), false, now, out);
     next_wait_report_ = now.monotonic + core_.settings().seed_node_timeout;
     SeedProcess::Options options;
     options.seed_node_timeout = core_.settings().seed_node_timeout;
@@ -185,75 +192,219 @@ bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Eff
     options.needs_permission = choice == SeedChoice::FirstSeed ? needs_permission() : needs_quorum();
     options.is_discovered = discovered_.has_value();
     options.terminating_timeout = core_.settings().discovery_terminating_timeout;
+    options.is_list_current = trusts_list();
     if (discovered_) options.retry_interval = options.ask_again_after.value_or(options.retry_interval);
     process_.emplace(choice, core_.self().address(), seeds_.addresses, options);
     if (discovered_) process_->relist(seeds_.addresses, discovered_->terminating, now.monotonic);
+    if (!discovered_ && needs_quorum() && core_.settings().bootstrap) seed_coverage_.emplace(core_, quorum_);
+    update_listed_nodes(now.monotonic);
     return carry_out(process(now).start(now.monotonic), now, out);
 }
 
-void Joining::end_seed_process() noexcept {
+void Joining::end_seed_process() {
+    if (forced_)
+        end_forced(
+            Error{Errc::illegal_transition, "bootstrap", "this node has begun to join, or has given up", {}});
     process_.reset();
+    pending_.reset();
     held_request_.reset();
     other_members_.clear();
+    unanimity_.reset();
+    seed_coverage_.reset();
     quorum_.abandon();
 }
 
+void Joining::stop() {
+    end_forced(Error{Errc::closed, core_.self().to_string(), "the node has stopped", {}});
+    end_seed_process();
+}
+
+// --- the own attempt to bootstrap
+
 SeedProcess& Joining::process(const Now& now) {
     driven_at_ = now.monotonic;
-    bool has_quorum = !needs_quorum();
-    if (needs_quorum() && process_->kind() == SeedChoice::FirstSeed) {
-        const bool may_propose = core_.settings().bootstrap && discovery_veto() == nullptr;
-        may_propose ? quorum_.propose() : quorum_.abandon();
-        const std::size_t supporters = quorum_.supporters(now.monotonic);
-        has_quorum = supporters > 0 && supporters >= core_.settings().bootstrap_expect;
-    }
-    process_->set_permitted(has_quorum && !may_former_cluster_run(now.monotonic));
+    if (!forced_) update_attempt(now.monotonic);
+    process_->set_permitted(has_quorum(now.monotonic) && !may_former_cluster_run(now.monotonic));
+    process_->set_suspended(forced_ || quorum_.supports(BootstrapRule::Forced));
     return *process_;
 }
 
+void Joining::update_attempt(Instant now) {
+    const bool may_propose = needs_quorum() && core_.settings().bootstrap && discovery_veto() == nullptr;
+    if (may_propose && process_->kind() == SeedChoice::FirstSeed)
+        quorum_.propose(expects_all() ? BootstrapRule::AllListed : BootstrapRule::Count);
+    else if (may_propose && seed_coverage_ && seed_coverage_->may_propose())
+        quorum_.propose(BootstrapRule::AllSeeds);
+    else
+        quorum_.abandon();
+
+    if (unanimity_ && !unanimity_->is_running()) unanimity_.reset();
+    if (unanimity_ || quorum_.rule() != BootstrapRule::AllListed) return;
+    unanimity_.emplace(core_, quorum_, true);
+    unanimity_->require(nodes_that_must_confirm(now));
+}
+
+void Joining::update_listed_nodes(Instant now) {
+    listed_nodes_ = process_->nodes_at(seeds_.addresses);
+    if (discovered_ && discovered_->lists_self && sorted_contains(listed_nodes_, core_.self().address()))
+        discovered_->lists_self = true;
+    if (seed_coverage_) seed_coverage_->update(listed_nodes_, now);
+    if (unanimity_) unanimity_->require(nodes_that_must_confirm(now));
+    if (!forced_) return;
+
+    std::vector<Address> known = waits_for_former_voters() ? rejoin_->voters() : std::vector<Address>{};
+    known.insert(known.end(), listed_nodes_.begin(), listed_nodes_.end());
+    for (SeedProcess::Peer& peer : process_->peers(now)) known.push_back(std::move(peer.address));
+    if (const Address* const proposer = quorum_.proposer()) known.push_back(*proposer);
+    forced_->require(std::move(known));
+}
+
+std::vector<Address> Joining::nodes_that_must_confirm(Instant now) const {
+    std::vector<Address> nodes = listed_nodes_;
+    sorted_erase(nodes, core_.self().address());
+    for (const Address& overdue : process_->overdue(now)) sorted_erase(nodes, overdue);
+    return nodes;
+}
+
+bool Joining::has_quorum(Instant now) const {
+    if (!needs_quorum()) return true;
+    if (expects_all()) return unanimity_ && unanimity_->is_reached(now);
+    const std::size_t supporters = quorum_.supporters(now);
+    return supporters > 0 && supporters >= core_.settings().bootstrap_expect && have_seeds_committed(now);
+}
+
+/// Where bootstrap-expect is the number of the seeds, a further node must not stand in for a silent one.
+bool Joining::have_seeds_committed(Instant now) const {
+    if (!seed_coverage_) return true;
+    if (quorum_.rule() == BootstrapRule::AllSeeds) return seed_coverage_->have_all_committed(now);
+    const auto has_committed = [&](const Address& seed) {
+        return seed == core_.self().address() || quorum_.is_supported_by(seed, now);
+    };
+    return listed_nodes_.size() != core_.settings().bootstrap_expect ||
+           std::ranges::all_of(listed_nodes_, has_committed);
+}
+
 bool Joining::is_held(Instant now) const {
-    return may_former_cluster_run(now) || !process_->objections(now).empty();
+    // With a current list the proposer asks every node that may be a member.
+    return !trusts_list() && (may_former_cluster_run(now) || !process_->objections(now).empty());
 }
 
-void Joining::report_wait(const Now& now, Effects& out) {
-    if (!needs_quorum() || process_->kind() != SeedChoice::FirstSeed || now.monotonic < next_wait_report_)
+bool Joining::advance(const Now& now, Effects& out) {
+    if (forced_ && advance_forced(now, out)) return join_now(core_.self().address(), false, now, out);
+    process(now);
+    if (unanimity_ && !may_former_cluster_run(now.monotonic)) {
+        unanimity_->advance({}, now.monotonic, out);
+        process(now); // without other nodes, the second round ends as it begins
+    }
+    if (quorum_.rule() == BootstrapRule::AllSeeds && has_quorum(now.monotonic) && !is_held(now.monotonic))
+        return carry_out({.join = core_.self().address()}, now, out);
+    return carry_out(process_->tick(now.monotonic), now, out);
+}
+
+Unanimity* Joining::running_unanimity() noexcept {
+    if (forced_) return &forced_->unanimity();
+    return unanimity_ && unanimity_->is_running() ? &*unanimity_ : nullptr;
+}
+
+bool Joining::awaits_lookup() const noexcept {
+    return forced_ ? forced_->unanimity().awaits_lookup() : unanimity_ && unanimity_->awaits_lookup();
+}
+
+// --- the operator's bootstrap (§5.13)
+
+result<void> Joining::may_force() const {
+    const auto refusal = [](Errc code, std::string advice) {
+        return Error{code, "bootstrap", std::move(advice), {}};
+    };
+    if (core_.is_stopped() || given_up_) return refusal(Errc::closed, "this node has stopped or is stopping");
+    if (pending_)
+        return refusal(Errc::illegal_transition,
+                       "this node is joining the cluster of " + pending_->target().host_port());
+    if (core_.phase() != CorePhase::Uninitialized)
+        return refusal(Errc::illegal_transition, "this node is in a cluster");
+    if (!core_.settings().voting)
+        return refusal(Errc::invalid_argument, "a non-voting node cannot form a cluster; use a voting one");
+    if (!process_)
+        return refusal(Errc::invalid_argument,
+                       "this node has no seeds to ask, or has not begun to join; use a node that has");
+    if (forced_) return other_bootstrap_goes_first(core_.self().address());
+    if (quorum_.supports(BootstrapRule::Forced)) return other_bootstrap_goes_first(*quorum_.proposer());
+    if (discovered_ && !discovered_->is_current)
+        return refusal(Errc::unreachable,
+                       "discovery fails, so this node cannot tell which nodes exist; repair it first");
+    // Other nodes could not find the new cluster, and a forced attempt on one of them would not ask this
+    // node.
+    if (discovered_ && !discovered_->lists_self.value_or(false))
+        return refusal(Errc::invalid_argument, "discovery does not list this node; use one that it lists");
+    return {};
+}
+
+result<void> Joining::force_bootstrap(std::vector<Address> confirmed_off, const Now& now) {
+    quorum_.expire(now.monotonic);
+    if (auto allowed = may_force(); !allowed) return allowed;
+    if (confirmed_off.size() > Rejoin::voters_max)
+        return Error{Errc::invalid_argument,
+                     "bootstrap",
+                     "confirm at most " + std::to_string(Rejoin::voters_max) + " nodes",
+                     {}};
+    const Address& self = core_.self().address();
+    for (const Address& node : confirmed_off) {
+        const auto normal = Address::parse(node.to_string());
+        if (node == self || !node.host || !node.port || node.protocol != self.protocol ||
+            node.system != self.system || !normal || *normal != node)
+            return Error{Errc::invalid_argument,
+                         node.to_string(),
+                         "confirm only the addresses of other nodes of the cluster " + self.system +
+                             " as off",
+                         {}};
+    }
+
+    confirmed_off = sorted_unique(std::move(confirmed_off));
+    unanimity_.reset();
+    held_request_.reset();
+    forced_outcome_.reset();
+    quorum_.force(confirmed_off);
+    forced_.emplace(core_, quorum_, std::move(confirmed_off), discovered_.has_value(), now.monotonic);
+    update_listed_nodes(now.monotonic);
+    return {};
+}
+
+/// True if this node may bootstrap now.
+bool Joining::advance_forced(const Now& now, Effects& out) {
+    std::optional<result<ForcedBootstrap>> outcome = forced_->advance(now.monotonic, out);
+    if (!outcome) return false;
+    const bool is_formed = *outcome && (*outcome)->is_formed;
+    if (is_formed) {
+        count(out, "cluster.bootstrap.forced");
+        log(out, LogLevel::Warning, "cluster.bootstrap.forced", {},
+            {{"confirmed_off",
+              listed(forced_->confirmed_off(), [](const Address& node) { return node.host_port(); })}});
+    }
+    end_forced(std::move(*outcome));
+    return is_formed;
+}
+
+void Joining::end_forced(result<ForcedBootstrap> outcome) {
+    if (!forced_) return;
+    forced_.reset();
+    forced_outcome_.emplace(std::move(outcome));
+    quorum_.abandon();
+}
+
+/// The proposer need not be a seed. It replies with an Ack if it has bootstrapped, and with a release if it
+/// has given up.
+void Joining::follow_forced_proposer(Instant now, Effects& out) {
+    quorum_.expire(now);
+    if (!quorum_.supports(BootstrapRule::Forced) || core_.phase() != CorePhase::Uninitialized ||
+        now < next_follow_)
         return;
-    next_wait_report_ = now.monotonic + core_.settings().seed_node_timeout;
-    const std::size_t supporters = quorum_.supporters(now.monotonic);
-    if (!core_.settings().bootstrap) return report_silent_seeds(out);
-    if (supporters >= core_.settings().bootstrap_expect) return;
-    LogFields fields{{"committed", std::to_string(supporters)},
-                     {"bootstrap_expect", std::to_string(core_.settings().bootstrap_expect)}};
-    if (const char* const veto = discovery_veto()) fields.push_back({"reason", veto});
-    log(out, LogLevel::Warning, "cluster.bootstrap.waiting", {}, std::move(fields));
+    next_follow_ = now + forced_follow_interval;
+    quorum_.repeat_commit(out);
+    if (process_)
+        send(out, *quorum_.proposer(), InitJoin{core_.self().address(), config_.required_digests()});
 }
 
-void Joining::report_silent_seeds(Effects& out) const {
-    count(out, "cluster.join.seeds_silent");
-    log(out, LogLevel::Warning, "cluster.join.seeds_silent", {},
-        {{"attempt", std::to_string(process_->attempts())},
-         {"seeds", std::to_string(seeds_.addresses.size())}});
-}
-
-void Joining::explain_wait(ConvergenceReport& report) const {
-    if (!process_ || process_->has_ended() || !core_.settings().bootstrap) return;
-    if (rejoin_) report.bootstrap_holds = rejoin_->holds(driven_at_);
-    if (process_->kind() != SeedChoice::FirstSeed && !needs_quorum()) return;
-    for (SeedProcess::Objection& hold : process_->objections(driven_at_))
-        report.bootstrap_holds.push_back({std::move(hold.seed), std::move(hold.reason),
-                                          hold.is_terminating ? terminating_advice : "",
-                                          hold.is_terminating});
-    if (!needs_quorum() || process_->kind() != SeedChoice::FirstSeed) return;
-    const std::size_t supporters = quorum_.supporters(driven_at_);
-    const std::size_t expected = core_.settings().bootstrap_expect;
-    if (const char* const veto = discovery_veto())
-        report.bootstrap_waits_for = veto;
-    else if (const Address* const proposer = quorum_.proposer())
-        report.bootstrap_waits_for = "this node is committed to the attempt of " + proposer->host_port();
-    else if (supporters < expected)
-        report.bootstrap_waits_for = std::to_string(supporters) + " of the " + std::to_string(expected) +
-                                     " nodes of bootstrap-expect have committed";
-}
+// --- the seed process
 
 /// Names every reason to believe that this bootstrap forms a second cluster.
 void Joining::report_bootstrap(const Now& now, Effects& out) const {
@@ -293,7 +444,7 @@ bool Joining::carry_out(const SeedProcess::Step& step, const Now& now, Effects& 
         send(out, node, ClusterProbe{core_.self(), 0, {.deployment = seeds_.deployment}});
     if (!step.join) return false;
     if (*step.join == core_.self().address()) report_bootstrap(now, out);
-    return join_now(Address(*step.join), now, out);
+    return join_now(Address(*step.join), true, now, out);
 }
 
 bool Joining::tick(const Now& now, Effects& out) {
@@ -309,30 +460,32 @@ bool Joining::tick(const Now& now, Effects& out) {
         give_up(ShutdownReason::JoinUnsuccessful, out);
         return false;
     }
-    if (core_.phase() == CorePhase::TryingToJoin && retry_at_ && now.monotonic > *retry_at_) {
-        return retry(now, out);
+    follow_forced_proposer(now.monotonic, out);
+    if (pending_) {
+        const bool has_others_to_ask = has_seeds_ || rejoin_;
+        if (pending_->is_overdue(now.monotonic) || (pending_->has_target_left() && has_others_to_ask))
+            return retry(now, out);
+        pending_->tick(now.monotonic, out);
     }
-    if (core_.phase() == CorePhase::TryingToJoin && ask_again_at_ && now.monotonic >= *ask_again_at_) {
-        ask_again_at_.reset();
-        send(out, target_, own_join(core_));
-        return false;
-    }
-    if (process_) report_wait(now, out);
-    if (process_ && rejoin_) {
-        rejoin_->tick(seeds_.deployment, now.monotonic, out);
-        rejoin_->report_wait(now.monotonic, out);
-    }
-    return process_ && carry_out(process(now).tick(now.monotonic), now, out);
+    if (!process_) return false;
+
+    update_listed_nodes(now.monotonic);
+    report_wait(now, out);
+    if (rejoin_) rejoin_->tick(seeds_.deployment, now.monotonic, out);
+    if (waits_for_former_voters()) rejoin_->report_wait(now.monotonic, out);
+    return advance(now, out);
 }
 
 bool Joining::retry(const Now& now, Effects& out) {
+    const Address target = pending_->target();
+    const bool has_left = pending_->has_target_left();
     count(out, "cluster.join.retried");
-    log(out, LogLevel::Warning, "cluster.join.no_welcome", target_.to_string(),
+    log(out, LogLevel::Warning, "cluster.join.no_welcome", target.to_string(),
         {{"next", has_seeds_ ? "retrying the seeds" : "retrying the same node"}});
-    if (!has_seeds_) return rejoin_ ? start_seed_process({}, now, out) : join(Address(target_), now, out);
+    if (!has_seeds_) return rejoin_ ? start_seed_process({}, now, out) : join(target, now, out);
     const bool bootstraps = start_seed_process(seeds_.addresses, now, out);
-    if (process_ && core_.settings().seed_ask_again_after)
-        process_->on_handshake_refused(target_, "it replied as a member, but sent no Welcome", now.monotonic);
+    if (process_ && core_.settings().seed_ask_again_after && !has_left)
+        process_->on_handshake_refused(target, "it replied as a member, but sent no Welcome", now.monotonic);
     return bootstraps;
 }
 
@@ -354,22 +507,37 @@ bool Joining::join_by_discovery(std::string_view source, const Now& now, Effects
 bool Joining::on_discovered(std::vector<Address> nodes, std::vector<Address> terminating, const Now& now,
                             Effects& out) {
     if (!discovered_) return false;
-    seeds_.addresses = sorted_unique(std::move(nodes));
+    const std::vector<Address> before = std::exchange(seeds_.addresses, sorted_unique(std::move(nodes)));
     discovered_->terminating = sorted_unique(std::move(terminating));
     discovered_->is_current = true;
+    // Only a seed process finds this node under another name.
+    if (process_ || !pending_)
+        discovered_->lists_self = sorted_contains(seeds_.addresses, core_.self().address());
+    if (pending_ && trusts_list() && sorted_contains(before, pending_->target()) &&
+        !sorted_contains(seeds_.addresses, pending_->target()))
+        pending_->on_gone(pending_->target());
     if (!process_) return false;
+
     process_->relist(seeds_.addresses, discovered_->terminating, now.monotonic);
+    update_listed_nodes(now.monotonic);
+    if (unlisted_target_ && may_join()) return join(*std::exchange(unlisted_target_, std::nullopt), now, out);
+    if (Unanimity* const unanimity = running_unanimity()) unanimity->on_lookup_ended();
     drop_unlisted_proposer(now.monotonic);
-    return carry_out(process(now).tick(now.monotonic), now, out);
+    return advance(now, out);
 }
 
-void Joining::on_discovery_failed() noexcept {
+void Joining::on_discovery_failed() {
     if (!discovered_) return;
     discovered_->is_current = false;
     discovered_->proposer_unlisted_since.reset();
+    unanimity_.reset();
+    end_forced(
+        Error{Errc::unreachable, "bootstrap", "discovery has failed meanwhile; repair it and try again", {}});
 }
 
 const char* Joining::discovery_veto() const {
+    if (expects_all() && (!discovered_ || coverage_ == DiscoveryCoverage::Partial))
+        return "bootstrap-expect=all needs a discovery source that lists all nodes";
     if (!discovered_) return nullptr;
     if (!discovered_->is_current) return "discovery has failed or has not returned a result yet";
     if (seeds_.addresses.empty()) return "discovery finds no node";
@@ -381,11 +549,13 @@ const char* Joining::discovery_veto() const {
 void Joining::drop_unlisted_proposer(Instant now) {
     const Address* const proposer = quorum_.proposer();
     std::optional<Instant>& since = discovered_->proposer_unlisted_since;
-    if (proposer == nullptr || discovery_veto() != nullptr) return since.reset();
+    // Under bootstrap-expect=all a node commits also while it is terminating.
+    const bool may_doubt_list = discovery_veto() != nullptr && !quorum_.supports(BootstrapRule::AllListed);
+    if (proposer == nullptr || may_doubt_list) return since.reset();
     if (process_->is_seed(*proposer) && std::ranges::count(process_->overdue(now), *proposer) == 0)
         return since.reset();
     if (!since) since = now;
-    if (now - *since < proposer_unlisted_max) return;
+    if (now - *since < proposer_unlisted_max && !trusts_list()) return;
     since.reset();
     quorum_.on_gone(Address(*proposer));
 }
@@ -394,19 +564,23 @@ void Joining::drop_unlisted_proposer(Instant now) {
 
 bool Joining::on_connect_refused(const Address& peer, const Now& now, Effects& out) {
     quorum_.on_gone(peer);
+    if (pending_) pending_->on_gone(peer);
     return process_ && carry_out(process(now).on_refused(peer, now.monotonic), now, out);
 }
 
 void Joining::on_handshake_refused(const Address& peer, const Error& why, const Now& now) {
     if (process_) process_->on_handshake_refused(peer, why.message(), now.monotonic);
+    if (forced_) forced_->unanimity().on_contact(peer);
 }
 
 void Joining::on_connected(const Address& peer) {
     if (process_) process_->on_connected(peer);
+    if (forced_) forced_->unanimity().on_contact(peer);
 }
 
 void Joining::on_disconnected(const Address& peer, const Now& now) {
     if (process_) process_->on_disconnected(peer, now.monotonic);
+    if (pending_) pending_->on_disconnected(peer, now.monotonic);
 }
 
 void Joining::on_lookup_delayed(const Address& peer, const Now& now) {
@@ -415,14 +589,28 @@ void Joining::on_lookup_delayed(const Address& peer, const Now& now) {
 
 bool Joining::on_other_address(const Address& dialled, const Address& advertised, const Now& now,
                                Effects& out) {
-    return process_ && carry_out(process(now).on_other_address(dialled, advertised, now.monotonic), now, out);
+    if (!process_) return false;
+    const SeedProcess::Step step = process(now).on_other_address(dialled, advertised, now.monotonic);
+    if (forced_ || unanimity_) update_listed_nodes(now.monotonic);
+    return carry_out(step, now, out);
 }
 
 bool Joining::on_info(const ClusterInfo& m, const Now& now, Effects& out) {
+    if (pending_) pending_->on_info(m, out);
+    if (!process_) return false;
+
+    if (rejoin_ && rejoin_->on_info(m, seeds_.deployment, out))
+        send(out, m.from.address(), InitJoin{core_.self().address(), config_.required_digests()});
+    if (seed_coverage_) seed_coverage_->on_info(m.from.address(), m.claim.deployment == seeds_.deployment);
+    if (forced_) forced_->on_info(m, !trusts_list(), out);
+    const bool is_answer = forced_ || (running_unanimity() != nullptr && unanimity_->on_info(m));
+    if (on_named_seed_info(m, now, out)) return true;
+    return is_answer && process_ && advance(now, out);
+}
+
+bool Joining::on_named_seed_info(const ClusterInfo& m, const Now& now, Effects& out) {
     const Address& node = m.from.address();
-    if (process_ && rejoin_ && rejoin_->on_info(m, seeds_.deployment, out))
-        send(out, node, InitJoin{core_.self().address(), config_.required_digests()});
-    const std::optional<Address> name = process_ ? process_->name_of(node) : std::nullopt;
+    const std::optional<Address> name = process_->name_of(node);
     if (!name) return false;
     // The node may list itself by its own address where this node lists it by another name.
     std::vector<Address> renamed = seeds_.addresses;
@@ -441,7 +629,7 @@ bool Joining::on_info(const ClusterInfo& m, const Now& now, Effects& out) {
 
 std::shared_ptr<const ClusterInfoDetail> Joining::detail_for(const ClusterProbe& m) const {
     if (!m.query) return nullptr;
-    ClusterInfoDetail detail;
+    ClusterInfoDetail detail{.voters = {}, .standing = standing_of(core_)};
     if (rejoin_ && !core_.is_initialized()) detail.voters = rejoin_->voters_for(*m.query);
     return std::make_shared<const ClusterInfoDetail>(std::move(detail));
 }
@@ -452,15 +640,22 @@ void Joining::on_probe(const ClusterProbe& m, const Now& now, Effects& out) {
     // cluster.
     const auto is_theirs = [&](const auto& other) { return other.second.deployment == m.claim.deployment; };
     if (m.claim.deployment != seeds_.deployment && std::ranges::none_of(other_members_, is_theirs)) return;
+    if (forced_) end_forced(member_forbids_bootstrap(m.from.address()));
     if (now.monotonic < next_invitation_) return;
     next_invitation_ = now.monotonic + invitation_interval;
     send(out, m.from.address(), InitJoin{core_.self().address(), config_.required_digests()});
 }
 
 void Joining::on_init_join(const InitJoin& m, const Now& now, Effects& out) {
-    if (!process_ || !needs_quorum() || process_->kind() != SeedChoice::FirstSeed ||
-        m.from == core_.self().address() || discovery_veto() != nullptr ||
-        may_former_cluster_run(now.monotonic))
+    if (!process_ || !needs_quorum() || m.from == core_.self().address()) return;
+    if (process_->kind() != SeedChoice::FirstSeed && seed_coverage_ && process_->is_seed(m.from) &&
+        seed_coverage_->on_init_join(m.from, now.monotonic) &&
+        !sorted_contains(listed_nodes_, core_.self().address()))
+        send(out, m.from, ClusterProbe{core_.self(), 0, {.deployment = seeds_.deployment}});
+
+    const bool follows_seed = quorum_.supports(BootstrapRule::AllSeeds) && !is_held(now.monotonic);
+    const bool takes_part = process_->kind() == SeedChoice::FirstSeed || quorum_.rule() || follows_seed;
+    if (!takes_part || forced_ || discovery_veto() != nullptr || may_former_cluster_run(now.monotonic))
         return;
     // A supporter repeats its commit here, but not during a hold that began after the first one.
     if (discovered_ && quorum_.proposer() != nullptr) {
@@ -471,8 +666,20 @@ void Joining::on_init_join(const InitJoin& m, const Now& now, Effects& out) {
 }
 
 void Joining::on_request(const BootstrapRequest& m, const Now& now, Effects& out) {
-    if (!process_ || !core_.settings().bootstrap || !process_->is_seed(m.from.address()))
+    const BootstrapRule rule = rule_of(m);
+    const bool is_waiting_voter = core_.phase() == CorePhase::Uninitialized && core_.settings().voting;
+    if (rule == BootstrapRule::Forced && is_waiting_voter && m.from.address() != core_.self().address()) {
+        held_request_.reset();
+        quorum_.on_request(m, now.monotonic, out);
+        if (forced_ && !forced_->unanimity().is_running())
+            end_forced(other_bootstrap_goes_first(m.from.address()));
+        return;
+    }
+    // A number of commits shows nothing about the other listed nodes.
+    const bool is_too_weak = expects_all() && rule < BootstrapRule::AllListed;
+    if (!process_ || !core_.settings().bootstrap || !process_->is_seed(m.from.address()) || is_too_weak)
         return count(out, "cluster.bootstrap.ignored");
+    if (seed_coverage_ && rule == BootstrapRule::Count) seed_coverage_->on_first_seed_request(now.monotonic);
     if (std::exchange(held_request_, m)) count(out, "cluster.bootstrap.ignored");
     commit_unless_held(now, out);
 }
@@ -481,13 +688,17 @@ void Joining::on_request(const BootstrapRequest& m, const Now& now, Effects& out
 void Joining::commit_unless_held(const Now& now, Effects& out) {
     if (!held_request_ || !process_ || is_held(now.monotonic)) return;
     const BootstrapRequest request = *std::exchange(held_request_, std::nullopt);
-    if (discovery_veto() != nullptr) return count(out, "cluster.bootstrap.ignored");
-    quorum_.on_request(request, out);
+    // Under bootstrap-expect=all only the proposer's list matters, and every node on it has to commit.
+    if (discovery_veto() != nullptr && rule_of(request) != BootstrapRule::AllListed)
+        return count(out, "cluster.bootstrap.ignored");
+    quorum_.on_request(request, now.monotonic, out);
 }
 
 bool Joining::on_commit(const BootstrapCommit& m, const Now& now, Effects& out) {
-    quorum_.on_commit(m, now.monotonic, out);
-    return process_ && carry_out(process(now).tick(now.monotonic), now, out);
+    const bool counts = quorum_.on_commit(m, now.monotonic, out);
+    if (Unanimity* const unanimity = running_unanimity(); counts && unanimity != nullptr)
+        unanimity->on_commit(m.from);
+    return process_ && advance(now, out);
 }
 
 bool Joining::on_nack(const InitJoinNack& m, const Now& now, Effects& out) {
@@ -498,6 +709,7 @@ bool Joining::on_nack(const InitJoinNack& m, const Now& now, Effects& out) {
 
 bool Joining::on_ack(const InitJoinAck& m, const Now& now, Effects& out) {
     if (!process_ || process_->has_ended()) return false;
+    if (forced_) end_forced(member_forbids_bootstrap(m.from));
     const ConfigCompat::Outcome own = config_.check(m.config);
     const bool incompatible = m.check == ConfigCheck::Incompatible || own.check == ConfigCheck::Incompatible;
     if (incompatible) {
@@ -514,6 +726,7 @@ bool Joining::on_ack(const InitJoinAck& m, const Now& now, Effects& out) {
     } else if (m.check == ConfigCheck::Unchecked && config_.has_checkers()) {
         log(out, LogLevel::Warning, "cluster.join.configuration_unchecked", m.from.to_string());
     }
+    if (!may_join()) return false;
     warn_of_settings(own.warnings, m.from, out);
     return carry_out(process(now).on_ack(m.from, now.monotonic), now, out);
 }
@@ -525,23 +738,21 @@ void Joining::refuse_older(const Address& member, Effects& out) {
 }
 
 bool Joining::is_from_target(const UniqueAddress& from, const UniqueAddress& to) const noexcept {
-    return core_.phase() == CorePhase::TryingToJoin && from.address() == target_ && to == core_.self();
+    return pending_ && from.address() == pending_->target() && to == core_.self();
 }
 
 bool Joining::is_expected(const Welcome& m) const noexcept {
     return is_from_target(m.from, m.to) && m.gossip && m.gossip->has_member(core_.self());
 }
 
-void Joining::welcomed() noexcept {
+void Joining::welcomed() {
     core_.enter(CorePhase::Initialized);
     end_seed_process();
 }
 
 void Joining::on_deferred(const JoinDeferred& m, const Now& now, Effects& out) {
     if (!is_from_target(m.from, m.to)) return;
-    // Advice only: without it the retry timer asks again, some seconds later.
-    if (core_.settings().seed_ask_again_after)
-        ask_again_at_ = now.monotonic + *core_.settings().seed_ask_again_after;
+    pending_->on_deferred(m, now.monotonic);
     count(out, "cluster.join.deferred");
     log(out, LogLevel::Warning, "cluster.join.deferred", m.from.to_string(), {{"reason", m.reason}});
 }
@@ -562,6 +773,15 @@ void Joining::check() const {
     MUSTER_ENSURE(!given_up_ || !process_, "who has given up asks nobody");
     MUSTER_ENSURE(version_pending_ || (!waiting_target_ && waiting_seeds_.empty()),
                   "a join waits for nothing but the version");
+    MUSTER_ENSURE(!pending_ || (core_.phase() == CorePhase::TryingToJoin && !process_),
+                  "a node that has sent a Join asks no seeds, and so commits to no attempt");
+    MUSTER_ENSURE(process_ || (!quorum_.rule() && !forced_ && !unanimity_),
+                  "an attempt ends with the seed process");
+    MUSTER_ENSURE(forced_.has_value() == (quorum_.rule() == BootstrapRule::Forced),
+                  "only an operator forces an attempt");
+    quorum_.check();
+    if (unanimity_) unanimity_->check();
+    if (forced_) forced_->unanimity().check();
 }
 
 } // namespace muster

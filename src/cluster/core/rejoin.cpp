@@ -15,8 +15,8 @@ constexpr Duration rejoin_round_interval = std::chrono::milliseconds{250};
 constexpr std::size_t rejoin_fanout = 8;
 /// A reply counts until the voter's next turn, and this much longer.
 constexpr Duration rejoin_reply_margin = std::chrono::seconds{2};
-constexpr const char* rejoin_advice = "start the missing nodes, or repair the network; if they have stopped "
-                                      "for good, restart the waiting processes";
+constexpr const char* rejoin_advice = "start the missing nodes, or repair the network; if they are off and "
+                                      "stay off, run `muster bootstrap` on a voting node";
 
 } // namespace
 
@@ -128,7 +128,8 @@ std::vector<BootstrapHold> Rejoin::holds(Instant now) const {
     std::vector<BootstrapHold> all;
     for (const Voter& voter : voters_)
         if (voter.recent_reply(now) != Reply::InNoCluster)
-            all.push_back({voter.address, describe(voter, now), rejoin_advice});
+            all.push_back({voter.address, describe(voter, now), rejoin_advice, false,
+                           voter.recent_reply(now) == Reply::None});
     return all;
 }
 
@@ -142,7 +143,8 @@ void Rejoin::report_wait(Instant now, Effects& out) {
     LogFields fields;
     if (missing.empty())
         fields = {{"reason", "the last cluster has ended, and no node has formed a new one"},
-                  {"advice", "start the first seed, and as many nodes as bootstrap-expect requires"}};
+                  {"advice", "start the nodes that the bootstrap settings require, or run `muster bootstrap` "
+                             "on a voting node"}};
     else
         fields = {{"waits_for", listed(missing, [](const BootstrapHold& h) { return h.node.host_port(); })},
                   {"reason", "these voters of the last cluster may still run it"},

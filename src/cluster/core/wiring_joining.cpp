@@ -81,6 +81,9 @@ void ClusterCore::Impl::on(const NotMember& m, const Now&, Effects& out) {
 // --- bootstrap-expect
 
 void ClusterCore::Impl::on(const BootstrapRequest& m, const Now& now, Effects& out) {
+    // Only an operator's request may come from a node that is no seed.
+    if (rule_of(m) == BootstrapRule::Forced && !admission.is_proven(m.from))
+        return count(out, "cluster.bootstrap.ignored");
     joining.on_request(m, now, out);
 }
 void ClusterCore::Impl::on(const BootstrapCommit& m, const Now& now, Effects& out) {

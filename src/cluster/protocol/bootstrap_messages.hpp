@@ -2,7 +2,9 @@
 #pragma once
 /// The optional last fields of the messages with which nodes agree on a bootstrap. Release 0.8.0 neither
 /// sends nor reads them.
+#include <cstdint>
 #include <muster/address.hpp>
+#include <muster/cluster/protocol/messages.hpp>
 #include <muster/hash.hpp>
 #include <optional>
 #include <vector>
@@ -15,10 +17,37 @@ struct ClusterProbeQuery {
     std::optional<Hash128> voters_digest;
 };
 
+/// How far a node has come on its way into a cluster.
+enum class JoinStanding : std::uint8_t {
+    Waiting,
+    JoinsOnly, ///< waiting, with `bootstrap` off
+    NonVoting, ///< waiting, and will not vote
+    SentJoin,  ///< a Welcome may be on its way
+    InCluster, ///< in any status
+};
+
 struct ClusterInfoDetail {
     /// The voters that the sender waits for, sorted. Empty if the query's digest shows that the asker waits
     /// for the same ones.
     std::vector<Address> voters;
+    JoinStanding standing = JoinStanding::Waiting;
 };
+
+/// When an attempt to bootstrap succeeds. Of two attempts, the one with the later rule goes on.
+enum class BootstrapRule : std::uint8_t {
+    AllSeeds,  ///< all seeds have committed to a node that is not the first of them (protocol.md §5.3)
+    Count,     ///< bootstrap-expect nodes have committed
+    AllListed, ///< §5.12
+    Forced,    ///< §5.13
+};
+
+struct BootstrapTerms {
+    BootstrapRule rule = BootstrapRule::Count;
+    std::vector<Address> confirmed_off{}; ///< by the operator; sorted
+};
+
+inline BootstrapRule rule_of(const BootstrapRequest& request) noexcept {
+    return request.terms ? request.terms->rule : BootstrapRule::Count;
+}
 
 } // namespace muster

@@ -55,6 +55,7 @@ public:
     explicit FileDiscovery(std::string_view path) : path_(path) {}
 
     std::string name() const override { return "file:" + path_; }
+    DiscoveryCoverage node_coverage() const noexcept override { return DiscoveryCoverage::Complete; }
 
     net::Task<Nodes> lookup(net::Runtime& runtime, Address self, Instant deadline) override {
         FileReader& reader = readers_.of(runtime, self, "discovery file", path_, discovery_file_bytes_max);

@@ -52,6 +52,13 @@ public:
 
     std::string name() const override { return "kubernetes:" + access_.namespace_name + '/' + selector_; }
 
+    /// A list without resourceVersion is a consistent read, also over pages (Kubernetes API Concepts). The
+    /// pod of an unreachable machine stays until its Node is deleted or out of service, or somebody forces
+    /// it.
+    DiscoveryCoverage node_coverage() const noexcept override {
+        return DiscoveryCoverage::CompleteAndCurrent;
+    }
+
     net::Task<Nodes> lookup(net::Runtime& runtime, Address self, Instant deadline) override {
         kubernetes::ApiClient& client = clients_.of(runtime, self, access_);
         const std::uint16_t port = port_ != 0 ? port_ : self.port.value_or(0);

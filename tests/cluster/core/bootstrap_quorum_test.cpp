@@ -12,7 +12,7 @@ struct BootstrapQuorumTest : ::testing::Test {
     /// To whom this node commits when it gets `request`.
     std::vector<Address> commits_on(const BootstrapRequest& request) {
         out.clear();
-        quorum.on_request(request, out);
+        quorum.on_request(request, now, out);
         return targets<BootstrapCommit>(out);
     }
 

@@ -50,6 +50,14 @@ public:
         /// A terminating seed holds back bootstrapping until it has been silent for so long; nullopt: no
         /// limit.
         std::optional<Duration> terminating_timeout;
+        /// A seed that relist() omits has ended, so its holds end too (§5.12).
+        bool is_list_current = false;
+    };
+    /// A node that this process asks.
+    struct Peer {
+        Address address;
+        bool is_silent = false; ///< it has not replied recently
+        bool is_terminating = false;
     };
     /// A seed that may be a member, although it has sent no Ack.
     struct Objection {
@@ -96,6 +104,8 @@ public:
     void relist(std::span<const Address> seeds, std::span<const Address> terminating, Instant now);
     /// See Options::needs_permission. Takes effect with the next call that returns a Step.
     void set_permitted(bool is_permitted) noexcept { is_permitted_ = is_permitted; }
+    /// While set, it does not bootstrap, whatever its options say.
+    void set_suspended(bool is_suspended) noexcept { is_suspended_ = is_suspended; }
     /// Any time; deadlines are exact to the interval of the calls.
     Step tick(Instant now);
 
@@ -109,6 +119,11 @@ public:
     bool lists_self() const noexcept;
     /// The listed seed under whose name `node` answered.
     std::optional<Address> name_of(const Address& node) const;
+    /// `listed`, with each name replaced by the node that has replied there, which may be this one. Sorted,
+    /// and without duplicates.
+    std::vector<Address> nodes_at(std::span<const Address> listed) const;
+    /// The seeds, with the nodes that were found under a name in place of that name.
+    std::vector<Peer> peers(Instant now) const;
     /// The seeds that hold back bootstrapping.
     std::vector<Objection> objections(Instant now) const;
     /// The terminating seeds that have been silent for Options::terminating_timeout.
@@ -159,6 +174,7 @@ private:
     std::size_t listed_ = 0;
     bool is_self_listed_ = false;
     bool is_permitted_ = false;
+    bool is_suspended_ = false;
     bool ended_ = false;
 };
 

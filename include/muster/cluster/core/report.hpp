@@ -29,6 +29,7 @@ struct BootstrapHold {
     std::string reason;
     std::string advice;          ///< what ends the hold; may be empty
     bool is_terminating = false; ///< discovery lists it so
+    bool is_silent = false;      ///< it does not reply; set in JoinWait and ForcedBootstrap
 };
 
 /// What one node knows about the convergence of its own data center, at one moment.

@@ -226,10 +226,12 @@ struct ClusterYield {
     UniqueAddress witness; ///< a member of the older cluster
     ClusterId older;
 };
+struct BootstrapTerms; // internal
 /// Asks a non-member to commit to the sender's attempt to bootstrap (protocol.md §5.3).
 struct BootstrapRequest {
     UniqueAddress from;
     std::uint64_t attempt{};
+    std::shared_ptr<const BootstrapTerms> terms = nullptr; ///< null: the attempt counts its commits
 };
 /// The sender supports no other node's attempt until `proposer` releases it or is gone.
 struct BootstrapCommit {

@@ -156,6 +156,10 @@ struct ClusterSettings {
     EagerSettings eager;
     bool enforce_config_on_join = true;
     std::vector<std::string> sensitive_config_paths; ///< prefixes never compared
+    /// In place of bootstrap_expect: a cluster forms when every node that discovery lists has confirmed that
+    /// it is in none, and a node joins only once it is listed (protocol.md §5.12). Needs a source whose
+    /// Discovery::node_coverage() is not Partial.
+    bool bootstrap_expect_all = false;
 
     /// The classic preset: exactly protocol.md without §6.6 and §12.7, which is what the conformance cases
     /// run.

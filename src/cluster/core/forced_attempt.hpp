@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// An operator's bootstrap (protocol.md §5.13).
+///
+/// Every node that this one knows, or that a reply names as a former voter, must confirm that it is in no
+/// cluster. Only the nodes that the operator has confirmed as off may stay silent, and they are asked too.
+#include "bootstrap_quorum.hpp"
+#include "core_state.hpp"
+#include "unanimity.hpp"
+#include <cstddef>
+#include <muster/cluster/core/bootstrap.hpp>
+#include <muster/error.hpp>
+#include <optional>
+#include <vector>
+
+namespace muster {
+
+/// The refusal of a forced bootstrap because of this member.
+Error member_forbids_bootstrap(const Address& member);
+/// The refusal of a forced bootstrap because of the one at `proposer`.
+Error other_bootstrap_goes_first(const Address& proposer);
+
+class ForcedAttempt {
+public:
+    /// `quorum` must just have begun a forced attempt with `confirmed_off`, which is sorted.
+    ForcedAttempt(const CoreState& core, BootstrapQuorum& quorum, std::vector<Address> confirmed_off,
+                  bool has_discovery, Instant now);
+
+    /// Sets the nodes that this one knows by itself, in any order.
+    void require(std::vector<Address> known);
+    /// `takes_voters`: whether the former voters that it names must confirm too.
+    void on_info(const ClusterInfo& m, bool takes_voters, Effects& out);
+    /// Asks the nodes that are due. Absent while the attempt goes on; `is_formed` permits the bootstrap.
+    std::optional<result<ForcedBootstrap>> advance(Instant now, Effects& out);
+
+    Unanimity& unanimity() noexcept { return unanimity_; }
+    const Unanimity& unanimity() const noexcept { return unanimity_; }
+    const std::vector<Address>& confirmed_off() const noexcept { return confirmed_off_; }
+
+private:
+    void update_nodes();
+    std::optional<result<ForcedBootstrap>> verdict(Instant now);
+    Error overdue(const std::vector<BootstrapHold>& missing) const;
+
+    const CoreState& core_;
+    BootstrapQuorum& quorum_;
+    Unanimity unanimity_;
+    std::vector<Address> confirmed_off_;
+    std::vector<Address> known_; ///< sorted
+    std::vector<Address> named_; ///< by replies; sorted, and at most Rejoin::voters_max
+    ClusterProbeQuery query_;
+    Instant began_;
+    Instant next_commit_{};
+    std::size_t silent_ = 0;
+    Instant silent_changed_at_;
+};
+
+} // namespace muster

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+// The part of Joining that explains why this node is in no cluster. It changes no protocol state.
+#include "joining.hpp"
+
+#include "emit.hpp"
+#include "listed.hpp"
+#include <algorithm>
+#include <iterator>
+#include <muster/cluster/core/bootstrap.hpp>
+#include <string>
+#include <utility>
+
+namespace muster {
+namespace {
+
+constexpr const char* terminating_advice = "discovery-terminating-timeout limits this wait";
+constexpr const char* no_member_advice = "if no cluster runs anywhere, run `muster bootstrap`";
+
+/// Sorted. Of several reasons for one node, the first stays.
+std::vector<BootstrapHold> one_per_node(std::vector<BootstrapHold> holds) {
+    std::ranges::stable_sort(holds, {}, &BootstrapHold::node);
+    const auto repeated = std::ranges::unique(holds, {}, &BootstrapHold::node);
+    holds.erase(repeated.begin(), repeated.end());
+    return holds;
+}
+
+} // namespace
+
+std::string_view to_string(JoinWaitCause cause) noexcept {
+    switch (cause) {
+    case JoinWaitCause::Starting: return "starting";
+    case JoinWaitCause::DiscoveryFailed: return "discovery-failed";
+    case JoinWaitCause::NotListed: return "not-listed";
+    case JoinWaitCause::Admission: return "admission";
+    case JoinWaitCause::Nodes: return "nodes";
+    case JoinWaitCause::NoBootstrap: return "no-bootstrap";
+    case JoinWaitCause::TooFewNodes: return "too-few-nodes";
+    case JoinWaitCause::Bootstrapping: break;
+    }
+    return "bootstrapping";
+}
+
+std::vector<BootstrapHold> Joining::seed_holds(Instant now) const {
+    std::vector<BootstrapHold> holds;
+    for (SeedProcess::Objection& hold : process_->objections(now))
+        holds.push_back({std::move(hold.seed), std::move(hold.reason),
+                         hold.is_terminating ? terminating_advice : "", hold.is_terminating,
+                         hold.is_terminating});
+    return holds;
+}
+
+std::vector<BootstrapHold> Joining::awaited_nodes(Instant now) const {
+    std::vector<BootstrapHold> all = seed_holds(now);
+    if (waits_for_former_voters()) std::ranges::move(rejoin_->holds(now), std::back_inserter(all));
+    if (unanimity_) {
+        // Only the seed process knows which nodes have been silent for longer than a round trip.
+        for (BootstrapHold& hold : unanimity_->missing())
+            if (!hold.is_silent) all.push_back(std::move(hold));
+    }
+    for (SeedProcess::Peer& peer : process_->peers(now))
+        if (peer.is_silent)
+            all.push_back({std::move(peer.address), "it does not reply", {}, peer.is_terminating, true});
+    return one_per_node(std::move(all));
+}
+
+std::optional<JoinWait> Joining::wait(Instant now) const {
+    if (core_.is_initialized() || core_.is_stopped() || given_up_) return std::nullopt;
+    if (core_.phase() == CorePhase::AwaitingIncarnation || forced_)
+        return JoinWait{JoinWaitCause::Bootstrapping, "this node is forming a cluster"};
+    if (pending_) {
+        const std::string& why = pending_->deferred_because();
+        return JoinWait{JoinWaitCause::Admission,
+                        why.empty() ? "this node has asked to join" : "its join is deferred: " + why,
+                        {},
+                        {{pending_->target(), "it has not admitted this node yet", {}}}};
+    }
+    if (!process_)
+        return JoinWait{JoinWaitCause::Starting, version_pending_
+                                                     ? "the application has not set its version yet"
+                                                     : "this node has no seeds or join command yet"};
+    JoinWait wait = wait_in_seed_process(now);
+    wait.can_force_bootstrap = may_force().has_value();
+    return wait;
+}
+
+JoinWait Joining::wait_in_seed_process(Instant now) const {
+    if (discovered_ && !discovered_->is_current)
+        return {JoinWaitCause::DiscoveryFailed, discovery_veto(),
+                "repair discovery; node.discovery.failed in the log has the cause"};
+    if (expects_all() && !may_join())
+        return {JoinWaitCause::NotListed, "discovery does not list this node, so it may not join",
+                "add its advertised address to the file, or give its pod the labels of the selector"};
+    if (quorum_.supports(BootstrapRule::Forced))
+        return {JoinWaitCause::Bootstrapping,
+                "an operator's bootstrap is under way on " + quorum_.proposer()->host_port()};
+
+    std::vector<BootstrapHold> nodes = awaited_nodes(now);
+    if (nodes.empty()) return wait_among_waiting_nodes(now);
+    const auto is_silent = [](const BootstrapHold& hold) { return hold.is_silent; };
+    if (std::ranges::none_of(nodes, is_silent))
+        return {JoinWaitCause::Nodes, "not all nodes agree to form a cluster",
+                may_force() ? no_member_advice : "", std::move(nodes)};
+    std::string advice = "start the silent nodes, or repair the network";
+    if (may_force()) advice += "; if they are off and stay off, run `muster bootstrap`";
+    return {JoinWaitCause::Nodes, "no member replies, and a cluster may run on the nodes that are silent",
+            std::move(advice), std::move(nodes)};
+}
+
+/// Every node that this one knows has replied that it is in no cluster.
+JoinWait Joining::wait_among_waiting_nodes(Instant now) const {
+    const ClusterSettings& settings = core_.settings();
+    if (!settings.voting)
+        return {JoinWaitCause::NoBootstrap, "no member is left, and a non-voting node forms no cluster",
+                "ask a voting node why it forms none"};
+    if (!settings.bootstrap)
+        return {JoinWaitCause::NoBootstrap, "no member replies, and this node has no-bootstrap",
+                may_force() ? no_member_advice : ""};
+    if (const char* const veto = discovery_veto()) return {JoinWaitCause::NotListed, veto};
+
+    const Address* const proposer = quorum_.proposer();
+    if (quorum_.supports(BootstrapRule::AllListed))
+        return {JoinWaitCause::Nodes,
+                "this node has committed to another node's bootstrap",
+                "ask that node whom it waits for",
+                {{*proposer, "it has proposed a bootstrap", {}}}};
+    if (proposer == nullptr && !quorum_.rule() && process_->kind() != SeedChoice::FirstSeed)
+        return {JoinWaitCause::NoBootstrap, "no member replies, and no first seed forms a cluster",
+                no_member_advice};
+    const std::size_t supporters = quorum_.supporters(now);
+    if (expects_all() || !needs_quorum() || supporters >= settings.bootstrap_expect)
+        return {JoinWaitCause::Bootstrapping, "this node is forming a cluster"};
+    return {JoinWaitCause::TooFewNodes, describe_commits(now),
+            std::string{"start more nodes; or "} + no_member_advice};
+}
+
+std::string Joining::describe_commits(Instant now) const {
+    if (const Address* const proposer = quorum_.proposer())
+        return "this node is committed to the attempt of " + proposer->host_port();
+    if (expects_all()) return "every listed node must confirm that it is in no cluster";
+    const std::size_t supporters = quorum_.supporters(now);
+    const std::size_t expected = core_.settings().bootstrap_expect;
+    if (supporters >= expected) return have_seeds_committed(now) ? "" : "not all seeds have committed";
+    return std::to_string(supporters) + " of the " + std::to_string(expected) +
+           " nodes of bootstrap-expect have committed";
+}
+
+void Joining::explain_wait(ConvergenceReport& report) const {
+    if (!process_ || process_->has_ended() || !core_.settings().bootstrap) return;
+    if (expects_all()) {
+        report.bootstrap_holds = awaited_nodes(driven_at_);
+    } else {
+        if (rejoin_) report.bootstrap_holds = rejoin_->holds(driven_at_);
+        if (process_->kind() != SeedChoice::FirstSeed && !needs_quorum()) return;
+        std::ranges::move(seed_holds(driven_at_), std::back_inserter(report.bootstrap_holds));
+    }
+    if (!needs_quorum() || process_->kind() != SeedChoice::FirstSeed) return;
+    const char* const veto = discovery_veto();
+    report.bootstrap_waits_for = veto != nullptr ? veto : describe_commits(driven_at_);
+}
+
+void Joining::report_wait(const Now& now, Effects& out) {
+    if (!needs_quorum() || process_->kind() != SeedChoice::FirstSeed || now.monotonic < next_wait_report_)
+        return;
+    next_wait_report_ = now.monotonic + core_.settings().seed_node_timeout;
+    if (!core_.settings().bootstrap) return report_silent_seeds(out);
+
+    LogFields fields;
+    if (expects_all()) {
+        const auto host_port = [](const BootstrapHold& hold) { return hold.node.host_port(); };
+        fields = {{"waits_for", listed(awaited_nodes(now.monotonic), host_port)},
+                  {"bootstrap_expect", "all"}};
+    } else {
+        const std::size_t supporters = quorum_.supporters(now.monotonic);
+        const bool has_enough = supporters >= core_.settings().bootstrap_expect;
+        if (has_enough && have_seeds_committed(now.monotonic)) return;
+        fields = {{"committed", std::to_string(supporters)},
+                  {"bootstrap_expect", std::to_string(core_.settings().bootstrap_expect)}};
+        if (has_enough) fields.push_back({"reason", describe_commits(now.monotonic)});
+    }
+    if (const char* const veto = discovery_veto()) fields.push_back({"reason", veto});
+    log(out, LogLevel::Warning, "cluster.bootstrap.waiting", {}, std::move(fields));
+}
+
+void Joining::report_silent_seeds(Effects& out) const {
+    count(out, "cluster.join.seeds_silent");
+    log(out, LogLevel::Warning, "cluster.join.seeds_silent", {},
+        {{"attempt", std::to_string(process_->attempts())},
+         {"seeds", std::to_string(seeds_.addresses.size())}});
+}
+
+} // namespace muster
