@@ -6,8 +6,8 @@
 /// application, the Runtime.
 #include <muster/config/service.hpp>
 
-#include "base/back_off.hpp"
 #include "interim_management.hpp"
+#include "node/common/restart_policy.hpp"
 #include "service_impl.hpp"
 #include <algorithm>
 #include <muster/node/services.hpp>
@@ -15,10 +15,7 @@
 namespace muster::config {
 namespace {
 
-constexpr std::chrono::seconds default_crash_after{4};
 constexpr std::chrono::hours rejoin_delay_max{1};
-constexpr int backoff_factor_max = 32;
-constexpr std::chrono::minutes backoff_resets_after{1};
 
 void apply_rejoin_defaults(Config& config) {
     if (config.management) config.management->alive_when_stopped = true;
@@ -27,7 +24,7 @@ void apply_rejoin_defaults(Config& config) {
     if (!sbr || sbr->crash_after) return;
     // A member of 0.7.0 would look for the setting's role in this node's certificate, and refuse the join.
     if (!config.node.transport.tls.role_uri.empty()) return;
-    sbr->crash_after = default_crash_after;
+    sbr->crash_after = RestartPolicy::default_crash_after;
     if (!config.node.validate()) sbr->crash_after.reset();
 }
 
@@ -45,8 +42,8 @@ public:
         for (; started; started = restart()) {
             started_at_ = impl_.runtime->monotonic_now();
             const int code = application(service_);
-            if (!former_ || code != static_cast<int>(ExitCode::Downed)) return code;
-            if (impl_.wait_for_stop(delay_)) return static_cast<int>(ExitCode::Stopped);
+            if (!restart_ || code != static_cast<int>(ExitCode::Downed)) return code;
+            if (impl_.wait_for_stop(restart_->delay)) return static_cast<int>(ExitCode::Stopped);
         }
         impl_.report_failed_start(started.error());
         return static_cast<int>(ExitCode::CannotStart);
@@ -66,19 +63,13 @@ private:
         const NodeServices node{*impl_.node};
         if (node.is_downed_by_operator() && impl_.exit_code == ExitCode::Stopped)
             impl_.exit_code = ExitCode::Downed;
-        if (impl_.exit_code == ExitCode::Downed) former_ = node.former_cluster();
-        if (!former_) return;
+        if (impl_.exit_code == ExitCode::Downed)
+            restart_ = policy_.on_downed(node, impl_.runtime->monotonic_now() - started_at_);
+        if (!restart_) return;
 
-        back_off();
         serve_interim();
-        impl_.runtime->log().warning("node.restarting", {}, {{"delay_ms", std::to_string(delay_.count())}});
-    }
-
-    void back_off() {
-        const auto first = impl_.options.rejoin_delay;
-        const bool has_lasted = impl_.runtime->monotonic_now() - started_at_ >= backoff_resets_after;
-        if (has_lasted) restarts_in_a_row_ = 0;
-        delay_ = BackOff{first, backoff_factor_max * first}.after(restarts_in_a_row_++);
+        impl_.runtime->log().warning("node.restarting", {},
+                                     {{"delay_ms", std::to_string(restart_->delay.count())}});
     }
 
     void serve_interim() {
@@ -90,7 +81,7 @@ private:
         net::RuntimeOptions runtime = config.runtime;
         if (impl_.log_output) runtime.log_sink = impl_.log_output;
         auto started = InterimManagement::start(std::move(runtime), *config.management, *ended_node_,
-                                                delay_ + config.node.daemon.worker_timeout);
+                                                restart_->delay + config.node.daemon.worker_timeout);
         if (started)
             interim_ = std::move(*started);
         else
@@ -99,7 +90,7 @@ private:
 
     result<void> restart() {
         RemoteAdapterConfig& node = impl_.config.node;
-        node.daemon.former_cluster = std::exchange(former_, nullptr);
+        node.daemon.former_cluster = std::exchange(restart_, std::nullopt)->former_cluster;
         node.transport.uid.reset();
         if (auto ok = impl_.start_node(); !ok) return ok;
         impl_.runtime->metrics().counter("node.restarts").add(++restarts_);
@@ -117,12 +108,11 @@ private:
     Service service_;
     Impl& impl_;
     Instant started_at_{};
-    std::chrono::milliseconds delay_{0};
+    RestartPolicy policy_{impl_.options.rejoin_delay};
     std::uint64_t restarts_ = 0;
-    std::uint64_t restarts_in_a_row_ = 0; ///< since a node has last run for backoff_resets_after
 
     // Set between two incarnations.
-    std::shared_ptr<const FormerCluster> former_;
+    std::optional<RestartPolicy::Restart> restart_;
     std::shared_ptr<net::Runtime> ended_runtime_;
     std::shared_ptr<ClusterRemoteAdapter> ended_node_;
     std::unique_ptr<InterimManagement> interim_;

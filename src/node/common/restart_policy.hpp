@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Decides whether and when a process starts a new incarnation of its downed node (rejoining.md).
+/// run_service and the simulator both follow it.
+#include "base/back_off.hpp"
+#include <muster/node/services.hpp>
+#include <optional>
+
+namespace muster {
+
+/// One per process.
+class RestartPolicy {
+public:
+    /// The default of ServiceOptions::rejoin_delay.
+    static constexpr std::chrono::milliseconds default_delay{250};
+    /// For a node that rejoins, because a wrong removal then heals by itself.
+    static constexpr std::chrono::seconds default_crash_after{4};
+
+    struct Restart {
+        std::shared_ptr<const FormerCluster> former_cluster; ///< for the next incarnation's DaemonConfig
+        std::chrono::milliseconds delay;
+    };
+
+    explicit RestartPolicy(std::chrono::milliseconds first_delay = default_delay) noexcept
+        : first_delay_(first_delay) {}
+
+    /// `node` has stopped as downed, after it has run for `lifetime`. Without a restart the process exits.
+    std::optional<Restart> on_downed(const NodeServices& node, Duration lifetime) {
+        auto former_cluster = node.former_cluster();
+        if (!former_cluster) return std::nullopt;
+
+        if (lifetime >= back_off_resets_after) restarts_in_a_row_ = 0;
+        const BackOff back_off{first_delay_, back_off_factor_max * first_delay_};
+        return Restart{std::move(former_cluster), back_off.after(restarts_in_a_row_++)};
+    }
+
+private:
+    static constexpr int back_off_factor_max = 32;
+    static constexpr std::chrono::minutes back_off_resets_after{1};
+
+    std::chrono::milliseconds first_delay_;
+    std::uint64_t restarts_in_a_row_ = 0; ///< since a node has last run for back_off_resets_after
+};
+
+} // namespace muster
