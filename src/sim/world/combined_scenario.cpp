@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "combined_scenario.hpp"
 
+#include "node/common/restart_policy.hpp"
 #include "promises.hpp"
 #include "service/excuses.hpp"
 #include <algorithm>
@@ -19,7 +20,8 @@ using Kind = Fault::Kind;
 constexpr std::uint64_t combined_salt = 0x636f6d62696e6564ULL;
 constexpr std::size_t conditions_max = 3;
 constexpr std::size_t newcomers_max = 4;
-constexpr Duration service_crash_after = 4s; ///< the default of run_service
+constexpr std::size_t storm_faults_max = 6; ///< each may add a node, and no other condition adds as many
+constexpr std::size_t two_sites_nodes_min = 6;
 
 /// Adds the faults of one condition, from the present end of the scenario's faults on.
 class ConditionDrawing {
@@ -31,7 +33,10 @@ public:
     void reboot() { add(Kind::PowerOff, pick(1), {30s, 60s}); }
     void replacement() {
         const Kind kind = death();
-        add(kind, minority(first_movable()), {1s, 30s}).new_address = true;
+        // A site that loses its majority this way is the condition site-rebuilt.
+        const Nodes victims = has_two_sites() ? pick(1, first_movable()) : minority(first_movable());
+        add(kind, victims, {1s, 30s}).new_address = true;
+        sometimes_join_anywhere();
     }
     void partition() { add_lasting(Kind::Partition, minority(0)); }
     void pause() {
@@ -55,12 +60,18 @@ public:
     }
 
     void rolling_restart() { add_rollout(0); }
-    void rollout() { add_rollout(first_movable()).new_address = true; }
+    void rollout() {
+        add_rollout(first_movable()).new_address = true;
+        sometimes_join_anywhere();
+    }
     void rollout_without_leaves() {
-        rollout();
+        add_rollout(first_movable()).new_address = true;
         s_.faults.back().amount = random_.between(1, 2);
     }
-    void scale_out() { add(Kind::Start, newcomers(), {}); }
+    void scale_out() {
+        add(Kind::Start, newcomers(), {});
+        sometimes_join_anywhere();
+    }
     /// The seeds stay.
     void scale_in() {
         const std::size_t count = s_.nodes - s_.seed_nodes;
@@ -93,12 +104,88 @@ public:
     }
     /// The operator clears the dead members when the faults end.
     void site_rebuilt() {
-        s_.data_centers = 2;
-        Nodes site = pick(s_.nodes);
-        std::erase_if(site, [](std::size_t node) { return node % 2 == 0; });
-        if (random_.chance(1, 2)) site.resize(site.size() / 2 + 1);
-        add(Kind::PowerOff, site, {30s, 60s}).new_address = true;
+        Nodes lost = site(1);
+        if (random_.chance(1, 2)) lost.resize(lost.size() / 2 + 1);
+        add(Kind::PowerOff, lost, {30s, 60s}).new_address = true;
         s_.fault_time += 50s;
+    }
+    /// The majority of a site is cut off. The rest of that site still reaches the other one.
+    void site_split() {
+        Nodes most = site(random_.below(2));
+        most.resize(most.size() / 2 + 1);
+        add(Kind::Partition, most, {60s, 130s});
+    }
+    /// Both sites have a rolling restart while the link between them is down.
+    void restarts_across_cut() {
+        add(Kind::Partition, site(random_.below(2)), {20s, 60s});
+        at_ += time({0s, 8s});
+        for (std::size_t center = 0; center < 2; ++center) add(Kind::Rollout, site(center), {0s, 3s});
+        restart_one_later();
+    }
+    /// Every process dies around a cut between the sites: half of them crash, and then the others lose power.
+    void crashes_around_cut() {
+        const Duration cut = add(Kind::Partition, site(random_.below(2)), {10s, 30s}).length;
+        const Nodes all = pick(s_.nodes);
+        const auto middle = all.begin() + std::ssize(all) / 2;
+        at_ += time({0s, cut});
+        add(Kind::Crash, {all.begin(), middle}, {100ms, 2s});
+        at_ += time({1s, 8s});
+        add(Kind::PowerOff, {middle, all.end()}, {1s, 50s});
+        restart_one_later();
+    }
+
+    /// Members are cut off and removed. One newcomer joins the others, and a second one, which reaches all,
+    /// joins through a removed member. Then all older members restart, so that these two are the oldest.
+    void join_through_removed() {
+        s_.singleton = true;
+        const Nodes old = pick(s_.nodes);
+        const Nodes removed(old.begin(), old.begin() + random_.between(1, (std::ssize(old) - 1) / 2));
+        const std::size_t first = s_.nodes++;
+        const std::size_t second = s_.nodes++;
+        const Duration verdict = s_.failover_after != 0s ? s_.failover_after : s_.stable_after;
+        for (const std::size_t node : removed) {
+            Nodes others = old;
+            std::ranges::replace(others, node, first);
+            add(Kind::Partition, {node}, {verdict + 10s, verdict + 15s}).others = others;
+        }
+        at_ += time({verdict, verdict + 2s});
+        add(Kind::Start, {first}, {});
+        at_ += time({1s, 4s});
+        add(Kind::Start, {second}, {}).others = {removed.front()};
+        s_.faults.back().joins_directly = true;
+        at_ = s_.fault_time + time({5s, 15s});
+        add(Kind::Rollout, old, {0s, 1s});
+        s_.fault_time += 10s;
+    }
+    /// While one member is paused, a second one restarts, and then a third one dies.
+    void losses_during_pause() {
+        const Nodes victims = pick(3);
+        const Duration pause = add(Kind::Pause, {victims[0]}, {6s, 14s}).length;
+        at_ += time({500ms, 3s});
+        add(Kind::Leave, {victims[1]}, {100ms, 1s});
+        at_ += time({pause / 2, pause - 1s});
+        add(death(), {victims[2]}, {30s, 60s});
+    }
+    /// While one member is paused, newcomers join and crash for good.
+    void joiners_crash() {
+        add(Kind::Pause, pick(1), {2s, brief_outage_max});
+        at_ += time({500ms, 1500ms});
+        const Nodes joiners = newcomers(2);
+        add(Kind::Start, joiners, {});
+        at_ += time({500ms, 2s});
+        add(Kind::Crash, joiners, {});
+        s_.fault_time += 30s;
+    }
+    /// The first node is cut off, and the cluster doubles. Then all older nodes are cut off from the new
+    /// ones, and reach the first one again.
+    void scale_out_between_cuts() {
+        const Nodes old = pick(s_.nodes);
+        const Duration removed = s_.stable_after + 10s;
+        add(Kind::Partition, {0}, {2 * removed + 10s, 2 * removed + 20s});
+        at_ += time({removed, removed + 5s});
+        add(Kind::Start, newcomers(std::min(old.size(), newcomers_max)), {});
+        at_ += time({3s, 10s});
+        add(Kind::Partition, old, {removed + 20s, removed + 40s});
     }
 
     void majority_restart() { add(Kind::Crash, pick(s_.nodes / 2 + 1), {100ms, 3s}); }
@@ -125,10 +212,13 @@ public:
     /// Faults that overlap, whatever they leave of the cluster.
     void storm() {
         constexpr std::array kinds{Kind::Crash,     Kind::PowerOff, Kind::Leave, Kind::Pause,
-                                   Kind::Partition, Kind::OneWay,   Kind::Reset};
-        for (auto count = random_.between(2, 6); count > 0; --count) {
+                                   Kind::Partition, Kind::OneWay,   Kind::Reset, Kind::Start};
+        for (auto count = random_.between(2, storm_faults_max); count > 0; --count) {
             const Kind kind = kinds.at(random_.below(kinds.size()));
-            add(kind, pick(1), {100ms, 30s});
+            if (kind == Kind::Start)
+                add(kind, newcomers(1), {}).joins_directly = true;
+            else
+                add(kind, pick(random_.chance(2, 3) ? 1 : 2), {100ms, 30s});
             at_ += time({0s, 8s});
         }
     }
@@ -142,6 +232,7 @@ private:
 
     Duration time(Times range) { return 1ms * random_.between(range.low / 1ms, range.high / 1ms); }
     Kind death() { return random_.chance(1, 2) ? Kind::Crash : Kind::PowerOff; }
+    bool has_two_sites() const { return s_.data_centers > 1; }
     /// Seeds keep their addresses.
     std::size_t first_movable() const { return s_.discovery ? 0 : s_.seed_nodes; }
     std::size_t minority_size() { return 1 + random_.below((s_.nodes - 1) / 2); }
@@ -156,10 +247,29 @@ private:
         return nodes;
     }
 
+    /// In random order.
+    Nodes site(std::size_t center) {
+        Nodes nodes = pick(s_.nodes);
+        std::erase_if(nodes, [center](std::size_t node) { return node % 2 != center; });
+        return nodes;
+    }
+
     Nodes newcomers() {
-        Nodes nodes(1 + random_.below(std::min<std::size_t>(s_.nodes - 1, newcomers_max)));
+        return newcomers(1 + random_.below(std::min<std::size_t>(s_.nodes - 1, newcomers_max)));
+    }
+    Nodes newcomers(std::size_t count) {
+        Nodes nodes(count);
         for (std::size_t& node : nodes) node = s_.nodes++;
         return nodes;
+    }
+
+    /// For the new processes of the latest fault.
+    void sometimes_join_anywhere() { s_.faults.back().joins_directly = random_.chance(1, 3); }
+
+    /// It shows whether the views that the faults have left give a shard two owners.
+    void restart_one_later() {
+        at_ = s_.fault_time + time({10s, 30s});
+        add(Kind::Leave, pick(1), {100ms, 2s});
     }
 
     Fault& add(Kind kind, Nodes nodes, Times length) {
@@ -199,41 +309,94 @@ private:
     Duration at_;
 };
 
+enum class Sites : std::uint8_t { Any, One, Two };
+
 struct Condition {
     std::string_view name;
     void (ConditionDrawing::*draw)();
     std::size_t nodes_min = 3;
-    bool is_last = false; ///< it takes nodes or seeds away, so no other condition follows
+    Sites sites = Sites::Any;
+    bool is_last = false;        ///< it takes nodes or seeds away, so no other condition follows
+    bool prefers_fewest = false; ///< a cluster with nodes to spare hardly notices it
 };
 
 constexpr std::array all_conditions{
-    Condition{"crash", &ConditionDrawing::crash},
-    Condition{"replacement", &ConditionDrawing::replacement, 4},
-    Condition{"partition", &ConditionDrawing::partition},
-    Condition{"pause", &ConditionDrawing::pause},
-    Condition{"forged-refusals", &ConditionDrawing::forged_refusals},
-    Condition{"broken-link", &ConditionDrawing::broken_link},
-    Condition{"degraded-link", &ConditionDrawing::degraded_link},
-    Condition{"rolling-restart", &ConditionDrawing::rolling_restart},
-    Condition{"rollout", &ConditionDrawing::rollout, 4},
-    Condition{"scale-out", &ConditionDrawing::scale_out},
-    Condition{"scale-in", &ConditionDrawing::scale_in, 4, true},
-    Condition{"majority-restart", &ConditionDrawing::majority_restart},
-    Condition{"storm", &ConditionDrawing::storm},
-    Condition{"crash-loop-new-address", &ConditionDrawing::crash_loop_new_address, 4},
-    Condition{"two-crash-loops", &ConditionDrawing::two_crash_loops, 5},
-    Condition{"rollout-without-leaves", &ConditionDrawing::rollout_without_leaves, 8},
-    Condition{"scale-in-frozen", &ConditionDrawing::scale_in_frozen, 9, true},
-    Condition{"dns-outage", &ConditionDrawing::dns_outage, 16},
-    Condition{"no-new-connections", &ConditionDrawing::no_new_connections, 16},
-    Condition{"firewalled-joiners", &ConditionDrawing::firewalled_joiners, 4},
-    Condition{"site-rebuilt", &ConditionDrawing::site_rebuilt, 6, true},
-    Condition{"crash-loop", &ConditionDrawing::crash_loop},
-    Condition{"restart-in-gap", &ConditionDrawing::restart_in_gap},
-    Condition{"watcher-restart", &ConditionDrawing::watcher_restart},
-    Condition{"reboot", &ConditionDrawing::reboot},
-    Condition{"dead-accuser", &ConditionDrawing::dead_accuser, 5},
+    Condition{.name = "crash", .draw = &ConditionDrawing::crash},
+    Condition{.name = "replacement", .draw = &ConditionDrawing::replacement, .nodes_min = 4},
+    Condition{.name = "partition", .draw = &ConditionDrawing::partition},
+    Condition{.name = "pause", .draw = &ConditionDrawing::pause},
+    Condition{.name = "forged-refusals", .draw = &ConditionDrawing::forged_refusals},
+    Condition{.name = "broken-link", .draw = &ConditionDrawing::broken_link},
+    Condition{.name = "degraded-link", .draw = &ConditionDrawing::degraded_link},
+    Condition{.name = "rolling-restart", .draw = &ConditionDrawing::rolling_restart},
+    Condition{.name = "rollout", .draw = &ConditionDrawing::rollout, .nodes_min = 4},
+    Condition{.name = "scale-out", .draw = &ConditionDrawing::scale_out},
+    Condition{.name = "scale-in",
+              .draw = &ConditionDrawing::scale_in,
+              .nodes_min = 4,
+              .sites = Sites::One,
+              .is_last = true},
+    Condition{.name = "majority-restart", .draw = &ConditionDrawing::majority_restart},
+    Condition{.name = "storm", .draw = &ConditionDrawing::storm},
+    Condition{
+        .name = "crash-loop-new-address", .draw = &ConditionDrawing::crash_loop_new_address, .nodes_min = 4},
+    Condition{.name = "two-crash-loops",
+              .draw = &ConditionDrawing::two_crash_loops,
+              .nodes_min = 5,
+              .sites = Sites::One},
+    Condition{.name = "rollout-without-leaves",
+              .draw = &ConditionDrawing::rollout_without_leaves,
+              .nodes_min = 8,
+              .sites = Sites::One},
+    Condition{.name = "scale-in-frozen",
+              .draw = &ConditionDrawing::scale_in_frozen,
+              .nodes_min = 9,
+              .sites = Sites::One,
+              .is_last = true},
+    Condition{
+        .name = "dns-outage", .draw = &ConditionDrawing::dns_outage, .nodes_min = 16, .sites = Sites::One},
+    Condition{.name = "no-new-connections",
+              .draw = &ConditionDrawing::no_new_connections,
+              .nodes_min = 16,
+              .sites = Sites::One},
+    Condition{.name = "firewalled-joiners",
+              .draw = &ConditionDrawing::firewalled_joiners,
+              .nodes_min = 4,
+              .sites = Sites::One},
+    Condition{.name = "site-rebuilt",
+              .draw = &ConditionDrawing::site_rebuilt,
+              .sites = Sites::Two,
+              .is_last = true},
+    Condition{.name = "crash-loop", .draw = &ConditionDrawing::crash_loop},
+    Condition{.name = "restart-in-gap", .draw = &ConditionDrawing::restart_in_gap, .sites = Sites::One},
+    Condition{.name = "watcher-restart", .draw = &ConditionDrawing::watcher_restart},
+    Condition{.name = "reboot", .draw = &ConditionDrawing::reboot},
+    Condition{.name = "dead-accuser", .draw = &ConditionDrawing::dead_accuser, .nodes_min = 5},
+    Condition{.name = "site-split", .draw = &ConditionDrawing::site_split, .sites = Sites::Two},
+    Condition{
+        .name = "restarts-across-cut", .draw = &ConditionDrawing::restarts_across_cut, .sites = Sites::Two},
+    Condition{
+        .name = "crashes-around-cut", .draw = &ConditionDrawing::crashes_around_cut, .sites = Sites::Two},
+    Condition{.name = "join-through-removed",
+              .draw = &ConditionDrawing::join_through_removed,
+              .nodes_min = 5,
+              .sites = Sites::One},
+    Condition{.name = "losses-during-pause",
+              .draw = &ConditionDrawing::losses_during_pause,
+              .sites = Sites::One,
+              .prefers_fewest = true},
+    Condition{.name = "joiners-crash",
+              .draw = &ConditionDrawing::joiners_crash,
+              .sites = Sites::One,
+              .is_last = true,
+              .prefers_fewest = true},
+    Condition{.name = "scale-out-between-cuts",
+              .draw = &ConditionDrawing::scale_out_between_cuts,
+              .sites = Sites::One,
+              .prefers_fewest = true},
 };
+
+bool follows_guide(const Scenario& s) { return s.seed % 3 == 1; }
 
 void use_default_settings(Scenario& s) {
     s.orchestrated = true;
@@ -243,10 +406,20 @@ void use_default_settings(Scenario& s) {
     s.unstable_guard = true;
 }
 
+void use_run_service(Scenario& s) {
+    s.rejoin = true;
+    s.crash_after = RestartPolicy::default_crash_after;
+}
+
+void use_pods(Scenario& s) {
+    s.discovery = Scenario::DiscoveryFaults{};
+    s.pods = true;
+}
+
 void use_production_guide(Scenario& s) {
+    use_run_service(s);
     s.tls = true;
     s.failover_after = 1500ms;
-    s.crash_after = service_crash_after;
     s.workers = 2;
 }
 
@@ -275,6 +448,23 @@ void draw_other_settings(Scenario& s, Random& random) {
     s.crash_mixed = s.crash_after != 0s && random.chance(1, 3);
     if (s.distance == Scenario::Distance::Lan && random.chance(1, 4))
         s.failover_after = 100ms * random.between(1, 9);
+    s.rejoin = random.chance(2, 3);
+    s.pods = s.discovery && random.chance(1, 2);
+    if (!random.chance(1, s.data_centers > 1 ? 2 : 6)) return;
+    s.strategy = "lease-majority";
+    s.failover_after = s.crash_after = 0s; // they need a vote
+    s.crash_mixed = false;
+}
+
+void draw_combined_settings(Scenario& s, Random& random) {
+    use_default_settings(s);
+    if (s.data_centers > 1) s.seed_nodes = 4; // two of each site
+    if (s.seed % 3 == 2) return draw_other_settings(s, random);
+    if (follows_guide(s))
+        use_production_guide(s);
+    else if (random.chance(2, 3))
+        use_run_service(s);
+    if (s.rejoin && random.chance(1, 2)) use_pods(s);
 }
 
 void draw_combined_workloads(Scenario& s, Random& random) {
@@ -282,6 +472,7 @@ void draw_combined_workloads(Scenario& s, Random& random) {
         s.bank = Scenario::Bank{.store_delay_max = 1ms * random.between(0, 15)};
         if (random.chance(1, 4)) s.bank->store_failed_permille = 30;
     }
+    s.singleton = s.data_centers > 1; // the bank runs only in the first
     s.feed = random.chance(1, 2);
     s.tells_per_second = random.chance(1, 2) ? 1 : 0;
     if (random.chance(1, 4)) s.metadata_updates = Scenario::MetadataUpdates{.per_second = 1};
@@ -292,13 +483,36 @@ void draw_combined_workloads(Scenario& s, Random& random) {
         s.actors = Scenario::ActorSettings{.turn_max = 50ms, .has_store = random.chance(1, 2)};
 }
 
-/// One condition in three of four runs. A further one begins when the cluster must have recovered.
-std::vector<Condition> draw_sequence(const std::vector<Condition>& allowed, Random& random) {
-    std::vector<Condition> sequence;
-    do {
+/// One condition in three of four runs. A further one begins when the cluster must have recovered. The first
+/// one decides on the number of sites.
+std::vector<Condition> draw_sequence(Scenario& s, std::vector<Condition> allowed, Random& random) {
+    std::vector<Condition> sequence{allowed[random.below(allowed.size())]};
+    const Sites needed = sequence.front().sites;
+    const bool has_two = needed == Sites::Two || (needed == Sites::Any && random.chance(1, 6));
+    s.data_centers = has_two ? 2 : 1;
+    std::erase_if(allowed,
+                  [&](const Condition& other) { return other.sites == (has_two ? Sites::One : Sites::Two); });
+
+    while (sequence.size() < conditions_max && !sequence.back().is_last && random.chance(1, 4))
         sequence.push_back(allowed[random.below(allowed.size())]);
-    } while (sequence.size() < conditions_max && !sequence.back().is_last && random.chance(1, 4));
     return sequence;
+}
+
+/// Small clusters have the least to spare, and cost the least.
+void draw_size(Scenario& s, const std::vector<Condition>& sequence, Random& random) {
+    const std::size_t most =
+        random.chance(1, 30) ? Scenario::nodes_max - conditions_max * storm_faults_max : 6;
+    s.nodes = 3 + random.below(std::min(s.nodes, most) - 2);
+    if (sequence.front().prefers_fewest && random.chance(3, 4)) s.nodes = 3;
+    if (s.data_centers > 1) s.nodes = std::max(s.nodes, two_sites_nodes_min);
+    for (const Condition& condition : sequence) s.nodes = std::max(s.nodes, condition.nodes_min);
+}
+
+/// Newcomers then have the lowest addresses, so they lead and win ties.
+void reverse_addresses(Scenario& s) {
+    for (Fault& fault : s.faults)
+        for (std::vector<std::size_t>* nodes : {&fault.nodes, &fault.others})
+            for (std::size_t& node : *nodes) node = s.nodes - 1 - node;
 }
 
 void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
@@ -306,19 +520,10 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
     Random for_settings = random.fork();
     Random for_workloads = random.fork();
 
-    const bool follows_guide = s.seed % 3 == 1;
-    const bool has_other_settings = s.seed % 3 == 2;
-    use_default_settings(s);
-    if (s.seed % 6 == 0) s.crash_after = service_crash_after;
-    if (follows_guide) use_production_guide(s);
-    if (has_other_settings) draw_other_settings(s, for_settings);
+    const std::vector<Condition> sequence = draw_sequence(s, allowed, random);
+    draw_combined_settings(s, for_settings);
     draw_combined_workloads(s, for_workloads);
-
-    const std::vector<Condition> sequence = draw_sequence(allowed, random);
-    // Small clusters have the least to spare, and cost the least.
-    const std::size_t most = random.chance(1, 30) ? Scenario::nodes_max - conditions_max * newcomers_max : 6;
-    s.nodes = 3 + random.below(std::min(s.nodes, most) - 2);
-    for (const Condition& condition : sequence) s.nodes = std::max(s.nodes, condition.nodes_min);
+    draw_size(s, sequence, random);
     const std::size_t first_nodes = s.nodes;
 
     s.fault_time = formed_by + 1ms * random.between(0, 2000);
@@ -330,7 +535,8 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
     s.fault_time += 3s;
     s.quiet = 1s;
 
-    if (follows_guide || s.discovery) use_guide_bootstrap(s, first_nodes);
+    if (s.discovery && s.data_centers == 1 && random.chance(1, 2)) reverse_addresses(s);
+    if (follows_guide(s) || s.discovery) use_guide_bootstrap(s, first_nodes);
     if (s.data_centers > 1) { // their checkers know only one data center
         s.shards = 0;
         s.actors.reset();

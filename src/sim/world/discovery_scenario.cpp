@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "discovery_scenario.hpp"
 
+#include "runner/pod_list.hpp"
 #include <algorithm>
 #include <deque>
 #include <muster/node/discovery.hpp>
@@ -16,9 +17,9 @@ constexpr std::uint64_t discovery_salt = 0x646973636f766572ULL;
 
 class SimulatedDiscovery final : public Discovery {
 public:
-    SimulatedDiscovery(World& world, const Scenario& scenario)
-        : world_(world), faults_(*scenario.discovery), fault_time_(scenario.fault_time),
-          random_(scenario.seed ^ discovery_salt) {}
+    SimulatedDiscovery(World& world, const Scenario& scenario, const PodList& pods)
+        : world_(world), pods_(scenario.pods ? &pods : nullptr), faults_(*scenario.discovery),
+          fault_time_(scenario.fault_time), random_(scenario.seed ^ discovery_salt) {}
 
     std::string name() const override { return "sim"; }
 
@@ -41,20 +42,25 @@ private:
 
     Duration up_to(Duration limit) { return 1ms * random_.between(0, limit / 1ms); }
 
-    void note_running_nodes() {
+    std::vector<DiscoveredNode> running_nodes() const {
         std::vector<DiscoveredNode> nodes;
         for (const std::size_t index : world_.running()) {
             const World::Node& node = world_[index];
             nodes.push_back(
                 {*node.address.host, *node.address.port, node.snapshot().shutdown_reason.has_value()});
         }
+        return nodes;
+    }
+
+    void note_listing() {
+        std::vector<DiscoveredNode> nodes = pods_ != nullptr ? pods_->listing() : running_nodes();
         if (history_.back().nodes != nodes) history_.push_back({world_.now(), std::move(nodes)});
         while (history_.size() > 1 && history_[1].since <= world_.now() - faults_.stale_max)
             history_.pop_front();
     }
 
     Nodes draw_answer(const Scenario::DiscoveryFaults& faults) {
-        note_running_nodes();
+        note_listing();
         if (random_.chance(faults.failed_permille, 1000))
             return Error{Errc::refused, "simulated discovery", {}, {}};
         const Instant as_of = world_.now() - up_to(faults.stale_max);
@@ -66,6 +72,7 @@ private:
     }
 
     World& world_;
+    const PodList* pods_;
     const Scenario::DiscoveryFaults faults_;
     const Duration fault_time_;
     Random random_;
@@ -79,8 +86,8 @@ void use_discovery(Scenario& s, const Scenario::DiscoveryFaults& faults) {
 
 } // namespace
 
-std::shared_ptr<Discovery> simulated_discovery(World& world, const Scenario& scenario) {
-    return std::make_shared<SimulatedDiscovery>(world, scenario);
+std::shared_ptr<Discovery> simulated_discovery(World& world, const Scenario& scenario, const PodList& pods) {
+    return std::make_shared<SimulatedDiscovery>(world, scenario, pods);
 }
 
 void make_bad_discovery(Scenario& s) {

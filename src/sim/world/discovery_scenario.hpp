@@ -10,11 +10,13 @@ class Discovery;
 
 namespace muster::sim {
 
+class PodList;
 class World;
 
-/// The source that all nodes of `world` share. It lists the running nodes, with the faults of
-/// `scenario.discovery` until the fault time ends. Both arguments must outlive its lookups.
-std::shared_ptr<Discovery> simulated_discovery(World& world, const Scenario& scenario);
+/// The source that all nodes of `world` share. It lists the running nodes, or with Scenario::pods the pods.
+/// It has the faults of `scenario.discovery` until the fault time ends. The arguments must outlive its
+/// lookups.
+std::shared_ptr<Discovery> simulated_discovery(World& world, const Scenario& scenario, const PodList& pods);
 
 /// The cluster forms and two nodes are replaced in turn, while discovery has all of its faults.
 void make_bad_discovery(Scenario& scenario);

@@ -171,8 +171,20 @@ void expect_split_brain_promises(const Scenario& s, Checker& checker) {
     if (losers_stop_in_time(s) || guard_stops_losers_in_time(s)) checker.expect_removal_margin();
     if (s.supervisor == 0s) return;
     checker.expect_merge();
-    if (bootstrap_excludes_survivors(s) || is_rolling_update(s) || restarts_are_too_few(s))
+    if (bootstrap_excludes_survivors(s) || is_rolling_update(s) || restarts_are_too_few(s) ||
+        remembers_its_cluster(s))
         checker.expect_one_bootstrap();
+}
+
+bool remembers_its_cluster(const Scenario& s) {
+    const auto replaces_process = [](const Fault& fault) {
+        using enum Fault::Kind;
+        return ends_process(fault) || fault.kind == RollingRestart || fault.kind == Down ||
+               fault.kind == Foreign || fault.kind == CrashLoop || fault.kind == Rollout ||
+               fault.kind == ScaleIn;
+    };
+    // With discovery, a new process may bootstrap too.
+    return s.rejoin && !s.discovery && std::ranges::none_of(s.faults, replaces_process);
 }
 
 bool allows_failover_after(const Scenario& s) {

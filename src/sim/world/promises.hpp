@@ -28,6 +28,8 @@ bool is_aimed(const Scenario& scenario);
 bool is_one_survivable_outage(const Scenario& scenario);
 /// Enables each optional invariant of checker/split_brain.cpp whose assumptions the scenario meets.
 void expect_split_brain_promises(const Scenario& scenario, Checker& checker);
+/// Whether every process rejoins and none is ended, so that each remembers whom it must wait for.
+bool remembers_its_cluster(const Scenario& scenario);
 /// Whether the nodes accept Scenario::failover_after beside the other settings.
 bool allows_failover_after(const Scenario& s);
 bool allows_crash_after(const Scenario& s);

@@ -208,9 +208,10 @@ private:
     Load load_{world_, s_}; // likewise
     World world_;
     HostFaults hosts_{world_};
-    NodeSettings settings_{world_, s_, replicas_, random_};
-    Supervisor supervisor_{world_, s_, settings_, hosts_, workloads_};
-    Operator operator_{world_, s_, settings_, supervisor_};
+    PodList pods_{world_};
+    NodeSettings settings_{world_, s_, replicas_, pods_, random_};
+    Supervisor supervisor_{world_, s_, settings_, hosts_, pods_, workloads_};
+    Operator operator_{world_, s_, settings_, supervisor_, pods_};
     FaultInjector faults_{world_, s_, replicas_, settings_, hosts_, supervisor_, load_, workloads_};
     bool operating_ = true;
     Duration lasted_{};

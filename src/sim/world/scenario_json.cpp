@@ -37,6 +37,7 @@ json::object to_object(const Fault& m) {
     if (!m.step.empty()) o["step"] = m.step;
     if (m.hits_actor) o["hits_actor"] = true;
     if (m.new_address) o["new_address"] = true;
+    if (m.joins_directly) o["joins_directly"] = true;
     if (m.io_loop) o["io_loop"] = *m.io_loop;
     if (m.in_phase) o["in_phase"] = to_string(*m.in_phase);
     return o;
@@ -120,6 +121,9 @@ json::object to_object(const Scenario& s) {
                                  {"store_loses_commits", s.bank->store_loses_commits}};
     if (s.feed) o["feed"] = true;
     if (s.watches) o["watches"] = true;
+    if (s.singleton) o["singleton"] = true;
+    if (s.rejoin) o["rejoin"] = true;
+    if (s.pods) o["pods"] = true;
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -246,6 +250,7 @@ Fault fault_from(const json::value& value, const std::string& where) {
     fields.boolean("hits_actor", m.hits_actor);
     fields.optional_integer("io_loop", m.io_loop);
     fields.boolean("new_address", m.new_address);
+    fields.boolean("joins_directly", m.joins_directly);
     std::string phase;
     fields.text("in_phase", phase);
     fields.done();
@@ -385,6 +390,9 @@ Scenario scenario_from(const json::value& value) {
     if (const json::value* settings = fields.take("bank")) s.bank = bank_from(*settings);
     fields.boolean("feed", s.feed);
     fields.boolean("watches", s.watches);
+    fields.boolean("singleton", s.singleton);
+    fields.boolean("rejoin", s.rejoin);
+    fields.boolean("pods", s.pods);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =

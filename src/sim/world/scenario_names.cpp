@@ -194,6 +194,7 @@ std::string name_one(const std::vector<std::size_t>& nodes, std::size_t at) {
 std::string describe(const Fault& m) {
     auto who = name_nodes(m.nodes);
     if (m.new_address) who += " (to a new address)";
+    if (m.joins_directly) who += fmt::format(" (joining through {})", name_others(m, "any address"));
     const Duration amount(m.amount);
     switch (m.kind) {
     case Kind::Start: return fmt::format("first start: {}", who);

@@ -7,6 +7,7 @@
 #include "service/bank_workload.hpp"
 #include "service/feed_workload.hpp"
 #include "service/member_workload.hpp"
+#include "service/singleton_workload.hpp"
 #include "service/watch_workload.hpp"
 #include "shards/expectations.hpp"
 #include "shards/workload.hpp"
@@ -28,6 +29,7 @@ Workloads make_workloads(World& world, const Scenario& scenario, const Replicas&
     if (scenario.bank) all.push_back(make_bank_workload(world, scenario, members->excuses()));
     if (scenario.feed) all.push_back(make_feed_workload(world, members->excuses()));
     if (scenario.watches) all.push_back(make_watch_workload(world, members->excuses()));
+    if (scenario.singleton) all.push_back(make_singleton_workload(world, scenario, members->excuses()));
     all.push_back(std::move(members));
     return all;
 }
@@ -36,8 +38,8 @@ result<void> validate_workloads(const Scenario& scenario) {
     for (const auto validate :
          {validate_fleet, validate_topic_traffic, validate_metadata_updates, validate_shards, validate_bank})
         if (auto ok = validate(scenario); !ok) return ok;
-    if ((scenario.bank || scenario.feed || scenario.watches) && !scenario.orchestrated)
-        return Error{Errc::invalid_argument, "orchestrated", "bank, feed and watches need it"};
+    if ((scenario.bank || scenario.feed || scenario.watches || scenario.singleton) && !scenario.orchestrated)
+        return Error{Errc::invalid_argument, "orchestrated", "bank, feed, watches and singleton need it"};
     return {};
 }
 

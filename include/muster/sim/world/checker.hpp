@@ -33,6 +33,7 @@ namespace muster::sim {
 /// - downed-lives: a node that knows itself Down did not begin to stop within its leader ticks [8]
 /// - exiting-cut-short: an Exiting node was removed before its exiting tasks ended, though reachable [14]
 /// - healthy-downed: a protected node was downed, removed, or stopped
+/// - majority-stops: a member stopped, although a healthy majority has outlived every fault
 /// - dead-not-removed: a quorum has survived its faults, and a dead member is still not removed 40 s later
 /// - both-sides-live: after a clean partition the resolvers acted, and both sides run [7]
 /// - link-undecided: both ends of one broken link that tells need still run, or both have stopped (§12.11)
@@ -73,7 +74,7 @@ namespace muster::sim {
 /// - metadata-missing: at rest, a node lacks the latest metadata of a member, or has that of a removed one
 /// - topic-lost: a healthy subscriber misses a publication, or gets one twice or out of order
 /// - topic-silent: a healthy subscriber hears nothing from a healthy publisher for 6 s
-/// - shard-ownerless: a shard of the bank has no owner for longer than the faults explain
+/// - shard-ownerless: a shard of the bank, or a singleton, has no owner for longer than the faults explain
 /// - bank-payment: an acknowledged payment is missing, or was made twice
 /// - bank-books: after the faults, the credits differ from the payments, or the total has changed
 /// - watch-false, watch-missed: a living handler is reported as ended, or an ended one is not

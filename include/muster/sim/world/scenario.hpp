@@ -105,6 +105,9 @@ struct Fault {
     /// faults of that node then hit. A Rollout starts it before the old one ends. Needs
     /// Scenario::orchestrated.
     bool new_address = false;
+    /// With Start or `new_address`: each new process is told to join one address, as by `Node::join()`. That
+    /// is others[0], or else any machine on which a node has ever run. Needs Scenario::orchestrated.
+    bool joins_directly = false;
     bool operator==(const Fault&) const = default;
 };
 std::string_view to_string(Fault::Kind kind) noexcept;
@@ -251,6 +254,12 @@ struct Scenario {
     bool manual_bootstrap = false;
     Duration crash_after{};   ///< of the resolver (protocol.md §15.13); 0: off. It needs `orchestrated`.
     bool crash_mixed = false; ///< only the nodes with an odd number have it
+    /// A downed node restarts inside its process, as under run_service (rejoining.md). Needs `orchestrated`.
+    bool rejoin = false;
+    /// Discovery lists pods as Kubernetes does: also while their process is down, and until a deleted one has
+    /// ended. Needs `discovery` and `orchestrated`.
+    bool pods = false;
+    bool singleton = false; ///< every data center runs one shard, on its oldest node; needs `orchestrated`
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

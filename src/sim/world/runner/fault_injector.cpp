@@ -103,13 +103,17 @@ void FaultInjector::begin(const Fault& m) {
 void FaultInjector::execute(const Fault& m) {
     switch (m.kind) {
     case Kind::Start:
-        for (const std::size_t n : m.nodes) supervisor_.start(n);
+        for (const std::size_t n : m.nodes) {
+            supervisor_.start(n);
+            if (m.joins_directly) supervisor_.join_directly(n, m.others);
+        }
         break;
     case Kind::Crash:
     case Kind::PowerOff: kill(m); break;
     case Kind::Leave:
         for (const std::size_t n : m.nodes) {
             supervisor_.leave(n, m.length);
+            if (m.length == 0s) supervisor_.retire(n, false);
             for (const std::size_t by : m.others)
                 if (supervisor_.has_joined(by)) world_[by].daemon().leave(world_[n].address);
         }
@@ -167,7 +171,10 @@ void FaultInjector::note(const Fault& m) {
 void FaultInjector::kill(const Fault& m) {
     for (const std::size_t n : m.nodes) {
         supervisor_.kill(n, m.kind == Kind::PowerOff);
-        if (m.length > 0s) supervisor_.start_after(n, m.length);
+        if (m.length > 0s)
+            supervisor_.start_after(n, m.length);
+        else
+            supervisor_.retire(n, m.kind == Kind::PowerOff);
     }
 }
 

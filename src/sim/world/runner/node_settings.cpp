@@ -26,10 +26,11 @@ constexpr std::size_t retained_bytes_max = 64 * 1024;
 
 } // namespace
 
-NodeSettings::NodeSettings(World& world, const Scenario& scenario, const Replicas& replicas, Random& random)
+NodeSettings::NodeSettings(World& world, const Scenario& scenario, const Replicas& replicas,
+                           const PodList& pods, Random& random)
     : world_(world), s_(scenario), replicas_(replicas), random_(random),
       leases_(std::make_shared<InMemoryLeaseStore>([&world] { return world.now(); })),
-      discovery_(s_.discovery ? simulated_discovery(world, s_) : nullptr),
+      discovery_(s_.discovery ? simulated_discovery(world, s_, pods) : nullptr),
       secret_(s_.tls ? secret_of('a') : nullptr), foreign_secret_(s_.tls ? secret_of('f') : nullptr),
       authority_(authority_if(s_.certificates)), foreign_authority_(authority_if(s_.certificates)) {}
 
@@ -70,6 +71,7 @@ void NodeSettings::configure(std::size_t node, RemoteAdapterConfig& config) {
     if (!seeds_instead_.empty()) cluster.seed_nodes = seeds_instead_;
     if (discovery_) cluster.seed_nodes.clear();
     config.daemon.discovery = discovery_;
+    config.daemon.former_cluster = std::exchange(former_cluster_, nullptr);
 }
 
 RemoteAdapterConfig NodeSettings::stranger_config(std::size_t node) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Turns a scenario's settings into the configuration of each process.
+#include "pod_list.hpp"
 #include "replicas.hpp"
 #include "tls/authority.hpp"
 #include <muster/node/in_memory_lease.hpp>
@@ -11,10 +12,13 @@ namespace muster::sim {
 
 class NodeSettings {
 public:
-    NodeSettings(World& world, const Scenario& scenario, const Replicas& replicas, Random& random);
+    NodeSettings(World& world, const Scenario& scenario, const Replicas& replicas, const PodList& pods,
+                 Random& random);
 
     /// For the processes that start from now on. Empty: the configured seeds.
     void override_seeds(std::vector<Address> seeds) { seeds_instead_ = std::move(seeds); }
+    /// For the next node that starts.
+    void pass_on(std::shared_ptr<const FormerCluster> former) { former_cluster_ = std::move(former); }
     /// For the processes that start from now on.
     void allow_bootstrap(std::size_t expected) { bootstrap_expect_ = expected; }
     void forbid_bootstrap() { bootstrap_expect_.reset(); }
@@ -44,6 +48,7 @@ private:
     const std::unique_ptr<const tls::Authority> foreign_authority_;
     std::set<std::size_t> foreign_; ///< nodes with another cluster's credentials
     std::vector<Address> seeds_instead_;
+    std::shared_ptr<const FormerCluster> former_cluster_;
     std::optional<std::size_t> bootstrap_expect_ = s_.bootstrap_expect; ///< absent: `bootstrap` is off
 };
 

@@ -14,7 +14,8 @@ constexpr Duration foundless_max = 30s;
 } // namespace
 
 void Operator::repair() {
-    // An orchestrated cluster needs a person only for a data center that is lost.
+    if (s_.rejoin && !s_.manual_bootstrap) end_wait_for_the_gone();
+    // Otherwise an orchestrated cluster needs a person only for a data center that is lost.
     if (s_.orchestrated && s_.data_centers == 1) return;
     down_the_dead();
     stop_who_cannot_leave();
@@ -40,10 +41,29 @@ void Operator::control_bootstrap() {
 
     cold_start_at_ = world_.now();
     settings_.allow_bootstrap(voters.size());
-    for (const std::size_t node : voters) {
-        world_.crash(node);
-        supervisor_.start(node);
+    supervisor_.restart_voters();
+}
+
+void Operator::end_wait_for_the_gone() {
+    bool is_any_gone = false;
+    for (std::size_t node = 0; node < world_.size(); ++node) {
+        if (supervisor_.has_joined(node)) return no_member_since_.reset();
+        is_any_gone = is_any_gone || pods_.is_gone(node);
     }
+    if (!no_member_since_) no_member_since_ = world_.now();
+    if (!is_any_gone || world_.now() < *no_member_since_ + foundless_max) return;
+    no_member_since_.reset();
+    supervisor_.restart_voters();
+}
+
+bool Operator::is_of_lost_site(const Member& member) {
+    const auto serves_site = [&](std::size_t node) {
+        const DaemonSnapshot snapshot = world_[node].snapshot();
+        return snapshot.self_status() == MemberStatus::Up &&
+               snapshot.state->self_data_center == member.data_center();
+    };
+    return pods_.is_gone(world_.find(member.address()).value()) &&
+           std::ranges::none_of(world_.running(), serves_site);
 }
 
 void Operator::down_the_dead() {
@@ -55,6 +75,7 @@ void Operator::down_the_dead() {
     for (const std::size_t by : alive) {
         for (const Member& m : world_[by].snapshot().members()) {
             if (m.status() == MemberStatus::Down || !m.is_voting()) continue;
+            if (s_.rejoin && !is_of_lost_site(m)) continue;
             const auto machine = world_.find(m.address());
             const auto& node = world_[*machine];
             if (node.running() && node.node->daemon().unique_address() == m.unique_address()) continue;

@@ -7,8 +7,9 @@ namespace muster::sim {
 
 class Operator {
 public:
-    Operator(World& world, const Scenario& scenario, NodeSettings& settings, Supervisor& supervisor)
-        : world_(world), s_(scenario), settings_(settings), supervisor_(supervisor),
+    Operator(World& world, const Scenario& scenario, NodeSettings& settings, Supervisor& supervisor,
+             const PodList& pods)
+        : world_(world), s_(scenario), settings_(settings), supervisor_(supervisor), pods_(pods),
           can_split_(scenario.may_split()) {}
 
     /// Call it every second once the faults have ended.
@@ -18,6 +19,11 @@ public:
     void control_bootstrap();
 
 private:
+    /// Rejoining nodes wait for ever for a voter whose machine is gone (rejoining.md). They are restarted.
+    void end_wait_for_the_gone();
+    /// Whether `muster down --data-center` is needed for this member: its machine is gone, and no node of its
+    /// data center is Up.
+    bool is_of_lost_site(const Member& member);
     /// Members whose process is gone and whom no resolver will down: there is none, or none in their data
     /// center.
     void down_the_dead();
@@ -38,6 +44,8 @@ private:
     const Scenario& s_;
     NodeSettings& settings_;
     Supervisor& supervisor_;
+    const PodList& pods_;
+    std::optional<Instant> no_member_since_;
     std::optional<Instant> cold_start_at_ = world_.now(); ///< absent once it has formed a cluster
     bool can_split_;
     std::map<std::size_t, Instant> merged_at_;

@@ -40,6 +40,9 @@ result<void> validate_orchestration(const Scenario& s) {
         (s.supervisor == 0s || s.strategy == "none" || s.non_voting != 0 || s.fleet || s.corrupts()))
         return Error{Errc::invalid_argument, "orchestrated",
                      "use a supervisor and a resolver, and no non_voting, fleet or corrupted bytes"};
+    if (s.rejoin && !s.orchestrated) return Error{Errc::invalid_argument, "rejoin", "it needs orchestrated"};
+    if (s.pods && (!s.orchestrated || !s.discovery))
+        return Error{Errc::invalid_argument, "pods", "it needs orchestrated and discovery"};
     for (std::size_t i = 0; i < s.faults.size(); ++i) {
         const Fault& fault = s.faults[i];
         const auto wrong = [&](const char* advice) {
@@ -52,6 +55,11 @@ result<void> validate_orchestration(const Scenario& s) {
         if (needs_orchestrator(fault) && !s.orchestrated) return wrong("this fault requires orchestrated");
         if (fault.new_address && !restarts)
             return wrong("use new_address with crash-loop, rollout, or a crash or power-off with a length");
+        if (fault.joins_directly && (!s.orchestrated || (fault.kind != Kind::Start && !fault.new_address)))
+            return wrong("use joins_directly with orchestrated, and with a start or new_address");
+        if (fault.joins_directly &&
+            std::ranges::find_first_of(fault.others, fault.nodes) != fault.others.end())
+            return wrong("a node cannot join through itself: name another one in others");
         if (fault.kind == Kind::Rollout && fault.amount > 2) return wrong("use an amount of 0, 1 or 2");
     }
     return {};
@@ -86,17 +94,29 @@ void Orchestrator::start(const Fault& fault, std::size_t replica) {
         replicas_.move_to_new_machine(replica, world_);
         network_.apply_links(); // a partition from all others includes the new machine
     }
-    supervisor_.bring_back(replicas_.machine_of(replica));
+    const std::size_t machine = replicas_.machine_of(replica);
+    supervisor_.bring_back(machine);
+    if (fault.joins_directly) supervisor_.join_directly(machine, replicas_.on_machines(fault).others);
+}
+
+void Orchestrator::kill(const Fault& fault, std::size_t machine, bool is_silent) {
+    supervisor_.kill(machine, is_silent);
+    if (fault.new_address || fault.kind == Kind::ScaleIn) supervisor_.retire(machine, is_silent);
+}
+
+void Orchestrator::ask_to_leave(const Fault& fault, std::size_t machine) {
+    supervisor_.leave(machine, 0s);
+    if (fault.new_address || fault.kind == Kind::ScaleIn) supervisor_.retire(machine, false);
 }
 
 void Orchestrator::replace(const Fault& fault, std::size_t replica) {
-    supervisor_.kill(replicas_.machine_of(replica), fault.kind == Kind::PowerOff);
+    kill(fault, replicas_.machine_of(replica), fault.kind == Kind::PowerOff);
     after(fault.length, [this, &fault, replica] { start(fault, replica); });
 }
 
 void Orchestrator::crash_again(const Fault& fault, std::size_t replica, Instant until) {
     if (is_calm_ || world_.now() >= until) return;
-    supervisor_.kill(replicas_.machine_of(replica), false);
+    kill(fault, replicas_.machine_of(replica), false);
     after(s_.supervisor, [this, &fault, replica, until] {
         start(fault, replica);
         after(Duration{fault.amount}, [this, &fault, replica, until] { crash_again(fault, replica, until); });
@@ -122,9 +142,9 @@ void Orchestrator::roll(const Fault& fault, std::size_t position) {
 
 void Orchestrator::retire(const Fault& rollout, std::size_t machine, UniqueFunction<void()> then) {
     if (rollout.amount == 0)
-        supervisor_.leave(machine, 0s);
+        ask_to_leave(rollout, machine);
     else
-        supervisor_.kill(machine, rollout.amount == 2);
+        kill(rollout, machine, rollout.amount == 2);
     when_stopped(machine, world_.now() + termination_grace, std::move(then));
 }
 
@@ -151,8 +171,8 @@ void Orchestrator::when_ready(std::size_t replica, Instant deadline, UniqueFunct
 
 void Orchestrator::scale_in(const Fault& fault, std::size_t replica) {
     const std::size_t machine = replicas_.machine_of(replica);
-    if (std::ranges::count(fault.others, replica) != 0) return supervisor_.kill(machine, true);
-    supervisor_.leave(machine, 0s);
+    if (std::ranges::count(fault.others, replica) != 0) return kill(fault, machine, true);
+    ask_to_leave(fault, machine);
     when_stopped(machine, world_.now() + fault.length, [] {});
 }
 

@@ -25,6 +25,8 @@ public:
 private:
     void after(Duration delay, UniqueFunction<void()> step);
     void start(const Fault& fault, std::size_t replica);
+    void kill(const Fault& fault, std::size_t machine, bool is_silent);
+    void ask_to_leave(const Fault& fault, std::size_t machine);
     void replace(const Fault& fault, std::size_t replica);
     void crash_again(const Fault& fault, std::size_t replica, Instant until);
     void roll(const Fault& fault, std::size_t position);

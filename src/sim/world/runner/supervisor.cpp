@@ -18,6 +18,7 @@ constexpr Duration boot_step = 50ms;
 
 void Supervisor::kill(std::size_t node, bool is_silent) {
     is_silent ? world_.power_off(node) : world_.crash(node);
+    processes_.erase(node);
     planned_.erase(node);
     gone_.insert(node);
 }
@@ -56,8 +57,57 @@ void Supervisor::start(std::size_t node) {
     hosts_.starting(node);
     if (is_survivable_unrest(s_)) protect_all_that_stay();
     settings_.override_seeds(std::move(seeds));
-    world_.start(node);
+    processes_[node] = Process{};
+    start_incarnation(node);
     settings_.override_seeds({});
+}
+
+void Supervisor::start_incarnation(std::size_t node) {
+    world_.start(node);
+    if (!s_.rejoin) return;
+    processes_.at(node).node_started_at = world_.now();
+    world_[node].daemon().on_stopped([this, node](ShutdownReason reason) {
+        if (reason == ShutdownReason::Downed && !gone_.contains(node)) on_downed(node);
+    });
+}
+
+void Supervisor::on_downed(std::size_t node) {
+    Process& process = processes_.at(node);
+    const auto restart =
+        process.policy.on_downed(NodeServices{world_[node].daemon()}, world_.now() - process.node_started_at);
+    if (!restart) return;
+
+    process.rejoins_at = world_.now() + restart->delay;
+    world_.after(restart->delay, [this, node, former = restart->former_cluster] {
+        // The process may have been ended meanwhile.
+        if (!is_between_incarnations(node) || processes_.at(node).rejoins_at != world_.now()) return;
+        processes_.at(node).rejoins_at.reset();
+        ++restarts_;
+        settings_.pass_on(former);
+        start_incarnation(node);
+    });
+}
+
+bool Supervisor::is_between_incarnations(std::size_t node) const {
+    const auto found = processes_.find(node);
+    return found != processes_.end() && found->second.rejoins_at;
+}
+
+void Supervisor::join_directly(std::size_t node, const std::vector<std::size_t>& others) {
+    std::vector<std::size_t> known;
+    for (std::size_t other = 0; other < world_.size(); ++other)
+        if (other != node && world_[other].lives != 0) known.push_back(other);
+    if (known.empty()) return;
+    const std::size_t target = others.empty() ? known[random_.below(known.size())] : others.front();
+    world_[node].daemon().join(world_[target].address);
+}
+
+void Supervisor::restart_voters() {
+    for (std::size_t node = 0; node < world_.size(); ++node) {
+        if (!s_.is_voting(node) || (!world_[node].running() && !is_between_incarnations(node))) continue;
+        world_.crash(node);
+        start(node);
+    }
 }
 
 void Supervisor::start_after(std::size_t node, Duration delay) { planned_[node] = world_.now() + delay; }
@@ -79,6 +129,10 @@ void Supervisor::start_all_anew() {
 
 void Supervisor::leave(std::size_t node, Duration back_after) {
     gone_.insert(node);
+    if (is_between_incarnations(node)) {
+        processes_.erase(node);
+        if (back_after > 0s) start_after(node, back_after);
+    }
     if (!world_[node].running()) return;
     world_.checker().condemned(node);
     world_.leave(node);
@@ -90,6 +144,7 @@ void Supervisor::plan_restarts() {
     for (std::size_t n = 0; n < world_.size(); ++n) {
         auto& node = world_[n];
         if (node.running() || node.end != End::Stopped || planned_.contains(n)) continue;
+        if (is_between_incarnations(n)) continue;
         if (const auto back = back_after_.find(n); back != back_after_.end()) {
             start_after(n, back->second);
             back_after_.erase(back);

@@ -2,9 +2,8 @@
 #include "bank_workload.hpp"
 
 #include "../actors/slow_store.hpp"
-#include "../promises.hpp"
-#include "../shards/cluster_trace.hpp"
 #include "account.hpp"
+#include "shard_owners.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/sim/world/checker.hpp>
@@ -23,7 +22,8 @@ public:
                  {.store_delay_max = settings_.store_delay_max,
                   .store_failed_permille = settings_.store_failed_permille},
                  scenario.seed),
-          credits_fail_(random_.chance(1, 2)), owned_at_(settings_.shards, world.now() + formed_by) {
+          credits_fail_(random_.chance(1, 2)),
+          owners_(world, scenario, excuses, 0, settings_.shards, "the bank") {
         if (settings_.store_loses_commits) world_.after(s_.fault_time / 2, [this] { lose_commits(); });
         tick();
     }
@@ -41,7 +41,7 @@ public:
     void finish() override {
         store_.heal();
         const Instant deadline = world_.now() + recovery_max;
-        for (; !open_.empty() || std::ranges::min(owned_at_) < world_.now() - interval;
+        for (; !open_.empty() || !owners_.have_all_run_since(world_.now() - interval);
              world_.run_for(interval))
             if (world_.now() >= deadline)
                 throw Violation(
@@ -111,31 +111,9 @@ private:
     }
 
     void check_owners() {
-        // Without bootstrap-expect, a first seed that restarts alone forms a second cluster.
-        const bool may_have_two_clusters = !s_.manual_bootstrap && 2 * s_.bootstrap_expect <= s_.nodes;
-        std::map<std::size_t, std::vector<std::optional<std::size_t>>> owners; // by cluster and shard
-        for (const auto& [node, host] : hosts_) {
-            if (!world_[node].snapshot().joined) continue;
-            auto& owner = owners[may_have_two_clusters ? clusters_.of(world_[node]) : 0];
-            owner.resize(settings_.shards);
-            const ShardGroup& group = host.lock()->group();
-            for (std::size_t shard = 0; shard < settings_.shards; ++shard) {
-                if (!group.runs(shard)) continue;
-                if (const auto other = std::exchange(owner[shard], node))
-                    world_.checker().report(
-                        "shard-two-owners",
-                        fmt::format("nodes {} and {} run shard {} of the bank", *other, node, shard));
-                owned_at_[shard] = world_.now();
-            }
-        }
-
-        if (excuses_.may_lack_quorum(0)) excused_at_ = world_.now();
-        const auto oldest = std::ranges::min_element(owned_at_);
-        const Instant since = std::max(*oldest, excused_at_);
-        if (world_.now() - since > excuses_.ownerless_max(since))
-            world_.checker().report("shard-ownerless",
-                                    fmt::format("shard {} of the bank has had no owner for {} ms",
-                                                oldest - owned_at_.begin(), (world_.now() - *oldest) / 1ms));
+        ShardOwners::Groups groups;
+        for (const auto& [node, host] : hosts_) groups[node] = &host.lock()->group();
+        owners_.check(groups);
     }
 
     /// Of the accounts that reply.
@@ -184,9 +162,7 @@ private:
     Random random_;
     SlowStore store_;
     const bool credits_fail_;
-    std::vector<Instant> owned_at_; ///< by shard: when it was last seen to run
-    Instant excused_at_{};
-    ClusterTrace clusters_;
+    ShardOwners owners_;
     std::map<std::size_t, std::weak_ptr<Accounts>> hosts_; ///< by node
     std::map<std::uint32_t, Payment> open_;                ///< by id
     std::uint32_t payments_ = 0;

@@ -9,7 +9,8 @@ namespace muster::sim {
 using namespace std::chrono_literals;
 
 MemberWorkload::MemberWorkload(World& world, const Scenario& scenario, const Replicas& replicas)
-    : world_(world), removed_within_(recovery_time(scenario)), excuses_(world, scenario, replicas) {
+    : world_(world), removed_within_(recovery_time(scenario)), excuses_(world, scenario, replicas),
+      majority_(world, scenario, replicas) {
     check_removals();
 }
 
@@ -18,11 +19,18 @@ std::shared_ptr<void> MemberWorkload::start(std::size_t node) {
     return {nullptr, [this, node](void* /*null*/) { check_end(node); }};
 }
 
+void MemberWorkload::meet(const Fault& fault) {
+    excuses_.meet(fault);
+    majority_.meet(fault);
+}
+
 void MemberWorkload::check_end(std::size_t node) {
-    if (is_finished_ || world_[node].end != End::Stopped) return;
-    if (leavers_.contains(node) || excuses_.may_be_downed(node)) return;
+    if (is_finished_ || world_[node].end != End::Stopped || leavers_.contains(node)) return;
+    const bool is_excused = excuses_.may_be_downed(node);
+    if (is_excused && !majority_.spares(node)) return;
     world_.checker().report(
-        "healthy-downed", fmt::format("node {} stopped ({})", node, to_string(world_[node].reason.value())));
+        is_excused ? "majority-stops" : "healthy-downed",
+        fmt::format("node {} stopped ({})", node, to_string(world_[node].reason.value())));
 }
 
 void MemberWorkload::check_removals() {

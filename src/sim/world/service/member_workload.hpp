@@ -4,6 +4,7 @@
 /// dead ones must be removed.
 #include "../workload.hpp"
 #include "excuses.hpp"
+#include "healthy_majority.hpp"
 
 namespace muster::sim {
 
@@ -15,7 +16,7 @@ public:
 
     std::shared_ptr<void> start(std::size_t node) override;
     void leaves(std::size_t node) override { leavers_.insert(node); }
-    void meet(const Fault& fault) override { excuses_.meet(fault); }
+    void meet(const Fault& fault) override;
     void finish() override { is_finished_ = true; }
 
 private:
@@ -26,6 +27,7 @@ private:
     World& world_;
     const Duration removed_within_;
     Excuses excuses_;
+    HealthyMajority majority_;
     std::set<std::size_t> leavers_;
     std::map<UniqueAddress, Instant> dead_since_; ///< those that a healthy node has as members
     bool is_finished_ = false;
