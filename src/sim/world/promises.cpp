@@ -90,7 +90,7 @@ bool restarts_are_too_few(const Scenario& s) {
 
 /// Whether a single surviving member prevents a bootstrap, as with the settings of the production guide.
 bool bootstrap_excludes_survivors(const Scenario& s) {
-    return s.manual_bootstrap ||
+    return s.manual_bootstrap || s.bootstrap_expect_all ||
            (s.bootstrap_expect == s.nodes && std::ranges::none_of(s.faults, &Fault::new_address));
 }
 

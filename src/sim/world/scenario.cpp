@@ -427,8 +427,8 @@ result<void> Scenario::validate() const {
     if (bootstrap_expect > nodes) return wrong("bootstrap_expect", "use 0 to the number of nodes");
     if (supervisor > Duration::zero() && seed_nodes < 2)
         return wrong("supervisor", "use at least two seed_nodes: a lone seed bootstraps at every start");
-    if (discovery && (supervisor == Duration::zero() || bootstrap_expect == 0))
-        return wrong("discovery", "it needs a supervisor and bootstrap_expect");
+    if (discovery && (supervisor == Duration::zero() || (bootstrap_expect == 0 && !bootstrap_expect_all)))
+        return wrong("discovery", "it needs a supervisor, and bootstrap_expect or bootstrap_expect_all");
     if (manual_bootstrap && (supervisor == Duration::zero() || bootstrap_expect == 0))
         return wrong("manual_bootstrap", "it needs a supervisor and bootstrap_expect");
     if (discovery && (std::max(discovery->omitted_permille, discovery->failed_permille) > 1000 ||

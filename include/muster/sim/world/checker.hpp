@@ -40,6 +40,7 @@ namespace muster::sim {
 /// - two-survivors: two running nodes have removed each other, and neither is Down [7]
 /// - loser-outlives-margin: a removed node still runs after the survivors' removal margin
 /// - second-cluster: a node bootstrapped although a cluster was running
+/// - no-bootstrap: with bootstrap_expect_all, all listed pods run and are connected, and form no cluster
 /// - clusters-not-merged: two clusters still run after 15 s without a fault
 /// - non-voting-acts: a non-voting member led, accused a member or began a shard (§24)
 /// - tell-order, tell-twice: tells of one incarnation to one recipient out of order, or again

@@ -101,9 +101,9 @@ struct Fault {
     /// With Pause: only this I/O loop of the nodes stalls, and their other threads go on. The scenario
     /// promises the same as for a whole pause. It must be below Scenario::io_loops.
     std::optional<std::size_t> io_loop{};
-    /// With Crash, PowerOff, CrashLoop and Rollout: each new process runs on a new machine, which later
-    /// faults of that node then hit. A Rollout starts it before the old one ends. Needs
-    /// Scenario::orchestrated.
+    /// With Crash, PowerOff, Leave, CrashLoop and Rollout: each new process runs on a new machine, which
+    /// later faults of that node then hit. A Rollout starts it before the old one ends, and a Leave `length`
+    /// after its own beginning. Needs Scenario::orchestrated.
     bool new_address = false;
     /// With Start or `new_address`: each new process is told to join one address, as by `Node::join()`. That
     /// is others[0], or else any machine on which a node has ever run. Needs Scenario::orchestrated.
@@ -217,7 +217,8 @@ struct Scenario {
     /// this long after it stopped, with the configured seeds, whatever the state of the network.
     Duration supervisor{};
     std::size_t bootstrap_expect = 0; ///< ClusterSettings::bootstrap_expect; 0: the first seed bootstraps
-    /// If set, nodes use discovery instead of seeds. Needs supervisor and bootstrap_expect.
+    /// If set, nodes use discovery instead of seeds. Needs supervisor, and bootstrap_expect or
+    /// bootstrap_expect_all.
     std::optional<DiscoveryFaults> discovery;
     /// If not 0, every node hosts entities in this many shards (up to 64), and sends them tells and asks.
     std::size_t shards = 0;
@@ -260,6 +261,9 @@ struct Scenario {
     /// ended. Needs `discovery` and `orchestrated`.
     bool pods = false;
     bool singleton = false; ///< every data center runs one shard, on its oldest node; needs `orchestrated`
+    /// ClusterSettings::bootstrap_expect_all, in place of bootstrap_expect. No operator then helps with a
+    /// bootstrap. Needs `pods`, and a discovery that is neither stale nor partial.
+    bool bootstrap_expect_all = false;
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
