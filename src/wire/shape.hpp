@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Shape: the parsed form of what detail::shape_of() writes (reference/wire.md, Shapes).
+/// Shape: the parsed form of what detail::shape_of() writes (internals/wire.md, Shapes).
 #include <cstdint>
 #include <muster/error.hpp>
 #include <string>

@@ -9,7 +9,7 @@ A bare "§n.m" means src/doc/protocol.md. Right behind the name of a source that
 means that source, and is not looked up. A document is cited by its name ("wire.md") or a path; a heading of it behind a comma
 ("architecture.md, Threads"). A source file by its name or the end of its path. A citation may go on in the next line of a comment.
 
-The numbered sections of protocol.md are in the pages of src/doc/protocol, and in reference.md.
+The numbered sections of protocol.md are in the pages of src/doc/internals/protocol.
 A comment may omit a page's folder ("src/doc/wire.md");
 a Markdown link may not. A link under a heading that begins with "Index" counts as a heading of the page that has the index.
 """
@@ -21,7 +21,7 @@ import sys
 import tempfile
 
 MANUAL = 'src/doc/'
-PROTOCOL = ('src/doc/protocol.md', 'src/doc/protocol/', 'src/doc/reference/reference.md')
+PROTOCOL = ('src/doc/protocol.md', 'src/doc/internals/protocol/')
 SUFFIXES = {'.hpp', '.cpp', '.h', '.ipp', '.py', '.sh', '.md', '.build', '.js', '.css', '.html', '.txt', ''}
 # Its self-test holds citations that are broken on purpose.
 NOT_SCANNED = {'LICENSE', 'tests/checks/citations.py'}
@@ -244,7 +244,7 @@ SELF_TEST = [
     (SOME, '[f](events.md)', 'link'),
     ('src/a.cpp', '// wire.md, Indexed topic', None),
     ('src/a.cpp', '// wire.md, Plain link', 'heading'),
-    ('src/doc/reference/reference.md', '## 4. Again', 'number'),
+    ('src/doc/internals/protocol/reference.md', '## 4. Again', 'number'),
     (SOME, '`<muster/gone.hpp>`', 'file'),
     (SOME, '![chart](gone.svg)', 'link'),
     (SOME, '[x](#gone)', 'link'),
@@ -257,8 +257,8 @@ SELF_TEST = [
 ]
 SELF_TEST_TREE = {
     'src/doc/protocol.md': '# P\n## 2. Two\n### 2.1 Sub\n## 19. Properties\n1. One\n2. Two\n',
-    'src/doc/wire.md': '# Wire\n## Index\n[Indexed topic](protocol/events.md)\n## Frames\n[Plain link](protocol.md)\n',
-    'src/doc/protocol/events.md': '## 4. Four\n',
+    'src/doc/wire.md': '# Wire\n## Index\n[Indexed topic](internals/protocol/events.md)\n## Frames\n[Plain link](protocol.md)\n',
+    'src/doc/internals/protocol/events.md': '## 4. Four\n',
     'README.md': '# R\n',
     'tests/b_test.cpp': 'TEST(Suite, DoesWhatItSays) {}\n',
     'src/b/b.hpp': '#pragma once\n',

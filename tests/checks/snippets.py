@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Makes one C++ file of the ```cpp blocks in src/doc, so that a compiler reads what the manual shows.
+"""Makes one C++ file of the ```cpp blocks in src/doc and in the examples' READMEs, so that a compiler reads them.
 
     snippets.py ROOT        print it
     snippets.py --self-test
@@ -120,7 +120,8 @@ def self_test():
 
 def main(root):
     manual = pathlib.Path(root) / 'src/doc'
-    pages = {str(page.relative_to(root)): page.read_text('utf-8') for page in sorted(manual.rglob('*.md'))}
+    paths = [*manual.rglob('*.md'), *pathlib.Path(root, 'src/examples').rglob('*.md')]
+    pages = {str(page.relative_to(root)): page.read_text('utf-8') for page in sorted(paths)}
     if wrong := misquotations(pages, lambda path: pathlib.Path(root, path).read_text('utf-8')):
         sys.exit('\n'.join(wrong))
     text, count = made_of(pages)

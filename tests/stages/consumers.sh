@@ -47,13 +47,13 @@ stage_caf() {
     counted caf "build-test/$folder/bridge_test"
 }
 
-run_page() { # PAGE HEADING [WRAPPER..]: runs the commands of that section of the guide in build-manual
-    commands_of "src/doc/guide/$1" "$2" >"build-manual/$1.sh"
-    check "the commands of $1 run" "$logs/$1" "${@:3}" env -C build-manual timeout 600 \
+run_page() { # NAME PAGE HEADING [WRAPPER..]: runs the commands of that section in build-manual, into NAME.output
+    commands_of "$2" "$3" >"build-manual/$1.sh"
+    check "the commands of $2 run" "$logs/page-$1" "${@:4}" env -C build-manual timeout 600 \
         bash -o pipefail -c "bash -e $1.sh | tee $1.output"
 }
-check_balances() { # PAGE: its commands have printed the numbers in their comments
-    check "$1 shows the right balances" "$logs/$1.balances" \
+check_balances() { # NAME: its commands have printed the numbers in their comments
+    check "the page of $1 shows the right numbers" "$logs/page-$1.balances" \
         diff <(sed -n 's/.*  # \([0-9]*\)$/\1/p' "build-manual/$1.sh") <(grep -x '[0-9]\+' "build-manual/$1.output")
 }
 
@@ -65,13 +65,14 @@ check_first_path() {
     program_of $guide/testing.md >$out/test.cpp
 
     # shellcheck disable=SC2016 # Markdown's backticks
-    run_page cluster.md 'Run three branches' && check "cluster.md shows lines of the real log" "$logs/branch-lines" \
+    run_page branch $guide/cluster.md 'Run three branches' && check "cluster.md shows lines of the real log" "$logs/branch-lines" \
         diff /dev/null <(sed -n '/^```text$/,/^```$/{/^```/!p}' $guide/cluster.md | grep -vxFf $out/branch1.log)
-    run_page durable.md 'Run it' && check_balances durable.md
-    run_page testing.md Entities && check "the guide's test passes" "$logs/kit-test" env -C $out grep 'PASSED.* 1 test' testing.md.output
+    run_page teller $guide/durable.md 'Run it' && check_balances teller
+    run_page kit $guide/testing.md Entities &&
+        check "the guide's test passes" "$logs/kit-test" env -C $out grep 'PASSED.* 1 test' kit.output
     # Debug information and ccache's handling of the precompiled header would only slow this build.
-    run_page production.md 'Three nodes on one machine' env CXX=c++ CXXFLAGS=-g0 python3 -B tests/store/postgres_server.py &&
-        check_balances production.md
+    run_page bank $guide/production.md 'Three nodes on one machine' env CXX=c++ CXXFLAGS=-g0 python3 -B tests/store/postgres_server.py &&
+        check_balances bank
     check "the bank project passes its own tests" "$logs/bank" meson test -C $out/bank/build --print-errorlogs
 }
 
@@ -79,15 +80,15 @@ check_atomr_api() {
     local page=src/doc/guide/atomr-api.md
     program_of $page >build-manual/daemons.cpp
     # shellcheck disable=SC2016 # Markdown's backticks
-    run_page atomr-api.md 'Two daemons' && check "atomr-api.md shows the real output" "$logs/atomr-api-lines" \
-        diff <(sed -n '/^```text$/,/^```$/{/^```/!p}' $page) "build-manual/${page##*/}.output"
+    run_page daemons $page 'Two daemons' && check "atomr-api.md shows the real output" "$logs/atomr-api-lines" \
+        diff <(sed -n '/^```text$/,/^```$/{/^```/!p}' $page) build-manual/daemons.output
 }
 
 # The service's test mostly waits, so it goes on in the background. The caller must `wait`.
-start_service_checks() { # PAGE: its example has the same name
-    local name=${1%.*}
-    run_page "$1" 'Run it' env CXX="$clangxx" || return
-    check_balances "$1"
+start_service_checks() { # EXAMPLE
+    local name=$1 page=README.md
+    run_page "$name" "src/examples/$name/$page" 'Run it' env CXX="$clangxx" || return
+    check_balances "$name"
     check "the $name service passes its own tests" "$logs/$name" meson test -C "build-manual/$name/build" --print-errorlogs &
 }
 
@@ -105,8 +106,8 @@ stage_manual() {
     # shellcheck disable=SC2046,SC2086 # flags are words
     check "the manual's C++ blocks compile" "$logs/snippets.build" \
         $clangxx -std=c++20 -fsyntax-only build-manual/snippets.cpp $(pkg-config --cflags muster)
-    start_service_checks routing.md
-    start_service_checks streaming.md
+    start_service_checks routing
+    start_service_checks streaming
     check_first_path
     check_atomr_api
     wait

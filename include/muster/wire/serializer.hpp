@@ -47,7 +47,7 @@ namespace muster {
 
 /// Encodes and decodes a whole message, reply or state. Any thread.
 ///
-/// This template writes the evolving format (reference/wire.md) for every type that wire::OArchive takes.
+/// This template writes the evolving format (internals/wire.md) for every type that wire::OArchive takes.
 /// Each object of a class carries its BOOST_CLASS_VERSION and its length. A reader skips what a later version
 /// has appended, and its serialize() gets the lower of the writer's version and its own (guide/evolution.md).
 /// A plain aggregate needs neither a serialize() nor a version. A string may hold any bytes.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One process of the routing service (guide/routing.md). `routing --help` lists the settings.
+// One process of the routing service (README.md). `routing --help` lists the settings.
 #include "provider.hpp"
 #include "router.hpp"
 #include "server.hpp"

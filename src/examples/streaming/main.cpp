@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One node of the streaming service (guide/streaming.md). `streaming --help` lists the settings.
+// One node of the streaming service (README.md). `streaming --help` lists the settings.
 #include "ingest.hpp"
 #include "journal.hpp"
 #include "upload.hpp"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// shape_of<T>(): the text that says what the evolving format writes for a T (reference/wire.md, Shapes).
+/// shape_of<T>(): the text that says what the evolving format writes for a T (internals/wire.md, Shapes).
 /// Included by sharding/actors.hpp and sharding/durable_actor.hpp only.
 ///
 /// It reads types alone: it constructs no T and calls none of its functions. So it does not look into a

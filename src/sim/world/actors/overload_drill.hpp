@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The drill in which entities recover from overload and from trouble with their store
-/// (reference/muster-sim.md, Actors).
+/// (internals/muster-sim.md, Actors).
 #include "drill_ground.hpp"
 
 namespace muster::sim::drills {

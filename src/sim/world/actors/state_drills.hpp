@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Drills in which no state may be lost without an error (reference/muster-sim.md, Actors).
+/// Drills in which no state may be lost without an error (internals/muster-sim.md, Actors).
 #include "drill_ground.hpp"
 
 namespace muster::sim::drills {
