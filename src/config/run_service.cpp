@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Starts a Service's node and application again after the cluster has downed them (rejoining.md).
+/// Starts a Service's node and application again after the cluster has downed them (configuration.md).
 ///
 /// The log, the signal handlers and the reloaded settings belong to the process. Everything else belongs to
 /// one incarnation, and ends in this order: the node, the threads and coroutines of its Runtime, the

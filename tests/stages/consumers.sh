@@ -2,13 +2,18 @@
 # Stages that use muster as another project would. Sourced by tests/run.
 # shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
 
-program_of() { # PAGE [N]: its first or Nth C++ block
-    awk -v wanted="${2:-1}" '/^```cpp$/ && ++seen == wanted { copy = 1; next } copy && /^```$/ { exit } copy' "$1"
+section_of() { # PAGE HEADING: the lines below that heading, up to the next one
+    sed -En "/^##+ $2\$/,/^##/{/^##/!p}" "$1"
 }
+block_of() { # LANGUAGE [N]: the first or Nth such block of stdin
+    awk -v start="\`\`\`$1" -v wanted="${2:-1}" '/^```$/ { copy = 0 } copy; $0 == start && ++seen == wanted { copy = 1 }'
+}
+program_of() { block_of cpp "${2:-1}" <"$1"; } # PAGE [N]
 commands_of() { # PAGE HEADING: a script of the commands in that section
     # shellcheck disable=SC2016 # expanded by the script
     echo 'trap "kill -9 \$(jobs -p) 2>/dev/null || true" EXIT'
-    sed -n "/^\`\`\`cpp/,/^\`\`\`$/d; /^## $2/,/^## /s/^    //p" "$1"
+    # shellcheck disable=SC2016 # Markdown's backticks
+    section_of "$1" "$2" | sed -n '/^```./,/^```$/d; s/^    //p'
 }
 readme_program() { program_of README.md; }
 
@@ -52,6 +57,11 @@ run_page() { # NAME PAGE HEADING [WRAPPER..]: runs the commands of that section 
     check "the commands of $2 run" "$logs/page-$1" "${@:4}" env -C build-manual timeout 600 \
         bash -o pipefail -c "bash -e $1.sh | tee $1.output"
 }
+check_output() { # NAME PAGE HEADING: its commands have printed the lines of that section's text block, in this order
+    section_of "$2" "$3" | block_of text >"build-manual/$1.expected"
+    check "$2 shows the real output" "$logs/page-$1.lines" \
+        diff <(grep -xFf "build-manual/$1.expected" "build-manual/$1.output" || echo 'no such line') "build-manual/$1.expected"
+}
 check_balances() { # NAME: its commands have printed the numbers in their comments
     check "the page of $1 shows the right numbers" "$logs/page-$1.balances" \
         diff <(sed -n 's/.*  # \([0-9]*\)$/\1/p' "build-manual/$1.sh") <(grep -x '[0-9]\+' "build-manual/$1.output")
@@ -77,11 +87,9 @@ check_first_path() {
 }
 
 check_atomr_api() {
-    local page=src/doc/guide/atomr-api.md
-    program_of $page >build-manual/daemons.cpp
-    # shellcheck disable=SC2016 # Markdown's backticks
-    run_page daemons $page 'Two daemons' && check "atomr-api.md shows the real output" "$logs/atomr-api-lines" \
-        diff <(sed -n '/^```text$/,/^```$/{/^```/!p}' $page) build-manual/daemons.output
+    local page=src/doc/guide/actor-systems.md
+    section_of $page 'Two daemons' | block_of cpp >build-manual/daemons.cpp
+    run_page daemons $page 'Two daemons' && check_output daemons $page 'Two daemons'
 }
 
 # The service's test mostly waits, so it goes on in the background. The caller must `wait`.

@@ -37,7 +37,7 @@ struct ServiceOptions {
 class Service;
 
 /// Runs a node and its application, and starts both again whenever the cluster downs the node
-/// (rejoining.md). Returns the exit code for main(), and prints why if a node cannot start.
+/// (configuration.md). Returns the exit code for main(), and prints why if a node cannot start.
 ///
 /// `application` is called on this thread, once for each incarnation. It builds the application in local
 /// variables, and returns the result of Service::run(). When run() returns, the workers have stopped and

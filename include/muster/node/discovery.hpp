@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Finds the nodes of a cluster without a seed list (operations/discovery.md, protocol.md §5.8).
+/// Finds the nodes of a cluster without a seed list (operations/deployment.md, protocol.md §5.8).
 /// libmuster-platform has sources for DNS, files and Kubernetes: muster/platform/discovery.hpp.
 #include <cstddef>
 #include <cstdint>

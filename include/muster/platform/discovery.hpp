@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Discovery by DNS, a file or the Kubernetes API (operations/discovery.md). Part of libmuster-platform.
+/// Discovery by DNS, a file or the Kubernetes API (operations/deployment.md). Part of libmuster-platform.
 #include <cstdint>
 #include <memory>
 #include <muster/node/discovery.hpp>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Runs the actors of CAF 0.17 over muster, in place of CAF's middleman (guide/actor-systems.md).
+/// Runs the actors of CAF 0.17 over muster, in place of CAF's middleman (README.md).
 #include "flow_control.hpp"
 #include <caf/actor.hpp>
 #include <caf/actor_system_config.hpp>

@@ -26,7 +26,7 @@ enum class Monitoring : std::uint8_t {
 std::string_view to_string(Monitoring monitoring) noexcept;
 
 /// Settings of failure detection inside a data center (protocol.md §12). The initial values are those of
-/// classic(); settings.md says what each of them costs, and when to change it.
+/// classic(); split-brain.md says what each of them costs, and when to change it.
 struct FailureDetectorSettings {
     Monitoring monitoring = Monitoring::Ring;
     std::chrono::milliseconds heartbeat_interval{1000};         ///< > 0; also the first heartbeat estimate

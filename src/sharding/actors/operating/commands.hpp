@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// An operator's stop, erase, retry and discard (operations/inspecting-entities.md). Each replies with JSON.
+/// An operator's stop, erase, retry and discard (operations/entity-store.md). Each replies with JSON.
 #include "sharding/actors/cell/cell.hpp"
 
 namespace muster::sharding {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Looks at keys without starting or claiming them (operations/inspecting-entities.md).
+/// Looks at keys without starting or claiming them (operations/entity-store.md).
 #include "sharding/actors/cell/cell.hpp"
 
 namespace muster::sharding {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// How an operator sees a reminder or a send, and names one (operations/inspecting-entities.md).
+/// How an operator sees a reminder or a send, and names one (operations/entity-store.md).
 #include "sharding/actors/stored/row_tasks.hpp"
 #include <boost/json/object.hpp>
 
