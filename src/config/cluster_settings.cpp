@@ -369,10 +369,9 @@ void add_resolver(Settings& s, Draft& d) {
           "restarted.")
         .basic()
         .known_as(prefix + "failover-after");
-    s.add(
-         "crash-after", auto_off_or_duration(r.crash_after),
-         "Time after which a majority downs this node if it refuses connections. Auto is 4 s for a node that "
-         "rejoins by itself, and otherwise off.")
+    s.add("crash-after", auto_off_or_duration(r.crash_after),
+          "Time after which a majority downs this node if it refuses connections. Auto is 4 s under "
+          "run_service and with --rejoin, and otherwise off.")
         .known_as(prefix + "crash-after");
     s.add("down-all-when-unstable",
           on_off_or_duration(r.down_all_when_unstable, Unstable::on(), Unstable::off(), &Unstable::after,

@@ -125,8 +125,8 @@ void add_limits(Settings& s, Config& config) {
     s.add("reply-timeout", duration(daemon.reply_timeout, 1ms),
           "Maximum time that a reply waits for queue space.");
     s.add("asks-expire", auto_or_boolean(daemon.asks_expire),
-          "Fail an ask without running it if it cannot be answered in time. Auto is on for a node that "
-          "rejoins by itself, and otherwise off.");
+          "Fail an ask without running it if it cannot be answered in time. Auto is on under run_service "
+          "and with --rejoin, and otherwise off.");
     s.add("membership-queue-max", integer(t.membership_queue_max, 1),
           "Maximum unsent membership messages per peer.");
     s.add("inbound-connections-max", integer(t.inbound_connections_max, 1), "Maximum inbound connections.");

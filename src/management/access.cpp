@@ -107,7 +107,8 @@ Access::Decision Access::judge(const Request& request, Permission wanted, Instan
         if (!same) return {message(403, "cross-origin requests are refused"), {}};
     }
     if (wanted == Permission::Write && !options_.writes) {
-        Response refusal = message(405, "writes are off; set management.writes to enable them");
+        Response refusal = message(405, "writes are off; start the node with --management-writes and "
+                                        "--management-write-token-file");
         refusal.fields.push_back({"Allow", "GET, HEAD"});
         return {std::move(refusal), {}};
     }
