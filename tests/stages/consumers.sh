@@ -68,21 +68,26 @@ check_balances() { # NAME: its commands have printed the numbers in their commen
 }
 
 check_first_path() {
+    local cluster=src/doc/guide/cluster.md production=src/doc/guide/production.md
+    program_of $cluster >build-manual/quota.cpp
+    block_of toml <$production >build-manual/quota.toml
+    run_page ring $cluster 'Run three nodes' || return
+    check_output ring $cluster 'Run three nodes'
+    run_page secured $production 'Try them on one machine' && check_output secured $production 'Try them on one machine'
+}
+
+check_bank() {
     local guide=src/doc/guide out=build-manual
-    program_of $guide/cluster.md >$out/branch.cpp
     program_of $guide/durable.md >$out/bank.h
     program_of $guide/durable.md 2 >$out/teller.cpp
-    program_of $guide/testing.md >$out/test.cpp
+    section_of $guide/testing.md Entities | block_of cpp >$out/test.cpp
 
-    # shellcheck disable=SC2016 # Markdown's backticks
-    run_page branch $guide/cluster.md 'Run three branches' && check "cluster.md shows lines of the real log" "$logs/branch-lines" \
-        diff /dev/null <(sed -n '/^```text$/,/^```$/{/^```/!p}' $guide/cluster.md | grep -vxFf $out/branch1.log)
     run_page teller $guide/durable.md 'Run it' && check_balances teller
     run_page kit $guide/testing.md Entities &&
         check "the guide's test passes" "$logs/kit-test" env -C $out grep 'PASSED.* 1 test' kit.output
     # Debug information and ccache's handling of the precompiled header would only slow this build.
-    run_page bank $guide/production.md 'Three nodes on one machine' env CXX=c++ CXXFLAGS=-g0 python3 -B tests/store/postgres_server.py &&
-        check_balances bank
+    run_page bank src/examples/bank/README.md 'Three nodes on one machine' \
+        env CXX=c++ CXXFLAGS=-g0 python3 -B tests/store/postgres_server.py && check_balances bank
     check "the bank project passes its own tests" "$logs/bank" meson test -C $out/bank/build --print-errorlogs
 }
 
@@ -114,9 +119,10 @@ stage_manual() {
     # shellcheck disable=SC2046,SC2086 # flags are words
     check "the manual's C++ blocks compile" "$logs/snippets.build" \
         $clangxx -std=c++20 -fsyntax-only build-manual/snippets.cpp $(pkg-config --cflags muster)
+    check_first_path
     start_service_checks routing
     start_service_checks streaming
-    check_first_path
+    check_bank
     check_atomr_api
     wait
 }
