@@ -1,25 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The README's tables. They show muster beside a peer, without ranges, and name the release of each figure.
+"""The README's tables. They show muster beside a peer, without ranges or signs, and name the release of each figure.
 
-The benchmarks `clusters` and `removal` have a table each. Three others share the table of messages."""
+The benchmark `clusters` has a table, and `removal` a paragraph. Three others share the table of messages."""
 
 import statistics
 from typing import Any, Optional, Sequence
 
 from . import clusters, durable, patterns, removal, round_trips
 from .clusters import freezes, report, updates
-from .clusters.outcomes import Outcome, was_saturated
+from .clusters.outcomes import SATURATED, Outcome, was_saturated
 from .clusters.systems import DEFAULTS, MEMBERLIST, MUSTER, THROUGHPUT
 from .markdown import figure, replace_block, replace_rows, table
-from .removal_report import CRASH_AFTER, FREEZE, KILL, TUNED, is_tie
+from .removal_report import FREEZE, RECOMMENDED
 
 Result = dict[str, Any]
 Row = list[str]
 
-_CLUSTER_MEASURES = {updates.NAME: "Updates gossiped to all", "SIGSTOP, idle": "Frozen node suspected",
-                     freezes.REMOVAL: "Removed by all", "idle": "Idle packets per node"}
-_REACTIONS = {"Frozen: suspected": ("suspected", FREEZE), "Frozen: removed": ("removed", FREEZE),
-              "Killed: removed": ("removed", KILL)}
+# For each measurement: the title of its row, and its name in a sentence.
+_CLUSTER_MEASURES = {updates.NAME: ("Updates gossiped to all", "the updates"),
+                     "SIGSTOP, idle": ("A frozen node is suspected after", "the suspicion"),
+                     freezes.REMOVAL: ("It is removed after", "the removal"),
+                     "idle": ("Idle packets per node", "the idle cluster")}
 
 
 def _release(result: Result) -> str:
@@ -30,55 +31,71 @@ def _seconds(ms: Optional[float]) -> str:
     return "missed" if ms is None else f"{figure(ms / 1000)} s"
 
 
-def _with_saturation(text: str, outcome: Outcome) -> str:
-    return f"{text} {report.SATURATION_SIGN}" if was_saturated(outcome) else text
-
-
 def _cluster_cell(measurement: str, outcome: Optional[Outcome]) -> str:
-    if not outcome or "mark" in outcome:
-        return str(outcome["mark"]) if outcome else "not measured"
+    if not outcome:
+        return "not measured"
+    if "mark" in outcome:
+        return "failed on full cores" if outcome["mark"] == SATURATED else str(outcome["mark"])
     figures = outcome["figures"]
     if measurement == updates.NAME:
-        text = report.sustained_rate({"figures": figures})  # without the range of its searches
-    elif measurement == "idle":
-        text = f"{figure(figures['packets_per_s'])}/s"
-    else:
-        text = _seconds(figures["p50_ms"])
-    return _with_saturation(text, outcome)
+        return report.sustained_rate({"figures": figures})  # without the range of its searches
+    if measurement == "idle":
+        return f"{figure(figures['packets_per_s'])}/s"
+    return _seconds(figures["p50_ms"])
+
+
+def _by_nodes(result: Result, measurement: str, library: str, tuning: str = DEFAULTS) -> dict[int, Outcome]:
+    return {run["nodes"]: run["measurements"][measurement] for run in result["runs"]
+            if (run["library"], run["tuning"]) == (library, tuning) and measurement in run["measurements"]}
+
+
+def _peer_size(result: Result, sizes: Sequence[int]) -> int:
+    """The largest of the clusters for which memberlist has the most figures."""
+    def figures_at(nodes: int) -> int:
+        return sum("figures" in _by_nodes(result, name, MEMBERLIST).get(nodes, {}) for name in _CLUSTER_MEASURES)
+
+    return max(reversed(sizes), key=figures_at)
+
+
+def _full_cores(result: Result, peer_size: int) -> str:
+    """A sentence that names the figures which the machine has limited, or nothing."""
+    limited = []
+    for measurement, (_, name) in _CLUSTER_MEASURES.items():
+        own, peer = ([nodes for nodes, outcome in _by_nodes(result, measurement, library).items()
+                      if was_saturated(outcome)] for library in (MUSTER, MEMBERLIST))
+        if own:
+            limited.append(f"for {name} from {min(own)} nodes on")
+        if peer_size in peer and not (own and min(own) <= peer_size):
+            limited.append(f"for {name} in {MEMBERLIST}")
+    return f"The cores were full {', and '.join(limited)}." if limited else ""
 
 
 def by_size(result: Result) -> str:
     sizes = sorted({run["nodes"] for run in result["runs"]})
-
-    def cells(measurement: str, library: str, tuning: str) -> Row:
-        found = {run["nodes"]: run["measurements"].get(measurement) for run in result["runs"]
-                 if (run["library"], run["tuning"]) == (library, tuning)}
-        return [_cluster_cell(measurement, found.get(nodes)) for nodes in sizes]
-
+    peer_size = _peer_size(result, sizes)
     rows = []
-    for measurement, title in _CLUSTER_MEASURES.items():
-        rows.append([title, f"{MUSTER} {_release(result)}", *cells(measurement, MUSTER, DEFAULTS)])
-        rows.append(["", MEMBERLIST, *cells(measurement, MEMBERLIST, DEFAULTS)])
+    for measurement, (title, _) in _CLUSTER_MEASURES.items():
+        own = _by_nodes(result, measurement, MUSTER)
+        peer = _cluster_cell(measurement, _by_nodes(result, measurement, MEMBERLIST).get(peer_size))
         if measurement == updates.NAME:  # memberlist's defaults limit its rate
-            rows.append(["", f"{MEMBERLIST}, tuned", *cells(measurement, MEMBERLIST, THROUGHPUT)])
-    return table(["Default settings", "", *(f"{nodes} nodes" for nodes in sizes)], rows)
+            tuned_peer = _by_nodes(result, measurement, MEMBERLIST, THROUGHPUT).get(peer_size)
+            peer += f"; tuned {_cluster_cell(measurement, tuned_peer)}"
+        rows.append([title, *(_cluster_cell(measurement, own.get(nodes)) for nodes in sizes), peer])
+    head = [f"{MUSTER} {_release(result)}, default settings", *(f"{nodes} nodes" for nodes in sizes),
+            f"{MEMBERLIST}, {peer_size} nodes"]
+    return "\n\n".join(filter(None, [table(head, rows), _full_cores(result, peer_size)]))
 
 
 def tuned(result: Result) -> str:
-    rows = []
-    for flag in (CRASH_AFTER, TUNED):
-        pair = result["pairs"][flag]
-        if MEMBERLIST not in pair:
-            raise ValueError("the headline needs memberlist; run src/tools/setup peers")
-        for library, name in ((MUSTER, f"{MUSTER} {_release(result)} `{flag}`"), (MEMBERLIST, f"{MEMBERLIST}, tuned")):
-            point = pair[library]
-            row = [_with_saturation(name, point), _seconds(point["pause_ms"])]
-            for reaction, fault in _REACTIONS.values():
-                times = point[reaction][fault]
-                is_tied = library == MUSTER and is_tie(times, pair[MEMBERLIST][reaction][fault])
-                row.append(_seconds(times["p50_ms"]) + (" (a tie)" if is_tied else ""))
-            rows.append(row)
-    return table([f"{result['nodes']} nodes, equal packets", "Tolerated pause", *_REACTIONS], rows)
+    pair = result["pairs"][RECOMMENDED]
+    if MEMBERLIST not in pair:
+        raise ValueError("the headline needs memberlist; run src/tools/setup peers")
+    own, peer = ([_seconds(pair[library][reaction][FREEZE]["p50_ms"]) for reaction in ("suspected", "removed")]
+                 for library in (MUSTER, MEMBERLIST))
+    load = " The cores were full." if any(map(was_saturated, pair.values())) else ""
+    return (f"Removal waits so that a node can survive a pause. With `{RECOMMENDED}`, {result['nodes']} nodes of "
+            f"{MUSTER} {_release(result)} suspect a frozen one after {own[0]} and remove it after {own[1]}. "
+            f"{MEMBERLIST}, tuned to match, takes {peer[0]} and {peer[1]}.{load}")
 
 
 def _median(values: Sequence[float], unit: str = "/s") -> str:
@@ -102,22 +119,22 @@ def _of_round_trips(result: Result) -> dict[str, Row]:
 
 def _of_durable(result: Result) -> dict[str, Row]:
     rates = result["rates"]
-    return {f"Durable {what}, 1 000 clients": [_median(rates[own]), f"plain SQL: {_median(rates[plain])}"]
+    return {f"Stored {what}, 1 000 clients": [_median(rates[own]), f"plain SQL: {_median(rates[plain])}"]
             for what, own, plain in (("updates", "durable", "plain"), ("payments", "payment", "plain-payment"))}
 
 
-_TABLES = {clusters.NAME: ("by-size", by_size), removal.NAME: ("tuned", tuned)}
+_BLOCKS = {clusters.NAME: ("by-size", by_size), removal.NAME: ("tuned", tuned)}
 # Each gives the cells of muster and of the peer, by workload.
 _MESSAGES = {patterns.NAME: _of_patterns, round_trips.NAME: _of_round_trips, durable.NAME: _of_durable}
-QUESTIONS = (*_TABLES, *_MESSAGES)
+QUESTIONS = (*_BLOCKS, *_MESSAGES)
 
 
 def updated(readme: str, result: Result) -> str:
-    """Replaces the table or the rows of `result`, whose question is one of QUESTIONS."""
+    """Replaces the block or the rows of `result`, whose question is one of QUESTIONS."""
     question = result["question"]
-    if question in _TABLES:
-        block, table_of = _TABLES[question]
-        return replace_block(readme, block, table_of(result))
+    if question in _BLOCKS:
+        block, content_of = _BLOCKS[question]
+        return replace_block(readme, block, content_of(result))
     workloads = _MESSAGES[question](result)
     return replace_rows(readme, "messages", list(workloads),
                         ([workload, _release(result), *cells] for workload, cells in workloads.items()))

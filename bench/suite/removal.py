@@ -18,7 +18,7 @@ from .clusters.outcomes import Outcome
 from .clusters.systems import DETECTION, MEMBERLIST, MUSTER, Memberlist, Muster, System
 from .clusters.testbed import Testbed, open_testbed
 from .programs import machine
-from .removal_report import CRASH_AFTER, FAULTS, FREEZE, TUNED, Point, Result, details
+from .removal_report import FAULTS, FREEZE, RECOMMENDED, Point, Result, details
 from .rounds import Failed
 
 __all__ = ["NAME", "TARGETS", "TITLE", "details", "measure"]  # what bench/run uses
@@ -29,8 +29,8 @@ TARGETS = (Muster.PROGRAM, Memberlist.PROGRAM)
 
 NODES = 10
 # The trials of each fault, by muster's flag.
-_TRIALS = {"--failover-after=120ms": 20, TUNED: 20, "--failover-after=800ms": 20, "--failover-after=1500ms": 20,
-           CRASH_AFTER: 3}
+_TRIALS = {"--failover-after=120ms": 20, "--failover-after=200ms": 20, "--failover-after=800ms": 20, RECOMMENDED: 20,
+           "--crash-after=4s": 3}
 _QUICK_TRIALS = {"--failover-after=800ms": 1}
 _PHASE_SECONDS = 0.2  # a fault begins at a random time within this, to meet every phase of the heartbeats
 _REMOVAL_SECONDS_MAX = 60

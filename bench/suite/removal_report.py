@@ -17,9 +17,7 @@ Point = dict[str, Any]  # of one system with one setting
 FREEZE = "SIGSTOP"
 KILL = "SIGKILL"
 FAULTS = (FREEZE, KILL)
-# The settings that the README shows.
-TUNED = "--failover-after=200ms"
-CRASH_AFTER = "--crash-after=4s"
+RECOMMENDED = "--failover-after=1500ms"  # the setting that the README shows
 _TIE_RATIO_MAX = 1.25
 
 

@@ -345,8 +345,8 @@ class Suite(unittest.TestCase):
     def test_the_readme_has_the_payment_beside_the_update(self):
         self.write_durable()
         self.assertEqual(self.publish().returncode, 0)
-        self.assertRegex(self.pages(self.root)[0], r'\| Durable updates.* 400/s .* 100/s .*\n'
-                                                   r'\| Durable payments.* 200/s .* 300/s ')
+        self.assertRegex(self.pages(self.root)[0], r'\| Stored updates.* 400/s .* 100/s .*\n'
+                                                   r'\| Stored payments.* 200/s .* 300/s ')
 
     def test_the_page_has_a_block_for_each_published_benchmark(self):
         for name in published.NAMES:

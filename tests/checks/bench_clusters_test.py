@@ -526,15 +526,23 @@ class Tables(unittest.TestCase):
         runs += [run('memberlist', systems.DEFAULTS, nodes, 7000, nodes == 100) for nodes in (10, 30, 100)]
         runs += [run('muster', systems.DETECTION, 10, 1500, 1), run('memberlist', systems.DETECTION, 10, 400)]
         text = headline.by_size(result() | {'runs': runs})
-        self.assertIn('| 10 nodes | 30 nodes | 100 nodes | 300 nodes |', text)
-        self.assertIn('| Removed by all | muster 7.1.0 | 21.1 s | 21.3 s | 22.0 s | 24.0 s |\n'
-                      '| | memberlist | 7.00 s | 7.00 s | 7.00 s † | not measured |', text)
+        self.assertIn('| muster 7.1.0, default settings | 10 nodes | 30 nodes | 100 nodes | 300 nodes '
+                      '| memberlist, 100 nodes |', text)
+        self.assertIn('| It is removed after | 21.1 s | 21.3 s | 22.0 s | 24.0 s | 7.00 s |', text)
+        self.assertTrue(text.endswith('|\n\nThe cores were full for the removal in memberlist.'), text)
+
+    def test_the_readme_says_in_words_from_which_size_on_the_cores_were_full(self):
+        runs = [run_of(nodes=nodes, removal=outcomes.measured(delays.summary([21]), nodes >= 100))
+                for nodes in (10, 100, 300)]
+        text = headline.by_size(result() | {'runs': runs})
+        self.assertTrue(text.endswith('|\n\nThe cores were full for the removal from 100 nodes on.'), text)
+        self.assertNotIn(report.SATURATION_SIGN, text)
 
     def test_the_readme_shows_bounds_marks_and_the_tuned_rate_of_the_peer(self):
         runs = [run_of(metadata=rates.conclusion([step(320)])),
                 run_of('memberlist', metadata=outcomes.failed('late', 1)),
                 run_of('memberlist', systems.THROUGHPUT, metadata=rates.conclusion([step(20), step(80, 0.3)]))]
-        self.assertIn('| at least 320/s |\n| | memberlist | saturated |\n| | memberlist, tuned | 20.0/s |',
+        self.assertIn('| at least 320/s | failed on full cores; tuned 20.0/s |',
                       headline.by_size(result() | {'runs': runs}))
 
     def test_a_result_replaces_its_rows_of_the_readme_however_many_there_were(self):
@@ -547,8 +555,8 @@ class Tables(unittest.TestCase):
         found = {'durable': [100, 200, 900], 'plain': [300], 'payment': [400], 'plain-payment': [500]}
         updated = headline.updated(readme, result() | {'question': 'durable', 'rates': found})
         self.assertEqual([new for old, new in zip(readme.splitlines(), updated.splitlines()) if old != new],
-                         ['| Durable updates, 1 000 clients | 7.1.0 | 200/s | plain SQL: 300/s |',
-                          '| Durable payments, 1 000 clients | 7.1.0 | 400/s | plain SQL: 500/s |'])
+                         ['| Stored updates, 1 000 clients | 7.1.0 | 200/s | plain SQL: 300/s |',
+                          '| Stored payments, 1 000 clients | 7.1.0 | 400/s | plain SQL: 500/s |'])
 
     def test_one_json_file_fills_all_pages_and_brings_its_charts(self):
         root = pathlib.Path(tempfile.mkdtemp())
@@ -564,7 +572,7 @@ class Tables(unittest.TestCase):
             (root / name).write_text(f'<svg id="{name}"/>')
         subprocess.run([sys.executable, '-S', ROOT / 'bench/publish.py', '--root', root, root / 'clusters.json'],
                        check=True, stdout=subprocess.DEVNULL)
-        self.assertIn('| muster 7.1.0 | 40.0/s |\n| | memberlist | not measured |', (root / pages[0]).read_text())
+        self.assertIn('| Idle packets per node | 40.0/s | not measured |', (root / pages[0]).read_text())
         self.assertEqual((root / pages[1]).read_text().count('Measured on 7.1.0'), 2)
         self.assertEqual((root / pages[3]).read_text().count('Measured on 7.1.0'), 5)
         for name in drawn:
@@ -581,7 +589,7 @@ class RemovalAgainstPause(unittest.TestCase):
     def result(self):
         return {'question': 'removal', 'title': 'Removal', 'nodes': 10, 'pairs': {
             flag: {'muster': self.point(flag, suspected), 'memberlist': self.point('-suspicion-mult=4', 0.075, 0.4)}
-            for flag, suspected in ((removal_report.TUNED, 0.08), (removal_report.CRASH_AFTER, 0.7))}}
+            for flag, suspected in (('--failover-after=200ms', 0.08), (removal_report.RECOMMENDED, 0.7))}}
 
     def test_the_pause_is_the_first_removal_of_a_frozen_node_and_memberlist_is_matched_to_it(self):
         self.assertAlmostEqual(self.point('')['pause_ms'], 260)
@@ -590,11 +598,8 @@ class RemovalAgainstPause(unittest.TestCase):
 
     def test_only_close_figures_are_a_tie(self):
         self.assertTrue(removal.details(self.result()).endswith('is a tie with `--failover-after=200ms`.'))
-        text = headline.tuned(result() | self.result())
-        self.assertIn('`--failover-after=200ms` | 0.260 s | 0.0800 s (a tie) |', text)
-        self.assertEqual(text.count('a tie'), 1)
 
-    def test_publishing_brings_the_chart_and_names_the_settings_of_each_row(self):
+    def test_publishing_brings_the_chart_and_names_the_setting_in_the_readme(self):
         root = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)
         (root / 'src/doc/charts').mkdir(parents=True)
@@ -613,8 +618,8 @@ class RemovalAgainstPause(unittest.TestCase):
                          '<text transform="rotate(-90 1 2)">b</text></g></svg>')
         self.assertIn('(charts/removal.svg)', (root / 'src/doc/performance.md').read_text(encoding='utf-8'))
         old, new = ((folder / 'README.md').read_text(encoding='utf-8') for folder in (ROOT, root))
-        self.assertIn('| muster 7.1.0 `--crash-after=4s` | 0.260 s | 0.700 s | 0.300 s | 0.200 s |\n'
-                      '| memberlist, tuned | 0.360 s | 0.0750 s | 0.400 s | 0.300 s |', new)
+        self.assertIn('With `--failover-after=1500ms`, 10 nodes of muster 7.1.0 suspect a frozen one after 0.700 s '
+                      'and remove it after 0.300 s. memberlist, tuned to match, takes 0.0750 s and 0.400 s.', new)
         self.assertEqual(markdown.replace_block(new, 'tuned', ''), markdown.replace_block(old, 'tuned', ''))
 
 

@@ -46,9 +46,10 @@ readme_commands() {
         return 1
     fi
     # shellcheck disable=SC2016 # Markdown's backticks
-    sed -n '/^```cpp$/,/^```$/{/^```/!p}' README.md >"$target/muster/program.cpp"
-    in_root bash -ec "$(sed -n '/^    ninja -C build-demo /,/^$/p' README.md)" | grep -x 'answer: hello, and welcome'
-    rm "$target/muster/program.cpp" "$target/muster/a.out"
+    sed -n '/^```cpp$/,/^```$/{/^```/!p}' README.md >"$target/muster/hello.cpp"
+    in_root bash -ec "$(sed -n '/^    ninja -C build-demo /,/^    c++ /p' README.md)"
+    in_root tests/consumer/readme_nodes.sh
+    rm "$target/muster/hello.cpp" "$target/muster/hello"
     in_root tests/run
 }
 

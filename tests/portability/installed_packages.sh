@@ -10,10 +10,10 @@ install_packages() {
 }
 
 run_readme_program() {
-    awk '/^```cpp$/ { copy = 1; next } copy && /^```$/ { exit } copy' README.md >/tmp/readme.cpp
+    awk '/^```cpp$/ { copy = 1; next } copy && /^```$/ { exit } copy' README.md >/tmp/hello.cpp
     # shellcheck disable=SC2046 # flags are words
-    g++ -std=c++20 /tmp/readme.cpp $(pkg-config --cflags --libs muster) -o /tmp/readme
-    timeout 20 /tmp/readme | grep -x 'answer: hello, and welcome'
+    g++ -std=c++20 /tmp/hello.cpp $(pkg-config --cflags --libs muster-config) -o /tmp/hello
+    env -C /tmp "$PWD/tests/consumer/readme_nodes.sh"
 }
 
 run_cluster() {

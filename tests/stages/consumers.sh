@@ -16,20 +16,22 @@ commands_of() { # PAGE HEADING: a script of the commands in that section
     section_of "$1" "$2" | sed -n '/^```./,/^```$/d; s/^    //p'
 }
 readme_program() { program_of README.md; }
+check_readme_nodes() { # NAME FOLDER [VARIABLE=VALUE..]: the README's program is FOLDER/hello
+    check "$1: three nodes of the README's program greet each other" "$logs/$1.run" \
+        env -C "$2" "${@:3}" "$root/tests/consumer/readme_nodes.sh"
+}
 
 check_readme() { # PREFIX OUT: the README's program, with both compilers and strict warnings
     local compiler flags
     mkdir -p "$2"
-    readme_program >"$2/readme.cpp"
-    flags=$(PKG_CONFIG_PATH="$1/lib/pkgconfig" pkg-config --cflags --libs muster)
+    readme_program >"$2/hello.cpp"
+    flags=$(PKG_CONFIG_PATH="$1/lib/pkgconfig" pkg-config --cflags --libs muster-config)
     for compiler in "$gxx" "$clangxx"; do
         # shellcheck disable=SC2086 # flags are words
         check "the README's program compiles with ${compiler##* }" "$logs/readme.build" $compiler -std=c++20 \
-            -Wall -Wextra -Wpedantic -Wconversion -Werror "$2/readme.cpp" $flags -o "$2/readme" || return
+            -Wall -Wextra -Wpedantic -Wconversion -Werror "$2/hello.cpp" $flags -o "$2/hello" || return
     done
-    check "the README's program gets its answer and reports no loss" "$logs/readme.run" env LD_LIBRARY_PATH="$1/lib" \
-        sh -c "timeout 20 $2/readme 2>&1 | tee $2/output /dev/stderr | grep -x 'answer: hello, and welcome' &&
-            ! grep transport.session.ended $2/output"
+    check_readme_nodes readme "$2" LD_LIBRARY_PATH="$1/lib"
 }
 
 stage_readme() {
@@ -201,16 +203,21 @@ stage_consumer() {
     consumer_fetched
 }
 
-# tests/consumer/CMakeLists.txt: an installed tree is found where it lies, whatever its prefix was.
+# An installed tree is found where it lies, whatever its prefix was. install.md's project builds the README's program, and
+# tests/consumer/CMakeLists.txt links the other libraries.
 consumer_cmake() {
-    local kind build
+    local kind project build hello=$root/build-consumer/hello-project
+    mkdir -p "$hello"
+    block_of cmake <src/doc/guide/install.md >"$hello/CMakeLists.txt"
+    readme_program >"$hello/hello.cpp"
     for kind in shared static; do
-        build=$root/build-consumer/cmake-$kind
-        check "cmake $kind finds muster" "$logs/cmake-$kind.configure" cmake -S tests/consumer -B "$build" -DCMAKE_CXX_COMPILER="${clangxx##* }" \
-            -DCMAKE_PREFIX_PATH="$root/build-consumer/prefix-$kind" -DPROGRAM="$root/build-consumer/readme.cpp" || continue
-        check "cmake $kind builds and links" "$logs/cmake-$kind.build" cmake --build "$build" || continue
-        check "cmake $kind: the program gets its answer" "$logs/cmake-$kind.run" \
-            sh -c "timeout 20 '$build/program' | grep -qx 'answer: hello, and welcome'"
+        for project in tests/consumer "$hello"; do
+            build=$root/build-consumer/cmake-$kind-${project##*/}
+            check "cmake $kind finds muster for $project" "$logs/${build##*/}.configure" cmake -S "$project" -B "$build" \
+                -DCMAKE_CXX_COMPILER="${clangxx##* }" -DCMAKE_PREFIX_PATH="$root/build-consumer/prefix-$kind" || continue 2
+            check "cmake $kind builds and links $project" "$logs/${build##*/}.build" cmake --build "$build" || continue 2
+        done
+        check_readme_nodes "cmake-$kind" "$build"
     done
 }
 
@@ -231,19 +238,18 @@ consumer_subproject() {
     fi
 }
 
-# The README's program in a project that clones the last commit through a meson wrap.
+# The README's program in install.md's project, which clones the last commit through a meson wrap.
 stage_wrap() {
     local project=$root/build-wrap
     rm -rf "$project" && mkdir -p "$project/subprojects"
-    cp tests/consumer/subproject/meson.build "$project/"
-    readme_program >"$project/program.cpp"
-    sed "s|^\[wrap-file\]|[wrap-git]\nurl = file://$root\nrevision = $(git rev-parse HEAD)|" src/cmake/muster.wrap \
+    block_of meson <src/doc/guide/install.md >"$project/meson.build"
+    readme_program >"$project/hello.cpp"
+    block_of ini <src/doc/guide/install.md | sed "s|= URL|= file://$root|; s|= COMMIT|= $(git rev-parse HEAD)|" \
         >"$project/subprojects/muster.wrap"
     check "meson clones muster through a wrap" "$logs/wrap.configure" \
         env CXX="$clangxx" meson setup --buildtype=plain "$project/build" "$project" || return
-    check "the README's program builds from the wrap" "$logs/wrap.build" ninja -C "$project/build" program || return
-    check "the program from the wrap gets its answer" "$logs/wrap.run" \
-        sh -c "timeout 20 '$project/build/program' | grep -qx 'answer: hello, and welcome'"
+    check "the README's program builds from the wrap" "$logs/wrap.build" ninja -C "$project/build" hello || return
+    check_readme_nodes wrap "$project/build"
 }
 
 # Where meson has to fetch fmt there is no fmt.pc: muster.pc asks for none, and libmuster.a has its code. Nothing is fetched and
@@ -272,11 +278,11 @@ stage_quick-start() {
     need default || return
     rm -rf "$copy" && mkdir -p "$copy"
     cp -r src include subprojects meson.build meson_options.txt README.md "$copy/"
-    readme_program >"$copy/program.cpp"
-    { echo src/tools/demo; sed -n '/^    ninja -C build-demo /,/^$/p' README.md; } >"$copy/commands"
-    # shellcheck disable=SC2016 # expanded by the inner shell
-    check "the README's quick start ends with its answer" "$log" env MUSTER_SETUP=skip CCACHE_STATSLOG="$copy/ccache.log" \
-        sh -c 'cd "$1" && bash -e ./commands | tee /dev/stderr | grep -x "answer: hello, and welcome"' _ "$copy" || return
+    readme_program >"$copy/hello.cpp"
+    { echo src/tools/demo; sed -n '/^    ninja -C build-demo /,/^    c++ /p' README.md; } >"$copy/commands"
+    check "the demo runs, and the README's commands build its program" "$log" \
+        env -C "$copy" MUSTER_SETUP=skip CCACHE_STATSLOG="$copy/ccache.log" bash -e ./commands || return
+    check_readme_nodes quick-start "$copy" || return
     command -v ccache >/dev/null && [ -z "${CCACHE_DISABLE:-}" ] || return 0
     # shellcheck disable=SC2016 # awk's fields
     check "the demo shares the library's objects with the tests" "$log.shared" awk '
