@@ -4,8 +4,8 @@
 
     bench/publish.py bench-results/*.json
 
-Other blocks stay as they are. Each ends with the version that it was measured on, except in the main README,
-where the rows name it and a result replaces only its own (suite/headline.py).
+Other blocks stay as they are. A block ends with the version that it was measured on, if that differs from the block
+before it. In the main README the rows name it, and a result replaces only its own (suite/headline.py).
 A figure on which the two halves of the rounds disagree is marked as unsteady (suite/spread.py), and counted here.
 Charts are copied without their padding (suite/lean_svg.py).
 Results that no page shows are skipped, and so are the figures of a --baseline.
@@ -76,8 +76,8 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
     for page, name, content_of in BLOCKS[question]:
         content = content_of(result)
         unsteady += content.count(spread.UNSTEADY)
-        pages[root / page] = markdown.replace_block(read(page), name,
-                                                    f"{chart}{content}\n\n{builds.provenance(result)}")
+        pages[root / page] = markdown.replace_measured_block(read(page), name, chart + content,
+                                                             builds.provenance(result))
         chart = ""
     if question in headline.QUESTIONS:
         pages[root / README] = headline.updated(read(README), result)

@@ -42,3 +42,27 @@ def replace_block(page: str, name: str, content: str) -> str:
     if count != 1:
         raise ValueError(f"expected one block from {start.strip()} to {end}, found {count}")
     return replaced
+
+
+_BLOCK = re.compile(r"(?P<content><!-- bench: (?!end ).*?\n\n)(?P<origin>Measured on [^\n]*\n\n)?"
+                    r"(?=<!-- bench: end -->)", re.DOTALL)
+
+
+def _with_origins(page: str, *, repeats: bool) -> str:
+    """Writes the line "Measured on .." in every block, or only in those for which it differs from the block before."""
+    previous = ""
+
+    def rewritten(block: re.Match[str]) -> str:
+        nonlocal previous
+        origin = block["origin"] or previous
+        shown = origin if repeats or origin != previous else ""
+        previous = origin
+        return block["content"] + shown
+
+    return _BLOCK.sub(rewritten, page)
+
+
+def replace_measured_block(page: str, name: str, content: str, origin: str) -> str:
+    """As replace_block. `origin` is a line "Measured on ..", which also holds for the blocks up to the next one."""
+    complete = replace_block(_with_origins(page, repeats=True), name, f"{content}\n\n{origin}")
+    return _with_origins(complete, repeats=False)

@@ -3,6 +3,7 @@
 """Tests the message benchmarks of bench/run, and bench/publish.py, with scripts in place of the measured programs."""
 import json
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -339,7 +340,8 @@ class Suite(unittest.TestCase):
         self.assertEqual(self.publish().returncode, 0)
         before, after = (self.pages(root)[1].split('<!-- bench: ') for root in (ROOT, self.root))
         changed = [new for old, new in zip(before, after) if old != new]
-        self.assertEqual([block.split()[0] for block in changed], ['durable'])
+        self.assertEqual([block.split()[0] for block in changed], ['durable', 'io-loops'])
+        self.assertIn(re.search('Measured on .*', ''.join(before))[0], changed[1])
         self.assertIn('Measured on 7.1.0 (commit abc1234): c++ 12, -O3, 2 cores (a CPU), Linux 6.1.', changed[0])
 
     def test_the_readme_has_the_payment_beside_the_update(self):

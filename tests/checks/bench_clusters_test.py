@@ -348,7 +348,7 @@ class Driver(unittest.TestCase):
         self.assertEqual(used, {(100, '-probe-interval=50ms')})
         self.assertEqual([results.name_of(new) for old, new in zip(before, after) if old['seconds'] != new['seconds']],
                          [name])
-        self.assertIn(f'in a resumed run: {name}.', report.circumstances(json.loads(self.path.read_text())))
+        self.assertEqual(json.loads(self.path.read_text())['method']['resumed'], [name])
 
     def test_a_bad_resume_is_refused_with_the_cause_and_changes_nothing(self):
         self.assertRaisesRegex(Failed, 'cannot resume', self.run_all, resume=[])
@@ -574,7 +574,7 @@ class Tables(unittest.TestCase):
                        check=True, stdout=subprocess.DEVNULL)
         self.assertIn('| Idle packets per node | 40.0/s | not measured |', (root / pages[0]).read_text())
         self.assertEqual((root / pages[1]).read_text().count('Measured on 7.1.0'), 2)
-        self.assertEqual((root / pages[3]).read_text().count('Measured on 7.1.0'), 5)
+        self.assertEqual((root / pages[3]).read_text().count('Measured on'), 1)
         for name in drawn:
             self.assertEqual((root / 'src/doc/charts' / name).read_text(), f'<svg id="{name}"/>')
 

@@ -244,8 +244,6 @@ def circumstances(result: Result) -> str:
     where = "one host" if len(hosts) == 1 else f"{len(hosts)} hosts"
     text = (f"The {result['method']['form']} form took {result['method']['seconds']:.0f} s on {where}, "
             f"with {sum(host['cores'] for host in hosts)} cores in all.")
-    if resumed := result["method"].get("resumed"):
-        text += f" Measured after the other cases, in a resumed run: {'; '.join(resumed)}."
     if error := max(run.get("clock_error_ms", 0) for run in result["runs"]):
         text += f" The hosts' clocks add at most {figure(error, 2)} ms of error to a delay."
     if any(host["name"] != "localhost" for host in hosts):
