@@ -25,8 +25,8 @@ PROTOCOL = ('src/doc/protocol.md', 'src/doc/internals/protocol/')
 SUFFIXES = {'.hpp', '.cpp', '.h', '.ipp', '.py', '.sh', '.md', '.build', '.js', '.css', '.html', '.txt', ''}
 # Its self-test holds citations that are broken on purpose.
 NOT_SCANNED = {'LICENSE', 'tests/checks/citations.py'}
-# Tells of what was.
-HISTORY = 'src/doc/CHANGELOG.md'
+# These tell of what was.
+HISTORY = ('src/doc/CHANGELOG.md', 'src/deploy/release-notes.md')
 FORWARDING = 'Moved: this path keeps working in every release'
 
 DOCUMENT = re.compile(r'(?<![\w/.-])([\w./-]*\w\.md)\b')
@@ -146,7 +146,7 @@ def scan(root):
             if not resolve(path, match[1]):
                 found['document'].append(f'{at(match)}: cites {match[1]}')
         prose = ''
-        if path.suffix == '.md' and str(path) != HISTORY:
+        if path.suffix == '.md' and str(path) not in HISTORY:
             prose = blank(blank(text, FENCE), INDENTED)
         elif path.suffix in ('.hpp', '.cpp', '.ipp'):
             # What is no comment made blank.
