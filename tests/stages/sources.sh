@@ -26,6 +26,7 @@ stage_checks() {
     counted_beside bench-actors-self-test "$checks/bench_actors_test.py"
     counted_beside bench-clusters-self-test "$checks/bench_clusters_test.py"
     counted_beside deployment "$checks/deployment_test.py"
+    counted_beside guarantees "$checks/guarantees_test.py"
     counted_beside setup-script "$checks/setup_test.sh"
     counted_beside liburing-wrap "$checks/liburing_wrap_test.sh"
     wait
