@@ -9,7 +9,7 @@ import unittest
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / 'src'
 MANIFESTS = [SOURCE / 'deploy/kubernetes/deployment.yaml', SOURCE / 'examples/bank/deploy/kubernetes.yaml']
 FIXED_MACHINES = [SOURCE / 'deploy/debian/node.toml', SOURCE / 'examples/bank/deploy/bank.toml',
-                  SOURCE / 'doc/guide/production.md']
+                  SOURCE / 'doc/guide/production.md', SOURCE / 'examples/bank/README.md']
 
 
 class Deployment(unittest.TestCase):

@@ -4,13 +4,13 @@
 # welcome from each, lose no tell, and exit with 0 at SIGTERM.
 set -euo pipefail
 
-readme=$(dirname "${BASH_SOURCE[0]}")/../../README.md
+command=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && grep '^    for n in 1 2 3' README.md)
 output=$(mktemp)
 trap 'kill -9 $(jobs -p) 2>/dev/null || true; cat "$output"; rm "$output"' EXIT
 
 count() { grep -c "$1" "$output" || true; }
 
-eval "$(grep '^    for n in 1 2 3' "$readme")" >>"$output" 2>&1
+eval "$command" >>"$output" 2>&1
 mapfile -t nodes < <(jobs -p)
 deadline=$((SECONDS + 30))
 until [ "$(count '^MemberUp 127.0.0.1:255[123]$')" = 9 ] && [ "$(count '^welcome$')" = 9 ]; do
