@@ -3,6 +3,7 @@
 """Tests the message benchmarks of bench/run, and bench/publish.py, with scripts in place of the measured programs."""
 import json
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -339,14 +340,15 @@ class Suite(unittest.TestCase):
         self.assertEqual(self.publish().returncode, 0)
         before, after = (self.pages(root)[1].split('<!-- bench: ') for root in (ROOT, self.root))
         changed = [new for old, new in zip(before, after) if old != new]
-        self.assertEqual([block.split()[0] for block in changed], ['durable'])
+        self.assertEqual([block.split()[0] for block in changed], ['durable', 'io-loops'])
+        self.assertIn(re.search('Measured on .*', ''.join(before))[0], changed[1])
         self.assertIn('Measured on 7.1.0 (commit abc1234): c++ 12, -O3, 2 cores (a CPU), Linux 6.1.', changed[0])
 
     def test_the_readme_has_the_payment_beside_the_update(self):
         self.write_durable()
         self.assertEqual(self.publish().returncode, 0)
-        self.assertRegex(self.pages(self.root)[0], r'\| Durable updates.* 400/s .* 100/s .*\n'
-                                                   r'\| Durable payments.* 200/s .* 300/s ')
+        self.assertRegex(self.pages(self.root)[0], r'\| Stored updates.* 400/s .* 100/s .*\n'
+                                                   r'\| Stored payments.* 200/s .* 300/s ')
 
     def test_the_page_has_a_block_for_each_published_benchmark(self):
         for name in published.NAMES:

@@ -2,29 +2,36 @@
 # Stages that use muster as another project would. Sourced by tests/run.
 # shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
 
-program_of() { # PAGE [N]: its first or Nth C++ block
-    awk -v wanted="${2:-1}" '/^```cpp$/ && ++seen == wanted { copy = 1; next } copy && /^```$/ { exit } copy' "$1"
+section_of() { # PAGE HEADING: the lines below that heading, up to the next one
+    sed -En "/^##+ $2\$/,/^##/{/^##/!p}" "$1"
 }
+block_of() { # LANGUAGE [N]: the first or Nth such block of stdin
+    awk -v start="\`\`\`$1" -v wanted="${2:-1}" '/^```$/ { copy = 0 } copy; $0 == start && ++seen == wanted { copy = 1 }'
+}
+program_of() { block_of cpp "${2:-1}" <"$1"; } # PAGE [N]
 commands_of() { # PAGE HEADING: a script of the commands in that section
     # shellcheck disable=SC2016 # expanded by the script
     echo 'trap "kill -9 \$(jobs -p) 2>/dev/null || true" EXIT'
-    sed -n "/^\`\`\`cpp/,/^\`\`\`$/d; /^## $2/,/^## /s/^    //p" "$1"
+    # shellcheck disable=SC2016 # Markdown's backticks
+    section_of "$1" "$2" | sed -n '/^```./,/^```$/d; s/^    //p'
 }
 readme_program() { program_of README.md; }
+check_readme_nodes() { # NAME FOLDER [VARIABLE=VALUE..]: the README's program is FOLDER/hello
+    check "$1: three nodes of the README's program greet each other" "$logs/$1.run" \
+        env -C "$2" "${@:3}" "$root/tests/consumer/readme_nodes.sh"
+}
 
 check_readme() { # PREFIX OUT: the README's program, with both compilers and strict warnings
     local compiler flags
     mkdir -p "$2"
-    readme_program >"$2/readme.cpp"
-    flags=$(PKG_CONFIG_PATH="$1/lib/pkgconfig" pkg-config --cflags --libs muster)
+    readme_program >"$2/hello.cpp"
+    flags=$(PKG_CONFIG_PATH="$1/lib/pkgconfig" pkg-config --cflags --libs muster-config)
     for compiler in "$gxx" "$clangxx"; do
         # shellcheck disable=SC2086 # flags are words
         check "the README's program compiles with ${compiler##* }" "$logs/readme.build" $compiler -std=c++20 \
-            -Wall -Wextra -Wpedantic -Wconversion -Werror "$2/readme.cpp" $flags -o "$2/readme" || return
+            -Wall -Wextra -Wpedantic -Wconversion -Werror "$2/hello.cpp" $flags -o "$2/hello" || return
     done
-    check "the README's program gets its answer and reports no loss" "$logs/readme.run" env LD_LIBRARY_PATH="$1/lib" \
-        sh -c "timeout 20 $2/readme 2>&1 | tee $2/output /dev/stderr | grep -x 'answer: hello, and welcome' &&
-            ! grep transport.session.ended $2/output"
+    check_readme_nodes readme "$2" LD_LIBRARY_PATH="$1/lib"
 }
 
 stage_readme() {
@@ -47,47 +54,56 @@ stage_caf() {
     counted caf "build-test/$folder/bridge_test"
 }
 
-run_page() { # PAGE HEADING [WRAPPER..]: runs the commands of that section of the guide in build-manual
-    commands_of "src/doc/guide/$1" "$2" >"build-manual/$1.sh"
-    check "the commands of $1 run" "$logs/$1" "${@:3}" env -C build-manual timeout 600 \
+run_page() { # NAME PAGE HEADING [WRAPPER..]: runs the commands of that section in build-manual, into NAME.output
+    commands_of "$2" "$3" >"build-manual/$1.sh"
+    check "the commands of $2 run" "$logs/page-$1" "${@:4}" env -C build-manual timeout 600 \
         bash -o pipefail -c "bash -e $1.sh | tee $1.output"
 }
-check_balances() { # PAGE: its commands have printed the numbers in their comments
-    check "$1 shows the right balances" "$logs/$1.balances" \
+check_output() { # NAME PAGE HEADING: its commands have printed the lines of that section's text block, in this order
+    section_of "$2" "$3" | block_of text >"build-manual/$1.expected"
+    check "$2 shows the real output" "$logs/page-$1.lines" \
+        diff <(grep -xFf "build-manual/$1.expected" "build-manual/$1.output" || echo 'no such line') "build-manual/$1.expected"
+}
+check_balances() { # NAME: its commands have printed the numbers in their comments
+    check "the page of $1 shows the right numbers" "$logs/page-$1.balances" \
         diff <(sed -n 's/.*  # \([0-9]*\)$/\1/p' "build-manual/$1.sh") <(grep -x '[0-9]\+' "build-manual/$1.output")
 }
 
 check_first_path() {
+    local cluster=src/doc/guide/cluster.md production=src/doc/guide/production.md
+    program_of $cluster >build-manual/quota.cpp
+    block_of toml <$production >build-manual/quota.toml
+    run_page ring $cluster 'Run three nodes' || return
+    check_output ring $cluster 'Run three nodes'
+    run_page secured $production 'Try them on one machine' && check_output secured $production 'Try them on one machine'
+}
+
+check_bank() {
     local guide=src/doc/guide out=build-manual
-    program_of $guide/cluster.md >$out/branch.cpp
     program_of $guide/durable.md >$out/bank.h
     program_of $guide/durable.md 2 >$out/teller.cpp
-    program_of $guide/testing.md >$out/test.cpp
+    section_of $guide/testing.md Entities | block_of cpp >$out/test.cpp
 
-    # shellcheck disable=SC2016 # Markdown's backticks
-    run_page cluster.md 'Run three branches' && check "cluster.md shows lines of the real log" "$logs/branch-lines" \
-        diff /dev/null <(sed -n '/^```text$/,/^```$/{/^```/!p}' $guide/cluster.md | grep -vxFf $out/branch1.log)
-    run_page durable.md 'Run it' && check_balances durable.md
-    run_page testing.md Entities && check "the guide's test passes" "$logs/kit-test" env -C $out grep 'PASSED.* 1 test' testing.md.output
+    run_page teller $guide/durable.md 'Run it' && check_balances teller
+    run_page kit $guide/testing.md Entities &&
+        check "the guide's test passes" "$logs/kit-test" env -C $out grep 'PASSED.* 1 test' kit.output
     # Debug information and ccache's handling of the precompiled header would only slow this build.
-    run_page production.md 'Three nodes on one machine' env CXX=c++ CXXFLAGS=-g0 python3 -B tests/store/postgres_server.py &&
-        check_balances production.md
+    run_page bank src/examples/bank/README.md 'Three nodes on one machine' \
+        env CXX=c++ CXXFLAGS=-g0 python3 -B tests/store/postgres_server.py && check_balances bank
     check "the bank project passes its own tests" "$logs/bank" meson test -C $out/bank/build --print-errorlogs
 }
 
 check_atomr_api() {
-    local page=src/doc/guide/atomr-api.md
-    program_of $page >build-manual/daemons.cpp
-    # shellcheck disable=SC2016 # Markdown's backticks
-    run_page atomr-api.md 'Two daemons' && check "atomr-api.md shows the real output" "$logs/atomr-api-lines" \
-        diff <(sed -n '/^```text$/,/^```$/{/^```/!p}' $page) "build-manual/${page##*/}.output"
+    local page=src/doc/guide/actor-systems.md
+    section_of $page 'Two daemons' | block_of cpp >build-manual/daemons.cpp
+    run_page daemons $page 'Two daemons' && check_output daemons $page 'Two daemons'
 }
 
 # The service's test mostly waits, so it goes on in the background. The caller must `wait`.
-start_service_checks() { # PAGE: its example has the same name
-    local name=${1%.*}
-    run_page "$1" 'Run it' env CXX="$clangxx" || return
-    check_balances "$1"
+start_service_checks() { # EXAMPLE
+    local name=$1 page=README.md
+    run_page "$name" "src/examples/$name/$page" 'Run it' env CXX="$clangxx" || return
+    check_balances "$name"
     check "the $name service passes its own tests" "$logs/$name" meson test -C "build-manual/$name/build" --print-errorlogs &
 }
 
@@ -105,9 +121,10 @@ stage_manual() {
     # shellcheck disable=SC2046,SC2086 # flags are words
     check "the manual's C++ blocks compile" "$logs/snippets.build" \
         $clangxx -std=c++20 -fsyntax-only build-manual/snippets.cpp $(pkg-config --cflags muster)
-    start_service_checks routing.md
-    start_service_checks streaming.md
     check_first_path
+    start_service_checks routing
+    start_service_checks streaming
+    check_bank
     check_atomr_api
     wait
 }
@@ -191,16 +208,21 @@ stage_consumer() {
     consumer_fetched
 }
 
-# tests/consumer/CMakeLists.txt: an installed tree is found where it lies, whatever its prefix was.
+# An installed tree is found where it lies, whatever its prefix was. install.md's project builds the README's program, and
+# tests/consumer/CMakeLists.txt links the other libraries.
 consumer_cmake() {
-    local kind build
+    local kind project build hello=$root/build-consumer/hello-project
+    mkdir -p "$hello"
+    block_of cmake <src/doc/guide/install.md >"$hello/CMakeLists.txt"
+    readme_program >"$hello/hello.cpp"
     for kind in shared static; do
-        build=$root/build-consumer/cmake-$kind
-        check "cmake $kind finds muster" "$logs/cmake-$kind.configure" cmake -S tests/consumer -B "$build" -DCMAKE_CXX_COMPILER="${clangxx##* }" \
-            -DCMAKE_PREFIX_PATH="$root/build-consumer/prefix-$kind" -DPROGRAM="$root/build-consumer/readme.cpp" || continue
-        check "cmake $kind builds and links" "$logs/cmake-$kind.build" cmake --build "$build" || continue
-        check "cmake $kind: the program gets its answer" "$logs/cmake-$kind.run" \
-            sh -c "timeout 20 '$build/program' | grep -qx 'answer: hello, and welcome'"
+        for project in tests/consumer "$hello"; do
+            build=$root/build-consumer/cmake-$kind-${project##*/}
+            check "cmake $kind finds muster for $project" "$logs/${build##*/}.configure" cmake -S "$project" -B "$build" \
+                -DCMAKE_CXX_COMPILER="${clangxx##* }" -DCMAKE_PREFIX_PATH="$root/build-consumer/prefix-$kind" || continue 2
+            check "cmake $kind builds and links $project" "$logs/${build##*/}.build" cmake --build "$build" || continue 2
+        done
+        check_readme_nodes "cmake-$kind" "$build"
     done
 }
 
@@ -221,19 +243,18 @@ consumer_subproject() {
     fi
 }
 
-# The README's program in a project that clones the last commit through a meson wrap.
+# The README's program in install.md's project, which clones the last commit through a meson wrap.
 stage_wrap() {
     local project=$root/build-wrap
     rm -rf "$project" && mkdir -p "$project/subprojects"
-    cp tests/consumer/subproject/meson.build "$project/"
-    readme_program >"$project/program.cpp"
-    sed "s|^\[wrap-file\]|[wrap-git]\nurl = file://$root\nrevision = $(git rev-parse HEAD)|" src/cmake/muster.wrap \
+    block_of meson <src/doc/guide/install.md >"$project/meson.build"
+    readme_program >"$project/hello.cpp"
+    block_of ini <src/doc/guide/install.md | sed "s|= URL|= file://$root|; s|= COMMIT|= $(git rev-parse HEAD)|" \
         >"$project/subprojects/muster.wrap"
     check "meson clones muster through a wrap" "$logs/wrap.configure" \
         env CXX="$clangxx" meson setup --buildtype=plain "$project/build" "$project" || return
-    check "the README's program builds from the wrap" "$logs/wrap.build" ninja -C "$project/build" program || return
-    check "the program from the wrap gets its answer" "$logs/wrap.run" \
-        sh -c "timeout 20 '$project/build/program' | grep -qx 'answer: hello, and welcome'"
+    check "the README's program builds from the wrap" "$logs/wrap.build" ninja -C "$project/build" hello || return
+    check_readme_nodes wrap "$project/build"
 }
 
 # Where meson has to fetch fmt there is no fmt.pc: muster.pc asks for none, and libmuster.a has its code. Nothing is fetched and
@@ -262,11 +283,11 @@ stage_quick-start() {
     need default || return
     rm -rf "$copy" && mkdir -p "$copy"
     cp -r src include subprojects meson.build meson_options.txt README.md "$copy/"
-    readme_program >"$copy/program.cpp"
-    { echo src/tools/demo; sed -n '/^    ninja -C build-demo /,/^$/p' README.md; } >"$copy/commands"
-    # shellcheck disable=SC2016 # expanded by the inner shell
-    check "the README's quick start ends with its answer" "$log" env MUSTER_SETUP=skip CCACHE_STATSLOG="$copy/ccache.log" \
-        sh -c 'cd "$1" && bash -e ./commands | tee /dev/stderr | grep -x "answer: hello, and welcome"' _ "$copy" || return
+    readme_program >"$copy/hello.cpp"
+    { echo src/tools/demo; sed -n '/^    ninja -C build-demo /,/^    c++ /p' README.md; } >"$copy/commands"
+    check "the demo runs, and the README's commands build its program" "$log" \
+        env -C "$copy" MUSTER_SETUP=skip CCACHE_STATSLOG="$copy/ccache.log" bash -e ./commands || return
+    check_readme_nodes quick-start "$copy" || return
     command -v ccache >/dev/null && [ -z "${CCACHE_DISABLE:-}" ] || return 0
     # shellcheck disable=SC2016 # awk's fields
     check "the demo shares the library's objects with the tests" "$log.shared" awk '
