@@ -126,7 +126,8 @@ def script_commands(root, build, files):
 def start_linters(pool, root, build, files):
     """Yields (linter, files, future findings)."""
     for command, scripts in script_commands(root, build, files):
-        yield command[0], scripts, pool.submit(findings_of, root, *command, *(file.relative_to(root) for file in scripts))
+        names = [file.relative_to(root) for file in scripts]
+        yield command[0], scripts, pool.submit(findings_of, root, *command, *names)
     for folder in sorted({file.parent for file in files if file.suffix == '.js'}):
         scripts = sorted(folder.glob('*.js'))
         yield 'tsc', scripts, pool.submit(findings_of, root, *TSC, *scripts)

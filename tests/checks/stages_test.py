@@ -86,7 +86,8 @@ class Stages(unittest.TestCase):
             ahead_lint() { cat installed && cat /proc/self/stat >stat; cat /proc/self/autogroup >group; : >worked; }
             stage_unit() { await worked; pass; }""")
         output = self.output('--only', 'setup,unit,threads,lint')
-        self.assertRegex(output, r'  unit +\d+ s .*\n  threads +\d+ s .*\n  lint +\d+ s .*\n  total .*\n4 passed, 0 failed\n$')
+        self.assertRegex(output, r'  unit +\d+ s .*\n  threads +\d+ s .*\n  lint +\d+ s .*\n  total .*\n'
+                                 r'4 passed, 0 failed\n$')
         self.assertEqual(int((self.root / 'stat').read_text().split()[40]), os.SCHED_IDLE)
         self.assertRegex((self.root / 'group').read_text(), r'^$|nice 19')
 
