@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <iomanip>
 #include <iostream>
+#include <muster/log.hpp>
 #include <muster/muster.hpp>
 #include <muster/sharding/entities.hpp>
 #include <set>
@@ -86,6 +87,7 @@ int main(int argc, char** argv) {
         std::cerr << "stopped: " << to_string(reason) << '\n';
         const bool has_left =
             reason == muster::ShutdownReason::Leaving || reason == muster::ShutdownReason::Requested;
+        muster::stderr_log_sink()->flush(10s); // another thread writes the reason for a refusal
         std::_Exit(has_left ? 0 : reason == muster::ShutdownReason::JoinUnsuccessful ? 3 : 1);
     });
     runtime->start_thread();
