@@ -130,6 +130,7 @@ TEST_F(TopicCatchUp, AMemberThatJoinsLaterGetsNoOldMessage) {
 }
 
 TEST_F(TopicCatchUp, AnOlderMemberThatTheSeedDidNotKnowGetsTheOldMessages) {
+    start_joiner(false);
     world.add_host();
     world.cut({world.hosts[0], world.hosts[3]}, {world.hosts[1], world.hosts[2], world.hosts[4]});
     auto config = patient_config(4);
@@ -140,8 +141,9 @@ TEST_F(TopicCatchUp, AnOlderMemberThatTheSeedDidNotKnowGetsTheOldMessages) {
                               [this](const Delivery& message) { paths.emplace_back(message.path()); }));
     ASSERT_TRUE(world.run_until([&] { return world[4].snapshot().self_status() == MemberStatus::Up; }));
 
-    start_joiner();
+    world[3].daemon().join(world[0].address());
     publish(5, 1s);
+    ASSERT_TRUE(world[3].snapshot().joined);
     ASSERT_FALSE(world[3].snapshot().find(world[4].address()));
     world.heal();
     ASSERT_TRUE(world.run_until([&] { return topics[3]->subscribing_nodes("news") == 2; }));
