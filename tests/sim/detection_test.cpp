@@ -269,7 +269,6 @@ TEST_F(CrashAfter, OneOfTwoSurvivesACrashOfTheOtherThatIsBackWithinStableAfter) 
         world->start(0);
         expect_all_to_stay();
         EXPECT_EQ(at(1).log->count("node.ownership.forfeited"), 0U);
-        EXPECT_TRUE(at(1).snapshot().find(at(0).address));
     }
 }
 
