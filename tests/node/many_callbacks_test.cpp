@@ -163,6 +163,22 @@ TEST_F(ManyCallbacks, AMetadataObserverWithABacklogGetsALeaversLastUpdateBeforeI
     EXPECT_EQ(slow.back(), 100);
 }
 
+TEST_F(ManyCallbacks, AMetadataObserverWithASmallBacklogGetsEveryUpdateOfALeaver) {
+    observe(slow, 900us);
+    update(1, 1s);
+    update(50, {});
+    world[1].daemon().leave();
+    std::size_t before_removal = 0;
+    ASSERT_TRUE(world.run_until([&] {
+        if (node().snapshot().members().size() == 2) return true;
+        before_removal = slow.size();
+        return false;
+    }));
+    world.network.run_for(1s);
+    EXPECT_LT(before_removal, 48U) << "there was a backlog";
+    EXPECT_EQ(slow.size(), 50U);
+}
+
 TEST_F(ManyCallbacks, TimersThatAreDueTogetherRunInSlicesAndInOrder) {
     for (std::size_t i = 0; i < many; ++i)
         registrations.push_back(node().call_after(1s, [this, i] {

@@ -33,6 +33,9 @@ public:
     MetadataChanged pop();
     /// A batch of calls has used up its time budget.
     void end_batch(Instant now) noexcept { overdue_until_ = now - lag_max; }
+    bool has(const UniqueAddress& member) const { return by_member_.contains(member); }
+    /// Removes the oldest change of one of members().
+    MetadataChanged take_oldest(const UniqueAddress& member) { return take_oldest(by_member_.find(member)); }
     /// Removes all changes of one of members(), and returns the newest.
     MetadataChanged take_newest(const UniqueAddress& member);
 

@@ -11,6 +11,8 @@ namespace {
 constexpr std::string_view metadata_path = "/temp/ask/0";
 /// Of a first report in one piece. A longer stall would put the node's membership and its shards at risk.
 constexpr std::chrono::seconds first_report_time_max{1};
+/// Of the calls for members that are being removed. Unlike a first report, these recur while the node runs.
+constexpr std::chrono::milliseconds last_report_time_max{50};
 
 } // namespace
 
@@ -105,7 +107,7 @@ void Service::before_published(const MembershipState& state) {
     const bool has_inputs = is_flush_posted_;
     lock.unlock();
     if (has_inputs && !is_closed_) flush();
-    report_newest([&state](const UniqueAddress& member) { return !state.latest().has_member(member); });
+    report_last([&state](const UniqueAddress& member) { return !state.latest().has_member(member); });
 }
 
 void Service::on_published(std::shared_ptr<const MembershipState> state,
@@ -218,11 +220,16 @@ void Service::report(const std::shared_ptr<Observer>& observer, std::span<const 
     });
 }
 
-void Service::report_newest(const std::function<bool(const UniqueAddress&)>& is_chosen) {
+void Service::report_last(const std::function<bool(const UniqueAddress&)>& is_chosen) {
+    const Instant ends_at = runtime_.monotonic_now() + last_report_time_max;
     for (const auto& observer : observers_) {
-        for (const UniqueAddress& member : observer->waiting.members())
-            if (!observer->is_over && is_chosen(member))
-                observer->callback(observer->waiting.take_newest(member));
+        ObserverQueue& waiting = observer->waiting;
+        for (const UniqueAddress& member : waiting.members()) {
+            if (!is_chosen(member)) continue;
+            while (!observer->is_over && waiting.has(member))
+                observer->callback(runtime_.monotonic_now() < ends_at ? waiting.take_oldest(member)
+                                                                      : waiting.take_newest(member));
+        }
         count_skipped(*observer);
     }
 }
@@ -269,7 +276,7 @@ void Service::count(const Counts& counts) {
 }
 
 void Service::stop() {
-    report_newest([](const UniqueAddress&) { return true; });
+    report_last([](const UniqueAddress&) { return true; });
     for (const auto& observer : observers_) observer->next_batch.cancel(runtime_);
     timer_.cancel(runtime_);
     close();

@@ -80,8 +80,9 @@ private:
     void report_first(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> members);
     /// Calls back within the observer's time budget, and queues the remaining `changes`.
     void report(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> changes);
-    /// Calls back at once with the newest waiting state of each chosen member.
-    void report_newest(const std::function<bool(const UniqueAddress&)>& is_chosen);
+    /// Calls back at once with the waiting changes of each chosen member, and after last_report_time_max only
+    /// with its newest.
+    void report_last(const std::function<bool(const UniqueAddress&)>& is_chosen);
     void count_skipped(Observer& observer);
 
     net::Runtime& runtime_;
