@@ -147,6 +147,18 @@ TEST_F(AwaitedLargeTells, AreBufferedWhileTheirLaneIsStalledAndWaitAgainAfterwar
     resume_host();
 }
 
+TEST_F(AwaitedLargeTells, DoNotMakeATellWithAShortTimeoutWaitBehindThem) {
+    pause_host_and_stream(1h);
+    run_for(10ms);
+    std::size_t short_ones = 0;
+    for (std::size_t shard = 0; shard < 2; ++shard, ++sent)
+        groups.at(1).async_tell(shard, "key", text("c"), 10ms,
+                                [&](const result<void>& told) { short_ones += told ? 1 : 0; });
+    run_for(200ms);
+    EXPECT_EQ(short_ones, 2U);
+    resume_host();
+}
+
 TEST_F(AwaitedLargeTells, AreBufferedAtOnceIfTheirTimeoutIsShort) {
     pause_host_and_stream(10ms);
     run_for(200ms);

@@ -17,6 +17,8 @@ constexpr std::size_t admitted_per_shard_min = 16;
 /// A lane counts as stalled once a large tell has waited this long for it.
 constexpr std::chrono::milliseconds lane_wait_max{50};
 
+bool has_time_for_lane(Duration timeout) noexcept { return timeout >= 2 * lane_wait_max; }
+
 } // namespace
 
 void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
@@ -46,6 +48,9 @@ void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell&
         if (!node_.with_runtime([&out](net::Runtime& runtime) { out.now = runtime.monotonic_now(); }))
             return Placed{TellResult::NoRoute};
         out.deadline = out.now + limit;
+        // The tells ahead of this one must not wait for the lane either.
+        if (!has_time_for_lane(limit) && path.owner && path.owner->is_congested)
+            path.owner->is_stalled = true;
         const bool waits = enlist(number, *path.traffic, out, caller);
         note_full(number, *path.traffic, !waits);
         if (waits) return std::nullopt;
@@ -71,7 +76,7 @@ void Router::fail_tell(std::size_t shard, std::string_view key, const Caller& ca
 /// That is only worth it while the lane moves. No tell shall time out beside a buffer that has room.
 bool Router::waits_for_lane(const Path& path, const Outgoing& out, Duration timeout) noexcept {
     return is_large_payload(out.tell.payload) && path.owner && path.owner->is_congested &&
-           !path.owner->is_stalled && !path.traffic->buffer.empty() && timeout >= 2 * lane_wait_max;
+           !path.owner->is_stalled && !path.traffic->buffer.empty() && has_time_for_lane(timeout);
 }
 
 /// As with the buffer, a shard takes no more than it leaves for the others.
