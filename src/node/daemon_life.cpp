@@ -130,7 +130,8 @@ void detail::set_exit_deadline(const ClusterDaemonHandle& node, Instant deadline
     Daemon::of(node)->post([deadline](Daemon& daemon) { daemon.set_exit_deadline(deadline); });
 }
 
-/// The flush and the last tells share the reserve.
+/// The drain ends a reserve of time before the deadline. The flush gets half of that, and the mailboxes' last
+/// tells the rest.
 void Daemon::set_exit_deadline(Instant deadline) {
     const Duration reserve =
         std::clamp<Duration>((deadline - runtime_.monotonic_now()) / 4, {}, exit_reserve_max);

@@ -67,7 +67,7 @@ class NodeHooks {
 public:
     /// When the transport starts. `control` lives as long as the transport. This call may only add services.
     virtual void attach(TransportControl& /*control*/) {}
-    /// Asks that were answered Queued have been dropped before they were sent.
+    /// Asks that were answered Queued have been dropped unsent, or unconfirmed at a session's timeout.
     virtual void on_asks_dropped(const muster::detail::DroppedAsks& /*asks*/) {}
 
     // --- local health (protocol.md §12.9)

@@ -26,7 +26,7 @@ protected:
     static Items names_of_muster() {
         Items names{"config"};
         for (const Action& action : actions) names.emplace_back(action.name);
-        const Config plain = std::get<Config>(load({}, {}, {}));
+        const Config plain = std::get<Config>(load(Program{}, Items{}, Items{}));
         for (const EffectiveSetting& setting : plain.settings) names.push_back(setting.name);
         return names;
     }

@@ -233,6 +233,7 @@ void LargeQueue::mark() noexcept {
 }
 
 std::size_t LargeQueue::drop(bool only_marked, std::vector<Slice>* frames) {
+    // An ask's number is in its last fragment, so the rest of a partly sent tell is cut into fragments too.
     if (frames && !recipients_.empty()) {
         Item& first = recipients_.front().items.front();
         Taken ignored;
