@@ -16,7 +16,8 @@ namespace {
 constexpr Duration silent_after = std::chrono::seconds{3};
 constexpr Duration own_commit_interval = std::chrono::milliseconds{250};
 
-std::vector<Address> united(const std::vector<Address>& some, const std::vector<Address>& others) {
+std::vector<Address> union_of_addresses(const std::vector<Address>& some,
+                                        const std::vector<Address>& others) {
     std::vector<Address> all;
     std::ranges::set_union(some, others, std::back_inserter(all));
     return all;
@@ -55,7 +56,7 @@ void ForcedAttempt::require(std::vector<Address> known) {
 }
 
 void ForcedAttempt::update_nodes() {
-    std::vector<Address> nodes = united(united(known_, named_), confirmed_off_);
+    std::vector<Address> nodes = union_of_addresses(union_of_addresses(known_, named_), confirmed_off_);
     sorted_erase(nodes, core_.self().address());
     unanimity_.require(nodes);
     unanimity_.excuse(confirmed_off_, began_ + silent_after);
@@ -64,7 +65,7 @@ void ForcedAttempt::update_nodes() {
 
 void ForcedAttempt::on_info(const ClusterInfo& m, bool takes_voters, Effects& out) {
     if (!unanimity_.on_info(m) || !m.detail || !takes_voters) return;
-    std::vector<Address> named = united(named_, m.detail->voters);
+    std::vector<Address> named = union_of_addresses(named_, m.detail->voters);
     if (named.size() == named_.size()) return;
     if (named.size() > Rejoin::voters_max) return count(out, "cluster.rejoin.replies_dropped");
     named_ = std::move(named);

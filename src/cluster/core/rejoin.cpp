@@ -69,6 +69,8 @@ bool Rejoin::on_info(const ClusterInfo& m, const Hash128& deployment, Effects& o
     const bool is_ours = m.claim.deployment == deployment || (former_id_ && m.claim.cluster == former_id_);
     if (m.claim.is_member)
         voter->reply = is_ours ? Reply::Member : Reply::OtherDeployment;
+    else if (m.detail && m.detail->standing == JoinStanding::SentJoin)
+        voter->reply = Reply::Joining;
     else
         voter->reply = m.claim.cluster ? Reply::Stopping : Reply::InNoCluster;
     return voter->reply == Reply::Member;
@@ -116,6 +118,7 @@ const char* Rejoin::describe(const Voter& voter, Instant now) noexcept {
     case Reply::None:
         return voter.is_own ? "it was a voter of this node's last cluster, and does not reply"
                             : "it was a voter of another waiting node's last cluster, and does not reply";
+    case Reply::Joining: return "it is joining a cluster";
     case Reply::Stopping: return "it is still in a cluster, but admits no node";
     case Reply::Member: return "it is a member, but has not admitted this node yet";
     case Reply::OtherDeployment: return "it is now a member of a cluster with other seeds";

@@ -54,7 +54,7 @@ public:
     void report_wait(Instant now, Effects& out);
 
 private:
-    enum class Reply : std::uint8_t { None, InNoCluster, Stopping, Member, OtherDeployment };
+    enum class Reply : std::uint8_t { None, InNoCluster, Joining, Stopping, Member, OtherDeployment };
     struct Voter {
         Address address;
         bool is_own = true;      ///< false: another node has named it

@@ -79,6 +79,7 @@ bool Unanimity::on_info(const ClusterInfo& m) {
 
     if (!m.detail) {
         // Release 0.8.0 knows no forced attempt, and its settings may forbid it to commit.
+        has_older_release_ = quorum_.rule() == BootstrapRule::Forced;
         if (m.claim.is_member || m.claim.cluster)
             note(*node, Answer::InCluster);
         else if (quorum_.rule() == BootstrapRule::Forced)
@@ -146,8 +147,11 @@ void Unanimity::advance(const ClusterProbeQuery& query, Instant now, Effects& ou
             if (!node.has_repeated) node.uid.reset();
         return_to_first_round();
     }
-    if (round_ == Round::First && is_round_complete() &&
-        (now >= excused_from_ || std::ranges::none_of(nodes_, &Node::is_excused))) {
+    // Release 0.8.0 does not say that a Welcome is on its way to it, so that gets time to arrive.
+    const auto must_listen = [this] {
+        return has_older_release_ || std::ranges::any_of(nodes_, &Node::is_excused);
+    };
+    if (round_ == Round::First && is_round_complete() && (now >= excused_from_ || !must_listen())) {
         round_ = Round::Lookup;
         lookups_left_ = has_discovery_ ? lookups_between_rounds : 0;
     }

@@ -89,6 +89,7 @@ private:
     std::vector<Node> nodes_; ///< sorted by address
     Round round_ = Round::First;
     unsigned lookups_left_ = 0;
+    bool has_older_release_ = false; ///< among the nodes of a forced attempt
     Instant excused_from_{};
     Instant second_round_ends_{};
     Instant next_ask_{};
