@@ -314,6 +314,27 @@ TEST(Load, TakesDiscoveryInPlaceOfSeeds) {
     EXPECT_THAT(config.warnings, IsEmpty());
 }
 
+TEST(Load, TakesAllForBootstrapExpect) {
+    const Items all{"--discovery", "file:nodes", "--bootstrap-expect=all"};
+    EXPECT_TRUE(loaded(all).node.daemon.cluster.bootstrap_expect_all);
+    EXPECT_TRUE(loaded(all, {"MUSTER_BOOTSTRAP_EXPECT=3"}).node.daemon.cluster.bootstrap_expect_all);
+    const ClusterSettings overridden =
+        loaded({"--discovery", "file:nodes", "--bootstrap-expect=3"}, {"MUSTER_BOOTSTRAP_EXPECT=all"})
+            .node.daemon.cluster;
+    EXPECT_FALSE(overridden.bootstrap_expect_all);
+    EXPECT_EQ(overridden.bootstrap_expect, 3U);
+}
+
+TEST(Load, RefusesAllWhereItCannotWork) {
+    for (const auto& [arguments, text] : std::vector<std::pair<Items, std::string>>{
+             {{"--bootstrap-expect=all"}, "--bootstrap-expect: all needs discovery"},
+             {{"--bootstrap-expect=all", "--seed", "127.0.0.1:1"}, "give the number of all voters"},
+             {{"--bootstrap-expect=all", "--discovery", "srv:a.test"}, "srv:a.test may omit some"},
+             {{"--bootstrap-expect=all", "--discovery", "file:nodes", "--no-bootstrap"}, "leave it out"},
+             {{"--bootstrap-expect=every"}, "neither all nor a number"}})
+        EXPECT_THAT(output_of(ExitCode::Usage, arguments), HasSubstr(text));
+}
+
 TEST(Load, RefusesDiscoveryThatCannotWork) {
     for (const auto& [arguments, text] : std::vector<std::pair<Items, std::string>>{
              {{"--discovery", "srv:a.test"}, "--discovery: set bootstrap-expect"},

@@ -31,7 +31,7 @@ ask_allocation_tests = executable('muster-ask-allocation-tests',
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
 test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
 # Apart from the others, because they do not run again with I/O loops.
-test('outages', executable('muster-outage-tests', files('failing_dials_test.cpp', 'rejoin_test.cpp'), objects: world_objects,
+test('outages', executable('muster-outage-tests', files('failing_dials_test.cpp', 'rejoin_test.cpp', 'cold_start_test.cpp'), objects: world_objects,
     cpp_args: test_args, override_options: test_units, dependencies: [node_world, muster_runtime, gtest, gmock, threads]),
   protocol: 'gtest', suite: 'node', timeout: 600)
 # The callbacks that refuse a coroutine: one compilation.

@@ -69,6 +69,14 @@ TEST_F(DiscoverySource, TheNameOfAKubernetesSourceIncludesTheNamespace) {
     EXPECT_EQ(make_discovery("kubernetes:app=a", options).value()->name(), "kubernetes:shop/app=a");
 }
 
+TEST_F(DiscoverySource, OnlyKubernetesIsCurrentAndDnsIsNotComplete) {
+    const DiscoveryOptions options{.kubernetes = {"http://127.0.0.1:1", file, "unused", "shop"}};
+    EXPECT_EQ(make_discovery("kubernetes:app=a", options).value()->node_coverage(),
+              DiscoveryCoverage::CompleteAndCurrent);
+    EXPECT_EQ(make_discovery("file:" + file).value()->node_coverage(), DiscoveryCoverage::Complete);
+    EXPECT_EQ(make_discovery("srv:a.test").value()->node_coverage(), DiscoveryCoverage::Partial);
+}
+
 TEST_F(DiscoverySource, AFileListsOneNodePerLine) {
     write("# nodes\n\n 127.0.0.1:1 # first\r\n[::1]:2\n\tNode.test:3");
     EXPECT_EQ(look_up("file:" + file).value(), (Listed{{"127.0.0.1", 1}, {"::1", 2}, {"node.test", 3}}));

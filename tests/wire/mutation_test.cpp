@@ -152,6 +152,26 @@ TEST(Mutation, AwaitedVotersComeBackWholeAndMustBeRemoteAndInOrder) {
     EXPECT_FALSE(decode_frame(Slice::copy_of(info_with({Address::local("akka", "shop")}))));
 }
 
+Bytes request_with(BootstrapTerms terms) {
+    const BootstrapRequest request{samples::node(1), 3,
+                                   std::make_shared<const BootstrapTerms>(std::move(terms))};
+    return body_of(encode_frame(ClusterMessage{request})->bytes());
+}
+
+TEST(Mutation, TheTermsOfABootstrapComeBackWholeAndAnUnknownRuleIsRefused) {
+    const std::vector<Address> off{samples::node(3).address()};
+    const Bytes body = request_with({BootstrapRule::Forced, off});
+    const ClusterFrame frame = decode_frame(Slice::copy_of(body)).value();
+    const auto& request = std::get<BootstrapRequest>(std::get<ClusterMessage>(frame));
+    EXPECT_EQ(rule_of(request), BootstrapRule::Forced);
+    EXPECT_EQ(request.terms->confirmed_off, off);
+    mutate_all({body}, 500, fuzz::check_frame_body);
+
+    Bytes unknown_rule = request_with({BootstrapRule::Forced, {}});
+    unknown_rule[unknown_rule.size() - 2] = std::byte{4};
+    EXPECT_FALSE(decode_frame(Slice::copy_of(unknown_rule)));
+}
+
 TEST(Mutation, NoBytesMakeTheArchiveFailOtherThanWithAnError) {
     const std::vector<Bytes> seeds{Bytes(48, std::byte{0}), Bytes(64, std::byte{1}), fuzz::sample_archive(),
                                    fuzz::sample_evolving_archive()};

@@ -88,6 +88,104 @@ TEST_F(JoiningTest, IsAskedAgainWhereNobodyWelcomes) {
     EXPECT_EQ(counted(out, "cluster.join.retried"), 1U);
 }
 
+/// Node a has sent its Join to the seed b, which had replied as a member.
+struct PendingJoinTest : JoiningTest {
+    PendingJoinTest() {
+        joining.join_seed_nodes({b.address(), c.address()}, at(), out);
+        joining.on_ack({b.address(), ConfigCheck::Unchecked, {}}, at(), out);
+        out.clear();
+    }
+    void answer_probe(bool is_member, Duration elapsed) {
+        out.clear();
+        joining.tick(at(elapsed), out);
+        const std::vector<ClusterProbe> probes = sent<ClusterProbe>(out);
+        ASSERT_EQ(probes.size(), 1U);
+        joining.on_info({b, a, probes[0].nonce, {.is_member = is_member}}, at(elapsed), out);
+    }
+};
+
+TEST_F(PendingJoinTest, GoesBackToTheSeedsAsSoonAsTheTargetRefusesConnections) {
+    joining.on_connect_refused(b.address(), at(), out);
+    joining.tick(at(milliseconds{100}), out);
+    EXPECT_FALSE(targets<InitJoin>(out).empty());
+}
+
+TEST_F(PendingJoinTest, GoesBackToTheSeedsAsSoonAsTheTargetIsNoMember) {
+    joining.on_disconnected(b.address(), at());
+    answer_probe(false, milliseconds{100});
+    joining.tick(at(milliseconds{200}), out);
+    EXPECT_FALSE(targets<InitJoin>(out).empty());
+}
+
+TEST_F(PendingJoinTest, IsNotRepeatedToAMemberThatIsOnlySlow) {
+    answer_probe(true, seconds{1});
+    joining.tick(at(milliseconds{1100}), out);
+    EXPECT_TRUE(targets<Join>(out).empty());
+    EXPECT_TRUE(targets<InitJoin>(out).empty());
+}
+
+TEST_F(PendingJoinTest, IsRepeatedIfTheOneAfterADeferralHasNoReply) {
+    joining.on_deferred({b, a, "wait"}, at(), out);
+    joining.tick(at(milliseconds{250}), out);
+    EXPECT_EQ(targets<Join>(out).size(), 1U);
+    answer_probe(true, milliseconds{1250});
+    EXPECT_EQ(targets<Join>(out).size(), 1U);
+}
+
+TEST_F(PendingJoinTest, AJoinCommandStaysWithItsTargetAndIsRepeatedOnceThatIsAMember) {
+    joining.join(b.address(), at(), out);
+    answer_probe(false, seconds{1});
+    answer_probe(true, seconds{2});
+    EXPECT_EQ(targets<Join>(out), std::vector{b.address()});
+}
+
+/// Node a lists three names. Its own leads it nowhere, and b and c reply under the other two.
+struct OwnNameTest : ::testing::Test {
+    bool proposes_beside(const Hash128& their_seeds) {
+        joining.join_seed_nodes(names, at(), out);
+        joining.on_other_address(names[1], b.address(), at(), out);
+        joining.on_other_address(names[2], c.address(), at(), out);
+        for (const UniqueAddress& peer : {b, c}) {
+            joining.on_info({peer, a, 0, {.deployment = joining.seeds().deployment}}, at(), out);
+            joining.on_init_join({peer.address(), {}}, at(), out);
+            joining.on_info({peer, a, 0, {.deployment = their_seeds}}, at(), out);
+        }
+        joining.tick(at(), out);
+        joining.tick(at(seconds{1}), out);
+        joining.on_init_join({b.address(), {}}, at(seconds{1}), out);
+        return !sent<BootstrapRequest>(out).empty();
+    }
+    static ClusterSettings expecting_three() {
+        ClusterSettings settings;
+        settings.bootstrap_expect = 3;
+        return settings;
+    }
+
+    const std::vector<Address> names{node("n0").address(), node("n1").address(), node("n2").address()};
+    CoreState core{a, expecting_three(), random_source()};
+    ConfigCompat config;
+    Joining joining{core, config};
+    Effects out;
+};
+
+TEST_F(OwnNameTest, NeedNotReplyIfNodesWithTheSameSeedsFindThisOne) {
+    ASSERT_TRUE(proposes_beside(SeedList::configured(names).deployment));
+    const std::uint64_t attempt = sent<BootstrapRequest>(out).front().attempt;
+    EXPECT_FALSE(joining.on_commit({b, a, attempt}, at(seconds{1}), out));
+    EXPECT_TRUE(joining.on_commit({c, a, attempt}, at(seconds{1}), out));
+}
+
+TEST_F(OwnNameTest, MayBeAFourthNodeIfTheOthersHaveOtherSeeds) { EXPECT_FALSE(proposes_beside({1, 2})); }
+
+TEST_F(JoiningTest, AForcedBootstrapDoesNotPassOverAProcessThatRefusesTheHandshake) {
+    joining.join_seed_nodes({b.address()}, at(), out);
+    ASSERT_TRUE(joining.force_bootstrap({b.address()}, at()));
+    joining.on_handshake_refused(b.address(), {Errc::mismatch, "TLS", "another secret", {}}, at());
+    EXPECT_FALSE(joining.tick(at(seconds{5}), out));
+    EXPECT_FALSE(joining.tick(at(seconds{10}), out));
+    EXPECT_EQ(joining.take_forced_outcome().value().error(), Errc::timed_out);
+}
+
 TEST_F(JoiningTest, ARefusalFromTheTargetEndsIt) {
     joining.join(b.address(), at(), out);
     joining.on_refused({c, a, "not mine to say"}, out);
