@@ -16,8 +16,9 @@ ClusterSettings with_implied(ClusterSettings settings) {
     if (settings.voting) return settings;
     settings.bootstrap = false;
     settings.bootstrap_expect = 0;
-    settings.bootstrap_expect_all = false;
-    if (!settings.shutdown_after_unsuccessful_join_seed_nodes)
+    // A listed node that has given up would hold the bootstrap.
+    const bool must_confirm = std::exchange(settings.bootstrap_expect_all, false);
+    if (!settings.shutdown_after_unsuccessful_join_seed_nodes && !must_confirm)
         settings.shutdown_after_unsuccessful_join_seed_nodes = non_voting_join_timeout;
     return settings;
 }

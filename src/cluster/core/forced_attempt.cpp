@@ -42,8 +42,8 @@ Error other_bootstrap_goes_first(const Address& proposer) {
 }
 
 ForcedAttempt::ForcedAttempt(const CoreState& core, BootstrapQuorum& quorum,
-                             std::vector<Address> confirmed_off, bool has_discovery, Instant now)
-    : core_(core), quorum_(quorum), unanimity_(core, quorum, has_discovery),
+                             std::vector<Address> confirmed_off, Options options, Instant now)
+    : core_(core), quorum_(quorum), options_(options), unanimity_(core, quorum, options.has_discovery),
       confirmed_off_(std::move(confirmed_off)), began_(now), silent_changed_at_(now) {
     update_nodes();
 }
@@ -60,11 +60,11 @@ void ForcedAttempt::update_nodes() {
     sorted_erase(nodes, core_.self().address());
     unanimity_.require(nodes);
     unanimity_.excuse(confirmed_off_, began_ + silent_after);
-    query_.voters_digest = digest_of_voters(core_.self().address(), nodes);
+    if (options_.takes_voters) query_.voters_digest = digest_of_voters(core_.self().address(), nodes);
 }
 
-void ForcedAttempt::on_info(const ClusterInfo& m, bool takes_voters, Effects& out) {
-    if (!unanimity_.on_info(m) || !m.detail || !takes_voters) return;
+void ForcedAttempt::on_info(const ClusterInfo& m, Effects& out) {
+    if (!unanimity_.on_info(m) || !m.detail || !options_.takes_voters) return;
     std::vector<Address> named = union_of_addresses(named_, m.detail->voters);
     if (named.size() == named_.size()) return;
     if (named.size() > Rejoin::voters_max) return count(out, "cluster.rejoin.replies_dropped");
@@ -85,7 +85,8 @@ std::optional<result<ForcedBootstrap>> ForcedAttempt::verdict(Instant now) {
     using Outcome = result<ForcedBootstrap>;
     if (const Address* const member = unanimity_.member()) return Outcome{member_forbids_bootstrap(*member)};
     const bool is_overdue = now - began_ >= BootstrapQuorum::forced_attempt_lasts;
-    if (!is_overdue && unanimity_.is_reached(now) && quorum_.proposer() == nullptr)
+    const bool has_listened = now - began_ >= options_.listen_min;
+    if (has_listened && !is_overdue && unanimity_.is_reached(now) && quorum_.proposer() == nullptr)
         return Outcome{ForcedBootstrap{.is_formed = true}};
 
     const std::vector<BootstrapHold> missing = unanimity_.missing();
@@ -105,8 +106,9 @@ Error ForcedAttempt::overdue(const std::vector<BootstrapHold>& missing) const {
     };
     std::string advice = "the list of nodes keeps changing, or its lookup is slow; try again";
     if (!missing.empty())
-        advice = "no confirmation from " + listed(missing, text) +
-                 "; try again, or stop those processes and confirm them as off";
+        advice =
+            "no confirmation from " + listed(missing, text) +
+            "; another operator may be at work, so try again in 15 s; if that fails too, ask those nodes why";
     else if (const Address* const proposer = quorum_.proposer())
         advice = proposer->host_port() + " does not give up its own attempt; stop it and confirm it as off";
     return {Errc::timed_out, "bootstrap", std::move(advice), {}};

@@ -22,14 +22,19 @@ Error other_bootstrap_goes_first(const Address& proposer);
 
 class ForcedAttempt {
 public:
+    struct Options {
+        bool has_discovery = false;
+        bool takes_voters = true; ///< the former voters that replies name must confirm too
+        Duration listen_min{};    ///< it succeeds no sooner, so that members can contact this node (§5.7)
+    };
+
     /// `quorum` must just have begun a forced attempt with `confirmed_off`, which is sorted.
     ForcedAttempt(const CoreState& core, BootstrapQuorum& quorum, std::vector<Address> confirmed_off,
-                  bool has_discovery, Instant now);
+                  Options options, Instant now);
 
     /// Sets the nodes that this one knows by itself, in any order.
     void require(std::vector<Address> known);
-    /// `takes_voters`: whether the former voters that it names must confirm too.
-    void on_info(const ClusterInfo& m, bool takes_voters, Effects& out);
+    void on_info(const ClusterInfo& m, Effects& out);
     /// Asks the nodes that are due. Absent while the attempt goes on; `is_formed` permits the bootstrap.
     std::optional<result<ForcedBootstrap>> advance(Instant now, Effects& out);
 
@@ -44,6 +49,7 @@ private:
 
     const CoreState& core_;
     BootstrapQuorum& quorum_;
+    Options options_;
     Unanimity unanimity_;
     std::vector<Address> confirmed_off_;
     std::vector<Address> known_; ///< sorted

@@ -26,9 +26,9 @@ constexpr Duration commit_repeat_interval = std::chrono::milliseconds{100};
 constexpr std::size_t other_members_max = 256;
 constexpr Duration forced_follow_interval = std::chrono::milliseconds{250};
 
-JoinStanding standing_of(const CoreState& core) {
-    if (core.phase() == CorePhase::TryingToJoin) return JoinStanding::SentJoin;
-    if (core.phase() != CorePhase::Uninitialized) return JoinStanding::InCluster;
+JoinStanding standing_of(const CoreState& core, const std::optional<PendingJoin>& pending) {
+    if (pending && pending->expects_welcome()) return JoinStanding::SentJoin;
+    if (!pending && core.phase() != CorePhase::Uninitialized) return JoinStanding::InCluster;
     if (!core.settings().voting) return JoinStanding::NonVoting;
     return core.settings().bootstrap ? JoinStanding::Waiting : JoinStanding::JoinsOnly;
 }
@@ -364,7 +364,8 @@ result<void> Joining::force_bootstrap(std::vector<Address> confirmed_off, const 
     held_request_.reset();
     forced_outcome_.reset();
     quorum_.force(confirmed_off);
-    forced_.emplace(core_, quorum_, std::move(confirmed_off), discovered_.has_value(), now.monotonic);
+    const ForcedAttempt::Options options{discovered_.has_value(), !trusts_list(), listen_min_};
+    forced_.emplace(core_, quorum_, std::move(confirmed_off), options, now.monotonic);
     update_listed_nodes(now.monotonic);
     return {};
 }
@@ -602,7 +603,7 @@ bool Joining::on_info(const ClusterInfo& m, const Now& now, Effects& out) {
     if (rejoin_ && rejoin_->on_info(m, seeds_.deployment, out))
         send(out, m.from.address(), InitJoin{core_.self().address(), config_.required_digests()});
     if (seed_coverage_) seed_coverage_->on_info(m.from.address(), m.claim.deployment == seeds_.deployment);
-    if (forced_) forced_->on_info(m, !trusts_list(), out);
+    if (forced_) forced_->on_info(m, out);
     const bool is_answer = forced_ || (running_unanimity() != nullptr && unanimity_->on_info(m));
     if (on_named_seed_info(m, now, out)) return true;
     return is_answer && process_ && advance(now, out);
@@ -629,7 +630,7 @@ bool Joining::on_named_seed_info(const ClusterInfo& m, const Now& now, Effects& 
 
 std::shared_ptr<const ClusterInfoDetail> Joining::detail_for(const ClusterProbe& m) const {
     if (!m.query) return nullptr;
-    ClusterInfoDetail detail{.voters = {}, .standing = standing_of(core_)};
+    ClusterInfoDetail detail{.voters = {}, .standing = standing_of(core_, pending_)};
     if (rejoin_ && !core_.is_initialized()) detail.voters = rejoin_->voters_for(*m.query);
     return std::make_shared<const ClusterInfoDetail>(std::move(detail));
 }
@@ -667,7 +668,9 @@ void Joining::on_init_join(const InitJoin& m, const Now& now, Effects& out) {
 
 void Joining::on_request(const BootstrapRequest& m, const Now& now, Effects& out) {
     const BootstrapRule rule = rule_of(m);
-    const bool is_waiting_voter = core_.phase() == CorePhase::Uninitialized && core_.settings().voting;
+    const bool is_waiting =
+        pending_ ? pending_->is_target_outside() : core_.phase() == CorePhase::Uninitialized;
+    const bool is_waiting_voter = is_waiting && core_.settings().voting;
     if (rule == BootstrapRule::Forced && is_waiting_voter && m.from.address() != core_.self().address()) {
         held_request_.reset();
         quorum_.on_request(m, now.monotonic, out);
@@ -774,7 +777,7 @@ void Joining::check() const {
     MUSTER_ENSURE(version_pending_ || (!waiting_target_ && waiting_seeds_.empty()),
                   "a join waits for nothing but the version");
     MUSTER_ENSURE(!pending_ || (core_.phase() == CorePhase::TryingToJoin && !process_),
-                  "a node that has sent a Join asks no seeds, and so commits to no attempt");
+                  "a node that has sent a Join asks no seeds");
     MUSTER_ENSURE(process_ || (!quorum_.rule() && !forced_ && !unanimity_),
                   "an attempt ends with the seed process");
     MUSTER_ENSURE(forced_.has_value() == (quorum_.rule() == BootstrapRule::Forced),

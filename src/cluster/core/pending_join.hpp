@@ -33,6 +33,10 @@ public:
     bool is_overdue(Instant now) const noexcept { return retry_at_ && now > *retry_at_; }
     /// Whether the target was a member and no longer is. Always false if the settings forbid an early retry.
     bool has_target_left() const noexcept { return was_member_ && is_outside_ && watches_target(); }
+    /// Whether the target was last seen to be no member, so that no Welcome is on its way.
+    bool is_target_outside() const noexcept { return is_outside_; }
+    /// False also for a Join that is never retried, which must not hold up other nodes for ever.
+    bool expects_welcome() const noexcept { return !is_outside_ && watches_target(); }
     /// Why the target has deferred the Join; empty if it has not.
     const std::string& deferred_because() const noexcept { return deferred_because_; }
 

@@ -39,7 +39,6 @@ void Rejoin::tick(const Hash128& deployment, Instant now, Effects& out) {
     if (now < next_round_) return;
     next_round_ = now + rejoin_round_interval;
 
-    const auto query = std::make_shared<const ClusterProbeQuery>(ClusterProbeQuery{voters_digest_});
     for (std::size_t i = 0; i < std::min(rejoin_fanout, voters_.size()); ++i) {
         Voter& voter = voters_[next_voter_];
         next_voter_ = (next_voter_ + 1) % voters_.size();
@@ -47,6 +46,8 @@ void Rejoin::tick(const Hash128& deployment, Instant now, Effects& out) {
             voter.nonce = core_.random()() | 1U;
             voter.asked_at = now;
         }
+        const auto query = std::make_shared<const ClusterProbeQuery>(
+            ClusterProbeQuery{voter.digest.value_or(voters_digest_)});
         send(out, voter.address, ClusterProbe{core_.self(), voter.nonce, {.deployment = deployment}, query});
     }
 }
@@ -60,6 +61,8 @@ bool Rejoin::on_info(const ClusterInfo& m, const Hash128& deployment, Effects& o
     if (voter->nonce == 0 || voter->nonce != m.nonce) return false;
     if (m.detail && !add_voters(m.detail->voters, out)) return false;
     voter = find_sender();
+    if (m.detail && !m.detail->voters.empty())
+        voter->digest = digest_of_voters(voter->address, m.detail->voters);
 
     // Rounds begin at join ticks, so each may come late.
     const auto rounds = static_cast<Duration::rep>(voters_.size() / rejoin_fanout);

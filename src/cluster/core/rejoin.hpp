@@ -57,9 +57,10 @@ private:
     enum class Reply : std::uint8_t { None, InNoCluster, Joining, Stopping, Member, OtherDeployment };
     struct Voter {
         Address address;
-        bool is_own = true;      ///< false: another node has named it
-        std::uint64_t nonce = 0; ///< of the unanswered probes; 0 if there is none
-        Instant asked_at{};      ///< when the first of them was sent
+        bool is_own = true;              ///< false: another node has named it
+        std::uint64_t nonce = 0;         ///< of the unanswered probes; 0 if there is none
+        Instant asked_at{};              ///< when the first of them was sent
+        std::optional<Hash128> digest{}; ///< of the list that it has sent last
         Reply reply = Reply::None;
         Instant reply_expires{}; ///< counted from the probe, so that a delayed reply confirms nothing
 

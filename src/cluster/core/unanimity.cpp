@@ -70,12 +70,16 @@ void Unanimity::note(Node& node, Answer answer) {
 }
 
 void Unanimity::on_commit(const UniqueAddress& node) {
-    if (Node* const found = find(node.address())) confirm(*found, node.uid());
+    Node* const found = find(node.address());
+    if (found == nullptr) return;
+    // A forced attempt must first know the former voters that this process names.
+    if (quorum_.rule() != BootstrapRule::Forced || found->replier == node.uid()) confirm(*found, node.uid());
 }
 
 bool Unanimity::on_info(const ClusterInfo& m) {
     Node* const node = find(m.from.address());
     if (node == nullptr || m.nonce != nonce_) return false;
+    node->replier = m.from.uid();
 
     if (!m.detail) {
         // Release 0.8.0 knows no forced attempt, and its settings may forbid it to commit.
@@ -173,8 +177,8 @@ void Unanimity::ask(const ClusterProbeQuery& query, Effects& out) {
         const Node& node = nodes_[next_node_++];
         if (has_confirmed(node)) continue;
         --budget;
-        quorum_.request(node.address, out);
         send(out, node.address, probe);
+        quorum_.request(node.address, out);
     }
 }
 

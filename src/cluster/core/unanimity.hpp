@@ -66,6 +66,7 @@ private:
     struct Node {
         Address address;
         std::optional<Uid> uid{};     ///< of the process that has confirmed
+        std::optional<Uid> replier{}; ///< of the process that last replied to a probe
         bool has_repeated = false;    ///< in the second round
         bool is_excused = false;      ///< never together with `uid`
         Answer answer = Answer::None; ///< the last one that confirmed nothing

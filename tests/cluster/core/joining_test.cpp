@@ -139,6 +139,26 @@ TEST_F(PendingJoinTest, AJoinCommandStaysWithItsTargetAndIsRepeatedOnceThatIsAMe
     EXPECT_EQ(targets<Join>(out), std::vector{b.address()});
 }
 
+TEST_F(PendingJoinTest, HoldsUpOtherNodesOnlyWhileAWelcomeMayCome) {
+    const ClusterProbe probe{c, 1, {}, std::make_shared<const ClusterProbeQuery>()};
+    joining.join(b.address(), at(), out);
+    EXPECT_EQ(joining.detail_for(probe)->standing, JoinStanding::SentJoin);
+    answer_probe(false, seconds{1});
+    EXPECT_EQ(joining.detail_for(probe)->standing, JoinStanding::Waiting);
+}
+
+TEST_F(JoiningTest, AForcedBootstrapFirstListensForMembers) {
+    joining.listen_before_bootstrap(milliseconds{400});
+    joining.join_seed_nodes({b.address()}, at(), out);
+    ASSERT_TRUE(joining.force_bootstrap({}, at()));
+    const auto detail =
+        std::make_shared<const ClusterInfoDetail>(ClusterInfoDetail{{}, JoinStanding::NonVoting});
+    EXPECT_FALSE(joining.tick(at(), out));
+    for (int round = 0; round < 2; ++round)
+        EXPECT_FALSE(joining.on_info({b, a, sent<ClusterProbe>(out).back().nonce, {}, detail}, at(), out));
+    EXPECT_TRUE(joining.tick(at(milliseconds{400}), out));
+}
+
 /// Node a lists three names. Its own leads it nowhere, and b and c reply under the other two.
 struct OwnNameTest : ::testing::Test {
     bool proposes_beside(const Hash128& their_seeds) {

@@ -194,6 +194,8 @@ void Model::send(std::size_t from, const Destination& to, ClusterMessage message
     if (sender.is_old || receiver.is_old) strip_fields_unknown_to_old_release(message);
     if (filter && !filter(from, index, message)) return;
 
+    if (std::holds_alternative<Welcome>(message)) last_join = now_;
+
     Duration delay = random.between(network.delay_min, network.delay_max);
     const bool is_cut = cuts_.contains(std::minmax(from, index));
     if (is_cut ? cuts_refuse : !receiver.process && receiver.refuses)

@@ -83,7 +83,7 @@ TEST_F(FormerVoters, TheOlderReleaseNamesNobody) {
     expects_two_clusters = true;
 }
 
-TEST_F(FormerVoters, NodesThatWaitForTheSameVotersSendNoList) {
+TEST_F(FormerVoters, AListIsNotSentAgain) {
     launch(3, expecting(0, {0, 1}));
     ASSERT_TRUE(becomes_whole());
     model.cut({2});
@@ -211,6 +211,7 @@ TEST_F(ExpectAll, NonVotingAndTerminatingPodsOnlyHaveToConfirm) {
     launch(3, expecting_all());
     model[10].is_terminating = true;
     model.cut({0});
+    model.run_for(45s); // a non-voting node with another setting gives up after a minute
     EXPECT_TRUE(stays_without_bootstrap());
     model.heal();
     EXPECT_TRUE(becomes_whole());

@@ -64,7 +64,7 @@ public:
         };
         const auto target = std::ranges::find_if(wanted_, takes_command);
         if (target == wanted_.end()) return true;
-        model_.force(*target, {});
+        model_.force(*target, machines_without_process());
         return model_.run_until(is_whole, 10s);
     }
 
@@ -127,11 +127,16 @@ private:
         later(ends + random_.between(1ms, 1s), [this, index] { model_[index].is_listed = false; });
     }
 
+    std::vector<std::size_t> machines_without_process() {
+        std::vector<std::size_t> off;
+        for (std::size_t index = 0; index < model_.size(); ++index)
+            if (!model_[index].process) off.push_back(index);
+        return off;
+    }
+
     /// The operator tells the truth: what is confirmed as off stays so during the attempt.
     void force(std::size_t index) {
-        std::vector<std::size_t> off;
-        for (std::size_t other = 0; other < model_.size(); ++other)
-            if (!model_[other].process) off.push_back(other);
+        const std::vector<std::size_t> off = machines_without_process();
         model_.force(index, off);
         if (model_[index].outcome && !*model_[index].outcome) return;
         const Duration attempt = BootstrapQuorum::forced_attempt_lasts;

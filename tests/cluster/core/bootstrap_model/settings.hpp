@@ -27,7 +27,6 @@ inline ClusterSettings only_joining(const std::vector<std::size_t>& seeds = {}) 
 inline ClusterSettings not_voting() {
     ClusterSettings settings = expecting_all();
     settings.voting = false;
-    settings.shutdown_after_unsuccessful_join_seed_nodes = std::chrono::hours{1};
     return settings;
 }
 
