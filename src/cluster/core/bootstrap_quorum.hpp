@@ -45,6 +45,8 @@ public:
     void on_release(const BootstrapRelease& m, Effects& out);
     /// No process listens at `node`, so its attempt is over. A forced one is left to expire().
     void on_gone(const Address& node) noexcept;
+    /// Ends this node's commitment without a release, where its proposer does not rely on it (§5.12).
+    void withdraw_commit() noexcept { committed_to_.reset(); }
     /// Ends a commitment to a forced attempt whose time is up.
     void expire(Instant now) noexcept;
 

@@ -694,6 +694,11 @@ void Joining::commit_unless_held(const Now& now, Effects& out) {
     // Under bootstrap-expect=all only the proposer's list matters, and every node on it has to commit.
     if (discovery_veto() != nullptr && rule_of(request) != BootstrapRule::AllListed)
         return count(out, "cluster.bootstrap.ignored");
+    // With a current list the earlier proposer needs this one's commit, so at most one of them succeeds.
+    // Waiting for its release would let each freed node propose, and capture others in turn.
+    if (trusts_list() && quorum_.supports(BootstrapRule::AllListed) &&
+        request.from.address() < *quorum_.proposer())
+        quorum_.withdraw_commit();
     quorum_.on_request(request, now.monotonic, out);
 }
 

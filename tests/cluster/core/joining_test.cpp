@@ -159,6 +159,23 @@ TEST_F(JoiningTest, AForcedBootstrapFirstListensForMembers) {
     EXPECT_TRUE(joining.tick(at(milliseconds{400}), out));
 }
 
+TEST(JoiningThatExpectsAll, DoesNotCommitToAnAttemptThatOnlyCountsEvenWhenItIsFree) {
+    ClusterSettings settings;
+    settings.bootstrap_expect_all = true;
+    CoreState core{c, settings, random_source()};
+    const ConfigCompat config;
+    Joining joining{core, config};
+    Effects out;
+    joining.set_discovery_coverage(DiscoveryCoverage::CompleteAndCurrent);
+    joining.join_by_discovery("pods", at(), out);
+    joining.on_discovered({a.address(), b.address(), c.address()}, {}, at(), out);
+    const auto terms = std::make_shared<const BootstrapTerms>(BootstrapTerms{BootstrapRule::AllListed});
+    joining.on_request({b, 1, terms}, at(), out);
+    joining.on_release({b, b, 1}, out);
+    joining.on_request({a, 1}, at(), out);
+    EXPECT_EQ(targets<BootstrapCommit>(out), std::vector{b.address()});
+}
+
 /// Node a lists three names. Its own leads it nowhere, and b and c reply under the other two.
 struct OwnNameTest : ::testing::Test {
     bool proposes_beside(const Hash128& their_seeds) {

@@ -252,6 +252,17 @@ TEST_F(ExpectAll, AHundredPodsFormAClusterWithFewRequests) {
     EXPECT_LT(requests, 100U * 30);
 }
 
+TEST_F(ExpectAll, SupportersFollowALowerAddressThatStartsLastWithoutARelease) {
+    launch(5, expecting_all());
+    model.after({}, [&] { model.crash(0); });
+    model.run_for(5s);
+    model.filter = [](std::size_t, std::size_t, const ClusterMessage& message) {
+        return !std::holds_alternative<BootstrapRelease>(message);
+    };
+    model.start(0);
+    EXPECT_TRUE(becomes_whole(2s));
+}
+
 /// Why `kubernetes:` lists a pod whatever the status of its container says: that status may be stale, and a
 /// network policy may refuse connections to a member.
 TEST_F(ExpectAll, LeavingOutAPodThatRefusesAndIsReportedAsNotRunningWouldFormASecondCluster) {
