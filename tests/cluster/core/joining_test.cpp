@@ -184,6 +184,7 @@ struct OwnNameTest : ::testing::Test {
         joining.on_other_address(names[2], c.address(), at(), out);
         for (const UniqueAddress& peer : {b, c}) {
             joining.on_info({peer, a, 0, {.deployment = joining.seeds().deployment}}, at(), out);
+            joining.on_nack({peer.address()}, at(), out);
             joining.on_init_join({peer.address(), {}}, at(), out);
             joining.on_info({peer, a, 0, {.deployment = their_seeds}}, at(), out);
         }
