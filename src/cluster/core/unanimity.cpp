@@ -70,15 +70,20 @@ void Unanimity::note(Node& node, Answer answer) {
 }
 
 void Unanimity::on_commit(const UniqueAddress& node) {
-    if (Node* const found = find(node.address())) confirm(*found, node.uid());
+    Node* const found = find(node.address());
+    if (found == nullptr) return;
+    // A forced attempt must first know the former voters that this process names.
+    if (quorum_.rule() != BootstrapRule::Forced || found->replier == node.uid()) confirm(*found, node.uid());
 }
 
 bool Unanimity::on_info(const ClusterInfo& m) {
     Node* const node = find(m.from.address());
     if (node == nullptr || m.nonce != nonce_) return false;
+    node->replier = m.from.uid();
 
     if (!m.detail) {
         // Release 0.8.0 knows no forced attempt, and its settings may forbid it to commit.
+        has_older_release_ = quorum_.rule() == BootstrapRule::Forced;
         if (m.claim.is_member || m.claim.cluster)
             note(*node, Answer::InCluster);
         else if (quorum_.rule() == BootstrapRule::Forced)
@@ -146,8 +151,11 @@ void Unanimity::advance(const ClusterProbeQuery& query, Instant now, Effects& ou
             if (!node.has_repeated) node.uid.reset();
         return_to_first_round();
     }
-    if (round_ == Round::First && is_round_complete() &&
-        (now >= excused_from_ || std::ranges::none_of(nodes_, &Node::is_excused))) {
+    // Release 0.8.0 does not say that a Welcome is on its way to it, so that gets time to arrive.
+    const auto must_listen = [this] {
+        return has_older_release_ || std::ranges::any_of(nodes_, &Node::is_excused);
+    };
+    if (round_ == Round::First && is_round_complete() && (now >= excused_from_ || !must_listen())) {
         round_ = Round::Lookup;
         lookups_left_ = has_discovery_ ? lookups_between_rounds : 0;
     }
@@ -169,8 +177,8 @@ void Unanimity::ask(const ClusterProbeQuery& query, Effects& out) {
         const Node& node = nodes_[next_node_++];
         if (has_confirmed(node)) continue;
         --budget;
-        quorum_.request(node.address, out);
         send(out, node.address, probe);
+        quorum_.request(node.address, out);
     }
 }
 
