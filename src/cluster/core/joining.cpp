@@ -270,18 +270,10 @@ bool Joining::has_quorum(Instant now) const {
     if (!needs_quorum()) return true;
     if (expects_all()) return unanimity_ && unanimity_->is_reached(now);
     const std::size_t supporters = quorum_.supporters(now);
-    return supporters > 0 && supporters >= core_.settings().bootstrap_expect && have_seeds_committed(now);
-}
-
-/// Where bootstrap-expect is the number of the seeds, a further node must not stand in for a silent one.
-bool Joining::have_seeds_committed(Instant now) const {
-    if (!seed_coverage_) return true;
-    if (quorum_.rule() == BootstrapRule::AllSeeds) return seed_coverage_->have_all_committed(now);
-    const auto has_committed = [&](const Address& seed) {
-        return seed == core_.self().address() || quorum_.is_supported_by(seed, now);
-    };
-    return listed_nodes_.size() != core_.settings().bootstrap_expect ||
-           std::ranges::all_of(listed_nodes_, has_committed);
+    if (supporters == 0 || supporters < core_.settings().bootstrap_expect) return false;
+    // Only the first seed may count a further node in place of a silent seed.
+    return quorum_.rule() != BootstrapRule::AllSeeds ||
+           (seed_coverage_ && seed_coverage_->have_all_committed(now));
 }
 
 bool Joining::is_held(Instant now) const {

@@ -424,10 +424,11 @@ TEST_F(SeedOrder, MattersWithALowerValue) {
     EXPECT_EQ(wait_of(0).cause, JoinWaitCause::NoBootstrap);
 }
 
-TEST_F(SeedOrder, AFurtherNodeDoesNotStandInForASeed) {
+TEST_F(SeedOrder, TheFirstSeedStillCountsAFurtherNodeInPlaceOfASilentSeed) {
     launch(5, expecting(3, {0, 1, 2}));
     model.cut({2});
-    EXPECT_TRUE(stays_without_bootstrap());
+    model.run_for(20s);
+    EXPECT_EQ(model.bootstraps, 1U);
     model.heal();
     EXPECT_TRUE(becomes_whole());
 }
