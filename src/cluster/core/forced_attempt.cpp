@@ -14,6 +14,9 @@ namespace {
 
 /// A node counts as silent after this time. It covers the pause between two dials, and a lost SYN.
 constexpr Duration silent_after = std::chrono::seconds{3};
+/// Two attempts whose proposers do not know each other can split the commits. After this time the one without
+/// the lowest voter gives up, which leaves the other one enough of its own time to collect the rest.
+constexpr Duration split_commits_max = std::chrono::seconds{4};
 constexpr Duration own_commit_interval = std::chrono::milliseconds{250};
 
 std::vector<Address> union_of_addresses(const std::vector<Address>& some,
@@ -21,6 +24,13 @@ std::vector<Address> union_of_addresses(const std::vector<Address>& some,
     std::vector<Address> all;
     std::ranges::set_union(some, others, std::back_inserter(all));
     return all;
+}
+
+Error voter_supports_other_bootstrap(const Address& voter) {
+    return {Errc::illegal_transition,
+            "bootstrap",
+            voter.host_port() + " supports another bootstrap; if this node has not joined in 15 s, try again",
+            {}};
 }
 
 } // namespace
@@ -97,6 +107,9 @@ std::optional<result<ForcedBootstrap>> ForcedAttempt::verdict(Instant now) {
     if (!silent.empty() && (is_overdue || now - silent_changed_at_ >= silent_after))
         return Outcome{ForcedBootstrap{.silent = std::move(silent)}};
     if (is_overdue) return Outcome{overdue(missing)};
+    if (now - began_ < split_commits_max || !silent.empty()) return std::nullopt;
+    if (const Address* const voter = unanimity_.withholding_lowest_voter())
+        return Outcome{voter_supports_other_bootstrap(*voter)};
     return std::nullopt;
 }
 

@@ -92,6 +92,7 @@ bool Unanimity::on_info(const ClusterInfo& m) {
             note(*node, Answer::OlderRelease);
         return true;
     }
+    node->is_voter = m.detail->standing != JoinStanding::NonVoting;
     switch (m.detail->standing) {
     case JoinStanding::NonVoting: confirm(*node, m.from.uid()); break;
     case JoinStanding::InCluster: note(*node, Answer::InCluster); break;
@@ -187,6 +188,14 @@ void Unanimity::ask(const ClusterProbeQuery& query, Effects& out) {
 const Address* Unanimity::member() const noexcept {
     const auto found = std::ranges::find(nodes_, Answer::InCluster, &Node::answer);
     return found == nodes_.end() ? nullptr : &found->address;
+}
+
+const Address* Unanimity::withholding_lowest_voter() const {
+    const auto has_committed = [](const Node& node) { return node.is_voter && node.uid.has_value(); };
+    const auto lowest = std::ranges::find_if(nodes_, &Node::is_voter);
+    if (lowest == nodes_.end() || lowest->answer != Answer::Uncommitted || has_committed(*lowest))
+        return nullptr;
+    return std::ranges::any_of(nodes_, has_committed) ? &lowest->address : nullptr;
 }
 
 const char* Unanimity::describe(Answer answer) noexcept {

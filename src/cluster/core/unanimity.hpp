@@ -47,6 +47,9 @@ public:
     bool awaits_lookup() const noexcept { return round_ == Round::Lookup && lookups_left_ > 0; }
     /// A node that has replied from inside a cluster, or null.
     const Address* member() const noexcept;
+    /// The voter with the lowest address, if it withholds its commit although another voter has committed.
+    /// Otherwise null.
+    const Address* withholding_lowest_voter() const;
     /// The nodes that have not confirmed in this round and are not excused, sorted.
     std::vector<BootstrapHold> missing() const;
     /// Invariants (ENSURE).
@@ -67,6 +70,7 @@ private:
         Address address;
         std::optional<Uid> uid{};     ///< of the process that has confirmed
         std::optional<Uid> replier{}; ///< of the process that last replied to a probe
+        bool is_voter = false;        ///< by its last reply to a probe
         bool has_repeated = false;    ///< in the second round
         bool is_excused = false;      ///< never together with `uid`
         Answer answer = Answer::None; ///< the last one that confirmed nothing

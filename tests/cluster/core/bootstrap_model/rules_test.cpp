@@ -349,6 +349,21 @@ TEST_F(Forcing, TwoOperatorsAtOnceFormOneCluster) {
     EXPECT_TRUE(becomes_whole());
 }
 
+TEST_F(Forcing, TwoOperatorsOnNodesThatAreNoSeedsFormOneClusterAlthoughTheCommitsAreSplit) {
+    launch_waiting(5);
+    model.cut_link(3, 0);
+    model.cut_link(4, 1);
+    model.cut_link(4, 2);
+    model.force(3, {});
+    model.force(4, {});
+    model.run_for(500ms);
+    model.heal();
+    EXPECT_EQ(outcome_of(3).error(), Errc::illegal_transition);
+    EXPECT_TRUE(outcome_of(4).value().is_formed);
+    EXPECT_TRUE(becomes_whole());
+    EXPECT_EQ(model.bootstraps, 1U);
+}
+
 TEST_F(Forcing, TwoOperatorsWhoConfirmEachOthersNodeAsOffFormOneClusterIfTheyShareANode) {
     launch_waiting(3);
     model.cuts_refuse = true;
