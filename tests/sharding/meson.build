@@ -31,6 +31,11 @@ test('time-budgets', executable('muster-time-budget-tests',
     files('large_moves_test.cpp', '../node/many_callbacks_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
   protocol: 'gtest', suite: 'sharding', timeout: 300)
+if checks_layers
+  test('invariants', executable('muster-invariant-tests', files('invariants_test.cpp'), cpp_args: test_args,
+      dependencies: [muster_shard_groups, muster_store, plain_gtest, pch['tests'], threads]),
+    protocol: 'gtest', suite: 'sharding')
+endif
 # It replaces memcpy for the whole program.
 copy_counter = static_library('copy-counter', files('../support/copy_counter.cpp'),
   cpp_args: is_sanitized ? ['-DMUSTER_SANITIZED'] : [], dependencies: cpp.find_library('dl', required: false))
