@@ -160,6 +160,24 @@ json::object reachability_json(const MembershipState& state) {
     return {{"selfNode", text_of(state.self)}, {"rows", std::move(rows)}};
 }
 
+json::array holds_json(std::span<const BootstrapHold> holds) {
+    json::array list;
+    for (const BootstrapHold& hold : holds)
+        list.push_back(json::object{{"node", to_utf8(hold.node.to_string())},
+                                    {"reason", to_utf8(hold.reason)},
+                                    {"advice", to_utf8(hold.advice)},
+                                    {"terminating", hold.is_terminating},
+                                    {"silent", hold.is_silent}});
+    return list;
+}
+
+json::object join_wait_json(const JoinWait& wait) {
+    return {{"cause", to_string(wait.cause)},
+            {"reason", to_utf8(wait.reason)},
+            {"advice", to_utf8(wait.advice)},
+            {"nodes", holds_json(wait.nodes)}};
+}
+
 json::object why_json(const ConvergenceReport& report, const MembershipState& state) {
     json::object why{{"converged", report.converged},
                      {"selfIsLeader", report.self_is_leader},
@@ -181,13 +199,7 @@ json::object why_json(const ConvergenceReport& report, const MembershipState& st
     if (!report.resolver_waits_for.empty()) why["resolverWaitsFor"] = to_utf8(report.resolver_waits_for);
     if (!report.failover_after.empty()) why["failoverAfter"] = to_utf8(report.failover_after);
     if (!report.bootstrap_waits_for.empty()) why["bootstrapWaitsFor"] = to_utf8(report.bootstrap_waits_for);
-    json::array holds;
-    for (const BootstrapHold& hold : report.bootstrap_holds)
-        holds.push_back(json::object{{"node", to_utf8(hold.node.to_string())},
-                                     {"reason", to_utf8(hold.reason)},
-                                     {"advice", to_utf8(hold.advice)},
-                                     {"terminating", hold.is_terminating}});
-    if (!holds.empty()) why["bootstrapHolds"] = std::move(holds);
+    if (!report.bootstrap_holds.empty()) why["bootstrapHolds"] = holds_json(report.bootstrap_holds);
     json::array outages;
     for (const DataCenterOutage& outage : data_center_outages(state))
         outages.push_back(json::object{{"dataCenter", to_utf8(outage.data_center)},

@@ -29,6 +29,9 @@ const Member* find_member(const MembershipState& state, std::string_view address
 /// Who sees whom: one entry for each row of the table.
 boost::json::object reachability_json(const MembershipState& state);
 boost::json::object why_json(const ConvergenceReport& report, const MembershipState& state);
+boost::json::array holds_json(std::span<const BootstrapHold> holds);
+/// The member "joinWait" of /cluster/why.
+boost::json::object join_wait_json(const JoinWait& wait);
 boost::json::object peers_json(std::span<const PeerHealth> peers);
 boost::json::object workers_json(std::span<const WorkerStatus> workers);
 boost::json::array loops_json(std::span<const ClusterDaemonHandle::LoopStatus> loops);

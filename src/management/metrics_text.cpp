@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metrics_text.hpp"
 
+#include "base/utf8.hpp"
+#include "cluster/core/listed.hpp"
 #include "metric_names.hpp"
 #include <algorithm>
 #include <array>
@@ -178,6 +180,16 @@ void add_cluster(Page& page, const ClusterView& cluster) {
     }
 }
 
+/// One series, whose labels let an alert say what helps.
+void add_join_wait(Page& page, const JoinWait& wait) {
+    const std::string nodes =
+        listed(wait.nodes, [](const BootstrapHold& hold) { return hold.node.host_port(); });
+    page.add("muster_join_wait_info", Kind::Gauge, "1 while this node is in no cluster; the labels say why",
+             fmt::format("{},{},{}", label("cause", to_string(wait.cause)),
+                         label("waits_for", to_utf8(nodes)), label("advice", to_utf8(wait.advice))),
+             1);
+}
+
 } // namespace
 
 MetricsFormat metrics_format_of(std::string_view accept) noexcept {
@@ -197,6 +209,7 @@ std::string metrics_text(const Metrics& metrics, const ClusterView& cluster, std
              fmt::format("{},{}", label("version", version()), label("backend", backend)), 1);
     add_registry(page, metrics);
     add_cluster(page, cluster);
+    if (cluster.join_wait) add_join_wait(page, *cluster.join_wait);
     for (const sharding::LabelledMetric& metric : cluster.labelled) page.add(metric);
     return page.text();
 }

@@ -2,6 +2,7 @@
 #pragma once
 /// /metrics: the text formats of Prometheus and OpenMetrics.
 #include "sharding/activity/activity.hpp"
+#include <muster/cluster/core/bootstrap.hpp>
 #include <muster/cluster/failure/peer_health.hpp>
 #include <muster/cluster/state/membership.hpp>
 #include <muster/metrics.hpp>
@@ -22,6 +23,7 @@ struct ClusterView {
     bool converged = false;
     std::span<const PeerHealth> peers; ///< a series each
     std::vector<sharding::LabelledMetric> labelled{};
+    std::optional<JoinWait> join_wait{}; ///< while the node is in no cluster
 };
 
 /// Every documented counter, at 0 as long as nothing happened, every other metric that exists, and the

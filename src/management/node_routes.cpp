@@ -54,10 +54,11 @@ public:
         : runtime_(runtime), node_(node), format_(format) {}
 
     bool is_fresh() const noexcept { return made_at_ && runtime_.monotonic_now() - *made_at_ < fresh_for; }
-    void make(const DaemonSnapshot& snapshot, std::span<const PeerHealth> peers, bool shows_paths) {
+    void make(const DaemonSnapshot& snapshot, const std::optional<JoinWait>& wait,
+              std::span<const PeerHealth> peers, bool shows_paths) {
         text_ = metrics_text(runtime_.metrics(),
                              {snapshot.state, snapshot.leader, snapshot.converged, peers,
-                              sharding::activity_metrics(node_, shows_paths)},
+                              sharding::activity_metrics(node_, shows_paths), wait},
                              runtime_.backend(), format_);
         made_at_ = runtime_.monotonic_now();
     }
@@ -97,11 +98,13 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
     };
     // The page holds no data, so it needs no token. Its script reads the other routes.
     router.add({Method::Get, "/", Permission::Open, "The status page", "text/html", {}, serve_status_page});
-    get("/cluster/why", "Why the cluster has not converged", "Why",
+    get("/cluster/why", "Why the cluster has not converged, or why this node is in no cluster", "Why",
         [&daemon](const Request&, const std::string&, Responder answer) {
-            daemon.not_converged_report([answer = std::move(answer), state = daemon.snapshot().state](
-                                            const ConvergenceReport& report) mutable {
-                answer(json_response(why_json(report, *state)));
+            daemon.not_converged_report([answer = std::move(answer), state = daemon.snapshot().state,
+                                         wait = daemon.join_wait()](const ConvergenceReport& report) mutable {
+                json::object why = why_json(report, *state);
+                if (wait) why["joinWait"] = join_wait_json(*wait);
+                answer(json_response(why));
             });
         });
     get("/cluster/decisions", "The resolver's latest decisions, oldest first", "Decisions",
@@ -135,13 +138,13 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
             auto snapshot = daemon.snapshot();
             const bool shows_paths = !access.has_tokens(); // all clients get the same cached text
             if (!with_peers) {
-                page->make(snapshot, {}, shows_paths);
+                page->make(snapshot, daemon.join_wait(), {}, shows_paths);
                 return answer(page->response());
             }
             // The handle may be gone when the peers are known.
-            daemon.peers([page, shows_paths, snapshot = std::move(snapshot),
+            daemon.peers([page, shows_paths, snapshot = std::move(snapshot), wait = daemon.join_wait(),
                           answer = std::move(answer)](const std::vector<PeerHealth>& peers) mutable {
-                page->make(snapshot, peers, shows_paths);
+                page->make(snapshot, wait, peers, shows_paths);
                 answer(page->response());
             });
         });

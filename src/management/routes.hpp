@@ -39,6 +39,8 @@ void add_key_routes(Router& router, ClusterDaemonHandle& daemon);
 void add_shape_routes(Router& router, ClusterDaemonHandle& daemon);
 /// /cluster/data-centers.
 void add_data_center_route(Router& router, ClusterDaemonHandle& daemon);
+/// /cluster/bootstrap.
+void add_bootstrap_route(Router& router, ClusterDaemonHandle& daemon);
 /// /cluster/metadata.
 void add_metadata_route(Router& router, ClusterDaemonHandle& daemon);
 /// /cluster/versions.

@@ -61,6 +61,7 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
           probes(std::make_shared<Probes>(r, daemon, options)) {
         add_cluster_routes(router, daemon, options);
         add_data_center_route(router, daemon);
+        add_bootstrap_route(router, daemon);
         add_node_routes(router, r, daemon, options, access);
         add_activity_route(router, r, daemon, access);
         add_shard_routes(router, r, daemon);

@@ -35,6 +35,42 @@ tests:
         exp_alerts: [{exp_labels: {severity: critical, job: m}, exp_annotations: {summary: the nodes of one deployment are not in one cluster}}]
       - {eval_time: 6m, alertname: MusterSplit}
       - {eval_time: 10m, alertname: MusterTellsDropped}
+  - name: a node in no cluster says what helps, and is neither a split nor a lack of convergence
+    interval: 1m
+    input_series:
+      - {series: 'muster_own_status{job="m", instance="a", status="Removed"}', values: '0 0 1x10'}
+      - {series: 'muster_converged{job="m", instance="a"}', values: '1 1 0x10'}
+      - {series: 'muster_members{job="m", instance="a", status="Up"}', values: '2 2 0x10'}
+      - {series: 'muster_join_wait_info{job="m", instance="a", cause="starting"}', values: '_ _ 1 stale'}
+      - series: 'muster_join_wait_info{job="m", instance="a", cause="nodes", waits_for="c:1", advice="start it"}'
+        values: '_ _ _ 1x9'
+      - {series: 'muster_own_status{job="m", instance="member", status="Removed"}', values: '0x12'}
+      - {series: 'muster_converged{job="m", instance="member"}', values: '1x12'}
+      - {series: 'muster_members{job="m", instance="member", status="Up"}', values: '2x12'}
+      - {series: 'muster_own_status{job="m", instance="older", status="Removed"}', values: '0 0 1x10'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: MusterNoCluster}
+      - eval_time: 3m
+        alertname: MusterNoCluster
+        exp_alerts:
+          - exp_labels: {severity: critical, job: m, instance: a}
+            exp_annotations: {summary: a is in no cluster, description: "Cause: nodes. It waits for c:1. Advice: start it."}
+          - exp_labels: {severity: critical, job: m, instance: older}
+            exp_annotations: {summary: older is in no cluster, description: "Run `muster why` on it."}
+      - {eval_time: 10m, alertname: MusterNotConverged}
+      - {eval_time: 10m, alertname: MusterSplit}
+  - name: a node that keeps rejoining raises an alert, and one that has rejoined twice does not
+    interval: 1m
+    input_series:
+      - {series: 'muster_node_restarts_total{job="m", instance="a"}', values: '0x30 1x5 2x5 3x50'}
+      - {series: 'muster_node_restarts_total{job="m", instance="b"}', values: '0x30 1x5 2x56'}
+    alert_rule_test:
+      - eval_time: 45m
+        alertname: MusterNodeRejoining
+        exp_alerts:
+          - exp_labels: {severity: warning, job: m, instance: a}
+            exp_annotations: {summary: a was downed and has started again 3 times in 30 minutes}
+      - {eval_time: 80m, alertname: MusterNodeRejoining}
   - name: equal halves are a split, and one leader in each of two data centers is none
     interval: 1m
     input_series:

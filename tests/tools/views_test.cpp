@@ -57,6 +57,28 @@ TEST(Views, TakeAnythingThatANodeMaySay) {
     }
 }
 
+TEST(Views, NameWhomANodeInNoClusterWaitsForAndTheAdviceOnce) {
+    auto why = boost::json::parse(
+        R"({"converged":false,"joinWait":{"reason":"no member replies","advice":"start them",
+      "nodes":[{"node":"akka.tcp://s@b:2","reason":"it is terminating",
+                "advice":"delete the pod","terminating":true}]}})");
+    boost::json::array& nodes = why.at("joinWait").at("nodes").as_array();
+    nodes.resize(1000, boost::json::parse(
+                           R"({"node":"akka.tcp://s@c:3","reason":"it is silent","advice":"start them"})"));
+    EXPECT_THAT(why_view(why, false), testing::StartsWith("in no cluster: no member replies\n"));
+    for (const std::string& text : {why_view(why, false), status_view(nullptr, why, false)}) {
+        EXPECT_THAT(text, HasSubstr("b:2: it is terminating; delete the pod\n"));
+        EXPECT_THAT(text, HasSubstr("c:3: it is silent\n"));
+        EXPECT_THAT(text, HasSubstr("990 more"));
+        EXPECT_THAT(text, testing::EndsWith(" start them\n"));
+    }
+}
+
+TEST(StatusView, CallsNoNodeWithoutMembersConverged) {
+    const auto why_of_previous_release = boost::json::parse(R"({"converged":true})");
+    EXPECT_THAT(status_view(nullptr, why_of_previous_release, false), HasSubstr("converged    no\n"));
+}
+
 TEST(WaitFor, HoldsOnlyWhenANodeHasAnswered) {
     const auto why = boost::json::parse(R"({"converged":false})");
     const auto holds = [&](const char* condition, const boost::json::value& seen = two_members) {

@@ -24,6 +24,15 @@ std::vector<BootstrapHold> one_per_node(std::vector<BootstrapHold> holds) {
     return holds;
 }
 
+/// A warning about a wait also says for whom, and what helps. A `veto` of discovery is the first reason.
+void explain_in_log(const std::optional<JoinWait>& wait, const char* veto, LogFields& fields) {
+    if (!wait) return;
+    const auto host_port = [](const BootstrapHold& hold) { return hold.node.host_port(); };
+    if (!wait->nodes.empty()) fields.push_back({"waits_for", listed(wait->nodes, host_port)});
+    fields.push_back({"reason", veto != nullptr ? veto : wait->reason});
+    if (!wait->advice.empty()) fields.push_back({"advice", wait->advice});
+}
+
 } // namespace
 
 std::string_view to_string(JoinWaitCause cause) noexcept {
@@ -44,7 +53,7 @@ std::vector<BootstrapHold> Joining::seed_holds(Instant now) const {
     std::vector<BootstrapHold> holds;
     for (SeedProcess::Objection& hold : process_->objections(now))
         holds.push_back({std::move(hold.seed), std::move(hold.reason),
-                         hold.is_terminating ? terminating_advice : "", hold.is_terminating,
+                         hold.is_terminating && !expects_all() ? terminating_advice : "", hold.is_terminating,
                          hold.is_terminating});
     return holds;
 }
@@ -101,7 +110,11 @@ JoinWait Joining::wait_in_seed_process(Instant now) const {
         return {JoinWaitCause::Nodes, "not all nodes agree to form a cluster",
                 may_force() ? no_member_advice : "", std::move(nodes)};
     std::string advice = "start the silent nodes, or repair the network";
-    if (may_force()) advice += "; if they are off and stay off, run `muster bootstrap`";
+    if (trusts_list())
+        advice += "; if their machines are off, remove them from discovery: on Kubernetes, run `kubectl "
+                  "delete node NAME`";
+    else if (may_force())
+        advice += "; if they are off and stay off, run `muster bootstrap`";
     return {JoinWaitCause::Nodes, "no member replies, and a cluster may run on the nodes that are silent",
             std::move(advice), std::move(nodes)};
 }
@@ -166,26 +179,24 @@ void Joining::report_wait(const Now& now, Effects& out) {
 
     LogFields fields;
     if (expects_all()) {
-        const auto host_port = [](const BootstrapHold& hold) { return hold.node.host_port(); };
-        fields = {{"waits_for", listed(awaited_nodes(now.monotonic), host_port)},
-                  {"bootstrap_expect", "all"}};
+        fields = {{"bootstrap_expect", "all"}};
     } else {
         const std::size_t supporters = quorum_.supporters(now.monotonic);
         const bool has_enough = supporters >= core_.settings().bootstrap_expect;
         if (has_enough && have_seeds_committed(now.monotonic)) return;
         fields = {{"committed", std::to_string(supporters)},
                   {"bootstrap_expect", std::to_string(core_.settings().bootstrap_expect)}};
-        if (has_enough) fields.push_back({"reason", describe_commits(now.monotonic)});
     }
-    if (const char* const veto = discovery_veto()) fields.push_back({"reason", veto});
+    explain_in_log(wait(now.monotonic), discovery_veto(), fields);
     log(out, LogLevel::Warning, "cluster.bootstrap.waiting", {}, std::move(fields));
 }
 
 void Joining::report_silent_seeds(Effects& out) const {
     count(out, "cluster.join.seeds_silent");
-    log(out, LogLevel::Warning, "cluster.join.seeds_silent", {},
-        {{"attempt", std::to_string(process_->attempts())},
-         {"seeds", std::to_string(seeds_.addresses.size())}});
+    LogFields fields{{"attempt", std::to_string(process_->attempts())},
+                     {"seeds", std::to_string(seeds_.addresses.size())}};
+    explain_in_log(wait(driven_at_), nullptr, fields);
+    log(out, LogLevel::Warning, "cluster.join.seeds_silent", {}, std::move(fields));
 }
 
 } // namespace muster

@@ -22,6 +22,7 @@ ConvergenceReport ClusterCore::Impl::report() const {
                    !gossip().reachability().is_reachable(monitor);
         });
     }
+    if (!core.is_initialized()) r.converged = false; // an empty membership has nobody to wait for
     joining.explain_wait(r);
     for (const UniqueAddress& monitor : introduction.awaited())
         r.leader_waits_for.push_back("this node must reach " + monitor.address().host_port() +

@@ -3,13 +3,30 @@
 groups:
   - name: muster
     rules:
+      - alert: MusterNoCluster
+        # The advice is looked up, because a change of it must not restart the minute.
+        expr: max by (job, instance) (muster_own_status{status="Removed"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is in no cluster"
+          description: >-
+            {{ with printf "muster_join_wait_info{job=%q,instance=%q}" $labels.job $labels.instance | query -}}
+            {{ with first . }}Cause: {{ .Labels.cause }}.
+            {{- with .Labels.waits_for }} It waits for {{ . }}.{{ end }}
+            {{- with .Labels.advice }} Advice: {{ . }}.{{ end }}{{ end }}
+            {{- else }}Run `muster why` on it.{{ end }}
+      - alert: MusterNodeRejoining
+        expr: round(increase(muster_node_restarts_total[30m])) >= 3
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} was downed and has started again {{ $value }} times in 30 minutes"}
       - alert: MusterMemberUnreachable
         expr: max by (job) (muster_members_unreachable) > 0
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} members are unreachable and have not been removed"}
       - alert: MusterNotConverged
-        expr: min by (job) (muster_converged) == 0
+        expr: min by (job) (muster_converged unless on (job, instance) muster_own_status{status="Removed"} == 1) == 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "not everybody has seen the same state for five minutes"}
@@ -19,7 +36,7 @@ groups:
           or max by (job) (sum by (job, data_center)
             (muster_is_leader * on (job, instance) group_left (data_center) muster_data_center_info)) > 1
           or max by (job) (muster_cluster_split) > 0
-          or max by (job) (sum by (job, instance) (muster_members)) != min by (job) (sum by (job, instance) (muster_members))
+          or max by (job) (sum by (job, instance) (muster_members)) != min by (job) (sum by (job, instance) (muster_members) > 0)
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "the nodes of one deployment are not in one cluster"}

@@ -5,8 +5,10 @@
  * @typedef {{node: string, nodeUid: string, status: string, roles: string[]}} Member
  * @typedef {{node: string, observedBy: string[]}} Unreachable
  * @typedef {{selfNode: string, leader?: string, oldest?: string, members: Member[], unreachable: Unreachable[]}} Members
+ * @typedef {{node: string, reason: string, advice: string, terminating: boolean}} AwaitedNode
+ * @typedef {{reason: string, advice: string, nodes: AwaitedNode[]}} JoinWait
  * @typedef {{converged: boolean, notSeen: string[], unreachable: {node: string, blocks: boolean}[],
- *            leaderWaitsFor: string[], resolverWaitsFor?: string}} Why
+ *            leaderWaitsFor: string[], resolverWaitsFor?: string, joinWait?: JoinWait}} Why
  * @typedef {{when_ms: number, strategy: string, trigger: string, decision: string, rule: string, down: string[],
  *            dry_run: boolean}} Decision
  * @typedef {{node: string, host: boolean, shards: number, suspended: number, entities: number, bufferedBytes: number}} ShardNode
@@ -122,9 +124,22 @@ function memberRows(members, shards, versions, metadata = []) {
   return rows.sort((a, b) => rank[a.tone] - rank[b.tone] || collator.compare(a.address, b.address));
 }
 
+/** @param {JoinWait} wait @returns {string[]} */
+function joinWaitLines({reason, advice, nodes}) {
+  const more = nodes.length - NAMES_LISTED_MAX;
+  const waitsFor = (/** @type {AwaitedNode} */ one) =>
+    `Waits for ${hostPort(one.node)}: ${one.reason}` + (one.terminating && one.advice ? `; ${one.advice}` : '');
+  return [
+    `This node is in no cluster: ${reason}`,
+    ...nodes.slice(0, NAMES_LISTED_MAX).map(waitsFor),
+    more > 0 ? `Waits for ${more} more` : '',
+    advice ? `Advice: ${advice}` : '',
+  ].filter(Boolean);
+}
+
 /** @param {Members} members @param {Why} why @returns {string[]} empty if the cluster has converged */
 function reasons(members, why) {
-  if (!hasJoined(members)) return ['This node is not a member of a cluster. Its log says which seeds it tries.'];
+  if (!hasJoined(members)) return why.joinWait ? joinWaitLines(why.joinWait) : ['This node is in no cluster'];
   if (why.converged) return [];
   const blocking = why.unreachable.filter(one => one.blocks).map(one => one.node);
   return [

@@ -63,7 +63,7 @@ function showTraffic(rates, totals) {
 function showSummary(members, why, shards, wrong) {
   const up = healthyCount(members);
   const missing = shards.types.reduce((total, type) => total + Math.max(0, type.count - type.running), 0);
-  const [state, tone] = !hasJoined(members) ? ['Not joined', 'moving'] :
+  const [state, tone] = !hasJoined(members) ? ['Not joined', why.joinWait?.advice ? 'bad' : 'moving'] :
     why.converged ? ['Converged', wrong ? '' : 'good'] : ['Not converged', 'bad'];
   document.title = `${why.converged && wrong || state} · ${clusterName(members.selfNode)}`;
   fill('cluster', [new Text(clusterName(members.selfNode))]);

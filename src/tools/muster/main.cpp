@@ -2,6 +2,7 @@
 /// muster: shows and changes a cluster from the command line. src/doc/muster.md describes it.
 #include "answers.hpp"
 #include "base/problem_text.hpp"
+#include "bootstrap_command.hpp"
 #include "entity_command.hpp"
 #include "entity_view.hpp"
 #include "options.hpp"
@@ -115,6 +116,7 @@ MusterExit show_status(Client& client, const MusterOptions& options) {
     const auto workers = look(client, "/cluster/workers", trouble);
     boost::json::array problems = status_problems(report, shards, workers);
     add_outages(problems, parsed(why->body));
+    add_missing_cluster(problems, parsed(members->body), parsed(why->body));
     if (!trouble.empty())
         problems.push_back({{"cause", "Incomplete report"}, {"name", members->url}, {"text", trouble}});
     print(options.json ? fmt::format("{{\"members\":{},\"why\":{},\"problems\":{}}}\n", members->body,
@@ -195,6 +197,22 @@ MusterExit down_data_center(Client& client, const MusterOptions& options) {
     return waited ? MusterExit::Done : fail(waited.error());
 }
 
+MusterExit bootstrap(Client& client, const MusterOptions& options) {
+    const bool is_scripted = options.json || !options.confirmed_off.empty();
+    const Confirmation confirm = is_scripted ? Confirmation{} : terminal_confirmation();
+    const auto answer = request_bootstrap(client, options.confirmed_off, confirm);
+    if (!answer || answer->status == 200) return show(answer, options, message_view);
+
+    const bool is_unconfirmed = !list_at(parsed(answer->body), "silent").empty();
+    if (is_unconfirmed && options.json) print(answer->body + '\n');
+    if (is_unconfirmed) std::fputs("muster: no cluster was formed\n", stderr);
+    const MusterExit status = is_unconfirmed ? MusterExit::Refused : refused(*answer);
+    // An operator who has declined has seen the nodes already.
+    if (!is_unconfirmed || !confirm)
+        std::fputs(bootstrap_advice(*answer, options.confirmed_off).c_str(), stderr);
+    return status;
+}
+
 MusterExit log_level(Client& client, const MusterOptions& options) {
     if (options.argument.empty()) return show(client.get("/log-level"), options, log_levels_view);
     std::string form = "level=" + percent_encoded(options.argument);
@@ -211,6 +229,7 @@ MusterExit run_once(Client& client, const MusterOptions& options) {
     if (options.command == "status") return show_status(client, options);
     if (options.command == "metrics") return show_metrics(client, options);
     if (options.command == "events") return show_events(client, options);
+    if (options.command == "bootstrap") return bootstrap(client, options);
     if (options.command == "log-level") return log_level(client, options);
     if (options.command == "prepare-shutdown")
         return show(client.put("/cluster/", "operation=prepare-for-full-shutdown"), options, message_view);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "options.hpp"
 
+#include "base/address_text.hpp"
 #include "base/problem_text.hpp"
 #include "tls/secret_file.hpp"
 #include "tools/arguments.hpp"
@@ -28,7 +29,7 @@ struct Command {
 constexpr Command commands[] = {
     {"members", "list all members with their status, versions and reachability"},
     {"status", "show a short summary of the cluster, and its problems"},
-    {"why", "explain why the cluster has not converged"},
+    {"why", "explain why the cluster has not converged, or why the node is in no cluster"},
     {"reachability", "show which nodes cannot reach which"},
     {"peers", "list the peers that this node monitors"},
     {"shards", "show the distribution of shards and entities over the members"},
@@ -45,6 +46,7 @@ constexpr Command commands[] = {
      "host:port or a full address"},
     {"leave", "make a member leave gracefully; default: the contacted node", "ADDRESS",
      "host:port or a full address"},
+    {"bootstrap", "form a cluster on a waiting node, without the nodes that are off"},
     {"prepare-shutdown", "prepare the whole cluster for shutdown"},
     {"log-level", "show or set the log level", "LEVEL",
      "debug, info, warning, error, off; default with --prefix"},
@@ -162,6 +164,14 @@ void check_entity_arguments(MusterOptions& options) {
         throw CLI::ValidationError(action, "give a tag that `muster entity shapes` lists");
 }
 
+void prepare_bootstrap(const CLI::App& app, MusterOptions& options) {
+    if (app.count("--watch") != 0) throw CLI::ValidationError("--watch", "bootstrap cannot be repeated");
+    for (const std::string& node : options.confirmed_off)
+        if (const auto name = NodeName::parse(node); !name)
+            throw CLI::ValidationError("--confirm-off", problem_text(name.error()));
+    options.client.timeout = 15s; // the node waits up to 10 s for the other nodes
+}
+
 void add_commands(CLI::App& app, MusterOptions& options) {
     app.require_subcommand(1);
     app.fallthrough(); // the common flags may stand behind the command, too
@@ -183,6 +193,10 @@ void add_commands(CLI::App& app, MusterOptions& options) {
             "--data-center", options.data_center,
             "confirm that this data center has stopped, and down all its members that do not respond")
         ->type_name("NAME");
+    add_repeatable(*app.get_subcommand("bootstrap"), "--confirm-off", options.confirmed_off,
+                   "confirm that these silent nodes are off, and ask nothing; comma-separated or repeated")
+        ->delimiter(',')
+        ->type_name("ADDRESS");
     for (const char* const name : {"down", "leave"})
         app.get_subcommand(name)->add_flag("--wait", options.wait,
                                            "wait until the member is removed, up to --timeout");
@@ -219,6 +233,7 @@ void add_common(CLI::App& app, MusterOptions& options, Raw& raw) {
 
 void apply(const CLI::App& app, const Raw& raw, MusterOptions& options) {
     if (options.command == "entity") check_entity_arguments(options);
+    if (options.command == "bootstrap") prepare_bootstrap(app, options);
     if (options.command == "down" && options.argument.empty() == options.data_center.empty())
         throw CLI::ValidationError("down", "give either an ADDRESS or --data-center NAME");
     if (options.client.urls.empty()) options.client.urls = urls_of_environment();

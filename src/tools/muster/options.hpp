@@ -43,6 +43,7 @@ struct MusterOptions {
         bool takes_all = false; ///< of the failing messages
     } entity;
     std::vector<std::string> types;
+    std::vector<std::string> confirmed_off; ///< bootstrap
     bool json = false;
     bool coloured = false;
     bool wait = false; ///< down, leave: until the member is gone

@@ -52,6 +52,16 @@ void add_outages(boost::json::array& problems, const boost::json::value& why) {
                                                               {"text", text_at(outage, "advice")}});
 }
 
+void add_missing_cluster(boost::json::array& problems, const boost::json::value& members,
+                         const boost::json::value& why) {
+    if (!list_at(members, "members").empty()) return;
+    const std::string reason = text_at(at(why, "joinWait"), "reason");
+    problems.insert(problems.begin(),
+                    boost::json::object{{"cause", "No cluster"},
+                                        {"name", short_address(text_at(members, "selfNode"))},
+                                        {"text", reason.empty() ? "this node has not joined" : reason}});
+}
+
 std::string status_problems_view(const boost::json::array& problems, bool coloured) {
     std::string text;
     for (const boost::json::value& problem : problems) {

@@ -62,6 +62,34 @@ std::string not_joined(bool coloured) {
     return in_colour("none: this node has not joined yet", Colour::Yellow, coloured);
 }
 
+/// Pairs of a label and its text: whom a node in no cluster waits for, and what helps.
+std::vector<std::pair<std::string_view, std::string>> join_wait_lines(const json::value& wait) {
+    constexpr std::size_t awaited_nodes_max = 10;
+    const std::string advice = text_at(wait, "advice");
+    const json::array& nodes = list_at(wait, "nodes");
+    std::vector<std::pair<std::string_view, std::string>> lines;
+    for (std::size_t i = 0; i < std::min(nodes.size(), awaited_nodes_max); ++i) {
+        // The advice for any other node repeats the general one.
+        const std::string own = flag_at(nodes[i], "terminating") ? text_at(nodes[i], "advice") : "";
+        lines.emplace_back("waits for",
+                           fmt::format("{}: {}{}", short_address(text_at(nodes[i], "node")),
+                                       text_at(nodes[i], "reason"), own.empty() ? "" : "; " + own));
+    }
+    if (nodes.size() > awaited_nodes_max)
+        lines.emplace_back("waits for",
+                           fmt::format("{} more, which --json lists", nodes.size() - awaited_nodes_max));
+    if (!advice.empty()) lines.emplace_back("advice", advice);
+    return lines;
+}
+
+std::string join_wait_view(const json::value& wait, bool coloured) {
+    std::string text = fmt::format("{}: {}\n", in_colour("in no cluster", Colour::Red, coloured),
+                                   for_terminal(text_at(wait, "reason")));
+    for (const auto& [name, value] : join_wait_lines(wait))
+        text += fmt::format("  {}{} {}\n", name, name == "advice" ? ":" : "", for_terminal(value));
+    return text;
+}
+
 std::string metadata_text(const json::value& member) {
     std::string text;
     if (const json::object* const pairs = at(member, "metadata").if_object())
@@ -126,7 +154,7 @@ std::string status_view(const json::value& members, const json::value& why, bool
     for (const auto& [status, count] : counts)
         by_status += (by_status.empty() ? "" : ", ") + fmt::format("{} {}", count, for_terminal(status));
     const std::size_t unreachable = list_at(members, "unreachable").size();
-    const bool converged = flag_at(why, "converged");
+    const bool converged = has_joined(members) && flag_at(why, "converged");
     const auto line = [](std::string_view name, const std::string& value) {
         return fmt::format("{:<12} {}\n", name, value);
     };
@@ -140,11 +168,18 @@ std::string status_view(const json::value& members, const json::value& why, bool
              in_colour(converged ? "yes" : "no", converged ? Colour::Green : Colour::Yellow, coloured));
     if (const std::string failover = text_at(why, "failoverAfter"); !failover.empty())
         text += line("failover", for_terminal(failover));
-    if (!converged) text += line("why", for_terminal(text_at(why, "report")));
+    if (const json::value& wait = at(why, "joinWait"); wait.is_object()) {
+        text += line("why", for_terminal(text_at(wait, "reason")));
+        for (const auto& [name, value] : join_wait_lines(wait)) text += line(name, for_terminal(value));
+    } else if (!flag_at(why, "converged")) {
+        text += line("why", for_terminal(text_at(why, "report")));
+    }
     return text;
 }
 
 std::string why_view(const json::value& why, bool coloured) {
+    if (const json::value& wait = at(why, "joinWait"); wait.is_object())
+        return join_wait_view(wait, coloured);
     const bool converged = flag_at(why, "converged");
     std::string text = in_colour(converged ? "converged" : "not converged",
                                  converged ? Colour::Green : Colour::Yellow, coloured) +
