@@ -12,6 +12,10 @@ FIXED_MACHINES = [SOURCE / 'deploy/debian/node.toml', SOURCE / 'examples/bank/de
                   SOURCE / 'doc/guide/production.md']
 
 
+def without_comments(path):
+    return re.sub(r'#.*', '', path.read_text())
+
+
 class Deployment(unittest.TestCase):
     def test_fixed_machines_bootstrap_only_all_together(self):
         for path in FIXED_MACHINES:
@@ -19,18 +23,26 @@ class Deployment(unittest.TestCase):
             seeds = re.search(r'(?:seed = |MUSTER_SEED=)(.*)', text)[1].split(',')
             self.assertEqual(re.findall(r'bootstrap-expect[ =]+(\d+)', text), [str(len(seeds))], path)
 
-    def test_pods_only_join_unless_an_optional_config_map_overrides_that(self):
+    def test_pods_bootstrap_only_when_all_pods_of_their_deployment_agree(self):
         for path in MANIFESTS:
-            manifest = re.sub(r'#.*', '', path.read_text())
-            self.assertEqual(re.findall(r'(?i)\S*bootstrap.*', manifest), ['MUSTER_NO_BOOTSTRAP: "true"'], path)
-            [name] = re.findall(r'kind: ConfigMap\s+metadata:\s+name: (\S+)', manifest)
-            self.assertEqual(re.findall(r'configMapRef: {name: (.*)}', manifest),
-                             [name, f'{name}-cold-start, optional: true'], path)
+            manifest = without_comments(path)
+            self.assertEqual(re.findall(r'(?i)\S*bootstrap.*', manifest), ['--bootstrap-expect=all'], path)
+            [label] = re.findall(r'template:\s+metadata:\s+labels: {app: (\w+)}', manifest)
+            self.assertEqual(re.findall(r'--discovery=(.*)', manifest), [f'kubernetes:app={label}'], path)
 
-    def test_a_cold_start_expects_all_replicas(self):
-        for path, steps in zip(MANIFESTS, [SOURCE / 'doc/operations/deployment.md', MANIFESTS[1]]):
-            replicas = re.search(r'replicas: (\d+)', path.read_text())[1]
-            self.assertEqual(re.findall(r'MUSTER_BOOTSTRAP_EXPECT=(\d+)', steps.read_text()), [replicas], path)
+    def test_one_apply_creates_all_that_the_pods_need_but_their_secret(self):
+        for path, applied in zip(MANIFESTS, [MANIFESTS[0].parent.glob('*.yaml'), [MANIFESTS[1]]]):
+            objects = ''.join(map(without_comments, applied))
+            [account] = re.findall(r'serviceAccountName: (\S+)', objects)
+            for kind in 'ServiceAccount', 'Role', 'RoleBinding':
+                self.assertIn(f'kind: {kind}\nmetadata:\n  name: {account}\n', objects, path)
+            self.assertRegex(objects, r'resources: \[pods\]\s+verbs: \[list\]', path)
+            self.assertNotRegex(objects, '(?i)configmap', path)
+
+    def test_no_probe_kills_a_pod_that_waits_for_its_cluster(self):
+        for path in MANIFESTS:
+            probes = re.findall(r'(?:startup|liveness)Probe:\s+httpGet: {path: (\S+),', without_comments(path))
+            self.assertEqual(probes, ['/alive', '/alive'], path)
 
     def test_the_guide_has_an_action_for_each_alert(self):
         shipped = re.findall(r'alert: (\w+)', (SOURCE / 'doc/operations/alerts.yml').read_text())

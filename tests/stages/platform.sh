@@ -15,5 +15,6 @@ stage_kubernetes() {
     need default || return
     counted leases-kubernetes tests/platform/leases.py --build "$root/build-test" --group kubernetes
     counted discovery-kubernetes tests/platform/discovery.py --build "$root/build-test" --group kubernetes
+    counted manifests tests/platform/manifests.py --build "$root/build-test" --group kubernetes
     counted discovery-dns-full tests/platform/discovery.py --build "$root/build-test" --group dns-full
 }

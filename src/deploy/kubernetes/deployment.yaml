@@ -1,15 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Five nodes that find each other through the Kubernetes API. Replace the image, and create the Secret and the
-# ConfigMap muster-cold-start first (src/doc/operations/deployment.md).
-# A program that uses libmuster-config takes the same arguments.
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: muster
-data:
-  # Pods only join. New pods that are cut off from the members could otherwise form a second cluster.
-  MUSTER_NO_BOOTSTRAP: "true"
----
+# Five nodes that find each other through the Kubernetes API. Replace the image, create the Secret, and apply this
+# folder (src/doc/operations/deployment.md). A program that uses libmuster-config takes the same arguments.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -48,6 +39,8 @@ spec:
             - --listen=$(POD_IP):2551
             - --management-probe-listen=$(POD_IP):8559
             - --discovery=kubernetes:app=muster
+            # A cluster forms whenever every listed pod says that it is in none. Only nodes may have this label.
+            - --bootstrap-expect=all
             # A pod that is silent for longer is downed, and then joins again.
             - --failover-after=1500ms
             # Only for muster-node: your program calls run_service instead.
@@ -55,10 +48,6 @@ spec:
             - --tls-secret=/etc/muster/tls/secret
             - --log-format=json
             - --status-interval=0s
-          envFrom:
-            - configMapRef: {name: muster}
-            # It overrides the first, and exists only until the cluster has formed.
-            - configMapRef: {name: muster-cold-start, optional: true}
           env:
             - name: POD_IP
               valueFrom:
@@ -67,7 +56,8 @@ spec:
             - {name: cluster, containerPort: 2551}
             - {name: probes, containerPort: 8559}
           startupProbe:
-            httpGet: {path: /startup, port: probes}
+            # Not /startup: a container that is killed while it waits for its cluster would delay the bootstrap.
+            httpGet: {path: /alive, port: probes}
             periodSeconds: 2
             failureThreshold: 150
           livenessProbe:

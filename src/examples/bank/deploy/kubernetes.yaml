@@ -1,26 +1,36 @@
 # SPDX-License-Identifier: Apache-2.0
-# Three nodes that find each other by DNS. Replace the image with one that has `bank` and muster's shared
-# libraries, and create the Secret first:
+# Three nodes that find each other through the Kubernetes API. Replace the image with one that has `bank` and
+# muster's shared libraries. Then:
 #
 #   kubectl create secret generic bank --from-literal=secret="1 $(openssl rand -hex 32)" \
 #       --from-literal=database=postgresql://bank:PASSWORD@db.example.org/bank
-#
-# The pods form a cluster only while a ConfigMap allows it:
-#
-#   kubectl create configmap bank-cold-start \
-#       --from-literal=MUSTER_NO_BOOTSTRAP=false --from-literal=MUSTER_BOOTSTRAP_EXPECT=3
-#   kubectl apply -f kubernetes.yaml && kubectl rollout status deploy/bank
-#   kubectl delete configmap bank-cold-start
-#   kubectl rollout restart deploy/bank    # running pods would keep its settings
-#
-# If no member is left, repeat that with `kubectl delete pod -l app=bank` in place of `kubectl apply`.
+#   kubectl apply -f kubernetes.yaml
 apiVersion: v1
-kind: ConfigMap
+kind: ServiceAccount
 metadata:
   name: bank
-data:
-  # Pods only join. New pods that are cut off from the members could otherwise form a second cluster.
-  MUSTER_NO_BOOTSTRAP: "true"
+---
+# For discovery.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: bank
+rules:
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: bank
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: bank
+subjects:
+  - kind: ServiceAccount
+    name: bank
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -36,6 +46,7 @@ spec:
     metadata:
       labels: {app: bank}
     spec:
+      serviceAccountName: bank
       enableServiceLinks: false
       # Above the exit-deadline that `bank --print-config` shows.
       terminationGracePeriodSeconds: 150
@@ -55,16 +66,14 @@ spec:
             - --http=$(POD_IP):8480
             - --provider=provider.example.org:8080
             - --management-probe-listen=$(POD_IP):8559
-            - --discovery=dns:bank-nodes:2551
+            - --discovery=kubernetes:app=bank
+            # A cluster forms whenever every listed pod says that it is in none. Only nodes may have this label.
+            - --bootstrap-expect=all
             - --tls-secret=/etc/bank/secret
             - --failover-after=1500ms
             - --management-drain=5s
             - --workers=1
             - --log-format=json
-          envFrom:
-            - configMapRef: {name: bank}
-            # It overrides the first, and exists only until the cluster has formed.
-            - configMapRef: {name: bank-cold-start, optional: true}
           env:
             - name: POD_IP
               valueFrom:
@@ -73,7 +82,8 @@ spec:
               valueFrom:
                 secretKeyRef: {name: bank, key: database}
           startupProbe:
-            httpGet: {path: /startup, port: 8559}
+            # Not /startup: a container that is killed while it waits for its cluster would delay the bootstrap.
+            httpGet: {path: /alive, port: 8559}
             periodSeconds: 2
             failureThreshold: 150
           livenessProbe:
@@ -93,17 +103,6 @@ spec:
             secretName: bank
             items: [{key: secret, path: secret}]
             defaultMode: 288 # 0440
----
-# For discovery. It lists the pods before they are ready, because they become ready only by joining.
-apiVersion: v1
-kind: Service
-metadata:
-  name: bank-nodes
-spec:
-  clusterIP: None
-  publishNotReadyAddresses: true
-  selector: {app: bank}
-  ports: [{name: cluster, port: 2551}]
 ---
 # The front trusts the header X-Caller, so let only your authenticating proxy reach it.
 apiVersion: v1
