@@ -65,7 +65,7 @@ TEST(QueueInvariants, BytesOfALargeTellAreReleasedOnlyAfterTheyWereTaken) {
 TEST(QueueInvariants, ACompletedStoreCallDoesNotWait) {
     store::CallQueue queue{"store", std::chrono::seconds{1}};
     store::Call call;
-    call.request.claim.scope = std::make_shared<const EntityScope>(EntityScope{.type = "t"});
+    call.request.claim.scope = std::make_shared<const StoreScope>(StoreScope{.type = "t"});
     call.done = [](const store::Outcome&) {};
     queue.push(std::move(call));
     store::Jobs jobs;
