@@ -3,16 +3,16 @@
 
 namespace muster::config {
 
-result<std::unique_ptr<InterimManagement>> InterimManagement::start(net::RuntimeOptions runtime,
-                                                                    management::ManagementOptions options,
-                                                                    ClusterDaemonHandle& node,
-                                                                    Duration alive_for) {
+result<std::unique_ptr<InterimManagement>>
+InterimManagement::start(net::RuntimeOptions runtime, management::ManagementOptions options,
+                         ClusterDaemonHandle& node, Duration alive_for, std::uint64_t restarts) {
     runtime.idle = {};
     auto made = make_runtime(Backend::Epoll, std::move(runtime));
     if (!made) return made.error();
     auto interim = std::make_unique<InterimManagement>();
     interim->runtime_ = std::move(*made);
     net::Runtime& loop = *interim->runtime_;
+    loop.metrics().counter("node.restarts").add(restarts);
 
     // The program's own checks and /config may refer to the application that is ending.
     const auto is_in_time = [&loop, deadline = loop.monotonic_now() + alive_for](

@@ -10,10 +10,12 @@ namespace muster::config {
 class InterimManagement {
 public:
     /// Serves the routes of the stopped `node`, which outlives this object. /ready fails, and /alive passes
-    /// for `alive_for`. Errors: those of make_runtime() and ManagementServer::start().
+    /// for `alive_for`. /metrics goes on showing `restarts`, since Prometheus takes a drop for a new process.
+    /// Errors: those of make_runtime() and ManagementServer::start().
     static result<std::unique_ptr<InterimManagement>> start(net::RuntimeOptions runtime,
                                                             management::ManagementOptions options,
-                                                            ClusterDaemonHandle& node, Duration alive_for);
+                                                            ClusterDaemonHandle& node, Duration alive_for,
+                                                            std::uint64_t restarts);
 
 private:
     std::unique_ptr<net::Runtime> runtime_;

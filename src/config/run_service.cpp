@@ -80,8 +80,9 @@ private:
 
         net::RuntimeOptions runtime = config.runtime;
         if (impl_.log_output) runtime.log_sink = impl_.log_output;
-        auto started = InterimManagement::start(std::move(runtime), *config.management, *ended_node_,
-                                                restart_->delay + config.node.daemon.worker_timeout);
+        auto started =
+            InterimManagement::start(std::move(runtime), *config.management, *ended_node_,
+                                     restart_->delay + config.node.daemon.worker_timeout, restarts_);
         if (started)
             interim_ = std::move(*started);
         else

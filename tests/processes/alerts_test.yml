@@ -54,7 +54,9 @@ tests:
         alertname: MusterNoCluster
         exp_alerts:
           - exp_labels: {severity: critical, job: m, instance: a}
-            exp_annotations: {summary: a is in no cluster, description: "Cause: nodes. It waits for c:1. Advice: start it."}
+            exp_annotations:
+              summary: a is in no cluster
+              description: "Cause: nodes. It waits for c:1. Advice: start it. Run `muster why` on it."
           - exp_labels: {severity: critical, job: m, instance: older}
             exp_annotations: {summary: older is in no cluster, description: "Run `muster why` on it."}
       - {eval_time: 10m, alertname: MusterNotConverged}

@@ -92,6 +92,20 @@ def a_node_in_no_cluster_names_whom_it_waits_for_and_the_command_that_helps(c):
 
 
 @test
+def a_node_with_the_wrong_secret_is_not_advised_to_bootstrap(c):
+    def secret(name):
+        file = pathlib.Path(c.log_dir, name)
+        file.touch(0o600)
+        file.write_text(f"1 {os.urandom(32).hex()}\n")
+        return "--tls-secret", str(file)
+
+    [member], [refused] = c.form(1, *secret("right")), free_addresses(1)
+    c.start(refused, [member], "--no-bootstrap", *with_writes(c), *secret("wrong"))
+    wait_until("it names the cause", lambda: "credentials" in join_wait(c, refused)["advice"], 20)
+    assert "muster bootstrap" not in muster(c, "why", urls=[url_of(c, refused)])[1]
+
+
+@test
 def bootstrap_forms_a_cluster_only_once_every_silent_node_is_confirmed_off(c):
     machines = first_seed, other, *running = free_addresses(4)
     flags = ("--bootstrap-expect", "4", *with_writes(c))

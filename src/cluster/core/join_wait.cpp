@@ -14,7 +14,23 @@ namespace muster {
 namespace {
 
 constexpr const char* terminating_advice = "discovery-terminating-timeout limits this wait";
+constexpr const char* objection_advice = "if this lasts, check the credentials, cluster name, release and "
+                                         "host name of the awaited nodes, or stop those that hang";
+constexpr const char* mixed_settings_advice =
+    "if this lasts, run all nodes with this release and bootstrap-expect all; on Kubernetes, scale the "
+    "Deployment to 0, and up again once its pods are gone";
 constexpr const char* no_member_advice = "if no cluster runs anywhere, run `muster bootstrap`";
+
+/// Pods have no write access as shipped, and need none: their cluster forms once the silent ones are
+/// unlisted.
+std::string advice_on_silent_nodes(bool trusts_list, bool may_force) {
+    if (trusts_list)
+        return "repair the network, or remove the silent nodes from discovery; on Kubernetes, find them with "
+               "`kubectl get pods -o wide`, then undo a rollout whose pods cannot start, or run `kubectl "
+               "delete node NAME` for a machine that is off";
+    return std::string{"start the silent nodes, or repair the network"} +
+           (may_force ? "; if they are off and stay off, run `muster bootstrap`" : "");
+}
 
 /// Sorted. Of several reasons for one node, the first stays.
 std::vector<BootstrapHold> one_per_node(std::vector<BootstrapHold> holds) {
@@ -106,16 +122,19 @@ JoinWait Joining::wait_in_seed_process(Instant now) const {
     std::vector<BootstrapHold> nodes = awaited_nodes(now);
     if (nodes.empty()) return wait_among_waiting_nodes(now);
     const auto is_silent = [](const BootstrapHold& hold) { return hold.is_silent; };
-    if (std::ranges::none_of(nodes, is_silent))
-        return {JoinWaitCause::Nodes, "not all nodes agree to form a cluster",
-                may_force() ? no_member_advice : "", std::move(nodes)};
-    std::string advice = "start the silent nodes, or repair the network";
-    if (trusts_list())
-        advice += "; if their machines are off, remove them from discovery: on Kubernetes, run `kubectl "
-                  "delete node NAME`";
-    else if (may_force())
-        advice += "; if they are off and stay off, run `muster bootstrap`";
-    return {JoinWaitCause::Nodes, "no member replies, and a cluster may run on the nodes that are silent",
+    const bool has_silent = std::ranges::any_of(nodes, is_silent);
+    // A forced bootstrap fails beside a process that runs and does not reply, or that is a member.
+    const bool has_objection = !std::ranges::all_of(seed_holds(now), is_silent);
+    std::string advice;
+    if (has_objection)
+        advice = objection_advice;
+    else if (has_silent)
+        advice = advice_on_silent_nodes(trusts_list(), may_force().has_value());
+    else if (!unanimity_ || unanimity_->member() == nullptr)
+        advice = trusts_list() ? mixed_settings_advice : (may_force() ? no_member_advice : "");
+    return {JoinWaitCause::Nodes,
+            has_silent ? "no member replies, and a cluster may run on the nodes that are silent"
+                       : "not all nodes agree to form a cluster",
             std::move(advice), std::move(nodes)};
 }
 

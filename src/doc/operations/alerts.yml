@@ -15,7 +15,7 @@ groups:
             {{ with first . }}Cause: {{ .Labels.cause }}.
             {{- with .Labels.waits_for }} It waits for {{ . }}.{{ end }}
             {{- with .Labels.advice }} Advice: {{ . }}.{{ end }}{{ end }}
-            {{- else }}Run `muster why` on it.{{ end }}
+            {{ end }}Run `muster why` on it.
       - alert: MusterNodeRejoining
         expr: round(increase(muster_node_restarts_total[30m])) >= 3
         labels: {severity: warning}
