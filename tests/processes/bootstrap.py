@@ -55,7 +55,8 @@ def bootstrap_on_terminal(c, address, reply):
     keyboard, terminal = pty.openpty()
     try:
         os.write(keyboard, reply.encode())
-        return subprocess.run([pathlib.Path(c.options.node).parent / "muster", "--url", url_of(c, address), "bootstrap"],
+        program = pathlib.Path(c.options.node).parent / "muster"
+        return subprocess.run([program, "--url", url_of(c, address), "bootstrap"],
                               stdin=terminal, capture_output=True, text=True, timeout=60,
                               env={**os.environ, "MUSTER_TOKEN": TOKEN})
     finally:
