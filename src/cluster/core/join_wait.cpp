@@ -14,7 +14,23 @@ namespace muster {
 namespace {
 
 constexpr const char* terminating_advice = "discovery-terminating-timeout limits this wait";
+constexpr const char* objection_advice = "if this lasts, check the credentials, cluster name, release and "
+                                         "host name of the awaited nodes, or stop those that hang";
+constexpr const char* mixed_settings_advice =
+    "if this lasts, run all nodes with this release and bootstrap-expect all; on Kubernetes, scale the "
+    "Deployment to 0, and up again once its pods are gone";
 constexpr const char* no_member_advice = "if no cluster runs anywhere, run `muster bootstrap`";
+
+/// Pods have no write access as shipped, and need none: their cluster forms once the silent ones are
+/// unlisted.
+std::string advice_on_silent_nodes(bool trusts_list, bool may_force) {
+    if (trusts_list)
+        return "repair the network, or remove the silent nodes from discovery; on Kubernetes, find them with "
+               "`kubectl get pods -o wide`, then undo a rollout whose pods cannot start, or run `kubectl "
+               "delete node NAME` for a machine that is off";
+    return std::string{"start the silent nodes, or repair the network"} +
+           (may_force ? "; if they are off and stay off, run `muster bootstrap`" : "");
+}
 
 /// Sorted. Of several reasons for one node, the first stays.
 std::vector<BootstrapHold> one_per_node(std::vector<BootstrapHold> holds) {
@@ -22,6 +38,15 @@ std::vector<BootstrapHold> one_per_node(std::vector<BootstrapHold> holds) {
     const auto repeated = std::ranges::unique(holds, {}, &BootstrapHold::node);
     holds.erase(repeated.begin(), repeated.end());
     return holds;
+}
+
+/// A warning about a wait also says for whom, and what helps. A `veto` of discovery is the first reason.
+void explain_in_log(const std::optional<JoinWait>& wait, const char* veto, LogFields& fields) {
+    if (!wait) return;
+    const auto host_port = [](const BootstrapHold& hold) { return hold.node.host_port(); };
+    if (!wait->nodes.empty()) fields.push_back({"waits_for", listed(wait->nodes, host_port)});
+    fields.push_back({"reason", veto != nullptr ? veto : wait->reason});
+    if (!wait->advice.empty()) fields.push_back({"advice", wait->advice});
 }
 
 } // namespace
@@ -44,7 +69,7 @@ std::vector<BootstrapHold> Joining::seed_holds(Instant now) const {
     std::vector<BootstrapHold> holds;
     for (SeedProcess::Objection& hold : process_->objections(now))
         holds.push_back({std::move(hold.seed), std::move(hold.reason),
-                         hold.is_terminating ? terminating_advice : "", hold.is_terminating,
+                         hold.is_terminating && !expects_all() ? terminating_advice : "", hold.is_terminating,
                          hold.is_terminating});
     return holds;
 }
@@ -97,12 +122,19 @@ JoinWait Joining::wait_in_seed_process(Instant now) const {
     std::vector<BootstrapHold> nodes = awaited_nodes(now);
     if (nodes.empty()) return wait_among_waiting_nodes(now);
     const auto is_silent = [](const BootstrapHold& hold) { return hold.is_silent; };
-    if (std::ranges::none_of(nodes, is_silent))
-        return {JoinWaitCause::Nodes, "not all nodes agree to form a cluster",
-                may_force() ? no_member_advice : "", std::move(nodes)};
-    std::string advice = "start the silent nodes, or repair the network";
-    if (may_force()) advice += "; if they are off and stay off, run `muster bootstrap`";
-    return {JoinWaitCause::Nodes, "no member replies, and a cluster may run on the nodes that are silent",
+    const bool has_silent = std::ranges::any_of(nodes, is_silent);
+    // A forced bootstrap fails beside a process that runs and does not reply, or that is a member.
+    const bool has_objection = !std::ranges::all_of(seed_holds(now), is_silent);
+    std::string advice;
+    if (has_objection)
+        advice = objection_advice;
+    else if (has_silent)
+        advice = advice_on_silent_nodes(trusts_list(), may_force().has_value());
+    else if (!unanimity_ || unanimity_->member() == nullptr)
+        advice = trusts_list() ? mixed_settings_advice : (may_force() ? no_member_advice : "");
+    return {JoinWaitCause::Nodes,
+            has_silent ? "no member replies, and a cluster may run on the nodes that are silent"
+                       : "not all nodes agree to form a cluster",
             std::move(advice), std::move(nodes)};
 }
 
@@ -166,26 +198,24 @@ void Joining::report_wait(const Now& now, Effects& out) {
 
     LogFields fields;
     if (expects_all()) {
-        const auto host_port = [](const BootstrapHold& hold) { return hold.node.host_port(); };
-        fields = {{"waits_for", listed(awaited_nodes(now.monotonic), host_port)},
-                  {"bootstrap_expect", "all"}};
+        fields = {{"bootstrap_expect", "all"}};
     } else {
         const std::size_t supporters = quorum_.supporters(now.monotonic);
         const bool has_enough = supporters >= core_.settings().bootstrap_expect;
         if (has_enough && have_seeds_committed(now.monotonic)) return;
         fields = {{"committed", std::to_string(supporters)},
                   {"bootstrap_expect", std::to_string(core_.settings().bootstrap_expect)}};
-        if (has_enough) fields.push_back({"reason", describe_commits(now.monotonic)});
     }
-    if (const char* const veto = discovery_veto()) fields.push_back({"reason", veto});
+    explain_in_log(wait(now.monotonic), discovery_veto(), fields);
     log(out, LogLevel::Warning, "cluster.bootstrap.waiting", {}, std::move(fields));
 }
 
 void Joining::report_silent_seeds(Effects& out) const {
     count(out, "cluster.join.seeds_silent");
-    log(out, LogLevel::Warning, "cluster.join.seeds_silent", {},
-        {{"attempt", std::to_string(process_->attempts())},
-         {"seeds", std::to_string(seeds_.addresses.size())}});
+    LogFields fields{{"attempt", std::to_string(process_->attempts())},
+                     {"seeds", std::to_string(seeds_.addresses.size())}};
+    explain_in_log(wait(driven_at_), nullptr, fields);
+    log(out, LogLevel::Warning, "cluster.join.seeds_silent", {}, std::move(fields));
 }
 
 } // namespace muster
