@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// What a node publishes before it knows the subscriptions.
 #include "topic_fixture.hpp"
+#include "topics/catch_up.hpp"
 #include "topics/directory.hpp"
 #include <gmock/gmock.h>
 
@@ -128,6 +129,48 @@ TEST_F(TopicCatchUp, AMemberThatJoinsLaterGetsNoOldMessage) {
     EXPECT_EQ(paths.size(), 1U);
 }
 
+TEST_F(TopicCatchUp, AnOlderMemberThatTheSeedDidNotKnowGetsTheOldMessages) {
+    world.add_host();
+    world.cut({world.hosts[0], world.hosts[3]}, {world.hosts[1], world.hosts[2], world.hosts[4]});
+    auto config = patient_config(4);
+    config.daemon.cluster.seed_nodes = {world[1].address()};
+    world.start(4, config);
+    start(4);
+    keep(topics[4]->subscribe("news",
+                              [this](const Delivery& message) { paths.emplace_back(message.path()); }));
+    ASSERT_TRUE(world.run_until([&] { return world[4].snapshot().self_status() == MemberStatus::Up; }));
+
+    start_joiner();
+    publish(5, 1s);
+    ASSERT_FALSE(world[3].snapshot().find(world[4].address()));
+    world.heal();
+    ASSERT_TRUE(world.run_until([&] { return topics[3]->subscribing_nodes("news") == 2; }));
+    EXPECT_TRUE(hears_all());
+    EXPECT_EQ(paths.size(), sent);
+}
+
+TEST_F(TopicCatchUp, LastsUntilTheNodeIsUpAndAwaitsTheMembersOfThatState) {
+    const NodeServices services{world[0].daemon()};
+    const UniqueAddress self = world[0].daemon().unique_address();
+    const UniqueAddress older = world[1].daemon().unique_address();
+    topics::Directory directory{self, topics::Instance{1}, 1};
+    const auto publisher = std::make_shared<topics::Publisher>(services);
+    topics::CatchUp catch_up{services, directory, *publisher, Instant{}};
+    const auto on_own_event = [&](const std::vector<Member>& members, Instant now) {
+        DaemonSnapshot state;
+        state.state = std::make_shared<const MembershipState>(
+            self, "default", std::make_shared<const Gossip>(Gossip{}.update(members)));
+        catch_up.on_member(self, state, now);
+        catch_up.on_progress(self);
+    };
+
+    on_own_event({{self, MemberStatus::Joining}}, Instant{});
+    EXPECT_FALSE(catch_up.is_over());
+    on_own_event({{self, MemberStatus::Up, {}, 2}, {older, MemberStatus::Up, {}, 1}}, Instant{10s});
+    EXPECT_TRUE(directory.is_awaited(older));
+    EXPECT_FALSE(catch_up.is_over());
+}
+
 TEST_F(TopicCatchUp, BeyondItsShareATopicWaitsOrIsDroppedAndOthersAreStillKept) {
     start_joiner(false);
     for (int i = 0; i < 135; ++i) ASSERT_TRUE(wait(publish_large())) << i;
@@ -232,37 +275,36 @@ TEST_F(TopicCatchUp, ALeaveThatCannotSendTheKeptMessagesLogsThem) {
 }
 
 /// The subscriber has none, full updates only, or a last one that is not full.
-TEST(TopicDirectory, AwaitsAMemberUntilAllItsSubscriptionsAreKnownAlsoIfItRunsTheLastRelease) {
+TEST(TopicDirectory, AwaitsAMemberUntilAllItsSubscriptionsAreKnown) {
     using topics::Directory;
     const UniqueAddress joiner_node{Address::parse("akka.tcp://test@h:1").value(), Uid{1}};
     const UniqueAddress member_node{Address::parse("akka.tcp://test@h:2").value(), Uid{2}};
-    for (const bool is_last_release : {false, true})
-        for (const std::size_t count : {0U, 1U, 128U, 129U, 1280U, 1281U}) {
-            Directory joiner{joiner_node, topics::Instance{1}, 2000};
-            Directory member{member_node, topics::Instance{1}, 2000};
-            for (std::size_t i = 0; i < count; ++i) member.set_subscribed(std::to_string(i), true);
-            member.add_member(joiner_node);
-            joiner.await_member(member_node);
-            joiner.add_member(member_node);
+    for (const std::size_t count : {0U, 1U, 128U, 129U, 1280U, 1281U}) {
+        Directory joiner{joiner_node, topics::Instance{1}, 2000};
+        Directory member{member_node, topics::Instance{1}, 2000};
+        for (std::size_t i = 0; i < count; ++i) member.set_subscribed(std::to_string(i), true);
+        member.add_member(joiner_node);
+        joiner.await_member(member_node);
+        joiner.add_member(member_node);
 
-            for (Instant now{}; joiner.is_awaited(member_node); now += 60ms) {
-                ASSERT_LT(now - Instant{}, 2s) << count;
-                for (const auto& send : joiner.take_sends(now)) {
-                    ASSERT_TRUE(member.on_update(joiner_node, send.update));
-                    joiner.on_acknowledged(member_node, send.id, member.instance(),
-                                           is_last_release ? Directory::Progress::Unknown
-                                                           : member.progress_towards(joiner_node));
-                }
-                if (!joiner.is_awaited(member_node)) break;
-                ASSERT_TRUE(joiner.next_retry());
-                for (const auto& send : member.take_sends(now)) {
-                    ASSERT_TRUE(joiner.on_update(member_node, send.update));
-                    member.on_acknowledged(joiner_node, send.id, joiner.instance());
-                }
+        for (Instant now{}; joiner.is_awaited(member_node); now += 60ms) {
+            ASSERT_LT(now - Instant{}, 2s) << count;
+            for (const auto& send : joiner.take_sends(now)) {
+                ASSERT_TRUE(member.on_update(joiner_node, send.update));
+                joiner.on_acknowledged(member_node, send.id, member.instance(),
+                                       member.progress_towards(joiner_node));
             }
-            EXPECT_EQ(joiner.topics_of(member_node).size(), count) << is_last_release;
-            EXPECT_FALSE(joiner.next_retry());
+            if (!joiner.is_awaited(member_node)) break;
+            ASSERT_TRUE(joiner.next_retry());
+            for (const auto& send : member.take_sends(now)) {
+                ASSERT_TRUE(joiner.on_update(member_node, send.update));
+                member.on_acknowledged(joiner_node, send.id, joiner.instance(),
+                                       joiner.progress_towards(member_node));
+            }
         }
+        EXPECT_EQ(joiner.topics_of(member_node).size(), count);
+        EXPECT_FALSE(joiner.next_retry());
+    }
 }
 
 } // namespace

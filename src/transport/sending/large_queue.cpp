@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "large_queue.hpp"
 
+#include "base/invariants.hpp"
 #include "wire/shared_payloads.hpp"
 #include <algorithm>
 #include <cstring>
 #include <initializer_list>
 #include <iterator>
+#include <muster/ensure.hpp>
 #include <muster/wire/frame.hpp>
 #include <span>
 #include <utility>
@@ -207,6 +209,8 @@ void LargeQueue::pass_on() {
 }
 
 void LargeQueue::sent(const Held& held) noexcept {
+    if (checks_invariants)
+        MUSTER_ENSURE(held.large <= large_ && held.small <= small_, "taken bytes are released once");
     large_ -= held.large;
     small_ -= held.small;
 }
@@ -229,6 +233,12 @@ void LargeQueue::mark() noexcept {
 }
 
 std::size_t LargeQueue::drop(bool only_marked, std::vector<Slice>* frames) {
+    if (frames && !recipients_.empty()) {
+        Item& first = recipients_.front().items.front();
+        Taken ignored;
+        while (first.offset != 0 && first.offset < first.bytes - wire::frame_header_bytes)
+            take_part(first, *frames, ignored);
+    }
     std::size_t dropped = 0;
     for (Recipient& recipient : recipients_)
         std::erase_if(recipient.items, [&](const Item& item) {

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "outbound_session.hpp"
 
-#include "deadline_filter.hpp"
+#include "asks_in_frames.hpp"
+#include "base/invariants.hpp"
 #include <fmt/format.h>
+#include <muster/ensure.hpp>
 
 namespace muster::transport {
 namespace {
@@ -53,6 +55,7 @@ OutboundSession::~OutboundSession() = default;
 const SessionSender* OutboundSession::sender() const noexcept { return stream_ ? &stream_->sender : nullptr; }
 
 void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& agreement) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (exists() && peer != peer_) end(SessionEnd::Reason::Restarted, Unsent::None);
     peer_ = peer;
     agreement_ = agreement;
@@ -68,6 +71,7 @@ void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& a
 }
 
 void OutboundSession::detach() {
+    const CheckOnReturn checked{[this] { check(); }};
     attached_ = false;
     if (stream_ && !stream_->sender.is_established()) stream_.reset();
     if (stream_ && !has_tells()) {
@@ -82,6 +86,7 @@ void OutboundSession::detach() {
 // --- sending
 
 std::size_t OutboundSession::collect(SendBatch& batch) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (!attached_) return 0;
     if (!stream_ || !stream_->sender.is_connected()) {
         if (has_tells()) connect(batch);
@@ -117,7 +122,6 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
     const LaneQueue::Taken taken = queue.take(stream_->parts, refill_bytes_max);
     if (taken.bytes == 0) return 0;
     Stream::Pending& pending = stream_->pending[lane].push_back({0, taken});
-    if (!takes_deadlines()) remove_deadlines(stream_->parts);
     pending.end = stream_->sender.append(lane, stream_->parts, taken.tells);
     // A fragmented tell holds all its room until its end is confirmed.
     if (taken.of_large.large != 0) stream_->sender.request_ack(lane);
@@ -129,8 +133,7 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
 void OutboundSession::add_segment(wire::Lane lane, SendBatch& batch) {
     stream_->sent_at = context_.now();
     // Also without an ask: the first one may wait in the socket of a paused peer, together with its sample.
-    if (stream_->sent_at >= stream_->clock_sample_due && takes_deadlines())
-        stream_->sample_clock(stream_->sent_at, batch);
+    if (stream_->sent_at >= stream_->clock_sample_due) stream_->sample_clock(stream_->sent_at, batch);
     batch.add_frame(stream_->sender.cut(lane, stream_->parts, stream_->sent_at));
     batch.add_all(stream_->parts);
 }
@@ -166,6 +169,7 @@ std::optional<Instant> OutboundSession::flush_deadline(wire::GoodbyeReason reaso
 // --- acknowledgements
 
 Violation OutboundSession::receive(const wire::SessionFrame& frame) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (!attached_) return std::nullopt;
     if (const auto* const closed = std::get_if<wire::LaneClosed>(&frame); closed && stream_) {
         stream_->sender.note_closed(closed->lane);
@@ -228,6 +232,7 @@ void OutboundSession::release(wire::Lane lane, std::uint64_t consumed) {
     LaneQueue::Taken sum; // one release takes the queue's lock once
     for (; !pending.empty() && pending.front().end <= consumed; pending.pop_front()) {
         const LaneQueue::Taken& taken = pending.front().taken;
+        stream_->sender.release(lane, pending.front().end);
         sum.bytes += taken.bytes;
         sum.of_outbox += taken.of_outbox;
         sum.of_large.large += taken.of_large.large;
@@ -249,12 +254,13 @@ bool OutboundSession::has_expired(Instant now) {
 }
 
 void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (!exists()) return;
     // Once one of the two incarnations is gone, muster's own messages between them have no purpose.
     const bool is_final = reason != SessionEnd::Reason::TimedOut && reason != SessionEnd::Reason::Lost;
     std::uint64_t tells = 0;
     for (const wire::Lane lane : wire::all_lanes) {
-        const SessionAccount::Loss loss = drop(lane, unsent);
+        const SessionAccount::Loss loss = drop(lane, reason, unsent);
         tells += loss.of_application + (is_final ? 0 : loss.own);
         if (is_final) context_.counters.own_tells_dropped.add(loss.own);
     }
@@ -269,14 +275,23 @@ void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
     attempts_ = 0;
 }
 
-SessionAccount::Loss OutboundSession::drop(wire::Lane lane, Unsent unsent) {
+std::vector<Slice> OutboundSession::unconfirmed_frames(wire::Lane lane) const {
+    if (!stream_) return {};
+    const ReplayBuffer& frames = stream_->sender.frames(lane);
+    return frames_ending_after(frames.slices(), stream_->sender.consumed(lane) - frames.released());
+}
+
+SessionAccount::Loss OutboundSession::drop(wire::Lane lane, SessionEnd::Reason reason, Unsent unsent) {
     LaneQueue* const queue = queues_.find(lane);
     if (!queue) return {};
     SessionAccount::Balance balance{.which = unsent};
     if (unsent == Unsent::All) {
         // These were never answered Queued.
         context_.counters.tells_refused_no_route.add(queue->drop_waiting(TellResult::NoRoute));
-        balance.dropped = queue->drop_queued();
+        balance.dropped =
+            reason == SessionEnd::Reason::TimedOut
+                ? queue->drop_and_report(DroppedAsks::Reason::SessionTimedOut, unconfirmed_frames(lane))
+                : queue->drop_queued();
     }
     if (unsent == Unsent::Marked) balance.dropped = queue->drop_marked();
     if (stream_) {
@@ -299,6 +314,29 @@ void OutboundSession::report(SessionEnd::Reason reason, std::uint64_t tells) {
                             {"reason", std::string{to_string(reason)}},
                             {"unconfirmed", fmt::to_string(tells)}});
     context_.report({peer_, reason, tells});
+}
+
+// --- invariants
+
+void OutboundSession::check() const {
+    MUSTER_ENSURE(account_ || (!attached_ && !stream_), "tells are sent only in a session with an account");
+    if (!account_) return; // a Loopback may empty the queues instead
+    for (const wire::Lane lane : wire::all_lanes)
+        if (LaneQueue* const queue = queues_.find(lane)) check(lane, *queue);
+}
+
+void OutboundSession::check(wire::Lane lane, LaneQueue& queue) const {
+    std::size_t bytes = 0;
+    if (stream_) {
+        const Fifo<Stream::Pending>& pending = stream_->pending[lane];
+        MUSTER_ENSURE(pending.empty() == stream_->sender.is_settled(lane) &&
+                          (pending.empty() || pending.front().end > stream_->sender.consumed(lane)),
+                      "bytes are pending until the peer has consumed them, and no longer");
+        if (pending.size() > checked_items_max) return;
+        for (std::size_t at = 0; at < pending.size(); ++at) bytes += pending[at].taken.of_outbox;
+    }
+    MUSTER_ENSURE(bytes == queue.outbox().unreleased_bytes(),
+                  "bytes that were taken are pending or released");
 }
 
 } // namespace muster::transport

@@ -202,11 +202,14 @@ struct ClusterClaim {
     std::optional<ClusterId> cluster; ///< absent until it has learned the identity
     bool yields = false;              ///< ClusterSettings::yield_to_older_cluster
 };
+struct ClusterProbeQuery; // internal (protocol.md §5.11)
+struct ClusterInfoDetail; // internal
 /// Asks for a ClusterInfo.
 struct ClusterProbe {
     UniqueAddress from;
     std::uint64_t nonce{};
     ClusterClaim claim;
+    std::shared_ptr<const ClusterProbeQuery> query = nullptr;
 };
 /// The reply to a ClusterProbe. It also precedes a Welcome, with nonce 0.
 struct ClusterInfo {
@@ -214,6 +217,7 @@ struct ClusterInfo {
     UniqueAddress to;
     std::uint64_t nonce{};
     ClusterClaim claim;
+    std::shared_ptr<const ClusterInfoDetail> detail = nullptr; ///< only in reply to a query
 };
 /// Tells a member why the gossip that follows downs it.
 struct ClusterYield {
@@ -222,10 +226,12 @@ struct ClusterYield {
     UniqueAddress witness; ///< a member of the older cluster
     ClusterId older;
 };
+struct BootstrapTerms; // internal
 /// Asks a non-member to commit to the sender's attempt to bootstrap (protocol.md §5.3).
 struct BootstrapRequest {
     UniqueAddress from;
     std::uint64_t attempt{};
+    std::shared_ptr<const BootstrapTerms> terms = nullptr; ///< null: the attempt counts its commits
 };
 /// The sender supports no other node's attempt until `proposer` releases it or is gone.
 struct BootstrapCommit {

@@ -101,10 +101,13 @@ struct Fault {
     /// With Pause: only this I/O loop of the nodes stalls, and their other threads go on. The scenario
     /// promises the same as for a whole pause. It must be below Scenario::io_loops.
     std::optional<std::size_t> io_loop{};
-    /// With Crash, PowerOff, CrashLoop and Rollout: each new process runs on a new machine, which later
-    /// faults of that node then hit. A Rollout starts it before the old one ends. Needs
-    /// Scenario::orchestrated.
+    /// With Crash, PowerOff, Leave, CrashLoop and Rollout: each new process runs on a new machine, which
+    /// later faults of that node then hit. A Rollout starts it before the old one ends, and a Leave `length`
+    /// after its own beginning. Needs Scenario::orchestrated.
     bool new_address = false;
+    /// With Start or `new_address`: each new process is told to join one address, as by `Node::join()`. That
+    /// is others[0], or else any machine on which a node has ever run. Needs Scenario::orchestrated.
+    bool joins_directly = false;
     bool operator==(const Fault&) const = default;
 };
 std::string_view to_string(Fault::Kind kind) noexcept;
@@ -214,7 +217,8 @@ struct Scenario {
     /// this long after it stopped, with the configured seeds, whatever the state of the network.
     Duration supervisor{};
     std::size_t bootstrap_expect = 0; ///< ClusterSettings::bootstrap_expect; 0: the first seed bootstraps
-    /// If set, nodes use discovery instead of seeds. Needs supervisor and bootstrap_expect.
+    /// If set, nodes use discovery instead of seeds. Needs supervisor, and bootstrap_expect or
+    /// bootstrap_expect_all.
     std::optional<DiscoveryFaults> discovery;
     /// If not 0, every node hosts entities in this many shards (up to 64), and sends them tells and asks.
     std::size_t shards = 0;
@@ -251,6 +255,15 @@ struct Scenario {
     bool manual_bootstrap = false;
     Duration crash_after{};   ///< of the resolver (protocol.md §15.13); 0: off. It needs `orchestrated`.
     bool crash_mixed = false; ///< only the nodes with an odd number have it
+    /// A downed node restarts inside its process, as under run_service (rejoining.md). Needs `orchestrated`.
+    bool rejoin = false;
+    /// Discovery lists pods as Kubernetes does: also while their process is down, and until a deleted one has
+    /// ended. Needs `discovery` and `orchestrated`.
+    bool pods = false;
+    bool singleton = false; ///< every data center runs one shard, on its oldest node; needs `orchestrated`
+    /// ClusterSettings::bootstrap_expect_all, in place of bootstrap_expect. No operator then helps with a
+    /// bootstrap. Needs `pods`, and a discovery that is neither stale nor partial.
+    bool bootstrap_expect_all = false;
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
