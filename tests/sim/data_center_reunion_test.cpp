@@ -27,7 +27,9 @@ protected:
     void replace(std::size_t old, std::size_t fresh, std::size_t contact) {
         world_.leave(old);
         ASSERT_TRUE(world_.run_until([&] { return !world_[old].running(); }, 30s));
-        world_.start(fresh).daemon().join(world_[contact].address);
+        world_.start(fresh);
+        world_.run_for(100ms); // the start of its seed process would replace the join command
+        world_[fresh].daemon().join(world_[contact].address);
         const auto is_up = [&] { return world_[fresh].snapshot().self_status() == MemberStatus::Up; };
         ASSERT_TRUE(world_.run_until(is_up, 30s)) << fresh;
     }

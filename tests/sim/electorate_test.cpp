@@ -211,6 +211,16 @@ TEST_F(LastingConditions, JoinersThatCrashDuringAPauseOfThreeSecondsCostNoMember
     expect_survivors({2, 3, 4});
 }
 
+TEST_F(LastingConditions, AJoinerThatCameAtOnceReplacesItsSilentPredecessorLater) {
+    form(nodes_from(0, 5));
+    world_.power_off(0);
+    seed_ = 3;
+    ASSERT_TRUE(comes_up(5, 2s));
+    world_.run_for(5s);
+    for (const std::size_t node : {1U, 2U}) world_.power_off(node);
+    expect_survivors({3, 4, 5});
+}
+
 TEST_F(LastingConditions, JoinersMakeNoQuorumOfAMinority) {
     form({0, 1, 2});
     add_machines(7);
@@ -303,6 +313,7 @@ TEST_F(LastingConditions, TheElectorateIsSuspendedWhileAnIncompatibleVoterIsAMem
     world_.leave(3);
     world_.run_for(5s);
     world_.crash(1);
+    world_.run_for(4s); // until then it may only be pausing
     EXPECT_TRUE(comes_up(5, 1s));
 }
 

@@ -160,7 +160,7 @@ public:
     /// neither a crash loop nor a series of leaves raises their share. It is the last step, because it counts
     /// the electors that remain.
     void drop_absent_electors() {
-        if (joins_and_leaves_.empty() || silent_.absent.empty()) return;
+        if (silent_.absent.empty() || (joins_and_leaves_.empty() && basis_.replaced.empty())) return;
         std::size_t remaining = counted_electors(basis_.settings, basis_.electorate.after(decree_));
         for (const auto& [roles, changes] : joins_and_leaves_) {
             std::vector<const ElectorateEntry*> absent = electors_among(silent_.absent, roles);
@@ -170,6 +170,14 @@ public:
                 --remaining;
             }
         }
+
+        // One per decree, because two of them may owe their place in that list to the same joiner.
+        const auto replaced = std::ranges::find_if(basis_.replaced, [this](const UniqueAddress& node) {
+            return sorted_contains(silent_.absent, node) && !is_changed(node);
+        });
+        if (replaced == basis_.replaced.end() || remaining <= electors_min) return;
+        sorted_insert(decree_.erased, *replaced);
+        is_needed_ = true;
     }
 
     /// A joiner's entry predicts its age. It is wrong if others were promoted first.

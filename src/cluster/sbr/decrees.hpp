@@ -35,6 +35,8 @@ struct DecreeBasis {
     bool is_unrest_lasting = false;
     /// The reachability records that have stood for elector_pause_max.
     std::span<const Suspicion> old_accusations{};
+    /// The unreachable electors whose vote a joiner would have taken, had they been silent for longer then.
+    std::span<const UniqueAddress> replaced{};
 };
 
 /// Whether an incompatible member keeps the electorate suspended. Until it is Down or Exiting, no decree

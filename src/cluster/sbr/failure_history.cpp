@@ -2,6 +2,7 @@
 #include "failure_history.hpp"
 
 #include "base/sorted_vector.hpp"
+#include "cluster/protocol/electorate.hpp"
 #include "electorate.hpp"
 #include "joiner_count.hpp"
 #include <algorithm>
@@ -73,6 +74,34 @@ std::vector<Suspicion> FailureHistory::standing_since(Instant time) const {
     std::vector<Suspicion> records = standing_;
     std::erase_if(records, [&](const Suspicion& record) { return ages_.at(record).changed > time; });
     return records;
+}
+
+std::vector<UniqueAddress> FailureHistory::replaced_electors(const SbrModel& model, Duration window) const {
+    if (newcomers_.empty() || !model.electorate()) return {};
+    const SbrElectorate& electorate = *model.electorate();
+    std::vector<Instant> without_vote_since;
+    for (const auto& [node, absence] : absences_) {
+        const Member* const member = model.find(node);
+        if (member != nullptr && member->up_number() != Member::never_up && electorate.find(node) == nullptr)
+            without_vote_since.push_back(absence.since);
+    }
+
+    std::vector<UniqueAddress> replaced;
+    for (const auto& [node, absence] : absences_) {
+        const ElectorateEntry* const elector = electorate.find(node);
+        if (elector == nullptr || elector->status != ElectorStatus::Voting) continue;
+        const Instant since = absence.since;
+        const auto is_successor = [&](const auto& newcomer) {
+            if (newcomer.second < since || newcomer.second > since + window) return false;
+            const ElectorateEntry* const entry = electorate.find(newcomer.first);
+            return entry != nullptr && entry->roles == elector->roles;
+        };
+        const auto is_near = [&](Instant other) { return std::chrono::abs(other - since) <= window; };
+        if (std::ranges::count_if(newcomers_, is_successor) >
+            std::ranges::count_if(without_vote_since, is_near))
+            replaced.push_back(node);
+    }
+    return replaced;
 }
 
 void FailureHistory::observe_records(const Reachability& table, Duration remembered, Instant now) {

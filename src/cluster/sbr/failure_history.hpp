@@ -58,6 +58,9 @@ public:
     DowningGrounds grounds(const SbrModel& model, const Times& times) const;
     /// The records that have stood without a break since `time`, sorted.
     std::vector<Suspicion> standing_since(Instant time) const;
+    /// The unreachable electors in whose first `window` of absence more members became Up than others that
+    /// failed at about that time have lost their vote. Sorted.
+    std::vector<UniqueAddress> replaced_electors(const SbrModel& model, Duration window) const;
 
 private:
     struct Absence {

@@ -26,6 +26,7 @@ public:
         std::optional<Instant> unrest_since;
         Instant now;
         std::span<const Suspicion> old_accusations; ///< as in DecreeBasis
+        std::span<const UniqueAddress> replaced;    ///< likewise
     };
     /// Empty unless this node leads.
     struct Plan {

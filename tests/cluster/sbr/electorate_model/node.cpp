@@ -130,12 +130,16 @@ void Node::change(const Gossip& changed) { install(changed_by(state_.self, chang
 void Node::install(Gossip next) {
     std::vector<ClusterEvent> events;
     for (const Member& member : gossip().members()) {
-        if (next.has_member(member.unique_address())) continue;
+        if (const Member* const later = next.find(member.unique_address())) {
+            if (member.up_number() != later->up_number()) replaced_ |= newly_accused_;
+            continue;
+        }
         model_.remove(member);
         events.emplace_back(MemberRemoved{member, member.status()});
     }
     state_.gossip = std::make_shared<const Gossip>(std::move(next));
     update_model();
+    replaced_ &= unreachable();
 
     events.emplace_back(LeaderChanged{{}, state_.leader()});
     if (Reconfiguration* const changes = consultation_.reconfiguration()) changes->on_events(events);
@@ -171,9 +175,11 @@ void Node::reconfigure(const Now& now, Effects& out) {
         std::vector<Suspicion> old_accusations = suspicions_of(model_.reachability());
         std::erase_if(old_accusations,
                       [this](const Suspicion& one) { return has(newly_accused_, node_at(one.subject)); });
+        const std::vector<UniqueAddress> replaced = addresses_of(
+            replaced_ & nodes_at(changes.sync().electorate()->nodes_with(ElectorStatus::Voting)));
         const Reconfiguration::Situation at{
-            deployment_->settings, *deployment_->strategy, model_,         state_,
-            unrest_since,          now.monotonic,          old_accusations};
+            deployment_->settings, *deployment_->strategy, model_,          state_,
+            unrest_since,          now.monotonic,          old_accusations, replaced};
         carry_out(consultation_.reconfigure(at, now.wall, out));
     }
     mandate_ = consultation_.mandate();

@@ -59,6 +59,7 @@ private:
     MembershipState state_;
     NodeSet goodbyes_ = 0;
     NodeSet newly_accused_ = 0;
+    NodeSet replaced_ = 0; ///< were newly accused when a joiner became Up, and are still unreachable
     SbrModel model_;
     Consultation consultation_;
     LeaderMandate mandate_;

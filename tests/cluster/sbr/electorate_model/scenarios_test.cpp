@@ -46,6 +46,10 @@ TEST(SilentElector, KeepsItsVoteWhileItMayOnlyBePausing) {
     cluster.join(E, A);
     cluster.run(nodes_named("abce"), 4);
     EXPECT_EQ(electors_of(cluster), "abcde");
+
+    cluster.set_newly_accused(0);
+    cluster.run(nodes_named("abce"));
+    EXPECT_EQ(electors_of(cluster), "abce") << "the joiner replaces it once that is ruled out";
 }
 
 TEST(SilentElector, HoldsUpAJoinerWithoutWhichNoMajorityWouldAnswer) {
