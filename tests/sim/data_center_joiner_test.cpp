@@ -65,6 +65,7 @@ TEST_F(JoinerOfADataCenter, TakesNoLeaseIfItIsCutOffBeforeTheOutageIsReported) {
     world_.run_for(1s);
     world_.partition({joiner});
     expect_joiner_waits();
+    EXPECT_EQ(world_[joiner].log->count("cluster.data_center.waiting"), 2U);
 }
 
 TEST_F(JoinerOfADataCenter, WaitsWithoutBlame) {

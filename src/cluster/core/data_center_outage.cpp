@@ -120,14 +120,6 @@ std::optional<DataCenterOutage> outage_of_joiner(const MembershipState& state) {
     return outage_of(state, state.self_data_center);
 }
 
-bool may_be_unknown_to_old_member(const MembershipState& state) {
-    return joins_old_members(state) &&
-           std::ranges::any_of(state.latest().members(), [&](const Member& member) {
-               return state.is_own_dc(member) && is_old_member(member) &&
-                      !remove_unreachable.contains(member.status());
-           });
-}
-
 bool OutageWait::is_waiting(const MembershipState& state, Instant now) const {
     return now < waits_until_ && joins_old_members(state);
 }
@@ -146,6 +138,40 @@ bool OutageWait::tick(const MembershipState& state, const MultiDcSettings& setti
         log(out, LogLevel::Warning, "cluster.data_center.waiting", {},
             {{"data_center", outage->data_center}, {"advice", outage->advice()}});
     }
+    return true;
+}
+
+bool OutageWait::tick_with_lease(const MembershipState& state, const MultiDcSettings& settings, Instant now,
+                                 Effects& out) {
+    if (tick(state, settings, now, out)) return true;
+    if (!joins_old_members(state)) return false;
+
+    bool may_old_member_run = false;
+    std::vector<UniqueAddress> unreachable;
+    for (const Member& member : state.latest().members()) {
+        if (!state.is_own_dc(member) || !is_old_member(member) ||
+            remove_unreachable.contains(member.status()))
+            continue;
+        may_old_member_run = true;
+        if (!state.latest().reachability().is_reachable(member.unique_address()))
+            unreachable.push_back(member.unique_address());
+    }
+    if (unreachable.empty()) {
+        cut_off_log_at_.reset();
+        return may_old_member_run;
+    }
+
+    // Within the first interval an outage may yet be reported, or the old members may decide.
+    const Instant due = cut_off_log_at_.value_or(now + outage_log_interval);
+    cut_off_log_at_ = now < due ? due : now + outage_log_interval;
+    if (now < due) return true;
+    const std::string names =
+        listed(unreachable, [](const UniqueAddress& node) { return node.address().host_port(); });
+    log(out, LogLevel::Warning, "cluster.data_center.waiting", {},
+        {{"data_center", state.self_data_center},
+         {"advice",
+          "this node cannot reach " + names +
+              ", and takes no lease before it has been Up; check firewalls and routes in both directions"}});
     return true;
 }
 

@@ -35,20 +35,22 @@ std::vector<DataCenterOutage> data_center_outages(const MembershipState& state);
 /// The outage of this node's data center, if this node has never been Up and is not Down.
 std::optional<DataCenterOutage> outage_of_joiner(const MembershipState& state);
 
-/// Whether this node has never been Up, and its data center, one of several, has an old member that is
-/// neither Down nor Exiting. That member may not know this node, if another data center has admitted it.
-bool may_be_unknown_to_old_member(const MembershipState& state);
-
 /// Decides whether a joiner's resolver pauses, and logs why.
 class OutageWait {
 public:
     /// Call it before each tick of the resolver, and skip that tick if it returns true.
     bool tick(const MembershipState& state, const MultiDcSettings& settings, Instant now, Effects& out);
+    /// In place of tick(), for a strategy with a lease. A joiner cannot win a vote alone, but it does win a
+    /// lease for which the old members do not compete, because they do not know it. So it waits without an
+    /// outage too.
+    bool tick_with_lease(const MembershipState& state, const MultiDcSettings& settings, Instant now,
+                         Effects& out);
     bool is_waiting(const MembershipState& state, Instant now) const;
 
 private:
     Instant waits_until_ = Instant::min();
     Instant next_log_at_ = Instant::min();
+    std::optional<Instant> cut_off_log_at_; ///< set while old members are unreachable without an outage
 };
 
 } // namespace muster

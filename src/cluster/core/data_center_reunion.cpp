@@ -16,6 +16,17 @@ constexpr Duration verification_lasts = std::chrono::seconds{5};
 /// its gossip in the Welcome. That is the second choice: until the merge, it takes this node for a joiner.
 constexpr Duration reunion_join_after = std::chrono::seconds{5};
 
+/// Whether `other` has an old member of `data_center` of which `native`, the gossip of that data center, has
+/// never heard. The data center has then been rebuilt beside the group that holds `native`.
+bool shows_second_group(const Gossip& other, const Gossip& native, std::string_view data_center) {
+    return std::ranges::any_of(other.members(), [&](const Member& member) {
+        const UniqueAddress& node = member.unique_address();
+        return member.data_center() == data_center && is_old_member(member) &&
+               !remove_unreachable.contains(member.status()) && !native.has_member(node) &&
+               !native.is_tombstoned(node);
+    });
+}
+
 } // namespace
 
 std::vector<std::string> DataCenterReunion::lost_data_centers() const {
@@ -83,10 +94,13 @@ bool DataCenterReunion::accepts(const UniqueAddress& from, const Gossip& remote,
     if (own.has_member(from) && remote.has_member(core_.self())) return false;
     if (own.is_tombstoned(from) || remote.is_tombstoned(core_.self())) return false;
     const Member* const sender = remote.find(from);
+    if (sender == nullptr || core_.membership()->is_own_dc(*sender)) return false;
+    if (shows_second_group(own, remote, sender->data_center()) ||
+        shows_second_group(remote, own, core_.membership()->self_data_center))
+        return false;
     // A newer gossip replaces the own one, so it must list this node.
-    return sender != nullptr && !core_.membership()->is_own_dc(*sender) &&
-           (remote.has_member(core_.self()) ||
-            remote.version().compare(own.version()) == VectorRelation::Concurrent);
+    return remote.has_member(core_.self()) ||
+           remote.version().compare(own.version()) == VectorRelation::Concurrent;
 }
 
 } // namespace muster

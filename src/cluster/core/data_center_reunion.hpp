@@ -7,8 +7,8 @@
 /// joins its own data center through the other one finds no living member there, and founds it again.
 ///
 /// So this class keeps the nodes that a probe has verified as members of this cluster, but that gossip does
-/// not reach. It sends them the whole gossip, and accepts theirs if they are in another data center. Two
-/// groups of one data center are never merged, because each has its own electorate.
+/// not reach. It sends them the whole gossip, and accepts theirs if they are in another data center. It
+/// accepts none that would put two groups of one data center together, because each has its own electorate.
 #include "core_state.hpp"
 #include <cstddef>
 #include <map>

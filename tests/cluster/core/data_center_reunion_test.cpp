@@ -4,6 +4,7 @@
 
 #include "subject_support.hpp"
 #include <gtest/gtest.h>
+#include <muster/cluster/core/core.hpp>
 #include <muster/cluster/state/changes.hpp>
 
 namespace muster::testing {
@@ -30,7 +31,8 @@ struct ReunionTest : ::testing::Test {
 
     const UniqueAddress new_b{b.address(), Uid{77}};
     const UniqueAddress new_c{c.address(), Uid{78}};
-    const Gossip western = gossip_from(new_c, {member_in("west", new_c)});
+    const Gossip western = gossip_from(new_c, {member_in("west", c), member_in("west", new_c)})
+                               .remove(std::vector{c}, at().wall);
     CoreState core =
         core_of(a, gossip_from(a, {member_in("default", a), member_in("default", b), member_in("west", c)}));
     DataCenterReunion reunion{core};
@@ -47,6 +49,42 @@ TEST_F(ReunionTest, NeitherMergesNorJoinsAnotherGroupOfItsOwnDataCenter) {
     reunion.on_verified(new_b, at().monotonic);
     EXPECT_FALSE(reunion.accepts(new_b, gossip_from(new_b, {member_in("default", new_b)}), at().monotonic));
     EXPECT_TRUE(joins_within(seconds{10}, new_b).empty());
+}
+
+TEST_F(ReunionTest, RefusesADataCenterThatHasBeenRebuiltBesideTheSender) {
+    reunion.on_verified(new_c, at().monotonic);
+    EXPECT_FALSE(reunion.accepts(new_c, gossip_from(new_c, {member_in("west", new_c)}), at().monotonic));
+}
+
+TEST_F(ReunionTest, RefusesASenderThatKnowsAnotherGroupOfThisDataCenter) {
+    reunion.on_verified(new_c, at().monotonic);
+    const std::vector<Member> rebuilt{member_in("default", d)};
+    EXPECT_FALSE(reunion.accepts(new_c, western.update(rebuilt), at().monotonic));
+}
+
+TEST_F(ReunionTest, RefusesASenderThatHasRemovedThisNode) {
+    reunion.on_verified(new_c, at().monotonic);
+    const std::vector<Member> self{member_in("default", a)};
+    EXPECT_FALSE(
+        reunion.accepts(new_c, western.update(self).remove(std::vector{a}, at().wall), at().monotonic));
+}
+
+TEST_F(ReunionTest, MergesTheWelcomeThatAnswersItsJoin) {
+    ClusterCore whole{a, ClusterSettings{}, random_source()};
+    Effects out;
+    const auto receive = [&](const ClusterMessage& message) {
+        whole.on_message(message, at().monotonic, at(), out);
+    };
+    whole.watch_for_other_clusters();
+    whole.join(a.address(), at(), out);
+    receive(Join{c, {dc_role("west")}, {}});
+
+    const ClusterClaim claim{.is_member = true, .cluster = whole.cluster_id()};
+    receive(ClusterProbe{new_c, 1, claim});
+    ASSERT_EQ(targets<ClusterProbe>(out), std::vector{c.address()});
+    receive(ClusterInfo{new_c, a, sent<ClusterProbe>(out).front().nonce, claim});
+    receive(Welcome{new_c, a, std::make_shared<const Gossip>(western)});
+    EXPECT_TRUE(whole.state()->latest().has_member(new_c));
 }
 
 TEST_F(ReunionTest, SendsNoJoinWhileTheGossipMayStillBeMerged) {
