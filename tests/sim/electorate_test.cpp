@@ -112,6 +112,17 @@ TEST_F(LastingConditions, TheDeadAreRemovedAlthoughEveryLeaderIsNew) {
     expect_survivors({6, 7, 8});
 }
 
+TEST_F(LastingConditions, ANewLeaderTakesTheVoteOfAPredecessorThatHasLostPower) {
+    form({6, 7, 8});
+    for (const std::size_t process : nodes_from(9, 6)) {
+        if (process >= 11) world_.power_off(process - 2);
+        start(process);
+        world_.run_for(5s);
+    }
+    for (const std::size_t process : {13U, 14U}) world_.power_off(process);
+    expect_survivors({6, 7, 8});
+}
+
 TEST_F(LastingConditions, KeepOldestRemovesTheDeadOfACrashLoopToo) {
     resolver_.strategy = "keep-oldest";
     form({0, 1, 2});
