@@ -123,6 +123,16 @@ TEST_F(LastingConditions, ANewLeaderTakesTheVoteOfAPredecessorThatHasLostPower) 
     expect_survivors({6, 7, 8});
 }
 
+TEST_F(LastingConditions, ThreeMembersOutliveProcessesThatLosePowerWithinTwoSeconds) {
+    form({0, 1, 2});
+    for (const std::size_t process : nodes_from(3, 10)) {
+        start(process);
+        world_.after(2s, [this, process] { world_.power_off(process); });
+        world_.run_for(1250ms);
+    }
+    expect_survivors({0, 1, 2});
+}
+
 TEST_F(LastingConditions, KeepOldestRemovesTheDeadOfACrashLoopToo) {
     resolver_.strategy = "keep-oldest";
     form({0, 1, 2});

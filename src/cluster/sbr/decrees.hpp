@@ -33,7 +33,7 @@ struct DecreeBasis {
     std::vector<UniqueAddress> departed{};
     /// Members have been unreachable for so long that leavers no longer wait for them.
     bool is_unrest_lasting = false;
-    /// The reachability records that have stood for elector_pause_max.
+    /// The reachability records that are not taken for a pause (FailureHistory::records_beyond).
     std::span<const Suspicion> old_accusations{};
     /// The unreachable electors whose vote a joiner would have taken, had they been silent for longer then.
     std::span<const UniqueAddress> replaced{};

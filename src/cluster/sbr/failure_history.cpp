@@ -70,9 +70,14 @@ bool FailureHistory::is_first_witness(const SbrModel& model, Duration patience, 
     return false;
 }
 
-std::vector<Suspicion> FailureHistory::standing_since(Instant time) const {
+std::vector<Suspicion> FailureHistory::records_beyond(Duration pause, Instant now) const {
     std::vector<Suspicion> records = standing_;
-    std::erase_if(records, [&](const Suspicion& record) { return ages_.at(record).changed > time; });
+    std::erase_if(records, [&](const Suspicion& record) {
+        const Instant written = ages_.at(record).changed;
+        const auto newcomer = newcomers_.find(record.subject);
+        const bool is_short_lived = newcomer != newcomers_.end() && written - newcomer->second <= 2 * pause;
+        return now - written < pause && !is_short_lived;
+    });
     return records;
 }
 

@@ -56,8 +56,10 @@ public:
     /// `patience` ago. Their timers have started late, so in a crash loop they would never decide.
     bool is_first_witness(const SbrModel& model, Duration patience, Instant now) const;
     DowningGrounds grounds(const SbrModel& model, const Times& times) const;
-    /// The records that have stood without a break since `time`, sorted.
-    std::vector<Suspicion> standing_since(Instant time) const;
+    /// The records that are not taken for a pause, sorted. They have stood for `pause`, or their subject
+    /// looks like a crash loop: it became Up during the failure of another member, and failed within twice
+    /// that time.
+    std::vector<Suspicion> records_beyond(Duration pause, Instant now) const;
     /// The unreachable electors in whose first `window` of absence more members became Up than others that
     /// failed at about that time have lost their vote. Sorted.
     std::vector<UniqueAddress> replaced_electors(const SbrModel& model, Duration window) const;
