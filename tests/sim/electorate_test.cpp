@@ -112,6 +112,27 @@ TEST_F(LastingConditions, TheDeadAreRemovedAlthoughEveryLeaderIsNew) {
     expect_survivors({6, 7, 8});
 }
 
+TEST_F(LastingConditions, ANewLeaderTakesTheVoteOfAPredecessorThatHasLostPower) {
+    form({6, 7, 8});
+    for (const std::size_t process : nodes_from(9, 6)) {
+        if (process >= 11) world_.power_off(process - 2);
+        start(process);
+        world_.run_for(5s);
+    }
+    for (const std::size_t process : {13U, 14U}) world_.power_off(process);
+    expect_survivors({6, 7, 8});
+}
+
+TEST_F(LastingConditions, ThreeMembersOutliveProcessesThatLosePowerWithinTwoSeconds) {
+    form({0, 1, 2});
+    for (const std::size_t process : nodes_from(3, 10)) {
+        start(process);
+        world_.after(2s, [this, process] { world_.power_off(process); });
+        world_.run_for(1250ms);
+    }
+    expect_survivors({0, 1, 2});
+}
+
 TEST_F(LastingConditions, KeepOldestRemovesTheDeadOfACrashLoopToo) {
     resolver_.strategy = "keep-oldest";
     form({0, 1, 2});
@@ -211,6 +232,16 @@ TEST_F(LastingConditions, JoinersThatCrashDuringAPauseOfThreeSecondsCostNoMember
     expect_survivors({2, 3, 4});
 }
 
+TEST_F(LastingConditions, AJoinerThatCameAtOnceReplacesItsSilentPredecessorLater) {
+    form(nodes_from(0, 5));
+    world_.power_off(0);
+    seed_ = 3;
+    ASSERT_TRUE(comes_up(5, 2s));
+    world_.run_for(5s);
+    for (const std::size_t node : {1U, 2U}) world_.power_off(node);
+    expect_survivors({3, 4, 5});
+}
+
 TEST_F(LastingConditions, JoinersMakeNoQuorumOfAMinority) {
     form({0, 1, 2});
     add_machines(7);
@@ -303,6 +334,7 @@ TEST_F(LastingConditions, TheElectorateIsSuspendedWhileAnIncompatibleVoterIsAMem
     world_.leave(3);
     world_.run_for(5s);
     world_.crash(1);
+    world_.run_for(4s); // until then it may only be pausing
     EXPECT_TRUE(comes_up(5, 1s));
 }
 
