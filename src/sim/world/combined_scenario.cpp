@@ -188,7 +188,36 @@ public:
         add(Kind::Partition, old, {removed + 20s, removed + 40s});
     }
 
-    void majority_restart() { add(Kind::Crash, pick(s_.nodes / 2 + 1), {100ms, 3s}); }
+    void majority_restart() {
+        const Times length = random_.chance(2, 3) ? Times{100ms, 3s} : Times{3s, 15s};
+        add(Kind::Crash, pick(s_.nodes / 2 + 1), length);
+    }
+    void network_outage() { add(Kind::Blackout, pick(s_.nodes), {10s, 60s}); }
+    /// The machines return one by one. Of pods, one may return on another machine.
+    void power_cut() {
+        for (const std::size_t node : pick(s_.nodes)) add(Kind::PowerOff, {node}, {20s, 35s});
+        s_.faults.back().new_address = s_.pods && !has_two_sites() && random_.chance(1, 2);
+    }
+    /// The new pods may start before or after the old ones have gone.
+    void all_pods_deleted() {
+        const Times start = random_.chance(1, 2) ? Times{1ms, 500ms} : Times{500ms, 10s};
+        add(Kind::Leave, pick(s_.nodes), start).new_address = true;
+    }
+    /// A majority is cut off, and runs on. The others restart, and an autoscaler adds pods beside them. The
+    /// majority's pods are evicted, and learn of it when the partition has healed.
+    void new_pods_beside_partition() {
+        const Nodes all = pick(s_.nodes);
+        const auto middle = all.begin() + std::ssize(all) / 2 + 1;
+        const Nodes most(all.begin(), middle);
+        const Duration heals_at = at_ + add(Kind::Partition, most, {50s, 80s}).length;
+        at_ += time({0s, 5s});
+        add(Kind::Crash, {middle, all.end()}, {100ms, 3s});
+        at_ += time({1s, 15s});
+        add(Kind::Start, newcomers(std::min(most.size(), newcomers_max)), {});
+        at_ += time({1s, 15s});
+        const Duration unaware = heals_at - at_ + time({0s, 10s});
+        add(Kind::ScaleIn, most, {60s, 60s}).amount = unaware.count();
+    }
     /// While the first node restarts, the half of the others that wins a tie is cut off.
     void restart_in_gap() {
         add(Kind::Leave, {0}, {2s, 3s});
@@ -318,6 +347,7 @@ struct Condition {
     Sites sites = Sites::Any;
     bool is_last = false;        ///< it takes nodes or seeds away, so no other condition follows
     bool prefers_fewest = false; ///< a cluster with nodes to spare hardly notices it
+    bool needs_pods = false;
 };
 
 constexpr std::array all_conditions{
@@ -394,6 +424,17 @@ constexpr std::array all_conditions{
               .draw = &ConditionDrawing::scale_out_between_cuts,
               .sites = Sites::One,
               .prefers_fewest = true},
+    Condition{.name = "network-outage", .draw = &ConditionDrawing::network_outage},
+    Condition{.name = "power-cut", .draw = &ConditionDrawing::power_cut},
+    Condition{.name = "all-pods-deleted",
+              .draw = &ConditionDrawing::all_pods_deleted,
+              .sites = Sites::One,
+              .needs_pods = true},
+    Condition{.name = "new-pods-beside-partition",
+              .draw = &ConditionDrawing::new_pods_beside_partition,
+              .sites = Sites::One,
+              .is_last = true,
+              .needs_pods = true},
 };
 
 bool follows_guide(const Scenario& s) { return s.seed % 3 == 1; }
@@ -413,7 +454,7 @@ void use_run_service(Scenario& s) {
 
 void use_pods(Scenario& s) {
     s.discovery = Scenario::DiscoveryFaults{};
-    s.pods = true;
+    s.pods = s.bootstrap_expect_all = true;
 }
 
 void use_production_guide(Scenario& s) {
@@ -423,8 +464,7 @@ void use_production_guide(Scenario& s) {
     s.workers = 2;
 }
 
-/// As in the production guide: a bootstrap needs all nodes, and also an operator unless the machines are
-/// fixed.
+/// Without a list of pods, a bootstrap needs all nodes, and also an operator unless the machines are fixed.
 void use_guide_bootstrap(Scenario& s, std::size_t first_nodes) {
     s.bootstrap_expect = first_nodes;
     s.manual_bootstrap =
@@ -449,7 +489,8 @@ void draw_other_settings(Scenario& s, Random& random) {
     if (s.distance == Scenario::Distance::Lan && random.chance(1, 4))
         s.failover_after = 100ms * random.between(1, 9);
     s.rejoin = random.chance(2, 3);
-    s.pods = s.discovery && random.chance(1, 2);
+    if (s.discovery && random.chance(2, 3)) use_pods(s);
+    if (s.pods) s.discovery->delay_max = 1ms * random.between(0, 300);
     if (!random.chance(1, s.data_centers > 1 ? 2 : 6)) return;
     s.strategy = "lease-majority";
     s.failover_after = s.crash_after = 0s; // they need a vote
@@ -522,6 +563,7 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
 
     const std::vector<Condition> sequence = draw_sequence(s, allowed, random);
     draw_combined_settings(s, for_settings);
+    if (!s.pods && std::ranges::any_of(sequence, &Condition::needs_pods)) use_pods(s);
     draw_combined_workloads(s, for_workloads);
     draw_size(s, sequence, random);
     const std::size_t first_nodes = s.nodes;
@@ -536,7 +578,7 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
     s.quiet = 1s;
 
     if (s.discovery && s.data_centers == 1 && random.chance(1, 2)) reverse_addresses(s);
-    if (follows_guide(s) || s.discovery) use_guide_bootstrap(s, first_nodes);
+    if (!s.pods && (follows_guide(s) || s.discovery)) use_guide_bootstrap(s, first_nodes);
     if (s.data_centers > 1) { // their checkers know only one data center
         s.shards = 0;
         s.actors.reset();

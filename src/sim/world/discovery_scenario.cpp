@@ -23,6 +23,11 @@ public:
 
     std::string name() const override { return "sim"; }
 
+    DiscoveryCoverage node_coverage() const noexcept override {
+        const bool is_exact = pods_ != nullptr && faults_.stale_max == 0s && faults_.omitted_permille == 0;
+        return is_exact ? DiscoveryCoverage::CompleteAndCurrent : DiscoveryCoverage::Partial;
+    }
+
     net::Task<Nodes> lookup(net::Runtime& runtime, Address, Instant deadline) override {
         const bool is_faulty = world_.elapsed() >= faults_.from && world_.elapsed() < fault_time_;
         const auto faults = is_faulty ? faults_ : Scenario::DiscoveryFaults{};

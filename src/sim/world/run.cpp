@@ -2,6 +2,7 @@
 // Runs a Scenario: connects its parts, and takes them through the faults, the recovery and the end.
 #include "aim.hpp"
 #include "promises.hpp"
+#include "runner/bootstrap_watch.hpp"
 #include "runner/fault_injector.hpp"
 #include "runner/iteration_watch.hpp"
 #include "runner/operator.hpp"
@@ -90,6 +91,7 @@ public:
                 if (operating_) check_dead_are_removed(world_);
             });
         every(operator_interval, [this] { operate(); });
+        if (s_.bootstrap_expect_all) every(BootstrapWatch::interval, [this] { bootstrap_.check(); });
         if (s_.tells_per_second > 0) every(1s, [this] { tell_some(); });
     }
 
@@ -209,6 +211,7 @@ private:
     World world_;
     HostFaults hosts_{world_};
     PodList pods_{world_};
+    BootstrapWatch bootstrap_{world_, s_, pods_};
     NodeSettings settings_{world_, s_, replicas_, pods_, random_};
     Supervisor supervisor_{world_, s_, settings_, hosts_, pods_, workloads_};
     Operator operator_{world_, s_, settings_, supervisor_, pods_};

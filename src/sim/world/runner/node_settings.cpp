@@ -50,6 +50,7 @@ void NodeSettings::configure(std::size_t node, RemoteAdapterConfig& config) {
     if (s_.balanced_shards && random_.chance(1, 3)) cluster.app_version = AppVersion::parse("2.0.0").value();
     cluster.bootstrap = bootstrap_expect_.has_value();
     cluster.bootstrap_expect = bootstrap_expect_.value_or(0);
+    cluster.bootstrap_expect_all = s_.bootstrap_expect_all;
     cluster.voting = s_.is_voting(node);
     if (s_.data_centers > 1)
         cluster.multi_dc.self_data_center = fmt::format("dc{}", replicas_.replica_on(node) % s_.data_centers);

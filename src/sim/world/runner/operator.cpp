@@ -14,7 +14,7 @@ constexpr Duration foundless_max = 30s;
 } // namespace
 
 void Operator::repair() {
-    if (s_.rejoin && !s_.manual_bootstrap) end_wait_for_the_gone();
+    if (s_.rejoin && !s_.manual_bootstrap && !s_.bootstrap_expect_all) end_wait_for_the_gone();
     // Otherwise an orchestrated cluster needs a person only for a data center that is lost.
     if (s_.orchestrated && s_.data_centers == 1) return;
     down_the_dead();

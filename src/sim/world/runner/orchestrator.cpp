@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "orchestrator.hpp"
 
+#include "../promises.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/sharding/shard_group.hpp>
@@ -43,18 +44,22 @@ result<void> validate_orchestration(const Scenario& s) {
     if (s.rejoin && !s.orchestrated) return Error{Errc::invalid_argument, "rejoin", "it needs orchestrated"};
     if (s.pods && (!s.orchestrated || !s.discovery))
         return Error{Errc::invalid_argument, "pods", "it needs orchestrated and discovery"};
+    if (s.bootstrap_expect_all && (!s.pods || s.bootstrap_expect != 0 || s.discovery->stale_max != 0s ||
+                                   s.discovery->omitted_permille != 0))
+        return Error{Errc::invalid_argument, "bootstrap_expect_all",
+                     "use pods, no bootstrap_expect, and a discovery that is not stale and omits no node"};
     for (std::size_t i = 0; i < s.faults.size(); ++i) {
         const Fault& fault = s.faults[i];
         const auto wrong = [&](const char* advice) {
             return Error{Errc::invalid_argument, fmt::format("faults[{}] ({})", i, to_string(fault.kind)),
                          advice};
         };
-        const bool restarts =
-            fault.kind == Kind::CrashLoop || fault.kind == Kind::Rollout ||
-            ((fault.kind == Kind::Crash || fault.kind == Kind::PowerOff) && fault.length > 0s);
+        const bool restarts = fault.kind == Kind::CrashLoop || fault.kind == Kind::Rollout ||
+                              (ends_process(fault) && fault.length > 0s);
         if (needs_orchestrator(fault) && !s.orchestrated) return wrong("this fault requires orchestrated");
         if (fault.new_address && !restarts)
-            return wrong("use new_address with crash-loop, rollout, or a crash or power-off with a length");
+            return wrong(
+                "use new_address with crash-loop, rollout, or a crash, power-off or leave with a length");
         if (fault.joins_directly && (!s.orchestrated || (fault.kind != Kind::Start && !fault.new_address)))
             return wrong("use joins_directly with orchestrated, and with a start or new_address");
         if (fault.joins_directly &&
@@ -110,7 +115,13 @@ void Orchestrator::ask_to_leave(const Fault& fault, std::size_t machine) {
 }
 
 void Orchestrator::replace(const Fault& fault, std::size_t replica) {
-    kill(fault, replicas_.machine_of(replica), fault.kind == Kind::PowerOff);
+    const std::size_t machine = replicas_.machine_of(replica);
+    if (fault.kind == Kind::Leave) {
+        ask_to_leave(fault, machine);
+        when_stopped(machine, world_.now() + termination_grace, [] {});
+    } else {
+        kill(fault, machine, fault.kind == Kind::PowerOff);
+    }
     after(fault.length, [this, &fault, replica] { start(fault, replica); });
 }
 
@@ -172,8 +183,13 @@ void Orchestrator::when_ready(std::size_t replica, Instant deadline, UniqueFunct
 void Orchestrator::scale_in(const Fault& fault, std::size_t replica) {
     const std::size_t machine = replicas_.machine_of(replica);
     if (std::ranges::count(fault.others, replica) != 0) return kill(fault, machine, true);
-    ask_to_leave(fault, machine);
-    when_stopped(machine, world_.now() + fault.length, [] {});
+    const auto stop = [this, &fault, machine] {
+        ask_to_leave(fault, machine);
+        when_stopped(machine, world_.now() + fault.length, [] {});
+    };
+    if (!s_.pods || fault.amount == 0) return stop();
+    supervisor_.evict(machine);
+    after(Duration{fault.amount}, stop);
 }
 
 } // namespace muster::sim

@@ -29,7 +29,9 @@ std::vector<DiscoveredNode> PodList::listing() const {
         if (!is_listed(machine)) continue;
         const Address& address = world_[machine].address;
         const Removal* const removal = removal_of(machine);
-        nodes.push_back({*address.host, *address.port, removal != nullptr && removal->is_terminating});
+        const bool is_terminating =
+            evicted_.contains(machine) || (removal != nullptr && removal->is_terminating);
+        nodes.push_back({*address.host, *address.port, is_terminating});
     }
     return nodes;
 }

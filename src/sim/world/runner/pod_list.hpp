@@ -5,6 +5,7 @@
 #include <map>
 #include <muster/node/discovery.hpp>
 #include <muster/sim/world.hpp>
+#include <set>
 
 namespace muster::sim {
 
@@ -15,6 +16,8 @@ public:
     /// The machine's present process is its last. The pod of a machine that has lost power stays listed until
     /// the cloud has deleted that machine.
     void remove(std::size_t machine, bool has_lost_power);
+    /// Lists the pod as terminating, while its processes go on.
+    void evict(std::size_t machine) { evicted_.insert(machine); }
     /// Whether the machine's last process has ended.
     bool is_gone(std::size_t machine) const;
     bool is_listed(std::size_t machine) const;
@@ -32,6 +35,7 @@ private:
 
     World& world_;
     std::map<std::size_t, Removal> removals_; ///< by machine
+    std::set<std::size_t> evicted_;
 };
 
 } // namespace muster::sim

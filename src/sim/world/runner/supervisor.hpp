@@ -27,6 +27,8 @@ public:
     void kill(std::size_t node, bool is_silent);
     /// The process has been killed or told to leave, and no other will follow on its machine.
     void retire(std::size_t node, bool has_lost_power) { pods_.remove(node, has_lost_power); }
+    /// Its pod is listed as terminating, but the machine does not know yet.
+    void evict(std::size_t node) { pods_.evict(node); }
     /// Kills a leaver, which returns if it was to.
     void cut_leave_short(std::size_t node);
     /// Also a node that was to stay away.

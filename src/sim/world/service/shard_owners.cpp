@@ -10,7 +10,8 @@ namespace {
 
 /// Without bootstrap-expect, a first seed that restarts alone forms a second cluster.
 bool may_have_two_clusters(const Scenario& s) {
-    return !s.manual_bootstrap && 2 * s.bootstrap_expect <= s.nodes && !remembers_its_cluster(s);
+    return !s.manual_bootstrap && !s.bootstrap_expect_all && 2 * s.bootstrap_expect <= s.nodes &&
+           !remembers_its_cluster(s);
 }
 
 } // namespace
