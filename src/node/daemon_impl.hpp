@@ -117,6 +117,7 @@ public:
     void start(std::unique_ptr<Stake> stake);
     void execute(DaemonCmd::Any command);
     void begin_shutdown(ShutdownReason reason);
+    void set_exit_deadline(Instant deadline);
     void on_stopped(UniqueFunction<void(ShutdownReason)> callback);
     void add_shutdown_task(ShutdownPhase phase, std::string name, ShutdownTask task) {
         shutdown_->add_task(phase, std::move(name), std::move(task));
@@ -131,6 +132,10 @@ public:
     void add_quorum_observer(std::shared_ptr<QuorumObserver> observer);
     void remove_quorum_observer(const std::shared_ptr<QuorumObserver>& observer);
     ConvergenceReport report() const;
+    /// Any thread.
+    std::optional<JoinWait> join_wait() const;
+    void force_bootstrap(std::vector<Address> confirmed_off,
+                         UniqueFunction<void(result<ForcedBootstrap>)> done);
     std::vector<PeerHealth> peers() const;
     result<void> forget_data_center(std::string_view name);
     /// Called when the handle is destroyed: no graceful end can be requested any more.
@@ -233,6 +238,11 @@ private:
     void measure_tombstones();
     void measure_identity();
     void report_failing_dials();
+    void update_join_wait();
+    /// Calls back if force_bootstrap() has an outcome.
+    void finish_forced_bootstrap();
+    /// Only the source knows what a terminating node is called.
+    void advise_on_terminating(std::vector<BootstrapHold>& holds) const;
     void measure_convergence(const std::vector<ClusterEvent>& events);
 
     // --- daemon_tasks.cpp: the coroutines that wait
@@ -335,6 +345,10 @@ private:
 
     mutable std::mutex snapshot_mutex_;
     DaemonSnapshot snapshot_;
+    /// Under snapshot_mutex_.
+    std::optional<JoinWait> join_wait_ = JoinWait{.reason = "this node is starting"};
+    Instant next_join_wait_{};
+    UniqueFunction<void(result<ForcedBootstrap>)> on_forced_bootstrap_; ///< set while an attempt runs
     std::deque<std::shared_ptr<const SbrDecisionRecord>>
         decisions_;                        ///< under snapshot_mutex_; the latest ones
     std::vector<UniqueAddress> monitored_; ///< under snapshot_mutex_
@@ -370,7 +384,8 @@ private:
     const std::shared_ptr<ShutdownRunner> shutdown_;
     bool may_rejoin_ = true; ///< no shutdown was requested for another reason than Downed
     const std::shared_ptr<Drain> drain_ = std::make_shared<Drain>(runtime_, messaging_);
-    bool is_abandoned_ = false; ///< the shutdown began because the handle was destroyed
+    Instant flush_ends_by_ = Instant::max(); ///< in time for the exit deadline
+    bool is_abandoned_ = false;              ///< the shutdown began because the handle was destroyed
     std::optional<Instant> core_stopped_at_;
     bool transport_closes_ = false;
     bool ended_ = false; ///< everything has ended, and nothing changes any more: post_or_run() relies on it

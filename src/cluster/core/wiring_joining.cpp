@@ -44,6 +44,7 @@ void ClusterCore::Impl::on(const JoinDeferred& m, const Now& now, Effects& out) 
 void ClusterCore::Impl::on(const JoinRefused& m, const Now&, Effects& out) { joining.on_refused(m, out); }
 
 void ClusterCore::Impl::on(const Welcome& m, const Now& now, Effects& out) {
+    if (m.to == self && reunite(m.from, m.gossip, now, out)) return;
     if (!joining.is_expected(m)) {
         count(out, "cluster.welcome.ignored");
         return;
@@ -81,6 +82,9 @@ void ClusterCore::Impl::on(const NotMember& m, const Now&, Effects& out) {
 // --- bootstrap-expect
 
 void ClusterCore::Impl::on(const BootstrapRequest& m, const Now& now, Effects& out) {
+    // Only an operator's request may come from a node that is no seed.
+    if (rule_of(m) == BootstrapRule::Forced && !admission.is_proven(m.from))
+        return count(out, "cluster.bootstrap.ignored");
     joining.on_request(m, now, out);
 }
 void ClusterCore::Impl::on(const BootstrapCommit& m, const Now& now, Effects& out) {

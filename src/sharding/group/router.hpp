@@ -12,6 +12,10 @@
 ///
 /// A shard is *busy* from its first message until a *scan* finds its line empty. A *probe* asks the owner of
 /// a quiet window for a receipt. Each line is under its shard's mutex. Only the node's loop changes routes.
+///
+/// The owner must handle a line in order and each message once, wherever the shard moves. So a message gets
+/// its number only behind all earlier ones, and a new route begins with an empty window: what the previous
+/// owner has not handled returns to the front of the buffer.
 #include "base/ask_reserve.hpp"
 #include "base/backlog.hpp"
 #include "base/brief_mutex.hpp"
@@ -95,6 +99,8 @@ private:
         TellRoute route; ///< resolved before a shard is routed here; a proxy never needs it
         std::atomic<bool> is_congested{false}; ///< buffered messages wait for room, and get it first
         std::atomic<bool> is_held{false};      ///< see Router::hold()
+        /// A tell has waited for the congested lane in vain, and no buffer has been flushed to it since.
+        std::atomic<bool> is_stalled{false};
     };
     /// Holds a shard's mutex, and then lets its loop handle the local messages.
     class Sending {
@@ -143,10 +149,12 @@ private:
     };
     /// An async_tell that waits for room. Unlike a buffered message, it has not been accepted.
     struct WaitingTell {
-        WaitingTell(const Outgoing& out, Caller waits) : message(out), caller(std::move(waits)) {}
+        WaitingTell(const Outgoing& out, Caller waits)
+            : message(out), caller(std::move(waits)), since(out.now) {}
         std::size_t bytes() const noexcept { return message.bytes(); }
         Waiting message;
         Caller caller;
+        Instant since;
     };
     using Buffer = WaitingLine<Waiting>;
     using WaitingTells = WaitingLine<WaitingTell>;
@@ -204,7 +212,7 @@ private:
     /// The timeout of a message that has waited for an owner. Takes mutex_.
     Error no_owner(Shard shard, std::string advice) const;
     /// Errors for a shard or a key outside its range.
-    result<void> check(std::size_t shard, std::string_view key) const;
+    result<void> validate(std::size_t shard, std::string_view key) const;
     Error refusal_of(std::size_t shard, TellResult told) const;
     TellResult submit(Shard shard, const Outgoing& out);
     bool is_too_large(const Outgoing& out) const noexcept;
@@ -242,7 +250,7 @@ private:
     Instant expire_tells(Instant now);
     void fail_tells();
     // The shard's mutex is held for these three. enlist() takes `caller`, unless too many tells wait.
-    static bool waits_for_lane(const Path& path, const Outgoing& out) noexcept;
+    static bool waits_for_lane(const Path& path, const Outgoing& out, Duration timeout) noexcept;
     bool enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& caller);
     void delist_if_empty(Shard shard, const Traffic& traffic);
 
@@ -280,6 +288,8 @@ private:
     void set_route(Shard shard, HostRoute* owner, const Redirection& to, HostQueue* local);
     void probe(Shard shard, Path& path);
     void flush_later(Shard shard, Path& path);
+    /// Invariants (ENSURE) of the shard's line, at the end of an input.
+    void check(Shard shard) const;
 
     const NodeServices node_;
     const NodeServices::Messenger messenger_ = node_.messenger();

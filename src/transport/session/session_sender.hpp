@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The sending end of a session (sessions.md).
+///
+/// A connection may break with bytes in flight, and no tell may be lost or delivered twice because of that.
+/// So each lane is one stream of bytes across connections, and a *position* counts from its start. The peer
+/// reports how far it has *received* the stream, how far its handlers have *consumed* it, and the *limit* of
+/// its credit. The sender keeps all bytes that were not received, and continues there on the next connection.
+///
+/// In each lane, consumed <= received <= sent <= limit. Only `sent` ever decreases, when the session resumes.
 #include "fifo.hpp"
 #include "flight_window.hpp"
 #include "replay_buffer.hpp"
@@ -32,6 +39,10 @@ public:
 
     /// Takes `frames`, which complete `tells` tells. Returns the position of their end.
     std::uint64_t append(wire::Lane lane, std::span<Slice> frames, std::uint64_t tells);
+    /// Frees the frames up to `end`, which append() has returned and the peer has consumed.
+    void release(wire::Lane lane, std::uint64_t end) noexcept { lanes_[lane].bytes.release(end); }
+    /// The whole frames that are not released.
+    const ReplayBuffer& frames(wire::Lane lane) const noexcept { return lanes_[lane].bytes; }
     /// What was appended so far shall be acknowledged without delay.
     void request_ack(wire::Lane lane) noexcept { lanes_[lane].ack_at = lanes_[lane].bytes.end(); }
     /// Appends as many unsent bytes to `out` as there is room() for, and returns their header. An empty
@@ -87,7 +98,10 @@ private:
         bool is_closed = false;
     };
 
-    static Violation check(const LaneState& lane, const wire::LanePosition& position) noexcept;
+    static Violation validate(const LaneState& lane, const wire::LanePosition& position) noexcept;
+    wire::PerLane<wire::LanePosition> acked_positions() const noexcept;
+    /// Invariants (ENSURE), at the end of an input. `before`: acked_positions() at its start.
+    void check(const wire::PerLane<wire::LanePosition>& before) const noexcept;
     std::size_t flight() const noexcept;
     std::optional<Instant> oldest_send() const noexcept;
 

@@ -26,7 +26,7 @@ enum class Monitoring : std::uint8_t {
 std::string_view to_string(Monitoring monitoring) noexcept;
 
 /// Settings of failure detection inside a data center (protocol.md §12). The initial values are those of
-/// classic(); settings.md says what each of them costs, and when to change it.
+/// classic(); split-brain.md says what each of them costs, and when to change it.
 struct FailureDetectorSettings {
     Monitoring monitoring = Monitoring::Ring;
     std::chrono::milliseconds heartbeat_interval{1000};         ///< > 0; also the first heartbeat estimate
@@ -156,6 +156,10 @@ struct ClusterSettings {
     EagerSettings eager;
     bool enforce_config_on_join = true;
     std::vector<std::string> sensitive_config_paths; ///< prefixes never compared
+    /// In place of bootstrap_expect: a cluster forms when every node that discovery lists has confirmed that
+    /// it is in none, and a node joins only once it is listed (protocol.md §5.12). Needs a source whose
+    /// Discovery::node_coverage() is not Partial.
+    bool bootstrap_expect_all = false;
 
     /// The classic preset: exactly protocol.md without §6.6 and §12.7, which is what the conformance cases
     /// run.
