@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The scenario `combined`: what it draws, and that its checks can fail. The stage `seeds` runs it.
+#include "node/common/restart_policy.hpp"
 #include "sim/firewall.hpp"
+#include "sim/world/runner/pod_list.hpp"
 #include "sim/world/service/excuses.hpp"
+#include "sim/world/service/healthy_majority.hpp"
 #include <gtest/gtest.h>
+#include <muster/config/service.hpp>
 #include <set>
 
 namespace muster::sim::combined_test {
@@ -40,6 +44,19 @@ TEST(CombinedScenario, DrawsEveryMixOfWorkloadsWithEachKindOfSettingsAndComesBac
     EXPECT_EQ(mixes.size(), 3U * 16U);
     EXPECT_TRUE(sizes.contains(3) && sizes.contains(30));
     EXPECT_EQ(longest, 10min);
+}
+
+TEST(CombinedScenario, DrawsEveryMixOfRejoiningSitesPodsAndTheLease) {
+    std::set<std::tuple<bool, std::size_t, bool, bool>> mixes;
+    std::set<Kind> direct_joins;
+    for (std::uint64_t seed = 1; seed <= 1000; ++seed) {
+        const Scenario s = Scenario::named("combined", 30, seed).value();
+        mixes.emplace(s.rejoin, s.data_centers, s.pods, s.strategy == "lease-majority");
+        for (const Fault& fault : s.faults)
+            if (fault.joins_directly) direct_joins.insert(fault.kind);
+    }
+    EXPECT_EQ(mixes.size(), 16U);
+    EXPECT_TRUE(direct_joins.contains(Kind::Start) && direct_joins.contains(Kind::Rollout));
 }
 
 TEST(CombinedScenario, DrawsOnlyTheRequestedConditions) {
@@ -156,6 +173,13 @@ TEST(BesideALoneSurvivor, AMajorityBootstrapsUnlessAllNodesAreExpected) {
     EXPECT_EQ(outcome.broken, std::nullopt) << outcome.detail;
 }
 
+TEST(BesideALoneSurvivor, TheSingletonOfASecondClusterIsCaught) {
+    Scenario s = with_lone_survivor(2);
+    s.bank.reset();
+    s.singleton = true;
+    EXPECT_EQ(run(s).broken, "shard-two-owners");
+}
+
 TEST(BesideALoneSurvivor, AnAddedNodeCompletesTheCountUnlessBootstrapIsOff) {
     Scenario s = with_lone_survivor(3);
     s.faults.push_back({30s, Kind::Start, {s.nodes++}, {}, {}, 0});
@@ -173,6 +197,40 @@ TEST(ManualBootstrap, AColdStartFollowsTheLossOfAllMembers) {
     s.bootstrap_expect = s.nodes;
     const Outcome outcome = run(s);
     EXPECT_EQ(outcome.broken, std::nullopt) << outcome.detail;
+}
+
+TEST(SimulatedRejoin, ACutOffFirstSeedWaitsWhereANewProcessBootstrapsAndHasToYield) {
+    Scenario s = orchestrated({{15s, Kind::Partition, {0}, {}, 70s, 0}});
+    s.nodes = 3;
+    s.fault_time = 90s;
+    EXPECT_EQ(run(s).restarts, 2U);
+    s.rejoin = true;
+    const Outcome outcome = run(s);
+    EXPECT_EQ(outcome.broken, std::nullopt) << outcome.detail;
+    EXPECT_EQ(outcome.restarts, 1U);
+}
+
+TEST(SimulatedRejoin, WaitsAsLongAsAServiceByDefault) {
+    EXPECT_EQ(RestartPolicy::default_delay, config::ServiceOptions{}.rejoin_delay);
+}
+
+TEST(SimulatedPods, AreListedWhileDownAndUntilTheirDeletionIsComplete) {
+    World world({.nodes = 4, .check = false});
+    PodList pods(world);
+    for (std::size_t node = 0; node < 3; ++node) world.start(node);
+    EXPECT_FALSE(pods.is_listed(3)) << "it has never started";
+
+    world.crash(0);
+    world.power_off(1);
+    pods.remove(1, true);
+    pods.remove(2, false);
+    world.run_for(29s);
+    ASSERT_EQ(pods.listing().size(), 3U);
+    EXPECT_TRUE(pods.listing().back().is_terminating);
+
+    world.crash(2);
+    world.run_for(1s);
+    EXPECT_EQ(pods.listing(), (std::vector<DiscoveredNode>{{*world[0].address.host, 2551, false}}));
 }
 
 TEST(FrequentRestarts, TombstonesExpireOnTimeAlthoughNoProcessLivesThatLong) {
@@ -220,6 +278,30 @@ TEST(ServiceExcuses, CoverOnlyTheNodesOfAFaultWhileAMajorityIsLeftAndExpire) {
     world.run_for(1s + recovery_time(s));
     EXPECT_TRUE(excuses.must_serve(0) && excuses.must_serve(4));
     EXPECT_EQ(excuses.ownerless_max(world.now()), 5s);
+}
+
+/// Of three members one pauses, one restarts, and one dies. Returns whether the restarted one must go on.
+bool is_restarted_member_spared(Duration pause) {
+    Scenario s = orchestrated();
+    s.nodes = 3;
+    World world({.nodes = s.nodes});
+    world.start_all();
+    EXPECT_TRUE(world.run_until_agreed(30s));
+    const Replicas replicas(s.nodes);
+    HealthyMajority majority(world, s, replicas);
+
+    majority.meet({0s, Kind::Pause, {2}, {}, pause, 0});
+    majority.meet({0s, Kind::Crash, {1}, {}, 1s, 0});
+    EXPECT_FALSE(majority.spares(1));
+    world.start(1);
+    EXPECT_TRUE(world.run_until_agreed(30s));
+    majority.meet({0s, Kind::PowerOff, {0}, {}, 0s, 0});
+    return majority.spares(1);
+}
+
+TEST(ServiceExcuses, AHealthyMajorityIncludesRestartedAndBrieflyPausedMembers) {
+    EXPECT_TRUE(is_restarted_member_spared(15s));
+    EXPECT_FALSE(is_restarted_member_spared(16s));
 }
 
 TEST(HostFirewall, KeepsOpenConnectionsAndOpensNoNewOne) {
