@@ -2,11 +2,12 @@
 /// The scenario `combined`: what it draws, and that its checks can fail. The stage `seeds` runs it.
 #include "node/common/restart_policy.hpp"
 #include "sim/firewall.hpp"
-#include "sim/world/runner/pod_list.hpp"
+#include "sim/world/runner/bootstrap_watch.hpp"
 #include "sim/world/service/excuses.hpp"
 #include "sim/world/service/healthy_majority.hpp"
 #include <gtest/gtest.h>
 #include <muster/config/service.hpp>
+#include <muster/sim/world/checker.hpp>
 #include <set>
 
 namespace muster::sim::combined_test {
@@ -52,6 +53,7 @@ TEST(CombinedScenario, DrawsEveryMixOfRejoiningSitesPodsAndTheLease) {
     for (std::uint64_t seed = 1; seed <= 1000; ++seed) {
         const Scenario s = Scenario::named("combined", 30, seed).value();
         mixes.emplace(s.rejoin, s.data_centers, s.pods, s.strategy == "lease-majority");
+        EXPECT_EQ(s.bootstrap_expect_all, s.pods) << seed;
         for (const Fault& fault : s.faults)
             if (fault.joins_directly) direct_joins.insert(fault.kind);
     }
@@ -231,6 +233,51 @@ TEST(SimulatedPods, AreListedWhileDownAndUntilTheirDeletionIsComplete) {
     world.crash(2);
     world.run_for(1s);
     EXPECT_EQ(pods.listing(), (std::vector<DiscoveredNode>{{*world[0].address.host, 2551, false}}));
+}
+
+Scenario of_pods(std::vector<Fault> faults) {
+    Scenario s = orchestrated(std::move(faults));
+    s.nodes = 3;
+    s.discovery = Scenario::DiscoveryFaults{};
+    s.pods = s.bootstrap_expect_all = s.rejoin = s.singleton = true;
+    s.crash_after = RestartPolicy::default_crash_after;
+    s.fault_time = 60s;
+    return s;
+}
+
+TEST(SimulatedPods, ReturnWithoutAnOperatorAfterAllHaveStopped) {
+    for (const Kind kind : {Kind::Blackout, Kind::PowerOff, Kind::Leave}) {
+        Scenario s = of_pods({{15s, kind, {0, 1, 2}, {}, 40s, 0}});
+        s.faults[0].new_address = kind == Kind::Leave;
+        ASSERT_TRUE(s.validate().has_value());
+        const Outcome outcome = run(s);
+        EXPECT_EQ(outcome.broken, std::nullopt) << to_string(kind) << ": " << outcome.detail;
+    }
+}
+
+TEST(SimulatedPods, NeedAnExactListToExpectAll) {
+    Scenario s = of_pods({});
+    s.discovery->stale_max = 1s;
+    EXPECT_EQ(s.validate().error().subject, "bootstrap_expect_all");
+}
+
+TEST(SimulatedPods, AreCaughtWithoutAClusterFiveSecondsAfterTheLastLink) {
+    const Scenario s = of_pods({});
+    World world({.nodes = 2, .seed_nodes = 0});
+    const PodList pods(world);
+    BootstrapWatch watch(world, s, pods);
+    const auto watch_for = [&](Duration time) {
+        for (; time > 0s; time -= BootstrapWatch::interval) {
+            watch.check();
+            world.run_for(BootstrapWatch::interval);
+        }
+    };
+    world.start_all();
+    world.partition({0});
+    watch_for(10s);
+    world.heal();
+    watch_for(4s);
+    EXPECT_THROW(watch_for(3s), Violation);
 }
 
 TEST(FrequentRestarts, TombstonesExpireOnTimeAlthoughNoProcessLivesThatLong) {
