@@ -134,12 +134,12 @@ public:
         restart_one_later();
     }
 
-    /// Members are cut off and removed. One newcomer joins the others, and a second one, which reaches all,
+    /// A minority is cut off and removed. One newcomer joins the others, and a second one, which reaches all,
     /// joins through a removed member. Then all older members restart, so that these two are the oldest.
     void join_through_removed() {
         s_.singleton = true;
         const Nodes old = pick(s_.nodes);
-        const Nodes removed(old.begin(), old.begin() + random_.between(1, (std::ssize(old) - 1) / 2));
+        const Nodes removed(old.begin(), old.begin() + (std::ssize(old) - 1) / 2);
         const std::size_t first = s_.nodes++;
         const std::size_t second = s_.nodes++;
         const Duration verdict = s_.failover_after != 0s ? s_.failover_after : s_.stable_after;
@@ -159,11 +159,12 @@ public:
     }
     /// While one member is paused, a second one restarts, and then a third one dies.
     void losses_during_pause() {
-        const Nodes victims = pick(3);
-        const Duration pause = add(Kind::Pause, {victims[0]}, {6s, 14s}).length;
+        Nodes victims = pick(3);
+        if (victims[2] > victims[1]) std::swap(victims[1], victims[2]); // the lower address wins a tie
+        const Duration resumes_at = at_ + add(Kind::Pause, {victims[0]}, {8s, 14s}).length;
         at_ += time({500ms, 3s});
         add(Kind::Leave, {victims[1]}, {100ms, 1s});
-        at_ += time({pause / 2, pause - 1s});
+        at_ = resumes_at - time({100ms, 3s});
         add(death(), {victims[2]}, {30s, 60s});
     }
     /// While one member is paused, newcomers join and crash for good.
@@ -410,7 +411,8 @@ constexpr std::array all_conditions{
     Condition{.name = "join-through-removed",
               .draw = &ConditionDrawing::join_through_removed,
               .nodes_min = 5,
-              .sites = Sites::One},
+              .sites = Sites::One,
+              .needs_pods = true},
     Condition{.name = "losses-during-pause",
               .draw = &ConditionDrawing::losses_during_pause,
               .sites = Sites::One,

@@ -52,7 +52,11 @@ void Excuses::meet(const Fault& fault) {
     case Reset: return;
     case Leave: return lose(fault.nodes, fault.length);
     case Crash:
-    case PowerOff: allow_takeover(0s, takeover_after_death(fault)); return lose(fault.nodes, fault.length);
+    case PowerOff:
+        allow_takeover(0s, takeover_after_death(fault));
+        lose(fault.nodes, fault.length);
+        if (fault.new_address && s_.data_centers > 1) await_operator(fault.nodes);
+        return;
     case CrashLoop:
         allow_takeover(fault.length,
                        fault.new_address ? slow_takeover() : s_.supervisor + takeover_after_restart_max);
@@ -122,6 +126,13 @@ void Excuses::lose_quorum(std::size_t center, Duration fault_length) {
     extend(without_quorum_, {center}, fault_length);
     for (std::size_t node = 0; node < world_.size(); ++node)
         if (center_of(node) == center) extend(at_risk_, {node}, fault_length);
+}
+
+/// A site that is rebuilt at new addresses needs the operator, who comes when the faults have ended.
+void Excuses::await_operator(const std::vector<std::size_t>& replaced) {
+    for (const std::size_t node : replaced)
+        if (may_lack_quorum(center_of(node)))
+            extend(without_quorum_, {center_of(node)}, s_.fault_time - world_.elapsed());
 }
 
 /// Beside another data center, a machine that is added after the loss must wait for the operator.

@@ -47,6 +47,7 @@ private:
     void meet_outage(const Fault& fault);
     void lose(const std::vector<std::size_t>& nodes, Duration fault_length);
     void lose_quorum(std::size_t center, Duration fault_length);
+    void await_operator(const std::vector<std::size_t>& replaced);
     Duration slow_takeover() const;
     Duration takeover_after_death(const Fault& fault) const;
 
