@@ -167,6 +167,16 @@ public:
         at_ = resumes_at - time({100ms, 3s});
         add(death(), {victims[2]}, {30s, 60s});
     }
+    /// A member dies and is replaced at once. Before it has been removed, two more die.
+    void deaths_after_replacement() {
+        const Nodes replaced = pick(1, first_movable());
+        add(death(), replaced, {100ms, 3s}).new_address = true;
+        at_ += time({8s, 15s});
+        Nodes victims = pick(3);
+        std::erase(victims, replaced.front());
+        victims.resize(2);
+        add(death(), victims, {30s, 50s});
+    }
     /// While one member is paused, newcomers join and crash for good.
     void joiners_crash() {
         add(Kind::Pause, pick(1), {2s, brief_outage_max});
@@ -424,6 +434,11 @@ constexpr std::array all_conditions{
               .prefers_fewest = true},
     Condition{.name = "scale-out-between-cuts",
               .draw = &ConditionDrawing::scale_out_between_cuts,
+              .sites = Sites::One,
+              .prefers_fewest = true},
+    Condition{.name = "deaths-after-replacement",
+              .draw = &ConditionDrawing::deaths_after_replacement,
+              .nodes_min = 5,
               .sites = Sites::One,
               .prefers_fewest = true},
     Condition{.name = "network-outage", .draw = &ConditionDrawing::network_outage},

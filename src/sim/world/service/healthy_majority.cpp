@@ -57,17 +57,18 @@ bool HealthyMajority::is_healthy(std::size_t node) const {
            !unrest_.ended.contains(incarnation_on(node)) && !unrest_.impaired.contains(node);
 }
 
-/// Every machine counts that runs, or that any running node has as a member.
+/// Every replica counts that runs, or that any running node has as a member. It counts once, because a
+/// replacement takes the vote of its dead predecessor.
 bool HealthyMajority::count_majority(std::size_t center) {
     std::set<std::size_t> counted;
     std::size_t healthy = 0;
     for (const std::size_t node : world_.running()) {
         if (center_of(node) != center) continue;
-        counted.insert(node);
+        counted.insert(replicas_.replica_on(node));
         const DaemonSnapshot snapshot = world_[node].snapshot();
         for (const Member& member : snapshot.members())
             if (const std::size_t host = world_.find(member.address()).value(); center_of(host) == center)
-                counted.insert(host);
+                counted.insert(replicas_.replica_on(host));
 
         if (!is_healthy(node)) continue;
         unrest_.healthy.insert(incarnation_on(node));
