@@ -74,7 +74,8 @@ struct Fault {
         CrashLoop, ///< nodes crash, and again `amount` ns after each restart, for `length`
         Rollout,   ///< nodes are replaced in turn, each `length` after the last one was ready. An old process
                    ///< leaves (`amount` 0), is killed (1) or loses power (2).
-        ScaleIn,   ///< nodes leave for good, and lose power after `length`; those in `others` lose it at once
+        ScaleIn, ///< nodes leave for good, and lose power after `length`; those in `others` lose it at once.
+                 ///< Scenario::pods are first listed as terminating for `amount` ns.
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};
