@@ -106,7 +106,7 @@ struct ClusterSettings {
     /// False: this node is a non-voting member, such as a gateway (protocol.md §24). It counts in no quorum,
     /// never bootstraps or leads, hosts no shards, and stops when it is cut off. Its failure costs no other
     /// member. Its seeds must be voting members. Without shutdown_after_unsuccessful_join_seed_nodes it gives
-    /// up joining after a minute.
+    /// up joining after a minute, unless it has bootstrap_expect_all.
     bool voting = true;
     /// When two clusters of one deployment meet, the younger one downs itself if all its members have this
     /// on. Otherwise both only raise an alarm (protocol.md §5.7).

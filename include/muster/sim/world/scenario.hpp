@@ -256,7 +256,8 @@ struct Scenario {
     bool manual_bootstrap = false;
     Duration crash_after{};   ///< of the resolver (protocol.md §15.13); 0: off. It needs `orchestrated`.
     bool crash_mixed = false; ///< only the nodes with an odd number have it
-    /// A downed node restarts inside its process, as under run_service (rejoining.md). Needs `orchestrated`.
+    /// A downed node restarts inside its process, as under run_service (configuration.md). Needs
+    /// `orchestrated`.
     bool rejoin = false;
     /// Discovery lists pods as Kubernetes does: also while their process is down, and until a deleted one has
     /// ended. Needs `discovery` and `orchestrated`.

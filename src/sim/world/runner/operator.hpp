@@ -19,7 +19,8 @@ public:
     void control_bootstrap();
 
 private:
-    /// Rejoining nodes wait for ever for a voter whose machine is gone (rejoining.md). They are restarted.
+    /// Rejoining nodes wait for ever for a voter whose machine is gone (configuration.md). They are
+    /// restarted.
     void end_wait_for_the_gone();
     /// Whether `muster down --data-center` is needed for this member: its machine is gone, and no node of its
     /// data center is Up.
