@@ -270,10 +270,13 @@ bool Joining::has_quorum(Instant now) const {
     if (!needs_quorum()) return true;
     if (expects_all()) return unanimity_ && unanimity_->is_reached(now);
     const std::size_t supporters = quorum_.supporters(now);
-    if (supporters == 0 || supporters < core_.settings().bootstrap_expect) return false;
-    // Only the first seed may count a further node in place of a silent seed.
-    return quorum_.rule() != BootstrapRule::AllSeeds ||
-           (seed_coverage_ && seed_coverage_->have_all_committed(now));
+    return supporters > 0 && supporters >= core_.settings().bootstrap_expect && have_seeds_committed(now);
+}
+
+/// Only the first seed may count a further node in place of a silent seed.
+bool Joining::have_seeds_committed(Instant now) const {
+    if (!seed_coverage_ || quorum_.rule() != BootstrapRule::AllSeeds) return true;
+    return seed_coverage_->have_all_committed(now);
 }
 
 bool Joining::is_held(Instant now) const {

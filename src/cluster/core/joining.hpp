@@ -154,6 +154,7 @@ private:
     void update_listed_nodes(Instant now);
     std::vector<Address> nodes_that_must_confirm(Instant now) const;
     bool has_quorum(Instant now) const;
+    bool have_seeds_committed(Instant now) const;
     void drop_unlisted_proposer(Instant now);
     void commit_unless_held(const Now& now, Effects& out);
 

@@ -15,26 +15,27 @@ namespace muster {
 namespace {
 
 /// In the order of ClusterEvent.
-constexpr std::array<std::string_view, std::variant_size_v<ClusterEvent>> names{"MemberJoined",
-                                                                                "MemberWeaklyUp",
-                                                                                "MemberUp",
-                                                                                "MemberLeft",
-                                                                                "MemberExited",
-                                                                                "MemberDowned",
-                                                                                "MemberPreparingForShutdown",
-                                                                                "MemberReadyForShutdown",
-                                                                                "MemberRemoved",
-                                                                                "UnreachableMember",
-                                                                                "ReachableMember",
-                                                                                "UnreachableDataCenter",
-                                                                                "ReachableDataCenter",
-                                                                                "LeaderChanged",
-                                                                                "RoleLeaderChanged",
-                                                                                "Convergence",
-                                                                                "ClusterShuttingDown",
-                                                                                "MemberTombstonesChanged",
-                                                                                "SeenChanged",
-                                                                                "ReachabilityChanged"};
+constexpr std::array<std::string_view, std::variant_size_v<ClusterEvent>> event_names{
+    "MemberJoined",
+    "MemberWeaklyUp",
+    "MemberUp",
+    "MemberLeft",
+    "MemberExited",
+    "MemberDowned",
+    "MemberPreparingForShutdown",
+    "MemberReadyForShutdown",
+    "MemberRemoved",
+    "UnreachableMember",
+    "ReachableMember",
+    "UnreachableDataCenter",
+    "ReachableDataCenter",
+    "LeaderChanged",
+    "RoleLeaderChanged",
+    "Convergence",
+    "ClusterShuttingDown",
+    "MemberTombstonesChanged",
+    "SeenChanged",
+    "ReachabilityChanged"};
 
 /// Up to this many roles are looked up one by one; each look-up ends at the role's leader. Beyond it one pass
 /// over all members finds all leaders.
@@ -214,7 +215,7 @@ private:
 } // namespace
 
 std::string_view name_of(const ClusterEvent& event) noexcept {
-    return event.valueless_by_exception() ? std::string_view{"?"} : names[event.index()];
+    return event.valueless_by_exception() ? std::string_view{"?"} : event_names[event.index()];
 }
 
 const Member* member_of(const ClusterEvent& event) noexcept {
