@@ -27,7 +27,7 @@ result<std::vector<Address>> confirmed_nodes(const std::vector<Field>& form, con
     return nodes;
 }
 
-/// 409 says that repeating the request changes nothing, and 503 that it may succeed later.
+/// 409: another node or operator objects, or the request is wrong. 503: the attempt had no outcome.
 Response bootstrap_response(const result<ForcedBootstrap>& outcome, const Address& self) {
     if (!outcome) {
         const Error& error = outcome.error();

@@ -18,8 +18,8 @@ namespace {
 constexpr std::chrono::milliseconds accept_retry{100};
 /// How long a client may take to read a last answer before the connection is reset.
 constexpr std::chrono::seconds linger_max{2};
-/// How long a handler may take for its answer.
-constexpr std::chrono::seconds answer_max{10};
+/// How long a handler may take for its answer. A forced bootstrap can take 10 s.
+constexpr std::chrono::seconds answer_max{12};
 /// A comment keeps an idle stream alive through proxies, and finds clients that are gone.
 constexpr std::chrono::seconds comment_interval{10};
 /// Connections beyond connections_max: those that are told so, and those that have their last answer.

@@ -73,7 +73,11 @@ void BootstrapQuorum::forget_proposer_among(const std::vector<Address>& confirme
 }
 
 void BootstrapQuorum::on_request(const BootstrapRequest& m, Instant now, Effects& out) {
-    if (outranks(m)) return;
+    if (outranks(m)) {
+        // The other proposer may be no seed, and would then never learn of this attempt.
+        if (rule_of(m) == BootstrapRule::Forced) request(m.from.address(), out);
+        return;
+    }
     abandon();
     if (rule_of(m) == BootstrapRule::Forced) forget_proposer_among(m.terms->confirmed_off);
     const bool is_free =

@@ -364,6 +364,20 @@ TEST_F(Forcing, TwoOperatorsOnNodesThatAreNoSeedsFormOneClusterAlthoughTheCommit
     EXPECT_EQ(model.bootstraps, 1U);
 }
 
+TEST_F(Forcing, AnOperatorOnASeedGoesBeforeOneOnAHigherNodeThatItDidNotKnow) {
+    launch_waiting(4);
+    model.cut_link(0, 1);
+    model.cut_link(3, 2);
+    model.force(0, {});
+    model.force(3, {});
+    model.run_for(500ms);
+    model.heal();
+    EXPECT_EQ(outcome_of(3).error(), Errc::illegal_transition);
+    EXPECT_TRUE(outcome_of(0).value().is_formed);
+    EXPECT_TRUE(becomes_whole());
+    EXPECT_EQ(model.bootstraps, 1U);
+}
+
 TEST_F(Forcing, TwoOperatorsWhoConfirmEachOthersNodeAsOffFormOneClusterIfTheyShareANode) {
     launch_waiting(3);
     model.cuts_refuse = true;
