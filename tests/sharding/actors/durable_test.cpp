@@ -6,7 +6,7 @@
 #include <muster/sharding/topics.hpp>
 #include <muster/sim/random.hpp>
 
-namespace muster::test {
+namespace muster::test::durable_turns {
 namespace {
 
 struct Journal;
@@ -622,4 +622,4 @@ TEST_P(DurableFaults, EveryRequestAndEverySendTakesEffectOnceAndInOrder) {
 }
 
 } // namespace
-} // namespace muster::test
+} // namespace muster::test::durable_turns
