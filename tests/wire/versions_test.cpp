@@ -210,6 +210,9 @@ TEST(NewerVersion, WhatStandsBehindTheLastFieldIsSkippedFromANewerPeerOnly) {
 /// The bytes that follow such a message are read as that field.
 bool omits_last_field(const ClusterMessage& message) {
     if (const auto* request = std::get_if<VoteRequest>(&message)) return !request->electorate;
+    if (const auto* probe = std::get_if<ClusterProbe>(&message)) return !probe->query;
+    if (const auto* info = std::get_if<ClusterInfo>(&message)) return !info->detail;
+    if (const auto* request = std::get_if<BootstrapRequest>(&message)) return !request->terms;
     const auto* reply = std::get_if<VoteReply>(&message);
     return reply != nullptr && !reply->electorate;
 }
@@ -224,7 +227,7 @@ TEST(NewerVersion, NothingIsSkippedInFramesThatAreNotExtendedThatWay) {
                            std::holds_alternative<Credit>(frame) || std::holds_alternative<Proof>(frame);
         const Slice body = body_in(*encode_frame(frame));
         std::vector<std::byte> longer(body.bytes().begin(), body.bytes().end());
-        longer.push_back(std::byte{0});
+        longer.push_back(std::byte{0x80}); // an unfinished varint, so it is no valid last field
         EXPECT_EQ(decode_frame(Slice{longer}, {.peer_is_newer = true}).has_value(), grows)
             << hex(body.bytes().first(1));
         EXPECT_FALSE(decode_frame(Slice{longer})) << hex(body.bytes().first(1));
