@@ -211,8 +211,17 @@ TEST_F(RebuiltSite, TheCommandRefusesASiteThatAThirdOneReaches) {
 TEST_F(RebuiltSite, TheCommandRefusesIfAMemberRepliesThatNoOtherSiteMonitors) {
     form(6);
     cut(east, {west.begin(), west.end() - 1});
+    // The command comes as soon as the outage is reported. Later, gossip through that member shows that west
+    // runs.
+    auto answer = down(east[0]);
+    for (int tries = 0; tries < 400 && answer.second.find("is still reachable") != std::string::npos;
+         ++tries) {
+        network.run_for(100ms);
+        answer = down(east[0]);
+    }
+    EXPECT_THAT(answer, answer_with(409, west.back()->address().host_port() + " has replied"));
     network.run_for(40s);
-    EXPECT_THAT(down(east[0]), answer_with(409, west.back()->address().host_port() + " has replied"));
+    EXPECT_EQ(down(east[0]).first, 409);
     heal();
     EXPECT_TRUE(agree_with_east(west));
 }
