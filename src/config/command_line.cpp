@@ -86,7 +86,7 @@ private:
         // What follows the flag is a value, and may be a password.
         if (const std::string front = name.substr(0, name.find_first_of(" \t\r\n:")); front != name) {
             if (!is_known_flag("--" + front)) return unknown(argument, front);
-            const Error problem =
+            Error problem =
                 refusal(front, "the flag and its value are one argument; separate them, or join them with =");
             if (!takes_arguments_) return problem;
             line_.warnings.push_back(problem.subject);
