@@ -27,6 +27,7 @@ LEFT_OUT: dict[str, str] = {
     'ClaimedAddress.GoesToTheClaimant*': 'it counts refused dials, and links close on other threads',
     'RenewedLinksInVirtualTime.AreReplacedOneAfterTheOther': 'each loop paces its own links',
     'SilentHandshakesInVirtualTime.AreProbedAndAbandonedOnlyWithinTheDialBudget': 'loops take one dial on credit',
+    'TimedOutSessions.FailTheAsksThatThePeerHasReceivedButNotDelivered': 'the pause also holds the first ask',
     'Daemons.*': 'a child cannot take over a node that has threads',
     'ForkedNodes.AChildMayNotRunTheNodeOfALivingParent': 'it expects the refusal for a node without threads',
     'ForkedNodes.AChildMayStartANodeOfItsOwn': 'ThreadSanitizer forbids new threads after a threaded fork',
@@ -37,7 +38,7 @@ LEFT_OUT: dict[str, str] = {
 # Cited tests that start no TcpClusterTransport.
 WITHOUT_TRANSPORT: tuple[str, ...] = (
     'AskFailures.*', 'AsksTest.*', 'Evolution.*', 'FullOutbox.*', 'Postgres.*', 'PostgresAsRoot.*', 'ShardProtocol.*',
-    'SqliteFile.*', 'StalledTell.*', 'StoreContract.*', 'TopicDirectory.*',
+    'SqliteFile.*', 'StaleMembers.*', 'StalledTell.*', 'StoreContract.*', 'TopicDirectory.*',
 )
 
 # ThreadSanitizer sees races only between real threads.
