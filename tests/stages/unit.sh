@@ -19,7 +19,7 @@ stage_unit() {
 }
 
 stage_long-tests() {
-    need ci-programs || return
+    need exhaustive-programs || return
     suites long build-test --only "$long_suites"
     local -x PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig LD_LIBRARY_PATH=$root/build-test/prefix/lib
     check "a seed draws the same scenario with g++" "$logs/drawings" make -C tests/sim/drawings CXX="$gxx" OUT="$root/build-drawings"
