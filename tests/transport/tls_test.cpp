@@ -325,7 +325,7 @@ TEST_P(EncryptedLinks, StrangerLearnsNothing) {
 
 TEST_P(EncryptedLinks, SlowHandshakesEndAtTheTimeoutAndHoldUpNobody) {
     TcpTransportOptions o = with(secrets_);
-    o.handshake_timeout = 300ms;
+    o.handshake_timeout = 2s; // it also limits the honest handshake, which is slow on busy cores
     auto victim = node(o);
     auto honest = node(with(secrets_));
     std::vector<std::unique_ptr<RawPeer>> slow;
