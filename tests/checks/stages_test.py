@@ -70,7 +70,7 @@ class Stages(unittest.TestCase):
         """Replaces stages. `await FILE` waits for another process to create that file."""
         with (self.root / 'tests/stages/portability.sh').open('a') as last:
             last.write('await() { until [ -e "$1" ] || [ $SECONDS -gt 300 ]; do sleep 0.02; done; }\n'
-                       f'stage_unit() {{ pass; }}; stage_threads() {{ pass; }}; stage_lint() {{ pass; }}\n{text}\n')
+                       f'stage_unit() {{ pass; }}; stage_fuzz() {{ pass; }}; stage_lint() {{ pass; }}\n{text}\n')
 
     def need_idle_priority(self):
         probe = [sys.executable, TESTS / 'stages/idle_jobs.py', '0', self.root, 'probe', 'true']
@@ -82,11 +82,11 @@ class Stages(unittest.TestCase):
         self.need_idle_priority()
         self.script('src/tools/setup', ': >installed')
         self.stages("""
-            ahead_threads() { pass; fail early why; exit 1; }
+            ahead_fuzz() { pass; fail early why; exit 1; }
             ahead_lint() { cat installed && cat /proc/self/stat >stat; cat /proc/self/autogroup >group; : >worked; }
             stage_unit() { await worked; pass; }""")
-        output = self.output('--only', 'setup,unit,threads,lint')
-        self.assertRegex(output, r'  unit +\d+ s .*\n  threads +\d+ s .*\n  lint +\d+ s .*\n  total .*\n'
+        output = self.output('--only', 'setup,unit,fuzz,lint')
+        self.assertRegex(output, r'  unit +\d+ s .*\n  fuzz +\d+ s .*\n  lint +\d+ s .*\n  total .*\n'
                                  r'4 passed, 0 failed\n$')
         self.assertEqual(int((self.root / 'stat').read_text().split()[40]), os.SCHED_IDLE)
         self.assertRegex((self.root / 'group').read_text(), r'^$|nice 19')
@@ -96,21 +96,21 @@ class Stages(unittest.TestCase):
         self.stages("""
             compute() { python3 -c 'while __import__("time").process_time() < 2: pass'; }
             ahead_lint() { compute; }
-            stage_unit() { await "$logs/ahead/lint.cpu"; sleep 0.2; pass; }
-            stage_threads() { compute; pass; }""")
-        cpu = dict(re.findall(r'(?m)^  (\w+) +\d+ s +(\d+) CPU-s$', self.output('--only', 'unit,threads,lint')))
+            stage_unit() { until [ -e "$logs/ahead/lint.cpu" ]; do sleep 1; done; pass; } # await would use CPU time
+            stage_fuzz() { compute; pass; }""")
+        cpu = dict(re.findall(r'(?m)^  (\w+) +\d+ s +(\d+) CPU-s$', self.output('--only', 'unit,fuzz,lint')))
         self.assertLess(int(cpu['unit']), 2)
-        self.assertGreaterEqual(min(int(cpu['threads']), int(cpu['lint'])), 2)
+        self.assertGreaterEqual(min(int(cpu['fuzz']), int(cpu['lint'])), 2)
 
     def test_a_stage_stops_its_work_ahead_and_waits_for_all_its_processes(self):
         self.need_idle_priority()
         self.stages("""
-            ahead_threads() { (trap 'sleep 0.5; : >cleaned; exit' TERM; : >begun; await never) & wait; }
+            ahead_fuzz() { (trap 'sleep 0.5; : >cleaned; exit' TERM; : >begun; await never) & wait; }
             ahead_lint() { : >next; }
             stage_unit() { await begun; jobs=1 wait_for_core; wait; [ ! -e next ] && pass; }
-            stage_threads() { [ -e cleaned ] && await next && pass; }""")
-        output = self.output('--only', 'unit,threads,lint')
-        self.assertIn('== threads\n  the work ahead stopped', output)
+            stage_fuzz() { [ -e cleaned ] && await next && pass; }""")
+        output = self.output('--only', 'unit,fuzz,lint')
+        self.assertIn('== fuzz\n  the work ahead stopped', output)
         self.assertIn('\n3 passed, 0 failed', output)
 
     def test_work_ahead_ends_with_a_killed_run(self):
@@ -123,7 +123,7 @@ class Stages(unittest.TestCase):
     def test_stages_run_when_no_work_ahead_is_possible(self):
         (self.root / 'tests/stages/idle_jobs.py').unlink()
         self.stages('')
-        self.assertIn('\n3 passed, 0 failed', self.output('--only', 'unit,threads,lint'))
+        self.assertIn('\n3 passed, 0 failed', self.output('--only', 'unit,fuzz,lint'))
 
     def test_a_serial_run_and_a_single_stage_work_nothing_ahead(self):
         self.stages('stage_lint() { [ -z "${!:-}" ] && pass; }')

@@ -27,7 +27,7 @@ stage_worlds() {
 
 # ThreadSanitizer of older compilers cannot map its memory where the kernel randomises addresses by more bits than they knew;
 # without randomisation (setarch -R) it can. Prints the compiler and the wrapper that work here. g++ comes first, because
-# this is CI's only build of the library with it.
+# the stage includes needs this build.
 pick_tsan() {
     local dir=$logs/tsan-probe cxx wrapper
     mkdir -p "$dir"
