@@ -327,6 +327,24 @@ TEST(ServiceExcuses, CoverOnlyTheNodesOfAFaultWhileAMajorityIsLeftAndExpire) {
     EXPECT_EQ(excuses.ownerless_max(world.now()), 5s);
 }
 
+TEST(ServiceExcuses, OnlyASiteThatHasLostItsMajorityToNewAddressesAwaitsTheOperator) {
+    Scenario s = orchestrated();
+    s.nodes = 6;
+    s.data_centers = 2;
+    s.strategy = "lease-majority"; // any death then counts as a loss of the quorum
+    s.fault_time = 5min;
+    World world({.nodes = s.nodes});
+    world.start_all();
+    const Replicas replicas(s.nodes);
+    Excuses excuses(world, s, replicas);
+
+    excuses.meet({.at = 0s, .kind = Kind::PowerOff, .nodes = {3, 4, 5}, .others = {}, .new_address = true});
+    world.run_for(recovery_time(s));
+    EXPECT_FALSE(excuses.may_await_operator(0));
+    EXPECT_TRUE(excuses.may_await_operator(1));
+    EXPECT_FALSE(excuses.may_lack_quorum(0) || excuses.may_lack_quorum(1)) << "the bank has no such excuse";
+}
+
 /// Of three members one pauses, one restarts, and one dies. Returns whether the restarted one must go on.
 bool is_restarted_member_spared(Duration pause) {
     Scenario s = orchestrated();

@@ -55,7 +55,7 @@ void Excuses::meet(const Fault& fault) {
     case PowerOff:
         allow_takeover(0s, takeover_after_death(fault));
         lose(fault.nodes, fault.length);
-        if (fault.new_address && s_.data_centers > 1) await_operator(fault.nodes);
+        if (fault.new_address && s_.data_centers > 1) note_rebuilt_sites(fault.nodes);
         return;
     case CrashLoop:
         allow_takeover(fault.length,
@@ -128,11 +128,13 @@ void Excuses::lose_quorum(std::size_t center, Duration fault_length) {
         if (center_of(node) == center) extend(at_risk_, {node}, fault_length);
 }
 
-/// A site that is rebuilt at new addresses needs the operator, who comes when the faults have ended.
-void Excuses::await_operator(const std::vector<std::size_t>& replaced) {
-    for (const std::size_t node : replaced)
-        if (may_lack_quorum(center_of(node)))
-            extend(without_quorum_, {center_of(node)}, s_.fault_time - world_.elapsed());
+void Excuses::note_rebuilt_sites(const std::vector<std::size_t>& replaced) {
+    for (std::size_t center = 0; center < s_.data_centers; ++center) {
+        const auto is_there = [&](std::size_t node) { return center_of(node) == center; };
+        const auto lost = std::ranges::count_if(replaced, is_there);
+        if (lost != 0 && 2 * lost >= std::ranges::count_if(world_.running(), is_there))
+            extend(rebuilt_, {center}, s_.fault_time - world_.elapsed());
+    }
 }
 
 /// Beside another data center, a machine that is added after the loss must wait for the operator.

@@ -27,6 +27,9 @@ public:
     bool may_be_downed(std::size_t node) const { return !is_harmless_ && is_at_risk(node); }
     /// Whether the data center may be unable to decide now.
     bool may_lack_quorum(std::size_t center) const;
+    /// Whether the data center has lost half of its nodes or more to new addresses at once, beside another
+    /// one. It then needs the operator, who comes when the faults have ended.
+    bool may_await_operator(std::size_t center) const { return holds(rebuilt_, center); }
     /// Whether the node is Up, and must exchange messages with every other such node.
     bool must_serve(std::size_t node) const;
     /// For how long a shard may lack the owner that it last had at `since`. Overlapping faults add up.
@@ -47,7 +50,7 @@ private:
     void meet_outage(const Fault& fault);
     void lose(const std::vector<std::size_t>& nodes, Duration fault_length);
     void lose_quorum(std::size_t center, Duration fault_length);
-    void await_operator(const std::vector<std::size_t>& replaced);
+    void note_rebuilt_sites(const std::vector<std::size_t>& replaced);
     Duration slow_takeover() const;
     Duration takeover_after_death(const Fault& fault) const;
 
@@ -60,6 +63,7 @@ private:
     Expiries absent_;                 ///< by machine: it may count against a quorum
     Expiries undialable_;             ///< by machine
     Expiries without_quorum_;         ///< by data center
+    Expiries rebuilt_;                ///< by data center
     std::vector<Takeover> takeovers_; ///< a few per fault
 };
 

@@ -24,7 +24,7 @@ ShardOwners::ShardOwners(World& world, const Scenario& scenario, const Excuses& 
 void ShardOwners::check(const Groups& groups) {
     check_single(groups);
 
-    if (excuses_.may_lack_quorum(center_)) excused_at_ = world_.now();
+    if (excuses_.may_lack_quorum(center_)) excuse();
     const auto oldest = std::ranges::min_element(owned_at_);
     const Instant since = std::max(*oldest, excused_at_);
     if (world_.now() - since > excuses_.ownerless_max(since))

@@ -18,6 +18,8 @@ public:
 
     /// Call it at least twice a second, with the groups of the data center's running nodes.
     void check(const Groups& groups);
+    /// The time until now does not count as time without an owner.
+    void excuse() { excused_at_ = world_.now(); }
     bool have_all_run_since(Instant time) const;
 
 private:

@@ -51,7 +51,10 @@ private:
         std::erase_if(hosts_, [](const auto& entry) { return entry.second.expired(); });
         std::vector<ShardOwners::Groups> groups(owners_.size());
         for (const auto& [node, group] : hosts_) groups[excuses_.center_of(node)][node] = group.lock().get();
-        for (std::size_t center = 0; center < owners_.size(); ++center) owners_[center].check(groups[center]);
+        for (std::size_t center = 0; center < owners_.size(); ++center) {
+            if (excuses_.may_await_operator(center)) owners_[center].excuse();
+            owners_[center].check(groups[center]);
+        }
         world_.after(interval, [this] { tick(); });
     }
 
