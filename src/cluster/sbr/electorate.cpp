@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "electorate.hpp"
 
+#include "base/sorted_cursor.hpp"
 #include "base/sorted_vector.hpp"
+#include "cluster/protocol/electorate.hpp"
 #include "cluster/state/voters.hpp"
 #include <algorithm>
 #include <muster/cluster/sbr/blame.hpp>
@@ -12,8 +14,9 @@ namespace {
 /// The model of a clean partition between `voters` and all other members.
 SbrModel partition_of(const SbrModel& model, std::span<const UniqueAddress> voters) {
     std::vector<UniqueAddress> others;
+    SortedCursor voter{voters};
     for (const Member& member : model.all_members())
-        if (!sorted_contains(voters, member.unique_address())) others.push_back(member.unique_address());
+        if (voter.find(member.unique_address()) == nullptr) others.push_back(member.unique_address());
     SbrModel partition = model.split_from(std::move(others));
     partition.set_reachability({});
     return partition;
@@ -52,6 +55,7 @@ bool could_absent_reach(const FailoverCount& count, const SbrModel& partition) {
 /// Whether `voters` are a quorum for one of `proposers`. Both are sorted.
 bool is_quorum_for(const DowningStrategy& strategy, const SbrModel& model,
                    std::span<const UniqueAddress> voters, std::span<const UniqueAddress> proposers) {
+    if (model.electorate() && voters.size() < quorum_size_min(strategy, model)) return false;
     SbrModel partition = partition_of(model, voters);
     if (model.electorate()) return strategy.decide(partition).decision == DowningDecision::DownUnreachable;
     assume_changes_are_unknown(partition);
@@ -62,6 +66,17 @@ bool is_quorum_for(const DowningStrategy& strategy, const SbrModel& model,
             return false;
     }
     return strategy.decide(partition).decision == DowningDecision::DownUnreachable;
+}
+
+/// Nothing unless the strategy counts each elector once.
+std::optional<FailoverCount> plain_count(const DowningStrategy& strategy) {
+    std::optional<FailoverCount> count = strategy.failover_count();
+    return count && count->role.empty() && count->weights.is_default() ? count : std::nullopt;
+}
+
+std::size_t elector_count(const SbrModel& model) {
+    return static_cast<std::size_t>(
+        std::ranges::count(model.electorate()->entries, ElectorStatus::Voting, &ElectorateEntry::status));
 }
 
 } // namespace
@@ -89,6 +104,21 @@ bool is_quorum(const DowningStrategy& strategy, const SbrModel& model,
 bool is_answering_quorum(const DowningStrategy& strategy, const SbrModel& model,
                          std::span<const UniqueAddress> answered) {
     return is_quorum_for(strategy, model, answered, answered);
+}
+
+std::size_t quorum_size_min(const DowningStrategy& strategy, const SbrModel& model) {
+    const std::optional<FailoverCount> count = plain_count(strategy);
+    if (!count || !model.electorate()) return 1;
+    return count->quorum_size != 0 ? count->quorum_size : std::max<std::size_t>(elector_count(model) / 2, 1);
+}
+
+bool is_in_clear_majority(const DowningStrategy& strategy, const SbrModel& model) {
+    if (!model.electorate() || strategy.name() != "keep-majority" || !plain_count(strategy)) return false;
+    const bool is_involved =
+        std::ranges::any_of(model.reachability().records(), [&](const Reachability::Record& record) {
+            return record.observer == model.self() || record.subject == model.self();
+        });
+    return !is_involved && 2 * model.unreachable_members().size() < elector_count(model);
 }
 
 bool keeps_this_side(const SbrModel& model, std::span<const UniqueAddress> nodes) {

@@ -26,6 +26,14 @@ bool is_quorum(const DowningStrategy& strategy, const SbrModel& model, std::span
 bool is_answering_quorum(const DowningStrategy& strategy, const SbrModel& model,
                          std::span<const UniqueAddress> answered);
 
+/// No quorum of the electorate has fewer members than this, which is at least 1. It saves most calls of
+/// is_quorum(), which copies the model.
+std::size_t quorum_size_min(const DowningStrategy& strategy, const SbrModel& model);
+
+/// Whether every verdict of keep-majority leaves this node running, whoever is blamed: it is the end of no
+/// record, and most electors are reachable. False says nothing. It costs a fraction of a verdict.
+bool is_in_clear_majority(const DowningStrategy& strategy, const SbrModel& model);
+
 /// Whether downing `nodes` (sorted) leaves a member of this side running. Only such a decision needs a vote.
 bool keeps_this_side(const SbrModel& model, std::span<const UniqueAddress> nodes);
 

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/sbr/model.hpp>
 
+#include "base/sorted_cursor.hpp"
 #include "base/sorted_vector.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <muster/cluster/sbr/strategy.hpp>
 
@@ -39,6 +41,21 @@ Member elector_of(const ElectorateEntry& entry, const Member* known, std::string
     std::erase_if(roles, [](const std::string& role) { return role.starts_with(DC_ROLE_PREFIX); });
     roles.push_back(dc_role(data_center));
     return {entry.node, MemberStatus::Up, std::move(roles), up_number};
+}
+
+auto member_cursor(std::span<const Member> members) noexcept {
+    return SortedCursor{members, [](const Member& member) -> const auto& { return member.unique_address(); }};
+}
+
+/// SbrModel::is_unreachable() for all electors in their order, in one pass.
+auto lost_elector_test(const SbrModel& model, bool counts_downed) {
+    return [&model, counts_downed, members = member_cursor(model.all_members()),
+            unreachable = SortedCursor<UniqueAddress>{model.unreachable()}](const Member& elector) mutable {
+        const UniqueAddress& node = elector.unique_address();
+        const Member* const member = members.find(node);
+        return member == nullptr || unreachable.find(node) != nullptr || model.is_departed(node) ||
+               (counts_downed && member->status() == MemberStatus::Down);
+    };
 }
 
 } // namespace
@@ -130,9 +147,10 @@ void SbrModel::set_electorate(std::shared_ptr<const SbrElectorate> electorate) {
     if (!electorate_) return;
     removed_.clear();
     electors_.reserve(electorate_->entries.size());
+    auto known = member_cursor(members_);
     for (const ElectorateEntry& entry : electorate_->entries)
         if (entry.status == ElectorStatus::Voting)
-            electors_.push_back(elector_of(entry, find(entry.node), self_data_center_));
+            electors_.push_back(elector_of(entry, known.find(entry.node), self_data_center_));
 }
 
 void SbrModel::set_reachability(const Reachability& reachability) {
@@ -244,7 +262,8 @@ template <class Keep>
 std::vector<Member> SbrModel::select(SbrCounting counting, Keep keep) const {
     std::vector<Member> selected;
     if (electorate_) {
-        std::copy_if(electors_.begin(), electors_.end(), std::back_inserter(selected), keep);
+        for (const Member& elector : electors_)
+            if (keep(elector)) selected.push_back(elector);
         return selected;
     }
     const auto is_counted = [&](const Member& member) {
@@ -264,9 +283,11 @@ std::vector<Member> SbrModel::members(SbrCounting counting) const {
     return select(counting, [](const Member&) { return true; });
 }
 std::vector<Member> SbrModel::reachable_members(SbrCounting counting) const {
+    if (electorate_) return select(counting, std::not_fn(lost_elector_test(*this, downed_count_)));
     return select(counting, [this](const Member& m) { return !is_lost(m); });
 }
 std::vector<Member> SbrModel::unreachable_members(SbrCounting counting) const {
+    if (electorate_) return select(counting, lost_elector_test(*this, downed_count_));
     return select(counting, [this](const Member& m) { return is_lost(m); });
 }
 std::vector<Member> SbrModel::joining() const {
