@@ -19,11 +19,15 @@ public:
 
     explicit DialBudget(const LocalHealth& health) noexcept : health_(health) {}
 
+    /// All members may dial the same slow one. So above 100 members, dials of low priority cost more.
+    void set_members(std::size_t members) noexcept { members_ = members; }
+
     /// Takes one dial. False: the caller does without it or asks again later, which is counted.
     bool take(DialPriority priority, Instant now, Effects& out);
 
 private:
     const LocalHealth& health_;
+    std::size_t members_ = 0;
     Instant repaid_at_ = Instant::min(); ///< when the budget is full again
     /// The same without the dials of low priority, of which a single one may use up a late node's budget.
     Instant high_repaid_at_ = Instant::min();

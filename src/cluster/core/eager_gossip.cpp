@@ -18,6 +18,10 @@ namespace muster {
 namespace {
 
 constexpr unsigned repairs_max = 3;
+/// The last repair of an author goes to the member at this place in the line of leaders.
+constexpr std::size_t successors_repaired = 4U << (repairs_max - 1);
+/// Installing acks costs O(members), so the leader gathers them for this long per member.
+constexpr Duration acks_gathered_per_member = std::chrono::microseconds{50};
 /// For so many members each a leader's repair waits another repair-after.
 constexpr std::size_t members_per_repair_after = 20;
 /// The least time between two forwardings of versions for which nobody waits. When many members die at once
@@ -37,6 +41,15 @@ constexpr std::uint64_t unknown_ack_timer = 1;
 constexpr std::uint64_t apply_acks_timer = 2;
 
 } // namespace
+
+bool may_have_lost_leaders(const MembershipState& state) {
+    const Gossip& gossip = state.latest();
+    const std::size_t many = std::clamp<std::size_t>(gossip.members().size() / 8, 2, successors_repaired);
+    if (gossip.reachability().records().size() < many) return false;
+    const std::optional<UniqueAddress> leader = state.leader();
+    return (!leader || !gossip.seen_by(*leader)) &&
+           state.dc_reach_no_outside().all_unreachable_or_terminated().size() >= many;
+}
 
 // --- what a newly installed version already knows
 
@@ -161,8 +174,12 @@ bool EagerGossip::on_ack(const SeenAck& m, Instant now, Effects& out) {
         if (!books_.is_anybody_awaited() && !is_non_voting(gossip(), m.from)) return true;
         // A thousand acks are not a thousand states: the last one that counts installs them all, or this
         // timer.
-        if (!std::exchange(acks_timer_, true))
-            set_timer(out, CoreTimer::EagerRepair, apply_acks_timer, core_.settings().eager.interval_min);
+        if (!std::exchange(acks_timer_, true)) {
+            const Duration by_size =
+                health_.stretch(acks_gathered_per_member * std::ssize(gossip().members()));
+            set_timer(out, CoreTimer::EagerRepair, apply_acks_timer,
+                      std::max<Duration>(core_.settings().eager.interval_min, by_size));
+        }
         return false;
     }
     // The ack may have overtaken the state that it names, even the one that makes its sender a member. Or it
@@ -285,6 +302,11 @@ bool EagerGossip::leaves_rounds_to_leader(Instant now) const {
     const auto members = static_cast<Duration::rep>(gossip().members().size());
     return now - heard_leader_->at < std::min<Duration>(rounds_pause_per_member * members,
                                                         rounds_paused_max * core_.settings().gossip_interval);
+}
+
+bool EagerGossip::relies_on_rounds() const {
+    if (is_leader() || may_have_lost_leaders(state())) return true;
+    return is_author_ && leader() && !gossip().seen_by(*leader());
 }
 
 void EagerGossip::reply(const UniqueAddress& to, GossipOutcome outcome, const Gossip& remote, Effects& out) {

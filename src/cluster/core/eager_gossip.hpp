@@ -24,6 +24,10 @@ namespace muster {
 /// Why a received gossip was taken as it was (protocol.md §6.3); the counters' last word.
 enum class GossipOutcome : std::uint8_t { Same, Older, Newer, Merge };
 
+/// Whether so many members are unreachable that the leader, which has not seen this version, may have failed
+/// together with all the successors that a repair reaches.
+bool may_have_lost_leaders(const MembershipState& state);
+
 /// Acks, forwarding and repair of the installed version. What it answers with is the gossip to install with
 /// more of seen; nullopt: nobody else is known to have seen it.
 class EagerGossip : public KnownSeen {
@@ -65,6 +69,9 @@ public:
     /// Whether the leader is at work on a change, so that this node's rounds within its data center would
     /// only repeat what the leader sends.
     bool leaves_rounds_to_leader(Instant now) const;
+
+    /// Whether the installed version may have no other way to spread than this node's rounds.
+    bool relies_on_rounds() const;
 
     // --- timers
     void on_forward_timer(Instant now, Effects& out) {

@@ -5,6 +5,7 @@
 #include "cluster/state/differences.hpp"
 #include "cluster/state/voters.hpp"
 #include "emit.hpp"
+#include "unseen_targets.hpp"
 #include <algorithm>
 #include <muster/cluster/core/gossip_targets.hpp>
 #include <muster/cluster/state/changes.hpp>
@@ -101,6 +102,12 @@ Reachability own_rows_anew(const Gossip& merged, const Gossip& local, const Uniq
         if (observer.observer != self) versions.push_back(observer);
     versions.push_back({self, version});
     return Reachability{std::move(rows), std::move(versions)};
+}
+
+std::size_t own_dc_size(const MembershipState& state) {
+    if (state.is_all_own_dc()) return state.members().size();
+    return static_cast<std::size_t>(
+        std::ranges::count_if(state.members(), [&](const Member& m) { return state.is_own_dc(m); }));
 }
 
 std::string_view counter_of(GossipOutcome outcome) noexcept {
@@ -229,10 +236,17 @@ GossipExchange::Answer GossipExchange::judge(const GossipStatus& m) const {
 
 void GossipExchange::tick(Effects& out, Reach reach) {
     if (!core_.is_initialized() || core_.gossip().is_singleton()) return;
+    pace_.tick(own_dc_size(*core_.membership()));
+    if (pace_.refreshes_leader_links()) refresh_leader_links(out);
     round(out, reach);
     if (!is_speedup_needed()) return;
     set_timer(out, CoreTimer::GossipSpeedUp, 1, Duration(core_.settings().gossip_interval) / 3);
     set_timer(out, CoreTimer::GossipSpeedUp, 2, Duration(core_.settings().gossip_interval) * 2 / 3);
+}
+
+void GossipExchange::refresh_leader_links(Effects& out) const {
+    for (const UniqueAddress& node : leader_links_.first_two())
+        if (leader_links_.keeps(node) && core_.gossip().seen_by(node)) sender_.send_brief_status(node, out);
 }
 
 std::optional<UniqueAddress> GossipExchange::choose_target() const {
@@ -243,20 +257,28 @@ std::optional<UniqueAddress> GossipExchange::choose_target() const {
         if (auto missing = leader_links_.missing()) return missing;
         linked.clear();
     }
-    return select_gossip_target(*core_.membership(), core_.settings(), core_.random(), linked);
+    const MembershipState& state = *core_.membership();
+    // Acks go to the leader alone, so only the leader knows who lacks a version and is worth a connection.
+    if (core_.settings().eager.eager_gossip && !state.is_leader(core_.self()))
+        return select_linked_gossip_target(state, core_.settings(), core_.random(), linked);
+    return select_gossip_target(state, core_.settings(), core_.random(), linked);
 }
 
 void GossipExchange::round(Effects& out, Reach reach) {
     if (core_.gossip().is_singleton()) return;
+    const bool is_paced_out = reach == Reach::Paced && !pace_.has_round();
+    if (is_paced_out && core_.membership()->is_all_own_dc()) return;
     const auto target = choose_target();
     if (!target) return;
-    if (reach == Reach::OtherDcs && is_own_dc_member(*core_.membership(), *target))
-        return count(out, "cluster.gossip.rounds_skipped");
+    const bool is_local = is_own_dc_member(*core_.membership(), *target);
+    if (is_local && is_paced_out) return;
+    if (is_local && reach == Reach::OtherDcs) return count(out, "cluster.gossip.rounds_skipped");
     if (is_non_voting(core_.gossip(), *target)) send_to_a_voter(out);
-    // A peer that has seen this version, or is far away, gets the digest; it asks when it needs more.
-    if (core_.gossip().seen_by(*target)) {
+    // A peer that has seen this version, or is far away, gets the digest; it asks when it needs more. So does
+    // one for which there is no delta, since a broadcast has most likely given it this version.
+    if (core_.gossip().seen_by(*target) || (is_local && sender_.lacks_base_for(*target))) {
         sender_.send_brief_status(*target, out);
-    } else if (!is_own_dc_member(*core_.membership(), *target)) {
+    } else if (!is_local) {
         sender_.send_status(*target, out);
     } else {
         sender_.send_gossip(*target, out);
@@ -277,9 +299,13 @@ void GossipExchange::send_to_a_voter(Effects& out) {
 }
 
 bool GossipExchange::is_speedup_needed() const {
+    // Acks go to the leader alone, so a member that knows of few may only have learned that the leader is
+    // late.
+    const bool counts_seen = !core_.settings().eager.eager_gossip ||
+                             (!pace_.is_slowed() && may_have_lost_leaders(*core_.membership()));
     if (core_.membership()->is_all_own_dc())
         return core_.statuses().contains(MemberStatus::Down) ||
-               core_.gossip().overview().seen.count() < core_.gossip().members().size() / 2;
+               (counts_seen && core_.gossip().overview().seen.count() < core_.gossip().members().size() / 2);
     std::size_t members = 0;
     std::size_t seen = 0;
     const auto all = core_.gossip().members();
@@ -289,7 +315,7 @@ bool GossipExchange::is_speedup_needed() const {
         ++members;
         seen += core_.gossip().overview().seen.test(i) ? 1 : 0;
     }
-    return seen < members / 2;
+    return counts_seen && seen < members / 2;
 }
 
 // --- an incarnation that is spent

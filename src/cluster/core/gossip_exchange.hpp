@@ -7,6 +7,7 @@
 #include "gossip_sender.hpp"
 #include "leader_links.hpp"
 #include "peer_links.hpp"
+#include "round_pace.hpp"
 #include <cstdint>
 #include <muster/cluster/protocol/effects.hpp>
 #include <muster/error.hpp>
@@ -17,7 +18,7 @@ namespace muster {
 /// Judges; what it answers with is installed by the wiring.
 class GossipExchange {
 public:
-    GossipExchange(const CoreState& core, const PeerLinks& links, GossipSender& sender) noexcept
+    GossipExchange(const CoreState& core, const PeerLinks& links, GossipSender& sender)
         : core_(core), links_(links), leader_links_(core, links), sender_(sender) {}
 
     /// False when no honest node can have sent it (gossip_check.hpp), which is counted and logged.
@@ -42,12 +43,16 @@ public:
     Answer judge(const GossipStatus& m) const;
 
     // --- rounds
-    /// OtherDcs: a round that picks a target in the own data center sends nothing.
-    enum class Reach : std::uint8_t { All, OtherDcs };
+    /// What becomes of a round that picks a target in the own data center.
+    enum class Reach : std::uint8_t {
+        All,      ///< it runs, because this node holds news that no leader spreads
+        Paced,    ///< it runs as often as RoundPace allows
+        OtherDcs, ///< it sends nothing
+    };
     void tick(Effects& out, Reach reach = Reach::All);
     void round(Effects& out, Reach reach = Reach::All);
     const LeaderLinks& leader_links() const noexcept { return leader_links_; }
-    /// Extra rounds are due while less than half of the members have seen, or somebody is Down (§6.5).
+    /// Whether extra rounds are due (§6.5).
     bool is_speedup_needed() const;
 
     /// True once, when own counters passed incarnation_counter_max: the node comes back as another
@@ -64,11 +69,13 @@ private:
     bool is_beyond_its_counters() const;
     std::optional<UniqueAddress> choose_target() const;
     void send_to_a_voter(Effects& out);
+    void refresh_leader_links(Effects& out) const;
 
     const CoreState& core_;
     const PeerLinks& links_;
     LeaderLinks leader_links_;
     GossipSender& sender_;
+    RoundPace pace_{core_.settings(), static_cast<std::uint32_t>(core_.self().key().low)};
     bool is_spent_ = false; ///< coordinated shutdown runs
 };
 

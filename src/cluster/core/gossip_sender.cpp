@@ -60,6 +60,11 @@ std::size_t GossipSender::burst(Effects& out) {
     return targets.size();
 }
 
+bool GossipSender::lacks_base_for(const UniqueAddress& to) const {
+    if (!core_.settings().eager.eager_gossip || !core_.settings().eager.deltas) return false;
+    return !books_.held_by(to) && !(versions_.settled() && versions_.settled()->seen_by(to));
+}
+
 GossipDeltaPtr GossipSender::delta_for(const UniqueAddress& to) {
     if (!core_.settings().eager.eager_gossip || !core_.settings().eager.deltas) return nullptr;
     const auto since = [&](const GossipPtr& base) {

@@ -29,6 +29,9 @@ public:
     /// Up to five full gossips at random, for what a node says for the last time (§6.5). Answers how many.
     std::size_t burst(Effects& out);
 
+    /// Whether send_gossip() would send the whole gossip, because no version of `to` is known.
+    bool lacks_base_for(const UniqueAddress& to) const;
+
 private:
     GossipStatus status_for(const UniqueAddress& to) const;
     void note_sent(const UniqueAddress& to);

@@ -52,8 +52,8 @@ std::optional<UniqueAddress> pick_one(std::span<const UniqueAddress> nodes, cons
 }
 
 /// One of `linked` that may be a target, of those first that have not seen the current version. If all of
-/// these have, but others have not, those are worth a connection.
-std::optional<UniqueAddress> pick_linked(const MembershipState& state, bool different_view,
+/// these have, but others have not, those are worth a connection with `dials_unseen`.
+std::optional<UniqueAddress> pick_linked(const MembershipState& state, bool different_view, bool dials_unseen,
                                          std::span<const UniqueAddress> linked, const RandomSource& random) {
     if (linked.empty()) return std::nullopt;
     std::vector<UniqueAddress> valid;
@@ -66,7 +66,7 @@ std::optional<UniqueAddress> pick_linked(const MembershipState& state, bool diff
         valid.push_back(node);
         if (different_view && !state.latest().seen_by(node)) unseen.push_back(node);
     }
-    if (different_view && unseen.empty()) unseen = unseen_gossip_targets(state);
+    if (dials_unseen && different_view && unseen.empty()) unseen = unseen_gossip_targets(state);
     return pick_one(unseen.empty() ? valid : unseen, random);
 }
 
@@ -154,6 +154,19 @@ std::vector<UniqueAddress> pick(std::vector<UniqueAddress> nodes, std::size_t co
     return nodes;
 }
 
+std::optional<UniqueAddress> select_target(const MembershipState& state, const ClusterSettings& settings,
+                                           const RandomSource& random, std::span<const UniqueAddress> linked,
+                                           bool dials_unseen) {
+    const GossipRolls rolls = roll_gossip(state, settings, random);
+    if (!rolls.local) {
+        auto other_dcs = other_data_centers(state);
+        shuffle_front(other_dcs, other_dcs.size(), random);
+        if (auto across = pick_one(cross_candidates(state, other_dcs), random)) return across;
+    }
+    if (auto there = pick_linked(state, rolls.different_view, dials_unseen, linked, random)) return there;
+    return pick_local(state, rolls.different_view, random);
+}
+
 } // namespace
 
 double cross_dc_probability(std::size_t local_members, double configured) noexcept {
@@ -211,14 +224,14 @@ std::vector<UniqueAddress> gossip_candidates(const MembershipState& state, Gossi
 std::optional<UniqueAddress> select_gossip_target(const MembershipState& state,
                                                   const ClusterSettings& settings, const RandomSource& random,
                                                   std::span<const UniqueAddress> linked) {
-    const GossipRolls rolls = roll_gossip(state, settings, random);
-    if (!rolls.local) {
-        auto other_dcs = other_data_centers(state);
-        shuffle_front(other_dcs, other_dcs.size(), random);
-        if (auto across = pick_one(cross_candidates(state, other_dcs), random)) return across;
-    }
-    if (auto there = pick_linked(state, rolls.different_view, linked, random)) return there;
-    return pick_local(state, rolls.different_view, random);
+    return select_target(state, settings, random, linked, true);
+}
+
+std::optional<UniqueAddress> select_linked_gossip_target(const MembershipState& state,
+                                                         const ClusterSettings& settings,
+                                                         const RandomSource& random,
+                                                         std::span<const UniqueAddress> linked) {
+    return select_target(state, settings, random, linked, false);
 }
 
 std::vector<UniqueAddress> leaders_in_turn(const MembershipState& state, std::vector<Member> candidates,

@@ -18,11 +18,10 @@ public:
     bool keeps(const UniqueAddress& peer) const;
     /// Whom of them this node has no link with. nullopt: it has both.
     std::optional<UniqueAddress> missing() const;
-
-private:
     /// The leader and the next in line, computed once per version.
     const std::vector<UniqueAddress>& first_two() const;
 
+private:
     const CoreState& core_;
     const PeerLinks& links_;
     mutable std::vector<UniqueAddress> first_two_;

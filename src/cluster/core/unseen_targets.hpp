@@ -2,6 +2,7 @@
 #pragma once
 /// Queries about unseen_gossip_targets() that do not build the list. Defined in gossip_targets.cpp.
 #include <functional>
+#include <muster/cluster/core/gossip_targets.hpp>
 #include <muster/cluster/state/membership.hpp>
 
 namespace muster {
@@ -10,5 +11,11 @@ namespace muster {
 bool all_unseen_targets(const MembershipState& state, const std::function<bool(const UniqueAddress&)>& holds);
 
 bool has_unseen_target(const MembershipState& state);
+
+/// As select_gossip_target(), but a member without a link is not preferred for lacking the version.
+std::optional<UniqueAddress> select_linked_gossip_target(const MembershipState& state,
+                                                         const ClusterSettings& settings,
+                                                         const RandomSource& random,
+                                                         std::span<const UniqueAddress> linked);
 
 } // namespace muster

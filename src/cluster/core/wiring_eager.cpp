@@ -13,7 +13,8 @@ void ClusterCore::Impl::remember_settled() {
 
 GossipExchange::Reach ClusterCore::Impl::reach_of_rounds(const Now& now) const {
     using enum GossipExchange::Reach;
-    return eager.leaves_rounds_to_leader(now.monotonic) ? OtherDcs : All;
+    if (eager.leaves_rounds_to_leader(now.monotonic)) return OtherDcs;
+    return eager.relies_on_rounds() ? All : Paced;
 }
 
 void ClusterCore::Impl::finish_eager(const Now& now, Effects& out) {

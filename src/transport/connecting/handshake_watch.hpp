@@ -33,6 +33,9 @@ public:
 private:
     /// TLS and Hello need one each, and one is for jitter.
     static constexpr int handshake_round_trips = 3;
+    /// The first probe may have been reset like the handshake. After the second one the peer is most likely
+    /// slow, and further probes only lengthen its queue.
+    static constexpr int slow_peer_growth = 8;
     /// A longer connect has repeated its SYN.
     static constexpr Duration connect_round_trip_max = std::chrono::milliseconds{500};
 
@@ -82,7 +85,7 @@ inline void HandshakeWatch::check() {
     } else if (!is_busy && !has_answered_ && claims_.look_for_life(address_)) {
         // A late node backs off faster: hundreds of them may be waiting for the same seed. The wait grows
         // until it exceeds the handshake's timeout, after which no timer fires.
-        patience_ = 2 * context_.stretched(patience_);
+        patience_ = (patience_ <= patience_min ? 2 : slow_peer_growth) * context_.stretched(patience_);
         check_at(now + handshake_round_trips * round_trip_ + context_.stretched(patience_));
     } else {
         check_at(now + context_.stretched(grace));
