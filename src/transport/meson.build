@@ -13,6 +13,7 @@ muster_transport_sources = files(
   'receiving/delivery_scheduler.cpp', 'receiving/inbound_session.cpp', 'receiving/inbound_sessions.cpp',
   'receiving/lane_delivery.cpp', 'receiving/receive_budget.cpp', 'receiving/session_input.cpp',
   'receiving/tell_delivery.cpp',
+  'connecting/accepted_links.cpp',
   'connecting/acceptor.cpp', 'connecting/claim_check.cpp', 'connecting/connections.cpp', 'connecting/dialler.cpp',
   'connecting/callback_reader.cpp', 'connecting/name_prefetch.cpp',
   'connecting/greeting.cpp', 'connecting/live_link.cpp', 'connecting/same_host.cpp', 'connecting/side_channel.cpp',

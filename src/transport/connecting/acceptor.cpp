@@ -14,7 +14,6 @@ namespace {
 constexpr std::chrono::milliseconds accept_retry{100};
 
 Link::Phase phase_of(const std::shared_ptr<LiveLink>& link) { return link->link().phase(); }
-bool is_greeting(const std::shared_ptr<LiveLink>& link) { return phase_of(link) == Link::Phase::Greeting; }
 
 /// Whether `successor`, a link of the same peer, was opened with the token of `former`. Then the peer ends
 /// `former` itself, and the two are one link.
@@ -97,8 +96,8 @@ void Acceptor::accepted(std::unique_ptr<net::Connection> connection) {
 void Acceptor::serve(std::unique_ptr<net::Connection> connection, Slice received) {
     auto link = std::make_shared<LiveLink>(services_, std::move(connection), Link::Role::Acceptor);
     if (!received.empty()) link->begin_with(std::move(received));
-    links_.push_back(link);
-    link_count_.set(links_.size());
+    links_.add(link);
+    link_count_.set(size());
     context_.arm_sweep();
     context_.tasks.spawn(link->run(context_.shared_from_this(), link));
 }
@@ -108,23 +107,23 @@ bool Acceptor::takes_too_many(const net::Endpoint& from) const {
     const std::size_t limit = context_.options.handshakes_per_ip_max;
     if (limit == 0 || from.family == net::Endpoint::Family::Unix) return false;
     const auto is_from_there = [&from](const auto& link) {
-        return is_greeting(link) && link->connection().remote().family == from.family &&
+        return link->connection().remote().family == from.family &&
                link->connection().remote().bytes == from.bytes;
     };
-    return static_cast<std::size_t>(std::ranges::count_if(links_, is_from_there)) >= limit;
+    return static_cast<std::size_t>(std::ranges::count_if(links_.greeting(), is_from_there)) >= limit;
 }
 
 /// Whether a new connection may stay until its Hello.
 bool Acceptor::make_place() {
     if (link_count_.total() < context_.options.inbound_connections_max) return true;
-    const auto greeting = static_cast<std::size_t>(std::ranges::count_if(links_, is_greeting));
-    switch (places_.newcomer(link_count_.total(), greeting)) {
+    switch (places_.newcomer(link_count_.total(), links_.greeting().size())) {
     case InboundPlaces::Newcomer::Enter: return true;
     case InboundPlaces::Newcomer::Refuse: return false;
     case InboundPlaces::Newcomer::Replace: break;
     }
     context_.counters.accepts_displaced.add();
-    (*std::ranges::find_if(links_, is_greeting))->close(wire::GoodbyeReason::Overloaded, {});
+    const std::shared_ptr<LiveLink> oldest = links_.greeting().front();
+    oldest->close(wire::GoodbyeReason::Overloaded, {});
     return true;
 }
 
@@ -132,15 +131,16 @@ std::size_t Acceptor::strangers() const {
     const auto is_stranger = [](const auto& link) {
         return link->is_open() && !link->link().about().acquainted;
     };
-    return static_cast<std::size_t>(std::ranges::count_if(links_, is_stranger));
+    return static_cast<std::size_t>(std::ranges::count_if(links(), is_stranger));
 }
 
 bool Acceptor::has_place_for_stranger() const {
-    return places_.stranger(strangers() + stranger_count_.of_others());
+    const std::size_t elsewhere = stranger_count_.of_others();
+    return places_.stranger(size() + elsewhere) || places_.stranger(strangers() + elsewhere);
 }
 
 void Acceptor::publish_counts() {
-    link_count_.set(links_.size());
+    link_count_.set(size());
     if (context_.options.io_loops != 0) stranger_count_.set(strangers());
 }
 
@@ -149,9 +149,8 @@ bool Acceptor::established(LiveLink& link) {
     const UniqueAddress peer = link.peer();
     // A peer has one connection that it opened, and an address one incarnation. So older links have been
     // replaced, even if this node has not noticed their end.
-    const auto links = links_; // closing may end some
-    for (const auto& other : links) {
-        if (other.get() == &link || !other->is_open() || other->peer().address() != peer.address()) continue;
+    for (const auto& other : links_.from(peer.address())) {
+        if (other.get() == &link || !other->is_open()) continue;
         const bool is_same = other->peer() == peer;
         if (is_same && other->link().about().lane != link.link().about().lane) continue;
         // The peer may already have moved on from `link` while this node asked at its address.
@@ -167,18 +166,18 @@ bool Acceptor::established(LiveLink& link) {
 void Acceptor::hand_back(LiveLink& link) const {
     const Link::About& about = link.link().about();
     if (about.via != Link::Via::SameHost || !about.was_open) return;
-    const auto former = std::ranges::find_if(links_, [&](const auto& other) {
+    const auto links = links_.from(about.peer.address());
+    const auto former = std::ranges::find_if(links, [&](const auto& other) {
         const Link::About& it = other->link().about();
         return other->is_open() && other->link().is_succeeded() && it.peer == about.peer &&
                it.lane == about.lane;
     });
-    if (former != links_.end()) (*former)->link().goes_on(link.link());
+    if (former != links.end()) (*former)->link().goes_on(link.link());
 }
 
 void Acceptor::proven(LiveLink& link) {
-    const auto links = links_; // closing may end some
     const Link::About& about = link.link().about();
-    for (const auto& other : links) {
+    for (const auto& other : links_.from(about.peer.address())) {
         // One with the same name is left by the peer itself.
         const Link::About& it = other->link().about();
         if (other->is_open() && it.peer == about.peer && it.lane == about.lane && it.name != about.name)
@@ -187,51 +186,48 @@ void Acceptor::proven(LiveLink& link) {
 }
 
 void Acceptor::ended(LiveLink& link) {
-    std::erase_if(links_, [&link](const auto& other) { return other.get() == &link; });
+    links_.remove(link);
     publish_counts();
 }
 
 void Acceptor::close_all(wire::GoodbyeReason reason, std::string_view detail) {
-    const auto links = links_; // closing may end some
+    const auto links = links_.all(); // closing may end some
     for (const auto& link : links) link->close(reason, detail);
 }
 
 std::vector<std::shared_ptr<LiveLink>> Acceptor::links_of(const UniqueAddress& peer) const {
-    std::vector<std::shared_ptr<LiveLink>> links;
-    std::ranges::copy_if(links_, std::back_inserter(links),
-                         [&peer](const auto& link) { return link->peer() == peer; });
+    std::vector<std::shared_ptr<LiveLink>> links = links_.from(peer.address());
+    std::erase_if(links, [&peer](const auto& link) { return link->peer() != peer; });
     return links;
 }
 
 bool Acceptor::redeem(const UniqueAddress& peer, const wire::SameHostToken& token) const {
-    return std::ranges::any_of(links_, [&](const auto& link) {
-        return link->peer() == peer && link->link().redeem(token, context_.now());
-    });
+    return std::ranges::any_of(links_of(peer),
+                               [&](const auto& link) { return link->link().redeem(token, context_.now()); });
 }
 
 bool Acceptor::hears_from(const Address& address) const {
-    return std::ranges::any_of(
-        links_, [&](const auto& link) { return link->is_open() && link->peer().address() == address; });
+    return std::ranges::any_of(links_.from(address), [](const auto& link) { return link->is_open(); });
 }
 
 bool Acceptor::hears_from_another(const UniqueAddress& peer) const {
-    return std::ranges::any_of(
-        links_, [&](const auto& link) { return link->is_open() && is_claim(peer, link->peer()); });
+    return std::ranges::any_of(links_.from(peer.address()), [&](const auto& link) {
+        return link->is_open() && is_claim(peer, link->peer());
+    });
 }
 
 std::optional<wire::Token> Acceptor::held_from(const Address& address) const {
-    for (const auto& link : links_) {
+    for (const auto& link : links_.from(address)) {
         const Link::Phase phase = phase_of(link);
         const bool is_held =
             phase == Link::Phase::Replying || phase == Link::Phase::Claiming || link->is_open();
-        if (is_held && link->peer().address() == address && link->link().about().name)
-            return link->link().about().name;
+        if (is_held && link->link().about().name) return link->link().about().name;
     }
     return std::nullopt;
 }
 
 void Acceptor::sweep(Instant now) {
-    for (const auto& link : links_) link->sweep(now);
+    for (const auto& link : links()) link->sweep(now);
     publish_counts();
 }
 

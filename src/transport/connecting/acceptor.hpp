@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The listeners of one transport and the connections that peers opened to it.
+#include "accepted_links.hpp"
 #include "link_services.hpp"
 #include "same_host.hpp"
 #include "transport/link/inbound_places.hpp"
@@ -29,9 +30,9 @@ public:
     void close_listener();
 
     // --- the present links, in the order of arrival
-    bool empty() const noexcept { return links_.empty(); }
-    std::size_t size() const noexcept { return links_.size(); }
-    const std::vector<std::shared_ptr<LiveLink>>& links() const noexcept { return links_; }
+    bool empty() const noexcept { return links().empty(); }
+    std::size_t size() const noexcept { return links().size(); }
+    const std::vector<std::shared_ptr<LiveLink>>& links() const noexcept { return links_.all(); }
     void close_all(wire::GoodbyeReason reason, std::string_view detail);
     /// The links whose Hello named `peer`.
     std::vector<std::shared_ptr<LiveLink>> links_of(const UniqueAddress& peer) const;
@@ -71,7 +72,7 @@ private:
     SameHostSocket& same_host_;
     const std::unique_ptr<net::Listener> listener_;
     InboundPlaces places_;
-    std::vector<std::shared_ptr<LiveLink>> links_;
+    AcceptedLinks links_;
     BudgetShare link_count_;
     BudgetShare stranger_count_; ///< as of the last link that opened or ended, or the last sweep
 };
