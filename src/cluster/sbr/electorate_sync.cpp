@@ -2,6 +2,7 @@
 #include "electorate_sync.hpp"
 
 #include "poll_kind.hpp"
+#include "repeat_pace.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 #include <string>
@@ -31,7 +32,8 @@ ElectorateSync::Peer ElectorateSync::peer(const UniqueAddress& node) const {
     if (node == self_) return {.id = electorate_->id, .is_heard = is_heard_, .is_asked = true};
     const auto found = peers_.find(node);
     Peer peer = found == peers_.end() ? Peer{} : found->second;
-    peer.is_incompatible = peer.is_incompatible || electorate_->has(node, ElectorStatus::Incompatible);
+    if (has_incompatible_entry_ && electorate_->has(node, ElectorStatus::Incompatible))
+        peer.is_incompatible = true;
     return peer;
 }
 
@@ -52,7 +54,12 @@ void ElectorateSync::announce(const SbrDecree& decree, const SbrModel& model, Ef
         const bool is_down =
             member.status() == MemberStatus::Down || electorate_->has(node, ElectorStatus::Down);
         if (node == self_ || is_down || peer(node).is_incompatible) continue;
-        peers_[node].is_asked = true;
+        Peer& told = peers_[node];
+        told.is_asked = true;
+        if (told.id == info->id || told.sent == info->id) {
+            told.sent = electorate_->id;
+            told.sent_at = ticks_;
+        }
         out.emplace_back(effect::Send{node, VoteRequest{self_, node, VotePhase::Poll, ballot, {}, info}});
     }
 }
@@ -65,6 +72,16 @@ void ElectorateSync::ask(const UniqueAddress& node, Effects& out) {
     const auto info = is_compatible ? shared_info(own_info(false)) : nullptr;
     const Ballot ballot = sync_ballot(electorate_->id.version);
     out.emplace_back(effect::Send{node, VoteRequest{self_, node, VotePhase::Poll, ballot, {}, info}});
+}
+
+bool ElectorateSync::claim_snapshot_for(const UniqueAddress& node) {
+    // A small snapshot costs less than the wait for a tick, should the first one have been lost.
+    const std::size_t ticks = ticks_between_repeats(electorate_->entries.size()) - 1;
+    Peer& peer = peers_[node];
+    if (peer.sent == electorate_->id && ticks_ - peer.sent_at < ticks) return false;
+    peer.sent = electorate_->id;
+    peer.sent_at = ticks_;
+    return true;
 }
 
 void ElectorateSync::send_snapshot(const UniqueAddress& node, Effects& out) const {
@@ -91,7 +108,7 @@ void ElectorateSync::on_request(const VoteRequest& request, const SbrModel& mode
     const bool is_behind =
         info != nullptr && !info->decree ? info->id < electorate_->id : request.ballot.round < version;
     VoteReply reply{self_, request.from, VotePhase::Poll, request.ballot, {}, {}, {}};
-    reply.electorate = shared_info(own_info(is_behind));
+    reply.electorate = shared_info(own_info(is_behind && claim_snapshot_for(request.from)));
     out.emplace_back(effect::Send{request.from, std::move(reply)});
 }
 
@@ -101,7 +118,8 @@ void ElectorateSync::on_reply(const VoteReply& reply, const SbrModel& model, Eff
     take(reply.from, info, model, out);
 
     // The reply to a poll of an earlier version may have crossed the announcement of this one.
-    if (info.id < electorate_->id && reply.ballot.round == electorate_->id.version)
+    if (info.id < electorate_->id && reply.ballot.round == electorate_->id.version &&
+        claim_snapshot_for(reply.from))
         send_snapshot(reply.from, out);
 }
 
@@ -135,6 +153,7 @@ void ElectorateSync::adopt(SbrElectorate electorate, bool is_author, Effects& ou
                                   {"electors", std::to_string(electors)}}});
     electorate_ = std::make_shared<const SbrElectorate>(std::move(electorate));
     is_author_ = is_author;
+    has_incompatible_entry_ = !electorate_->nodes_with(ElectorStatus::Incompatible).empty();
     for (auto& [node, peer] : peers_) peer.is_asked = false;
 }
 

@@ -7,10 +7,10 @@
 /// electorate, such as one with dry-run, answers that poll without a version, and is called *incompatible*.
 /// A rolling restart may change such a setting in any release. The version held only ever rises.
 #include "cluster/protocol/electorate.hpp"
-#include <map>
 #include <muster/cluster/protocol/effects.hpp>
 #include <muster/cluster/sbr/model.hpp>
 #include <optional>
+#include <unordered_map>
 
 namespace muster {
 
@@ -23,6 +23,9 @@ public:
         bool is_incompatible = false;
         bool is_heard = false; ///< by its monitors
         bool is_asked = false; ///< since this node has its version
+        /// The version that it will hold if all that was sent arrives, and the tick of the last such message.
+        std::optional<ElectorateId> sent{};
+        std::size_t sent_at = 0;
     };
 
     explicit ElectorateSync(UniqueAddress self) : self_(std::move(self)) {}
@@ -35,6 +38,7 @@ public:
     void note_incompatible(const UniqueAddress& node) { peers_[node].is_incompatible = true; }
     bool is_heard() const noexcept { return is_heard_; }
     void set_heard(bool is_heard) noexcept { is_heard_ = is_heard; }
+    void on_tick() noexcept { ++ticks_; }
 
     /// Adopts a decree that this node has seen chosen, and sends it to the members.
     void announce(const SbrDecree& decree, const SbrModel& model, Effects& out);
@@ -54,13 +58,17 @@ private:
     SbrElectorateInfo own_info(bool with_snapshot) const;
     void take(const UniqueAddress& from, const SbrElectorateInfo& info, const SbrModel& model, Effects& out);
     void adopt(SbrElectorate electorate, bool is_author, Effects& out);
+    /// False if this version is most likely on its way to `node`. Otherwise the caller sends a snapshot.
+    bool claim_snapshot_for(const UniqueAddress& node);
     void send_snapshot(const UniqueAddress& node, Effects& out) const;
 
     UniqueAddress self_;
     SbrElectoratePtr electorate_ = std::make_shared<const SbrElectorate>();
     bool is_author_ = false;
+    bool has_incompatible_entry_ = false;
     bool is_heard_ = false;
-    std::map<UniqueAddress, Peer> peers_; ///< members only
+    std::size_t ticks_ = 0;
+    std::unordered_map<UniqueAddress, Peer> peers_; ///< members only
 };
 
 /// For the polls of the resolver: the version that `model` counts by, or null.

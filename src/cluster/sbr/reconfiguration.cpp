@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "reconfiguration.hpp"
 
+#include "base/sorted_cursor.hpp"
 #include "base/sorted_vector.hpp"
 #include "cluster/state/voters.hpp"
 #include "electorate.hpp"
+#include "repeat_pace.hpp"
 #include <algorithm>
 #include <utility>
 
@@ -81,12 +83,14 @@ void Reconfiguration::on_events(std::span<const ClusterEvent> events) {
 }
 
 void Reconfiguration::on_tick() noexcept {
+    sync_.on_tick();
     has_ticked_ = needs_ticks_;
     is_due_ = is_due_ || needs_ticks_;
 }
 
 void Reconfiguration::look(const Situation& at, Effects& out) {
     is_due_ = needs_ticks_ = false;
+    reports_ = reports_missing_ = 0;
     plan_ = {};
     const SbrElectorate& electorate = *sync_.electorate();
     std::erase_if(removed_, [&](const UniqueAddress& node) { return electorate.find(node) == nullptr; });
@@ -124,9 +128,10 @@ void Reconfiguration::note_unlisted_leaders(const Situation& at, Effects& out) {
         return electorate.has(node, ElectorStatus::Voting) || sync_.peer(node).id.has_value();
     };
     std::vector<Member> joiners;
+    SortedCursor entries{std::span{electorate.entries}, &ElectorateEntry::node};
     for (const Member& member : at.model.all_members()) {
         const UniqueAddress& node = member.unique_address();
-        if (member.up_number() == Member::never_up && electorate.find(node) == nullptr && !is_known(node))
+        if (member.up_number() == Member::never_up && entries.find(node) == nullptr && !sync_.peer(node).id)
             joiners.push_back(member);
     }
     for (const UniqueAddress& node : acting_leaders(at.state, joiners))
@@ -201,6 +206,9 @@ Reconfiguration::Census Reconfiguration::poll_members(DecreeBasis& basis, Effect
     const SbrElectorate& electorate = basis.electorate;
     const bool has_leaver = has_released_leaver(basis);
     Census census;
+    std::vector<UniqueAddress> unasked;
+    std::vector<UniqueAddress> unanswered;
+    SortedCursor entries{std::span{electorate.entries}, &ElectorateEntry::node};
     for (const Member& member : basis.model.all_members()) {
         const UniqueAddress& node = member.unique_address();
         if (basis.model.is_departed(node)) basis.departed.push_back(node);
@@ -211,7 +219,7 @@ Reconfiguration::Census Reconfiguration::poll_members(DecreeBasis& basis, Effect
             basis.incompatible.push_back(node);
             continue;
         }
-        const bool is_listed = electorate.find(node) != nullptr;
+        const bool is_listed = entries.find(node) != nullptr;
         const bool is_current = peer.id == electorate.id;
         const bool is_waiting = is_joiner(member) && !is_listed;
         census.is_complete = census.is_complete && (is_listed || peer.id.has_value());
@@ -226,11 +234,26 @@ Reconfiguration::Census Reconfiguration::poll_members(DecreeBasis& basis, Effect
         needs_ticks_ = true;
         // Only a leaver waits for the answer of an elector, so a leader that is soon replaced need not ask
         // it.
-        const bool is_due = has_ticked_ || (!peer.is_asked && (!is_listed || has_leaver));
+        const bool is_awaited = !is_listed || has_leaver;
+        if (is_awaited && !basis.model.is_unreachable(node)) ++reports_missing_;
         const bool is_accused = !basis.state.latest().reachability().is_reachable(basis.state.self, node);
-        if (is_due && !is_accused && node != basis.state.self) sync_.ask(node, out);
+        if (is_accused || node == basis.state.self) continue;
+        if (!peer.is_asked && is_awaited)
+            unasked.push_back(node);
+        else if (has_ticked_)
+            unanswered.push_back(node);
     }
+    send_polls(std::move(unasked), unanswered, out);
     return census;
+}
+
+void Reconfiguration::send_polls(std::vector<UniqueAddress> first, std::span<const UniqueAddress> repeated,
+                                 Effects& out) {
+    if (has_ticked_ && ++ticks_unrepeated_ >= ticks_between_repeats(repeated.size())) {
+        ticks_unrepeated_ = 0;
+        first.insert(first.end(), repeated.begin(), repeated.end());
+    }
+    for (const UniqueAddress& node : sorted_unique(std::move(first))) sync_.ask(node, out);
 }
 
 bool Reconfiguration::awaits_more_joiners(const DecreeBasis& basis, const Census& census, Instant now) {

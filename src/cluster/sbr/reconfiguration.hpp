@@ -51,6 +51,9 @@ public:
     void on_tick() noexcept;
     /// Something that the plan rests on has changed.
     void invalidate() noexcept { is_due_ = true; }
+    /// A member has reported its version. A look costs O(members), so it waits for an eighth of the reports
+    /// that are missing, or for the next tick.
+    void on_report() noexcept { is_due_ = is_due_ || ++reports_ > reports_missing_ / 8; }
     /// Whether look() has work.
     bool is_due() const noexcept { return is_due_; }
     /// Sends the polls that are due, and renews the plan.
@@ -78,6 +81,7 @@ private:
     void note_unlisted_leaders(const Situation& at, Effects& out);
     void lead(const Situation& at, Effects& out);
     Census poll_members(DecreeBasis& basis, Effects& out);
+    void send_polls(std::vector<UniqueAddress> first, std::span<const UniqueAddress> repeated, Effects& out);
     bool awaits_more_joiners(const DecreeBasis& basis, const Census& census, Instant now);
 
     ElectorateSync sync_;
@@ -87,6 +91,9 @@ private:
     std::vector<UniqueAddress> removed_;          ///< sorted; only those that the electorate still lists
     std::vector<UniqueAddress> unlisted_leaders_; ///< sorted; not known to be compatible
     std::optional<Instant> ready_since_;          ///< of the first joiner of the next batch
+    std::size_t reports_ = 0;                     ///< since the last look
+    std::size_t reports_missing_ = 0;             ///< at the last look, of those that the plan waits for
+    std::size_t ticks_unrepeated_ = 0;            ///< since the leader has last repeated its polls
     bool is_due_ = true;
     bool has_ticked_ = false; ///< since the last look
     bool needs_ticks_ = false;

@@ -4,6 +4,7 @@
 #include "base/sorted_vector.hpp"
 #include "decrees.hpp"
 #include "electorate.hpp"
+#include "repeat_pace.hpp"
 #include <algorithm>
 #include <iterator>
 #include <muster/cluster/sbr/runtime.hpp>
@@ -11,14 +12,6 @@
 
 namespace muster {
 namespace {
-
-/// Exiting members vote too: the proposer may still count them.
-std::vector<UniqueAddress> voting_members(const SbrModel& model) {
-    std::vector<UniqueAddress> nodes;
-    for (const Member& member : model.all_members())
-        if (member.status() != MemberStatus::Down) nodes.push_back(member.unique_address());
-    return nodes;
-}
 
 /// A member on its way out could be removed before anybody has seen its Downs.
 bool may_carry_out(const Member& member) noexcept {
@@ -157,7 +150,11 @@ Vote::Chosen Vote::tick(const Electors& electors, WallTime now, Effects& out) {
     }
     if (!proposal_ || proposal_->unanimous != unanimous_) return begin(electors, now, out);
     if (proposal_->is_chosen) return {};
-    send_requests(unanswered(electors.model), electors.model, out);
+    const std::vector<UniqueAddress> nodes = unanswered(electors.model);
+    if (++proposal_->ticks_unrepeated >= ticks_between_repeats(nodes.size())) {
+        proposal_->ticks_unrepeated = 0;
+        send_requests(nodes, electors.model, out);
+    }
     return advance(electors, out);
 }
 
@@ -190,20 +187,21 @@ Vote::Chosen Vote::begin(const Electors& electors, WallTime now, Effects& out) {
     return advance(electors, out);
 }
 
+/// Exiting members vote too: the proposer may still count them.
+bool Vote::awaits(const Member& member) const {
+    const UniqueAddress& node = member.unique_address();
+    if (member.status() == MemberStatus::Down || sorted_contains(proposal_->voters, node)) return false;
+    if (!proposal_->unanimous.empty()) return sorted_contains(proposal_->unanimous, node);
+    if (is_in_force()) return electorate_->has(node, ElectorStatus::Voting);
+    // A joiner or an Exiting member may keep no electorate, and would accept the ballot without its decree.
+    return proposal_->phase == VotePhase::Prepare || !proposal_->decree ||
+           (member.up_number() != Member::never_up && member.status() != MemberStatus::Exiting);
+}
+
 std::vector<UniqueAddress> Vote::unanswered(const SbrModel& model) const {
-    const auto is_asked = [&](const UniqueAddress& node) {
-        if (!proposal_->unanimous.empty()) return sorted_contains(proposal_->unanimous, node);
-        if (is_in_force()) return electorate_->has(node, ElectorStatus::Voting);
-        // A joiner or an Exiting member may keep no electorate, and would accept the ballot without its
-        // decree.
-        const Member& member = *model.find(node);
-        return proposal_->phase == VotePhase::Prepare || !proposal_->decree ||
-               (member.up_number() != Member::never_up && member.status() != MemberStatus::Exiting);
-    };
-    std::vector<UniqueAddress> nodes = voting_members(model);
-    std::erase_if(nodes, [&](const UniqueAddress& node) {
-        return sorted_contains(proposal_->voters, node) || !is_asked(node);
-    });
+    std::vector<UniqueAddress> nodes;
+    for (const Member& member : model.all_members())
+        if (awaits(member)) nodes.push_back(member.unique_address());
     return nodes;
 }
 
@@ -220,7 +218,7 @@ void Vote::send_requests(std::span<const UniqueAddress> nodes, const SbrModel& m
 }
 
 void Vote::repeat_to(const UniqueAddress& node, const SbrModel& model, Effects& out) const {
-    if (proposal_ && sorted_contains(unanswered(model), node)) send_requests({&node, 1}, model, out);
+    if (proposal_ && awaits(*model.find(node))) send_requests({&node, 1}, model, out);
 }
 
 std::shared_ptr<const SbrDecree> Vote::proposed_decree() const {
@@ -259,6 +257,8 @@ bool Vote::has_quorum(const Electors& electors) {
     const std::size_t count = proposal_->voters.size();
     const std::size_t expected = electors.model.reachable_members().size();
     proposal_->next_count = count < expected ? std::min(expected, count + 1 + count / 16) : count + 1;
+    if (const std::size_t least = quorum_size_min(electors.strategy, electors.model); count <= least)
+        proposal_->next_count = std::max(least, count + 1);
     return is_quorum(electors.strategy, electors.model, proposal_->voters);
 }
 
@@ -304,6 +304,7 @@ Vote::Chosen Vote::begin_accept(const Electors& electors, Effects& out) {
     proposal_->phase = VotePhase::Accept;
     proposal_->statuses = statuses_digest(model);
     proposal_->voters = {model.self()};
+    proposal_->ticks_unrepeated = 0;
     send_requests(unanswered(model), model, out);
     return has_quorum(electors) ? conclude(model) : Chosen{};
 }

@@ -70,6 +70,7 @@ private:
         std::optional<SbrDecree> own_decree{};     ///< the last that was wanted since the proposal began
         std::vector<UniqueAddress> unanimous{};    ///< not empty: these must agree, in place of a quorum
         Hash128 statuses{};                        ///< Accept: of the members, when phase 1 ended
+        std::size_t ticks_unrepeated = 0;          ///< since the requests were last sent
         bool is_chosen = false;                    ///< and left to the other acceptors to carry out
     };
 
@@ -79,6 +80,8 @@ private:
     bool must_complete(const SbrModel& model);
     Chosen overdue_downs(const SbrModel& model);
     Chosen begin(const Electors& electors, WallTime now, Effects& out);
+    /// Whether the open request is for `member`, which has not answered it.
+    bool awaits(const Member& member) const;
     std::vector<UniqueAddress> unanswered(const SbrModel& model) const;
     void send_requests(std::span<const UniqueAddress> nodes, const SbrModel& model, Effects& out) const;
     bool has_quorum(const Electors& electors);
