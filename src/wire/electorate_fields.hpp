@@ -48,6 +48,7 @@ template <class Fields>
 void fields(Fields& f, Like<SbrElectorateInfo> auto& info) {
     f("id", info.id)("decree", info.decree)("snapshot", info.snapshot)("is_heard", info.is_heard);
     f("margin_left_ms", info.margin_left_ms)("refusing", info.refusing);
+    f.if_present("answer_ages", info.answer_ages);
 }
 
 } // namespace muster::wire::detail

@@ -56,10 +56,14 @@ public:
         same_for_all_ = false;
         return agreement_.meets(needs) ? (*this)(name, value) : *this;
     }
-    /// A last field that takes no byte if it is null. An older peer skips it.
+    /// A last field that takes no byte if it is null or empty. An older peer skips it.
     template <class T>
     void if_present(const char* /*name*/, const std::shared_ptr<const T>& value) {
         if (value) put(*value);
+    }
+    template <class T>
+    void if_present(const char* /*name*/, const std::vector<T>& elements) {
+        if (!elements.empty()) put(elements);
     }
     /// Whether every peer gets these bytes.
     bool same_for_all() const noexcept { return same_for_all_; }
@@ -171,6 +175,10 @@ public:
         T read;
         (*this)(name, read);
         value = std::make_shared<const T>(std::move(read));
+    }
+    template <class T>
+    void if_present(const char* name, std::vector<T>& elements) {
+        if (in_.remaining() != 0) (*this)(name, elements);
     }
     template <class T>
     void archived(const char* name, T& value) {

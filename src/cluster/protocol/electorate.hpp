@@ -4,6 +4,7 @@
 ///
 /// Its versions form one chain. A quorum of one version chooses the decree that leads to the next, so two
 /// nodes with the same id hold the same entries, whatever their gossip says.
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <muster/address.hpp>
@@ -70,6 +71,8 @@ using SbrElectoratePtr = std::shared_ptr<const SbrElectorate>;
 
 /// The last field of a VoteRequest or VoteReply.
 struct SbrElectorateInfo {
+    static constexpr std::chrono::milliseconds answer_age_unit{100};
+
     ElectorateId id; ///< the sender's version; in a poll with a decree, the version that chose it
     /// Accept: proposed. Reply to Prepare: accepted. Poll: chosen.
     std::optional<SbrDecree> decree{};
@@ -79,6 +82,9 @@ struct SbrElectorateInfo {
     std::uint64_t margin_left_ms = 0;
     /// In the reply to a poll: the members that refuse connections (protocol.md §15.13).
     std::vector<UniqueAddress> refusing{};
+    /// In the reply to a roll call: for each entry of version `id`, an upper bound on the time since that
+    /// member answered, or 0 if no answer is known (protocol.md §15.5).
+    std::vector<std::uint16_t> answer_ages{};
 
     bool operator==(const SbrElectorateInfo&) const = default;
 };

@@ -6,6 +6,8 @@
 #include "electorate_sync.hpp"
 #include "poll_kind.hpp"
 #include <algorithm>
+#include <muster/cluster/failure/monitor_graph.hpp>
+#include <muster/cluster/protocol/settings.hpp>
 #include <muster/cluster/sbr/runtime.hpp>
 #include <utility>
 
@@ -38,6 +40,21 @@ std::vector<UniqueAddress> deputies_of(const SbrModel& model, std::size_t count)
     return nodes;
 }
 
+/// Beside an electorate, the answer of a joiner without a vote counts for nothing.
+std::vector<UniqueAddress> counted_members(const SbrModel& model) {
+    std::vector<UniqueAddress> nodes = model.downable();
+    if (const SbrElectoratePtr& electorate = model.electorate())
+        std::erase_if(nodes, [&](const UniqueAddress& node) {
+            return !electorate->has(node, ElectorStatus::Voting) && !may_vouch(model.find(node));
+        });
+    return nodes;
+}
+
+/// In a smaller cluster all members can act as deputies.
+bool shares_answers(const SbrModel& model) noexcept {
+    return model.electorate() && model.all_members().size() > RollCall::deputies_max;
+}
+
 } // namespace
 
 void RollCall::observe(const SbrModel& model, bool has_converged, Instant now) {
@@ -48,31 +65,51 @@ void RollCall::observe(const SbrModel& model, bool has_converged, Instant now) {
     }
     // This node's own calm does not end the unrest: the leader may not share it, and go on counting failures.
     calm_since_ = calm_since_.value_or(now);
-    if (!has_converged) return;
+    if (has_converged) end_unrest();
+}
+
+void RollCall::end_unrest() {
     unrest_since_.reset();
     call_.reset();
+    rounds_.clear();
+    shared_.follow(nullptr);
+    is_asked_ = false;
 }
 
 void RollCall::restart(Instant now) {
     if (unrest_since_) unrest_since_ = now;
     call_.reset();
+    rounds_.clear();
 }
 
 bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, const Limits& limits, Instant now,
                     bool is_listening, Effects& out) {
     expire_vouching(now);
-    if (calm_since_ && now - *calm_since_ > limits.calm) unrest_since_.reset();
-    if (!unrest_since_ || now - *unrest_since_ < limits.unrest - limits.silence - limits.tick) {
+    if (calm_since_ && now - *calm_since_ > limits.calm) end_unrest();
+    if (!unrest_since_) return false;
+
+    // Shared answers take several ticks to spread, so members begin with them before the roll call.
+    const Duration until_call = *unrest_since_ + limits.unrest - limits.silence - limits.tick - now;
+    const bool is_sharing = shares_answers(model) && (is_asked_ || until_call <= limits.silence / 2);
+    shared_.follow(is_sharing ? model.electorate() : nullptr);
+    shared_.note(model.self(), now);
+    if (until_call > Duration::zero()) {
         call_.reset();
+        if (is_sharing) ask(next_monitors(model, 1), model, out);
         return false;
     }
+
     const bool is_past_deadline = now - *unrest_since_ > limits.unrest;
     Call& call = call_ ? *call_ : call_.emplace(Call{now});
-    count_answers(call, strategy, model, limits.silence / 2);
+    if (is_sharing)
+        count_shared_answers(call, strategy, model, limits.silence / 2);
+    else
+        count_answers(call, strategy, model, limits.silence / 2);
     const Duration unanswered = now - call.quorum_at;
     const bool is_last_resort = unanswered > limits.silence - rounds_to_all_min * limits.tick;
     call.rounds_to_all = is_last_resort ? call.rounds_to_all + 1 : 0;
-    ask(call, model, unanswered > limits.silence / 2 ? deputies_max : deputies, now, out);
+    ask(whom_to_ask(call, model, limits), model, out);
+    std::erase_if(call.heard, [this](const auto& item) { return !rounds_.contains(item.second); });
     call.is_in_doubt = unanswered > limits.silence / 2 && (call.is_in_doubt || !is_listening);
     return is_past_deadline && !calm_since_ && call.is_in_doubt && unanswered > limits.silence &&
            call.rounds_to_all > rounds_to_all_min;
@@ -88,7 +125,7 @@ void RollCall::Call::on_quorum(Instant asked_at) noexcept {
 void RollCall::count_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,
                              Duration vouches_for) {
     std::size_t answers_before = 0;
-    for (auto newest = call.rounds.rbegin(); newest != call.rounds.rend(); ++newest) {
+    for (auto newest = rounds_.rbegin(); newest != rounds_.rend(); ++newest) {
         const auto [round, sent] = *newest;
         if (round <= call.counted) return;
         std::vector<UniqueAddress> answered;
@@ -104,21 +141,75 @@ void RollCall::count_answers(Call& call, const DowningStrategy& strategy, const 
     }
 }
 
-void RollCall::ask(Call& call, const SbrModel& model, std::size_t deputy_count, Instant now, Effects& out) {
-    call.rounds.emplace(++round_, now);
-    if (call.rounds.size() > rounds_max) call.rounds.erase(call.rounds.begin());
-    std::erase_if(call.heard, [&](const auto& item) { return !call.rounds.contains(item.second); });
+/// A quorum that has answered at some time counts for `vouches_for` from then, as if a deputy had vouched.
+void RollCall::count_shared_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,
+                                    Duration vouches_for) {
+    // A count costs O(members), so it is made only at a few times, and not at every tick.
+    const Duration step = vouches_for / 3;
+    if (now_ - call.quorum_at < step) return;
+    const Instant oldest = std::max(call.quorum_at - vouches_for, now_ - 3 * vouches_for);
 
-    std::vector<UniqueAddress> asked = deputies_of(model, deputy_count);
-    if (call.rounds_to_all > 0 || asked.empty() || sorted_contains(asked, model.self()))
-        asked = model.downable();
-    sorted_erase(asked, model.self());
+    std::size_t too_few = quorum_size_min(strategy, model) - 1;
+    for (Instant since = now_ - step; since > oldest; since -= step) {
+        const std::size_t count = shared_.count_since(since);
+        if (count <= too_few) continue;
+        too_few = count;
+        if (!is_answering_quorum(strategy, model, shared_.answered_since(since))) continue;
+        call.on_quorum(std::min(now_, since + vouches_for));
+        if (may_vouch(model.find(model.self()))) vouches_until_ = since + vouches_for;
+        return expire_vouching(now_);
+    }
+}
+
+std::vector<UniqueAddress> RollCall::next_monitors(const SbrModel& model, std::size_t count) {
+    // With other settings of the detector, some of these need a connection.
+    const FailureDetectorSettings defaults;
+    const MonitorGraph graph{defaults.monitored_by_nr_of_members, defaults.fast_monitors};
+    const std::vector<Neighbour> monitors =
+        graph.around(model.self(), {model.all_members(), model.self_data_center(), model.unreachable()})
+            .nodes;
+
+    // An unreachable monitor may only be late, and is asked too. It does not take the turn of another.
+    std::vector<UniqueAddress> nodes;
+    while (count > 0 && nodes.size() < monitors.size()) {
+        const UniqueAddress& node =
+            monitors[(model.self().key().low + monitors_asked_++) % monitors.size()].node;
+        sorted_insert(nodes, node);
+        if (!model.is_unreachable(node)) --count;
+    }
+    return nodes;
+}
+
+std::vector<UniqueAddress> RollCall::whom_to_ask(const Call& call, const SbrModel& model,
+                                                 const Limits& limits) {
+    if (call.rounds_to_all > 0) return counted_members(model);
+    const Duration unanswered = now_ - call.quorum_at;
+    const bool is_overdue = unanswered > limits.silence / 2;
+
+    std::vector<UniqueAddress> asked;
+    std::size_t deputy_count = is_overdue ? deputies_max : deputies;
+    if (shares_answers(model)) {
+        asked = next_monitors(model, unanswered > limits.silence / 4 ? monitors_per_tick : 1);
+        if (!is_overdue) return asked;
+        deputy_count = deputies; // members of 0.8.0 share no answers
+    }
+    const std::vector<UniqueAddress> first = deputies_of(model, deputy_count);
+    if (first.empty() || sorted_contains(first, model.self())) return counted_members(model);
+    for (const UniqueAddress& node : first) sorted_insert(asked, node);
+    return asked;
+}
+
+void RollCall::ask(std::vector<UniqueAddress> nodes, const SbrModel& model, Effects& out) {
+    rounds_.emplace(++round_, now_);
+    if (rounds_.size() > rounds_max) rounds_.erase(rounds_.begin());
+
+    sorted_erase(nodes, model.self());
     const auto electorate = electorate_info_of(model);
     const Ballot ballot = poll_ballot(SbrPollKind::RollCall, round_);
-    for (const UniqueAddress& node : asked)
+    for (const UniqueAddress& node : nodes)
         out.emplace_back(
             effect::Send{node, VoteRequest{model.self(), node, VotePhase::Poll, ballot, {}, electorate}});
-    out.emplace_back(effect::Count{sbr_code::roll_call_requests, asked.size()});
+    out.emplace_back(effect::Count{sbr_code::roll_call_requests, nodes.size()});
 }
 
 bool RollCall::owns(const Ballot& ballot) noexcept {
@@ -127,22 +218,26 @@ bool RollCall::owns(const Ballot& ballot) noexcept {
 }
 
 void RollCall::expire_vouching(Instant now) noexcept {
+    now_ = now;
     if (vouches_until_ && now > *vouches_until_) vouches_until_.reset();
 }
 
 VoteReply RollCall::reply_to(const VoteRequest& request) const {
     const SbrPollKind kind = vouches_until_ ? SbrPollKind::VouchedRollCall : SbrPollKind::RollCall;
     const Ballot ballot = poll_ballot(kind, request.ballot.round);
-    return {request.to, request.from, VotePhase::Poll, ballot, {}, {}, {}};
+    return {request.to, request.from, VotePhase::Poll, ballot, {}, {}, {}, shared_.report(now_)};
 }
 
 bool RollCall::on_reply(const VoteReply& reply) {
-    if (!call_ || !owns(reply.ballot)) return false;
-    const auto round = call_->rounds.find(reply.ballot.round);
-    if (round == call_->rounds.end()) return false;
+    const auto round = rounds_.find(reply.ballot.round);
+    if (!owns(reply.ballot) || round == rounds_.end()) return false;
+    shared_.note(reply.from, round->second);
+    if (reply.electorate) shared_.merge(*reply.electorate, round->second);
+    if (!call_) return true;
+
     std::uint64_t& last = call_->heard[reply.from];
     last = std::max(last, round->first);
-    // Only direct answers let this node vouch in turn. Otherwise two nodes could keep each other running.
+    // This node does not vouch in turn. Otherwise two nodes could keep each other running.
     if (has_poll_kind(reply.ballot, SbrPollKind::VouchedRollCall)) call_->on_quorum(round->second);
     return true;
 }

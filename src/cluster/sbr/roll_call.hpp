@@ -6,10 +6,14 @@
 /// the guard's deadline, the node calls the roll: it checks at every tick that a quorum still answers.
 /// Members ignore a node that they know to be Down, so no quorum answers a removed one.
 ///
-/// To keep the traffic linear, only the first few members, the *deputies*, ask everybody. The others ask the
-/// deputies, who *vouch* for a quorum that has lately answered them directly. While nobody vouches, more
-/// members act as deputies. Only a node that is about to stop asks everybody itself, because a cluster that
-/// is merely late would not survive if all did so.
+/// If every member asked everybody, a cluster that is merely late would not survive. So only a node that is
+/// about to stop does that. Until then it relies on others:
+///
+/// - In a large cluster with an electorate, members ask their monitors, and *share* the answers that they
+///   know of (AnswerTimes). No member has more work than another, so a slow leader does not matter.
+/// - Otherwise, or if that shows no quorum, the first few members, the *deputies*, ask everybody. The others
+///   ask the deputies, who *vouch* for a quorum that has lately answered.
+#include "answer_times.hpp"
 #include <cstdint>
 #include <map>
 #include <muster/cluster/protocol/effects.hpp>
@@ -31,6 +35,8 @@ public:
 
     static constexpr std::size_t deputies = 3;
     static constexpr std::size_t deputies_max = 16;
+    /// The monitors that a node asks per tick while it knows of no recent quorum; otherwise it asks one.
+    static constexpr std::size_t monitors_per_tick = 3;
     /// Replies to older rounds are ignored.
     static constexpr std::size_t rounds_max = 64;
 
@@ -49,6 +55,8 @@ public:
     static bool owns(const Ballot& ballot) noexcept;
     /// To be called before reply_to(), because the node may have stalled since its last tick.
     void expire_vouching(Instant now) noexcept;
+    /// Another member calls the roll, and needs this node's share although its unrest may be younger.
+    void on_request() noexcept { is_asked_ = unrest_since_.has_value(); }
     VoteReply reply_to(const VoteRequest& request) const;
     /// False if the reply belongs to no round that is still open.
     bool on_reply(const VoteReply& reply);
@@ -57,7 +65,6 @@ private:
     /// The state while the roll is being called. An answer counts from the time of its request.
     struct Call {
         Instant quorum_at;                              ///< the last answer of a quorum, or else the start
-        std::map<std::uint64_t, Instant> rounds{};      ///< when each was sent
         std::map<UniqueAddress, std::uint64_t> heard{}; ///< the last round that each member has answered
         std::uint64_t counted = 0;  ///< the last round that a quorum has answered directly
         unsigned rounds_to_all = 0; ///< in a row, for want of an answer
@@ -68,13 +75,25 @@ private:
 
     void count_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,
                        Duration vouches_for);
-    void ask(Call& call, const SbrModel& model, std::size_t deputy_count, Instant now, Effects& out);
+    void count_shared_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,
+                              Duration vouches_for);
+    /// Sorted.
+    std::vector<UniqueAddress> next_monitors(const SbrModel& model, std::size_t count);
+    std::vector<UniqueAddress> whom_to_ask(const Call& call, const SbrModel& model, const Limits& limits);
+    void ask(std::vector<UniqueAddress> nodes, const SbrModel& model, Effects& out);
+    void end_unrest();
 
     std::optional<Instant> unrest_since_;
     std::optional<Instant> calm_since_;
     std::optional<Call> call_;
     std::optional<Instant> vouches_until_;
+    Instant now_{}; ///< of the last tick or request
     std::uint64_t round_ = 0;
+    std::map<std::uint64_t, Instant> rounds_; ///< when each was sent
+
+    AnswerTimes shared_;
+    std::size_t monitors_asked_ = 0;
+    bool is_asked_ = false; ///< during this unrest
 };
 
 } // namespace muster
