@@ -91,7 +91,7 @@ TEST(WaitingMetadata, IsMergedOnlyAtItsLimitOfMemory) {
     constexpr std::size_t values_max = metadata::ObserverQueue::bytes_max / value_bytes;
     metadata::ObserverQueue queue;
     const auto push = [&queue](std::size_t count, char letter) {
-        const MetadataChanged change{{}, {{"k", std::string(value_bytes, letter)}}};
+        const metadata::MemberState change{{}, "k=" + std::string(value_bytes, letter) + "\n"};
         for (std::size_t i = 0; i < count; ++i) queue.push({&change, 1}, Instant{});
     };
     for (int round = 0; round < 2; ++round) { // what has left the queue counts no longer
@@ -102,7 +102,7 @@ TEST(WaitingMetadata, IsMergedOnlyAtItsLimitOfMemory) {
         EXPECT_GT(skipped, values_max / 2);
 
         std::size_t reported = 0;
-        for (; !queue.is_empty(); ++reported) ASSERT_EQ(queue.pop().metadata.at("k").front(), 'b');
+        for (; !queue.is_empty(); ++reported) ASSERT_TRUE(queue.pop().state.starts_with("k=b"));
         EXPECT_EQ(reported + skipped, values_max / 2 * 2);
     }
 }

@@ -88,6 +88,29 @@ TEST_F(MetadataOfMembers, AnEndedObserverReleasesItsCapturesInAQuietCluster) {
     EXPECT_EQ(captured.use_count(), 1);
 }
 
+TEST_F(MetadataOfMembers, AnEventStaysValidWhileItsCallbackUpdatesSubscribesAndEnds) {
+    ClusterDaemonHandle& node = world[1].daemon();
+    int calls = 0;
+    Registration observer;
+    observer = node.on_metadata([&](const MetadataChanged& event) {
+        const std::pair before{event.member, event.metadata};
+        const std::string_view value = event.metadata.begin()->second;
+        EXPECT_TRUE(node.set_metadata({{"calls", std::string(++calls, 'x')}}));
+        EXPECT_TRUE(world[0].daemon().set_metadata({{"http", ""}, {"zone", std::string(calls, 'z')}}));
+        listen(1);
+        if (calls == 40) observer.end();
+
+        EXPECT_FALSE(node.metadata_of(event.member).empty());
+        EXPECT_EQ(std::pair(event.member, event.metadata), before);
+        EXPECT_EQ(value, before.second.begin()->second);
+    });
+    world.network.run_for(1s);
+    EXPECT_EQ(calls, 40);
+    for (Heard& heard : listeners)
+        EXPECT_EQ(heard.of.at(world[0].unique_address()).back(),
+                  (MemberMetadata{{"zone", std::string(40, 'z')}}));
+}
+
 TEST_F(MetadataOfMembers, CostsNothingWhileNothingChanges) {
     world.network.run_for(15s); // until each pair has compared its tables
     const std::int64_t sent = metric(0, "node.metadata.messages.sent");
@@ -146,7 +169,7 @@ TEST_F(MetadataOfMembers, SendsAFloodOfUpdatesInBatches) {
 TEST_F(MetadataOfMembers, CountsOwnUpdatesThatAreMergedBeforeTheLoopRuns) {
     world.network.run_for(1s);
     const std::int64_t merged = metric(0, "node.metadata.entries.merged");
-    for (std::size_t i = 1; i < metadata::Table::history_changes_max + 10; ++i)
+    for (std::size_t i = 1; i < metadata::History::changes_max + 10; ++i)
         ASSERT_TRUE(world[0].daemon().set_metadata({{"load", std::to_string(i)}}));
     ASSERT_TRUE(world[0].daemon().set_metadata({{"load", "last"}}));
     EXPECT_TRUE(knows(2, 0, {{"http", "8080"}, {"load", "last"}, {"zone", "a"}}));

@@ -17,8 +17,9 @@ constexpr std::uint64_t flag_tree_link = 1;
 constexpr std::uint64_t flag_eager = 2;
 constexpr std::uint64_t flag_wants_ack = 4;
 constexpr std::uint64_t flags_end = 8;
+constexpr std::size_t usual_change_bytes_min = 16;
 
-// One list of fields per record serves for measuring, writing and reading.
+// One list of fields per record serves for writing and reading.
 bool record_fields(auto& f, Like<Stamp> auto& m) { return f(m.owner) && f(m.version); }
 bool record_fields(auto& f, Like<record::Change> auto& m) { return record_fields(f, m.stamp) && f(m.pairs); }
 bool record_fields(auto& f, Like<record::Snapshot> auto& m) {
@@ -36,27 +37,19 @@ bool record_fields(auto& f, Like<record::PollReply> auto& m) {
     return f(m.owner) && f(m.round) && f(m.members);
 }
 
-/// Passes the bytes of each field to `put`.
-template <class Put>
 struct RecordWriter {
-    bool operator()(std::uint64_t number) {
-        std::array<std::byte, wire::varint_bytes_max> bytes{};
-        put(std::span<const std::byte>{bytes.data(), wire::put_varint(bytes.data(), number)});
+    bool operator()(std::uint64_t number) noexcept {
+        out = wire::put_varint(out, number);
         return true;
     }
-    bool operator()(OwnerId owner) { return (*this)(static_cast<std::uint64_t>(owner)); }
-    bool operator()(const std::string& text) {
+    bool operator()(OwnerId owner) noexcept { return (*this)(static_cast<std::uint64_t>(owner)); }
+    bool operator()(std::string_view text) noexcept {
         (*this)(text.size());
-        put(std::as_bytes(std::span{text}));
+        out = wire::put_bytes(out, text);
         return true;
     }
-    bool count(const std::vector<Stamp>& stamps) { return (*this)(stamps.size()); }
-
-    void write(const Record& record) {
-        (*this)(record.index());
-        std::visit([this](const auto& one) { record_fields(*this, one); }, record);
-    }
-    Put put;
+    bool count(const std::vector<Stamp>& stamps) noexcept { return (*this)(stamps.size()); }
+    std::byte* out;
 };
 
 struct RecordReader {
@@ -69,11 +62,11 @@ struct RecordReader {
         owner = OwnerId{number};
         return true;
     }
-    bool operator()(std::string& pairs) {
-        std::string_view text;
-        if (!in.text(text) || !are_valid_pairs(text)) return false;
-        pairs = text;
-        return true;
+    bool operator()(std::string_view& pairs) noexcept {
+        std::span<const std::byte> bytes;
+        if (!in.bytes(bytes)) return false;
+        pairs = {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+        return are_valid_pairs(pairs); // which includes UTF-8
     }
     bool count(std::vector<Stamp>& stamps) {
         std::uint64_t size = 0;
@@ -114,27 +107,30 @@ bool read_record(RecordReader& reader, std::uint64_t kind, std::vector<Record>& 
 
 } // namespace
 
-std::size_t encoded_bytes(const Record& record) noexcept {
-    std::size_t size = 0;
-    const auto measure = [&](std::span<const std::byte> bytes) { size += bytes.size(); };
-    RecordWriter<decltype(measure)>{measure}.write(record);
-    return size;
+std::byte* put_record(std::byte* out, const Record& record) {
+    RecordWriter writer{out};
+    writer(record.index());
+    std::visit([&writer](const auto& one) { record_fields(writer, one); }, record);
+    return writer.out;
 }
 
-std::vector<std::byte> Frame::encode() const {
-    std::vector<std::byte> out;
-    out.reserve(bytes_max);
-    const auto append = [&](std::span<const std::byte> bytes) {
-        out.insert(out.end(), bytes.begin(), bytes.end());
+std::vector<std::byte> Frame::encode(std::span<const std::byte> more_records) const {
+    std::array<std::byte, 2 * bytes_max> bytes; // NOLINT(cppcoreguidelines-pro-type-member-init)
+    RecordWriter writer{bytes.data()};
+    const auto check_size = [&] {
+        MUSTER_ENSURE(static_cast<std::size_t>(writer.out - bytes.data()) + more_records.size() <= bytes_max,
+                      "a link cuts its records into frames");
     };
-    RecordWriter<decltype(append)> writer{append};
 
     writer((is_tree_link ? flag_tree_link : 0) | (is_eager ? flag_eager : 0) |
            (wants_ack ? flag_wants_ack : 0));
     if (wants_ack) writer(position);
-    for (const Record& record : records) writer.write(record);
-    MUSTER_ENSURE(out.size() <= bytes_max, "a link cuts its records into frames");
-    return out;
+    check_size();
+    for (const Record& record : records) {
+        writer.out = put_record(writer.out, record);
+        check_size();
+    }
+    return {bytes.data(), wire::put_bytes(writer.out, more_records)};
 }
 
 std::optional<Frame> Frame::decode(std::span<const std::byte> bytes) {
@@ -146,6 +142,7 @@ std::optional<Frame> Frame::decode(std::span<const std::byte> bytes) {
                 .is_eager = (flags & flag_eager) != 0,
                 .wants_ack = (flags & flag_wants_ack) != 0};
     if (frame.wants_ack && !reader(frame.position)) return std::nullopt;
+    frame.records.reserve(bytes.size() / usual_change_bytes_min);
     while (!reader.in.at_end()) {
         std::uint64_t kind = 0;
         if (!reader(kind) || !read_record(reader, kind, frame.records)) return std::nullopt;

@@ -7,7 +7,7 @@
 #include <muster/address.hpp>
 #include <optional>
 #include <span>
-#include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -35,13 +35,13 @@ namespace record {
 /// The keys that differ from the version before.
 struct Change {
     Stamp stamp;
-    std::string pairs;
+    std::string_view pairs;
     bool operator==(const Change&) const = default;
 };
 /// All keys of a version. With version_direct it has none.
 struct Snapshot {
     Stamp stamp;
-    std::string pairs;
+    std::string_view pairs;
     bool operator==(const Snapshot&) const = default;
 };
 /// The sender has this version, and asks for the later ones.
@@ -83,7 +83,7 @@ struct PollReply {
 
 } // namespace record
 
-/// In the order of their numbers on the wire.
+/// In the order of their numbers on the wire. Pairs are views of a received frame, or of the Table.
 using Record = std::variant<record::Change, record::Snapshot, record::Request, record::Summary,
                             record::Digest, record::Ack, record::Poll, record::PollReply>;
 
@@ -100,12 +100,14 @@ struct Frame {
     std::uint64_t position = 0; ///< with wants_ack: the bytes that the sender has sent on this link
     std::vector<Record> records{};
 
-    std::vector<std::byte> encode() const;
-    /// Nothing for malformed bytes, and beyond a limit.
+    /// `more_records` are from put_record(), and follow `records`.
+    std::vector<std::byte> encode(std::span<const std::byte> more_records = {}) const;
+    /// Nothing for malformed bytes, and beyond a limit. `bytes` must outlive the result.
     static std::optional<Frame> decode(std::span<const std::byte> bytes);
     bool operator==(const Frame&) const = default;
 };
 
-std::size_t encoded_bytes(const Record& record) noexcept;
+/// Returns the end of the record. `out` has room for Frame::bytes_max, which holds any valid one.
+std::byte* put_record(std::byte* out, const Record& record);
 
 } // namespace muster::metadata

@@ -16,7 +16,7 @@ std::string Message::encode() const {
     std::string out(1, static_cast<char>(kind));
     append_little_endian<std::int64_t>(out, owner.value);
     append_little_endian<std::uint64_t>(out, version);
-    return out + pairs_between({}, metadata);
+    return out + to_pairs(metadata);
 }
 
 std::optional<Message> Message::decode(std::string_view bytes) {
@@ -28,9 +28,11 @@ std::optional<Message> Message::decode(std::string_view bytes) {
     const bool is_known =
         message.kind == Kind::Update || (message.kind == Kind::Acknowledgement && bytes.empty());
     if (!is_known || message.version == 0) return std::nullopt;
-    if (!are_valid_pairs(bytes) || !apply_pairs(bytes, message.metadata)) return std::nullopt;
+    std::string state;
+    if (!are_valid_pairs(bytes) || !apply_pairs(bytes, state)) return std::nullopt;
     // An update has the whole state, so it removes no key.
-    if (pairs_between({}, message.metadata) != bytes) return std::nullopt;
+    if (state != bytes) return std::nullopt;
+    message.metadata = to_map(state);
     return message;
 }
 

@@ -4,18 +4,15 @@
 namespace muster::metadata {
 namespace {
 
-std::size_t memory_of(const MetadataChanged& change) noexcept {
+std::size_t memory_of(const MemberState& change) noexcept {
     constexpr std::size_t change_overhead_bytes = 256;
-    constexpr std::size_t pair_overhead_bytes = 112;
-    std::size_t bytes = change_overhead_bytes;
-    for (const auto& [key, value] : change.metadata) bytes += pair_overhead_bytes + key.size() + value.size();
-    return bytes;
+    return change_overhead_bytes + change.state.size();
 }
 
 } // namespace
 
-void ObserverQueue::push(std::span<const MetadataChanged> changes, Instant now) {
-    for (const MetadataChanged& change : changes) {
+void ObserverQueue::push(std::span<const MemberState> changes, Instant now) {
+    for (const MemberState& change : changes) {
         Places& places = by_member_[change.member];
         places.push_back(order_.insert(order_.end(), Waiting{change, now, memory_of(change)}));
         bytes_ += places.back()->bytes;
@@ -23,13 +20,13 @@ void ObserverQueue::push(std::span<const MetadataChanged> changes, Instant now) 
     }
 }
 
-MetadataChanged ObserverQueue::pop() {
+MemberState ObserverQueue::pop() {
     const auto member = by_member_.find(order_.front().change.member);
     if (is_overdue(order_.front())) merge(member->second);
     return take_oldest(member);
 }
 
-MetadataChanged ObserverQueue::take_newest(const UniqueAddress& member) {
+MemberState ObserverQueue::take_newest(const UniqueAddress& member) {
     const auto found = by_member_.find(member);
     merge(found->second);
     return take_oldest(found);
@@ -53,9 +50,9 @@ void ObserverQueue::merge(Places& places) {
     }
 }
 
-MetadataChanged ObserverQueue::take_oldest(ByMember::iterator member) {
+MemberState ObserverQueue::take_oldest(ByMember::iterator member) {
     Places& places = member->second;
-    MetadataChanged change = std::move(places.front()->change);
+    MemberState change = std::move(places.front()->change);
     bytes_ -= places.front()->bytes;
     order_.erase(places.front());
     places.pop_front();

@@ -10,11 +10,11 @@
 ///
 /// Age alone is no lag, because a quick callback usually catches up in one batch after a pause of the
 /// process.
+#include "pairs.hpp"
 #include <cstdint>
 #include <deque>
 #include <list>
 #include <map>
-#include <muster/node/metadata.hpp>
 #include <muster/time.hpp>
 #include <span>
 #include <utility>
@@ -28,16 +28,16 @@ public:
     /// An estimate of the memory. The queue exceeds it by one change per member at most.
     static constexpr std::size_t bytes_max = std::size_t{64} << 20;
 
-    void push(std::span<const MetadataChanged> changes, Instant now);
+    void push(std::span<const MemberState> changes, Instant now);
     /// The queue must not be empty.
-    MetadataChanged pop();
+    MemberState pop();
     /// A batch of calls has used up its time budget.
     void end_batch(Instant now) noexcept { overdue_until_ = now - lag_max; }
     bool has(const UniqueAddress& member) const { return by_member_.contains(member); }
     /// Removes the oldest change of one of members().
-    MetadataChanged take_oldest(const UniqueAddress& member) { return take_oldest(by_member_.find(member)); }
+    MemberState take_oldest(const UniqueAddress& member) { return take_oldest(by_member_.find(member)); }
     /// Removes all changes of one of members(), and returns the newest.
-    MetadataChanged take_newest(const UniqueAddress& member);
+    MemberState take_newest(const UniqueAddress& member);
 
     bool is_empty() const noexcept { return order_.empty(); }
     /// Those with a waiting change.
@@ -47,7 +47,7 @@ public:
 
 private:
     struct Waiting {
-        MetadataChanged change;
+        MemberState change;
         Instant since;
         std::size_t bytes;
     };
@@ -57,7 +57,7 @@ private:
 
     bool is_overdue(const Waiting& waiting) const noexcept { return waiting.since <= overdue_until_; }
     void merge(Places& places);
-    MetadataChanged take_oldest(ByMember::iterator member);
+    MemberState take_oldest(ByMember::iterator member);
 
     std::list<Waiting> order_;
     ByMember by_member_;

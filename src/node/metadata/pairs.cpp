@@ -5,17 +5,28 @@
 #include "base/setting_limits.hpp"
 #include "base/utf8.hpp"
 #include <algorithm>
+#include <array>
+#include <muster/ensure.hpp>
 #include <optional>
 
 namespace muster::metadata {
 namespace {
 
 constexpr std::size_t quoted_key_bytes_max = 64;
+/// '=' and the end of the line.
+constexpr std::size_t pair_syntax_bytes = 2;
+
+constexpr auto key_characters = [] {
+    std::array<bool, 256> table{};
+    for (char c = '!'; c <= '~'; ++c)
+        table[static_cast<unsigned char>(c)] =
+            ascii::is_letter(c) || ascii::is_digit(c) || c == '.' || c == '_' || c == '-' || c == '/';
+    return table;
+}();
 
 bool is_key(std::string_view text) noexcept {
-    return !text.empty() && std::ranges::all_of(text, [](char c) {
-        return ascii::is_letter(c) || ascii::is_digit(c) || c == '.' || c == '_' || c == '-' || c == '/';
-    });
+    return !text.empty() &&
+           std::ranges::all_of(text, [](char c) { return key_characters[static_cast<unsigned char>(c)]; });
 }
 
 std::string quoted_key(std::string_view key) {
@@ -37,20 +48,30 @@ std::optional<PairView> take_pair(std::string_view& pairs) noexcept {
     return pair;
 }
 
-bool fits_after(std::string_view pairs, const MemberMetadata& metadata) noexcept {
-    std::size_t keys = metadata.size();
-    std::size_t bytes = 0;
-    for (const auto& [key, value] : metadata) bytes += key.size() + value.size();
-    while (const auto pair = take_pair(pairs)) {
-        if (const auto old = metadata.find(pair->key); old != metadata.end()) {
-            --keys;
-            bytes -= old->first.size() + old->second.size();
-        }
-        if (pair->value.empty()) continue;
-        ++keys;
-        bytes += pair->key.size() + pair->value.size();
-    }
-    return keys <= metadata_keys_max && bytes <= metadata_bytes_max;
+/// Removes the first line of valid pairs, and returns it with its end.
+std::string_view take_pair_line(std::string_view& pairs) noexcept {
+    const std::string_view line{pairs.data(), pairs.find('\n') + 1};
+    pairs.remove_prefix(line.size());
+    return line;
+}
+
+std::string_view first_key(std::string_view pairs) noexcept { return {pairs.data(), pairs.find('=')}; }
+
+bool begins_with_key(std::string_view pairs, std::string_view key) noexcept {
+    return pairs.size() > key.size() && pairs[key.size()] == '=' && pairs.starts_with(key);
+}
+
+/// Whether valid pairs begin with a key that precedes `key`. The first character usually decides.
+bool begins_before(std::string_view pairs, std::string_view key) noexcept {
+    if (pairs.empty()) return false;
+    return pairs.front() != key.front() ? pairs.front() < key.front() : first_key(pairs) < key;
+}
+
+void overwrite_text(std::string& to, std::string_view from) {
+    if (to.size() == from.size())
+        std::char_traits<char>::copy(to.data(), from.data(), from.size()); // a third of the cost of assign()
+    else
+        to.assign(from);
 }
 
 } // namespace
@@ -75,20 +96,45 @@ result<void> check(const MemberMetadata& metadata) {
     return {};
 }
 
-std::string pairs_between(const MemberMetadata& before, const MemberMetadata& after) {
+std::string to_pairs(const MemberMetadata& metadata) {
     std::string pairs;
-    const auto append = [&](std::string_view key, std::string_view value) {
-        pairs.append(key).append("=").append(value).append("\n");
-    };
+    for (const auto& [key, value] : metadata) pairs.append(key).append("=").append(value).append("\n");
+    return pairs;
+}
 
-    auto old = before.begin();
-    for (const auto& [key, value] : after) {
-        for (; old != before.end() && old->first < key; ++old) append(old->first, {});
-        const bool existed = old != before.end() && old->first == key;
-        if (!existed || old->second != value) append(key, value);
-        if (existed) ++old;
+MemberMetadata to_map(std::string_view state) {
+    MemberMetadata metadata;
+    assign_state(metadata, state);
+    return metadata;
+}
+
+void assign_state(MemberMetadata& metadata, std::string_view state) {
+    auto at = metadata.begin();
+    for (; !state.empty(); ++at) {
+        std::string_view line = take_pair_line(state);
+        if (at == metadata.end() || !begins_with_key(line, at->first)) {
+            const std::string_view key = first_key(line);
+            while (at != metadata.end() && at->first < key) at = metadata.erase(at);
+            if (at == metadata.end() || at->first != key) at = metadata.emplace_hint(at, key, std::string{});
+        }
+        line.remove_prefix(at->first.size() + 1);
+        line.remove_suffix(1);
+        overwrite_text(at->second, line);
     }
-    for (; old != before.end(); ++old) append(old->first, {});
+    while (at != metadata.end()) at = metadata.erase(at);
+}
+
+std::string pairs_between(std::string_view before, std::string_view after) {
+    std::string pairs;
+    const auto remove_next = [&] { pairs.append(first_key(take_pair_line(before))).append("=\n"); };
+
+    while (!after.empty()) {
+        const std::string_view line = take_pair_line(after);
+        const std::string_view key = first_key(line);
+        while (begins_before(before, key)) remove_next();
+        if (!begins_with_key(before, key) || take_pair_line(before) != line) pairs.append(line);
+    }
+    while (!before.empty()) remove_next();
     return pairs;
 }
 
@@ -103,19 +149,50 @@ bool are_valid_pairs(std::string_view pairs) noexcept {
     return pairs.empty();
 }
 
-bool apply_pairs(std::string_view pairs, MemberMetadata& metadata) {
-    if (!fits_after(pairs, metadata)) return false;
-    while (const auto pair = take_pair(pairs)) {
-        const auto old = metadata.find(pair->key);
-        if (old == metadata.end()) {
-            if (!pair->value.empty()) metadata.emplace(pair->key, pair->value);
-        } else if (pair->value.empty()) {
-            metadata.erase(old);
-        } else {
-            old->second = pair->value;
-        }
+bool apply_pairs(std::string_view pairs, std::string& state) {
+    std::array<char, 2 * pairs_bytes_max> merged; // NOLINT(cppcoreguidelines-pro-type-member-init)
+    MUSTER_ENSURE(pairs.size() + state.size() <= merged.size(), "valid pairs are bounded");
+    std::size_t size = 0;
+    const auto append = [&](std::string_view lines) {
+        size += lines.copy(merged.data() + size, lines.size());
+    };
+
+    std::size_t keys = 0;
+    std::string_view rest = state;
+    while (!pairs.empty()) {
+        const std::string_view line = take_pair_line(pairs);
+        const std::string_view key = first_key(line);
+        const char* const unchanged = rest.data();
+        for (; begins_before(rest, key); ++keys) take_pair_line(rest);
+        append({unchanged, rest.data()});
+
+        if (begins_with_key(rest, key)) take_pair_line(rest);
+        if (line.size() == key.size() + pair_syntax_bytes) continue;
+        append(line);
+        ++keys;
     }
+    append(rest);
+    for (; !rest.empty(); ++keys) take_pair_line(rest);
+
+    if (keys > metadata_keys_max || size - keys * pair_syntax_bytes > metadata_bytes_max) return false;
+    overwrite_text(state, {merged.data(), size});
     return true;
+}
+
+result<void> apply_changes(const MemberMetadata& changes, std::string& state) {
+    if (check(changes) && apply_pairs(to_pairs(changes), state)) return {};
+
+    // Any text may be removed as a key, and an error describes the whole result.
+    MemberMetadata next = to_map(state);
+    for (const auto& [key, value] : changes) {
+        if (value.empty())
+            next.erase(key);
+        else
+            next[key] = value;
+    }
+    if (auto ok = check(next); !ok) return ok;
+    state = to_pairs(next);
+    return {};
 }
 
 } // namespace muster::metadata

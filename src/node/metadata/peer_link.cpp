@@ -2,6 +2,8 @@
 #include "peer_link.hpp"
 
 #include <algorithm>
+#include <array>
+#include <cstring>
 #include <muster/ensure.hpp>
 #include <utility>
 
@@ -10,37 +12,36 @@ namespace muster::metadata {
 /// Cuts records into frames, and charges them to the window.
 class PeerLink::Batch {
 public:
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): records_ is written before it is read
     Batch(Frame header, SendWindow& window) : header_(std::move(header)), window_(window) {}
 
-    void add(Record record) {
-        const std::size_t bytes = encoded_bytes(record);
-        if (frames_.empty() || bytes_ + bytes > Frame::bytes_max) begin_frame();
-        frames_.back().records.push_back(std::move(record));
-        bytes_ += bytes;
-        window_.on_sent(bytes);
+    void add(const Record& record) {
+        std::byte* const begin = records_.data() + size_;
+        const auto bytes = static_cast<std::size_t>(put_record(begin, record) - begin);
+        if (Frame::header_bytes_max + size_ + bytes > Frame::bytes_max) {
+            end_frame();
+            std::memmove(records_.data(), begin, bytes);
+        }
+        window_.on_sent(size_ == 0 ? Frame::header_bytes_max + bytes : bytes);
+        size_ += bytes;
     }
 
-    std::vector<Frame> finish(bool needs_frame, Instant now) {
-        const std::optional<std::uint64_t> position = window_.take_request(now, !frames_.empty());
-        if (frames_.empty() && (needs_frame || position)) frames_.push_back(header_);
-        if (position) {
-            frames_.back().wants_ack = true;
-            frames_.back().position = *position;
-        }
+    std::vector<EncodedFrame> finish(bool needs_frame, Instant now) {
+        const std::optional<std::uint64_t> position = window_.take_request(now, size_ != 0);
+        header_.wants_ack = position.has_value();
+        header_.position = position.value_or(0);
+        if (size_ != 0 || needs_frame || position) end_frame();
         return std::move(frames_);
     }
 
 private:
-    void begin_frame() {
-        frames_.push_back(header_);
-        bytes_ = Frame::header_bytes_max;
-        window_.on_sent(bytes_);
-    }
+    void end_frame() { frames_.push_back(header_.encode({records_.data(), std::exchange(size_, 0)})); }
 
-    const Frame header_;
+    Frame header_;
     SendWindow& window_;
-    std::vector<Frame> frames_;
-    std::size_t bytes_ = 0; ///< of the last frame
+    std::vector<EncodedFrame> frames_;
+    std::size_t size_ = 0;
+    std::array<std::byte, 2 * Frame::bytes_max> records_; ///< of the next frame, and one that may not fit it
 };
 
 // --- eager and lazy
@@ -68,7 +69,7 @@ void PeerLink::on_eagerness(bool was_eager) {
     if (is_eager() == was_eager) return;
     await_digest();
     if (is_eager()) return;
-    cursors_ = {};
+    cursors_ = decltype(cursors_){}; // frees the memory, unlike clear()
     queue_ = {};
 }
 
@@ -84,34 +85,39 @@ void PeerLink::on_reconnected() {
     if (has_digest_ || digest_requests_ > 1) await_digest();
 }
 
-void PeerLink::on_members_changed() {
+void PeerLink::on_members_removed() {
     const auto is_gone = [this](OwnerId owner) { return table_.member(owner) == nullptr; };
     std::erase_if(queue_, is_gone);
     std::erase_if(requests_, is_gone);
-    std::erase_if(cursors_, [&](const auto& item) { return is_gone(item.first); });
+    boost::unordered::erase_if(cursors_, [&](const auto& item) { return is_gone(item.first); });
     std::erase_if(announced_, [&](const auto& item) { return is_gone(item.first); });
+}
 
+void PeerLink::on_members_added() {
+    const auto is_known = [this](OwnerId owner) { return table_.member(owner) != nullptr; };
     for (const OwnerId owner : unknown_owners_)
-        if (!is_gone(owner)) requests_.insert(owner);
-    std::erase_if(unknown_owners_, [&](OwnerId owner) { return !is_gone(owner); });
+        if (is_known(owner)) requests_.insert(owner);
+    std::erase_if(unknown_owners_, is_known);
 }
 
 // --- what the peer has
 
-void PeerLink::enqueue(OwnerId owner) {
-    Cursor& cursor = cursors_[owner];
-    if (cursor.version < table_.version(owner) && !std::exchange(cursor.is_queued, true))
-        queue_.push_back(owner);
+void PeerLink::enqueue(Cursor& cursor, Stamp latest) {
+    if (cursor.version < latest.version && !std::exchange(cursor.is_queued, true))
+        queue_.push_back(latest.owner);
 }
 
 void PeerLink::set_cursor(Stamp stamp) {
-    if (table_.member(stamp.owner) == nullptr) return;
-    cursors_[stamp.owner].version = stamp.version;
-    enqueue(stamp.owner);
+    const Version latest = table_.version(stamp.owner);
+    if (latest == 0 && table_.member(stamp.owner) == nullptr) return;
+    Cursor& cursor = cursors_[stamp.owner];
+    cursor.version = stamp.version;
+    enqueue(cursor, {stamp.owner, latest});
 }
 
-void PeerLink::on_updated(OwnerId owner) {
-    if (is_eager() && has_digest_) enqueue(owner);
+void PeerLink::on_updated(std::span<const Stamp> stamps) {
+    if (!is_eager() || !has_digest_) return;
+    for (const Stamp& stamp : stamps) enqueue(cursors_[stamp.owner], stamp);
 }
 
 void PeerLink::on_entry(Stamp stamp, Table::Outcome outcome) {
@@ -150,15 +156,15 @@ void PeerLink::on_digest(const record::Digest& digest, Instant now) {
         return;
     }
 
-    for (const Stamp& own : table_.stamps()) {
-        const bool is_covered = digest.first <= own.owner && own.owner <= digest.last;
-        if (is_covered && !std::ranges::binary_search(digest.stamps, own.owner, {}, &Stamp::owner))
-            set_cursor({own.owner, 0});
+    auto listed = digest.stamps.begin();
+    for (const Stamp& own : table_.stamps(digest.first, digest.last)) {
+        while (listed != digest.stamps.end() && listed->owner < own.owner) ++listed;
+        if (listed == digest.stamps.end() || listed->owner != own.owner) set_cursor({own.owner, 0});
     }
     for (const Stamp& stamp : digest.stamps) set_cursor(stamp);
     if (digest.last != owner_id_max || std::exchange(has_digest_, true)) return;
     // Versions that came between two parts of the digest have not been queued.
-    for (const Stamp& own : table_.stamps()) enqueue(own.owner);
+    on_updated(table_.stamps());
 }
 
 // --- sending
@@ -190,6 +196,7 @@ void PeerLink::add_repairs(Batch& batch, Instant now, Counts& counts) {
     if (!announced_.empty() && now >= repair_at_)
         for (const auto& [owner, version] : std::exchange(announced_, {}))
             if (table_.version(owner) < version) requests_.insert(owner);
+    if (requests_.empty()) return;
     counts.requests_sent += requests_.size();
     for (const OwnerId owner : std::exchange(requests_, {}))
         batch.add(record::Request{{owner, table_.version(owner)}});
@@ -205,18 +212,18 @@ void PeerLink::add_entries(Batch& batch, Instant now, Counts& counts) {
         const Version latest = table_.version(owner);
         if (cursor.version >= latest) continue;
 
-        Record step = table_.step_after({owner, cursor.version}, now);
+        const Record step = table_.step_after({owner, cursor.version}, now);
         const Version reached = std::holds_alternative<record::Change>(step) ? cursor.version + 1 : latest;
         if (cursor.version != 0 && reached != version_direct)
             counts.entries_merged += reached - cursor.version - 1;
         ++counts.entries_sent;
         cursor.version = reached;
-        batch.add(std::move(step));
-        if (reached != latest) enqueue(owner);
+        batch.add(step);
+        enqueue(cursor, {owner, latest});
     }
 }
 
-std::vector<Frame> PeerLink::take_frames(Instant now, Instant batch_ends, Counts& counts) {
+std::vector<EncodedFrame> PeerLink::take_frames(Instant now, Instant batch_ends, Counts& counts) {
     Batch batch{Frame{.is_tree_link = is_in_tree_, .is_eager = is_eager()}, window_};
     if (window_.has_room()) add_repairs(batch, now, counts);
 
@@ -227,7 +234,8 @@ std::vector<Frame> PeerLink::take_frames(Instant now, Instant batch_ends, Counts
         if (counts.entries_sent != sent_before && queue_.empty()) pause_ends_ = batch_ends;
     }
 
-    for (Record& record : std::exchange(urgent_, {})) batch.add(std::move(record));
+    for (const Record& record : urgent_) batch.add(record);
+    urgent_.clear();
     return batch.finish(std::exchange(owes_header_, false), now);
 }
 

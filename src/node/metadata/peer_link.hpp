@@ -10,9 +10,10 @@
 #include "base/back_off.hpp"
 #include "send_window.hpp"
 #include "table.hpp"
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <deque>
+#include <map>
 #include <set>
-#include <unordered_map>
 
 namespace muster::metadata {
 
@@ -30,6 +31,8 @@ struct Counts {
     std::uint64_t leaves_unconfirmed = 0;
 };
 
+using EncodedFrame = std::vector<std::byte>;
+
 class PeerLink {
 public:
     /// A version that a lazy peer has is requested only if the tree has not brought it within this time.
@@ -41,9 +44,10 @@ public:
     void set_in_tree(bool is_in_tree);
     /// Frames may have been lost with a connection.
     void on_reconnected();
-    void on_members_changed();
-    /// The table has a new version of this owner.
-    void on_updated(OwnerId owner);
+    void on_members_removed();
+    void on_members_added();
+    /// The table has these new versions.
+    void on_updated(std::span<const Stamp> stamps);
 
     // --- a frame from the peer: its header, then each record
     void on_header(const Frame& frame);
@@ -59,7 +63,7 @@ public:
     /// Sends a small record with the next frame, whatever the window and the pause.
     void send_now(Record record) { urgent_.push_back(std::move(record)); }
     /// If it sends entries, it sends no further ones before `batch_ends`.
-    std::vector<Frame> take_frames(Instant now, Instant batch_ends, Counts& counts);
+    std::vector<EncodedFrame> take_frames(Instant now, Instant batch_ends, Counts& counts);
     /// After take_frames(). Instant::max(): never.
     Instant next_due() const noexcept;
 
@@ -82,7 +86,7 @@ private:
     class Batch;
 
     void set_cursor(Stamp stamp);
-    void enqueue(OwnerId owner);
+    void enqueue(Cursor& cursor, Stamp latest);
     void await_digest() noexcept;
     void on_eagerness(bool was_eager);
     void add_digest(Batch& batch, bool wants_reply) const;
@@ -99,7 +103,7 @@ private:
     Instant ask_digest_at_ = Instant::min();
     unsigned digest_requests_ = 0; ///< since await_digest()
 
-    std::unordered_map<OwnerId, Cursor> cursors_;
+    boost::unordered_flat_map<OwnerId, Cursor> cursors_;
     std::deque<OwnerId> queue_;
     Instant pause_ends_ = Instant::min();
 

@@ -4,6 +4,7 @@
 /// along the tree. A node replies when it has the version and its other neighbours have replied.
 #include "table.hpp"
 #include "tree.hpp"
+#include <map>
 #include <optional>
 
 namespace muster::metadata {

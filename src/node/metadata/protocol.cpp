@@ -30,32 +30,34 @@ bool Protocol::is_direct(const UniqueAddress& node) const noexcept {
 }
 
 bool Protocol::wake_for(const UniqueAddress& peer) {
-    if (!is_member(peer) || !is_member(state_->self) || peer == state_->self) return false;
+    if (is_dormant_ && (!is_member(peer) || !is_member(state_->self) || peer == state_->self)) return false;
     is_dormant_ = false;
     read_membership();
-    return self_ && table_.has(peer);
+    return self_ && peer != *self_ && table_.has(peer);
 }
 
 void Protocol::read_membership() {
     if (!std::exchange(is_state_unread_, false)) return;
-    std::vector<UniqueAddress> members;
-    for (const Member& member : state_->members()) members.push_back(member.unique_address());
-    table_.set_members(members);
+    const std::span<const Member> members = state_->latest().members();
+    const bool has_removed = table_.set_members(members);
     is_tree_stale_ = true;
 
     self_ = table_.has(state_->self) ? std::optional{state_->self} : std::nullopt;
     std::erase_if(links_, [this](const auto& item) { return !self_ || !table_.has(item.first); });
     std::erase_if(probed_, [this](const UniqueAddress& node) { return !table_.has(node); });
-    for (auto& [peer, link] : links_) link.on_members_changed();
+    for (auto& [peer, link] : links_) {
+        if (has_removed) link.on_members_removed();
+        link.on_members_added();
+    }
     if (!self_) return;
 
     if (table_.version(id_of(*self_)) < own_version_) {
-        table_.apply(record::Snapshot{{id_of(*self_), own_version_}, pairs_between({}, own_)});
+        table_.apply(record::Snapshot{{id_of(*self_), own_version_}, own_});
         publish(id_of(*self_));
     }
     if (can_gossip_) return;
-    for (const UniqueAddress& node : members)
-        if (node != *self_) mark_direct(node);
+    for (const Member& member : members)
+        if (member.unique_address() != *self_) mark_direct(member.unique_address());
 }
 
 void Protocol::follow_tree() {
@@ -82,7 +84,8 @@ PeerLink& Protocol::link_to(const UniqueAddress& peer) {
 }
 
 void Protocol::publish(OwnerId owner) {
-    for (auto& [peer, link] : links_) link.on_updated(owner);
+    const Stamp latest{owner, table_.version(owner)};
+    for (auto& [peer, link] : links_) link.on_updated({&latest, 1});
 }
 
 // --- direct members
@@ -126,7 +129,7 @@ void Protocol::on_tell(const UniqueAddress& from, Message message) {
         mark_direct(from);
         acknowledgements_.emplace_back(
             from, Message{Message::Kind::Acknowledgement, message.owner, message.version});
-        table_.apply_direct(id_of(from), message.version, std::move(message.metadata));
+        table_.apply_direct(id_of(from), message.version, to_pairs(message.metadata));
     } else if (is_accepted) {
         is_accepted = direct_.on_acknowledged(from, message.version);
     }
@@ -135,13 +138,13 @@ void Protocol::on_tell(const UniqueAddress& from, Message message) {
 
 // --- updates
 
-void Protocol::set_own(MemberMetadata metadata, Instant now) {
-    if (metadata == own_) return;
+void Protocol::set_own(std::string state, Instant now) {
+    if (state == own_) return;
     is_dormant_ = false;
     read_membership();
 
-    const std::string pairs = pairs_between(own_, metadata);
-    own_ = std::move(metadata);
+    const std::string pairs = pairs_between(own_, state);
+    own_ = std::move(state);
     own_changed_at_ = now;
     direct_.set_version(++own_version_);
     if (!self_) return;
@@ -160,6 +163,11 @@ void Protocol::on_frame(const UniqueAddress& from, const Frame& frame, Instant n
     PeerLink& link = link_to(from);
     link.on_header(frame);
     for (const Record& record : frame.records) on_record(from, link, record, now);
+
+    if (applied_.empty()) return;
+    for (auto& [peer, other] : links_)
+        if (&other != &link) other.on_updated(applied_);
+    applied_.clear();
 }
 
 void Protocol::on_record(const UniqueAddress& from, PeerLink& link, const Record& record, Instant now) {
@@ -194,7 +202,7 @@ void Protocol::on_entry(PeerLink& link, Stamp stamp, Table::Outcome outcome) {
     link.on_entry(stamp, outcome);
     switch (outcome) {
     case Table::Outcome::Applied:
-        publish(stamp.owner);
+        applied_.push_back(stamp);
         is_tree_stale_ = is_tree_stale_ || stamp.version == version_direct;
         break;
     case Table::Outcome::Stale: ++counts_.entries_duplicate; break;
@@ -295,7 +303,7 @@ void Protocol::collect_frames(Instant now, Output& out) {
     const Instant batch_ends = now < batch_ends_ ? batch_ends_ : now + batch_time;
     const std::uint64_t sent_before = counts_.entries_sent;
     for (auto& [peer, link] : links_) {
-        for (Frame& frame : link.take_frames(now, batch_ends, counts_))
+        for (EncodedFrame& frame : link.take_frames(now, batch_ends, counts_))
             out.frames.emplace_back(peer, std::move(frame));
         out.next_due = std::min(out.next_due, link.next_due());
     }
@@ -314,13 +322,13 @@ Protocol::Output Protocol::take_output(Instant now) {
 
         out.tells = std::exchange(acknowledgements_, {});
         for (UniqueAddress& node : direct_.take_due(now))
-            out.tells.emplace_back(std::move(node),
-                                   Message{Message::Kind::Update, state_->self.uid(), own_version_, own_});
+            out.tells.emplace_back(std::move(node), Message{Message::Kind::Update, state_->self.uid(),
+                                                            own_version_, to_map(own_)});
         out.changes = table_.take_changes();
         // A node that stops withdraws all members, but keeps its own metadata.
         if (!self_ && state_)
-            std::erase_if(out.changes, [this](const MetadataChanged& change) {
-                return change.member == state_->self && change.metadata.empty();
+            std::erase_if(out.changes, [this](const MemberState& change) {
+                return change.member == state_->self && change.state.empty();
             });
     }
 

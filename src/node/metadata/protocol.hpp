@@ -20,9 +20,9 @@ namespace muster::metadata {
 class Protocol {
 public:
     struct Output {
-        std::vector<std::pair<UniqueAddress, Frame>> frames;
+        std::vector<std::pair<UniqueAddress, EncodedFrame>> frames;
         std::vector<std::pair<UniqueAddress, Message>> tells;
-        std::vector<MetadataChanged> changes; ///< for the application
+        std::vector<MemberState> changes; ///< for the application
         Counts counts;
         bool may_exit = false; ///< once after prepare_exit()
         Instant next_due = Instant::max();
@@ -51,8 +51,7 @@ public:
     void enable_gossip() noexcept { can_gossip_ = true; }
     /// `monitored`: the members to which this node sends heartbeats.
     void on_membership(std::shared_ptr<const MembershipState> state, std::vector<UniqueAddress> monitored);
-    /// `metadata` has passed check().
-    void set_own(MemberMetadata metadata, Instant now);
+    void set_own(std::string state, Instant now);
     /// A handshake with `peer` has shown whether it takes frames.
     void on_link(const UniqueAddress& peer, bool takes_frames);
     void on_frame(const UniqueAddress& from, const Frame& frame, Instant now);
@@ -112,13 +111,14 @@ private:
     bool is_tree_stale_ = false;
     std::optional<UniqueAddress> self_; ///< while it is a member
 
-    MemberMetadata own_;
+    std::string own_;
     Version own_version_ = 0;
     Instant own_changed_at_;
 
     Table table_;
     TreePlace place_;
     std::map<UniqueAddress, PeerLink> links_; ///< only to members that are not direct
+    std::vector<Stamp> applied_;              ///< of the frame that is being read
     Instant batch_ends_ = Instant::min();
 
     Instant round_at_ = Instant::max();

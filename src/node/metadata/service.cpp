@@ -17,9 +17,9 @@ constexpr std::chrono::milliseconds last_report_time_max{50};
 } // namespace
 
 Service::Service(net::Runtime& runtime, std::shared_ptr<RuntimeGate> gate, ClusterTransport& transport,
-                 const FailureDetectorSettings& detector, MemberMetadata own)
+                 const FailureDetectorSettings& detector, const MemberMetadata& own)
     : runtime_(runtime), gate_(std::move(gate)), transport_(transport), protocol_(detector),
-      own_(std::move(own)), own_updates_{own_} {}
+      own_(to_pairs(own)), own_updates_{own_} {}
 
 void Service::post(std::function<void(Service&)> action) {
     gate_->pass([&](net::Runtime& runtime) {
@@ -33,17 +33,11 @@ result<void> Service::set(const MemberMetadata& changes) {
     if (is_closed_) return Error{Errc::closed, "metadata", "the node has stopped"};
     {
         const std::scoped_lock lock{mutex_};
-        MemberMetadata next = own_;
-        for (const auto& [key, value] : changes) {
-            if (value.empty())
-                next.erase(key);
-            else
-                next[key] = value;
-        }
-        if (auto ok = check(next); !ok) return ok;
+        std::string next = own_;
+        if (auto ok = apply_changes(changes, next); !ok) return ok;
         if (next == own_) return {};
         own_ = next;
-        if (own_updates_.size() == Table::history_changes_max) {
+        if (own_updates_.size() == History::changes_max) {
             own_updates_.pop_back();
             ++own_updates_merged_;
         }
@@ -63,7 +57,7 @@ void Service::flush_soon() {
 
 MemberMetadata Service::own() const {
     const std::scoped_lock lock{mutex_};
-    return own_;
+    return to_map(own_);
 }
 
 MemberMetadata Service::of(const UniqueAddress& other) const {
@@ -79,6 +73,12 @@ void Service::Observer::end() noexcept {
         });
 }
 
+void Service::Observer::call(const MemberState& change) {
+    event.member = change.member;
+    assign_state(event.metadata, change.state);
+    callback(event);
+}
+
 Registration Service::observe(std::function<void(const MetadataChanged&)> callback) {
     const auto observer = std::make_shared<Observer>(weak_from_this(), std::move(callback));
     post([observer](Service& self) {
@@ -86,19 +86,18 @@ Registration Service::observe(std::function<void(const MetadataChanged&)> callba
         self.flush(); // or changes that are older than the table would follow it
         self.observers_.push_back(observer);
         std::unique_lock lock{self.mutex_};
-        const std::vector<MetadataChanged> current = self.protocol_.table().all();
+        const std::vector<MemberState> current = self.protocol_.table().all();
         lock.unlock();
         self.report_first(observer, current);
     });
     return Registration{observer};
 }
 
-void Service::report_first(const std::shared_ptr<Observer>& observer,
-                           std::span<const MetadataChanged> members) {
+void Service::report_first(const std::shared_ptr<Observer>& observer, std::span<const MemberState> members) {
     const Instant ends_at = runtime_.monotonic_now() + first_report_time_max;
     for (; !members.empty() && !observer->is_over && runtime_.monotonic_now() < ends_at;
          members = members.subspan(1))
-        observer->callback(members.front());
+        observer->call(members.front());
     report(observer, members);
 }
 
@@ -173,8 +172,7 @@ void Service::before_exit(UniqueFunction<void()> done) {
 }
 
 void Service::feed_own_updates() {
-    for (MemberMetadata& update : own_updates_)
-        protocol_.set_own(std::move(update), runtime_.monotonic_now());
+    for (std::string& update : own_updates_) protocol_.set_own(std::move(update), runtime_.monotonic_now());
     own_updates_.clear();
 }
 
@@ -196,17 +194,17 @@ void Service::flush() {
     if (out.may_exit) std::exchange(on_may_exit_, {})();
 }
 
-void Service::report(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> changes) {
+void Service::report(const std::shared_ptr<Observer>& observer, std::span<const MemberState> changes) {
     ObserverQueue& waiting = observer->waiting;
     if (observer->next_batch.is_set()) return waiting.push(changes, runtime_.monotonic_now());
 
     for (net::TimeBudget budget{&runtime_}; !budget.is_over();) {
         if (observer->is_over || (waiting.is_empty() && changes.empty())) return;
         if (waiting.is_empty()) {
-            observer->callback(changes.front());
+            observer->call(changes.front());
             changes = changes.subspan(1);
         } else {
-            observer->callback(waiting.pop());
+            observer->call(waiting.pop());
             count_skipped(*observer);
         }
     }
@@ -227,8 +225,8 @@ void Service::report_last(const std::function<bool(const UniqueAddress&)>& is_ch
         for (const UniqueAddress& member : waiting.members()) {
             if (!is_chosen(member)) continue;
             while (!observer->is_over && waiting.has(member))
-                observer->callback(runtime_.monotonic_now() < ends_at ? waiting.take_oldest(member)
-                                                                      : waiting.take_newest(member));
+                observer->call(runtime_.monotonic_now() < ends_at ? waiting.take_oldest(member)
+                                                                  : waiting.take_newest(member));
         }
         count_skipped(*observer);
     }
@@ -240,8 +238,7 @@ void Service::count_skipped(Observer& observer) {
 }
 
 void Service::send(const Protocol::Output& out) {
-    for (const auto& [to, frame] : out.frames)
-        control_->send_frame(wire::metadata_gossip_frame, to, frame.encode());
+    for (const auto& [to, frame] : out.frames) control_->send_frame(wire::metadata_gossip_frame, to, frame);
     if (!out.frames.empty()) runtime_.metrics().counter("node.metadata.messages.sent").add(out.frames.size());
 
     for (const auto& [to, message] : out.tells) {

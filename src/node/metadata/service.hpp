@@ -23,7 +23,7 @@ class Service final : public transport::FrameService, public std::enable_shared_
 public:
     /// `runtime` and `transport` must live until close(). `own` has passed check().
     Service(net::Runtime& runtime, std::shared_ptr<RuntimeGate> gate, ClusterTransport& transport,
-            const FailureDetectorSettings& detector, MemberMetadata own);
+            const FailureDetectorSettings& detector, const MemberMetadata& own);
 
     // Any thread, also after the node. As the functions of ClusterDaemonHandle.
     result<void> set(const MemberMetadata& changes);
@@ -58,10 +58,14 @@ private:
         Observer(std::weak_ptr<Service> s, std::function<void(const MetadataChanged&)> c)
             : service(std::move(s)), callback(std::move(c)) {}
         void end() noexcept override;
+        void call(const MemberState& change);
         const std::weak_ptr<Service> service;
         const std::function<void(const MetadataChanged&)> callback;
         std::atomic<bool> is_over{false};
         // The Runtime's thread.
+        /// The callback's argument. Members mostly have the same keys, so filling it allocates nothing. It is
+        /// no view of the table, so nothing that the callback does can change it.
+        MetadataChanged event;
         ObserverQueue waiting;
         net::TimerSlot next_batch; ///< set once the callback has used up its time budget
     };
@@ -77,9 +81,9 @@ private:
     void count(const Counts& counts);
     /// Calls back in one piece, so that what the application has posted after on_metadata() finds all
     /// `members` reported. Those that are left after first_report_time_max go to report().
-    void report_first(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> members);
+    void report_first(const std::shared_ptr<Observer>& observer, std::span<const MemberState> members);
     /// Calls back within the observer's time budget, and queues the remaining `changes`.
-    void report(const std::shared_ptr<Observer>& observer, std::span<const MetadataChanged> changes);
+    void report(const std::shared_ptr<Observer>& observer, std::span<const MemberState> changes);
     /// Calls back at once with the waiting changes of each chosen member, and after last_report_time_max only
     /// with its newest.
     void report_last(const std::function<bool(const UniqueAddress&)>& is_chosen);
@@ -93,10 +97,10 @@ private:
 
     mutable std::mutex mutex_; ///< of the next five; no callback runs under it
     Protocol protocol_;
-    MemberMetadata own_;
-    /// The states that the protocol has not seen yet. Beyond Table::history_changes_max, a new one replaces
+    std::string own_;
+    /// The states that the protocol has not seen yet. Beyond History::changes_max, a new one replaces
     /// the last.
-    std::vector<MemberMetadata> own_updates_;
+    std::vector<std::string> own_updates_;
     std::uint64_t own_updates_merged_ = 0; ///< since the last flush()
     bool is_flush_posted_ = false;
 

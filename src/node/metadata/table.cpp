@@ -2,7 +2,6 @@
 #include "table.hpp"
 
 #include "base/split_mix64.hpp"
-#include "pairs.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 #include <utility>
@@ -18,87 +17,123 @@ std::uint64_t stamp_hash(OwnerId owner, Version version) noexcept {
 
 } // namespace
 
-void Table::Entry::forget_oldest() {
-    history_bytes -= history.front().pairs.size();
-    history.pop_front();
+const Table::Entry* Table::find(OwnerId owner) const noexcept {
+    const auto found = places_.find(owner);
+    return found == places_.end() ? nullptr : &entries_[found->second];
 }
 
-void Table::set_members(std::span<const UniqueAddress> members) {
-    auto before = std::exchange(entries_, {});
-    for (const UniqueAddress& node : members) {
-        const auto known = before.find(id_of(node));
-        if (known != before.end() && known->second.node == node)
-            entries_.insert(before.extract(known));
+Table::Entry* Table::find(OwnerId owner) noexcept {
+    const auto found = places_.find(owner);
+    return found == places_.end() ? nullptr : &entries_[found->second];
+}
+
+// --- members
+
+bool Table::set_members(std::span<const Member> members) {
+    std::vector<bool> is_listed(entries_.size());
+    std::vector<UniqueAddress> joined;
+    for (const Member& member : members) {
+        const UniqueAddress& node = member.unique_address();
+        const auto known = places_.find(id_of(node));
+        if (known != places_.end() && entries_[known->second].node == node)
+            is_listed[known->second] = true;
         else
-            entries_.try_emplace(id_of(node), Entry{.node = node});
+            joined.push_back(node);
     }
 
-    for (auto& [owner, removed] : before) {
-        set_version(owner, removed, 0);
-        replace(removed, {});
+    const bool drops_any = members.size() - joined.size() != entries_.size();
+    if (drops_any) drop_unlisted(is_listed);
+    add(joined);
+    return drops_any;
+}
+
+void Table::drop_unlisted(const std::vector<bool>& is_listed) {
+    for (const OwnerId owner : owners_) {
+        const std::size_t place = places_.at(owner);
+        if (is_listed[place]) continue;
+        set_version(entries_[place], 0);
+        replace(entries_[place], {});
+        places_.erase(owner);
+    }
+    std::erase_if(owners_, [this](OwnerId owner) { return !places_.contains(owner); });
+
+    for (std::size_t place = entries_.size(); place-- > 0;) {
+        if (is_listed[place]) continue;
+        if (place != entries_.size() - 1) {
+            entries_[place] = std::move(entries_.back());
+            places_.at(entries_[place].owner) = place;
+        }
+        entries_.pop_back();
     }
 }
 
-void Table::set_version(OwnerId owner, Entry& entry, Version version) noexcept {
-    hash_ += stamp_hash(owner, version) - stamp_hash(owner, entry.version);
+void Table::add(std::span<const UniqueAddress> nodes) {
+    const std::ptrdiff_t known = std::ssize(owners_);
+    for (const UniqueAddress& node : nodes) {
+        if (!places_.try_emplace(id_of(node), entries_.size()).second) continue;
+        entries_.push_back({id_of(node), node});
+        owners_.push_back(id_of(node));
+    }
+    std::sort(owners_.begin() + known, owners_.end());
+    std::inplace_merge(owners_.begin(), owners_.begin() + known, owners_.end());
+}
+
+// --- updates
+
+void Table::set_version(Entry& entry, Version version) noexcept {
+    hash_ += stamp_hash(entry.owner, version) - stamp_hash(entry.owner, entry.version);
     entry.version = version;
 }
 
-void Table::replace(Entry& entry, MemberMetadata metadata) {
-    if (metadata == entry.metadata) return;
-    entry.metadata = std::move(metadata);
-    changes_.push_back({entry.node, entry.metadata});
+void Table::replace(Entry& entry, std::string state) {
+    if (state == entry.state) return;
+    entry.state = std::move(state);
+    changes_.push_back({entry.node, entry.state});
 }
 
 Table::Outcome Table::apply(const record::Change& change, Instant now) {
-    const auto found = entries_.find(change.stamp.owner);
-    if (found == entries_.end()) return Outcome::UnknownOwner;
-    Entry& entry = found->second;
-    if (change.stamp.version <= entry.version) return Outcome::Stale;
-    if (change.stamp.version != entry.version + 1) return Outcome::Gap;
-    if (!apply_pairs(change.pairs, entry.metadata)) return Outcome::Invalid;
+    Entry* const entry = find(change.stamp.owner);
+    if (entry == nullptr) return Outcome::UnknownOwner;
+    if (change.stamp.version <= entry->version) return Outcome::Stale;
+    if (change.stamp.version != entry->version + 1) return Outcome::Gap;
+    if (!apply_pairs(change.pairs, entry->state)) return Outcome::Invalid;
 
-    set_version(found->first, entry, change.stamp.version);
-    changes_.push_back({entry.node, entry.metadata});
-
-    entry.history.push_back({change.pairs, now});
-    entry.history_bytes += change.pairs.size();
-    while (entry.history.size() > history_changes_max || entry.history_bytes > history_bytes_max)
-        entry.forget_oldest();
+    set_version(*entry, change.stamp.version);
+    changes_.push_back({entry->node, entry->state});
+    entry->history.push(change.pairs, now);
     return Outcome::Applied;
 }
 
 Table::Outcome Table::apply(const record::Snapshot& snapshot) {
-    const auto found = entries_.find(snapshot.stamp.owner);
-    if (found == entries_.end()) return Outcome::UnknownOwner;
-    Entry& entry = found->second;
-    if (snapshot.stamp.version <= entry.version) return Outcome::Stale;
-    MemberMetadata metadata;
-    if (!apply_pairs(snapshot.pairs, metadata)) return Outcome::Invalid;
+    Entry* const entry = find(snapshot.stamp.owner);
+    if (entry == nullptr) return Outcome::UnknownOwner;
+    if (snapshot.stamp.version <= entry->version) return Outcome::Stale;
+    std::string state;
+    if (!apply_pairs(snapshot.pairs, state)) return Outcome::Invalid;
 
-    set_version(found->first, entry, snapshot.stamp.version);
-    if (entry.version != version_direct) replace(entry, std::move(metadata));
-    while (!entry.history.empty()) entry.forget_oldest();
+    set_version(*entry, snapshot.stamp.version);
+    if (entry->version != version_direct) replace(*entry, std::move(state));
+    entry->history = {};
     return Outcome::Applied;
 }
 
-void Table::apply_direct(OwnerId owner, Version version, MemberMetadata metadata) {
-    Entry& entry = entries_.at(owner);
+void Table::apply_direct(OwnerId owner, Version version, std::string state) {
+    Entry& entry = entries_[places_.at(owner)];
     MUSTER_ENSURE(entry.version == version_direct, "an entry has one source");
     if (version <= entry.direct_version) return;
     entry.direct_version = version;
-    replace(entry, std::move(metadata));
+    replace(entry, std::move(state));
 }
 
 void Table::forget_old_changes(Instant now) {
-    for (auto& [owner, entry] : entries_)
-        while (!entry.history.empty() && now - entry.history.front().applied_at > history_age_max)
-            entry.forget_oldest();
+    for (Entry& entry : entries_) entry.history.forget_old(now);
 }
 
+// --- queries
+
 const UniqueAddress* Table::member(OwnerId owner) const noexcept {
-    const auto found = entries_.find(owner);
-    return found == entries_.end() ? nullptr : &found->second.node;
+    const Entry* const entry = find(owner);
+    return entry == nullptr ? nullptr : &entry->node;
 }
 
 bool Table::has(const UniqueAddress& node) const noexcept {
@@ -107,52 +142,52 @@ bool Table::has(const UniqueAddress& node) const noexcept {
 }
 
 Version Table::version(OwnerId owner) const noexcept {
-    const auto found = entries_.find(owner);
-    return found == entries_.end() ? 0 : found->second.version;
+    const Entry* const entry = find(owner);
+    return entry == nullptr ? 0 : entry->version;
 }
 
 MemberMetadata Table::of(const UniqueAddress& node) const {
-    return has(node) ? entries_.at(id_of(node)).metadata : MemberMetadata{};
+    const Entry* const entry = find(id_of(node));
+    return entry != nullptr && entry->node == node ? to_map(entry->state) : MemberMetadata{};
 }
 
-std::vector<MetadataChanged> Table::all() const {
-    std::vector<MetadataChanged> all;
-    for (const auto& [owner, entry] : entries_)
-        if (!entry.metadata.empty()) all.push_back({entry.node, entry.metadata});
-    std::ranges::sort(all, {}, &MetadataChanged::member);
+std::vector<MemberState> Table::all() const {
+    std::vector<MemberState> all;
+    for (const Entry& entry : entries_)
+        if (!entry.state.empty()) all.push_back({entry.node, entry.state});
+    std::ranges::sort(all, {}, &MemberState::member);
     return all;
 }
 
-std::vector<Stamp> Table::stamps() const {
+std::vector<Stamp> Table::stamps(OwnerId first, OwnerId last) const {
     std::vector<Stamp> stamps;
-    for (const auto& [owner, entry] : entries_)
-        if (entry.version != 0) stamps.push_back({owner, entry.version});
+    for (auto at = std::ranges::lower_bound(owners_, first); at != owners_.end() && *at <= last; ++at)
+        if (const Version latest = version(*at); latest != 0) stamps.push_back({*at, latest});
     return stamps;
 }
 
 Record Table::step_after(Stamp known, Instant now) const {
-    const Entry& entry = entries_.at(known.owner);
-    MUSTER_ENSURE(known.version < entry.version, "the peer lacks a version");
-    if (entry.version == version_direct) return record::Snapshot{{known.owner, version_direct}, {}};
+    const Entry* const entry = find(known.owner);
+    MUSTER_ENSURE(entry != nullptr && known.version < entry->version, "the peer lacks a version");
+    if (entry->version == version_direct) return record::Snapshot{{known.owner, version_direct}, {}};
 
-    if (const Version lacking = entry.version - known.version; lacking <= entry.history.size()) {
-        const Step& next = entry.history[entry.history.size() - lacking];
-        if (now - next.applied_at <= history_age_max)
-            return record::Change{{known.owner, known.version + 1}, next.pairs};
-    }
-    return record::Snapshot{{known.owner, entry.version}, pairs_between({}, entry.metadata)};
+    const std::string_view pairs = entry->history.first_of_last(entry->version - known.version, now);
+    if (!pairs.empty()) return record::Change{{known.owner, known.version + 1}, pairs};
+    return record::Snapshot{{known.owner, entry->version}, entry->state};
 }
 
-std::vector<MetadataChanged> Table::take_changes() { return std::exchange(changes_, {}); }
+std::vector<MemberState> Table::take_changes() { return std::exchange(changes_, {}); }
 
 void Table::check_invariants() const {
+    MUSTER_ENSURE(places_.size() == entries_.size() && owners_.size() == entries_.size(),
+                  "each entry is indexed");
     std::uint64_t hash = 0;
-    for (const auto& [owner, entry] : entries_) {
-        hash += stamp_hash(owner, entry.version);
-        MUSTER_ENSURE(entry.history.size() <= std::min<Version>(entry.version, history_changes_max) &&
-                          entry.history_bytes <= history_bytes_max,
+    for (const Entry& entry : entries_) {
+        hash += stamp_hash(entry.owner, entry.version);
+        MUSTER_ENSURE(entry.history.size() <= std::min<Version>(entry.version, History::changes_max) &&
+                          entry.history.bytes() <= History::bytes_max,
                       "the history of an entry is bounded");
-        MUSTER_ENSURE(entry.version != 0 || entry.metadata.empty(), "metadata has a version");
+        MUSTER_ENSURE(entry.version != 0 || entry.state.empty(), "metadata has a version");
     }
     MUSTER_ENSURE(hash == hash_, "the hash follows the stamps");
 }

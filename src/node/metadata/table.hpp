@@ -5,9 +5,10 @@
 /// Invariants: only members have an entry, so that of a removed member cannot return. An entry's version
 /// never decreases, and its metadata is exactly what the owner had at that version.
 #include "frame.hpp"
-#include <chrono>
-#include <deque>
-#include <map>
+#include "history.hpp"
+#include "pairs.hpp"
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <muster/cluster/state/member.hpp>
 #include <muster/node/metadata.hpp>
 #include <muster/time.hpp>
 #include <vector>
@@ -16,11 +17,6 @@ namespace muster::metadata {
 
 class Table {
 public:
-    /// An entry keeps its latest changes within these limits. A peer that lacks an older one gets a snapshot.
-    static constexpr std::size_t history_changes_max = 128;
-    static constexpr std::size_t history_bytes_max = std::size_t{64} * 1024;
-    static constexpr Duration history_age_max = std::chrono::seconds{1};
-
     enum class Outcome : std::uint8_t {
         Applied,
         Stale,        ///< the entry has this version or a later one
@@ -29,13 +25,13 @@ public:
         Invalid,      ///< the result would exceed a limit
     };
 
-    /// Drops the entries of all other nodes.
-    void set_members(std::span<const UniqueAddress> members);
+    /// Drops the entries of all other nodes, and returns whether there were any.
+    bool set_members(std::span<const Member> members);
 
     Outcome apply(const record::Change& change, Instant now);
     Outcome apply(const record::Snapshot& snapshot);
     /// From a member whose version() is version_direct. `version` is that of its tells.
-    void apply_direct(OwnerId owner, Version version, MemberMetadata metadata);
+    void apply_direct(OwnerId owner, Version version, std::string state);
     void forget_old_changes(Instant now);
 
     /// Null if it is not a member.
@@ -47,41 +43,41 @@ public:
     /// Empty if there is none.
     MemberMetadata of(const UniqueAddress& node) const;
     /// Of every member that has metadata, in member order.
-    std::vector<MetadataChanged> all() const;
+    std::vector<MemberState> all() const;
     /// In ascending order, without version 0.
-    std::vector<Stamp> stamps() const;
+    std::vector<Stamp> stamps(OwnerId first = {}, OwnerId last = owner_id_max) const;
     /// Of stamps().
     std::uint64_t hash() const noexcept { return hash_; }
     /// The next step for a peer that has `known`, which is below version(): a Change if the history has it,
-    /// and otherwise a Snapshot.
+    /// and otherwise a Snapshot. It is valid until the table changes.
     Record step_after(Stamp known, Instant now) const;
 
     /// For the application, in order.
-    std::vector<MetadataChanged> take_changes();
+    std::vector<MemberState> take_changes();
     void check_invariants() const;
 
 private:
-    struct Step {
-        std::string pairs;
-        Instant applied_at;
-    };
     struct Entry {
+        OwnerId owner;
         UniqueAddress node;
         Version version = 0;
         Version direct_version = 0;
-        MemberMetadata metadata{};
-        std::deque<Step> history{}; ///< the last one has led to `version`
-        std::size_t history_bytes = 0;
-
-        void forget_oldest();
+        std::string state{};
+        History history{}; ///< its last change has led to `version`
     };
 
-    void set_version(OwnerId owner, Entry& entry, Version version) noexcept;
-    void replace(Entry& entry, MemberMetadata metadata);
+    const Entry* find(OwnerId owner) const noexcept;
+    Entry* find(OwnerId owner) noexcept;
+    void drop_unlisted(const std::vector<bool>& is_listed);
+    void add(std::span<const UniqueAddress> nodes);
+    void set_version(Entry& entry, Version version) noexcept;
+    void replace(Entry& entry, std::string state);
 
-    std::map<OwnerId, Entry> entries_;
+    std::vector<Entry> entries_;                             ///< in no order
+    boost::unordered_flat_map<OwnerId, std::size_t> places_; ///< in entries_
+    std::vector<OwnerId> owners_;                            ///< of entries_, in ascending order
     std::uint64_t hash_ = 0;
-    std::vector<MetadataChanged> changes_;
+    std::vector<MemberState> changes_;
 };
 
 } // namespace muster::metadata

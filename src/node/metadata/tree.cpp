@@ -3,48 +3,84 @@
 
 #include "cluster/failure/monitor_order.hpp"
 #include <algorithm>
-#include <deque>
+#include <bit>
 #include <map>
 #include <muster/cluster/failure/heartbeat_ring.hpp>
 #include <muster/ensure.hpp>
+#include <numeric>
 #include <utility>
 
 namespace muster::metadata {
 namespace {
 
-/// Neighbours by index, for each index.
-using Adjacency = std::vector<std::vector<std::size_t>>;
+/// A hash, and the index of its voter.
+using RingPlace = std::pair<std::uint64_t, std::size_t>;
 
-/// The monitor links among `voters`, which are the reachable voters of one data center.
-Adjacency monitor_links(const std::vector<const Member*>& voters, const FailureDetectorSettings& detector) {
-    const std::size_t size = voters.size();
-    Adjacency links(size);
-    std::vector<std::pair<std::uint64_t, std::size_t>> ring(size);
-    const auto add_ring = [&](const auto& place_of, std::size_t successors) {
-        for (std::size_t i = 0; i < size; ++i) ring[i] = {place_of(voters[i]->unique_address()), i};
-        std::ranges::sort(ring);
-        for (std::size_t i = 0; i < size; ++i)
-            for (std::size_t step = 1; step <= successors && step < size; ++step) {
-                const std::size_t next = ring[(i + step) % size].second;
-                links[ring[i].second].push_back(next);
-                links[next].push_back(ring[i].second);
-            }
-    };
+/// Hashes are uniform, so a bucket sort by their leading bits takes linear time.
+std::vector<RingPlace> ring_order(std::span<const std::uint64_t> hashes) {
+    const auto shift = static_cast<unsigned>(std::countl_zero(std::uint64_t{hashes.size() | 1U}));
+    std::vector<std::uint32_t> ends((UINT64_MAX >> shift) + 1);
+    for (const std::uint64_t hash : hashes) ++ends[hash >> shift];
+    std::partial_sum(ends.begin(), ends.end(), ends.begin());
 
-    const std::size_t monitors = detector.monitored_by_nr_of_members;
-    if (detector.monitoring == Monitoring::Ring || size <= monitors + 1) {
-        add_ring([](const UniqueAddress& node) { return static_cast<std::uint32_t>(ring_hash(node)); },
-                 monitors);
-    } else {
-        for (std::size_t number = 0; number < (monitors + 1) / 2; ++number)
-            add_ring([number](const UniqueAddress& node) { return place_on(number, node); }, 1);
-    }
-    return links;
+    std::vector<RingPlace> ring(hashes.size());
+    for (std::size_t i = 0; i < hashes.size(); ++i) ring[--ends[hashes[i] >> shift]] = {hashes[i], i};
+    for (std::size_t i = 1; i < ring.size(); ++i)
+        for (std::size_t at = i; at > 0 && ring[at] < ring[at - 1]; --at) std::swap(ring[at], ring[at - 1]);
+    return ring;
 }
+
+/// The monitor links among the reachable voters of one data center, by index. The order of a voter's links
+/// decides the tree, so it is the same in every release.
+class MonitorLinks {
+public:
+    MonitorLinks(const std::vector<const Member*>& voters, const FailureDetectorSettings& detector)
+        : counts_(voters.size()) {
+        if (voters.empty()) return;
+        const std::size_t monitors = detector.monitored_by_nr_of_members;
+        const bool is_one_ring = detector.monitoring == Monitoring::Ring || voters.size() <= monitors + 1;
+        const std::size_t rings = is_one_ring ? 1 : (monitors + 1) / 2;
+        const std::size_t successors = is_one_ring ? std::min(monitors, voters.size() - 1) : 1;
+        degree_ = 2 * rings * successors;
+        links_.resize(voters.size() * degree_);
+
+        std::vector<std::uint64_t> hashes(voters.size());
+        for (std::size_t ring = 0; ring < rings; ++ring) {
+            for (std::size_t i = 0; i < voters.size(); ++i) {
+                const UniqueAddress& node = voters[i]->unique_address();
+                hashes[i] = is_one_ring ? std::uint64_t{static_cast<std::uint32_t>(ring_hash(node))} << 32U
+                                        : place_on(ring, node);
+            }
+            add_ring(ring_order(hashes), successors);
+        }
+    }
+
+    std::span<const std::uint32_t> of(std::size_t voter) const noexcept {
+        return std::span{links_}.subspan(voter * degree_, degree_);
+    }
+
+private:
+    void add_ring(const std::vector<RingPlace>& ring, std::size_t successors) noexcept {
+        for (std::size_t i = 0; i < ring.size(); ++i)
+            for (std::size_t at = i + 1; at <= i + successors; ++at) {
+                const std::size_t next = ring[at < ring.size() ? at : at - ring.size()].second;
+                add(ring[i].second, next);
+                add(next, ring[i].second);
+            }
+    }
+    void add(std::size_t from, std::size_t to) noexcept {
+        links_[from * degree_ + counts_[from]++] = static_cast<std::uint32_t>(to);
+    }
+
+    std::size_t degree_ = 0;
+    std::vector<std::uint32_t> counts_; ///< of each voter's links so far
+    std::vector<std::uint32_t> links_;
+};
 
 class TreeBuilder {
 public:
-    explicit TreeBuilder(const TreeInput& input) : input_(input), records_(input.gossip.reachability()) {
+    explicit TreeBuilder(const TreeInput& input)
+        : input_(input), self_(*input.gossip.find(input.self)), records_(input.gossip.reachability()) {
         // A record from another data center is about the link between the two, and not about the member.
         for (const Reachability::Record& record : records_.records()) {
             const Member* const observer = input.gossip.find(record.observer);
@@ -67,9 +103,8 @@ public:
         for (auto& [name, center] : by_name)
             if (find_root(center)) centers.push_back(&center);
 
-        const Member& self = *input_.gossip.find(input_.self);
-        place_.is_in_tree = is_in_tree(self);
-        const Member* const entry = place_.is_in_tree ? &self : attach_outsider(self, centers);
+        place_.is_in_tree = is_in_tree(self_);
+        const Member* const entry = place_.is_in_tree ? &self_ : attach_outsider(centers);
         if (entry == nullptr) return {};
 
         DataCenter& own = by_name.at(entry->data_center());
@@ -99,8 +134,8 @@ private:
                records_.is_reachable(b.unique_address(), a.unique_address());
     }
     void connect(const Member& a, const Member& b) {
-        if (a.unique_address() == input_.self) place_.neighbours.push_back(b.unique_address());
-        if (b.unique_address() == input_.self) place_.neighbours.push_back(a.unique_address());
+        if (&a == &self_) place_.neighbours.push_back(b.unique_address());
+        if (&b == &self_) place_.neighbours.push_back(a.unique_address());
     }
 
     /// The oldest voter: it changes least often, and it monitors the oldest ones of other data centers.
@@ -118,17 +153,17 @@ private:
     }
 
     /// A member outside the tree still has updates to publish. Returns its neighbour, if it finds one.
-    const Member* attach_outsider(const Member& self, const std::vector<DataCenter*>& centers) {
+    const Member* attach_outsider(const std::vector<DataCenter*>& centers) {
         std::vector<const Member*> candidates;
         for (const UniqueAddress& node : input_.monitored)
             if (const Member* const member = input_.gossip.find(node)) candidates.push_back(member);
         for (const DataCenter* const center : centers) candidates.push_back(center->root);
         std::ranges::stable_partition(
-            candidates, [&](const Member* member) { return member->data_center() == self.data_center(); });
+            candidates, [&](const Member* member) { return member->data_center() == self_.data_center(); });
 
         for (const Member* const member : candidates) {
-            if (!is_in_tree(*member) || !is_link_up(self, *member)) continue;
-            connect(self, *member);
+            if (!is_in_tree(*member) || !is_link_up(self_, *member)) continue;
+            connect(self_, *member);
             return member;
         }
         return nullptr;
@@ -137,22 +172,20 @@ private:
     /// Breadth first from the root, which keeps the paths short.
     void span_data_center(const DataCenter& center) {
         const std::vector<const Member*>& voters = center.voters;
-        const Adjacency links = monitor_links(voters, input_.detector);
-        std::vector<bool> is_open(voters.size());
-        for (std::size_t i = 0; i < voters.size(); ++i) is_open[i] = is_in_tree(*voters[i]);
+        const MonitorLinks links{voters, input_.detector};
+        std::vector<std::uint8_t> is_open(voters.size());
+        for (std::size_t i = 0; i < voters.size(); ++i) is_open[i] = is_in_tree(*voters[i]) ? 1 : 0;
 
-        std::vector<const Member*> reached;
+        std::vector<std::size_t> reached;
         const auto span_from = [&](std::size_t start) {
-            is_open[start] = false;
-            for (std::deque<std::size_t> queue{start}; !queue.empty(); queue.pop_front()) {
-                reached.push_back(voters[queue.front()]);
-                for (const std::size_t next : links[queue.front()]) {
-                    if (!is_open[next]) continue;
-                    is_open[next] = false;
-                    connect(*voters[queue.front()], *voters[next]);
-                    queue.push_back(next);
+            is_open[start] = 0;
+            reached.push_back(start);
+            for (std::size_t at = reached.size() - 1; at < reached.size(); ++at)
+                for (const std::size_t next : links.of(reached[at])) {
+                    if (std::exchange(is_open[next], 0) == 0) continue;
+                    connect(*voters[reached[at]], *voters[next]);
+                    reached.push_back(next);
                 }
-            }
         };
         if (const auto root = std::ranges::find(voters, center.root); root != voters.end())
             span_from(static_cast<std::size_t>(root - voters.begin()));
@@ -162,20 +195,31 @@ private:
         constexpr std::size_t bridges_per_member = 4;
         std::size_t bridges = 0;
         for (std::size_t i = 0; i < voters.size(); ++i) {
-            if (!is_open[i]) continue;
-            connect(*reached.at(bridges++ / bridges_per_member), *voters[i]);
+            if (is_open[i] == 0) continue;
+            connect(*voters[reached.at(bridges++ / bridges_per_member)], *voters[i]);
             span_from(i);
         }
 
         for (const Member* const member : center.non_voting)
-            if (member != center.root && is_in_tree(*member))
-                connect(*member, reached.empty() ? *center.root : best_monitor(*member, reached));
+            if (member != center.root && is_in_tree(*member)) attach_non_voting(*member, center, reached);
     }
 
-    static const Member& best_monitor(const Member& non_voting, const std::vector<const Member*>& voters) {
-        return **std::ranges::max_element(voters, {}, [&](const Member* voter) {
-            return monitor_score(voter->unique_address(), non_voting.unique_address());
-        });
+    /// To its best monitor among the voters in the tree. A voter only has to know whether it is that one,
+    /// which the first few others usually rule out.
+    void attach_non_voting(const Member& member, const DataCenter& center,
+                           std::span<const std::size_t> voters) {
+        const auto score = [&](std::size_t voter) {
+            return monitor_score(center.voters[voter]->unique_address(), member.unique_address());
+        };
+        if (voters.empty()) {
+            connect(member, *center.root);
+        } else if (&member == &self_) {
+            connect(member, *center.voters[*std::ranges::max_element(voters, {}, score)]);
+        } else if (self_.is_voting()) {
+            const std::uint64_t own = monitor_score(input_.self, member.unique_address());
+            if (std::ranges::none_of(voters, [&](std::size_t voter) { return score(voter) > own; }))
+                connect(member, self_);
+        }
     }
 
     /// Breadth first over the data centers that can reach each other, so a lost one separates no others.
@@ -199,6 +243,7 @@ private:
     }
 
     const TreeInput& input_;
+    const Member& self_; ///< in input_.gossip, as all members here
     const Reachability& records_;
     std::vector<UniqueAddress> unreachable_; ///< for a member of their own data center; sorted
     TreePlace place_;

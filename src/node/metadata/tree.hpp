@@ -31,7 +31,7 @@ inline bool is_staying(const Member& member) noexcept {
     return member.status() != MemberStatus::Exiting && member.status() != MemberStatus::Down;
 }
 
-/// `input.self` is a member. Takes O(N log N), and the number of voters for each non-voting member.
+/// `input.self` is a member. Takes O(N) on average, and O(log N) for each non-voting member.
 TreePlace place_in_tree(const TreeInput& input);
 
 } // namespace muster::metadata

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 #include <muster/buffer.hpp>
 #include <muster/sim/random.hpp>
+#include <set>
 
 namespace muster::metadata {
 namespace {
@@ -13,7 +14,9 @@ namespace {
 MemberMetadata draw_metadata(sim::Random& random) {
     MemberMetadata metadata;
     for (std::uint64_t left = random.below(6); left > 0; --left) {
-        const std::string key = "k" + std::to_string(random.below(8));
+        // A key may be the start of another, and go on with a character below or above '='.
+        constexpr std::array keys{"b", "k", "k-", "k0", "k00", "kA", "kk", "z"};
+        const std::string key = keys.at(random.below(keys.size()));
         metadata[key] = std::string(1 + random.below(2), '=');
     }
     return metadata;
@@ -25,11 +28,22 @@ std::uint64_t draw_number(sim::Random& random) {
     return 1 + (random.next() >> shift);
 }
 
+/// For a record, which does not own its pairs.
+std::string_view lasting(std::string pairs) {
+    static std::set<std::string> all;
+    return *all.insert(std::move(pairs)).first;
+}
+
+std::size_t encoded_bytes(const Record& record) {
+    std::array<std::byte, 2 * Frame::bytes_max> bytes{};
+    return static_cast<std::size_t>(put_record(bytes.data(), record) - bytes.data());
+}
+
 Record draw_record(sim::Random& random) {
     const Stamp stamp{OwnerId{random.next()}, draw_number(random)};
     switch (random.below(std::variant_size_v<Record>)) {
-    case 0: return record::Change{stamp, "a=\n" + pairs_between({}, draw_metadata(random))};
-    case 1: return record::Snapshot{stamp, pairs_between({}, draw_metadata(random))};
+    case 0: return record::Change{stamp, lasting("a=\n" + to_pairs(draw_metadata(random)))};
+    case 1: return record::Snapshot{stamp, lasting(to_pairs(draw_metadata(random)))};
     case 2: return record::Request{stamp};
     case 3: return record::Summary{random.next(), random.chance(1, 2)};
     case 4: return record::Digest{.wants_reply = random.chance(1, 2), .stamps = {{OwnerId{0}, 1}, stamp}};
@@ -78,7 +92,8 @@ TEST(MetadataFrame, DamagedBytesAreRefusedOrKeepATableValid) {
     sim::Random random{2};
     const UniqueAddress member{Address::remote("akka.tcp", "test", "h", 1), Uid{1}};
     Table table;
-    table.set_members({&member, 1});
+    const Member listed{member, MemberStatus::Up, {dc_role("default")}, 1};
+    table.set_members({&listed, 1});
     std::size_t refused = 0;
     for (int round = 0; round < 10'000; ++round) {
         std::vector<std::byte> bytes = draw_frame(random).encode();
@@ -129,8 +144,8 @@ TEST(MetadataFrame, HoldsTheLargestRecords) {
 TEST(MetadataPairs, LeadFromAnyStateToAnyOther) {
     sim::Random random{3};
     for (int round = 0; round < 2000; ++round) {
-        MemberMetadata state = draw_metadata(random);
-        const MemberMetadata next = draw_metadata(random);
+        std::string state = to_pairs(draw_metadata(random));
+        const std::string next = to_pairs(draw_metadata(random));
         const std::string pairs = pairs_between(state, next);
         ASSERT_EQ(pairs.empty(), state == next);
         ASSERT_TRUE(are_valid_pairs(pairs) && apply_pairs(pairs, state));
@@ -138,15 +153,60 @@ TEST(MetadataPairs, LeadFromAnyStateToAnyOther) {
     }
 }
 
+TEST(MetadataPairs, LeaveNothingOfTheMapThatTheyAreAssignedTo) {
+    sim::Random random{4};
+    MemberMetadata reused;
+    for (int round = 0; round < 2000; ++round) {
+        const MemberMetadata next = draw_metadata(random);
+        assign_state(reused, to_pairs(next));
+        ASSERT_EQ(reused, next);
+    }
+}
+
 TEST(MetadataPairs, ChangeNothingIfTheResultExceedsALimit) {
-    const MemberMetadata full{{"b", std::string(metadata_bytes_max - 1, 'x')}};
-    MemberMetadata state = full;
+    const std::string full = "b=" + std::string(metadata_bytes_max - 1, 'x') + "\n";
+    std::string state;
+    ASSERT_TRUE(apply_pairs(full, state));
     EXPECT_FALSE(apply_pairs("a=1\n", state));
     EXPECT_EQ(state, full);
     EXPECT_TRUE(apply_pairs("a=1\nb=\n", state));
 
-    while (state.size() < metadata_keys_max) state.emplace(std::to_string(state.size()), "x");
+    for (std::size_t i = 1; i < metadata_keys_max; ++i)
+        ASSERT_TRUE(apply_pairs(std::to_string(i) + "=x\n", state));
+    EXPECT_FALSE(apply_pairs("0=1\n", state));
     EXPECT_FALSE(apply_pairs("z=1\n", state));
+}
+
+TEST(MetadataPairs, AreNotFormedByTheTextOfAKeyOrValue) {
+    std::string state = "a=1\n";
+    EXPECT_FALSE(apply_changes({{"b", "1\nc=2"}}, state));
+    EXPECT_FALSE(apply_changes({{"b=1", "2"}}, state));
+    EXPECT_TRUE(apply_changes({{"a=2", ""}, {std::string(5000, 'k'), ""}}, state))
+        << "there are no such keys";
+    EXPECT_EQ(state, "a=1\n");
+}
+
+TEST(MetadataHistory, HasTheLatestChangesWithinItsLimits) {
+    sim::Random random{5};
+    History history;
+    Instant now;
+    for (const std::size_t padding : {0U, 500U}) {
+        const auto change = [&](std::size_t n) {
+            return std::to_string(10'000 + n) + std::string(padding, 'x');
+        };
+        const std::size_t kept_max = std::min(History::changes_max, History::bytes_max / change(0).size());
+        for (std::size_t n = 1; n <= 3 * History::changes_max; ++n) {
+            history.push(change(n), now);
+            ASSERT_EQ(history.size(), std::min(n, kept_max));
+            const std::size_t back = random.below(history.size());
+            ASSERT_EQ(history.first_of_last(back + 1, now), change(n - back));
+            ASSERT_EQ(history.first_of_last(history.size() + 1, now), "");
+        }
+        now += 2 * History::age_max;
+        EXPECT_EQ(history.first_of_last(1, now), "");
+        history.forget_old(now);
+        EXPECT_EQ(history.size() + history.bytes(), 0U);
+    }
 }
 
 TEST(MetadataMessage, DecodesOnlyWhatItWouldEncode) {

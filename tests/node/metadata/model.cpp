@@ -110,7 +110,7 @@ void MetadataModel::update(std::size_t index, const MemberMetadata& more) {
     std::erase_if(next, [](const auto& pair) { return pair.second.empty(); });
     next["n"] = std::to_string(node.written.size() + 1);
     node.written.push_back(next);
-    node.protocol->set_own(std::move(next), now);
+    node.protocol->set_own(metadata::to_pairs(next), now);
     flush(index);
 }
 
@@ -132,7 +132,7 @@ void MetadataModel::flush(std::size_t index) {
         });
     }
 
-    for (const MetadataChanged& change : out.changes) check(index, change);
+    for (const auto& [member, state] : out.changes) check(index, {member, metadata::to_map(state)});
     node.merged += out.counts.entries_merged;
     node.leaves_unconfirmed += out.counts.leaves_unconfirmed;
     EXPECT_EQ(out.counts.entries_invalid, 0U);
@@ -144,7 +144,7 @@ void MetadataModel::flush(std::size_t index) {
     });
 }
 
-void MetadataModel::send_frame(std::size_t from, std::size_t to, const metadata::Frame& frame) {
+void MetadataModel::send_frame(std::size_t from, std::size_t to, const metadata::EncodedFrame& bytes) {
     ASSERT_FALSE(nodes[from].traits.is_direct);
     if (!nodes[from].monitored.contains(to) && !nodes[to].monitored.contains(from))
         traffic.unmonitored_links.insert(std::minmax(from, to));
@@ -157,7 +157,6 @@ void MetadataModel::send_frame(std::size_t from, std::size_t to, const metadata:
         });
     }
 
-    const std::vector<std::byte> bytes = frame.encode();
     ++traffic.frames;
     traffic.bytes += bytes.size() + 5;
     transmit(from, to, bytes.size() + 5, [=, this] {

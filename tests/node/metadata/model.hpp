@@ -90,7 +90,7 @@ private:
     void show(std::size_t node, const GossipPtr& gossip, std::uint64_t number);
     std::vector<UniqueAddress> monitored_by(const Node& node) const;
     void flush(std::size_t node);
-    void send_frame(std::size_t from, std::size_t to, const metadata::Frame& frame);
+    void send_frame(std::size_t from, std::size_t to, const metadata::EncodedFrame& bytes);
     void transmit(std::size_t from, std::size_t to, std::size_t bytes, const std::function<void()>& deliver);
     void check(std::size_t node, const MetadataChanged& change);
 
