@@ -149,7 +149,8 @@ void Hub::check_deadlines() {
     budget_.sweep();
     renew_links();
     std::erase_if(accounts, [](const auto& account) { return account.second.expired(); });
-    if (!table_.running().empty() || !sessions_.empty() || !acceptor_.empty()) arm_sweep();
+    const bool keeps_blocks = budgets->blocks->sweep(at);
+    if (keeps_blocks || !table_.running().empty() || !sessions_.empty() || !acceptor_.empty()) arm_sweep();
 }
 
 /// By the sweep and not at the reload, so that it also finds the links whose handshake was under way then.

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 muster_transport_sources = files(
-  'link/assembly.cpp', 'link/claims.cpp', 'link/defined_texts.cpp', 'link/dialling.cpp', 'link/frame_reader.cpp',
+  'link/assembly.cpp', 'link/block_pool.cpp',
+  'link/claims.cpp', 'link/defined_texts.cpp', 'link/dialling.cpp', 'link/frame_reader.cpp',
   'link/handshake.cpp', 'link/intern_table.cpp', 'link/link.cpp', 'link/link_end.cpp', 'link/link_ending.cpp',
   'link/link_handshake.cpp', 'link/message_queue.cpp', 'link/pair.cpp', 'link/speaker.cpp',
   'link/tell_decoder.cpp', 'link/tell_reader.cpp',

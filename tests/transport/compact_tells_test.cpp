@@ -4,6 +4,7 @@
 #include "transport/sending/outbox.hpp"
 
 #include "base/actor_arena.hpp"
+#include "wire/deadline_frame.hpp"
 #include <deque>
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -160,6 +161,44 @@ TEST_F(CompactTells, KeepTheirNumbersWithATraceContext) {
     EXPECT_EQ(outbox.bytes(), 15 + traced.trace.size() + traced.payload.size());
     send();
     EXPECT_EQ(tagged, 2U);
+}
+
+TEST_F(CompactTells, AreReadInOneRunWithTheirDeadlinesWhereverTheBufferEnds) {
+    const Spelled ask{"/user/a", "m", "akka.tcp://c@h:1/temp/ask/7"};
+    tell(ask);
+    send();
+    put(ask.tell());
+    std::vector<Slice> frame;
+    outbox.take(frame, budget_bytes);
+    ASSERT_EQ(frame.size(), 1U);
+
+    std::mt19937 random{1};
+    std::array<ReceivedTell, 8> batch;
+    for (int round = 0; round < 500; ++round) {
+        std::vector<std::byte> stream;
+        std::vector<Instant> deadlines;
+        std::vector<std::size_t> ends{0};
+        for (bool is_valid = true; is_valid && deadlines.size() < batch.size();) {
+            const muster::detail::AskTime time{Instant{Duration{random()}}, std::chrono::seconds{1}};
+            const std::size_t repeats = random() % 11 / 5; // two in a row are malformed
+            for (std::size_t i = 0; i < repeats; ++i)
+                wire::write_deadline(&*stream.insert(stream.end(), wire::deadline_frame_bytes, {}), time);
+            stream.insert(stream.end(), frame[0].bytes().begin(), frame[0].bytes().end());
+            deadlines.push_back(repeats == 0 ? Instant::max() : time.deadline);
+            is_valid = repeats < 2;
+            if (is_valid) ends.push_back(stream.size());
+        }
+        if (random() % 2 == 0) stream.resize(random() % stream.size());
+        while (ends.back() > stream.size()) ends.pop_back();
+
+        const TellReader::Run run = decoder->reader().read_run(stream, budget_bytes, batch);
+        ASSERT_EQ(run.tells, ends.size() - 1);
+        ASSERT_EQ(run.bytes, ends.back());
+        for (std::size_t i = 0; i < run.tells; ++i) {
+            ASSERT_EQ(batch.at(i).time.deadline, deadlines[i]);
+            ASSERT_TRUE(run.has_deadlines || !batch.at(i).time);
+        }
+    }
 }
 
 TEST_F(CompactTells, CarryAsksRepliesAndTextsThatAreTooLongToIntern) {

@@ -27,6 +27,7 @@ test('transport-loops', transport_loop_tests, protocol: 'gtest', suite: ['transp
 # The room of values: no Runtime, no sockets, no real time.
 link_tests = executable('muster-link-tests',
   files('link/accepted_link_test.cpp', 'link/both_ways_test.cpp', 'link/claims_test.cpp', 'link/credit_test.cpp', 'link/dialled_link_test.cpp',
+        'link/block_pool_test.cpp',
         'link/dialling_test.cpp', 'link/frame_reader_test.cpp', 'link/intern_table_test.cpp', 'link/interned_tells_test.cpp',
         'link/limits_test.cpp', 'link/link_properties_test.cpp', 'link/link_world.cpp', 'link/link_world_faults.cpp',
         'link/pair_test.cpp', 'link/parts_test.cpp', 'link/quarantine_list_test.cpp', 'link/same_host_test.cpp', 'link/speaker_test.cpp', 'link/vouching_test.cpp',

@@ -2,6 +2,7 @@
 #pragma once
 /// The limits that hold for a whole node, however many loops serve its peers (io-loops.md, Budgets).
 #include "retained.hpp"
+#include "transport/link/block_pool.hpp"
 #include "transport/link/memory_budget.hpp"
 #include <atomic>
 #include <cstdint>
@@ -26,6 +27,7 @@ struct NodeBudgets {
     MemoryBudget aside;                            ///< for what has arrived of stalled tells
     MemoryBudget texts;                            ///< that peers have interned
     MemoryBudget text_credits;                     ///< granted to members for wide numbers
+    const std::shared_ptr<BlockPool> blocks = std::make_shared<BlockPool>();
     /// Rises whenever a lane waits for assembly memory, which a stalled tell on another loop may hold.
     std::atomic<std::uint64_t> assembly_shortages{0};
 

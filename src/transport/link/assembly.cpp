@@ -59,10 +59,22 @@ bool Assembly::make_block(bool acquainted) {
     give_back();
     reserved_ = total_;
     if (block_) return true; // it was set aside, and counts as stalled until it shows progress
-    block_ = Buffer::allocate(total_);
+    block_ = take_block(acquainted);
     progressed_at_.reset();
     is_on_probation_ = came_ != 0;
     return true;
+}
+
+/// total_ is reserved. A larger block is used only if the budget has room for all of it.
+Buffer* Assembly::take_block(bool acquainted) {
+    if (pool_ == nullptr) return Buffer::allocate(total_);
+    Buffer* const block = pool_->take(total_);
+    if (budget_.take(block->size() - total_, acquainted)) {
+        reserved_ = block->size();
+        return block;
+    }
+    block->release();
+    return Buffer::allocate(total_);
 }
 
 void Assembly::give_back() noexcept {
@@ -78,6 +90,7 @@ bool Assembly::set_aside_if_stalled(MemoryBudget& aside, Instant now) noexcept {
     const bool is_silent = now - last_fragment_at_ >= stall_time;
     if (!aside.take(charged, is_silent)) return false;
     give_back();
+    discard_unused_pages(*block_, filled_);
     aside_ = &aside;
     reserved_ = charged;
     return true;
@@ -102,8 +115,7 @@ void Assembly::put_early() noexcept {
 Slice Assembly::take() noexcept {
     Buffer* const block = std::exchange(block_, nullptr);
     give_back();
-    total_ = 0;
-    return Slice::adopt(block, {block->data(), block->size()});
+    return Slice::adopt(block, {block->data(), std::exchange(total_, 0)});
 }
 
 bool Assembly::forget() noexcept {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The tell that a peer sends in parts (wire.md, Tells in parts).
+#include "block_pool.hpp"
 #include "memory_budget.hpp"
 #include <cstddef>
 #include <cstdint>
@@ -13,7 +14,7 @@
 
 namespace muster::transport {
 
-/// Puts parts where they belong in one block of the tell's size, which the sink then gets as it is. A link
+/// Puts parts where they belong in one block, which the sink then gets as it is. A link
 /// has one tell in parts at a time, so nobody holds memory while it waits for more.
 ///
 /// The budget may have no room for a member's tell: then its parts are kept as they come, which the peer's
@@ -21,7 +22,7 @@ namespace muster::transport {
 ///
 /// A tell that makes too little progress can be *set aside*: it keeps its block, but gives its reservation
 /// back, and then waits for room like a new one. It is charged for what has arrived, because the rest of
-/// that block is untouched.
+/// that block goes back to the system.
 class Assembly {
 public:
     /// A tell may take so long for each of these as a frame may.
@@ -41,8 +42,9 @@ public:
         Wrong,    ///< no honest peer sends that: wrong() says what
     };
 
-    Assembly(MemoryBudget& budget, std::uint64_t tell_bytes_max) noexcept
-        : budget_(budget), tell_bytes_max_(tell_bytes_max) {}
+    /// `pool`, if any, outlives this.
+    Assembly(MemoryBudget& budget, std::uint64_t tell_bytes_max, BlockPool* pool = nullptr) noexcept
+        : budget_(budget), pool_(pool), tell_bytes_max_(tell_bytes_max) {}
     ~Assembly() { forget(); }
     Assembly(const Assembly&) = delete;
     Assembly& operator=(const Assembly&) = delete;
@@ -70,6 +72,7 @@ private:
     Outcome refuse(std::string_view why) noexcept;
     Outcome begin(const wire::TellPartView& part, bool acquainted, Instant now);
     bool make_block(bool acquainted);
+    Buffer* take_block(bool acquainted);
     void put(std::span<const std::byte> bytes) noexcept;
     void put_early() noexcept;
     void give_back() noexcept;
@@ -78,6 +81,7 @@ private:
     }
 
     MemoryBudget& budget_;
+    BlockPool* const pool_;
     const std::uint64_t tell_bytes_max_;
     std::uint64_t number_ = 0; ///< of the last tell that began
     std::uint64_t total_ = 0;  ///< 0: none is under way

@@ -125,10 +125,19 @@ void FrameReader::make_assembly(std::size_t bytes) {
             budget_->give_back(reserved_ - bytes);
             reserved_ = bytes;
         }
-        assembly_buffer_ = Buffer::allocate(bytes);
+        assembly_buffer_ = take_block(bytes);
         assembly_ = Slice::adopt(assembly_buffer_, {});
     }
     assembly_.view({assembly_buffer_->data(), bytes});
+}
+
+/// `bytes` are reserved. A larger block is used only if the budget has room for all of it.
+Buffer* FrameReader::take_block(std::size_t bytes) {
+    if (pool_ == nullptr) return Buffer::allocate(bytes);
+    Buffer* const block = pool_->take(bytes);
+    if (reserve(block->size())) return block;
+    block->release();
+    return Buffer::allocate(bytes);
 }
 
 void FrameReader::forget_assembly() noexcept {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Cuts a byte stream, given as received slices, into frames: in place where a frame lies in one slice.
+#include "block_pool.hpp"
 #include "memory_budget.hpp"
 #include <cstddef>
 #include <cstdint>
@@ -16,7 +17,7 @@ namespace muster::transport {
 ///     while (reader.next(frame) == FrameReader::Next::Frame) use(frame);
 ///
 /// A frame whose bytes lie in one slice, or in slices that continue each other in one buffer, is a view into
-/// the receive buffer. Any other is assembled once, in a heap block of exactly its size.
+/// the receive buffer. Any other is assembled once, in a block of its own.
 class FrameReader {
 public:
     enum class Next : std::uint8_t {
@@ -38,9 +39,10 @@ public:
     static constexpr std::size_t free_assembly_bytes = 64 * 1024;
 
     /// `budget`, if any, outlives the reader; it is for the blocks of frames of which only a part has
-    /// arrived.
-    explicit FrameReader(std::size_t frame_bytes_max, MemoryBudget* budget = nullptr) noexcept
-        : frame_bytes_max_(frame_bytes_max), budget_(budget) {}
+    /// arrived. So does `pool`, from which these come.
+    explicit FrameReader(std::size_t frame_bytes_max, MemoryBudget* budget = nullptr,
+                         BlockPool* pool = nullptr) noexcept
+        : frame_bytes_max_(frame_bytes_max), budget_(budget), pool_(pool) {}
     ~FrameReader() { release_reservation(); }
     FrameReader(const FrameReader&) = delete;
     FrameReader& operator=(const FrameReader&) = delete;
@@ -124,10 +126,12 @@ private:
     void release_reservation() noexcept;
     bool move_to_assembly();
     void make_assembly(std::size_t bytes);
+    Buffer* take_block(std::size_t bytes);
     void forget_assembly() noexcept;
 
     std::size_t frame_bytes_max_;
     MemoryBudget* budget_;
+    BlockPool* pool_;
     bool acquainted_ = false;
     std::size_t reserved_ = 0; // of the budget: for the assembly, or for a frame that may need one
     Slice current_;            // received, not yet cut

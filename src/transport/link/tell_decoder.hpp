@@ -34,8 +34,9 @@ class TellDecoder {
 public:
     using Outcome = std::optional<StreamFault>;
 
-    TellDecoder(MemoryBudget& texts, MemoryBudget& fragments, std::uint64_t tell_bytes_max) noexcept
-        : texts_(texts), fragments_(fragments), reader_(texts), assembly_(fragments, tell_bytes_max) {}
+    TellDecoder(MemoryBudget& texts, MemoryBudget& fragments, std::uint64_t tell_bytes_max,
+                BlockPool* pool = nullptr) noexcept
+        : texts_(texts), fragments_(fragments), reader_(texts), assembly_(fragments, tell_bytes_max, pool) {}
 
     /// Whether `body` belongs in a stream of tells.
     static bool takes(std::span<const std::byte> body) noexcept;

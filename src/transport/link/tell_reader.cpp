@@ -3,6 +3,7 @@
 
 #include "small_memory.hpp"
 #include "wire/ask_path.hpp"
+#include "wire/deadline_frame.hpp"
 #include <algorithm>
 #include <muster/wire/frame.hpp>
 
@@ -12,6 +13,16 @@ namespace {
 /// The variant index of each is one byte long.
 constexpr std::byte first_byte_of(wire::FrameKind kind) noexcept {
     return static_cast<std::byte>(static_cast<std::uint32_t>(kind));
+}
+
+/// The body of the frame at `in`. Empty if it is incomplete or above `bytes_max`.
+[[gnu::always_inline]] inline std::span<const std::byte>
+whole_body_at(const std::byte* in, const std::byte* end, std::size_t bytes_max) noexcept {
+    if (static_cast<std::size_t>(end - in) <= wire::frame_header_bytes) return {};
+    const std::byte* const begin = in + wire::frame_header_bytes;
+    const std::size_t bytes = wire::get_frame_length(in);
+    if (bytes > std::min(static_cast<std::size_t>(end - begin), bytes_max)) return {};
+    return {begin, bytes};
 }
 
 } // namespace
@@ -43,11 +54,12 @@ bool TellReader::read(std::span<const std::byte> body, ReceivedTell& out) {
     return true;
 }
 
-/// Passes over up to `count` frames.
+/// Passes over up to `count` frames, and their Deadlines.
 void TellReader::prefetch(const std::byte* from, const std::byte* end, std::size_t count) const noexcept {
     constexpr std::ptrdiff_t head_bytes = wire::frame_header_bytes + wire::compact_head_bytes;
     for (; count != 0 && end - from >= head_bytes; --count) {
         const std::byte* const body = from + wire::frame_header_bytes;
+        if (*body == wire::deadline_number) ++count;
         texts_.prefetch(wire::compact_word(body, 0).value); // harmless if it is no number
         texts_.prefetch(wire::compact_word(body, 2).value);
         from =
@@ -103,20 +115,27 @@ TellReader::Run TellReader::read_run(std::span<const std::byte> stream, std::siz
     const bool prefetches = texts_.are_many() && out.size() > 1;
     if (prefetches && in != prefetched_) prefetch(in, end, out.size());
     std::size_t count = 0;
-    for (; count != out.size() && static_cast<std::size_t>(end - in) > wire::frame_header_bytes; ++count) {
-        const std::byte* const begin = in + wire::frame_header_bytes;
-        const std::size_t bytes = wire::get_frame_length(in);
-        if (bytes > std::min(static_cast<std::size_t>(end - begin), body_bytes_max)) break;
-        const std::span<const std::byte> body{begin, bytes};
-        if (!wire::is_compact_tell(body)) break;
+    bool has_deadlines = false;
+    for (; count != out.size(); ++count) {
+        std::span<const std::byte> body = whole_body_at(in, end, body_bytes_max);
+        if (wire::is_compact_tell(body)) [[likely]] {
+            out[count].time = {};
+        } else {
+            const auto time = wire::parse_deadline(body);
+            if (!time) break;
+            body = whole_body_at(in + wire::deadline_frame_bytes, end, body_bytes_max);
+            if (!wire::is_compact_tell(body)) break;
+            out[count].time = *time;
+            has_deadlines = true;
+        }
         if (!read_numbers(body, out[count]) && !read_compact(body, out[count])) break;
-        in = begin + bytes;
+        in = body.data() + body.size();
     }
     if (prefetches && count == out.size()) {
         prefetch(in, end, batch_max);
         prefetched_ = in;
     }
-    return {count, static_cast<std::size_t>(in - stream.data())};
+    return {count, static_cast<std::size_t>(in - stream.data()), has_deadlines};
 }
 
 /// False for an undefined number, and for an inline text that is not UTF-8. `defined` is null if it is

@@ -35,10 +35,13 @@ public:
     struct Run {
         std::size_t tells = 0;
         std::size_t bytes = 0;
+        bool has_deadlines = false;
     };
     /// Does what read() does for the whole CompactTells with which `stream` begins, as many as fit `out`.
     /// Stops before any frame that is another, above `body_bytes_max` or not to be delivered. Also starts to
     /// load the texts of the next batch, so that their cache misses overlap with the delivery of this one.
+    ///
+    /// A Deadline is read only together with its tell, whose `time` is then by the sender's clock.
     Run read_run(std::span<const std::byte> stream, std::size_t body_bytes_max, std::span<ReceivedTell> out);
     /// Whether the frame in `body` is a tell that may be delivered, which `out` then shows: its sender is of
     /// the peer, or nobody, and its numbers are defined. `out` says nothing of who owns the payload.

@@ -15,8 +15,10 @@ constexpr std::chrono::seconds shortage_logged_every{10};
 LaneDelivery::LaneDelivery(Context& context, ReceiveBudget& budget, const TellOrigin& origin, wire::Lane lane,
                            UndeliveredBytes& undelivered, const PeerClock& clock)
     : context_(context), budget_(budget), undelivered_(undelivered), clock_(clock),
-      reader_(context.options.frame_bytes_max, &context.assembly),
-      decoder_(context.texts, context.assembly, context.options.tell_bytes_max), tells_(context) {
+      reader_(context.options.frame_bytes_max, &context.assembly, context.budgets->blocks.get()),
+      decoder_(context.texts, context.assembly, context.options.tell_bytes_max,
+               context.budgets->blocks.get()),
+      tells_(context) {
     decoder_.begin(origin);
     if (origin.agreement.meets({.features = wire::feature_interned_tells | wire::feature_compact_tells}))
         decoder_.reader().take_compact_tells(context.text_credits);
@@ -140,6 +142,9 @@ std::size_t LaneDelivery::take_run(std::size_t count) {
     const TellReader::Run run =
         decoder_.reader().read_run(frames.body, reader_.frame_bytes_max(), tells_.next_run(count));
     if (run.tells == 0) return 0;
+    if (run.has_deadlines)
+        for (ReceivedTell& tell : tells_.next_run(run.tells))
+            if (tell.time) tell.time = clock_.to_local(tell.time);
     tells_.add_run(run.tells, frames);
     reader_.skip(run.bytes);
     frames_ += run.tells;
@@ -147,6 +152,7 @@ std::size_t LaneDelivery::take_run(std::size_t count) {
     return run.tells;
 }
 
+/// For a Deadline whose tell is not compact, or not in the same buffer.
 /// False for any other frame, and for a Deadline that is not allowed, which the decoder then rejects.
 bool LaneDelivery::take_deadline(const FrameReader::Frame& frame) noexcept {
     const auto time = wire::parse_deadline(frame.body);

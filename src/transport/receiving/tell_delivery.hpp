@@ -89,14 +89,12 @@ public:
         return std::span{batch_}.subspan(count_, std::min(count, batch_max - count_));
     }
     /// Collects the first `count` of those, which lie in `frames`. It can_share(), and not parts_with().
-    /// None of them has a deadline.
     void add_run(std::size_t count, const FrameReader::Frame& frames) {
         if (!hold_ || hold_->source() != frames.owner) [[unlikely]]
             hold(*frames.owner);
         for (ReceivedTell& tell : next_run(count)) {
             tell.payload_owner = hold_;
             tell.gate = &gate_;
-            tell.time = {};
         }
         count_ += count;
     }
