@@ -11,43 +11,60 @@ constexpr std::uint64_t known_from_turns = 16;
 constexpr std::uint64_t turns_per_period = 256;
 
 /// A twentieth of the timeout is for the way there and back.
-Duration usable_time(const AskTime& ask, Instant now) noexcept {
-    return ask.deadline - now - ask.timeout / 20;
-}
+Duration usable_part(Duration timeout) noexcept { return timeout - timeout / 20; }
+
+Duration time_waited(const AskTime& ask, Instant now) noexcept { return ask.timeout - (ask.deadline - now); }
 
 } // namespace
 
-void QueuePace::note_turn(Instant now) noexcept {
-    const Instant before = std::exchange(last_turn_at_, now);
-    if (before != Instant{}) interval_ += (now - before - interval_) / 16;
-}
-
-bool QueuePace::is_overloaded_for(const AskTime& ask, Instant now) const noexcept {
-    return now < refused_at_ + missed_timeout_ && ask.timeout < 2 * missed_timeout_;
+void QueuePace::note_turn(Instant now, std::size_t waiting) noexcept {
+    advance_period(now);
+    ++turns_;
+    // The turns of a queue that runs empty show its load, not its capacity.
+    if (waiting == 0) *this = {};
 }
 
 bool QueuePace::admits(const AskTime& ask, Instant now, std::size_t waiting, Duration work) noexcept {
     if (waiting == 0) return true;
-    // Those that wait may all expire, so some are admitted however long the queue is.
-    if (is_overloaded_for(ask, now) && now - admitted_at_ < 2 * interval_ &&
-        interval_ * static_cast<std::int64_t>(waiting) > ask.timeout / 4) {
-        refused_at_ = now;
-        return false;
-    }
-    admitted_at_ = now;
-    return work <= usable_time(ask, now);
+    advance_period(now);
+    const bool has_time = time_waited(ask, now) + work <= usable_part(ask.timeout);
+    if (capacity_ == 0 || !applies_to(ask)) return has_time;
+
+    // The count says too little about a shorter time, in which uneven turns do not average out.
+    const double periods = std::max(1.0, std::chrono::duration<double>{ask.timeout} / timeout_);
+    const double fill = static_cast<double>(waiting) / (periods * static_cast<double>(capacity_));
+    if (fill >= 1 || (!has_time && !is_impatient(ask))) is_catching_up_ = true;
+    return has_time && (!is_catching_up_ || fill <= 0.5);
 }
 
-/// A queue that dropped only expired asks would start every turn at the last moment, and end many too late.
 bool QueuePace::runs(const AskTime& ask, Instant now, Duration work) noexcept {
-    const Duration waited = ask.timeout - (ask.deadline - now);
+    const Duration waited = time_waited(ask, now);
     if (waited < ask.timeout / 20) [[likely]]
         return true;
-    const bool is_overloaded = is_overloaded_for(ask, now);
-    if (work < usable_time(ask, now) && !(is_overloaded && waited > ask.timeout / 2)) return true;
-    if (!is_overloaded) missed_timeout_ = ask.timeout;
-    if (2 * ask.timeout > missed_timeout_) refused_at_ = now;
-    return false;
+    advance_period(now);
+    if (waited + work >= usable_part(ask.timeout)) {
+        note_miss(ask, now);
+        return false;
+    }
+    const bool catches_up_here = is_catching_up_ && capacity_ == 0 && applies_to(ask);
+    return !catches_up_here || waited <= ask.timeout / 2;
+}
+
+void QueuePace::advance_period(Instant now) noexcept {
+    if (timeout_ == Duration{} || now < period_end_) return;
+    is_catching_up_ = false;
+    capacity_ = std::exchange(turns_, 0);
+    period_end_ += usable_part(timeout_);
+    if (now >= period_end_) *this = {};
+}
+
+void QueuePace::note_miss(const AskTime& ask, Instant now) noexcept {
+    if (is_catching_up_ && applies_to(ask)) return;
+    if (!applies_to(ask) || is_impatient(ask)) capacity_ = 0;
+    timeout_ = ask.timeout;
+    period_end_ = now + usable_part(timeout_);
+    turns_ = 0;
+    is_catching_up_ = true;
 }
 
 void ShortestTurn::note(Duration took) noexcept {

@@ -246,6 +246,27 @@ TEST_F(Deadlines, StopTheAsksOfANodeThatHasEnded) {
     EXPECT_THAT(seen, ElementsAre(no_deadline));
 }
 
+TEST_F(Deadlines, LetCallersThatWaitRecoverWithinTwoTimeouts) {
+    start(true);
+    receive_slowly("/slow", 10ms);
+    int idle_callers = 80;
+    int failures = 0;
+    const auto failures_in = [&](Duration time) {
+        for (; time > 0s; time -= 10ms, run_for(10ms))
+            for (; idle_callers > 0; --idle_callers)
+                node(0).async_ask(at("/slow"), text(""), 1s, [&](const result<Answer>& answer) {
+                    ++idle_callers;
+                    failures += answer ? 0 : 1;
+                });
+        return std::exchange(failures, 0);
+    };
+    EXPECT_EQ(failures_in(2s), 0);
+    world->pause(1, 500ms);
+    EXPECT_GT(failures_in(500ms + 2s), 0);
+    EXPECT_EQ(failures_in(5s), 0);
+    run_for(2s); // the callbacks use this test's variables
+}
+
 TEST_F(Deadlines, LetAHandlerRecoverWithinTwoTimeoutsAlthoughCallersRetry) {
     start(true);
     receive_slowly("/slow", 7ms);

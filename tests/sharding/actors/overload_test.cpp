@@ -89,6 +89,26 @@ TEST_P(Overload, SoDoesAKeyWhoseTurnsKeepTheirLoopBusy) {
     EXPECT_GE(tally.answered, 270);
 }
 
+TEST_P(Overload, CallersThatWaitAreAllAnsweredAgainWithinTwoTimeoutsOfASlowTurn) {
+    form(1);
+    for (const int callers : {48, 70, 92}) {
+        // Each caller asks again within 10 ms of its outcome.
+        int sent = 0;
+        tally = {};
+        const auto failures_in = [&](Duration time) {
+            const int before = tally.refused + tally.failed;
+            for (; time > 0s; time -= 10ms, run_for(10ms))
+                for (; sent - tally.answered - tally.refused - tally.failed < callers; ++sent) offer(1, {});
+            return tally.refused + tally.failed - before;
+        };
+        ASSERT_EQ(failures_in(2s), 0) << callers;
+        length_of = [slow = turns](int turn) { return turn == slow ? 700ms : 10ms; };
+        EXPECT_GT(failures_in(710ms + 2s), 0) << callers;
+        EXPECT_EQ(failures_in(3s), 0) << callers;
+        run_for(1s);
+    }
+}
+
 TEST_P(Overload, BurstsAndUnevenTurnsAreNotRefusedBelowTheCapacity) {
     form(1);
     for (int burst = 0; burst < 3; ++burst, run_for(1s)) offer(90, {});

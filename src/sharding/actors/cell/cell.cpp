@@ -258,7 +258,7 @@ void Cell::run_letter(EntityLetter letter) {
     if (!handler) return Call{context(), key(), incoming}.reject(ActorContext::unknown(letter.manifest));
     incoming.manifest = handler->manifest;
     if (admission().has_expired(incoming, *handler, true)) return;
-    if (context().options.asks_expire) pending_->pace.note_turn(loop().now());
+    if (context().options.asks_expire) pending_->pace.note_turn(loop().now(), pending_->backlog.size());
     net::note_application_call();
     run_handler(*handler, incoming, origin, {});
 }
