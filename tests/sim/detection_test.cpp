@@ -48,6 +48,13 @@ protected:
         return world->run_until([&] { return !at(1).snapshot().state->latest().has_member(victim); }, limit);
     }
     bool are_removals_settled(std::size_t node) { return at(node).daemon().are_removals_settled(); }
+    std::string why(std::size_t node) {
+        std::optional<std::string> wait;
+        at(node).daemon().not_converged_report(
+            [&](const ConvergenceReport& report) { wait = report.resolver_waits_for; });
+        EXPECT_TRUE(world->run_until([&] { return wait.has_value(); }, 1s));
+        return wait.value_or("");
+    }
     std::size_t running_shards() {
         std::set<std::size_t> running;
         for (const std::size_t node : world->running())
@@ -88,6 +95,61 @@ TEST_F(CrashAfter, RemovesAKilledLeaderOfThreeAndItsShardsReturn) {
     EXPECT_THAT(at(1).daemon().decisions().at(0)->to_line(), HasSubstr("crash-after"));
     world->run_for(1500ms);
     EXPECT_EQ(running_shards(), shards);
+}
+
+TEST_F(CrashAfter, CountsForEachMemberWhileOthersKeepDying) {
+    for (const Duration gap : {1000ms, 3000ms, 4100ms}) {
+        form(9);
+        const Instant first = world->now();
+        const std::array<std::size_t, 4> victims{8, 0, 6, 4}; // the leader too
+        for (int i = 0; i < 4; ++i)
+            world->after(i * gap, [this, node = victims.at(i)] { world->crash(node); });
+        for (int i = 0; i < 4; ++i) {
+            EXPECT_FALSE(is_removed_within(victims.at(i), first + i * gap + 4s - world->now()));
+            ASSERT_TRUE(is_removed_within(victims.at(i), 900ms)) << i << " at a gap of " << gap / 1ms;
+        }
+    }
+}
+
+TEST_F(CrashAfter, DoesNotWaitForAPausedMemberAndSparesIt) {
+    form(5);
+    world->pause(4, 18s);
+    world->run_for(10s);
+    world->crash(3);
+    EXPECT_TRUE(is_removed_within(3, 4500ms));
+    EXPECT_FALSE(is_removed_within(4, 40s));
+}
+
+TEST_F(CrashAfter, CountsLaterDeathsAgainstTheMajority) {
+    form(4);
+    world->crash(3);
+    world->run_for(2s);
+    world->crash(2);
+    world->run_for(500ms);
+    EXPECT_THAT(why(1), HasSubstr("decides in 20 s"));
+    EXPECT_FALSE(is_removed_within(3, 19s));
+    EXPECT_TRUE(is_removed_within(3, 5s));
+}
+
+TEST_F(CrashAfter, EveryMemberCountsDownToIt) {
+    form(16);
+    world->crash(9);
+    world->run_for(1500ms);
+    world->crash(5);
+    world->run_for(1s);
+    std::vector<std::string> waits;
+    for (const std::size_t node : world->running()) waits.push_back(why(node));
+    EXPECT_THAT(waits, testing::Each(HasSubstr("decides in 2 s")));
+    EXPECT_THAT(waits, testing::Contains(HasSubstr(at(9).address.host_port() + " has refused connections")));
+    EXPECT_TRUE(is_removed_within(9, 2s));
+}
+
+TEST_F(CrashAfter, TheMonitorsOfAPausedMemberCountDownToStableAfter) {
+    form(3);
+    world->pause(2, 15s);
+    world->run_for(4s);
+    for (const std::size_t node : {0, 1})
+        EXPECT_THAT(why(node), testing::ContainsRegex("decides in 1[78] s"));
 }
 
 TEST_F(CrashAfter, NeedsNoSettingOnTheOtherMembers) {

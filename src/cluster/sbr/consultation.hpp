@@ -31,6 +31,7 @@ public:
     const FailureHistory& history() const noexcept { return history_; }
     RollCall& roll_call() noexcept { return roll_call_; }
     const RollCall& roll_call() const noexcept { return roll_call_; }
+    const std::vector<UniqueAddress>& failed_probes() const noexcept { return failed_probes_; }
     void set_failed_probes(std::vector<UniqueAddress> nodes) noexcept { failed_probes_ = std::move(nodes); }
 
     /// Polls, once per tick. Returns whether the evidence permits a decision; never on the poll's first tick.

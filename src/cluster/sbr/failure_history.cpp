@@ -54,6 +54,11 @@ void FailureHistory::on_heard(const UniqueAddress& member, Instant now) {
     found->second.last_heard = now;
 }
 
+std::optional<Instant> FailureHistory::unreachable_since(const UniqueAddress& member) const {
+    const auto found = absences_.find(member);
+    return found == absences_.end() ? std::nullopt : std::optional(found->second.since);
+}
+
 void FailureHistory::on_up(const UniqueAddress& member, Instant now) {
     if (!absences_.empty()) newcomers_.try_emplace(member, now);
 }

@@ -52,6 +52,8 @@ public:
     void on_heard(const UniqueAddress& member, Instant now);
     void on_up(const UniqueAddress& member, Instant now);
 
+    /// Since when this node has seen `member` as unreachable; none if it is reachable.
+    std::optional<Instant> unreachable_since(const UniqueAddress& member) const;
     /// Whether this node would lead but for members that became Up during the present failures, less than
     /// `patience` ago. Their timers have started late, so in a crash loop they would never decide.
     bool is_first_witness(const SbrModel& model, Duration patience, Instant now) const;

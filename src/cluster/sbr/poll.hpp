@@ -24,6 +24,7 @@ public:
     void cancel() noexcept;
     /// False if the reply belongs to no running poll.
     bool on_reply(const VoteReply& reply);
+    bool has_answered(const UniqueAddress& node) const { return failed_probes_.contains(node); }
 
     std::optional<Instant> started() const noexcept { return started_; }
     /// `own`: the members whose probe by this node has failed, sorted.

@@ -313,7 +313,7 @@ protected:
 
 TEST_F(EarlyVote, DownsASilentMemberAfterFailoverAfter) {
     cut_off_e();
-    expect_held_until(1400, "an early verdict is due");
+    expect_held_until(1400, "decides in 1 s, when an early verdict is due");
     expect_early_down_by(1500);
 }
 

@@ -40,6 +40,8 @@ struct Viewer {
     std::map<UniqueAddress, Instant> takes_for_alive; ///< gone ones, since when
     std::map<UniqueAddress, Instant> accuses_living;  ///< since when
     std::vector<UniqueAddress> unreachable;           ///< of its own data center, by its own view; sorted
+    /// When each last entered `unreachable`. An entry outlasts the removal, which may come with the decision.
+    std::map<UniqueAddress, Instant> unreachable_since;
     bool may_have_decided = false;
     bool voted_in_time = false;                               ///< since its last decision
     std::shared_ptr<const SbrDecisionRecord> latest_decision; ///< that was looked at
