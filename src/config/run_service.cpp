@@ -7,6 +7,7 @@
 #include <muster/config/service.hpp>
 
 #include "interim_management.hpp"
+#include "net/haltable.hpp"
 #include "node/common/restart_policy.hpp"
 #include "service_impl.hpp"
 #include <algorithm>
@@ -43,6 +44,7 @@ public:
             started_at_ = impl_.runtime->monotonic_now();
             const int code = application(service_);
             if (!restart_ || code != static_cast<int>(ExitCode::Downed)) return code;
+            loops().halt();
             if (impl_.wait_for_stop(restart_->delay)) return static_cast<int>(ExitCode::Stopped);
         }
         impl_.report_failed_start(started.error());
@@ -50,6 +52,8 @@ public:
     }
 
 private:
+    net::Haltable& loops() const { return dynamic_cast<net::Haltable&>(*impl_.runtime); }
+
     result<void> start() {
         const auto delay = impl_.options.rejoin_delay;
         if (delay.count() < 0 || delay > rejoin_delay_max)
@@ -60,6 +64,7 @@ private:
     /// Runs inside Service::run(), while the application still exists.
     void end_incarnation() {
         impl_.halt();
+        loops().discard_late_posts();
         const NodeServices node{*impl_.node};
         if (node.is_downed_by_operator() && impl_.exit_code == ExitCode::Stopped)
             impl_.exit_code = ExitCode::Downed;

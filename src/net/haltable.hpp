@@ -12,6 +12,9 @@ public:
     /// destroyed. A further call destroys what was posted since. Not during run(), and not on one of those
     /// threads.
     virtual void halt() noexcept = 0;
+    /// Until the next halt(), work is destroyed as it is posted to any of the loops (late_posts.hpp). Call it
+    /// once, after halt().
+    virtual void discard_late_posts() = 0;
 
 protected:
     ~Haltable() = default;

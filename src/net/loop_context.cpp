@@ -2,6 +2,7 @@
 #include <muster/net/loop_context.hpp>
 
 #include "base/fork.hpp"
+#include "late_posts.hpp"
 #include "send_budget.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
@@ -49,6 +50,23 @@ bool LoopContext::destroy_late_posts() noexcept {
     return true;
 }
 
+LoopQueue LoopContext::divert_posts(std::shared_ptr<LatePosts> late_posts) noexcept {
+    MUSTER_ENSURE(closing_ && !late_posts_, "the posts of a loop are diverted once, after its end");
+    late_posts_ = std::move(late_posts);
+    LoopQueue waiting;
+    for (LoopTask* task = inbox_.exchange(&diverted_); task != nullptr;)
+        waiting.push(std::exchange(task, task->next_));
+    return waiting;
+}
+
+void LoopContext::end_diversion() noexcept { inbox_.store(nullptr); }
+
+void LoopContext::destroy_diverted(LoopTask* task) noexcept {
+    // Not the timers, which the thread that ran the loop may still be using.
+    const Scope scope(*this);
+    for (; task != nullptr; task = ready_.pop()) task->function_(task, LoopTask::Act::Destroy);
+}
+
 bool LoopContext::running_in_this_thread() const noexcept {
     return thread_call_stack::contains(const_cast<LoopContext*>(this)) != nullptr;
 }
@@ -58,10 +76,16 @@ void LoopContext::enqueue(LoopTask* task) noexcept {
         ready_.push(task);
         return;
     }
-    LoopTask* top = inbox_.load(std::memory_order_relaxed);
+    LoopTask* top = inbox_.load(std::memory_order_acquire);
     do {
+        if (top == &diverted_) [[unlikely]] {
+            // The loop may be destroyed as soon as the task is.
+            const std::shared_ptr<LatePosts> kept = late_posts_;
+            if (kept->destroy(*this, task)) return;
+            top = nullptr;
+        }
         task->next_ = top == &sleeper_ ? nullptr : top;
-    } while (!inbox_.compare_exchange_weak(top, task, std::memory_order_seq_cst, std::memory_order_relaxed));
+    } while (!inbox_.compare_exchange_weak(top, task, std::memory_order_seq_cst, std::memory_order_acquire));
     if (top == &sleeper_) wake();
 }
 

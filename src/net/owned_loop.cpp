@@ -3,6 +3,7 @@
 
 #include "base/own_thread.hpp"
 #include "base/what_of.hpp"
+#include "late_posts.hpp"
 #include "worker_loops.hpp"
 #include <muster/ensure.hpp>
 #include <new>
@@ -37,6 +38,8 @@ void OwnedLoop::discard_work() noexcept {
     resolver_.reset();
     loop_.discard_work();
 }
+
+void OwnedLoop::divert_posts(LatePosts& late_posts) { late_posts.serve(loop_); }
 
 TimerId OwnedLoop::schedule(Instant when, UniqueFunction<void()> action) {
     return loop_.schedule(when, std::move(action));

@@ -36,6 +36,7 @@ public:
     void discard_work() noexcept;
     /// As LoopContext::destroy_late_posts().
     bool destroy_late_posts() noexcept { return loop_.destroy_late_posts(); }
+    void divert_posts(LatePosts& late_posts);
 
     const LoopRole& role() const noexcept { return role_; }
     /// Takes the descriptor of `socket`, whose owner has the same back end. This loop's thread.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "owned_loops.hpp"
 
+#include "late_posts.hpp"
 #include "loop_loan.hpp"
 #include "worker_loops.hpp"
 #include <utility>
@@ -61,6 +62,7 @@ void OwnedLoops::note_workers() {
 }
 
 void OwnedLoops::stop(const Loops& loops) noexcept {
+    if (late_posts_) late_posts_->stop();
     {
         const std::scoped_lock lock{mutex_};
         is_stopped_ = true;
@@ -78,6 +80,14 @@ void OwnedLoops::terminate(LoopContext& owners_loop) noexcept {
 void OwnedLoops::discard_work(LoopContext& owners_loop) noexcept {
     owners_loop.discard_work();
     end_each(&OwnedLoop::discard_work, owners_loop);
+}
+
+void OwnedLoops::discard_late_posts(LoopContext& owners_loop) {
+    late_posts_ = std::make_shared<LatePosts>();
+    late_posts_->serve(owners_loop);
+    for (const Loops* const loops : {&workers_, &io_loops_})
+        for (const auto& loop : *loops)
+            if (loop) loop->divert_posts(*late_posts_);
 }
 
 void OwnedLoops::end_each(void (OwnedLoop::*end)() noexcept, LoopContext& owners_loop) noexcept {

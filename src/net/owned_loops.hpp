@@ -31,6 +31,8 @@ public:
     void terminate(LoopContext& owners_loop) noexcept;
     /// The same for Haltable::halt(), which keeps the Asio services. It begins with `owners_loop`.
     void discard_work(LoopContext& owners_loop) noexcept;
+    /// As Haltable::discard_late_posts(), until the next stop_workers().
+    void discard_late_posts(LoopContext& owners_loop);
 
 private:
     /// By index; null where none was started. Constant once stopped.
@@ -48,6 +50,7 @@ private:
     std::mutex mutex_;
     Loops workers_;
     Loops io_loops_;
+    std::shared_ptr<LatePosts> late_posts_;
     bool is_stopped_ = false;
 };
 

@@ -78,6 +78,8 @@ void Runtime::halt() noexcept {
     owned_.discard_work(*context_);
 }
 
+void Runtime::discard_late_posts() { owned_.discard_late_posts(*context_); }
+
 Runtime::~Runtime() {
     join_threads();
     if (!context_) return;

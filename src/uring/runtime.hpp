@@ -42,6 +42,7 @@ public:
     result<net::Runtime*> worker(std::size_t index) override;
     result<net::Runtime*> io_loop(std::size_t index) override;
     void halt() noexcept override;
+    void discard_late_posts() override;
 
 private:
     explicit Runtime(const Options& options);

@@ -9,9 +9,12 @@
 #include <boost/asio/detached.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <boost/asio/thread_pool.hpp>
+#include <boost/asio/use_future.hpp>
 #include <csignal>
 #include <filesystem>
 #include <gtest/gtest.h>
+#include <latch>
 #include <muster/sharding/actors.hpp>
 #include <set>
 #include <thread>
@@ -63,6 +66,18 @@ asio::awaitable<void> tick_for_ever(asio::steady_timer& timer,
         timer.expires_after(1ms);
         co_await timer.async_wait(asio::use_awaitable);
     }
+}
+
+asio::awaitable<void> block_until(std::latch& released) {
+    released.wait();
+    co_return;
+}
+
+asio::awaitable<void> await_call(asio::any_io_executor executor, asio::awaitable<void> call,
+                                 std::latch& begun, [[maybe_unused]] std::unique_ptr<Counted> counted) {
+    begun.count_down();
+    co_await co_spawn(executor, std::move(call), asio::use_awaitable);
+    ADD_FAILURE() << "a loop that has ended resumes a coroutine";
 }
 
 struct Visit {
@@ -156,6 +171,68 @@ TEST_F(RunService, EndsAllCoroutinesBeforeRunReturns) {
         EXPECT_EQ(run_service(joiner({"--workers=1", "--backend", backend}), application), 0);
         EXPECT_EQ(starts, 2);
     }
+}
+
+TEST_F(RunService, EndsACoroutineThatAwaitsAPoolBeforeThatPoolIsJoined) {
+    for (const char* const backend : {"auto", "epoll"}) {
+        int starts = 0;
+        std::atomic<int> coroutines{0};
+        const auto application = [&](Service& service) {
+            std::latch begun{2};
+            std::latch released{1};
+            asio::thread_pool pool{1};
+            // A coroutine on the node's loop awaits one on the worker, which awaits the pool.
+            auto inner = await_call(pool.get_executor(), block_until(released), begun,
+                                    std::make_unique<Counted>(coroutines));
+            auto outer = await_call(service.node().workers()[0]->executor(), std::move(inner), begun,
+                                    std::make_unique<Counted>(coroutines));
+            co_spawn(service.runtime().executor(), std::move(outer), asio::detached);
+            service.node().on_member_up([&] { begun.wait(); });
+
+            const int code = ++starts == 1 ? run_until_downed(service) : run_until_up(service);
+            released.count_down();
+            pool.join();
+            EXPECT_EQ(coroutines, 0);
+            return code;
+        };
+        EXPECT_EQ(run_service(joiner({"--workers=1", "--backend", backend}), application), 0);
+        EXPECT_EQ(starts, 2);
+    }
+}
+
+TEST_F(RunService, FailsTheFuturesOfThreadsThatPostWhileTheLoopsEnd) {
+    const auto post_until_it_fails = [](net::Runtime* loop) {
+        for (int failures = 0; failures < 3;) try {
+                std::future<void> done = asio::post(loop->executor(), asio::use_future);
+                ASSERT_EQ(done.wait_for(30s), std::future_status::ready);
+                done.get();
+            } catch (const std::future_error&) {
+                ++failures;
+            }
+    };
+    int starts = 0;
+    const auto application = [&](Service& service) {
+        const std::jthread to_loop{post_until_it_fails, &service.runtime()};
+        const std::jthread to_worker{post_until_it_fails, service.node().workers()[0]};
+        return ++starts < 5 && !HasFailure() ? run_until_downed(service) : run_until_up(service);
+    };
+    EXPECT_EQ(run_service(joiner({"--workers=1"}), application, {.rejoin_delay = 0ms}), 0);
+}
+
+TEST_F(RunService, DestroysALatePostWhoseDestructorNeedsALockOfThePoster) {
+    std::mutex mutex;
+    bool is_destroyed = false;
+    run_service(joiner(), [&](Service& service) {
+        const int code = run_until_up(service);
+        const auto note = [&mutex](bool* flag) {
+            const std::scoped_lock lock{mutex};
+            *flag = true;
+        };
+        const std::scoped_lock lock{mutex};
+        service.runtime().post([kept = std::shared_ptr<bool>{&is_destroyed, note}] {});
+        return code;
+    });
+    EXPECT_TRUE(is_destroyed);
 }
 
 TEST_F(RunService, EndsTheEntitiesWithTheirApplication) {

@@ -41,8 +41,10 @@ class Service;
 ///
 /// `application` is called on this thread, once for each incarnation. It builds the application in local
 /// variables, and returns the result of Service::run(). When run() returns, the workers have stopped and
-/// the coroutines of all loops are destroyed, so none of them outlives those variables. If `application`
-/// returns another code or throws, run_service() does the same.
+/// the coroutines of all loops are destroyed, so none of them outlives those variables. One that awaits a
+/// thread of the application is destroyed when that thread finishes or drops the call, so join such threads
+/// right after run(). Whatever they post to a loop by then is destroyed, and its futures fail. If
+/// `application` returns another code or throws, run_service() does the same.
 ///
 /// A signal, a leave, a down command and a refused join are final. SbrSettings::crash_after defaults to 4 s
 /// where the other settings allow it. Every call gets the same Service, whose stop() and reload() work until

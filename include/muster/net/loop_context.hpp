@@ -22,6 +22,7 @@
 
 namespace muster::net {
 
+class LatePosts;
 class LoopExecutor;
 
 /// One piece of work in a loop's queues. Intrusive: an I/O object queues itself without an allocation.
@@ -166,6 +167,7 @@ protected:
     };
 
 private:
+    friend class LatePosts;
     friend class LoopExecutor;
     template <class F>
     class HandlerTask;
@@ -180,6 +182,11 @@ private:
     void run_timers();
     void run_ready();
     void destroy_queued() noexcept;
+    /// Posts from other threads go to `late_posts`, until end_diversion(). Returns those in the inbox.
+    LoopQueue divert_posts(std::shared_ptr<LatePosts> late_posts) noexcept;
+    void end_diversion() noexcept;
+    /// Also destroys what the destructors post to this loop.
+    void destroy_diverted(LoopTask* task) noexcept;
     bool consume_stop() noexcept {
         return stop_.load(std::memory_order_relaxed) && stop_.exchange(false, std::memory_order_acq_rel);
     }
@@ -197,9 +204,11 @@ private:
     alignas(64) std::atomic<LoopTask*> inbox_{nullptr};
     std::atomic<bool> stop_{false};
     std::atomic<bool> running_{false};
-    struct Sleeper final : LoopTask {
-        Sleeper() noexcept : LoopTask(nullptr) {}
+    struct Marker final : LoopTask {
+        Marker() noexcept : LoopTask(nullptr) {}
     } sleeper_;
+    Marker diverted_; ///< fills `inbox_` while posts go to `late_posts_`
+    std::shared_ptr<LatePosts> late_posts_;
 };
 
 /// The loop's Asio executor: 16 bytes, copyable from any thread, valid as long as the loop. run() ends by

@@ -57,6 +57,7 @@ public:
         join_threads();
         owned_.discard_work(*loop_);
     }
+    void discard_late_posts() override { owned_.discard_late_posts(*loop_); }
 
     std::string_view backend() const noexcept override { return "epoll"; }
     boost::asio::any_io_executor executor() noexcept override { return shared_->executor; }
