@@ -44,7 +44,7 @@ public:
             started_at_ = impl_.runtime->monotonic_now();
             const int code = application(service_);
             if (!restart_ || code != static_cast<int>(ExitCode::Downed)) return code;
-            loops().halt();
+            finish_late_posts();
             if (impl_.wait_for_stop(restart_->delay)) return static_cast<int>(ExitCode::Stopped);
         }
         impl_.report_failed_start(started.error());
@@ -53,28 +53,40 @@ public:
 
 private:
     net::Haltable& loops() const { return dynamic_cast<net::Haltable&>(*impl_.runtime); }
+    ExitWatchdog::Limit rejoin_limit() const {
+        return {"worker-timeout", impl_.config.node.daemon.worker_timeout};
+    }
 
     result<void> start() {
         const auto delay = impl_.options.rejoin_delay;
         if (delay.count() < 0 || delay > rejoin_delay_max)
             return Error{Errc::invalid_argument, "ServiceOptions::rejoin_delay", "use 0 to 1 hour"};
-        return impl_.start();
+        if (auto ok = impl_.start(); !ok) return ok;
+        return impl_.start_watchdog();
     }
 
     /// Runs inside Service::run(), while the application still exists.
     void end_incarnation() {
-        impl_.halt();
-        loops().discard_late_posts();
         const NodeServices node{*impl_.node};
         if (node.is_downed_by_operator() && impl_.exit_code == ExitCode::Stopped)
             impl_.exit_code = ExitCode::Downed;
         if (impl_.exit_code == ExitCode::Downed)
             restart_ = policy_.on_downed(node, impl_.runtime->monotonic_now() - started_at_);
+
+        impl_.watchdog.proceed(impl_.running_calls(), restart_ ? rejoin_limit() : impl_.exit_limit());
+        impl_.halt();
+        loops().discard_late_posts();
         if (!restart_) return;
 
         serve_interim();
         impl_.runtime->log().warning("node.restarting", {},
                                      {{"delay_ms", std::to_string(restart_->delay.count())}});
+    }
+
+    void finish_late_posts() {
+        const ExitWatchdog::Wait wait{impl_.watchdog, "a destructor of work that was posted after run()",
+                                      rejoin_limit()};
+        loops().halt();
     }
 
     void serve_interim() {
@@ -105,6 +117,8 @@ private:
         interim_.reset();
         if (auto ok = impl_.start_management(); !ok) return ok;
 
+        const ExitWatchdog::Wait wait{impl_.watchdog, "a destructor of a callback of the downed node",
+                                      rejoin_limit()};
         ended_node_.reset();
         ended_runtime_.reset();
         impl_.watch_credentials();

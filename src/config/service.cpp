@@ -8,6 +8,7 @@
 #include "net/port_wait.hpp"
 #include "node/common/exit_deadline.hpp"
 #include "service_impl.hpp"
+#include <cstdio>
 #include <cstdlib>
 #include <fmt/format.h>
 #include <muster/node/services.hpp>
@@ -33,6 +34,9 @@ ExitCode exit_code_of(ShutdownReason reason) {
 } // namespace
 
 Service::Impl::~Impl() {
+    // Outside run_service(), the Service may end only a process that it was told to end.
+    if (options.handles_signals && stopping) static_cast<void>(start_watchdog());
+    const ExitWatchdog::Wait wait{watchdog, running_calls(), exit_limit()};
     signals.stop(); // its thread posts to the Runtime
     credentials.reset();
     server.reset();
@@ -141,7 +145,37 @@ void Service::Impl::halt() {
     loops.halt();
 }
 
+result<void> Service::Impl::start_watchdog() {
+    // The Runtime's own log may be gone by then.
+    std::shared_ptr<LogSink> sink = log_output ? log_output : config.runtime.log_sink;
+    if (!runtime->log().enabled(LogLevel::Error)) sink = stderr_log_sink();
+    return watchdog.start([sink](const std::string& awaited, ExitWatchdog::Limit limit) {
+        const auto wall_clock = [] {
+            return WallTime{std::chrono::system_clock::now().time_since_epoch() /
+                            std::chrono::milliseconds{1}};
+        };
+        Logger log{sink, wall_clock};
+        log.error("node.exit.forced", {},
+                  {{"waited_for", awaited},
+                   {"setting", std::string{limit.setting}},
+                   {"limit_ms", std::to_string(limit.time.count())}});
+        sink->flush(ExitWatchdog::report_time_max);
+        static_cast<void>(std::fflush(stdout));
+    });
+}
+
+std::string Service::Impl::running_calls() const {
+    std::string calls;
+    const std::vector<WorkerStatus> workers = node ? node->worker_statuses() : std::vector<WorkerStatus>{};
+    for (std::size_t number = 0; number < workers.size(); ++number)
+        if (const WorkerStatus& worker = workers[number]; worker.stuck_for.count() != 0)
+            calls += fmt::format("{}worker {} in {}", calls.empty() ? "" : ", ", number,
+                                 worker.stuck_in.empty() ? "a timer or a coroutine" : worker.stuck_in);
+    return calls.empty() ? "a call on a worker or an I/O loop, or a destructor of their work" : calls;
+}
+
 void Service::Impl::request_stop() {
+    watchdog.limit_all(exit_limit());
     const std::scoped_lock lock{stop_mutex};
     is_stop_requested = true;
     stop_requested.notify_one();
@@ -225,6 +259,7 @@ int Service::run() {
     const DaemonConfig& daemon = impl->config.node.daemon;
     if (impl->config.bootstraps_alone && daemon.cluster.seed_nodes.empty() && !daemon.discovery)
         impl->node->join(impl->node->address());
+    const ExitWatchdog::Wait wait{impl->watchdog, "a call on the node's loop"};
     net::run_logging_exceptions(*impl->runtime);
     if (impl->after_run) impl->after_run();
     return static_cast<int>(impl->exit_code);

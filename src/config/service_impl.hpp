@@ -3,6 +3,7 @@
 /// The state of a Service. Runtime's thread, unless a member says otherwise.
 #include "base/fork.hpp"
 #include "credential_reloader.hpp"
+#include "exit_watchdog.hpp"
 #include "log_output.hpp"
 #include "signal_thread.hpp"
 #include <atomic>
@@ -30,6 +31,10 @@ struct Service::Impl {
     /// Ends all threads and work of the Runtime, and closes management. `config` gets the ports and tokens in
     /// use, for the next start.
     void halt();
+    result<void> start_watchdog();
+    ExitWatchdog::Limit exit_limit() const { return {"exit-deadline", config.exit_deadline}; } ///< any thread
+    /// What a halt or the destruction of the Runtime may have to wait for, in words for the log.
+    std::string running_calls() const;
     void request_stop(); ///< any thread
     /// False if no stop is requested within that time.
     bool wait_for_stop(Duration time);
@@ -53,6 +58,7 @@ struct Service::Impl {
     std::optional<management::ManagementServer> server;
     std::optional<CredentialReloader> credentials; ///< under reload_mutex; empty after halt()
     SignalThread signals;
+    ExitWatchdog watchdog;
     ExitCode exit_code = ExitCode::Stopped;
     bool stopping = false;
     std::function<void()> after_run; ///< the last step of Service::run(); may be empty

@@ -292,6 +292,86 @@ TEST_F(RunService, IsNotAliveIfTheApplicationDoesNotEnd) {
               42);
 }
 
+/// Each test runs a second time in a new process, which must exit.
+class StuckService : public RunService {
+protected:
+    void SetUp() override { GTEST_FLAG_SET(death_test_style, "threadsafe"); }
+
+    [[noreturn]] static void hang() {
+        for (;;) std::this_thread::sleep_for(1h);
+    }
+    Config with_worker(std::string limit) const {
+        return joiner({"--workers=1", "--phase-timeout=before-actor-system-terminate=100ms",
+                       "--phase-timeout=actor-system-terminate=100ms", std::move(limit)});
+    }
+    /// Calls `end` once the node has noticed its stuck worker.
+    static int run_stuck(Service& service, const std::function<void(Node&)>& end) {
+        Node& node = service.node();
+        const auto handler = node.receive(
+                                     "/hang", [](const Delivery&) { hang(); }, on_worker())
+                                 .value();
+        node.on_member_up([&] { node.tell(ActorAddress::of(node.address(), "/hang").value(), {}); });
+        const std::jthread observer{[&] {
+            while (node.worker_statuses()[0].stuck_in != "/hang") std::this_thread::sleep_for(10ms);
+            end(node);
+        }};
+        return service.run();
+    }
+    void run_service_stuck(std::string limit, const std::function<void(Node&)>& end) const {
+        run_service(with_worker(std::move(limit)), [&](Service& service) { return run_stuck(service, end); });
+    }
+    static void terminate(Node& /*node*/) { std::raise(SIGTERM); }
+
+    const ::testing::ExitedWithCode is_forced{static_cast<int>(ExitCode::Deadline)};
+};
+
+TEST_F(StuckService, ExitsAtTheExitDeadlineAfterASignal) {
+    EXPECT_EXIT(run_service_stuck("--exit-deadline=2s", terminate), is_forced,
+                "node.exit.forced.*worker 0 in /hang.*exit-deadline");
+}
+
+TEST_F(StuckService, ExitsAtTheExitDeadlineAfterALeave) {
+    EXPECT_EXIT(run_service_stuck("--exit-deadline=100ms", [](Node& node) { node.leave(); }), is_forced,
+                "node.exit.forced.*worker 0 in /hang.*exit-deadline");
+}
+
+TEST_F(StuckService, ExitsAtTheWorkerTimeoutInsteadOfRejoining) {
+    EXPECT_EXIT(run_service_stuck("--worker-timeout=1s", [&](Node& node) { down(node); }), is_forced,
+                "node.exit.forced.*worker 0 in /hang.*worker-timeout");
+}
+
+TEST_F(StuckService, ExitsAfterASignalIfItsOwnLoopIsStuck) {
+    const auto application = [](Service& service) {
+        service.runtime().post([&] {
+            terminate(service.node());
+            hang();
+        });
+        return service.run();
+    };
+    EXPECT_EXIT(run_service(joiner({"--exit-deadline=100ms"}), application), is_forced,
+                "node.exit.forced.*the node's loop");
+}
+
+TEST_F(StuckService, ExitsFromTheDestructorOfAPlainServiceAfterASignal) {
+    const auto program = [this] {
+        Service service = Service::start(with_worker("--exit-deadline=100ms")).value();
+        run_stuck(service, terminate);
+        std::cerr << "run() has returned\n";
+    };
+    EXPECT_EXIT(program(), is_forced, "has returned.*node.exit.forced.*worker 0 in /hang");
+}
+
+TEST_F(RunService, DoesNotLimitTheApplicationAfterRun) {
+    const auto application = [&](Service& service) {
+        run_until_downed(service);
+        service.stop();
+        std::this_thread::sleep_for(5s); // longer than both limits
+        return 42;
+    };
+    EXPECT_EQ(run_service(joiner({"--workers=1", "--worker-timeout=3s", "--exit-deadline=3s"}), application),
+              42);
+}
+
 TEST_F(RunService, EndsOnASignalALeaveAndADownCommand) {
     EXPECT_EQ(exit_code_after([](Node&) { std::raise(SIGTERM); }), 0);
     EXPECT_EQ(exit_code_after([&](Node& node) { seed.node().leave(node.address()); }), 0);
