@@ -14,6 +14,7 @@
 #include "lease/lease_keeper.hpp"
 #include "loop_monitor.hpp"
 #include "messaging/drain.hpp"
+#include "messaging/member_drain.hpp"
 #include "messaging/messaging.hpp"
 #include "net/timer_slot.hpp"
 #include "service_state.hpp"
@@ -118,6 +119,8 @@ public:
     void execute(DaemonCmd::Any command);
     void begin_shutdown(ShutdownReason reason);
     void set_exit_deadline(Instant deadline);
+    bool drains_as_member() const;
+    bool poll_member_drain();
     void on_stopped(UniqueFunction<void(ShutdownReason)> callback);
     void add_shutdown_task(ShutdownPhase phase, std::string name, ShutdownTask task) {
         shutdown_->add_task(phase, std::move(name), std::move(task));
@@ -384,6 +387,7 @@ private:
     const std::shared_ptr<ShutdownRunner> shutdown_;
     bool may_rejoin_ = true; ///< no shutdown was requested for another reason than Downed
     const std::shared_ptr<Drain> drain_ = std::make_shared<Drain>(runtime_, messaging_);
+    MemberDrain member_drain_{runtime_, messaging_};
     Instant flush_ends_by_ = Instant::max(); ///< in time for the exit deadline
     bool is_abandoned_ = false;              ///< the shutdown began because the handle was destroyed
     std::optional<Instant> core_stopped_at_;

@@ -137,6 +137,7 @@ void Daemon::set_exit_deadline(Instant deadline) {
         std::clamp<Duration>((deadline - runtime_.monotonic_now()) / 4, {}, exit_reserve_max);
     drain_->end_by(deadline - reserve);
     flush_ends_by_ = deadline - reserve / 2;
+    member_drain_.end_by(deadline - (deadline - runtime_.monotonic_now()) / 2); // the leave has yet to end
 }
 
 void Daemon::abandon() {
@@ -150,6 +151,24 @@ void Daemon::abandon() {
 bool Daemon::ends_gracefully() const {
     const ShutdownReason reason = end_reason();
     return !is_abandoned_ && (reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving);
+}
+
+bool Daemon::drains_as_member() const {
+    return !ended_ && ends_gracefully() &&
+           config_.shutdown_phase(ShutdownPhase::BeforeActorSystemTerminate).enabled &&
+           member_drain_.is_needed();
+}
+
+bool Daemon::poll_member_drain() {
+    const std::optional<ShutdownPhase> phase = shutdown_->phase();
+    if (!phase || !drains_as_member()) return true;
+    // The shard groups need the other half of their phase for their last messages.
+    const auto time_max = std::min<Duration>(
+        {drain_time_max(config_), config_.shutdown_phase(ShutdownPhase::BeforeActorSystemTerminate).timeout,
+         (shutdown_->phase_ends_at() - runtime_.monotonic_now()) / 2});
+    // It becomes Exiting when the members have seen that it leaves. Until then they may choose it for more
+    // work.
+    return member_drain_.poll(*phase, time_max, core_.state()->self_status() == MemberStatus::Leaving);
 }
 
 void Daemon::stop_intake() {

@@ -96,6 +96,10 @@ std::shared_ptr<const FormerCluster> NodeServices::former_cluster() const {
 
 bool NodeServices::is_downed_by_operator() const { return daemon_->is_downed_by_operator(); }
 
+bool NodeServices::drains_as_member() const { return daemon_->drains_as_member(); }
+
+bool NodeServices::poll_member_drain() const { return daemon_->poll_member_drain(); }
+
 bool NodeServices::has_leave_failed() const {
     ServiceState& state = daemon_->services();
     const std::scoped_lock lock{state.mutex};

@@ -17,6 +17,9 @@ inline constexpr std::string_view version_path = "/temp/ask/muster/version";
 /// for it, which adds its own tables to the node's problems.
 inline constexpr std::string_view activity_path = "/temp/ask/muster/activity";
 
+/// The messages of a shard group go to this prefix and its name.
+inline constexpr std::string_view shard_path_front = "/sharding/";
+
 inline bool is_service_path(std::string_view path) noexcept { return path.starts_with(service_path_front); }
 
 } // namespace muster

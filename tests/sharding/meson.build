@@ -5,7 +5,7 @@ sharding_test_dependencies = [node_world, muster_runtime, gmock, threads]
 test('sharding', executable('muster-sharding-tests',
     files('entities_test.cpp', 'entity_table_test.cpp', 'singleton_test.cpp', 'typed_sharding_test.cpp',
           'placement_test.cpp', 'slow_hooks_test.cpp', 'workers_test.cpp',
-          'group_bad_input_test.cpp', 'group_test.cpp', 'leave_test.cpp', 'protocol_test.cpp', 'protocol_cost_test.cpp',
+          'group_bad_input_test.cpp', 'group_test.cpp', 'leave_test.cpp', 'gateway_test.cpp', 'protocol_test.cpp', 'protocol_cost_test.cpp',
           'shards_test.cpp', 'availability_test.cpp', 'crash_loop_test.cpp', 'failover_after_test.cpp', 'placed_entities_test.cpp',
           'awaited_tells_test.cpp', 'late_replies_test.cpp', 'waiting_tells_test.cpp', 'receipts_test.cpp',
           'direct_messages_test.cpp', 'stale_members_test.cpp'),

@@ -172,6 +172,12 @@ public:
     std::shared_ptr<const FormerCluster> former_cluster() const;
     /// Whether a down command has named this node or the one that it follows. On the Runtime's thread only.
     bool is_downed_by_operator() const;
+    /// Whether the node's handlers may have accepted work that should reach entities before a graceful end.
+    /// On the Runtime's thread only.
+    bool drains_as_member() const;
+    /// True once that work is done or its time is up. The first call in a shutdown phase begins the wait. On
+    /// the Runtime's thread only.
+    bool poll_member_drain() const;
     /// Only the node itself knows this type.
     Messaging& messaging() const noexcept;
 

@@ -148,7 +148,8 @@ public:
 
     // Any thread. On their own cache line, since each tell reads the fields around them.
     alignas(64) OpenCount responders;
-    OpenCount mailbox_pauses; ///< by replies that wait for room
+    OpenGenerations handler_responders; ///< those of the application's handlers, without entities
+    OpenCount mailbox_pauses;           ///< by replies that wait for room
 
 private:
     void find_origin(const ReceivedTell& tell);

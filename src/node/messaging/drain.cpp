@@ -48,7 +48,7 @@ void Drain::await_deadline() {
     const mail::Token late = token_for(&Drain::finish);
     const Duration left = std::max(deadline_ - runtime_.monotonic_now(), Duration{});
     port_.loops.front()->call_after(std::chrono::ceil<std::chrono::milliseconds>(left), [late] {}).detach();
-    messaging_.drain_workers([late] {});
+    if (intake_ == Intake::Stopped) messaging_.drain_workers([late] {});
 }
 
 mail::Token Drain::token_for(Step step) {
@@ -61,13 +61,19 @@ mail::Token Drain::token_for(Step step) {
     });
 }
 
+bool Drain::is_round_due() {
+    if (intake_ == Intake::Open)
+        return port_.mailbox_pauses.still_open() == 0 && port_.handler_responders.advance();
+    closed_before_round_ = port_.responders.closed() + port_.mailbox_pauses.closed();
+    if (opened() == closed_before_round_) return true;
+    rounds_left_ = rounds;
+    return false;
+}
+
 void Drain::begin_round() {
     LoopMessaging& loop = *port_.loops.front();
-    closed_before_round_ = port_.responders.closed() + port_.mailbox_pauses.closed();
-    if (opened() != closed_before_round_) {
-        rounds_left_ = rounds;
+    if (!is_round_due())
         return loop.call_after(drain_poll_interval, [token = token_for(&Drain::begin_round)] {}).detach();
-    }
 
     const mail::Token handled = token_for(&Drain::pass_own_tells);
     messaging_.drain_workers([handled] {});
@@ -94,7 +100,7 @@ void Drain::pass_own_tells() {
 }
 
 void Drain::end_round() {
-    rounds_left_ = opened() == closed_before_round_ ? rounds_left_ - 1 : rounds;
+    rounds_left_ = intake_ == Intake::Open || opened() == closed_before_round_ ? rounds_left_ - 1 : rounds;
     if (rounds_left_ != 0) return begin_round();
     finish();
 }

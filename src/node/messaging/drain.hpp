@@ -6,6 +6,9 @@
 /// itself. It waits for what was queued at its start, so a handler that keeps telling itself cannot prolong
 /// it. Each further round follows the work one local tell further. The rounds begin again after a Responder
 /// was open or a waiting reply had paused a mailbox, because no token waits for those.
+///
+/// A node that still takes tells may never be without a Responder. Its rounds do not begin again. Instead,
+/// each waits for the handlers' Responders that were open at the start of the round before.
 #include "messaging.hpp"
 
 namespace muster {
@@ -15,22 +18,28 @@ class Drain : public std::enable_shared_from_this<Drain> {
 public:
     static constexpr int rounds = 8;
 
-    /// Both must outlive it.
-    Drain(net::Runtime& runtime, const Messaging& messaging) noexcept
-        : runtime_(runtime), messaging_(messaging), port_(*messaging.port()) {}
+    enum class Intake : std::uint8_t { Stopped, Open };
 
-    /// Beyond `deadline` it waits only for the tells that the workers have now. Does nothing after stop().
+    /// `runtime` and `messaging` must outlive it.
+    Drain(net::Runtime& runtime, const Messaging& messaging, Intake intake = Intake::Stopped) noexcept
+        : runtime_(runtime), messaging_(messaging), port_(*messaging.port()), intake_(intake) {}
+
+    /// Beyond `deadline` it waits only for the tells that the workers have now, or with Intake::Open for
+    /// nothing. Does nothing after stop().
     void start(Instant deadline, UniqueFunction<void()> done);
     /// Brings the deadline forward, before or after start().
     void end_by(Instant deadline);
     std::optional<Instant> began_at() const noexcept { return began_at_; }
     /// Counts and logs the work that is left. Call it once, when the node stops sending.
     void stop();
+    /// In the mailboxes of handlers.
+    std::size_t unfinished_tells() const;
 
 private:
     using Step = void (Drain::*)();
 
     void await_deadline();
+    bool is_round_due();
     void begin_round();
     void pass_executors(const mail::Token& token, std::size_t position);
     void pass_own_tells();
@@ -41,11 +50,11 @@ private:
     std::uint64_t opened() const noexcept {
         return port_.responders.opened() + port_.mailbox_pauses.opened();
     }
-    std::size_t unfinished_tells() const;
 
     net::Runtime& runtime_;
     const Messaging& messaging_;
-    const Delivery::Port& port_;
+    Delivery::Port& port_;
+    const Intake intake_;
     UniqueFunction<void()> done_;
     std::optional<Instant> began_at_;
     Instant deadline_ = Instant::max();

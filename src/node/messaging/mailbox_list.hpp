@@ -24,6 +24,11 @@ public:
         mailboxes_.push_back(std::move(mailbox));
     }
 
+    bool was_used() const {
+        const std::scoped_lock lock{mutex_};
+        return !mailboxes_.empty();
+    }
+
     /// The next mailboxes of a walk, at most step_max. `position` is 0 after the last step.
     std::vector<std::shared_ptr<mail::Mailbox>> step(std::size_t& position) const {
         std::vector<std::shared_ptr<mail::Mailbox>> found;

@@ -3,6 +3,7 @@
 
 #include "forwarding.hpp"
 #include "outlet.hpp"
+#include "wire/service_path.hpp"
 #include <exception>
 
 namespace muster {
@@ -11,6 +12,11 @@ namespace {
 /// A Responder that an exception destroys waits this long, so that the asker gets the exception's text from
 /// whoever catches it.
 constexpr std::chrono::milliseconds unwinding_grace{50};
+
+OpenCount::Entry count_if_of_handler(std::string_view path, Delivery::Port& port) noexcept {
+    if (path.starts_with(shard_path_front) || is_service_path(path)) return nullptr;
+    return port.handler_responders.open();
+}
 
 } // namespace
 
@@ -24,6 +30,7 @@ Responder Responder::State::of(const ReceivedTell& tell, std::string_view path, 
     auto state = std::make_unique<State>();
     state->port = port.shared_from_this();
     state->entry = port.responders.open();
+    state->handler_entry = count_if_of_handler(path, port);
     if (target.is_forwarded())
         state->origin = target.node();
     else
@@ -39,6 +46,7 @@ Responder Responder::State::of(const ActorAddress& asker, std::string_view path,
     auto state = std::make_unique<State>();
     state->port = port.shared_from_this();
     state->entry = port.responders.open();
+    state->handler_entry = count_if_of_handler(path, port);
     state->origin = asker.node();
     // As after a forward, the asker then accepts the reply from any member.
     const auto number = wire::ask_number(asker.path());

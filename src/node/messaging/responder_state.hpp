@@ -19,6 +19,7 @@ struct Responder::State {
 
     std::shared_ptr<Delivery::Port> port;
     OpenCount::Entry entry;            ///< in port->responders
+    OpenCount::Entry handler_entry;    ///< in port->handler_responders, or null
     std::optional<UniqueAddress> peer; ///< the asking node, if the ask came straight from it
     Address origin;                    ///< the asking node otherwise
     std::string ask_path;

@@ -83,6 +83,7 @@ void ShutdownRunner::carry_out(shutdown_step::RunTask& step) {
 void ShutdownRunner::carry_out(shutdown_step::SetTimeout& step) {
     Instant due = runtime_.monotonic_now() + step.delay;
     if (const auto last = listener_.latest_end(step.phase)) due = std::min(due, *last);
+    phase_ends_at_ = due;
     phase_timeouts_[step.phase] = runtime_.schedule(due, [weak = weak_from_this(), phase = step.phase] {
         const auto self = weak.lock();
         if (!self) return;

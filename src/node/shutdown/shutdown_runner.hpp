@@ -32,6 +32,9 @@ public:
     void start(ShutdownReason reason, ShutdownPhase first = ShutdownPhase::BeforeServiceUnbind);
     /// Empty until start().
     std::optional<ShutdownReason> reason() const noexcept { return shutdown_.reason(); }
+    /// The phase under way, and when it times out. Empty before start() and after the last phase.
+    std::optional<ShutdownPhase> phase() const noexcept { return shutdown_.current(); }
+    Instant phase_ends_at() const noexcept { return phase_ends_at_; }
     /// If `phase` is under way, its timeout starts again, and Listener::latest_end is asked again.
     void restart_timeout(ShutdownPhase phase);
     /// For one running task per phase: calls `action` once no other task runs, unless the phase times out.
@@ -53,6 +56,7 @@ private:
     CoordinatedShutdown shutdown_;
     std::map<std::pair<ShutdownPhase, std::string>, ShutdownTask> shutdown_tasks_;
     std::map<ShutdownPhase, net::TimerId> phase_timeouts_;
+    Instant phase_ends_at_{};
     std::set<std::pair<ShutdownPhase, std::string>> running_;
     UniqueFunction<void()> after_other_tasks_;
 };

@@ -58,7 +58,7 @@ std::set<sharding::NodeId> presumed_dead_in(const MembershipState& state) {
 ShardGroup::Impl::Impl(ClusterDaemonHandle& node, ShardGroupOptions options, Extras extras)
     : node_(node), options_(std::move(options)), extras_(std::move(extras)),
       control_path_(std::string{service_path_front} + "shards/" + options_.name),
-      message_path_("/sharding/" + options_.name), instance_(node_.next_number()) {}
+      message_path_(std::string{shard_path_front} + options_.name), instance_(node_.next_number()) {}
 
 bool ShardGroup::Impl::has_role(const NodeServices& node, const std::string& role) {
     if (!node.config().cluster.voting) return false;

@@ -141,6 +141,7 @@ private:
     void remove_shutdown_tasks();
     void on_shutdown(ShutdownPhase phase, UniqueFunction<void()> done);
     Instant tend_leave(Instant now);
+    bool routes_until_exit() const;
     bool may_send_to(const Impl& other, Instant now) const;
     void note_halt();
     void finish();
@@ -221,6 +222,7 @@ private:
     std::int64_t gauged_running_ = 0;
     std::int64_t gauged_bytes_ = 0;
     std::vector<UniqueFunction<void()>> shutdown_waiters_;
+    ShutdownPhase shutdown_phase_{};        ///< of the last of those
     std::optional<Instant> flush_deadline_; ///< of a leave that has handed over
     bool is_confirmed_ = false;             ///< the owners have handled its last messages
     bool has_noted_halt_ = false;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// A shard group in coordinated shutdown: it hands its shards over, delivers its last messages, and then says
-/// goodbye.
+/// A shard group in coordinated shutdown: it hands its shards over, routes for the work that the node has
+/// accepted, delivers its last messages, and then says goodbye.
 #include "group_impl.hpp"
 #include <algorithm>
 #include <array>
@@ -58,6 +58,7 @@ void ShardGroup::Impl::on_shutdown(ShutdownPhase phase, UniqueFunction<void()> d
     if (is_finished_ || (phase == ShutdownPhase::ClusterExiting && core_ && core_->is_halted()))
         return done();
     shutdown_waiters_.push_back(std::move(done));
+    shutdown_phase_ = phase;
     update_members();
     if (!core_ || phase == ShutdownPhase::BeforeActorSystemTerminate) return finish();
     if (is_asked_to_leave(node_) && phase != ShutdownPhase::ClusterShutdown)
@@ -76,6 +77,11 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
         const auto may_send = [this, now](const auto& group) { return group->may_send_to(*this, now); };
         if (std::ranges::any_of(sharding::GroupRegistry::groups(node_), may_send))
             return now + confirm_poll_interval;
+        if (routes_until_exit()) {
+            for (auto& done : std::exchange(shutdown_waiters_, {})) done();
+            return Instant::max();
+        }
+        if (!node_.poll_member_drain()) return now + confirm_poll_interval;
         flush_deadline_ = now + options_.drain_timeout;
         router_->close({Errc::closed, "shard group " + options_.name, "this node has left it"});
     }
@@ -90,6 +96,13 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
     if (!is_confirmed_) node_.count("sharding.drain.timed_out");
     core_->halt();
     return now;
+}
+
+/// Callers stop choosing a node only when it is Leaving, so the group lets the leave begin and ends in
+/// cluster-exiting. The last host cannot: the tasks of later phases rely on its shards having ended.
+bool ShardGroup::Impl::routes_until_exit() const {
+    return shutdown_phase_ == ShutdownPhase::ClusterShardingShutdownRegion && core_ && !core_->has_shards() &&
+           node_.config().shutdown_phase(ShutdownPhase::ClusterExiting).enabled && node_.drains_as_member();
 }
 
 /// The shards of one group may send to another until they have ended.

@@ -60,7 +60,8 @@ bool LoanIndex::has_running() const {
 ActorContext::ActorContext(const ClusterDaemonHandle& daemon, ActorOptions settings,
                            detail::ActorType actor_type)
     : node(daemon), options(std::move(settings)), type(std::move(actor_type)),
-      message_path("/sharding/" + options.name), control_path(control_path_of(options.name)) {
+      message_path(std::string{shard_path_front} + options.name),
+      control_path(control_path_of(options.name)) {
     node.with_runtime([this](net::Runtime& runtime) {
         started_ = &runtime.metrics().counter("sharding.entities.started");
         held_ = &runtime.metrics().gauge("sharding.entities.held");
