@@ -13,10 +13,12 @@ InterimManagement::start(net::RuntimeOptions runtime, management::ManagementOpti
     interim->runtime_ = std::move(*made);
     net::Runtime& loop = *interim->runtime_;
     loop.metrics().counter("node.restarts").add(restarts);
+    interim->keep_alive_for(alive_for);
 
     // The program's own checks and /config may refer to the application that is ending.
-    const auto is_in_time = [&loop, deadline = loop.monotonic_now() + alive_for](
-                                UniqueFunction<void(bool)> done) { done(loop.monotonic_now() < deadline); };
+    const auto is_in_time = [&loop, &deadline = interim->alive_until_](UniqueFunction<void(bool)> done) {
+        done(loop.monotonic_now() < deadline.load());
+    };
     options.alive_checks = {{"the application of the downed node does not end", is_in_time}};
     options.ready_checks.clear();
     options.config = {};
@@ -26,6 +28,10 @@ InterimManagement::start(net::RuntimeOptions runtime, management::ManagementOpti
     interim->server_.emplace(std::move(*server));
     loop.start_thread();
     return interim;
+}
+
+void InterimManagement::keep_alive_for(Duration time) noexcept {
+    alive_until_ = runtime_->monotonic_now() + time;
 }
 
 } // namespace muster::config

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Serves the management ports from the end of one node until run_service() has started the next.
+#include <atomic>
 #include <muster/config/config.hpp>
 #include <muster/management/server.hpp>
 
@@ -16,8 +17,11 @@ public:
                                                             management::ManagementOptions options,
                                                             ClusterDaemonHandle& node, Duration alive_for,
                                                             std::uint64_t restarts);
+    /// /alive passes for this long from now on.
+    void keep_alive_for(Duration time) noexcept;
 
 private:
+    std::atomic<Instant> alive_until_{};
     std::unique_ptr<net::Runtime> runtime_;
     std::optional<management::ManagementServer> server_;
 };

@@ -39,22 +39,28 @@ public:
     }
 
     int run(const std::function<int(Service&)>& application) {
-        result<void> started = start();
-        for (; started; started = restart()) {
+        if (auto started = start(); !started) return fail(started.error());
+        for (;;) {
             started_at_ = impl_.runtime->monotonic_now();
             const int code = application(service_);
             if (!restart_ || code != static_cast<int>(ExitCode::Downed)) return code;
             finish_late_posts();
-            if (impl_.wait_for_stop(restart_->delay)) return static_cast<int>(ExitCode::Stopped);
+            const result<bool> has_restarted = restart(*restart_);
+            if (!has_restarted) return fail(has_restarted.error());
+            if (!*has_restarted) return static_cast<int>(ExitCode::Stopped);
+            restart_.reset();
         }
-        impl_.report_failed_start(started.error());
-        return static_cast<int>(ExitCode::CannotStart);
     }
 
 private:
     net::Haltable& loops() const { return dynamic_cast<net::Haltable&>(*impl_.runtime); }
     ExitWatchdog::Limit rejoin_limit() const {
         return {"worker-timeout", impl_.config.node.daemon.worker_timeout};
+    }
+
+    int fail(const Error& why) const {
+        impl_.report_failed_start(why);
+        return static_cast<int>(ExitCode::CannotStart);
     }
 
     result<void> start() {
@@ -78,7 +84,10 @@ private:
         loops().discard_late_posts();
         if (!restart_) return;
 
-        serve_interim();
+        ended_runtime_ = impl_.runtime;
+        ended_node_ = impl_.node;
+        if (auto served = serve_interim(restart_->delay); !served)
+            impl_.say("management is closed until the node starts again: " + served.error().message());
         impl_.runtime->log().warning("node.restarting", {},
                                      {{"delay_ms", std::to_string(restart_->delay.count())}});
     }
@@ -89,33 +98,53 @@ private:
         loops().halt();
     }
 
-    void serve_interim() {
+    /// `delay` is the time until the next attempt to start.
+    result<void> serve_interim(Duration delay) {
         const Config& config = impl_.config;
-        ended_runtime_ = impl_.runtime;
-        ended_node_ = impl_.node;
-        if (!config.management) return;
+        const Duration alive_for = delay + config.node.daemon.worker_timeout;
+        if (interim_) interim_->keep_alive_for(alive_for);
+        if (interim_ || !config.management) return {};
 
         net::RuntimeOptions runtime = config.runtime;
         if (impl_.log_output) runtime.log_sink = impl_.log_output;
-        auto started =
-            InterimManagement::start(std::move(runtime), *config.management, *ended_node_,
-                                     restart_->delay + config.node.daemon.worker_timeout, restarts_);
-        if (started)
-            interim_ = std::move(*started);
-        else
-            impl_.say("management is closed until the node starts again: " + started.error().message());
+        auto started = InterimManagement::start(std::move(runtime), *config.management, *ended_node_,
+                                                alive_for, restarts_);
+        if (!started) return started.error();
+        interim_ = std::move(*started);
+        return {};
     }
 
-    result<void> restart() {
-        RemoteAdapterConfig& node = impl_.config.node;
-        node.daemon.former_cluster = std::exchange(restart_, std::nullopt)->former_cluster;
-        node.transport.uid.reset();
+    /// False if a stop is requested first.
+    result<bool> restart(const RestartPolicy::Restart& plan) {
+        impl_.config.node.daemon.former_cluster = plan.former_cluster;
+        impl_.config.node.transport.uid.reset();
+        const Instant first_attempt_at = ended_runtime_->monotonic_now() + plan.delay;
+        for (std::chrono::milliseconds delay = plan.delay; !impl_.wait_for_stop(delay);) {
+            const result<void> started = start_incarnation();
+            if (started) return true;
+            const auto retry = RestartPolicy::on_failed_start(
+                started.error(), ended_runtime_->monotonic_now() - first_attempt_at);
+            if (!retry) return started.error();
+            delay = *retry;
+
+            // If only management has failed, the node must not keep a port on which it does not reply.
+            if (impl_.node)
+                if (auto ok = impl_.start_runtime(); !ok) return ok.error();
+            static_cast<void>(serve_interim(delay)); // it may lack the same address or port
+            ended_runtime_->log().warning(
+                "node.restart.delayed", {},
+                {{"cause", started.error().message()}, {"delay_ms", std::to_string(delay.count())}});
+        }
+        return false;
+    }
+
+    result<void> start_incarnation() {
         if (auto ok = impl_.start_node(); !ok) return ok;
-        impl_.runtime->metrics().counter("node.restarts").add(++restarts_);
 
         // Nothing comes between these two steps, during which the ports are closed.
         interim_.reset();
         if (auto ok = impl_.start_management(); !ok) return ok;
+        impl_.runtime->metrics().counter("node.restarts").add(++restarts_);
 
         const ExitWatchdog::Wait wait{impl_.watchdog, "a destructor of a callback of the downed node",
                                       rejoin_limit()};

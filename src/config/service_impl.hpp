@@ -23,7 +23,7 @@ struct Service::Impl {
 
     result<void> start();
     result<void> start_runtime();
-    /// With a new Runtime. Both replace the previous ones, which must have been halted.
+    /// With a new Runtime. Both replace the previous ones, which must have been halted or never have run.
     result<void> start_node();
     result<void> start_management();
     void watch_credentials();

@@ -3,6 +3,7 @@
 #include <muster/config/service.hpp>
 
 #include "../tls/pki.hpp"
+#include "node/common/restart_policy.hpp"
 #include "scratch_file.hpp"
 #include <atomic>
 #include <boost/asio/co_spawn.hpp>
@@ -408,6 +409,60 @@ TEST_F(RunService, AppliesAReloadThatCameBetweenIncarnations) {
     run_service(joiner({"--config", file.path()}, program), application,
                 {.on_reloaded = [&](const std::string&) { running->stop(); }});
     EXPECT_EQ(limit, 2);
+}
+
+/// Another program takes a port of the node between two incarnations.
+class HeldPort : public RunService {
+protected:
+    /// Calls `meanwhile` on another thread, once two attempts to start have failed.
+    int run_beside_holder(const std::function<void()>& meanwhile) {
+        const auto log = std::make_shared<MemoryLogSink>();
+        Config config = joiner({"--log-level=warning"});
+        config.runtime.log_sink = log;
+        std::jthread observer;
+        return run_service(std::move(config), [&](Service& service) {
+            EXPECT_EQ(service.runtime().metrics().value("node.restarts"), starts);
+            if (++starts > 1) return run_until_up(service);
+            management_port = service.management()->local().port;
+            const int code = run_until_downed(service);
+            const auto taken = net::Endpoint::parse("127.0.0.1", service.node().address().port.value());
+            holder = other_program->listen(taken.value(), {}).value();
+            observer = std::jthread{[&](const std::stop_token& stop) {
+                for (; !stop.stop_requested(); std::this_thread::sleep_for(10ms))
+                    if (log->count("node.restart.delayed") >= 2) return meanwhile();
+            }};
+            return code;
+        });
+    }
+
+    const std::unique_ptr<net::Runtime> other_program = make_runtime(Backend::Epoll).value();
+    std::unique_ptr<net::Listener> holder;
+    std::uint16_t management_port = 0;
+    int starts = 0;
+};
+
+TEST_F(HeldPort, DelaysTheNextIncarnationUntilItIsFree) {
+    const int code = run_beside_holder([this] {
+        EXPECT_EQ(http_status(management_port, "/alive"), 200);
+        holder.reset();
+    });
+    EXPECT_EQ(code, 0);
+    EXPECT_EQ(starts, 2);
+}
+
+TEST_F(HeldPort, DoesNotDelayAStop) {
+    EXPECT_EQ(run_beside_holder([] { ::kill(::getpid(), SIGTERM); }), 0);
+    EXPECT_EQ(starts, 1);
+}
+
+TEST(FailedRestart, IsTriedAgainForFiveMinutesIfItsCauseMayPass) {
+    for (const Errc cause : {Errc::address_in_use, Errc::address_not_available}) {
+        const Error why{cause, {}, {}};
+        EXPECT_EQ(RestartPolicy::on_failed_start(why, 0s), 250ms);
+        EXPECT_EQ(RestartPolicy::on_failed_start(why, 299s), 4s);
+        EXPECT_FALSE(RestartPolicy::on_failed_start(why, 300s));
+    }
+    EXPECT_FALSE(RestartPolicy::on_failed_start({Errc::permission_denied, {}, {}}, 0s));
 }
 
 TEST_F(RunService, DoublesItsDelayUpToALimit) {

@@ -38,6 +38,7 @@ class Service;
 
 /// Runs a node and its application, and starts both again whenever the cluster downs the node
 /// (configuration.md). Returns the exit code for main(), and prints why if a node cannot start.
+/// After a downing, a missing address or a port in use is tried again for five minutes.
 ///
 /// `application` is called on this thread, once for each incarnation. It builds the application in local
 /// variables, and returns the result of Service::run(). When run() returns, the workers have stopped and

@@ -3,6 +3,7 @@
 /// Decides whether and when a process starts a new incarnation of its downed node (configuration.md).
 /// run_service and the simulator both follow it.
 #include "base/back_off.hpp"
+#include <algorithm>
 #include <muster/node/services.hpp>
 #include <optional>
 
@@ -15,6 +16,8 @@ public:
     static constexpr std::chrono::milliseconds default_delay{250};
     /// For a node that rejoins, because a wrong removal then heals by itself.
     static constexpr std::chrono::seconds default_crash_after{4};
+    /// How long a new incarnation waits for its address or its port.
+    static constexpr std::chrono::minutes start_patience{5};
 
     struct Restart {
         std::shared_ptr<const FormerCluster> former_cluster; ///< for the next incarnation's DaemonConfig
@@ -34,7 +37,17 @@ public:
         return Restart{std::move(former_cluster), back_off.after(restarts_in_a_row_++)};
     }
 
+    /// A new incarnation cannot start, `failing_for` after the first attempt. Returns the time until the next
+    /// one. Without one the process exits.
+    static std::optional<std::chrono::milliseconds> on_failed_start(const Error& why, Duration failing_for) {
+        const bool may_pass = why == Errc::address_not_available || why == Errc::address_in_use;
+        if (!may_pass || failing_for >= start_patience) return std::nullopt;
+        return std::clamp(std::chrono::ceil<std::chrono::milliseconds>(failing_for), default_delay,
+                          retry_delay_max);
+    }
+
 private:
+    static constexpr std::chrono::milliseconds retry_delay_max{4000};
     static constexpr int back_off_factor_max = 32;
     static constexpr std::chrono::minutes back_off_resets_after{1};
 
