@@ -248,7 +248,8 @@ result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Ru
     if (!guard) return guard.error();
     const net::ListenOptions listening{.notsent_lowat = transport::notsent_lowat,
                                        .silence_max = options.half_open_timeout,
-                                       .congestion_control = options.congestion_control};
+                                       .congestion_control = options.congestion_control,
+                                       .uses_descriptor_reserve = true};
     auto listener = runtime.listen(*endpoint, listening);
     if (!listener) {
         runtime.metrics().counter("transport.listens.failed").add();

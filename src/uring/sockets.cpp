@@ -3,6 +3,7 @@
 
 #include "base/parent_descriptors.hpp"
 #include "net/congestion.hpp"
+#include "net/descriptor_reserve.hpp"
 #include "net/port_wait.hpp"
 #include "net/silence.hpp"
 #include "net/sockaddr.hpp"
@@ -38,15 +39,15 @@ public:
     int get() const noexcept { return value_; }
     int release() noexcept { return std::exchange(value_, -1); }
     void reset() noexcept {
-        if (value_ >= 0) ::close(std::exchange(value_, -1));
+        if (value_ >= 0) net::close_and_refill(std::exchange(value_, -1));
     }
 
 private:
     int value_;
 };
 
-int open_socket(const net::Endpoint& endpoint) {
-    const int descriptor = ::socket(net::family_of(endpoint), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+int open_socket(const net::Endpoint& endpoint, bool uses_reserve) {
+    const int descriptor = net::open_stream_socket(net::family_of(endpoint), uses_reserve);
     keep_from_children(descriptor);
     return descriptor;
 }
@@ -154,7 +155,7 @@ net::Task<result<std::unique_ptr<net::Connection>>> try_connect(Context& context
     if (cancellation.cancelled() != asio::cancellation_type::none)
         co_return Error{Errc::cancelled, subject, {}, {}};
     if (options.deadline <= context.now()) co_return Error{Errc::timed_out, subject, {}, {}};
-    Descriptor descriptor(open_socket(to));
+    Descriptor descriptor(open_socket(to, options.uses_descriptor_reserve));
     if (descriptor.get() < 0) co_return from_errno(errno, subject);
     set_connection_options(descriptor.get(), to, options.notsent_lowat);
 
@@ -191,13 +192,14 @@ namespace {
 
 /// Polls first and then accepts: so no peer leaves the backlog before accept() is called, and a lack of
 /// descriptors leaves peers there.
-class Listener final : public net::Listener, private Dependent {
+class Listener final : public net::Listener, public net::ShortageProbe, private Dependent {
 public:
     Listener(Context& context, Descriptor descriptor, const net::Endpoint& local,
              const net::ListenOptions& options)
         : context_(&context), descriptor_(std::move(descriptor)), local_(local), options_(options),
           readiness_(new Readiness(context, descriptor_.get(), POLLIN)) {
         context.add(*this);
+        if (options.uses_descriptor_reserve) reserve_.emplace();
     }
     ~Listener() override { close(); }
 
@@ -207,10 +209,12 @@ public:
         readiness_->stop();
         // The poll still holds the socket for a moment: refuse newcomers from now on all the same.
         if (!made_.is_foreign()) ::shutdown(descriptor_.get(), SHUT_RDWR);
+        reserve_.reset();
         descriptor_.reset();
         readiness_->waiter().complete(closed_error());
     }
     const net::Endpoint& local() const noexcept override { return local_; }
+    std::optional<Errc> shortage() noexcept override { return net::socket_shortage(); }
 
 private:
     using Accepted = result<std::unique_ptr<net::Connection>>;
@@ -219,6 +223,7 @@ private:
     std::optional<Accepted> try_accept();
     void orphan() noexcept override {
         *open_ = false;
+        reserve_.reset();
         descriptor_.reset();
     }
 
@@ -227,6 +232,7 @@ private:
     const ForkStamp made_{}; ///< a forked child closes its copy of the socket, and does nothing else to it
     net::Endpoint local_;
     const net::ListenOptions options_;
+    std::optional<net::DescriptorReserve> reserve_;
     Readiness::Ptr readiness_;
     unsigned in_a_row_ = 0;
     std::shared_ptr<bool> open_ = std::make_shared<bool>(true); ///< outlives us in a waiting accept()
@@ -254,7 +260,8 @@ bool Listener::is_peers_fault(int error) noexcept {
 std::optional<Listener::Accepted> Listener::try_accept() {
     for (;;) {
         net::SocketAddress peer;
-        const int accepted = ::accept4(descriptor_.get(), peer.fill(), &peer.length, SOCK_CLOEXEC);
+        const int accepted =
+            net::accept_socket(descriptor_.get(), &peer, SOCK_CLOEXEC, options_.uses_descriptor_reserve);
         if (accepted >= 0) {
             keep_from_children(accepted);
             context_->counters().accepted.add();
@@ -312,7 +319,7 @@ result<std::unique_ptr<net::Listener>> listen(Context& context, const net::Endpo
         return from_errno(error, at.to_string(), std::move(advice));
     };
     if (auto claimed = context.owner().claim(); !claimed) return claimed.error();
-    Descriptor descriptor(open_socket(at));
+    Descriptor descriptor(open_socket(at, false));
     if (descriptor.get() < 0) return failed(errno);
     if (!is_unix(at))
         if (auto named = net::name_congestion_control(descriptor.get(), options.congestion_control); !named)

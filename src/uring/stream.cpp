@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "stream.hpp"
 
+#include "net/descriptor_reserve.hpp"
 #include "net/unix_socket.hpp"
 #include <algorithm>
 #include <boost/asio/this_coro.hpp>
@@ -436,7 +437,7 @@ void Stream::close_if_idle() {
 
 void Stream::close_descriptor() noexcept {
     if (descriptor_ < 0) return;
-    ::close(std::exchange(descriptor_, -1));
+    net::close_and_refill(std::exchange(descriptor_, -1));
     phase_ = Phase::Closed;
     if (context_) context_->counters().connections.add(-1);
 }

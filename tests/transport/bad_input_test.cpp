@@ -2,6 +2,7 @@
 /// What must never happen and does: each case ends in a log line with the peer and a counter, and leaves the
 /// other associations untouched.
 #include "base/setting_limits.hpp"
+#include "net/descriptor_reserve.hpp"
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -496,6 +497,7 @@ TEST_P(Descriptors, AcceptingGoesOnWhenThereAreSomeAgain) {
     ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &tight), 0);
     std::vector<int> hoard{highest};
     for (int fd = ::dup(client); fd >= 0; fd = ::dup(client)) hoard.push_back(fd);
+    for (int fd = 0; (fd = net::open_stream_socket(AF_INET, true)) >= 0;) hoard.push_back(fd); // the reserve
 
     sockaddr_in to{};
     to.sin_family = AF_INET;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A node that has no descriptors left keeps what it has, takes in nobody, and says so.
+// A node that has no descriptors left uses its reserve. After that it keeps its links, and accepts nobody.
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <sys/resource.h>
@@ -7,13 +7,14 @@
 #include <unistd.h>
 
 #include "harness.hpp"
+#include "net/descriptor_reserve.hpp"
 
 namespace muster::test {
 namespace {
 
 using namespace std::chrono_literals;
 
-/// While one exists, this process can open no descriptor.
+/// While one exists, this process can open no descriptor but in the place of another.
 class NoDescriptors {
 public:
     NoDescriptors() {
@@ -22,7 +23,7 @@ public:
         fillers_.push_back(highest);
         const rlimit tight{static_cast<rlim_t>(highest) + 64, before_.rlim_max};
         ::setrlimit(RLIMIT_NOFILE, &tight);
-        for (int filler = ::dup(highest); filler >= 0; filler = ::dup(highest)) fillers_.push_back(filler);
+        take_free();
     }
     ~NoDescriptors() {
         for (const int filler : fillers_) ::close(filler);
@@ -30,6 +31,20 @@ public:
     }
     NoDescriptors(const NoDescriptors&) = delete;
     NoDescriptors& operator=(const NoDescriptors&) = delete;
+
+    /// As an application that leaks them. Returns how many were free.
+    std::size_t take_free() {
+        const std::size_t before = fillers_.size();
+        for (int filler = ::dup(fillers_[0]); filler >= 0; filler = ::dup(filler)) fillers_.push_back(filler);
+        return fillers_.size() - before;
+    }
+    /// Returns its size.
+    std::size_t take_reserve() {
+        const std::size_t before = fillers_.size();
+        for (int filler = 0; (filler = net::open_stream_socket(AF_INET, true)) >= 0;)
+            fillers_.push_back(filler);
+        return fillers_.size() - before;
+    }
 
 private:
     rlimit before_{};
@@ -60,6 +75,33 @@ INSTANTIATE_TEST_SUITE_P(On, Shortage, testing::ValuesIn(real_backends()), backe
 
 } // namespace
 
+TEST_P(Shortage, OfDescriptorsKeepsNoNodeFromDialingOrAcceptingWhileTheReserveLasts) {
+    auto a = node();
+    auto b = node();
+    auto c = node();
+    // Once without the limit: clang's -fsanitize=vptr needs descriptors when it meets a class first.
+    a->transport->tell(b->address(), Told{}.tell());
+    ASSERT_TRUE(run_until([&] { return b->sink->count() == 1 && metric("net.connections.open") == 2; }));
+    {
+        NoDescriptors none;
+        EXPECT_EQ(net::socket_shortage(), Errc::no_descriptors);
+        a->transport->tell(c->address(), Told{}.tell());
+        EXPECT_TRUE(run_until([&] { return c->sink->count() == 1; }));
+        EXPECT_EQ(metric("transport.accepts.failed"), 0);
+
+        a->transport->quarantine(c->self(), true);
+        EXPECT_TRUE(run_until([&] { return metric("net.connections.open") == 2; }));
+        EXPECT_EQ(none.take_free(), 0U) << "a closed connection returns its descriptor to the reserve";
+        EXPECT_EQ(none.take_reserve(), net::DescriptorReserve::spares_max);
+    }
+    EXPECT_EQ(net::socket_shortage(), std::nullopt);
+    EXPECT_EQ(NoDescriptors{}.take_reserve(), net::DescriptorReserve::spares_max) << "that has refilled it";
+    stop(*a);
+    stop(*b);
+    stop(*c);
+    EXPECT_EQ(NoDescriptors{}.take_reserve(), 0U) << "it ends with the last node";
+}
+
 TEST_P(Shortage, OfDescriptorsLeavesLinksAloneAndEndsByItself) {
     auto a = node();
     auto b = node();
@@ -69,7 +111,8 @@ TEST_P(Shortage, OfDescriptorsLeavesLinksAloneAndEndsByItself) {
     ASSERT_TRUE(run_until([&] { return b->sink->count() == 1 && metric("net.connections.open") == 2; }));
     std::vector<BareClient> waiting(3);
     {
-        const NoDescriptors none;
+        NoDescriptors none;
+        none.take_reserve();
         for (BareClient& client : waiting)
             ASSERT_TRUE(client.connect(*b->address().port)) << "into the backlog";
         ASSERT_TRUE(run_until([&] { return metric("transport.accepts.failed") >= 2; }));

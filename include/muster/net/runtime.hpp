@@ -98,6 +98,9 @@ struct ConnectOptions {
     /// where both ends are on one host; else a name that the system knows ("cubic"). One that it refuses is
     /// an error of listen(); connect() goes on with the system's.
     std::string congestion_control;
+    /// When the process has no descriptor left, takes one of the few that are kept for the cluster's own
+    /// connections. Not simulated.
+    bool uses_descriptor_reserve = false;
 };
 
 struct ListenOptions {
@@ -106,6 +109,8 @@ struct ListenOptions {
     std::uint32_t notsent_lowat = 0; ///< for accepted connections
     Duration silence_max{};          ///< of accepted connections: as ConnectOptions
     std::string congestion_control;  ///< of accepted connections: as ConnectOptions
+    /// As ConnectOptions. The process keeps that reserve while it has such a Listener.
+    bool uses_descriptor_reserve = false;
 };
 
 /// Who gave a host name that is looked up.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "epoll_loop.hpp"
 
+#include "net/descriptor_reserve.hpp"
 #include "net/stream_hint.hpp"
 #include "net/worker_loops.hpp"
 #include <algorithm>
@@ -42,7 +43,7 @@ int to_milliseconds(Duration wait) noexcept {
 } // namespace
 
 void Fd::reset() noexcept {
-    if (fd_ >= 0) ::close(release());
+    if (fd_ >= 0) close_and_refill(release());
 }
 
 int Fd::release() noexcept {

@@ -47,7 +47,7 @@ private:
     std::shared_ptr<Stream> stream_;
 };
 
-class EpollListener final : public Listener {
+class EpollListener final : public Listener, public ShortageProbe {
 public:
     explicit EpollListener(std::shared_ptr<Acceptor> acceptor) noexcept : acceptor_(std::move(acceptor)) {}
     ~EpollListener() override { acceptor_->close(); }
@@ -55,13 +55,14 @@ public:
     Task<result<std::unique_ptr<Connection>>> accept() override { return Acceptor::accept(acceptor_); }
     void close() override { acceptor_->close(); }
     const Endpoint& local() const noexcept override { return acceptor_->local(); }
+    std::optional<Errc> shortage() noexcept override { return socket_shortage(); }
 
 private:
     std::shared_ptr<Acceptor> acceptor_;
 };
 
-Fd make_socket(const Endpoint& endpoint) {
-    Fd fd(::socket(family_of(endpoint), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+Fd make_socket(const Endpoint& endpoint, bool uses_reserve) {
+    Fd fd(open_stream_socket(family_of(endpoint), uses_reserve));
     keep_from_children(fd.get());
     return fd;
 }
@@ -87,7 +88,7 @@ Task<result<std::unique_ptr<Connection>>> connect(std::shared_ptr<Shared> shared
     const auto cancellation = co_await asio::this_coro::cancellation_state;
     if (cancellation.cancelled() != asio::cancellation_type::none)
         co_return Error{Errc::cancelled, "connect", {}, {}};
-    Fd fd = make_socket(to);
+    Fd fd = make_socket(to, options.uses_descriptor_reserve);
     if (!fd) {
         const int cause = errno;
         shared->connect_failed.add();
@@ -106,7 +107,7 @@ Task<result<std::unique_ptr<Connection>>> connect(std::shared_ptr<Shared> shared
 
 result<std::unique_ptr<Listener>> listen(std::shared_ptr<Shared> shared, Endpoint at, ListenOptions options) {
     if (auto claimed = shared->loop.owner().claim(); !claimed) return claimed.error();
-    Fd fd = make_socket(at);
+    Fd fd = make_socket(at, false);
     if (!fd) return listen_error(errno, at);
     auto acceptor = std::make_shared<Acceptor>(std::move(shared), std::move(fd));
     if (auto opened = acceptor->open(at, options); !opened) return opened.error();
@@ -136,6 +137,7 @@ result<void> Acceptor::open(const Endpoint& at, const ListenOptions& options) {
     SocketAddress bound;
     if (getsockname(fd_.get(), bound.fill(), &bound.length) != 0) return listen_error(errno, at);
     local_ = to_endpoint(bound.get());
+    if (options.uses_descriptor_reserve) reserve_.emplace();
     return shared_->loop.watch(fd_, *this);
 }
 
@@ -148,6 +150,7 @@ void Acceptor::close() {
     if (!fd_) return;
     // Frees the port even if a forked child still has the socket.
     if (!made_.is_foreign()) ::shutdown(fd_.get(), SHUT_RDWR);
+    reserve_.reset();
     fd_.reset();
     if (is_linked()) unlink();
     readable_.complete(Error{Errc::closed, local_.to_string(), {}, {}});
@@ -163,7 +166,8 @@ result<std::shared_ptr<Stream>> Acceptor::take() {
         return std::shared_ptr<Stream>{};
     }
     while (may_accept_) {
-        Fd fd(::accept4(fd_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+        Fd fd(accept_socket(fd_.get(), nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC,
+                            options_.uses_descriptor_reserve));
         if (!fd) {
             const int cause = errno;
             if (cause == EAGAIN || cause == EWOULDBLOCK) {

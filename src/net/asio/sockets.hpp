@@ -5,6 +5,7 @@
 /// The object a user holds (a Connection) is a handle on a Stream, which the operations in flight share: they
 /// end in order when the handle goes first.
 #include "epoll_loop.hpp"
+#include "net/descriptor_reserve.hpp"
 #include "net/detached_socket.hpp"
 #include "net/readable_signal.hpp"
 #include <muster/buffer.hpp>
@@ -151,6 +152,7 @@ private:
     const ForkStamp made_{}; ///< a forked child closes its copy of the socket, and does nothing else to it
     Endpoint local_;
     ListenOptions options_;
+    std::optional<DescriptorReserve> reserve_;
     Waiter<void> readable_;
     std::uint64_t turn_ = 0;
     std::uint32_t taken_ = 0;

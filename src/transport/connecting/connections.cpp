@@ -47,6 +47,7 @@ net::Task<void> leave_and_linger(std::shared_ptr<Context> context,
 
 net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::ConnectOptions options,
                                      net::NamedBy by, std::vector<net::Endpoint> tried) {
+    options.uses_descriptor_reserve = true;
     const Instant deadline = options.deadline;
     ConnectOutcome outcome;
     DeadlineTimer slow{context.runtime,

@@ -24,7 +24,7 @@ void SameHostSocket::open() {
         directory_ = std::move(*directory);
         directory_->remove_abandoned();
     }
-    auto listening = context_.runtime.listen(socket({}), {});
+    auto listening = context_.runtime.listen(socket({}), {.uses_descriptor_reserve = true});
     if (listening)
         listener_ = std::move(*listening);
     else if (listening.error() != Errc::not_supported)
