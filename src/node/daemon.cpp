@@ -107,6 +107,7 @@ void Daemon::attach(transport::TransportControl& control) {
     metadata_->attach(control);
     ownership_->attach(control);
     control.add_service(wire::down_notice_frame, down_notices_);
+    control.add_service(wire::shortage_notice_frame, shortage_notices_);
 }
 
 void Daemon::send_down_notices(std::span<const DownNotice> notices) {

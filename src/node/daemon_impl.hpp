@@ -5,6 +5,7 @@
 /// otherwise.
 #include "cluster/core/data_center_outage.hpp"
 #include "cluster/core/operator_downs.hpp"
+#include "cluster/core/shortages.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include "common/callbacks.hpp"
 #include "common/core_timers.hpp"
@@ -263,6 +264,12 @@ private:
     void on_discovered(const std::vector<Address>& nodes, const std::vector<Address>& terminating);
     Duration discovery_pause() const;
 
+    // --- daemon_shortages.cpp: members without descriptors or memory
+    void tick_shortages();
+    /// Call it before the reply to `request`, so that the resolver has both when it decides.
+    void pass_on_shortages(const VoteRequest& request);
+    void send_shortage_notice(const ShortageNotice& notice);
+
     // --- daemon_resolver.cpp: the resolver
     void make_resolver();
     /// One step of the exchange between resolver, core and ownership lease. False: nothing was due.
@@ -377,6 +384,16 @@ private:
     };
     OperatorDowns operator_downs_{config_.former_cluster.get()};
     DownNoticeReceiver down_notices_{*this};
+    class ShortageNoticeReceiver final : public transport::FrameService {
+    public:
+        explicit ShortageNoticeReceiver(Daemon& daemon) noexcept : daemon_(daemon) {}
+        void on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
+
+    private:
+        Daemon& daemon_;
+    };
+    Shortages shortages_;
+    ShortageNoticeReceiver shortage_notices_{*this};
     std::vector<UniqueAddress> departed_; ///< as told to the resolver
 
     const std::shared_ptr<LeaseKeeper> lease_;

@@ -31,7 +31,12 @@ void Daemon::measure_identity() {
 void Daemon::report_failing_dials() {
     const std::vector<UniqueAddress>& members = core_.heartbeats().undialable();
     std::string text;
-    if (!members.empty())
+    const auto with_shortage = shortages_.members(core_.self(), runtime_.monotonic_now());
+    if (!with_shortage.empty())
+        text = fmt::format(
+            "{} lacks descriptors or memory for new connections; raise its limits, or look for a leak",
+            with_shortage.front().address().host_port());
+    else if (!members.empty())
         text = fmt::format("{} cannot dial {} of the members whose heartbeats it receives, such as {}; check "
                            "DNS, firewall rules, the connection tracking table and the limit of open files",
                            core_.self().address().host_port(), members.size(),

@@ -127,6 +127,7 @@ TickSchedule Daemon::tick_schedule() {
         update_join_wait();
         finish_forced_bootstrap();
         measure_identity();
+        tick_shortages();
         report_failing_dials();
         loop_monitor_.sample_loads();
         return join_tick_interval();

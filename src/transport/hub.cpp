@@ -68,6 +68,7 @@ bool HubControl::send_frame(const wire::ServiceFrame& frame, const UniqueAddress
                             std::span<const std::byte> fields) {
     return hub_.routes().send_frame(frame, to, fields);
 }
+std::optional<Errc> HubControl::shortage() { return hub_.shortage(); }
 void HubControl::stop_intake() {
     if (!hub_.is_intake_stopped) hub_.sessions().stop_intake();
 }

@@ -51,6 +51,7 @@ public:
     bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
                     std::span<const std::byte> fields) override;
     void stop_intake() override;
+    std::optional<Errc> shortage() override;
     std::span<net::Runtime* const> loops() const noexcept override { return {}; }
     bool owes_reply(std::size_t /*loop*/) const override { return false; }
     void when_settled(UniqueFunction<void()> action) override { action(); }
@@ -87,6 +88,7 @@ public:
     void serve(ReportTarget& node, std::shared_ptr<RemoteMessageSink> sink);
 
     PeerTraffic traffic(const Address& peer); ///< any thread
+    std::optional<Errc> shortage() { return acceptor_.shortage(); }
     /// As Guard::hear_knocks() asks, for the peers of this Hub.
     bool answers_knock(const wire::Token& held, const wire::Token& challenge);
 

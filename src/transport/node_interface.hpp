@@ -44,6 +44,10 @@ public:
     /// Replies, priority tells and the node's tells to itself go on. A second call does nothing.
     virtual void stop_intake() = 0;
 
+    /// What this process lacks now to open or accept a connection, apart from its reserve of descriptors. It
+    /// costs two system calls.
+    virtual std::optional<Errc> shortage() = 0;
+
     /// The I/O loops. If there are none, when_settled() and after_replies() call their action at once.
     virtual std::span<net::Runtime* const> loops() const noexcept = 0;
     /// Whether that loop has not yet replied to the last probe.

@@ -43,5 +43,10 @@ inline constexpr ServiceFrame down_notice_frame{.number = std::byte{52},
                                                 .feature = feature_down_notices,
                                                 .queue = ServiceFrame::Queue::Membership,
                                                 .may_dial = true};
+inline constexpr ServiceFrame shortage_notice_frame{.number = std::byte{53},
+                                                    .name = "ShortageNotice",
+                                                    .feature = feature_shortage_notices,
+                                                    .queue = ServiceFrame::Queue::Membership,
+                                                    .may_dial = true};
 
 } // namespace muster::wire

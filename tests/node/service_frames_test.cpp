@@ -2,8 +2,10 @@
 /// Bad input in the frames that a transport passes to its node undecoded.
 #include "transport/common/guard.hpp"
 #include "transport/hub.hpp"
+#include "wire/shortage_fields.hpp"
 #include "world.hpp"
 #include <array>
+#include <muster/sim/random.hpp>
 
 namespace muster::test {
 namespace {
@@ -81,6 +83,37 @@ TEST_F(ServiceFrames, AShortDownNoticeIsIgnoredAndTheConnectionStays) {
     send_junk(wire::down_notice_frame.number, wire::features_known);
     EXPECT_EQ(metric("transport.frames.malformed"), 0);
     EXPECT_TRUE(is_connected());
+}
+
+TEST_F(ServiceFrames, AMalformedShortageNoticeIsCountedAndTheConnectionStays) {
+    send_junk(wire::shortage_notice_frame.number, wire::features_known);
+    EXPECT_EQ(metric("cluster.shortage.notices.ignored"), 1);
+    EXPECT_TRUE(is_connected());
+}
+
+TEST(ShortageFields, ComeBackWholeOrNotAtAll) {
+    const auto decode = [](const std::string& fields) {
+        return wire::decode_shortage_fields(std::as_bytes(std::span{fields}));
+    };
+    sim::Random random(1);
+    for (int round = 0; round < 100; ++round) {
+        std::vector<UniqueAddress> members;
+        for (auto left = random.between(1, 70); left > 0; --left) {
+            const std::string host = random.chance(1, 4) ? "::1" : std::string(1 + random.below(60), 'h');
+            members.emplace_back(Address::remote("akka.tcp", "test", host, 2551),
+                                 Uid{random.between(-999, 999)});
+        }
+        std::string fields = wire::encode_shortage_fields(members);
+        while (members.size() > wire::shortage_members_max) members.pop_back();
+        ASSERT_EQ(decode(fields), members);
+        ASSERT_EQ(decode(fields + "a later field"), members);
+        ASSERT_TRUE(decode(fields.substr(0, random.below(fields.size()))).empty());
+
+        const std::size_t changed = 1 + random.below(fields.size() - 1);
+        fields[changed] = static_cast<char>(random.below(256));
+        const std::size_t count = decode(fields).size();
+        ASSERT_TRUE(count == 0 || count == members.size());
+    }
 }
 
 TEST_F(ServiceFrames, MetadataGossipWithoutItsFeatureClosesTheConnection) {

@@ -165,7 +165,7 @@ struct ClusterCore::Impl {
     void follow_events(const std::vector<ClusterEvent>& events, const Now& now, Effects& out);
     void on_removed(const UniqueAddress& node, MemberStatus previous, Effects& out);
     void on_link(const UniqueAddress& peer, LinkEvent event, const Now& now, Effects& out);
-    void on_stalled(const Address& peer, const Now& now, Effects& out);
+    void monitor_on_demand(const Address& peer, std::string_view reason, const Now& now, Effects& out);
     void on_stall_ended(const Address& peer, const Now& now, Effects& out);
     void on(const FailureReport& m, const Now& now, Effects& out);
     /// A change of this node's rows: installed and published.

@@ -32,6 +32,8 @@ public:
     RollCall& roll_call() noexcept { return roll_call_; }
     const RollCall& roll_call() const noexcept { return roll_call_; }
     void set_failed_probes(std::vector<UniqueAddress> nodes) noexcept { failed_probes_ = std::move(nodes); }
+    void set_shortages(std::vector<UniqueAddress> nodes) noexcept { with_shortage_ = std::move(nodes); }
+    const std::vector<UniqueAddress>& with_shortage() const noexcept { return with_shortage_; }
 
     /// Polls, once per tick. Returns whether the evidence permits a decision; never on the poll's first tick.
     /// Until `patience` has passed, every lost member must have failed a probe, and afterwards one.
@@ -100,6 +102,7 @@ private:
     RollCall roll_call_;
     std::optional<Reconfiguration> reconfiguration_;
     std::vector<UniqueAddress> failed_probes_; ///< sorted
+    std::vector<UniqueAddress> with_shortage_; ///< sorted
     std::optional<SbrResolution> proposed_;
     Instant proposed_at_{}; ///< first
     Instant renewed_at_{};

@@ -2,6 +2,7 @@
 #include "acceptor.hpp"
 
 #include "live_link.hpp"
+#include "net/descriptor_reserve.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <new>
@@ -46,6 +47,12 @@ void Acceptor::close_listener() {
     same_host_.close();
 }
 
+std::optional<Errc> Acceptor::shortage() {
+    auto* const probe = dynamic_cast<net::ShortageProbe*>(listener_.get());
+    const std::optional<Errc> found = probe != nullptr ? probe->shortage() : std::nullopt;
+    return found ? found : accept_error_;
+}
+
 net::Task<void> Acceptor::accept_loop(std::shared_ptr<Context> /*keep*/, net::Listener& listener) {
     bool exhausted = false;
     while (!context_.cancelled() && !context_.stopping) {
@@ -68,7 +75,10 @@ net::Task<void> Acceptor::accept_loop(std::shared_ptr<Context> /*keep*/, net::Li
             context_.log().error(
                 "transport.accept.failed", listener.local().to_string(),
                 {{"error", error.message()}, {"retry_ms", fmt::to_string(accept_retry.count())}});
+        const bool is_tcp = &listener == listener_.get();
+        if (is_tcp) accept_error_ = error.code;
         co_await context_.runtime.sleep_for(accept_retry);
+        if (is_tcp) accept_error_.reset();
     }
 }
 

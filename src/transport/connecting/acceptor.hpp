@@ -27,6 +27,8 @@ public:
     void serve(std::unique_ptr<net::Connection> connection, Slice received = {});
     /// Accepts nothing more. The links stay.
     void close_listener();
+    /// See TransportControl.
+    std::optional<Errc> shortage();
 
     // --- the present links, in the order of arrival
     bool empty() const noexcept { return links_.empty(); }
@@ -71,6 +73,7 @@ private:
     SameHostSocket& same_host_;
     const std::unique_ptr<net::Listener> listener_;
     InboundPlaces places_;
+    std::optional<Errc> accept_error_; ///< while the TCP listener waits to try again
     std::vector<std::shared_ptr<LiveLink>> links_;
     BudgetShare link_count_;
     BudgetShare stranger_count_; ///< as of the last link that opened or ended, or the last sweep

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Connects Shortages to the transport (protocol.md §15.4, Shortages).
+#include "cluster/sbr/poll_kind.hpp"
+#include "daemon_impl.hpp"
+#include "wire/shortage_fields.hpp"
+#include <muster/cluster/failure/heartbeat_monitor.hpp>
+
+namespace muster {
+
+using Daemon = ClusterDaemonHandle::Daemon;
+
+void Daemon::tick_shortages() {
+    if (transport_control_ == nullptr || transport_closes_ || core_.is_stopped()) return;
+    const auto state = core_.state();
+    const Instant now = runtime_.monotonic_now();
+    if (shortages_.is_test_due(*state, now))
+        feed([&](const Now&, Effects& out) { shortages_.on_test(transport_control_->shortage(), now, out); });
+    for (const ShortageNotice& notice : shortages_.tick(*state, core_.heartbeats().receivers(), now))
+        send_shortage_notice(notice);
+
+    const std::optional<UniqueAddress> leader = shortages_.leader_to_monitor(*state);
+    if (!leader || !keeps_electorate_) return;
+    feed([&](const Now& at, Effects& out) {
+        core_.monitor_on_demand(leader->address(), "it leads, and lacks descriptors or memory", at, out);
+    });
+    update_monitored();
+}
+
+void Daemon::pass_on_shortages(const VoteRequest& request) {
+    if (request.phase == VotePhase::Poll && has_poll_kind(request.ballot, SbrPollKind::Verdict) &&
+        is_member(request.from))
+        send_shortage_notice({request.from, shortages_.first_hand(core_.self(), runtime_.monotonic_now())});
+}
+
+void Daemon::send_shortage_notice(const ShortageNotice& notice) {
+    if (notice.members.empty() || transport_control_ == nullptr || transport_closes_) return;
+    const std::string fields = wire::encode_shortage_fields(notice.members);
+    transport_control_->send_frame(wire::shortage_notice_frame, notice.to, std::as_bytes(std::span{fields}));
+}
+
+void Daemon::ShortageNoticeReceiver::on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) {
+    const std::vector<UniqueAddress> members = wire::decode_shortage_fields(fields);
+    daemon_.feed([&](const Now& now, Effects& out) {
+        daemon_.shortages_.on_notice(*daemon_.core_.state(), peer, members, now.monotonic, out);
+    });
+}
+
+} // namespace muster
