@@ -22,6 +22,7 @@ struct Machine {
     std::vector<net::Endpoint> addresses; ///< ports are 0
     bool up = true;
     bool drops_connects = false;
+    bool lacks_descriptors = false;
     Proxy proxy = Proxy::Transparent;
     std::map<net::Endpoint, ListenSocket*> listeners;
     std::map<std::uint16_t, std::uint32_t> ports; ///< local ports of open connections, with their number

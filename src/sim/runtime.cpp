@@ -3,6 +3,7 @@
 
 #include "firewall.hpp"
 #include "net/connection_transfer.hpp"
+#include "net/descriptor_reserve.hpp"
 #include "net/io_loops.hpp"
 #include "socket.hpp"
 #include <algorithm>
@@ -109,7 +110,7 @@ private:
     bool is_detached_ = false;
 };
 
-class SimListener final : public net::Listener {
+class SimListener final : public net::Listener, public net::ShortageProbe {
 public:
     SimListener(std::shared_ptr<ListenSocket> socket, std::shared_ptr<Metrics> metrics,
                 std::shared_ptr<ProcessLeakCounter> leak_counter)
@@ -125,6 +126,9 @@ public:
     }
     void close() override { socket_->close(); }
     const net::Endpoint& local() const noexcept override { return socket_->at(); }
+    std::optional<Errc> shortage() noexcept override {
+        return socket_->lacks_descriptors() ? std::optional{Errc::no_descriptors} : std::nullopt;
+    }
 
 private:
     static net::Task<result<std::unique_ptr<net::Connection>>>
@@ -405,6 +409,7 @@ net::Task<result<std::unique_ptr<net::Connection>>> SimRuntime::connect(net::End
     const auto leak_counter = process_.leak_counter();
     if (options.deadline <= process_.now()) co_return Error{Errc::timed_out, to.to_string(), {}, {}};
     auto names = route(to);
+    if (machine().lacks_descriptors) names = Error{Errc::no_descriptors, to.to_string(), {}, {}};
     if (!names) {
         metrics->counter("net.connect.failed").add();
         // Not at once, so that time passes for a caller that retries in a loop.
@@ -458,9 +463,14 @@ void set_drops_connects(Network& network, HostId host, bool drops) {
     dynamic_cast<SimRuntime&>(*network.make_runtime(host)).machine().drops_connects = drops;
 }
 
+void set_lacks_descriptors(Network& network, HostId host, bool lacks) {
+    dynamic_cast<SimRuntime&>(*network.make_runtime(host)).machine().lacks_descriptors = lacks;
+}
+
 bool is_dialable(Runtime& process, const std::string& host) {
     auto& runtime = dynamic_cast<SimRuntime&>(process);
-    return !runtime.machine().drops_connects && runtime.can_resolve(host);
+    return !runtime.machine().drops_connects && !runtime.machine().lacks_descriptors &&
+           runtime.can_resolve(host);
 }
 
 Network::Network(NetworkOptions options) : fabric_(std::make_unique<Fabric>(std::move(options))) {}

@@ -533,12 +533,18 @@ void ListenSocket::close() {
     readable_.complete(Error{Errc::closed, at_.to_string(), {}, {}});
 }
 
+bool ListenSocket::lacks_descriptors() const noexcept {
+    return !closed_ && process_->fabric().machine(process_->host()).lacks_descriptors;
+}
+
 net::Task<result<std::shared_ptr<Socket>>> ListenSocket::accept(std::shared_ptr<ListenSocket> self) {
     const auto cancellation = co_await asio::this_coro::cancellation_state;
     for (;;) {
         if (is_cancelled(cancellation)) co_return cancelled("accept");
         if (self->closed_) co_return Error{Errc::closed, self->at_.to_string(), {}, {}};
         if (!self->backlog_.empty()) {
+            if (self->lacks_descriptors())
+                co_return Error{Errc::no_descriptors, self->at_.to_string(), {}, {}};
             auto socket = std::move(self->backlog_.front());
             self->backlog_.pop_front();
             co_return std::move(socket);

@@ -140,6 +140,7 @@ public:
     std::shared_ptr<Socket> offer(Socket::Names names, std::uint64_t connection);
     void close();
     const net::Endpoint& at() const noexcept { return at_; }
+    bool lacks_descriptors() const noexcept;
     Process* process() const noexcept { return process_; }
 
 private:

@@ -95,6 +95,14 @@ public:
         add_dial_failure(Kind::DnsOutage);
     }
     void no_new_connections() { add_dial_failure(Kind::NoNewConnections); }
+    /// One member has used up its descriptors, and then a healthy one restarts.
+    void no_descriptors() {
+        const Nodes nodes = pick(2);
+        add(Kind::NoDescriptors, {nodes[0]}, {10s, 70s});
+        at_ += time({0s, 8s});
+        const Kind restart = random_.chance(2, 3) ? Kind::Leave : Kind::Crash;
+        add(restart, {nodes[1]}, {100ms, 2s});
+    }
     /// The newcomers reach only the seeds and each other.
     void firewalled_joiners() {
         const Nodes closed = pick(s_.nodes, s_.seed_nodes);
@@ -454,6 +462,20 @@ constexpr std::array all_conditions{
               .needs_pods = true},
 };
 
+/// A further row in that table would change what every seed draws. So this one follows the only condition of
+/// some runs, with random numbers of its own.
+constexpr Condition appended_condition{
+    .name = "no-descriptors", .draw = &ConditionDrawing::no_descriptors, .sites = Sites::One};
+
+void sometimes_append_condition(Scenario& s, const std::vector<Condition>& sequence) {
+    Random random(s.seed ^ ~combined_salt);
+    if (sequence.size() > 1 || sequence.front().is_last || s.data_centers > 1 || !random.chance(1, 16))
+        return;
+    s.fault_time += recovery_time(s);
+    ConditionDrawing drawing(s, random);
+    (drawing.*appended_condition.draw)();
+}
+
 bool follows_guide(const Scenario& s) { return s.seed % 3 == 1; }
 
 void use_default_settings(Scenario& s) {
@@ -573,7 +595,7 @@ void reverse_addresses(Scenario& s) {
             for (std::size_t& node : *nodes) node = s.nodes - 1 - node;
 }
 
-void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
+void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed, bool may_append) {
     Random random(s.seed ^ combined_salt);
     Random for_settings = random.fork();
     Random for_workloads = random.fork();
@@ -591,6 +613,7 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
         ConditionDrawing drawing(s, random);
         (drawing.*condition.draw)();
     }
+    if (may_append) sometimes_append_condition(s, sequence);
     s.fault_time += 3s;
     s.quiet = 1s;
 
@@ -605,24 +628,26 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
 } // namespace
 
 void draw_combined(Scenario& scenario) {
-    draw_combined_from(scenario, std::vector(all_conditions.begin(), all_conditions.end()));
+    draw_combined_from(scenario, std::vector(all_conditions.begin(), all_conditions.end()), true);
 }
 
 result<Scenario> with_combined_conditions(Scenario scenario, std::string_view list) {
+    std::vector known(all_conditions.begin(), all_conditions.end());
+    known.push_back(appended_condition);
     std::vector<Condition> allowed;
     for (std::size_t from = 0; from <= list.size();) {
         const std::string_view name = list.substr(from, list.find(',', from) - from);
         from += name.size() + 1;
         const std::size_t before = allowed.size();
-        for (const Condition& condition : all_conditions)
+        for (const Condition& condition : known)
             if (name == condition.name) allowed.push_back(condition);
         if (allowed.size() != before) continue;
 
         std::string advice = "valid names:";
-        for (const Condition& condition : all_conditions) advice += fmt::format(" {}", condition.name);
+        for (const Condition& condition : known) advice += fmt::format(" {}", condition.name);
         return Error{Errc::not_found, fmt::format("condition '{}'", name), std::move(advice)};
     }
-    draw_combined_from(scenario, allowed);
+    draw_combined_from(scenario, allowed, false);
     return scenario;
 }
 

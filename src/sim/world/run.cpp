@@ -76,7 +76,8 @@ public:
         world_.checker().protect(s_.protected_nodes());
         world_.checker().regular_heartbeats(s_.has_regular_heartbeats());
         // Its checker does not see a firewall that keeps a session from reconnecting.
-        if (std::ranges::count(s_.faults, Kind::NoNewConnections, &Fault::kind) == 0)
+        if (std::ranges::count(s_.faults, Kind::NoNewConnections, &Fault::kind) == 0 &&
+            std::ranges::count(s_.faults, Kind::NoDescriptors, &Fault::kind) == 0)
             world_.checker().expect_sessions();
         world_.checker().expect_reachable(s_.has_only_load());
         expect_split_brain_promises(voters_only(s_), world_.checker());

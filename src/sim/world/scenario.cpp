@@ -60,6 +60,7 @@ constexpr std::array kind_names = {
     std::pair{Kind::SlowCpu, std::string_view("slow-cpu")},
     std::pair{Kind::DnsOutage, std::string_view("dns-outage")},
     std::pair{Kind::NoNewConnections, std::string_view("no-new-connections")},
+    std::pair{Kind::NoDescriptors, std::string_view("no-descriptors")},
     std::pair{Kind::CrashLoop, std::string_view("crash-loop")},
     std::pair{Kind::Rollout, std::string_view("rollout")},
     std::pair{Kind::ScaleIn, std::string_view("scale-in")},

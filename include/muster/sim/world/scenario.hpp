@@ -76,6 +76,8 @@ struct Fault {
                    ///< leaves (`amount` 0), is killed (1) or loses power (2).
         ScaleIn, ///< nodes leave for good, and lose power after `length`; those in `others` lose it at once.
                  ///< Scenario::pods are first listed as terminating for `amount` ns.
+        // This one does not.
+        NoDescriptors, ///< each dial and accept on nodes fails with Errc::no_descriptors, for `length`
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};

@@ -52,7 +52,8 @@ bool BootstrapWatch::may_dial_fail() const {
                using enum Fault::Kind;
                const bool has_begun = world_.elapsed() >= fault.at;
                if (fault.kind == StaleDns || fault.kind == Expiry) return has_begun;
-               return (fault.kind == DnsOutage || fault.kind == NoNewConnections || fault.kind == Foreign) &&
+               return (fault.kind == DnsOutage || fault.kind == NoNewConnections ||
+                       fault.kind == NoDescriptors || fault.kind == Foreign) &&
                       has_begun && world_.elapsed() < fault.at + fault.length;
            });
 }

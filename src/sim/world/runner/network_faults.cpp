@@ -78,11 +78,17 @@ void NetworkFaults::forge_resets(const Fault& m, Instant until) {
 void NetworkFaults::apply_firewalls() {
     for (const HostId host : std::exchange(firewalled_, {}))
         set_drops_connects(world_.network(), host, false);
+    for (const HostId host : std::exchange(without_descriptors_, {}))
+        set_lacks_descriptors(world_.network(), host, false);
     for (const Fault* m : active_) {
-        if (m->kind != Kind::NoNewConnections) continue;
+        if (m->kind != Kind::NoNewConnections && m->kind != Kind::NoDescriptors) continue;
         for (const std::size_t node : m->nodes) {
             world_.checker().disturbed(node);
-            set_drops_connects(world_.network(), firewalled_.emplace_back(world_.host(node)), true);
+            if (m->kind == Kind::NoDescriptors)
+                set_lacks_descriptors(world_.network(), without_descriptors_.emplace_back(world_.host(node)),
+                                      true);
+            else
+                set_drops_connects(world_.network(), firewalled_.emplace_back(world_.host(node)), true);
         }
     }
 }

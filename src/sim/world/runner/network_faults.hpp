@@ -43,6 +43,7 @@ private:
     std::vector<const Fault*> active_;
     std::map<const Fault*, bool> flipped_on_; // looked up only
     std::vector<HostId> firewalled_;
+    std::vector<HostId> without_descriptors_;
     bool is_calm_ = false;
 };
 

@@ -73,6 +73,7 @@ void Excuses::meet(const Fault& fault) {
         allow_takeover(fault.length, slow_takeover());
         return lose(fault.others, fault.length);
     case DnsOutage:
+    case NoDescriptors:
     case NoNewConnections:
         allow_takeover(0s, fault.length + slow_takeover());
         extend(undialable_, fault.nodes, fault.length);
