@@ -63,7 +63,7 @@ void HostFaults::starting(std::size_t node) {
 void HostFaults::point_name(std::size_t node, const Fault& fault, std::vector<net::Endpoint> addresses) {
     stale_[node] = &fault;
     world_.checker().disturbed(node);
-    world_.network().set_name(world_[node].address.host.value_or(""), std::move(addresses));
+    set_name(node, std::move(addresses));
     world_.after(fault.length, [this, node, &fault] {
         const auto found = stale_.find(node);
         if (found != stale_.end() && found->second == &fault) correct_name(node);
@@ -84,8 +84,14 @@ std::vector<net::Endpoint> HostFaults::stale_addresses(std::int64_t amount) {
 void HostFaults::correct_name(std::size_t node) {
     stale_.erase(node);
     world_.checker().disturbed(node);
-    Network& network = world_.network();
-    network.set_name(world_[node].address.host.value_or(""), {network.address(world_.host(node), 0)});
+    set_name(node, {world_.network().address(world_.host(node), 0)});
+}
+
+/// The name of every second machine also gets an AAAA record, to which there is no route.
+void HostFaults::set_name(std::size_t node, std::vector<net::Endpoint> addresses) {
+    if (node % 2 == 0 && !addresses.empty())
+        addresses.insert(addresses.begin(), net::Endpoint::parse("2001:db8::1", 0).value());
+    world_.network().set_name(world_[node].address.host.value_or(""), std::move(addresses));
 }
 
 void HostFaults::calm() {

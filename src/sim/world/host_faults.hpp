@@ -28,6 +28,7 @@ private:
     std::vector<net::Endpoint> stale_addresses(std::int64_t amount);
     void point_name(std::size_t node, const Fault& fault, std::vector<net::Endpoint> addresses);
     void correct_name(std::size_t node);
+    void set_name(std::size_t node, std::vector<net::Endpoint> addresses);
 
     World& world_;
     std::map<std::size_t, const Fault*> moving_; ///< nodes whose next start changes their IP address

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "outbound.hpp"
 
+#include "net/staggered_connect.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/net/waiter.hpp>
@@ -75,16 +76,17 @@ net::Task<result<std::unique_ptr<net::Connection>>> Outbound::dial(Instant deadl
     std::string host = peer_.host.value_or("");
     auto endpoints = co_await context_.runtime.resolve(std::move(host), peer_.port.value_or(0), deadline);
     if (!endpoints) co_return endpoints.error();
-    Error error{Errc::not_found, peer_.host_port(), "the host name did not resolve to an address", {}};
-    for (const net::Endpoint& endpoint : *endpoints) {
-        net::ConnectOptions options;
-        options.deadline = deadline;
-        options.silence_max = std::max<Duration>(keepalive_timeout, context_.options.frame_timeout);
-        auto connection = co_await context_.runtime.connect(endpoint, std::move(options));
-        if (connection || tasks_.stopping()) co_return std::move(connection);
-        error = std::move(connection).error();
-    }
-    co_return error;
+    if (endpoints->empty())
+        co_return Error{
+            Errc::not_found, peer_.host_port(), "the host name did not resolve to an address", {}};
+
+    net::ConnectOptions options;
+    options.deadline = deadline;
+    options.silence_max = std::max<Duration>(keepalive_timeout, context_.options.frame_timeout);
+    auto connecting = net::connect_staggered(context_.runtime, {.endpoints = std::move(*endpoints)}, options);
+    net::ConnectAttempts attempts = co_await std::move(connecting);
+    if (const auto& error = attempts.errors.back(); error && !attempts.connection) co_return *error;
+    co_return std::move(attempts.connection);
 }
 
 net::Task<void> Outbound::write_chunk() {

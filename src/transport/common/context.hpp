@@ -3,6 +3,7 @@
 /// What the links of one transport share: limits, counters, memory, turns of the loop, and who this node is.
 #include "base/split_mix64.hpp"
 #include "counters.hpp"
+#include "good_endpoints.hpp"
 #include "guard.hpp"
 #include "lifeline.hpp"
 #include "net/turn_queue.hpp"
@@ -175,6 +176,7 @@ struct Context : std::enable_shared_from_this<Context> {
     MemoryBudget& text_credits = budgets->text_credits;
     StrangerDials stranger_dials;
     QuarantineList quarantine_list;
+    GoodEndpoints good_endpoints;
     /// At most one for each association, which owns it. The sweep erases those that have expired.
     std::map<Address, std::weak_ptr<SessionAccount>> accounts;
     SplitMix64 random; ///< for jitter

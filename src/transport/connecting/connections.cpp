@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "connections.hpp"
 
+#include "net/staggered_connect.hpp"
 #include <algorithm>
 #include <utility>
 
@@ -12,10 +13,62 @@ constexpr std::chrono::milliseconds process_end_max{100};
 constexpr std::chrono::milliseconds process_end_step{1};
 /// Well below the seed timeout, which a lookup that hangs would outlast.
 constexpr std::chrono::milliseconds lookup_slow_after{500};
+/// For the other addresses of a name, once the likely ones have refused. They usually lead to the same
+/// machine.
+constexpr std::chrono::milliseconds fallback_wait{500};
 
 bool is_temporary(const Error& lookup) noexcept {
     if (lookup == Errc::not_found) return lookup.cause == boost::system::errc::resource_unavailable_try_again;
     return lookup != Errc::cancelled;
+}
+
+/// A node listens on one family, and its peers most likely on the same. Returns a family of `endpoints`.
+net::Endpoint::Family likely_family(const Context& context, const std::optional<net::Endpoint>& last_good,
+                                    const std::vector<net::Endpoint>& endpoints) {
+    net::Endpoint::Family family = endpoints.front().family;
+    if (last_good)
+        family = last_good->family;
+    else if (const auto own = net::Endpoint::parse(context.options.listen_host, 0))
+        family = own->family;
+    return std::ranges::count(endpoints, family, &net::Endpoint::family) != 0 ? family
+                                                                              : endpoints.front().family;
+}
+
+/// Clears `tried` if it has all of `endpoints`.
+net::ConnectPlan plan_connect(const Context& context, const std::optional<net::Endpoint>& last_good,
+                              std::vector<net::Endpoint> endpoints, std::vector<net::Endpoint>& tried) {
+    const net::Endpoint::Family family = likely_family(context, last_good, endpoints);
+    const bool has_last_good = last_good && std::ranges::count(endpoints, *last_good) != 0;
+    const auto was_tried = [&tried](const net::Endpoint& at) {
+        return std::ranges::find(tried, at) != tried.end();
+    };
+    if (std::ranges::all_of(endpoints, was_tried)) tried.clear();
+    std::erase_if(endpoints, was_tried);
+
+    const auto is_fallback = [&](const net::Endpoint& at) {
+        return has_last_good ? at != last_good : at.family != family;
+    };
+    std::ranges::stable_sort(endpoints, {}, [&](const net::Endpoint& at) {
+        return std::pair{at != last_good, at.family != family};
+    });
+    const auto fallbacks = static_cast<std::size_t>(std::ranges::count_if(endpoints, is_fallback));
+    return {std::move(endpoints), fallbacks, context.stretched(fallback_wait)};
+}
+
+/// A refusal is evidence of a crash. So a silent fallback is ignored only if a handshake has shown where
+/// the peer listens.
+bool has_peer_refused(const net::ConnectPlan& plan, const net::ConnectAttempts& attempts,
+                      bool is_peer_known) {
+    for (std::size_t i = 0; i < plan.endpoints.size(); ++i) {
+        const std::optional<Error>& error = attempts.errors[i];
+        if (!error) return false;
+        const bool is_fallback = i + plan.fallbacks >= plan.endpoints.size();
+        const bool has_no_route = *error == Errc::unreachable || *error == Errc::address_not_available ||
+                                  *error == Errc::not_supported;
+        const bool is_ignored = is_fallback && (is_peer_known || has_no_route);
+        if (*error != Errc::refused && !is_ignored) return false;
+    }
+    return true;
 }
 
 net::Task<void> watch_end(std::shared_ptr<Context> context, UniqueAddress peer,
@@ -59,36 +112,31 @@ net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::Con
         if (is_temporary(resolved.error())) context.reporter.report(event::LookupDelayed{address});
         co_return outcome;
     }
-    std::vector<net::Endpoint> endpoints = std::move(*resolved);
-    const auto was_tried = [&tried](const net::Endpoint& at) {
-        return std::ranges::find(tried, at) != tried.end();
-    };
-    if (std::ranges::all_of(endpoints, was_tried)) tried.clear();
-    std::erase_if(endpoints, was_tried);
     outcome.is_resolved = true;
-    outcome.is_refused = !endpoints.empty() && tried.empty();
-    if (endpoints.empty())
+    if (resolved->empty()) {
         outcome.error =
             Error{Errc::not_found, address.to_string(), "the host name did not resolve to an address", {}};
-    for (std::size_t i = 0; i < endpoints.size(); ++i) {
-        const Instant now = context.now();
-        options.deadline = now + (deadline - now) / static_cast<std::int64_t>(endpoints.size() - i);
-        auto connection = co_await context.runtime.connect(endpoints[i], options);
-        tried.push_back(endpoints[i]);
-        if (connection) {
-            if (i + 1 == endpoints.size()) tried.clear();
-            outcome = {context.decorated(std::move(*connection), net::ConnectionRole::Dialled),
-                       std::nullopt,
-                       true,
-                       false,
-                       std::move(tried),
-                       context.now() - now};
-            break;
-        }
-        outcome.error = connection.error();
-        outcome.is_refused = outcome.is_refused && connection.error() == Errc::refused;
-        if (connection.error() == Errc::cancelled) break;
+        co_return outcome;
     }
+
+    const std::optional<net::Endpoint> last_good = context.good_endpoints.find(address);
+    const net::ConnectPlan plan = plan_connect(context, last_good, std::move(*resolved), tried);
+    auto connecting = net::connect_staggered(context.runtime, plan, std::move(options));
+    net::ConnectAttempts attempts = co_await std::move(connecting);
+    if (!attempts.connection) {
+        outcome.error = attempts.errors.front();
+        outcome.is_refused = tried.empty() && has_peer_refused(plan, attempts, last_good.has_value());
+        outcome.had_only_fallbacks = plan.fallbacks == plan.endpoints.size();
+        co_return outcome;
+    }
+
+    const std::size_t all = tried.size() + plan.endpoints.size();
+    for (std::size_t i = 0; i < plan.endpoints.size(); ++i)
+        if (attempts.errors[i] || i == attempts.winner) tried.push_back(plan.endpoints[i]);
+    if (tried.size() < all) outcome.tried = std::move(tried);
+    outcome.connection = context.decorated(std::move(attempts.connection), net::ConnectionRole::Dialled);
+    outcome.round_trip = attempts.round_trip;
+    outcome.endpoint = plan.endpoints[attempts.winner];
     co_return outcome;
 }
 

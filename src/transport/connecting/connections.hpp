@@ -10,14 +10,17 @@ struct ConnectOutcome {
     std::shared_ptr<net::Connection> connection; ///< decorated; null if there is none
     std::optional<Error> error;                  ///< empty if the decorator refused the connection
     bool is_resolved = false;
-    bool is_refused = false; ///< by every address of the name
+    bool is_refused = false; ///< by every address of the name at which the peer can listen
+    /// The peer's likely addresses were all in `tried` already, so a failure is no news.
+    bool had_only_fallbacks = false;
     /// Set if the name has further addresses: those tried so far, the connected one included.
     std::vector<net::Endpoint> tried;
-    Duration round_trip{}; ///< how long the connect that succeeded took
+    Duration round_trip{};  ///< how long the connect that succeeded took
+    net::Endpoint endpoint; ///< of the connection
 };
 
-/// Tries the addresses of a host in turn, each with its share of the time until options.deadline. Skips
-/// `tried`, unless no other address is left. Reports a delayed lookup to the node.
+/// Tries the addresses of a host: the last good one, its family or else this node's, and then the rest
+/// (protocol.md §16). Skips `tried`, unless no other address is left. Reports a delayed lookup to the node.
 net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::ConnectOptions options,
                                      net::NamedBy by, std::vector<net::Endpoint> tried = {});
 /// Sends `goodbye` on a connection that nothing else uses any more, and lingers, in a task of its own.

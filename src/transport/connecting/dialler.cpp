@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dialler.hpp"
 
-#include "connections.hpp"
 #include <boost/endian/conversion.hpp>
 #include <muster/hash.hpp>
 
@@ -67,14 +66,15 @@ void Dialler::failed() {
 }
 
 void Dialler::handshake_failed(bool for_good, DiallingActions& out) {
+    for_good_ = for_good;
     if (tried_.empty() || dialling_.dials_once() || context_.stopping)
         dialling_.failed(for_good, context_.now(), out);
     else
         dialling_.try_next_address(context_.now());
 }
 
-/// Null when it failed, which the Dialling then knows.
-net::Task<std::shared_ptr<net::Connection>> Dialler::connect() {
+/// The Dialling learns of a failure.
+net::Task<ConnectOutcome> Dialler::connect() {
     const net::ConnectOptions options{
         .deadline = dialling_.deadline(context_.options.connect_timeout, context_.now()),
         .notsent_lowat = notsent_lowat,
@@ -83,20 +83,22 @@ net::Task<std::shared_ptr<net::Connection>> Dialler::connect() {
     auto attempt = connect_to(context_, address_, options,
                               dialling_.dials_once() ? net::NamedBy::Stranger : net::NamedBy::Member,
                               std::exchange(tried_, {}));
-    const ConnectOutcome outcome = co_await std::move(attempt);
+    ConnectOutcome outcome = co_await std::move(attempt);
+    const bool was_for_good = std::exchange(for_good_, false);
     tried_ = outcome.tried;
     round_trip_ = outcome.round_trip;
-    if (outcome.connection || (outcome.error && *outcome.error == Errc::cancelled))
-        co_return outcome.connection;
+    if (outcome.connection || (outcome.error && *outcome.error == Errc::cancelled)) co_return outcome;
     drive([&](Dialling& dialling, DiallingActions& out) {
         if (!outcome.error)
             dialling.failed(false, context_.now(), out);
+        else if (outcome.had_only_fallbacks)
+            dialling.failed(was_for_good, context_.now(), out);
         else if (!outcome.is_resolved)
             dialling.resolve_failed(*outcome.error, context_.now(), out);
         else
             dialling.connect_failed(*outcome.error, outcome.is_refused, context_.now(), out);
     });
-    co_return nullptr;
+    co_return outcome;
 }
 
 void Dialler::use(const std::shared_ptr<LiveLink>& link) {
@@ -112,13 +114,14 @@ void Dialler::use(const std::shared_ptr<LiveLink>& link) {
 }
 
 net::Task<std::shared_ptr<LiveLink>> Dialler::open_link(net::Notifier& wake) {
-    std::shared_ptr<net::Connection> connection = co_await connect();
-    if (!connection) co_return nullptr;
+    ConnectOutcome outcome = co_await connect();
+    if (!outcome.connection) co_return nullptr;
     dialling_.connected();
-    std::shared_ptr<LiveLink> link = co_await shake_hands(std::move(connection));
+    std::shared_ptr<LiveLink> link = co_await shake_hands(std::move(outcome.connection));
     const bool has_reply = link != nullptr;
     if (elsewhere_) link = co_await wait_for_theirs(wake, has_reply);
     if (!link || !link->link().about().was_open) co_return nullptr;
+    context_.good_endpoints.remember(address_, outcome.endpoint);
     if (link->dials()) co_await leave_the_network(link);
     co_return link;
 }

@@ -2,6 +2,7 @@
 #pragma once
 /// Obtains the link on which this node sends to one address.
 #include "acceptor.hpp"
+#include "connections.hpp"
 #include "handshake_watch.hpp"
 #include "live_link.hpp"
 #include "transport/link/dialling.hpp"
@@ -72,7 +73,7 @@ public:
 
 private:
     net::Task<std::shared_ptr<LiveLink>> open_link(net::Notifier& wake);
-    net::Task<std::shared_ptr<net::Connection>> connect();
+    net::Task<ConnectOutcome> connect();
     net::Task<std::shared_ptr<LiveLink>> shake_hands(std::shared_ptr<net::Connection> connection);
     bool knock(net::Connection& connection);
     bool named_theirs() const;
@@ -98,6 +99,7 @@ private:
     Duration patience_;        ///< of the next HandshakeWatch
     Duration round_trip_{};    ///< of the last connect
     bool elsewhere_ = false;   ///< the last handshake said that the peer's connection stays
+    bool for_good_ = false;    ///< of the last handshake that failed
     wire::Token asked_on_{};   ///< the connection of the peer's that the last knock named
     wire::Token their_dial_{}; ///< what a knock of the peer's names while both dial
 };
