@@ -81,6 +81,49 @@ TEST_F(Bootstrap, ASeedThatCannotAnswerBecauseOfStaleDnsHoldsItBack) {
     EXPECT_TRUE(agree({&first, &second}));
 }
 
+std::ptrdiff_t warnings_of_advertised_address(const SimNode& node) {
+    const std::string text = "cannot reach this node at its advertised address " + node.address().host_port();
+    return std::ranges::count_if(node.log->records(), [&](const LogRecord& record) {
+        return record.level == LogLevel::Warning && record.to_line().find(text) != std::string::npos;
+    });
+}
+
+TEST_F(Bootstrap, ANodeNamesItsAdvertisedAddressOnceSeedsAnswerAndCannotReachIt) {
+    named("inner", {4});
+    const SimNode& late =
+        start(2, [](RemoteAdapterConfig& config) { config.transport.advertised_host = "inner"; });
+    run_for(12s);
+    EXPECT_EQ(warnings_of_advertised_address(late), 0);
+    ASSERT_TRUE(agree({&start(0), &start(1)}));
+    run_for(12s);
+    EXPECT_GT(warnings_of_advertised_address(late), 0);
+}
+
+TEST_F(Bootstrap, OfTwoWaitingSeedsOnlyTheOneWithTheWrongAdvertisedAddressNamesIt) {
+    expect = 2;
+    seeds = {named("inner", {4}), world.address_of(1)};
+    const SimNode& right = start(1);
+    run_for(1s);
+    const SimNode& wrong =
+        start(0, [](RemoteAdapterConfig& config) { config.transport.advertised_host = "inner"; });
+    world.network.set_up(world.hosts[4], false);
+    run_for(12s);
+    EXPECT_GT(warnings_of_advertised_address(wrong), 0);
+    EXPECT_EQ(warnings_of_advertised_address(right), 0);
+}
+
+TEST_F(Bootstrap, AnIdleMemberDialsAbsentSeedsLessThanOnceASecond) {
+    seeds = {world.address_of(0)};
+    for (int i = 0; i < 30; ++i) seeds.push_back(named("absent" + std::to_string(i), {4}));
+    SimNode& member = start(0);
+    ASSERT_TRUE(agree({&member}));
+    run_for(6s);
+    const std::int64_t before = metric(member, "transport.connects.refused");
+    run_for(60s);
+    EXPECT_GT(metric(member, "transport.connects.refused"), before);
+    EXPECT_LT(metric(member, "transport.connects.refused"), before + 60);
+}
+
 TEST_F(Bootstrap, EveryAddressOfASeedIsTriedAndItMayAnswerUnderItsOwn) {
     start(1, [](RemoteAdapterConfig& config) {
         config.transport.cluster_name = "other";

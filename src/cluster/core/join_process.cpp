@@ -22,7 +22,7 @@ constexpr std::size_t discovered_fanout = 8;
 /// A discovered seed counts as answering for this long after an answer.
 constexpr Duration answer_lasts = std::chrono::seconds{3};
 constexpr const char* unanswered =
-    "it accepts a connection but does not reply; check that it can reach this node's address";
+    "it accepts a connection but does not reply; check that it can reach this node's advertised address";
 
 } // namespace
 
@@ -380,6 +380,14 @@ std::vector<SeedProcess::Objection> SeedProcess::objections(Instant now) const {
         if (const auto reason = hold_of(seed, now))
             all.push_back({seed.address, std::string(*reason), seed.terminating_since.has_value()});
     return all;
+}
+
+bool SeedProcess::has_only_handshakes(Instant now) const {
+    const auto has_replied = [](const Seed& seed) { return seed.answered_at && !seed.leads_to; };
+    const auto owes_reply = [&](const Seed& seed) {
+        return seed.owes_answer || hold_of(seed, now) == unanswered;
+    };
+    return std::ranges::none_of(seeds_, has_replied) && std::ranges::any_of(seeds_, owes_reply);
 }
 
 SeedProcess::Step SeedProcess::tick(Instant now) {

@@ -32,6 +32,16 @@ std::string advice_on_silent_nodes(bool trusts_list, bool may_force) {
            (may_force ? "; if they are off and stay off, run `muster bootstrap`" : "");
 }
 
+JoinWait wait_of_unreachable_node(const Address& self, std::vector<BootstrapHold> nodes) {
+    return {
+        JoinWaitCause::Nodes,
+        "the seeds answer, but cannot reach this node at its advertised address " + self.host_port(),
+        "set advertise to an address that the other nodes can dial, such as a container's published port, "
+        "or let them reach " +
+            self.host_port() + " through DNS and the firewall",
+        std::move(nodes)};
+}
+
 /// Sorted. Of several reasons for one node, the first stays.
 std::vector<BootstrapHold> one_per_node(std::vector<BootstrapHold> holds) {
     std::ranges::stable_sort(holds, {}, &BootstrapHold::node);
@@ -121,6 +131,9 @@ JoinWait Joining::wait_in_seed_process(Instant now) const {
 
     std::vector<BootstrapHold> nodes = awaited_nodes(now);
     if (nodes.empty()) return wait_among_waiting_nodes(now);
+    // Within the first seed timeout, the replies may only be slow.
+    if (!was_dialled_ && process_->attempts() > 1 && process_->has_only_handshakes(now))
+        return wait_of_unreachable_node(core_.self().address(), std::move(nodes));
     const auto is_silent = [](const BootstrapHold& hold) { return hold.is_silent; };
     const bool has_silent = std::ranges::any_of(nodes, is_silent);
     // A forced bootstrap fails beside a process that runs and does not reply, or that is a member.

@@ -66,6 +66,8 @@ public:
     bool on_connect_refused(const Address& peer, const Now& now, Effects& out);
     void on_handshake_refused(const Address& peer, const Error& why, const Now& now);
     void on_connected(const Address& peer);
+    /// A peer has reached this node at its advertised address.
+    void on_accepted() noexcept { was_dialled_ = true; }
     void on_disconnected(const Address& peer, const Now& now);
     void on_lookup_delayed(const Address& peer, const Now& now);
     bool on_other_address(const Address& dialled, const Address& advertised, const Now& now, Effects& out);
@@ -203,6 +205,7 @@ private:
     std::optional<Address> unlisted_target_;  ///< of a join() that waits for may_join()
     bool has_sent_join_ = false; ///< this uid may be known somewhere: it must not found a cluster
     bool given_up_ = false;      ///< incompatible, refused or too late: coordinated shutdown runs
+    bool was_dialled_ = false;
     bool version_pending_ = false;
     std::optional<Address> waiting_target_; ///< join() and join_seed_nodes() while version_pending_
     std::vector<Address> waiting_seeds_;

@@ -51,6 +51,18 @@ std::vector<Address> SplitWatch::seeds_to_contact() const {
     return absent.empty() || is_watcher() ? absent : std::vector<Address>{};
 }
 
+bool SplitWatch::admits_joiners(const Address& node) const {
+    return std::ranges::any_of(core_.gossip().find_all(node), [this](const Member& member) {
+        return member.is_voting() && member.status() == MemberStatus::Up && is_present(member);
+    });
+}
+
+bool SplitWatch::do_seeds_lead_here() const {
+    return std::ranges::any_of(seeds_.addresses, [this](const Address& seed) {
+        return admits_joiners(seed) || (alias_ && alias_->seed == seed && admits_joiners(alias_->member));
+    });
+}
+
 bool SplitWatch::has_work() const {
     return !identity_.id() || !contacts_.empty() || poll_ || is_alarmed() || rival_.has_work() ||
            !seeds_to_contact().empty() || (is_watcher() && reunion_.is_searching());
@@ -70,7 +82,7 @@ void SplitWatch::on_timer(Instant now, Effects& out) {
     if (!identity_.claim().is_member) return;
     expire(now, out);
     identity_.ask(now, out);
-    for (const Address& seed : seeds_to_contact()) contact_seed(seed, now, out);
+    contact_seeds(now, out);
     tend_reunion(now, out);
     tend_rival(now, out);
     poll_members(now, out);
@@ -85,6 +97,15 @@ SplitWatch::Contact& SplitWatch::probe(const Address& node, Instant now, Effects
     return contact;
 }
 
+void SplitWatch::contact_seeds(Instant now, Effects& out) {
+    const std::vector<Address> seeds = seeds_to_contact();
+    // A restarted seed that finds no member waits only briefly for a probe, and then forms a second cluster.
+    const bool may_back_off = do_seeds_lead_here();
+    for (const Address& seed : seeds)
+        if (!may_back_off || !core_.gossip().find_all(seed).empty()) backoff_.reset(seed);
+    for (const Address& seed : backoff_.take_due(seeds, now)) contact_seed(seed, now, out);
+}
+
 void SplitWatch::contact_seed(const Address& seed, Instant now, Effects& out) {
     // An unreachable member with an open connection has not restarted, and probes would pile up in it.
     const auto is_linked = [&](const Member& member) { return links_.is_linked(member.unique_address()); };
@@ -97,10 +118,12 @@ void SplitWatch::contact_seed(const Address& seed, Instant now, Effects& out) {
 
 void SplitWatch::on_other_address(const Address& dialled, const Address& advertised, Instant now,
                                   Effects& out) {
-    if (identity_.claim().is_member &&
-        std::ranges::find(seeds_.addresses, dialled) != seeds_.addresses.end() &&
-        core_.gossip().find_all(advertised).empty() && has_place_for(advertised))
-        probe(advertised, now, out);
+    if (!identity_.claim().is_member ||
+        std::ranges::find(seeds_.addresses, dialled) == seeds_.addresses.end())
+        return;
+    if (admits_joiners(advertised)) alias_ = Alias{dialled, advertised};
+    if (core_.gossip().find_all(advertised).empty() && has_place_for(advertised))
+        probe(advertised, now, out).found_at = dialled;
 }
 
 void SplitWatch::expire(Instant now, Effects& out) {
@@ -134,6 +157,7 @@ bool SplitWatch::is_foreign(const UniqueAddress& node, const ClusterClaim& claim
 }
 
 void SplitWatch::on_probe(const ClusterProbe& m, Instant now, Effects& out) {
+    if (!m.claim.is_member) backoff_.reset(m.from.address()); // it looks for a cluster
     if (!is_on_ || !identity_.claim().is_member || !is_foreign(m.from, m.claim)) return;
     const Address& claimed = m.from.address();
     if (!has_place_for(claimed)) return count(out, "cluster.split.claims_unverified");
@@ -158,6 +182,11 @@ void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
         return;
     }
     asked->second.heard_at = now;
+    // The alarm and the decision to yield need fresh replies, and a waiting node may need a probe to join.
+    if (foreign || (!is_member && m.claim.deployment == seeds_.deployment)) {
+        backoff_.reset(m.from.address());
+        if (const auto& seed = asked->second.found_at) backoff_.reset(*seed);
+    }
     const auto claimant = std::exchange(asked->second.claimant, std::nullopt);
     if (claimant && (claimant != m.from || !(foreign || is_member)))
         count(out, "cluster.split.claims_unverified");

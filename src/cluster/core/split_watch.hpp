@@ -7,6 +7,7 @@
 #include "data_center_reunion.hpp"
 #include "peer_links.hpp"
 #include "rival_side.hpp"
+#include "seed_backoff.hpp"
 #include "seed_list.hpp"
 #include <cstddef>
 #include <cstdint>
@@ -22,8 +23,8 @@ namespace muster {
 /// A claim counts only in a reply with the nonce that this node sent to the claimant's address.
 class SplitWatch {
 public:
-    /// Between two probes of a seed that is not a member.
-    static constexpr Duration contact_interval = std::chrono::milliseconds{200};
+    /// Between two probes of a seed, unless they back off.
+    static constexpr Duration contact_interval = SeedBackoff::pause_min;
     /// Members per data center that probe seeds.
     static constexpr std::size_t watchers = 3;
     /// Non-seed addresses being verified at a time. Further claims are dropped and counted.
@@ -37,8 +38,9 @@ public:
 
     /// All arguments must live as long as this.
     SplitWatch(const CoreState& core, const SeedList& seeds, const PeerLinks& links,
-               ClusterIdentity& identity) noexcept
-        : core_(core), seeds_(seeds), links_(links), identity_(identity), rival_(core), reunion_(core) {}
+               ClusterIdentity& identity)
+        : core_(core), seeds_(seeds), links_(links), identity_(identity), rival_(core), reunion_(core),
+          backoff_(core.self().address()) {}
 
     void begin() noexcept { is_on_ = true; }
     bool is_on() const noexcept { return is_on_; }
@@ -73,10 +75,16 @@ private:
         Instant asked_at{};
         Instant heard_at{};                    ///< the last reply, or the first probe
         std::optional<UniqueAddress> claimant; ///< whose claim waits for the reply
+        std::optional<Address> found_at;       ///< the seed at whose address it has replied
     };
     struct Sighting {
         Instant first{};
         Instant last{};
+    };
+    /// A member that has replied at a seed's address under its own.
+    struct Alias {
+        Address seed;
+        Address member;
     };
     struct Poll {
         Winner winner;
@@ -89,9 +97,13 @@ private:
     /// Whether this node is one of the `watchers` of its data center.
     bool is_watcher() const;
     std::vector<Address> seeds_to_contact() const;
+    bool admits_joiners(const Address& node) const;
+    /// Whether a node that starts with these seeds finds this cluster by itself.
+    bool do_seeds_lead_here() const;
     bool has_work() const;
     bool has_place_for(const Address& node) const;
     Contact& probe(const Address& node, Instant now, Effects& out);
+    void contact_seeds(Instant now, Effects& out);
     void contact_seed(const Address& seed, Instant now, Effects& out);
     void expire(Instant now, Effects& out);
     bool is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const;
@@ -112,6 +124,8 @@ private:
     ClusterIdentity& identity_;
     RivalSide rival_;
     DataCenterReunion reunion_;
+    SeedBackoff backoff_;
+    std::optional<Alias> alias_; ///< the latest
     bool is_on_ = false;
     bool is_timer_set_ = false;
     std::optional<Hash128> idle_at_; ///< the gossip version that gave no work

@@ -19,6 +19,13 @@ struct SplitWatchTest : ::testing::Test {
         const std::uint64_t nonce = sent<ClusterProbe>(round).front().nonce;
         watch.on_info({c, a, nonce, claim}, at(elapsed).monotonic, out);
     }
+    /// Runs the timer for `time` more, and returns whom it has probed.
+    std::vector<Address> probed_in(Duration time) {
+        Effects rounds;
+        for (const Duration end = clock + time; clock < end; clock += SplitWatch::contact_interval)
+            watch.on_timer(at(clock).monotonic, rounds);
+        return targets<ClusterProbe>(rounds);
+    }
     void member_agrees() { watch.on_info({b, a, 0, claim_of(identity.id())}, at().monotonic, out); }
 
     CoreState core = core_of(a, all_up({a, b}));
@@ -27,6 +34,7 @@ struct SplitWatchTest : ::testing::Test {
     ClusterIdentity identity{core, seeds};
     SplitWatch watch{core, seeds, links, identity};
     Effects out;
+    Duration clock{};
     const ClusterId older{5, 9};
 };
 
@@ -99,6 +107,48 @@ TEST_F(SplitWatchTest, SetsNoTimerWhileAllSeedsAreMembersAndFollowsANewSeedList)
     EXPECT_EQ(of_type<effect::SetTimer>(out).size(), 1U);
     watch.on_timer(at().monotonic, out);
     EXPECT_EQ(targets<ClusterProbe>(out), std::vector{d.address()});
+}
+
+TEST_F(SplitWatchTest, SilentSeedsBackOffAndThenTakeTurns) {
+    identity.on_bootstrapped(at());
+    for (int i = 1; i < 20; ++i) seeds.addresses.push_back(node("x" + std::to_string(i)).address());
+    EXPECT_EQ(probed_in(seconds{6}).size(), 5 * 20U);
+    const std::vector<Address> later = probed_in(20 * SeedBackoff::turn_interval);
+    EXPECT_EQ(later.size(), 20U);
+    EXPECT_EQ(sorted_unique(later).size(), 20U);
+}
+
+TEST_F(SplitWatchTest, ASeedThatALookupOmitsKeepsItsBackoffForAMinute) {
+    identity.on_bootstrapped(at());
+    probed_in(seconds{6});
+    const auto probes_after_omission = [this](Duration time) {
+        seeds.addresses.pop_back();
+        probed_in(time);
+        seeds.addresses.push_back(c.address());
+        return probed_in(seconds{2}).size();
+    };
+    EXPECT_EQ(probes_after_omission(seconds{10}), 1U);
+    EXPECT_EQ(probes_after_omission(seconds{60}), 4U);
+}
+
+TEST_F(SplitWatchTest, SeedsBackOffOnlyWhileOneOfThemLeadsToAMember) {
+    identity.on_bootstrapped(at());
+    seeds = SeedList::configured({c.address(), d.address()});
+    EXPECT_EQ(probed_in(seconds{10}).size(), 100U);
+    watch.on_other_address(d.address(), b.address(), at(clock).monotonic, out);
+    probed_in(seconds{6});
+    EXPECT_EQ(probed_in(seconds{6}).size(), 2U);
+    seeds.addresses.pop_back();
+    EXPECT_EQ(probed_in(seconds{1}).size(), 5U);
+}
+
+TEST_F(SplitWatchTest, AReplyOfAnotherClusterOrAProbeOfAWaitingNodeEndsTheBackoff) {
+    identity.on_bootstrapped(at());
+    probed_in(seconds{6});
+    seed_answers(claim_of(identity.id()), clock);
+    EXPECT_EQ(probed_in(seconds{6}).size(), 5U);
+    watch.on_probe({c, 0, {}}, at(clock).monotonic, out);
+    EXPECT_EQ(probed_in(seconds{6}).size(), 5U);
 }
 
 } // namespace

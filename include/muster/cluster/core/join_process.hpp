@@ -126,6 +126,9 @@ public:
     std::vector<Peer> peers(Instant now) const;
     /// The seeds that hold back bootstrapping.
     std::vector<Objection> objections(Instant now) const;
+    /// Whether a seed has completed a handshake, but none has ever replied. A reply needs a connection to
+    /// this node's advertised address.
+    bool has_only_handshakes(Instant now) const;
     /// The terminating seeds that have been silent for Options::terminating_timeout.
     std::vector<Address> overdue(Instant now) const;
 
