@@ -54,7 +54,7 @@ result<std::string> normalised_host(std::string_view text, std::string_view host
     if (host.find(':') != std::string_view::npos)
         return unreadable_address(
             text, "has several colons",
-            "write host:port or [IPv6 address]:port, and separate addresses with commas");
+            "write host:port, put an IPv6 address in brackets, and separate addresses with commas");
     std::string name = ascii::lower(host);
     if (is_ipv4_address(name) || is_dns_name(name)) return name;
     const bool has_variable = host.find_first_of("${") != std::string_view::npos;
@@ -92,6 +92,13 @@ result<HostAndPort> HostAndPort::parse_with_port(std::string_view text) {
 std::string HostAndPort::to_string() const { return Address{{}, {}, host, port}.host_port(); }
 
 result<NodeName> NodeName::parse(std::string_view text) {
+    auto name = parse_with_optional_port(text);
+    if (name && !name->has_port)
+        return unreadable_address(ascii::trimmed(text), "has no port", "write host:port");
+    return name;
+}
+
+result<NodeName> NodeName::parse_with_optional_port(std::string_view text) {
     text = ascii::trimmed(text);
     NodeName name;
     const auto at_sign = text.find('@');
@@ -106,10 +113,12 @@ result<NodeName> NodeName::parse(std::string_view text) {
         name.system = cluster->system;
         text.remove_prefix(at_sign + 1);
     }
-    auto place = HostAndPort::parse_with_port(text);
+    // An unset variable leaves "host:".
+    auto place = text.ends_with(':') ? HostAndPort::parse_with_port(text) : HostAndPort::parse(text);
     if (!place) return place.error();
     name.host = std::move(place->host);
-    name.port = *place->port;
+    name.port = place->port.value_or(0);
+    name.has_port = place->port.has_value();
     return name;
 }
 
@@ -131,7 +140,7 @@ result<Address> NodeName::in_cluster_of(const Address& member) const {
 
 std::string NodeName::to_string() const {
     return (protocol.empty() ? "" : protocol + "://") + (system.empty() ? "" : system + '@') +
-           HostAndPort{host, port}.to_string();
+           HostAndPort{host, has_port ? std::optional{port} : std::nullopt}.to_string();
 }
 
 } // namespace muster

@@ -28,8 +28,11 @@ struct NodeName {
     std::string system;   ///< empty: not given
     std::string host;     ///< normalised like Address::host
     std::uint16_t port = 0;
+    bool has_port = true; ///< false: the caller has to fill it in
 
     static result<NodeName> parse(std::string_view text);
+    /// The same, but the port may be left out together with its colon.
+    static result<NodeName> parse_with_optional_port(std::string_view text);
     /// Whether the protocol and system, if given, are those of `address`. Letter case does not matter.
     bool is_in_cluster_of(const Address& address) const;
     /// Whether it also has the port and host of `address`. A trailing dot does not matter, and nothing is

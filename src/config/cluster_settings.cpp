@@ -15,18 +15,18 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 
-/// The cluster's name may not be known yet, so resolve_node() makes addresses of them.
+/// The cluster's name and the node's port may not be known yet, so resolve_node() makes addresses of them.
 Value node_names(Items& field, Value::Shape shape) {
     const auto parse = [&field](const Items& items) -> result<Parsed> {
         Items names;
         for (const std::string& item : items) {
-            const auto name = NodeName::parse(item);
+            const auto name = NodeName::parse_with_optional_port(item);
             if (!name) return name.error();
             names.push_back(name->to_string());
         }
         return Parsed{names, [&field, names] { field = names; }};
     };
-    return {Value::Kind::Text, shape, "HOST:PORT", {}, parse, [&field] { return field; }};
+    return {Value::Kind::Text, shape, "HOST[:PORT]", {}, parse, [&field] { return field; }};
 }
 
 Value app_version(AppVersion& field) {
@@ -166,8 +166,8 @@ void add_membership(Settings& s, Draft& d) {
           "Address at which other nodes reach this one, if it differs from --listen.")
         .known_as("advertised_host");
     s.add("seed", node_names(d.seeds, Value::Shape::CommaList),
-          "Seed nodes, the same list on every node. Without seeds or discovery the node forms its own "
-          "cluster.")
+          "Seed nodes, the same list on every node. The default port is this node's. "
+          "Without seeds or discovery the node forms its own cluster.")
         .known_as("seed-nodes");
     s.add("bootstrap-expect", number_of_nodes_or_all(c),
           "Nodes that must agree before one of them forms a cluster. Use all with kubernetes: or file: "

@@ -3,6 +3,7 @@
 #include "draft.hpp"
 
 #include "base/problem_text.hpp"
+#include <algorithm>
 
 namespace muster::config {
 
@@ -11,7 +12,7 @@ void add_discovery_settings(Settings& s, Draft& d) {
     DaemonConfig& daemon = d.config.node.daemon;
     s.group("Discovery", Level::Expert, {"--discovery", [&d] { return !d.discovery.empty(); }});
     s.add("discovery", text(d.discovery, "SOURCE"),
-          "Finds the other nodes without seeds: dns:NAME:PORT, srv:NAME, file:PATH or kubernetes:SELECTOR. "
+          "Finds the other nodes without seeds: dns:NAME[:PORT], srv:NAME, file:PATH or kubernetes:SELECTOR. "
           "Needs --bootstrap-expect or --no-bootstrap.")
         .basic()
         .needs({});
@@ -42,6 +43,8 @@ result<void> apply_discovery(Draft& draft) {
     if (draft.no_join) return refusal("discovery", "it cannot be combined with --no-join");
     platform::DiscoveryOptions options = draft.discovery_options;
     options.kubernetes = draft.kubernetes;
+    const bool is_dns = draft.discovery.starts_with("dns:");
+    if (is_dns) options.port = draft.own_port();
     auto source = platform::make_discovery(draft.discovery, options);
     if (!source) {
         constexpr std::string_view front = "setting ";
@@ -49,6 +52,8 @@ result<void> apply_discovery(Draft& draft) {
         return error.subject.starts_with(front) ? refusal(error.subject.substr(front.size()), error.advice)
                                                 : refusal("discovery", problem_text(error));
     }
+    if (is_dns && options.port == 0 && std::ranges::count(draft.discovery, ':') == 1)
+        return missing_port("discovery", draft.discovery);
     daemon.discovery = std::move(*source);
     return {};
 }

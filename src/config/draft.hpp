@@ -12,6 +12,11 @@ namespace muster::config {
 struct Draft {
     Draft();
     bool discovers_pods() const noexcept { return discovery.starts_with("kubernetes:"); }
+    /// The port at which peers reach this node. 0: the system will choose it.
+    std::uint16_t own_port() const noexcept {
+        const TcpTransportOptions& transport = config.node.transport;
+        return transport.advertised_port != 0 ? transport.advertised_port : transport.listen_port;
+    }
 
     Config config;
     SbrSettings sbr;                          ///< its strategy may be "off"
@@ -44,6 +49,9 @@ void add_discovery_settings(Settings& settings, Draft& draft);
 void add_transport_settings(Settings& settings, Draft& draft);
 void add_security_settings(Settings& settings, Draft& draft);
 void add_process_settings(Settings& settings, Draft& draft);
+
+/// The refusal of an address without a port, if Draft::own_port() is 0.
+Error missing_port(std::string_view setting, std::string_view text);
 
 // The steps, in their order. Errors: refusal().
 

@@ -14,12 +14,17 @@ namespace {
 
 using std::chrono::milliseconds;
 
-result<std::vector<Address>> addresses_of(std::string_view setting, const Items& names,
-                                          const TcpTransportOptions& transport) {
+result<std::vector<Address>> addresses_of(std::string_view setting, const Items& names, const Draft& draft) {
+    const TcpTransportOptions& transport = draft.config.node.transport;
     const Address cluster = Address::local(transport.protocol, transport.cluster_name);
     std::vector<Address> addresses;
     for (const std::string& item : names) {
-        auto address = NodeName::parse(item).value().in_cluster_of(cluster); // its descriptor has parsed it
+        NodeName name = NodeName::parse_with_optional_port(item).value(); // its descriptor has parsed it
+        if (!name.has_port) {
+            if (draft.own_port() == 0) return missing_port(setting, item);
+            name.port = draft.own_port();
+        }
+        auto address = name.in_cluster_of(cluster);
         if (!address) return refusal(setting, problem_text(address.error()));
         addresses.push_back(std::move(*address));
     }
@@ -28,7 +33,7 @@ result<std::vector<Address>> addresses_of(std::string_view setting, const Items&
 
 result<void> apply_joining(Draft& draft) {
     ClusterSettings& cluster = draft.config.node.daemon.cluster;
-    auto seeds = addresses_of("seed", draft.seeds, draft.config.node.transport);
+    auto seeds = addresses_of("seed", draft.seeds, draft);
     if (!seeds) return seeds.error();
     cluster.seed_nodes = std::move(*seeds);
     if (draft.no_join && !draft.seeds.empty()) return refusal("no-join", "it cannot be combined with --seed");
@@ -61,8 +66,7 @@ result<void> apply_lease(Draft& draft, SbrSettings& sbr) {
     if (in_file && draft.lease_file.empty())
         return refusal("strategy", "lease-majority needs --lease-file, or another --lease-backend");
     const auto& transport = draft.config.node.transport;
-    const std::uint16_t port =
-        transport.advertised_port != 0 ? transport.advertised_port : transport.listen_port;
+    const std::uint16_t port = draft.own_port();
     if (port == 0)
         return refusal(in_file ? "lease-file" : "lease-backend",
                        "it needs a fixed port in --listen, which names the lease's owner");
@@ -86,7 +90,7 @@ result<void> apply_resolver(Draft& draft) {
                        "static-quorum needs --quorum-size, more than half of the planned members");
     if (draft.indirectly_connected == "all" || (draft.indirectly_connected.empty() && draft.classic))
         sbr.indirect = SbrSettings::Indirect::All;
-    const auto referee = addresses_of("referee", draft.referee, draft.config.node.transport);
+    const auto referee = addresses_of("referee", draft.referee, draft);
     if (!referee) return referee.error();
     if (!referee->empty()) sbr.referee = referee->front();
     if (auto ok = apply_lease(draft, sbr); !ok) return ok;
@@ -130,6 +134,14 @@ void apply_exit_deadline(Config& config) {
 } // namespace
 
 Draft::Draft() { config.node.transport.cluster_name = "muster"; }
+
+Error missing_port(std::string_view setting, std::string_view text) {
+    return refusal(
+        setting,
+        fmt::format(
+            "'{0}' has no port, and this node's own is not fixed; write {0}:PORT, or give --listen a port",
+            text));
+}
 
 void apply_presets(Draft& draft) {
     ClusterSettings& cluster = draft.config.node.daemon.cluster;

@@ -51,6 +51,9 @@ void add_tls(Settings& s, Draft& d) {
           "Shared secrets, one 'ID SECRET' per line, instead of certificates.")
         .reloadable();
     s.group("TLS", Level::Expert, encrypts);
+    s.add("tls-reload-grace", duration(options.reload_grace),
+          "Time after a reload for which the previous secret or CA still works, so that it can be replaced "
+          "in one step.");
     s.add("tls-also-takes", choice(files.also_takes, {"certificates", "secret"}),
           "During a migration, the kind of credentials that is accepted but not presented.");
     s.add("tls-plain-same-host", boolean(options.plain_on_same_host),
@@ -148,6 +151,8 @@ void add_management_limits(Settings& s, management::ManagementOptions& m) {
 
 /// Whether `text` is the content of a secret file, or a secret without its id. No error may repeat that.
 bool is_secret(const std::string& text) {
+    // A path of letters, digits and slashes can be valid base64.
+    if (text.starts_with('/') && text.find_first_of("+= \t") == std::string::npos) return false;
     return tls::Credentials::of_secrets(text) || tls::Credentials::of_secrets("id " + text);
 }
 

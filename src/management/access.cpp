@@ -119,6 +119,10 @@ Access::Decision Access::judge(const Request& request, Permission wanted, Instan
     if (wanted == Permission::Read && tokens.read.empty()) return {{}, "anybody"};
     const auto given = bearer(request.authorization);
     const std::string network = log_key_of(request.remote);
+    if (given.empty() && wanted == Permission::Write)
+        return {unauthorized(
+                    "send a token of the node's --management-write-token-file: Authorization: Bearer TOKEN"),
+                {}};
     if (given.empty()) return {unauthorized("send a token: Authorization: Bearer TOKEN"), {}};
     if (is_guessing(network, now)) {
         Response refusal = message(429, "too many wrong tokens from this address; try again later");
@@ -130,7 +134,8 @@ Access::Decision Access::judge(const Request& request, Permission wanted, Instan
         if (is_token({tokens.write[i]}, given)) return {{}, fmt::format("write token {}", i + 1)};
     if (is_token(tokens.read, given)) {
         if (wanted != Permission::Write) return {{}, "read token"};
-        return {message(403, "this token is read-only"), {}};
+        return {message(403, "this token is read-only; send one of the node's --management-write-token-file"),
+                {}};
     }
     count_guess(network, now);
     return {unauthorized("this token is not valid"), {}};

@@ -77,7 +77,8 @@ result<void> ManagementOptions::validate() const {
         return setting("base-path", "leave it empty or use /name with letters, digits, - and _");
     if (auto ok = access.tokens.validate(); !ok) return ok;
     if (access.writes && access.tokens.write.empty())
-        return setting("writes", "set write-token-file: every user of this machine can reach the port");
+        return setting("writes",
+                       "set management-write-token-file: every user of this machine can reach the port");
     const auto lacks_function = [](const HealthCheck& check) { return !check.run; };
     for (const auto& [name, checks] :
          {std::pair{"alive-checks", &alive_checks}, {"ready-checks", &ready_checks}})

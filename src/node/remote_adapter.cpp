@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/node/remote_adapter.hpp>
 
+#include "base/address_text.hpp"
 #include "messaging/messaging.hpp"
 #include "wire/tell_limits.hpp"
 #include <algorithm>
@@ -80,7 +81,10 @@ result<ClusterRemoteAdapter> start_node(net::Runtime& runtime, std::string_view 
     config.transport.listen_port = self->port.value_or(0);
     config.daemon.sbr = SbrSettings{};
     for (const std::string& seed : seeds) {
-        auto address = at(seed);
+        const auto name = NodeName::parse_with_optional_port(seed);
+        const std::uint16_t own_port = config.transport.listen_port;
+        auto address =
+            at(name && !name->has_port && own_port != 0 ? seed + ':' + std::to_string(own_port) : seed);
         if (!address) return std::move(address).error();
         config.daemon.cluster.seed_nodes.push_back(*std::move(address));
     }

@@ -227,6 +227,8 @@ net::Task<result<void>> Connection::State::shake(Self self) {
                               self->settings.records_per_key, dials ? nullptr : self->settings.also_takes);
     if (!made) co_return made.error();
     self->session = std::move(*made);
+    if (self->settings.previous) self->session->negotiate(*self->settings.previous);
+    self->settings.previous.reset();
     if (self->knock) self->session->knock(*self->knock);
     bool is_first = true;
     bool has_begun = false;

@@ -10,6 +10,7 @@
 #include <memory>
 #include <muster/net/runtime.hpp>
 #include <muster/tls/credentials.hpp>
+#include <optional>
 #include <string_view>
 
 namespace muster::tls {
@@ -36,6 +37,8 @@ struct ConnectionSettings {
     /// Plaintext is allowed because the peer passed a handshake on another connection. That cannot be checked
     /// again, so any renewal aborts a plaintext connection. A dialled one does not shake hands.
     bool is_vouched_for = false;
+    /// For Session::negotiate(). Absent: there is no negotiation.
+    std::optional<CredentialList> previous{};
 };
 
 /// A Connection whose bytes are encrypted. The handshake happens in shake_hands(), or in the first receive()

@@ -80,6 +80,8 @@ result<OwnedContext> new_context(const char* ciphers) {
         SSL_CTX_set_alpn_protos(c, list.data(), static_cast<unsigned int>(list.size())) == 0 &&
         SSL_CTX_add_custom_ext(c, knock_extension, SSL_EXT_CLIENT_HELLO, add_knock, nullptr, nullptr, nullptr,
                                nullptr) == 1 &&
+        SSL_CTX_add_custom_ext(c, offer_extension, SSL_EXT_CLIENT_HELLO, add_offer, nullptr, nullptr, nullptr,
+                               nullptr) == 1 &&
         // Without one a server that asks for certificates refuses every secret.
         SSL_CTX_set_session_id_context(c, reinterpret_cast<const unsigned char*>(session_context.data()),
                                        static_cast<unsigned int>(session_context.size())) == 1;

@@ -107,6 +107,19 @@ result<WallTime> end_of(X509* certificate, const std::vector<OwnedCertificate>& 
     return end;
 }
 
+/// A CA that is renewed with its key keeps its fingerprint, as it keeps its certificates.
+void add_fingerprint(std::vector<CaFingerprint>& sorted, const X509* authority) {
+    std::array<unsigned char, EVP_MAX_MD_SIZE> name{};
+    std::array<unsigned char, EVP_MAX_MD_SIZE> key{};
+    if (X509_NAME_digest(X509_get_subject_name(authority), EVP_sha256(), name.data(), nullptr) != 1 ||
+        X509_pubkey_digest(authority, EVP_sha256(), key.data(), nullptr) != 1)
+        throw std::bad_alloc();
+    CaFingerprint fingerprint{};
+    for (std::size_t i = 0; i < fingerprint.size(); ++i)
+        fingerprint[i] = static_cast<unsigned char>(name[i] ^ key[i]);
+    sorted.insert(std::ranges::upper_bound(sorted, fingerprint), fingerprint);
+}
+
 /// Verifies this node's own chain as its peers will, which have the same CAs.
 result<void> check_chain(Credentials::Impl& impl, X509* certificate, STACK_OF(X509) * between,
                          const std::vector<OwnedCertificate>& authorities) {
@@ -134,6 +147,7 @@ result<void> check_chain(Credentials::Impl& impl, X509* certificate, STACK_OF(X5
         const auto end = end_of(sk_X509_value(chain, i), authorities);
         if (!end) return end.error();
         impl.expires_at = std::min(impl.expires_at.value_or(*end), *end);
+        if (i > 0 || sk_X509_num(chain) == 1) add_fingerprint(impl.issuers, sk_X509_value(chain, i));
     }
     if (sk_X509_num(between) != 0 || say_between(context, check.get())) return {};
     return Error{Errc::no_memory, subject, take_errors(), {}};
@@ -153,6 +167,7 @@ result<std::vector<OwnedCertificate>> trust(Credentials::Impl& impl) {
                 Errc::mismatch, subject, "the file contains a certificate that is not a CA certificate", {}};
         if (X509_STORE_add_cert(store, authority.get()) != 1)
             return Error{Errc::no_memory, subject, take_errors(), {}};
+        add_fingerprint(impl.anchors, authority.get());
     }
     return authorities;
 }

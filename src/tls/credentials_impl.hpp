@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What Credentials hold: a context of OpenSSL, and the secrets.
+#include "credential_choice.hpp"
 #include "openssl.hpp"
 #include "revocation.hpp"
 #include "secret_memory.hpp"
@@ -50,15 +51,21 @@ struct Credentials::Impl {
     RevocationLists revoked;
     std::optional<WallTime> expires_at; ///< the earliest end in the chain, CAs included
     std::vector<Validity> chain;        ///< of each certificate; this node's is the first
+    std::vector<CaFingerprint> issuers; ///< of this node's certificate, up to the root; sorted
+    std::vector<CaFingerprint> anchors; ///< the trusted CAs; sorted
     SecretMemory secrets;
     std::vector<Secret> ids; ///< the first is the one that a client says
 };
 
 /// Of the extension of TLS that carries a Knock: one of those for private use (RFC 8446, 11).
 inline constexpr unsigned int knock_extension = 0xff4d;
+/// Carries CredentialOffers::extension().
+inline constexpr unsigned int offer_extension = 0xff4e;
 
 /// Called for a client's first words: to add to them, and before anything is made of them (session.cpp).
 int add_knock(SSL* ssl, unsigned int type, unsigned int context, const unsigned char** out,
+              std::size_t* out_size, X509* certificate, std::size_t index, int* alert, void* argument);
+int add_offer(SSL* ssl, unsigned int type, unsigned int context, const unsigned char** out,
               std::size_t* out_size, X509* certificate, std::size_t index, int* alert, void* argument);
 int choose_credentials(SSL* ssl, int* alert, void* argument);
 

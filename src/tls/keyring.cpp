@@ -3,19 +3,23 @@
 
 #include "net/runtime_gate.hpp"
 #include "session.hpp"
+#include <algorithm>
 #include <muster/tls/renewal.hpp>
 #include <utility>
 
 namespace muster::tls {
 
-Keyring::Keyring(net::Runtime& runtime, Observer observer)
-    : runtime_(runtime), observer_(std::move(observer)) {}
+Keyring::Keyring(net::Runtime& runtime, Observer observer, Duration grace)
+    : runtime_(runtime), observer_(std::move(observer)), grace_(grace) {}
 
 std::shared_ptr<Keyring> Keyring::make(net::Runtime& runtime, std::shared_ptr<const Credentials> credentials,
-                                       std::shared_ptr<const Credentials> also_takes, Observer observer) {
-    std::shared_ptr<Keyring> keyring{new Keyring{runtime, std::move(observer)}};
+                                       std::shared_ptr<const Credentials> also_takes, Observer observer,
+                                       Duration grace) {
+    std::shared_ptr<Keyring> keyring{new Keyring{runtime, std::move(observer), grace}};
     keyring->hold(keyring->presented_, std::move(credentials));
     if (also_takes) keyring->hold(keyring->accepted_, std::move(also_takes));
+    if (grace > Duration::zero()) keyring->current_ = {keyring->credentials(), keyring->also_takes()};
+    std::erase(keyring->current_, nullptr);
     return keyring;
 }
 
@@ -62,14 +66,62 @@ std::shared_ptr<const Credentials> Keyring::of_kind(Credentials::Kind kind) cons
     return presented->kind() == kind ? presented : also_takes();
 }
 
-bool Keyring::is_outdated(const Session& session) const {
-    return session.kind() == Credentials::Kind::Certificates &&
-           !session.has_presented(*of_kind(session.kind()));
+/// Also called before each use, because a renewal shows in credentials() before its announcement arrives.
+void Keyring::keep_replaced() {
+    for (auto& current : current_) {
+        auto replaced = std::exchange(current, of_kind(current->kind()));
+        if (replaced == current || have_same_trust(*replaced, *current)) continue;
+        if (previous_.size() == previous_credentials_max) previous_.pop_back();
+        previous_.insert(previous_.begin(), {std::move(replaced), runtime_.monotonic_now() + grace_});
+        await_end_of_grace();
+    }
 }
 
-std::optional<Error> Keyring::objection(const Session& session) const {
-    const auto why = session.objection(*of_kind(session.kind()));
+void Keyring::await_end_of_grace() {
+    if (previous_.empty() || std::exchange(awaits_end_of_grace_, true)) return;
+    const Instant until = previous_.back().until;
+    runtime_.schedule(until, [weak = weak_from_this(), until] {
+        const auto self = weak.lock();
+        if (!self) return;
+        self->awaits_end_of_grace_ = false;
+        std::erase_if(self->previous_, [until](const Previous& one) { return one.until <= until; });
+        self->await_end_of_grace();
+        self->begin_checks();
+    });
+}
+
+CredentialList Keyring::previous() {
+    keep_replaced();
+    CredentialList list;
+    for (const Previous& one : previous_) list.push_back(one.credentials);
+    return list;
+}
+
+/// Each reload replaces a link once. So the end that reloads later moves it to the new credentials, and the
+/// end of the grace finds nothing to close.
+bool Keyring::is_outdated(const Session& session) {
+    const auto newest = of_kind(session.kind());
+    keep_replaced();
+    if (!previous_.empty() && session.has_tried(*newest)) return false;
+    if (session.kind() == Credentials::Kind::Certificates) return !session.has_presented(*newest);
+    return !previous_.empty() && session.objection(*newest).has_value();
+}
+
+std::optional<Error> Keyring::objection(const Session& session) {
+    const auto newest = of_kind(session.kind());
+    auto why = session.objection(*newest);
     if (!why) return std::nullopt;
+    const CredentialList kept = previous();
+    const auto trusts = [&session](const auto& one) {
+        return one->kind() == session.kind() && !session.objection(*one);
+    };
+    if (std::ranges::any_of(kept, trusts)) {
+        // Previous credentials do not know what has been revoked since.
+        why = session.revocation(*newest);
+        for (const auto& one : kept)
+            if (!why) why = session.revocation(*one);
+        if (!why) return std::nullopt;
+    }
     return Error{Errc::mismatch, "TLS", "the peer is no longer trusted: " + *why, {}};
 }
 
@@ -79,6 +131,7 @@ std::uint64_t Keyring::add(std::function<void()> check) {
 }
 
 void Keyring::begin_checks() {
+    keep_replaced();
     observer_.renewed();
     checked_ = 0;
     due_ = added_;

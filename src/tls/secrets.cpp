@@ -2,6 +2,7 @@
 // Shared secrets: TLS 1.3's external pre-shared keys.
 #include "credentials_impl.hpp"
 
+#include "secret_encoding.hpp"
 #include "secret_file.hpp"
 #include "session.hpp"
 #include <algorithm>
@@ -15,19 +16,10 @@ namespace {
 
 constexpr std::size_t secrets_max = 16;
 constexpr std::size_t id_bytes_max = 64;
-constexpr std::size_t secret_bytes_min = 32;
-constexpr std::size_t secret_bytes_max = 64;
 
 /// A secret is good for suites of one hash only, and a suite of another makes OpenSSL ignore it without a
 /// word. So there is one suite.
 constexpr unsigned char suite[] = {0x13, 0x01}; // TLS_AES_128_GCM_SHA256
-
-int digit(char c) noexcept {
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
 
 bool is_id(std::string_view id) noexcept {
     return !id.empty() && id.size() <= id_bytes_max &&
@@ -105,22 +97,15 @@ result<void> read_secrets(const std::string& subject, std::string_view text, Cre
                                             : content.substr(content.find_first_not_of(" \t", blank));
         // What is before the blank may be a secret whose id was forgotten: it is not shown.
         if (!is_id(id) || digits.empty())
-            return wrong(
-                line,
-                "write a printable ASCII id, a space, and the secret in hexadecimal (openssl rand -hex 32)");
+            return wrong(line, "write a printable ASCII id, a space, and the secret in hexadecimal or "
+                               "base64, all on one line: "
+                               "echo \"1 $(openssl rand -hex 32)\"");
         if (std::ranges::find(out.ids, id, &Credentials::Impl::Secret::id) != out.ids.end())
             return wrong(line, "duplicate secret id");
-        if (digits.size() % 2 != 0 || std::ranges::any_of(digits, [](char c) { return digit(c) < 0; }))
-            return wrong(line, "the secret is not in hexadecimal (openssl rand -hex 32)");
-        const std::size_t size = digits.size() / 2;
-        if (size < secret_bytes_min || size > secret_bytes_max)
-            return wrong(line, fmt::format("the secret has {} bytes, use {} to {} (openssl rand -hex 32)",
-                                           size, secret_bytes_min, secret_bytes_max));
-        for (std::size_t i = 0; i < size; ++i)
-            out.secrets.bytes()[used + i] =
-                static_cast<std::byte>(digit(digits[2 * i]) << 4 | digit(digits[2 * i + 1]));
-        out.ids.push_back({std::string{id}, used, size});
-        used += size;
+        const auto size = decode_secret(digits, out.secrets.bytes().subspan(used).first<secret_bytes_max>());
+        if (!size) return wrong(line, size.error().advice);
+        out.ids.push_back({std::string{id}, used, *size});
+        used += *size;
     }
     if (out.ids.empty()) return Error{Errc::malformed, subject, "the file contains no secret", {}};
     return {};

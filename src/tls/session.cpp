@@ -18,6 +18,9 @@ constexpr std::string_view binding_label = "EXPORTER-muster-incarnation";
 /// after the second.
 constexpr std::uint64_t asked_after = 2;
 constexpr std::uint64_t given_up_after = 8;
+/// The alert with which a server asks for the client's next credentials.
+constexpr std::array<unsigned char, 7> next_attempt_alert{SSL3_RT_ALERT,           3, 3, 0, 2, SSL3_AL_FATAL,
+                                                          SSL_AD_HANDSHAKE_FAILURE};
 
 std::string validity_text(const X509* certificate, WallTime now) {
     const auto validity =
@@ -83,12 +86,12 @@ int add_knock(SSL* ssl, unsigned int /*type*/, unsigned int /*context*/, const u
 /// For a server, when the client has said what it offers. Also for the second words of a client that was
 /// asked for others.
 int choose_credentials(SSL* ssl, int* alert, void* /*argument*/) {
-    if (static_cast<Session*>(SSL_get_app_data(ssl))->hears_knock()) return SSL_CLIENT_HELLO_RETRY;
+    auto& session = *static_cast<Session*>(SSL_get_app_data(ssl));
+    if (session.hears_knock()) return SSL_CLIENT_HELLO_RETRY;
     const unsigned char* bytes = nullptr;
     std::size_t size = 0;
     const bool offers_secret = SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_psk, &bytes, &size) == 1;
-    if (static_cast<Session*>(SSL_get_app_data(ssl))->hears_hello(offers_secret))
-        return SSL_CLIENT_HELLO_SUCCESS;
+    if (session.hears_hello(offers_secret) && session.accepts_offer()) return SSL_CLIENT_HELLO_SUCCESS;
     *alert = SSL_AD_ILLEGAL_PARAMETER;
     return SSL_CLIENT_HELLO_ERROR;
 }
@@ -152,6 +155,12 @@ void Session::saw_message(int is_written, int /*version*/, int type, const void*
     }
     if (size == 0) return;
     const unsigned char first = *static_cast<const unsigned char*>(bytes);
+    if (Negotiation* const negotiation = self.negotiation_.get()) {
+        if (type == SSL3_RT_HANDSHAKE && first == SSL3_MT_SERVER_HELLO) negotiation->is_settled = true;
+        if (type == SSL3_RT_ALERT && is_written == 0 && size == 2)
+            negotiation->is_asked_for_next =
+                static_cast<const unsigned char*>(bytes)[1] == next_attempt_alert.back();
+    }
     if (type == SSL3_RT_INNER_CONTENT_TYPE && is_written == 0 && first == SSL3_RT_APPLICATION_DATA)
         self.key_updates_in_row_ = 0;
     if (type != SSL3_RT_HANDSHAKE || first != SSL3_MT_KEY_UPDATE) return;
@@ -165,8 +174,10 @@ void Session::saw_message(int is_written, int /*version*/, int type, const void*
     }
 }
 
-void Session::feed(Slice bytes) noexcept {
+void Session::feed(Slice bytes) {
     if (!is_done_) handshake_bytes_ += bytes.size();
+    if (negotiation_ && negotiation_->choice && !negotiation_->is_settled)
+        negotiation_->hello += bytes.text();
     buffers_.feed(std::move(bytes));
 }
 
@@ -179,6 +190,76 @@ Session::Step Session::failed(std::string reason) {
     return Step::Failed;
 }
 
+// --- previous credentials
+
+void Session::negotiate(const CredentialList& previous) {
+    negotiation_ = std::make_unique<Negotiation>();
+    if (side_ == Side::Client) {
+        negotiation_->offers.emplace(credentials_, previous);
+        tried_ = credentials_->impl().digest;
+        return;
+    }
+    CredentialList held{credentials_};
+    if (secrets_) held.push_back(secrets_);
+    held.insert(held.end(), previous.begin(), previous.end());
+    negotiation_->choice.emplace(std::move(held));
+}
+
+int add_offer(SSL* ssl, unsigned int /*type*/, unsigned int /*context*/, const unsigned char** out,
+              std::size_t* out_size, X509* /*certificate*/, std::size_t /*index*/, int* /*alert*/,
+              void* /*argument*/) {
+    const auto* const session = static_cast<const Session*>(SSL_get_app_data(ssl));
+    if (session == nullptr || !session->negotiation_ || !session->negotiation_->offers) return 0;
+    const auto extension = session->negotiation_->offers->extension();
+    *out = extension.data();
+    *out_size = extension.size();
+    return 1;
+}
+
+const Credentials& Session::in_use() const noexcept {
+    return kind_ == Credentials::Kind::Secrets && secrets_ ? *secrets_ : *credentials_;
+}
+
+bool Session::accepts_offer() noexcept {
+    if (!negotiation_ || !negotiation_->choice || negotiation_->is_settled) return true;
+    const unsigned char* bytes = nullptr;
+    std::size_t size = 0;
+    SSL_client_hello_get0_ext(ssl_.get(), offer_extension, &bytes, &size);
+    return negotiation_->choice->accepts({bytes, size}, in_use());
+}
+
+/// After a failure: chooses the credentials and the input with which to begin() again. False: it is final.
+bool Session::prepare_next_attempt() {
+    if (!negotiation_ || negotiation_->is_settled || handshake_bytes_ > handshake_bytes_max) return false;
+    auto& [offers, choice, hello, is_asked_for_next, is_settled] = *negotiation_;
+    buffers_.drop_output();
+    std::shared_ptr<const Credentials> next;
+    if (offers && std::exchange(is_asked_for_next, false)) next = offers->next();
+    if (choice && offers_secret_.has_value()) { // it has read a whole ClientHello
+        next = choice->instead_of(in_use());
+        if (!next && choice->asks_for_next()) {
+            next = choice->newest(kind_);
+            hello.clear();
+            buffers_.append(std::as_bytes(std::span{next_attempt_alert}));
+        }
+    }
+    if (!next) return false;
+    ssl_.reset();
+    (kind_ == credentials_->kind() ? credentials_ : secrets_) = std::move(next);
+    kind_ = credentials_->kind();
+    offers_secret_.reset();
+    buffers_.feed(hello.empty() ? Slice{} : Slice::copy_of(hello));
+    return true;
+}
+
+/// An open connection must not keep previous secrets in memory that it does not use.
+void Session::end_negotiation() noexcept {
+    if (negotiation_ && negotiation_->choice) tried_ = negotiation_->choice->newest(kind_)->impl().digest;
+    negotiation_.reset();
+}
+
+bool Session::has_tried(const Credentials& newest) const noexcept { return tried_ == newest.impl().digest; }
+
 // --- the handshake
 
 Session::Step Session::shake_hands() {
@@ -188,6 +269,7 @@ Session::Step Session::shake_hands() {
         forget_errors();
         const int done = SSL_do_handshake(ssl_.get());
         if (done == 1) {
+            end_negotiation();
             is_done_ = accept_peer();
             return is_done_ ? Step::Done : Step::Failed;
         }
@@ -195,7 +277,9 @@ Session::Step Session::shake_hands() {
         if (why == SSL_ERROR_WANT_CLIENT_HELLO_CB) return Step::Knocked;
         if (why != SSL_ERROR_WANT_READ) {
             const std::string reason = take_errors();
-            return failed(why_refused(reason));
+            if (!prepare_next_attempt()) return failed(why_refused(reason));
+            if (!begin()) return failed(take_errors());
+            continue;
         }
         if (handshake_bytes_ > handshake_bytes_max)
             return failed(fmt::format("the handshake exceeds {} bytes", handshake_bytes_max));
@@ -224,7 +308,7 @@ std::optional<std::string> Session::other_kind() const {
 /// certificates.
 bool Session::accept_peer() {
     SSL* const ssl = ssl_.get();
-    if (const auto revoked = credentials_->impl().revoked.objection(SSL_get0_verified_chain(ssl))) {
+    if (const auto revoked = revocation(*credentials_)) {
         failed("the peer's certificate is refused: " + *revoked);
         return false;
     }
@@ -265,7 +349,7 @@ std::vector<std::string> Session::uris() const { return uris_of(SSL_get0_peer_ce
 
 std::optional<std::string> Session::objection(const Credentials& renewed) const {
     const bool has_secret = kind_ == Credentials::Kind::Secrets;
-    const Credentials::Impl& used = (has_secret && secrets_ ? secrets_ : credentials_)->impl();
+    const Credentials::Impl& used = in_use().impl();
     const Credentials::Impl& now = renewed.impl();
     if (&used == &now) return std::nullopt;
     if (has_secret) {
@@ -283,6 +367,10 @@ std::optional<std::string> Session::objection(const Credentials& renewed) const 
         return "tls-wildcards was turned off, and its certificate may have matched by a wildcard";
     return chain_objection(now, SSL_get0_peer_certificate(ssl_.get()), SSL_get_peer_cert_chain(ssl_.get()),
                            side_ == Side::Server ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER);
+}
+
+std::optional<std::string> Session::revocation(const Credentials& other) const {
+    return other.impl().revoked.objection(SSL_get0_verified_chain(ssl_.get()));
 }
 
 bool Session::has_presented(const Credentials& renewed) const noexcept {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// One TLS connection as a value: bytes go in and come out, and nothing waits.
+#include "credential_choice.hpp"
 #include "openssl.hpp"
 #include "wire_buffers.hpp"
 #include <array>
@@ -62,13 +63,16 @@ public:
 
     // --- bytes of the connection
     /// Only after NeedsInput, or at the start.
-    void feed(Slice bytes) noexcept;
+    void feed(Slice bytes);
     void take_output(std::vector<Slice>& out) { buffers_.take_output(out); }
 
     // --- what is done with them
     /// Of a client, before it shakes hands.
     void knock(const Knock& knock) noexcept { knock_ = knock; }
     const Knock& knocked() const noexcept { return *knock_; }
+    /// Before the first feed() or shake_hands(): agrees with the peer on credentials that both have.
+    /// `previous` has the newest first, and may be empty.
+    void negotiate(const CredentialList& previous);
     Step shake_hands();
     /// read() would say NeedsInput.
     bool is_dry() const noexcept;
@@ -102,6 +106,10 @@ public:
     Credentials::Kind kind() const noexcept { return kind_; }
     /// Why `renewed`, of that kind, would not trust the peer. Time does not count.
     std::optional<std::string> objection(const Credentials& renewed) const;
+    /// Which certificate of the peer's chain the revocation lists of `other` name.
+    std::optional<std::string> revocation(const Credentials& other) const;
+    /// Whether negotiate() began with `newest`, so that another handshake would choose nothing newer.
+    bool has_tried(const Credentials& newest) const noexcept;
     /// Whether this side has presented the certificate chain of `renewed`. For the kind Certificates.
     bool has_presented(const Credentials& renewed) const noexcept;
     /// For OpenSSL's callback: the client uses the secret with this index.
@@ -110,9 +118,21 @@ public:
     std::uint64_t key_updates() const noexcept { return key_updates_; }
 
 private:
+    struct Negotiation {
+        std::optional<CredentialOffers> offers; ///< of a client
+        std::optional<CredentialChoice> choice; ///< of a server
+        std::string hello; ///< what a server has received in this attempt; handshake_bytes_max bounds it
+        bool is_asked_for_next = false;
+        bool is_settled = false; ///< by a ServerHello
+    };
+
     Session(std::shared_ptr<const Credentials> credentials, Side side, WallTime now,
             std::shared_ptr<ChunkPool> chunks, std::uint64_t records_per_key) noexcept;
     bool begin();
+    const Credentials& in_use() const noexcept;
+    bool prepare_next_attempt();
+    void end_negotiation() noexcept;
+    bool accepts_offer() noexcept;
     bool accept_peer();
     bool tells_why() const noexcept;
     Step failed(std::string reason);
@@ -121,6 +141,9 @@ private:
     bool encrypt(std::span<const std::byte> bytes);
     friend int choose_credentials(SSL* ssl, int* alert, void* argument);
     friend int add_knock(SSL* ssl, unsigned int type, unsigned int context, const unsigned char** out,
+                         std::size_t* out_size, X509* certificate, std::size_t index, int* alert,
+                         void* argument);
+    friend int add_offer(SSL* ssl, unsigned int type, unsigned int context, const unsigned char** out,
                          std::size_t* out_size, X509* certificate, std::size_t index, int* alert,
                          void* argument);
     bool hears_knock();
@@ -135,6 +158,8 @@ private:
     std::optional<bool> offers_secret_;              ///< the client
     std::optional<Knock> knock_;                     ///< the client's
     std::size_t secret_ = 0;                         ///< its index; a client presents the first
+    std::unique_ptr<Negotiation> negotiation_;       ///< from negotiate() to the end of the handshake
+    std::array<unsigned char, 32> tried_{};          ///< the digest of the newest credentials in it
     const Side side_;
     const WallTime now_;
     const std::uint64_t records_per_key_;

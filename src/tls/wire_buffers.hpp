@@ -26,6 +26,8 @@ public:
     void feed(Slice bytes) noexcept { input_ = std::move(bytes); }
     bool has_input() const noexcept { return !input_.empty(); }
     std::size_t output_bytes() const noexcept { return output_bytes_; }
+    /// Adds to what is to be sent.
+    void append(std::span<const std::byte> bytes);
     /// Moves what is to be sent behind `out`.
     void take_output(std::vector<Slice>& out);
     void drop_output() noexcept;
@@ -37,7 +39,6 @@ private:
     static int read(BIO* bio, char* out, int size);
     static int write(BIO* bio, const char* bytes, int size);
     static long control(BIO* bio, int command, long number, void* pointer);
-    void append(std::span<const std::byte> bytes);
     void finish_chunk();
 
     std::shared_ptr<ChunkPool> chunks_;

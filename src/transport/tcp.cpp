@@ -100,6 +100,8 @@ result<void> validate_tls(const TcpTransportOptions& o) {
     if (o.uid) return setting("uid", "leave it empty: with TLS the uid is derived from a key");
     if (o.tls.records_per_key == 0 || o.tls.records_per_key > records_max)
         return setting("tls.records_per_key", fmt::format("use 1 to {}", records_max));
+    if (o.tls.reload_grace.count() < 0 || o.tls.reload_grace > setting_duration_max)
+        return setting("tls.reload_grace", "use a duration from 0 to a year");
     if (o.tls.also_takes && o.tls.also_takes->kind() == o.tls.credentials->kind())
         return setting("tls.also_takes", "provide the other kind of credentials: secrets if the node uses "
                                          "certificates, or certificates if it uses secrets");

@@ -44,6 +44,10 @@ class Deployment(unittest.TestCase):
             probes = re.findall(r'(?:startup|liveness)Probe:\s+httpGet: {path: (\S+),', without_comments(path))
             self.assertEqual(probes, ['/alive', '/alive'], path)
 
+    def test_pods_keep_their_previous_secret_until_all_have_the_new_one(self):
+        for path in MANIFESTS:
+            self.assertIn('- --tls-reload-grace=2m\n', without_comments(path), path)
+
     def test_the_guide_has_an_action_for_each_alert(self):
         shipped = re.findall(r'alert: (\w+)', (SOURCE / 'doc/operations/alerts.yml').read_text())
         self.assertCountEqual(re.findall(r'`(Muster\w+)`', (SOURCE / 'doc/guide/failures.md').read_text()), shipped)

@@ -47,6 +47,42 @@ TEST(Descriptors, HaveWholeSentencesAsHelp) {
         EXPECT_THAT(setting.help, testing::MatchesRegex("[A-Z].* .*\\.")) << setting.name;
 }
 
+TEST(AddressWithoutAPort, TakesThePortThatTheNodeAdvertises) {
+    const auto seeds_with = [](const std::string& advertise) {
+        const Config config =
+            loaded({"--seed=A.test,[::1],muster@10.0.0.2,b:9", "--listen=127.0.0.1:7", advertise});
+        Items seeds;
+        for (const Address& seed : config.node.daemon.cluster.seed_nodes) seeds.push_back(seed.host_port());
+        return seeds;
+    };
+    EXPECT_THAT(seeds_with("--advertise=a.test"), ElementsAre("a.test:7", "[::1]:7", "10.0.0.2:7", "b:9"));
+    EXPECT_THAT(seeds_with("--advertise=a.test:8"), ElementsAre("a.test:8", "[::1]:8", "10.0.0.2:8", "b:9"));
+}
+
+TEST(AddressWithoutAPort, NamesTheSameDiscoverySourceAsWithIt) {
+    const Config config = loaded({"--discovery=dns:Pods.test", "--listen=127.0.0.1:7", "--no-bootstrap"});
+    EXPECT_EQ(config.node.daemon.discovery->name(), "dns:pods.test:7");
+}
+
+TEST(AddressWithoutAPort, IsRefusedIfItIsAmbiguous) {
+    for (const auto& [flag, why] : {std::pair{"--seed=fd00::1:2551", "in brackets"},
+                                    {"--advertise=fd00::1", "in brackets"},
+                                    {"--seed=a.test:", "has no port"},
+                                    {"--seed=2551", "neither a host name"},
+                                    {"--seed=10.0.0.1.2551", "neither a host name"},
+                                    {"--discovery=dns:2551", "a DNS name"}})
+        EXPECT_THAT(output_of(ExitCode::Usage, {"--listen=127.0.0.1:7", flag}), HasSubstr(why));
+    for (const char* const flag : {"--seed=a.test", "--discovery=dns:a.test"})
+        EXPECT_THAT(output_of(ExitCode::Usage, {"--listen=127.0.0.1:0", flag}), HasSubstr("a.test:PORT"));
+}
+
+TEST(SecretSetting, HidesBase64ButNamesAMissingFileThatLooksLikeIt) {
+    const std::string path = "/nonexistent/" + std::string(31, 'x');
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--tls-secret", path}), HasSubstr(path));
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--tls-secret", path.substr(0, 43) + '='}),
+                Not(HasSubstr("xxx")));
+}
+
 TEST(MetadataSetting, TakesPairsAndNamesABadOne) {
     EXPECT_EQ(loaded({"--metadata", "zone=a", "--metadata", "url=/?a=b,c"}).node.daemon.metadata,
               (MemberMetadata{{"url", "/?a=b,c"}, {"zone", "a"}}));

@@ -46,6 +46,16 @@ TEST(Access, AsksForTheTokenThatARouteNeeds) {
     EXPECT_EQ(access.judge(from("10.0.0.1:1", new_token), Permission::Write, {}).principal, "write token 2");
 }
 
+TEST(Access, TheRefusalOfAWriteNamesTheFlagsThatAllowIt) {
+    const auto names = [](const AccessOptions& options, std::string_view token, std::string_view flags) {
+        const auto decision = Access(options, {}).judge(from("10.0.0.1:1", token), Permission::Write, {});
+        return decision.refusal && decision.refusal->body.find(flags) != std::string::npos;
+    };
+    EXPECT_TRUE(names({}, {}, "--management-writes and --management-write-token-file"));
+    EXPECT_TRUE(names(with_tokens(), {}, "--management-write-token-file"));
+    EXPECT_TRUE(names(with_tokens(), read_token, "--management-write-token-file"));
+}
+
 TEST(Access, WritesAreOffByDefaultAlsoWithAToken) {
     AccessOptions options = with_tokens();
     options.writes = false;

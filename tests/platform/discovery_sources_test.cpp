@@ -53,7 +53,7 @@ protected:
 TEST_F(DiscoverySource, AnInvalidSettingIsRefusedWithTheRightForm) {
     for (const auto& [source, advice] :
          {std::pair{"", "dns:NAME:PORT, srv:NAME"}, std::pair{"consul:a", "not \"consul:a\""},
-          std::pair{"file:", "file:PATH"}, std::pair{"dns:a.test", "with a port"},
+          std::pair{"file:", "file:PATH"}, std::pair{"dns:a.test:", "with a port"},
           std::pair{"dns:a.test:0", "with a port"}, std::pair{"dns:a.test:70000", "with a port"},
           std::pair{"dns:127.0.0.1:1", "use a DNS name"}, std::pair{"srv:a..test", "use a DNS name"},
           std::pair{"srv:a.test:1", "use a DNS name"}, std::pair{"kubernetes: ", "label selector"}})
@@ -171,6 +171,13 @@ TEST_F(DiscoverySource, DnsListsBothKindsOfAddress) {
     const ScriptedNameServer server{
         [](const DnsQuestion& q) { return q.reply({q.type == DnsQuestion::a ? loopback_v4 : loopback_v6}); }};
     EXPECT_EQ(look_up("dns:a.test:9", server).value(), (Listed{{"127.0.0.2", 9}, {"::1", 9}}));
+}
+
+TEST_F(DiscoverySource, ANameWithoutAPortTakesThatOfTheNode) {
+    const ScriptedNameServer server{
+        [](const DnsQuestion& q) { return q.reply({q.type == DnsQuestion::a ? loopback_v4 : loopback_v6}); }};
+    EXPECT_EQ(look_up("dns:a.test", server).value(), (Listed{{"127.0.0.2", 2551}, {"::1", 2551}}));
+    EXPECT_EQ(make_discovery("dns:a.test").value()->name(), "dns:a.test");
 }
 
 TEST_F(DiscoverySource, ANameThatDoesNotExistIsAnEmptyAnswer) {

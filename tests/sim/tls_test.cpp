@@ -3,11 +3,14 @@
 /// lost.
 #include "../tls/pki.hpp"
 #include <algorithm>
+#include <array>
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/checker.hpp>
 #include <muster/sim/world/scenario.hpp>
+#include <muster/tls/renewal.hpp>
 #include <optional>
+#include <random>
 
 namespace muster::sim::test {
 namespace {
@@ -109,6 +112,46 @@ TEST_F(Certified, NodesOfAForeignAuthorityLoseNobodyButThemselves) {
         world_->start(n);
     }
     EXPECT_TRUE(world_->run_until_agreed(60s)) << world_->disagreement();
+}
+
+/// The seed draws when each node gets its files, and which connections are reset meanwhile.
+TEST(ReloadGrace, ASecretOrCaThatIsReplacedInOneStepCostsNoNode) {
+    constexpr std::size_t nodes = 5;
+    const std::array<Folder, 2> folders;
+    const std::array authorities{Authority{folders[0]}, Authority{folders[1]}}; // of the same name
+    for (unsigned seed = 0; seed < 4; ++seed) {
+        SCOPED_TRACE(seed);
+        const auto files = [&](std::size_t version, const std::string& host) {
+            if (seed % 2 == 0) return authorities.at(version).credentials("node", {.names = {"IP:" + host}});
+            return tls::Credentials::of_secrets("1 " + muster::test::secret_of(version == 0 ? 'a' : 'b'))
+                .value();
+        };
+        std::vector<std::shared_ptr<const tls::Credentials>> in_use(nodes);
+        WorldOptions o{.seed = seed, .nodes = nodes};
+        o.config.transport.io_loops = seed / 2 % 2 * 2;
+        o.configure = [&](std::size_t node, RemoteAdapterConfig& config) {
+            config.transport.tls.mode = Tls::Require;
+            config.transport.tls.reload_grace = 20s;
+            config.transport.tls.credentials = in_use[node] = files(0, config.transport.listen_host);
+        };
+        World world{std::move(o)};
+        world.start_all();
+        ASSERT_TRUE(world.run_until_agreed(60s)) << world.disagreement();
+        std::mt19937 random{seed};
+        for (std::size_t step = 0; step < nodes; ++step) {
+            const std::size_t node = (step + seed) % nodes;
+            ASSERT_TRUE(tls::renew(in_use[node], files(1, *world[node].address.host), start_of_worlds));
+            world.run_for(1ms * (random() % 2000));
+            world.network().reset_connections(world.host(node),
+                                              world.host((node + 1 + random() % (nodes - 1)) % nodes));
+            world.run_for(1ms * (random() % 2000));
+        }
+        world.run_for(25s);
+        EXPECT_EQ(world.running().size(), nodes);
+        EXPECT_FALSE(is_accused(world, {0, 1, 2, 3, 4}));
+        for (const std::size_t node : world.running())
+            EXPECT_EQ(world[node].runtime->metrics().counter("transport.tls.distrusted").value(), 0);
+    }
 }
 
 /// Who is on the path of encrypted links can still forge resets, and refusals of new connections

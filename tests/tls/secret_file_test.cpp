@@ -5,6 +5,8 @@
 #include "tls/secret_file.hpp"
 #include <algorithm>
 #include <array>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <random>
@@ -68,6 +70,41 @@ TEST(SecretFile, DecorationChangesNoSecret) {
         ASSERT_TRUE(tls::read_secrets("file", editor.saved({line}), decorated)) << "seed " << seed;
         ASSERT_EQ(decorated.ids.at(0).id, "id") << "seed " << seed;
         ASSERT_EQ(decorated.secrets.text(), plain.secrets.text()) << "seed " << seed;
+    }
+}
+
+TEST(SecretFile, Base64AndHexadecimalGiveTheSameSecret) {
+    for (unsigned seed = 0; seed < 330; ++seed) {
+        std::mt19937 random{seed};
+        std::vector<unsigned char> key(32 + seed % 33);
+        for (unsigned char& byte : key) byte = static_cast<unsigned char>(random());
+        std::array<unsigned char, 89> base64{};
+        const int size = EVP_EncodeBlock(base64.data(), key.data(), static_cast<int>(key.size()));
+        const std::string text =
+            Editor{seed}.saved({"a " + std::string(base64.begin(), base64.begin() + size),
+                                fmt::format("b {:02x}", fmt::join(key, ""))});
+        tls::Credentials::Impl read;
+        ASSERT_TRUE(tls::read_secrets("file", text, read)) << "seed " << seed;
+        for (const auto& secret : {read.ids.at(0), read.ids.at(1)})
+            ASSERT_TRUE(std::ranges::equal(read.key_of(secret), std::as_bytes(std::span{key})))
+                << "seed " << seed;
+    }
+}
+
+TEST(SecretFile, DamagedSecretsAreRefusedAndNotReadInTheOtherEncoding) {
+    const auto letters = [](std::size_t count) { return std::string(count, 'x'); };
+    for (const auto& [text, why] : {std::pair{"1 O" + std::string(63, '0'), "not in hexadecimal"},
+                                    {"1 " + std::string(48, 'a'), "24 bytes"},
+                                    {"1 " + letters(43), "padding"},
+                                    {"1 " + letters(45) + "===", "padding"},
+                                    {"1 =" + letters(43), "padding"},
+                                    {"1 " + letters(32), "24 bytes"},
+                                    {"1 " + letters(88), "66 bytes"},
+                                    {letters(43) + '=', "id, a space"},
+                                    {"1 " + letters(64) + '\n' + letters(22) + "==", "on one line"}}) {
+        const auto read = tls::Credentials::of_secrets(text);
+        ASSERT_FALSE(read) << text;
+        EXPECT_THAT(read.error().message(), testing::AllOf(HasSubstr(why), Not(HasSubstr("xxx"))));
     }
 }
 

@@ -267,6 +267,75 @@ TEST_P(RenewedLinks, LoseNoTellWhileTheCaIsRotated) {
     EXPECT_EQ(metric("transport.tells.dropped.unconfirmed"), 0);
 }
 
+TEST_P(RenewedLinks, WithinTheGraceOpenInBothDirectionsWithEitherCredentials) {
+    common_.tls.reload_grace = 1h;
+    for (const bool has_secret : {true, false}) {
+        const auto before = [&] { return has_secret ? with_secrets("1") : old_.credentials("a"); };
+        const Handle after = has_secret ? with_secrets("2") : new_.credentials("b");
+        const Handle own = before();
+        Node& a = start(own);
+        renew(own, after);
+        for (const Handle& other : {before(), after}) {
+            link(a, start(other));
+            link(start(other), a);
+        }
+    }
+    EXPECT_EQ(metric("transport.tls.refused"), 0);
+}
+
+TEST_P(RenewedLinksInVirtualTime, AreReplacedOnceWithinTheGraceAndCloseAtItsEnd) {
+    common_.same_host = SameHost::Off;
+    common_.tls.reload_grace = 20s;
+    const Handle own = with_secrets("1");
+    Node& a = start(own);
+    Node& b = start(with_secrets("1"));
+    link(a, b);
+    renew(own, with_secrets("2"));
+    for (int second = 0; second < 18; ++second) {
+        run_for(1s);
+        link(a, b);
+        if (second == 9) renew(own, with_secrets("2")); // as at SIGHUP
+    }
+    EXPECT_EQ(metric("transport.links.renewed"), 1);
+    EXPECT_EQ(metric("transport.tls.distrusted"), 0);
+    EXPECT_EQ(metric("transport.tls.previous_credentials"), 1);
+    run_for(2s);
+    EXPECT_EQ(metric("transport.tls.previous_credentials"), 0);
+    expect_locked_out(b, a, "secret 1 was removed");
+}
+
+TEST_P(RenewedLinksInVirtualTime, EachReloadHasItsOwnGraceAndTheFourthEndsTheFirst) {
+    common_.tls.reload_grace = 60s;
+    const Handle own = with_secrets("1");
+    Node& a = start(own);
+    Node& b = start(with_secrets("1"));
+    for (const char* const next : {"2", "3", "4"}) renew(own, with_secrets(next));
+    link(a, b);
+    run_for(10s);
+    renew(own, with_secrets("5"));
+    EXPECT_NE(logged("transport.tls.distrusted"), 0U);
+    run_for(55s);
+    EXPECT_EQ(metric("transport.tls.previous_credentials"), 1);
+    run_for(6s);
+    EXPECT_EQ(metric("transport.tls.previous_credentials"), 0);
+}
+
+TEST_P(RenewedLinks, CloseWithinTheGraceWhenACertificateOfThePreviousCaIsRevoked) {
+    common_.tls.reload_grace = 1h;
+    const tls::CertificateFiles stolen = old_.issue("b");
+    const Handle own = old_.credentials("a");
+    Node& a = start(own);
+    Node& b = start(tls::Credentials::load(stolen).value());
+    link(a, b);
+    const std::string lists = folder_.write("lists", content_of(new_.revoke("new-crl", {})) +
+                                                         content_of(old_.revoke("old-crl", {stolen.chain})));
+    renew(own, tls::load_certificates(new_.issue("next"), {.crl = lists}).value());
+    expect_locked_out(b, a, "revoked");
+    renew(own, Authority{folder_, "third"}.credentials("without-lists"));
+    expect_silence(start(tls::Credentials::load(stolen).value()), a);
+    link(a, start(old_.credentials("c")));
+}
+
 TEST_P(RenewedLinks, ACertificateForAnotherAddressIsReportedAtStartAndRefusedAsARenewal) {
     const CertificateWish elsewhere{.names = {"DNS:a.example.org", "IP:10.0.0.1", "IP:::1"}};
     const Handle own = old_.credentials("a", elsewhere);

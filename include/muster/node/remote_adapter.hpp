@@ -55,8 +55,8 @@ using Node = ClusterRemoteAdapter;
 /// every node, each entry exactly as that node has it in `listen`. The first one founds the cluster when no
 /// other lets it in, so a list of two or more brings it back to its cluster when it starts again. Without
 /// seeds a node founds a cluster whenever it starts. Of a split cluster the majority goes on (keep-majority).
-/// For anything else fill a RemoteAdapterConfig. Errors: an address that is none, and those of
-/// ClusterRemoteAdapter::start.
+/// A seed without a port takes that of `listen`, unless that is 0. For anything else fill a
+/// RemoteAdapterConfig. Errors: an address that is none, and those of ClusterRemoteAdapter::start.
 ///
 ///     auto ada = muster::start_node(*runtime, "demo", "127.0.0.1:2551").value();
 ///     auto bob = muster::start_node(*runtime, "demo", "127.0.0.1:2552", {"127.0.0.1:2551"}).value();

@@ -36,8 +36,8 @@ public:
     /// certificate, or no authority has issued the chain), io (it changed while it was read), not_supported
     /// (an OpenSSL without TLS 1.3). Blocks while it reads.
     static result<std::shared_ptr<const Credentials>> load(const CertificateFiles& files);
-    /// A file of lines "ID SECRET", where SECRET is 32 to 64 bytes in hexadecimal; at most 16 of them. A node
-    /// says the first one, and takes them all: so a new secret is added to all nodes behind the old one, and
+    /// A file of at most 16 lines "ID SECRET", where SECRET is 32 to 64 bytes in hexadecimal or base64. A
+    /// node presents the first and accepts all: so a new secret is added to all nodes behind the old one, and
     /// then put first. Errors: as load(), and malformed for a short or repeated one. Blocks while it reads.
     static result<std::shared_ptr<const Credentials>> load_secrets(const std::string& file);
 

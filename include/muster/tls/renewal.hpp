@@ -30,7 +30,8 @@ result<std::shared_ptr<const Credentials>> load_https(const CertificateFiles& fi
                                                       const TrustOptions& trust);
 
 /// Makes all users of `in_use` continue with `next`. New connections use it at once. Open connections stay,
-/// unless `next` does not trust their peer. Returns whether the contents differ from latest().
+/// unless `next` does not trust their peer; TlsOptions::reload_grace postpones that. Returns whether the
+/// contents differ from latest().
 /// Errors, after which nothing has changed: invalid_argument (null, or another Kind), mismatch (not valid at
 /// `now`, or a node's address is no longer covered).
 result<bool> renew(const std::shared_ptr<const Credentials>& in_use, std::shared_ptr<const Credentials> next,

@@ -71,6 +71,9 @@ struct TlsOptions {
     std::uint64_t records_per_key = 2'097'152;
     /// Listening on more than this host without Tls::Require is not worth a warning.
     bool insecure = false;
+    /// For this long after a reload the node also keeps its previous secrets and CAs, so that they can be
+    /// replaced in one step. Every node needs it. A revocation still acts at once. 0 (none) to a year.
+    std::chrono::milliseconds reload_grace{0};
 
     /// Whether this node's own certificate has the URIs that role_uri and data_center_uri ask of a joiner, so
     /// that it learns at once and not from a member. Errors: mismatch, which names what is missing.

@@ -46,6 +46,8 @@ spec:
             # Only for muster-node: your program calls run_service instead.
             - --rejoin
             - --tls-secret=/etc/muster/tls/secret
+            # Pods get a changed Secret up to a minute apart. The previous one works for this long.
+            - --tls-reload-grace=2m
             - --log-format=json
             - --status-interval=0s
           env:

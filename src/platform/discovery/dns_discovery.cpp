@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// dns:NAME:PORT and srv:NAME
+// dns:NAME[:PORT] and srv:NAME
+#include "base/address_text.hpp"
 #include "dns_search.hpp"
 #include "per_node.hpp"
 #include "platform/support/blocking_call.hpp"
@@ -17,7 +18,7 @@ using Family = net::Endpoint::Family;
 struct DnsRequest {
     std::string servers;
     std::string name;
-    std::optional<std::uint16_t> port; ///< absent: SRV
+    std::optional<std::uint16_t> port; ///< absent: SRV; 0: that of the node that looks up
     std::optional<Family> own_family;  ///< absent: this node advertises a name
     dns::Deadline deadline;
 };
@@ -69,12 +70,14 @@ public:
     explicit DnsDiscovery(DnsRequest request) : request_(std::move(request)) {}
 
     std::string name() const override {
+        if (request_.port == 0) return "dns:" + request_.name;
         return request_.port ? "dns:" + request_.name + ':' + std::to_string(*request_.port)
                              : "srv:" + request_.name;
     }
 
     net::Task<Nodes> lookup(net::Runtime& runtime, Address self, Instant deadline) override {
         DnsRequest request = request_;
+        if (request.port == 0) request.port = self.port.value_or(0);
         request.own_family = family_of(self.host.value_or(""));
         // The thread ends first, because its error names the query and the server.
         request.deadline = std::chrono::steady_clock::now() + (deadline - runtime.monotonic_now()) / 10 * 9;
@@ -125,6 +128,9 @@ MadeDiscovery make_dns_source(std::string name, std::optional<std::uint16_t> por
 } // namespace
 
 MadeDiscovery make_dns_discovery(std::string_view name_and_port, const DiscoveryOptions& options) {
+    if (name_and_port.find(':') == std::string_view::npos)
+        if (const auto name = HostAndPort::parse(name_and_port))
+            return make_dns_source(name->host, options.port, options);
     const auto node = parse_discovered_node(name_and_port);
     if (!node)
         return bad_discovery_setting("use dns:NAME:PORT with a port from 1 to 65535 and a DNS name, not \"" +

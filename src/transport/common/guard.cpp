@@ -139,6 +139,8 @@ result<std::unique_ptr<Guard>> Guard::make(net::Runtime& runtime, const TcpTrans
     std::unique_ptr<Guard> guard{new Guard{runtime, options.tls, options.cluster_name, nullptr}};
     guard->key_ = std::make_shared<const tls::IncarnationKey>(std::move(*key));
     guard->watch_expiry();
+    if (options.tls.reload_grace.count() > 0)
+        runtime.metrics().gauge("transport.tls.previous_credentials").set(0);
     return guard;
 }
 
@@ -154,7 +156,8 @@ Guard::Guard(net::Runtime& runtime, TlsOptions options, std::string cluster_name
       turns_(net::TurnQueue::of(runtime)),
       known_(of_node ? of_node->known_ : std::make_shared<KnownPlaces>()),
       days_said_(days_of_warnings.back() + 1),
-      keyring_(tls::Keyring::make(runtime, options_.credentials, options_.also_takes, keyring_observer())) {}
+      keyring_(tls::Keyring::make(runtime, options_.credentials, options_.also_takes, keyring_observer(),
+                                  options_.reload_grace)) {}
 
 Guard::~Guard() {
     if (expiry_timer_ != net::TimerId::None) runtime_.cancel(expiry_timer_);
@@ -166,7 +169,12 @@ tls::Keyring::Observer Guard::keyring_observer() {
         runtime_.log().warning("transport.tls.distrusted", remote.to_string(), {{"error", why.message()}});
     };
     const auto renewed = [this] {
-        if (!is_on_io_loop_) watch_expiry();
+        if (is_on_io_loop_) return;
+        watch_expiry();
+        if (options_.reload_grace.count() > 0)
+            runtime_.metrics()
+                .gauge("transport.tls.previous_credentials")
+                .set(std::ssize(keyring_->previous()));
     };
     return {renewed, closed};
 }
@@ -261,6 +269,8 @@ std::unique_ptr<net::Connection> Guard::around(std::unique_ptr<net::Connection> 
     settings.takes_plain = options_.mode != Tls::Require || plain_here;
     settings.is_known = is_known(connection->remote());
     settings.is_vouched_for = is_vouched_for;
+    if (options_.reload_grace.count() > 0 && !(dials && is_vouched_for))
+        settings.previous = keyring_->previous();
     if (!dials && answer_)
         settings.takes_knock = [this](const tls::Knock& said) { return is_answered(said); };
     return std::make_unique<tls::Connection>(runtime_, std::move(connection), role, std::move(settings));

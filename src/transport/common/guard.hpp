@@ -65,7 +65,7 @@ public:
     /// said.
     using KnockAnswer = std::function<net::Task<bool>(wire::Token held, wire::Token challenge)>;
     void hear_knocks(KnockAnswer answer) { answer_ = std::move(answer); }
-    /// Whether the peer of `connection` knows this node by a certificate that has been replaced.
+    /// Whether the peer of `connection` knows this node by credentials that have been replaced.
     bool is_outdated(const net::Connection& connection) const;
     /// Null when the connection is not encrypted, and never will be.
     std::unique_ptr<PeerProof> proof_of(net::Connection& connection, const Reporter& reporter);

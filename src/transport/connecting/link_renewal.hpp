@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Replaces the links that began with an earlier certificate of this node (security.md, Reload).
+/// Replaces the links that began with earlier credentials of this node (security.md, Reload).
 #include "live_link.hpp"
 #include <chrono>
 #include <memory>
@@ -19,7 +19,7 @@ public:
 
     /// Whether a round may begin. A round has at most one entry for each link.
     bool is_idle() const noexcept { return context_.guard && !timer_.is_set(); }
-    /// Adds `link` to the round if its certificate is outdated. It may be null.
+    /// Adds `link` to the round if its credentials are outdated. It may be null.
     void consider(const std::shared_ptr<LiveLink>& link);
     void stop();
 

@@ -70,6 +70,8 @@ spec:
             # A cluster forms whenever every listed pod says that it is in none. Only nodes may have this label.
             - --bootstrap-expect=all
             - --tls-secret=/etc/bank/secret
+            # Pods get a changed Secret up to a minute apart. The previous one works for this long.
+            - --tls-reload-grace=2m
             - --failover-after=1500ms
             - --management-drain=5s
             - --workers=1
