@@ -75,6 +75,14 @@ TEST_F(StaleMembers, ACoordinatorThatMustRecoverMeetsThemAtOnce) {
     EXPECT_EQ(world.running(), world.count);
 }
 
+TEST_F(StaleMembers, ATakeoverWaitsForAMemberThatWasAlreadyUpWhenItWasFirstSeen) {
+    form();
+    at(2).freeze(5s);
+    learn_all_members(1);
+    world.run_for(1s);
+    EXPECT_EQ(std::ranges::count(at(1).core.former_participants(), at(2).address), 1);
+}
+
 TEST(ShardMeetings, TheShardsOfAHostThatIsRemovedUnmetAreCreated) {
     ProtocolWorld world{1, 32};
     for (const std::int32_t age : {1, 2}) world.join(true, age);
