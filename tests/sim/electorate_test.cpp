@@ -133,6 +133,17 @@ TEST_F(LastingConditions, ThreeMembersOutliveProcessesThatLosePowerWithinTwoSeco
     expect_survivors({0, 1, 2});
 }
 
+TEST_F(LastingConditions, ThreeMembersOutliveProcessesThatEachAnswerUntilTheNextIsUp) {
+    form({0, 1, 2});
+    for (const std::size_t process : nodes_from(3, 6)) {
+        if (process >= 5) world_.crash(process - 2);
+        start(process);
+        world_.run_for(750ms);
+    }
+    for (const std::size_t process : {7U, 8U}) world_.crash(process);
+    expect_survivors({0, 1, 2});
+}
+
 TEST_F(LastingConditions, KeepOldestRemovesTheDeadOfACrashLoopToo) {
     resolver_.strategy = "keep-oldest";
     form({0, 1, 2});

@@ -20,6 +20,9 @@ constexpr std::size_t removed_entries_max = 256;
 /// Fewer electors may not survive the failure of one of them, even if the silent member is back by then.
 constexpr std::size_t electors_min = 3;
 
+/// Joiners wait as if up to this many new electors were about to die. In a large start all electors are new.
+constexpr std::size_t doubtful_electors_max = 4;
+
 /// 0 if the tombstone has expired.
 std::int64_t removal_time_ms(const Gossip& gossip, const UniqueAddress& node) {
     const auto tombstones = gossip.tombstones();
@@ -251,7 +254,22 @@ private:
 
         const std::size_t answering = electors_among(basis_.state.latest().seen_nodes(), roles).size();
         const std::size_t replacements = electors_among(silent_.absent, roles).size();
-        return std::max(replacements, answering > pausing ? answering - pausing - 1 : 0);
+        const std::size_t doubtful = doubtful_electors(roles);
+        const std::size_t reliable = answering - doubtful;
+        const std::size_t others = pausing + doubtful;
+        return std::max(replacements, reliable > others ? reliable - others - 1 : 0);
+    }
+
+    /// How many of the electors that answer cannot be relied on. If a new elector has fallen silent, the
+    /// other new ones may be in the same crash loop, and each would make room for the next before it dies.
+    std::size_t doubtful_electors(const std::vector<std::string>& roles) const {
+        bool is_any_pausing = false;
+        std::size_t answering = 0;
+        for (const ElectorateEntry* const entry : electors_among(basis_.new_members, roles)) {
+            is_any_pausing = is_any_pausing || sorted_contains(silent_.pausing, entry->node);
+            if (basis_.state.latest().seen_by(entry->node)) ++answering;
+        }
+        return is_any_pausing ? std::min(answering, doubtful_electors_max) : 0;
     }
 
     bool is_changed(const UniqueAddress& node) const {

@@ -37,6 +37,8 @@ struct DecreeBasis {
     std::span<const Suspicion> old_accusations{};
     /// The unreachable electors whose vote a joiner would have taken, had they been silent for longer then.
     std::span<const UniqueAddress> replaced{};
+    /// The members that have only just become Up (FailureHistory::new_members).
+    std::span<const UniqueAddress> new_members{};
 };
 
 /// Whether an incompatible member keeps the electorate suspended. Until it is Down or Exiting, no decree

@@ -8,9 +8,11 @@
 /// is an observer that is not Down, and is reachable or heard. The records of other observers may be stale,
 /// and cost no member that answers.
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <muster/cluster/sbr/blame.hpp>
 #include <optional>
+#include <utility>
 #include <vector>
 
 namespace muster {
@@ -46,6 +48,9 @@ public:
 
     /// With more records than this, the withdrawn ones are forgotten. That can only delay a decision.
     static constexpr std::size_t records_max = WithdrawnSuspicions::rows_max;
+    /// A member is new for this long after it has become Up: the 6 s of a process in a crash loop, and the
+    /// 3 s for which its death may be a pause.
+    static constexpr Duration new_for = std::chrono::seconds{9};
 
     /// To be called after each change of `model`.
     void observe(const SbrModel& model, Duration stable_after, Instant now);
@@ -65,6 +70,8 @@ public:
     /// The unreachable electors in whose first `window` of absence more members became Up than others that
     /// failed at about that time have lost their vote. Sorted.
     std::vector<UniqueAddress> replaced_electors(const SbrModel& model, Duration window) const;
+    /// Sorted. Empty while all members are reachable.
+    std::vector<UniqueAddress> new_members(Instant now) const;
 
 private:
     struct Absence {
@@ -94,6 +101,7 @@ private:
 
     std::map<UniqueAddress, Absence> absences_;  ///< of the unreachable members
     std::map<UniqueAddress, Instant> newcomers_; ///< when each became Up, while a member was unreachable
+    std::deque<std::pair<Instant, UniqueAddress>> promotions_; ///< to Up, within new_for of the latest one
     Reachability table_;
     std::vector<Suspicion> standing_; ///< the records of table_, sorted
     std::map<Suspicion, RecordAge> ages_;

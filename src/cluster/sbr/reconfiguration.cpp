@@ -171,6 +171,7 @@ void Reconfiguration::lead(const Situation& at, Effects& out) {
     basis.removed = removed_;
     basis.old_accusations = at.old_accusations;
     basis.replaced = at.replaced;
+    basis.new_members = at.new_members;
     basis.is_unrest_lasting = at.unrest_since && at.now - *at.unrest_since >= leaver_wait(at.settings);
     const Census census = poll_members(basis, out);
     needs_ticks_ = needs_ticks_ || at.unrest_since.has_value();

@@ -27,6 +27,7 @@ public:
         Instant now;
         std::span<const Suspicion> old_accusations; ///< as in DecreeBasis
         std::span<const UniqueAddress> replaced;    ///< likewise
+        std::span<const UniqueAddress> new_members; ///< likewise
     };
     /// Empty unless this node leads.
     struct Plan {

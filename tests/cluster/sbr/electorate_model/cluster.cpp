@@ -39,6 +39,7 @@ void Cluster::feed(std::size_t index, Input input) {
 
     Effects out;
     fed.set_newly_accused(newly_accused_);
+    fed.set_new_members(new_members_);
     input(fed, out);
     if (!fed.react(now_, out)) report(Violation::MessageLoop, "the messages of one input do not end");
     for (Effect& effect : out) {

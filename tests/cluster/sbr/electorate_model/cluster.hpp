@@ -53,6 +53,8 @@ public:
     void accuse(std::size_t index, NodeSet nodes);
     /// Until the next call, every node takes the accusations of `nodes` for less than 3 s old.
     void set_newly_accused(NodeSet nodes) noexcept { newly_accused_ = nodes; }
+    /// Until the next call, every node takes `nodes` for members that have only just become Up.
+    void set_new_members(NodeSet nodes) noexcept { new_members_ = nodes; }
     void tick(std::size_t index, NodeSet verdict = 0);
     void send_gossip(std::size_t from, std::size_t to);
 
@@ -100,6 +102,7 @@ private:
     NodeSet running_ = 0;
     NodeSet ending_ = 0;
     NodeSet newly_accused_ = 0;
+    NodeSet new_members_ = 0;
     NodeSet electors_ = 0;                    ///< of any version
     std::map<ElectorateId, NodeSet> holders_; ///< now or earlier
     std::array<std::optional<ElectorateId>, nodes_max> downed_in_{};

@@ -177,9 +177,10 @@ void Node::reconfigure(const Now& now, Effects& out) {
                       [this](const Suspicion& one) { return has(newly_accused_, node_at(one.subject)); });
         const std::vector<UniqueAddress> replaced = addresses_of(
             replaced_ & nodes_at(changes.sync().electorate()->nodes_with(ElectorStatus::Voting)));
+        const std::vector<UniqueAddress> new_members = addresses_of(new_members_);
         const Reconfiguration::Situation at{
-            deployment_->settings, *deployment_->strategy, model_,          state_,
-            unrest_since,          now.monotonic,          old_accusations, replaced};
+            deployment_->settings, *deployment_->strategy, model_,   state_,     unrest_since,
+            now.monotonic,         old_accusations,        replaced, new_members};
         carry_out(consultation_.reconfigure(at, now.wall, out));
     }
     mandate_ = consultation_.mandate();

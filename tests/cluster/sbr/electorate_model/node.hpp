@@ -36,6 +36,8 @@ public:
     void accuse(NodeSet nodes);
     /// The accusations of `nodes` are so new that those may only be pausing. All others are old.
     void set_newly_accused(NodeSet nodes) noexcept { newly_accused_ = nodes; }
+    /// `nodes` have only just become Up.
+    void set_new_members(NodeSet nodes) noexcept { new_members_ = nodes; }
     void receive(std::size_t from, const Gossip& theirs);
     void receive(const VoteRequest& request, Effects& out);
     void receive(const VoteReply& reply, const Now& now, Effects& out);
@@ -59,6 +61,7 @@ private:
     MembershipState state_;
     NodeSet goodbyes_ = 0;
     NodeSet newly_accused_ = 0;
+    NodeSet new_members_ = 0;
     NodeSet replaced_ = 0; ///< were newly accused when a joiner became Up, and are still unreachable
     SbrModel model_;
     Consultation consultation_;

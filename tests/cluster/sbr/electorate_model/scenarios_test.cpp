@@ -64,6 +64,22 @@ TEST(SilentElector, HoldsUpAJoinerWithoutWhichNoMajorityWouldAnswer) {
     EXPECT_EQ(electors_of(cluster), "abd");
 }
 
+/// Of five electors d may be pausing, and f joins.
+std::string electors_after_join_beside(NodeSet new_members) {
+    Cluster cluster = cluster_of("abcde");
+    cluster.set_new_members(new_members);
+    cluster.set_newly_accused(only(D));
+    cluster.join(F, A);
+    cluster.run(nodes_named("abcef"), 4);
+    return electors_of(cluster);
+}
+
+TEST(SilentElector, ThatIsNewHoldsUpAJoinerIfTheMajorityWouldNeedAnotherNewOne) {
+    EXPECT_EQ(electors_after_join_beside(nodes_named("de")), "abcde");
+    EXPECT_EQ(electors_after_join_beside(only(D)), "abcdef");
+    EXPECT_EQ(electors_after_join_beside(only(E)), "abcdef");
+}
+
 TEST(SilentElector, KeepsItsVoteIfItsAccuserIsSilentToo) {
     Cluster cluster = cluster_of("abcde");
     cluster.accuse(D, only(E));
