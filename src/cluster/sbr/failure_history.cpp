@@ -62,14 +62,17 @@ std::optional<Instant> FailureHistory::unreachable_since(const UniqueAddress& me
 void FailureHistory::on_up(const UniqueAddress& member, Instant now) {
     if (!absences_.empty()) newcomers_.try_emplace(member, now);
     promotions_.emplace_back(now, member);
-    while (now - promotions_.front().first > new_for) promotions_.pop_front();
+    while (now - promotions_.front().first > 3 * new_for) promotions_.pop_front();
 }
 
 std::vector<UniqueAddress> FailureHistory::new_members(Instant now) const {
     if (absences_.empty()) return {};
     std::vector<UniqueAddress> nodes;
-    for (const auto& [time, node] : promotions_)
-        if (now - time <= new_for) nodes.push_back(node);
+    for (const auto& [time, node] : promotions_) {
+        const auto absence = absences_.find(node);
+        const Instant answered_until = absence == absences_.end() ? now : absence->second.since;
+        if (answered_until - time <= new_for) nodes.push_back(node);
+    }
     return sorted_unique(std::move(nodes));
 }
 

@@ -48,9 +48,9 @@ public:
 
     /// With more records than this, the withdrawn ones are forgotten. That can only delay a decision.
     static constexpr std::size_t records_max = WithdrawnSuspicions::rows_max;
-    /// A member is new for this long after it has become Up: the 6 s of a process in a crash loop, and the
-    /// 3 s for which its death may be a pause.
-    static constexpr Duration new_for = std::chrono::seconds{9};
+    /// A member is new for this long after it has become Up. A process that lives longer outlasts the time
+    /// for which its predecessor's death may be a pause.
+    static constexpr Duration new_for = std::chrono::seconds{3};
 
     /// To be called after each change of `model`.
     void observe(const SbrModel& model, Duration stable_after, Instant now);
@@ -70,7 +70,7 @@ public:
     /// The unreachable electors in whose first `window` of absence more members became Up than others that
     /// failed at about that time have lost their vote. Sorted.
     std::vector<UniqueAddress> replaced_electors(const SbrModel& model, Duration window) const;
-    /// Sorted. Empty while all members are reachable.
+    /// Those that are new, or were when they lately failed. Sorted, and empty while all are reachable.
     std::vector<UniqueAddress> new_members(Instant now) const;
 
 private:
@@ -101,7 +101,7 @@ private:
 
     std::map<UniqueAddress, Absence> absences_;  ///< of the unreachable members
     std::map<UniqueAddress, Instant> newcomers_; ///< when each became Up, while a member was unreachable
-    std::deque<std::pair<Instant, UniqueAddress>> promotions_; ///< to Up, within new_for of the latest one
+    std::deque<std::pair<Instant, UniqueAddress>> promotions_; ///< to Up; kept for three times new_for
     Reachability table_;
     std::vector<Suspicion> standing_; ///< the records of table_, sorted
     std::map<Suspicion, RecordAge> ages_;
