@@ -258,10 +258,17 @@ void Daemon::execute(DaemonCmd::Any command) {
 
 void Daemon::on_message(const UniqueAddress&, ClusterMessage message, Instant received) {
     if (pass_to_resolver(message)) return;
+    const auto* const info = std::get_if<ClusterInfo>(&message);
+    if (std::holds_alternative<InitJoinAck>(message) && !core_.is_joined())
+        join_backoff_.on_waiting(received);
+    else if (info == nullptr || !info->claim.is_member)
+        join_backoff_.reset();
     feed([&](const Now& now, Effects& out) { core_.on_message(message, received, now, out); });
 }
 
 void Daemon::on_link(const UniqueAddress& peer, LinkEvent event) {
+    if (event == LinkEvent::Established && !core_.is_joined())
+        join_backoff_.on_waiting(runtime_.monotonic_now());
     feed([&](const Now& now, Effects& out) { core_.on_link(peer, event, now, out); });
     update_departed();
     const bool has_ended = event == LinkEvent::GoodbyeStopping || event == LinkEvent::ReconnectRefused ||
@@ -272,6 +279,7 @@ void Daemon::on_link(const UniqueAddress& peer, LinkEvent event) {
 }
 
 void Daemon::on_connect_refused(const Address& peer) {
+    join_backoff_.reset();
     feed([&](const Now& now, Effects& out) { core_.on_connect_refused(peer, now, out); });
     after_replies(peer, [this, peer] { messaging_.on_connect_refused(peer); });
 }
@@ -305,7 +313,15 @@ void Daemon::on_stall_ended(const Address& peer) {
     update_monitored();
 }
 
+unsigned Daemon::patience() const noexcept {
+    const unsigned by_health = core_.local_health().patience();
+    return core_.is_joined() ? by_health
+                             : std::max(by_health, join_backoff_.patience(runtime_.monotonic_now()));
+}
+
 bool Daemon::may_dial_extra(DialPriority priority) {
+    // The transport asks because a handshake or a stream is slow.
+    if (!core_.is_joined()) join_backoff_.on_waiting(runtime_.monotonic_now());
     bool may = false;
     feed([&](const Now& now, Effects& out) { may = core_.may_dial_extra(priority, now, out); });
     return may;

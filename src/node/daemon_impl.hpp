@@ -9,6 +9,7 @@
 #include "cluster/protocol/electorate.hpp"
 #include "common/callbacks.hpp"
 #include "common/core_timers.hpp"
+#include "common/join_backoff.hpp"
 #include "common/tick_schedule.hpp"
 #include "common/trigger.hpp"
 #include "common/vote_pacer.hpp"
@@ -166,7 +167,7 @@ public:
     // --- transport::NodeHooks
     void attach(transport::TransportControl& control) override;
     void on_asks_dropped(const detail::DroppedAsks& asks) override { messaging_.on_asks_dropped(asks); }
-    unsigned patience() const noexcept override { return core_.local_health().patience(); }
+    unsigned patience() const noexcept override;
     bool may_dial_extra(DialPriority priority) override;
     // in daemon_io_loops.cpp
     std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) override;
@@ -374,6 +375,7 @@ private:
     Instant crash_margin_ends_ = Instant::min(); ///< of the removed members that had crash-after
     std::vector<UniqueFunction<void()>> settle_waiters_;
     net::TimerSlot settle_timer_;
+    JoinBackoff join_backoff_;
     VotePacer vote_pacer_;
     net::TimerSlot vote_timer_;
     OutageWait outage_wait_;

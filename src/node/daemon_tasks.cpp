@@ -11,8 +11,6 @@
 namespace muster {
 namespace {
 
-/// The precision of the join process's deadlines, on a punctual node.
-constexpr auto joining_check_interval = std::chrono::milliseconds(100);
 constexpr auto joined_check_interval = std::chrono::seconds(1);
 
 } // namespace
@@ -104,8 +102,9 @@ void Daemon::note_tick(Instant due) {
 }
 
 Duration Daemon::join_tick_interval() const {
-    return core_.is_joined() ? Duration{joined_check_interval}
-                             : core_.local_health().stretch(joining_check_interval);
+    if (core_.is_joined()) return joined_check_interval;
+    return std::max(core_.local_health().stretch(JoinBackoff::interval_min),
+                    join_backoff_.interval(runtime_.monotonic_now()));
 }
 
 TickSchedule Daemon::tick_schedule() {

@@ -52,6 +52,7 @@ public:
     void pay_for(const Segment& segment);
     /// `segment` has arrived. The next turn pays for it.
     void owe_for(const Segment& segment);
+    void owe(Duration work) noexcept { account_.unpaid += work; }
     /// How far the time spent by handlers has put this process ahead of the world.
     Duration busy_for() const noexcept {
         return busy_until_ > fabric_.now() ? busy_until_ - fabric_.now() : Duration::zero();

@@ -267,6 +267,7 @@ public:
     bool can_resolve(const std::string& host) const {
         return net::Endpoint::parse(host, 0) || fabric_.find_name(host) != nullptr;
     }
+    void owe(Duration work) noexcept { process_.owe(work); }
     void run_on(SharedCpu& cpu) noexcept {
         process_.run_on(cpu, 0);
         for (const auto& [index, loop] : io_loops_) loop->process_.run_on(cpu, 1 + index);
@@ -457,6 +458,8 @@ result<std::unique_ptr<net::Listener>> SimRuntime::listen(net::Endpoint at, net:
 } // namespace
 
 void run_on(SharedCpu& cpu, Runtime& process) { dynamic_cast<SimRuntime&>(process).run_on(cpu); }
+
+void charge_cpu(Runtime& process, Duration work) { dynamic_cast<SimRuntime&>(process).owe(work); }
 
 /// A process on the machine sets the rule, and ends.
 void set_drops_connects(Network& network, HostId host, bool drops) {

@@ -12,6 +12,9 @@ namespace {
 constexpr std::int64_t segments_per_connection = 8;
 /// Encoding or decoding this much costs as much as a segment.
 constexpr std::int64_t bytes_per_segment = 4096;
+/// Each state that a node publishes, even one that differs only in who has seen it, is compared with the last
+/// one and counted by the resolver. This many members or records cost as much as a segment.
+constexpr std::int64_t state_entries_per_segment = 100;
 
 } // namespace
 
@@ -22,6 +25,10 @@ Duration SharedCpu::cost_of(const Segment& segment) const {
     if (segment.kind == Segment::Kind::Connect) return segments_per_connection * segment_cost_;
     if (segment.kind != Segment::Kind::Data) return {};
     return segment_cost_ + segment_cost_ * static_cast<std::int64_t>(segment.bytes) / bytes_per_segment;
+}
+
+Duration SharedCpu::cost_of_state(std::size_t entries) const noexcept {
+    return segment_cost_ * static_cast<std::int64_t>(entries) / state_entries_per_segment;
 }
 
 Duration SharedCpu::begin_turn(Account& account, Instant now) {

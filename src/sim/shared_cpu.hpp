@@ -28,6 +28,8 @@ public:
 
     /// The work at one end of a segment, without a slowdown.
     Duration cost_of(const Segment& segment) const;
+    /// The work of a node on a new membership state with this many members and reachability records.
+    Duration cost_of_state(std::size_t entries) const noexcept;
     /// Work that this machine does before `until` takes `factor` times as long. The time at which the work
     /// has arrived, or at which its turn has begun, does not matter.
     void set_slowdown(HostId host, std::int64_t factor, Instant until = Instant::max()) {
@@ -62,5 +64,7 @@ private:
 /// From now on the main loop and the I/O loops of `process`, which a Network has made, run on `cpu`. That
 /// must outlive it.
 void run_on(SharedCpu& cpu, Runtime& process);
+/// The next turn of `process`, which runs on a SharedCpu, pays for work that no segment stands for.
+void charge_cpu(Runtime& process, Duration work);
 
 } // namespace muster::sim

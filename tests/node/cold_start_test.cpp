@@ -3,6 +3,7 @@
 #include "bootstrap_support.hpp"
 
 #include <muster/node/discovery.hpp>
+#include <muster/node/services.hpp>
 #include <optional>
 
 namespace muster::test {
@@ -60,6 +61,28 @@ TEST_F(ColdStart, PodsWaitForEveryListedOneAndSayWhich) {
     list({0, 1, 2});
     EXPECT_TRUE(agree(nodes, 2s));
     EXPECT_FALSE(nodes[0]->daemon().join_wait());
+}
+
+TEST_F(ColdStart, AnOutageDuringAJoinStopsTheJoinerTooSoThatAllReturn) {
+    list({0, 1, 2});
+    std::vector<SimNode*> nodes{&start_pod(0), &start_pod(1), &start_pod(2)};
+    ASSERT_TRUE(agree(nodes));
+    list({0, 1, 2, 3});
+    SimNode& joiner = *nodes.emplace_back(&start_pod(3));
+    ASSERT_TRUE(world.run_until([&] { return joiner.snapshot().joined; }));
+    for (const std::size_t host : {0, 1, 2}) cut({host});
+    run_for(1s);
+    ASSERT_EQ(joiner.snapshot().self_status(), MemberStatus::Joining);
+
+    for (std::size_t host = 0; host < nodes.size(); ++host) {
+        ASSERT_TRUE(world.run_until([&] { return nodes[host]->stopped.has_value(); }, 30s)) << host;
+        const auto former = NodeServices{*nodes[host]->node}.former_cluster();
+        nodes[host]->kill();
+        nodes[host] =
+            &start_pod(host, [&](RemoteAdapterConfig& config) { config.daemon.former_cluster = former; });
+    }
+    world.heal();
+    EXPECT_TRUE(agree(nodes, 30s));
 }
 
 TEST_F(ColdStart, ABootstrapDoesNotWaitForTheLookupInterval) {

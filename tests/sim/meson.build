@@ -17,6 +17,7 @@ sim_world_test_sources = files(
   'found_test.cpp',
   'hiccups_test.cpp',
   'io_loop_stalls_test.cpp',
+  'large_cluster_test.cpp',
   'leak_test.cpp',
   'leavers_test.cpp',
   'links_test.cpp',

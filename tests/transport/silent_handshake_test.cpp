@@ -259,7 +259,7 @@ TEST_P(SilentHandshakesInVirtualTime, CostAFrozenPeerOnlyAFewProbes) {
     start(steps[0], "", 5s);
     paused_until_ = runtime_->monotonic_now() + 20s;
     EXPECT_TRUE(delivers(*a_, *b_, 1min));
-    EXPECT_LE(metric("transport.handshakes.probed"), 6);
+    EXPECT_LE(metric("transport.handshakes.probed"), 3);
 }
 
 } // namespace

@@ -110,7 +110,7 @@ SbrElectorateInfo sample_electorate() {
                            true,
                            {{node(1), ElectorStatus::Voting, 7, {"backend"}}, {node(2), ElectorStatus::Down}},
                            {node(3), node(4)}};
-    return {{5, 99}, decree, SbrElectorate{}.after(decree), true, 34'000, {node(2)}};
+    return {{5, 99}, decree, SbrElectorate{}.after(decree), true, 34'000, {node(2)}, {0, 300}};
 }
 
 Bytes vote_with(SbrElectorateInfo info) {

@@ -27,6 +27,8 @@ constexpr Duration gathered_within = std::chrono::seconds{1};
 /// Each batch costs every member two versions and some new neighbours, however few nodes it admits.
 constexpr Duration batch_delay_per_node = std::chrono::milliseconds{5};
 constexpr Duration batch_delay_per_level_max = std::chrono::milliseconds{500};
+constexpr std::ptrdiff_t members_without_batch_delay = 100;
+constexpr Duration batch_delay_by_size_max = std::chrono::seconds{2};
 /// Whoever shakes hands encrypted may not have asked when the one before joins.
 constexpr Duration next_follows_within = std::chrono::milliseconds{20};
 /// Where no transport says what its frames hold: a quarter of 16 MiB.
@@ -295,7 +297,13 @@ Duration Admission::batch_interval() const noexcept {
     const std::size_t nodes = core_.gossip().members().size() + waiting_joins_.size() + expected_.size();
     const Duration per_level =
         std::min(batch_delay_per_node * static_cast<Duration::rep>(nodes), batch_delay_per_level_max);
-    return core_.settings().eager.join_batch + per_level * own_lateness();
+    const Duration by_health = per_level * own_lateness();
+    // A large cluster gets the time to make one batch Up, because the next one starts its convergence anew.
+    const auto beyond = std::ssize(core_.gossip().members()) - members_without_batch_delay;
+    const bool is_busy = beyond > 0 && core_.statuses().contains(MemberStatus::Joining);
+    const Duration by_size =
+        is_busy ? std::min(batch_delay_per_node * beyond, batch_delay_by_size_max) : Duration{};
+    return core_.settings().eager.join_batch + std::max(by_health, by_size);
 }
 
 bool Admission::is_due(const Join& m, const Now& now, Effects& out) {

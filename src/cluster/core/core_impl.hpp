@@ -24,6 +24,7 @@
 #include "quarantine.hpp"
 #include "reaper.hpp"
 #include "record_batch.hpp"
+#include "repeated_join.hpp"
 #include "second_opinion.hpp"
 #include "settling.hpp"
 #include "split_watch.hpp"
@@ -218,6 +219,7 @@ struct ClusterCore::Impl {
     GossipSender sender{core, books, versions};
     Settling settling{core, sender};
     EagerGossip eager{core, books, sender, settling, *health};
+    RepeatedJoin repeated_join;
     GossipExchange exchange{core, links, sender};
     Admission admission{core, links, sender, config};
     ExitGrace exit_grace{core, links, *health};

@@ -19,7 +19,7 @@ public:
 
     explicit DialBudget(const LocalHealth& health) noexcept : health_(health) {}
 
-    /// All members may dial the same slow one. So above 100 members, dials of low priority cost more.
+    /// All members may dial the same slow one. So from 200 members on, dials of low priority cost more.
     void set_members(std::size_t members) noexcept { members_ = members; }
 
     /// Takes one dial. False: the caller does without it or asks again later, which is counted.

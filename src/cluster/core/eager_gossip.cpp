@@ -5,6 +5,7 @@
 #include "base/sorted_vector.hpp"
 #include "cluster/state/voters.hpp"
 #include "emit.hpp"
+#include "round_pace.hpp"
 #include "unseen_targets.hpp"
 #include <algorithm>
 #include <iterator>
@@ -35,6 +36,8 @@ constexpr Duration rounds_pause_per_member = std::chrono::milliseconds{10};
 constexpr int rounds_paused_max = 3;
 /// Acks kept for nodes whose membership has not arrived yet.
 constexpr std::size_t unknown_acks_max = 4096;
+/// Those that the leader of a large cluster answers at a time. The others are left to its broadcast.
+constexpr std::size_t unknown_acks_answered = 4;
 /// Numbers of the EagerRepair timer.
 constexpr std::uint64_t repair_timer = 0;
 constexpr std::uint64_t unknown_ack_timer = 1;
@@ -92,6 +95,10 @@ const std::optional<UniqueAddress>& EagerGossip::leader() const {
     return leader_;
 }
 
+bool EagerGossip::is_large() const noexcept {
+    return gossip().members().size() > RoundPace::full_rate_members;
+}
+
 bool EagerGossip::is_urgent(std::span<const UniqueAddress> excused) {
     const std::vector<UniqueAddress> blocking = state().convergence_blocking_unreachable(excused);
     // Who accuses others lives, whatever they say of it, and resolves on what it hears of their rows.
@@ -112,7 +119,10 @@ void EagerGossip::follow_version(std::span<const UniqueAddress> excused, Instant
     last_awaited_ack_.reset();
     settling_.on_new_version();
     hurries_ = is_urgent(excused) || (forward_due_ && hurries_);
-    forward_due_ = core_.held().is_made_here() || is_leader();
+    // The authors have sent their changes to the leader. In a large cluster hundreds of members may merge
+    // them, and each result would cost it a whole state.
+    const bool forwards_merge = core_.held().is_merged() && (forward_due_ || !is_large());
+    forward_due_ = is_own_change || forwards_merge || is_leader();
     if (!forward_due_) change_kind_ = ChangeKind::Records;
     books_.await(is_leader() ? state().convergence_unseen(excused) : std::vector<UniqueAddress>{});
     if (is_repair_needed()) set_timer(out, CoreTimer::EagerRepair, repair_timer, repair_patience(now));
@@ -185,7 +195,9 @@ bool EagerGossip::on_ack(const SeenAck& m, Instant now, Effects& out) {
     // The ack may have overtaken the state that it names, even the one that makes its sender a member. Or it
     // names one that was left behind. The timer finds out.
     if (books_.unknown_acks() == 0)
-        set_timer(out, CoreTimer::EagerRepair, unknown_ack_timer, core_.settings().eager.repair_after);
+        set_timer(out, CoreTimer::EagerRepair, unknown_ack_timer,
+                  is_large() ? pace_.batch_window(gossip().members().size())
+                             : Duration{core_.settings().eager.repair_after});
     books_.note_unknown_ack(m.from, m.version_id);
     return false;
 }
@@ -194,6 +206,15 @@ std::vector<std::pair<UniqueAddress, Hash128>> EagerGossip::take_unknown_acks() 
     auto taken = books_.take_unknown_acks();
     for (const auto& [node, version] : taken)
         if (!core_.gossip().has_member(node)) books_.forget(node);
+    if (!is_large()) return taken;
+
+    // Each reply may bring a whole state, and most bring the same news.
+    std::erase_if(
+        taken, [this](const auto& ack) { return ack.second == gossip().version_id() || tells(ack.first); });
+    if (taken.size() > unknown_acks_answered) {
+        shuffle_front(taken, unknown_acks_answered, core_.random());
+        taken.resize(unknown_acks_answered);
+    }
     return taken;
 }
 

@@ -123,6 +123,7 @@ private:
     /// Up to `n` of `nodes` at random. One without a link is replaced by one with, or needs the budget.
     std::vector<UniqueAddress> sample(std::vector<UniqueAddress> nodes, std::size_t n, Instant now,
                                       Effects& out);
+    bool is_large() const noexcept;
     bool is_repair_needed() const;
     /// Who would lead if so many leaders failed in turn.
     std::optional<UniqueAddress> leader_after(std::size_t failures) const;

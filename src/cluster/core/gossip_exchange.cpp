@@ -234,9 +234,9 @@ GossipExchange::Answer GossipExchange::judge(const GossipStatus& m) const {
 
 // --- rounds
 
-void GossipExchange::tick(Effects& out, Reach reach) {
+void GossipExchange::tick(Effects& out, Reach reach, Duration lag) {
     if (!core_.is_initialized() || core_.gossip().is_singleton()) return;
-    pace_.tick(own_dc_size(*core_.membership()));
+    pace_.tick(own_dc_size(*core_.membership()), lag);
     if (pace_.refreshes_leader_links()) refresh_leader_links(out);
     round(out, reach);
     if (!is_speedup_needed()) return;
@@ -245,14 +245,21 @@ void GossipExchange::tick(Effects& out, Reach reach) {
 }
 
 void GossipExchange::refresh_leader_links(Effects& out) const {
-    for (const UniqueAddress& node : leader_links_.first_two())
-        if (leader_links_.keeps(node) && core_.gossip().seen_by(node)) sender_.send_brief_status(node, out);
+    // While a change is under way, a status would start an exchange.
+    const std::vector<UniqueAddress>& nodes = leader_links_.first_two();
+    if (!std::ranges::all_of(nodes, [this](const auto& node) { return core_.gossip().seen_by(node); }))
+        return;
+    for (const UniqueAddress& node : nodes)
+        if (leader_links_.keeps(node)) sender_.send_brief_status(node, out);
 }
 
 std::optional<UniqueAddress> GossipExchange::choose_target() const {
     const double by_link = core_.settings().gossip_open_link_probability;
     std::vector<UniqueAddress> linked;
     if (by_link > 0) linked = links_.linked();
+    // Everybody has a link with these two, so they would get a sixth of all rounds.
+    if (pace_.is_slowed())
+        for (const UniqueAddress& node : leader_links_.first_two()) std::erase(linked, node);
     if (!linked.empty() && uniform_unit(core_.random()) >= by_link) {
         if (auto missing = leader_links_.missing()) return missing;
         linked.clear();

@@ -49,7 +49,8 @@ public:
         Paced,    ///< it runs as often as RoundPace allows
         OtherDcs, ///< it sends nothing
     };
-    void tick(Effects& out, Reach reach = Reach::All);
+    /// `lag`: as LocalHealth::lag().
+    void tick(Effects& out, Reach reach = Reach::All, Duration lag = {});
     void round(Effects& out, Reach reach = Reach::All);
     const LeaderLinks& leader_links() const noexcept { return leader_links_; }
     /// Whether extra rounds are due (§6.5).

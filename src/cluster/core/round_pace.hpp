@@ -3,10 +3,11 @@
 /// Slows the periodic gossip round in a large data center (protocol.md §6.5).
 ///
 /// An exchange between two versions costs O(members), and eager gossip carries the news anyway. So all
-/// members together run no more rounds than 100 members would. A configured interval is left as it is.
+/// voters together run no more rounds than 100 members would. Only the default interval is slowed.
 #include <cstddef>
 #include <cstdint>
 #include <muster/cluster/protocol/settings.hpp>
+#include <muster/time.hpp>
 
 namespace muster {
 
@@ -21,11 +22,12 @@ public:
                    settings.gossip_interval == ClusterSettings{}.gossip_interval),
           ticks_(phase) {}
 
-    /// To be called every gossip-interval, with the size of this node's data center.
-    void tick(std::size_t members) noexcept {
+    /// To be called every gossip-interval, with the size of this node's data center and LocalHealth::lag().
+    void tick(std::size_t members, Duration lag) noexcept {
         ++ticks_;
         is_slowed_ = applies_ && members > full_rate_members;
-        has_round_ = !is_slowed_ || ticks_ * full_rate_members % members < full_rate_members;
+        const std::size_t share = lag < late_lag ? full_rate_members : full_rate_members / late_slowdown;
+        has_round_ = !is_slowed_ || ticks_ * share % members < share;
     }
     bool is_slowed() const noexcept { return is_slowed_; }
     /// Whether the current interval has rounds within the data center.
@@ -35,6 +37,9 @@ public:
 
 private:
     static constexpr std::uint64_t refresh_ticks = 25;
+    /// A node whose timers are this late is short of CPU, and has still fewer rounds.
+    static constexpr Duration late_lag = std::chrono::milliseconds{10};
+    static constexpr std::size_t late_slowdown = 4;
 
     bool applies_;
     std::uint64_t ticks_;

@@ -37,6 +37,8 @@ void ClusterCore::Impl::on_envelope(const GossipEnvelope& m, Instant received, c
         books.note_held(m.from, m.gossip->version_id());
     }
     if (!may_take(m.from, *m.gossip, now, out)) return;
+    // The joiners of one batch know each other, whatever the cluster knows.
+    if (!is_joiner(*gossip().find(m.from))) repeated_join.on_known();
     const Hash128 before = gossip().version_id();
     take(m.from, m.gossip, now, out);
     if (settings.eager.eager_gossip && gossip().version_id() != before && eager.leader() == m.from)

@@ -67,11 +67,12 @@ void ClusterCore::Impl::on(const Welcome& m, const Now& now, Effects& out) {
     react_to_own_status(MemberStatus::Removed, out);
 }
 
-void ClusterCore::Impl::on(const NotMember& m, const Now&, Effects& out) {
+void ClusterCore::Impl::on(const NotMember& m, const Now& now, Effects& out) {
     if (!is_initialized() || m.to != self || !is_member(m.from)) return;
     // An Exiting or Down node does not join again: it would only have to be removed once more.
     const MemberStatus status = self_status();
     if (status == MemberStatus::Exiting || status == MemberStatus::Down) return;
+    if (settings.eager.eager_gossip && !repeated_join.is_due(gossip(), now.monotonic)) return;
     count(out, "cluster.join.repeated_not_member");
     log(out, LogLevel::Info, "cluster.join.repeated", m.from.to_string(),
         {{"reason",

@@ -45,6 +45,13 @@ std::size_t AnswerTimes::count_since(Instant time) const noexcept {
     return static_cast<std::size_t>(std::ranges::count_if(times_, [time](Instant at) { return at >= time; }));
 }
 
+Instant AnswerTimes::earliest_since(Instant time) const noexcept {
+    Instant earliest = Instant::max();
+    for (const Instant at : times_)
+        if (at >= time) earliest = std::min(earliest, at);
+    return earliest;
+}
+
 std::vector<UniqueAddress> AnswerTimes::answered_since(Instant time) const {
     std::vector<UniqueAddress> nodes;
     for (std::size_t i = 0; i < times_.size(); ++i)

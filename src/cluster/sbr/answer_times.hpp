@@ -18,6 +18,8 @@ public:
     /// Keeps the times of the electors that remain. Null empties the table.
     void follow(const SbrElectoratePtr& electorate);
 
+    bool is_empty() const noexcept { return !electorate_; }
+
     /// Ignores a node without an entry.
     void note(const UniqueAddress& node, Instant asked_at);
     /// Takes the table in the reply to a request of `asked_at`, if that is of this version.
@@ -26,6 +28,8 @@ public:
     std::shared_ptr<const SbrElectorateInfo> report(Instant now) const;
 
     std::size_t count_since(Instant time) const noexcept;
+    /// The first of the answers since `time`, of which there must be one.
+    Instant earliest_since(Instant time) const noexcept;
     /// Sorted.
     std::vector<UniqueAddress> answered_since(Instant time) const;
 

@@ -43,9 +43,13 @@ SbrElectorateInfo ElectorateSync::own_info(bool with_snapshot) const {
     return info;
 }
 
+SbrElectorateInfo ElectorateSync::last_step() const {
+    return {.id = previous_.value(), .decree = last_decree_, .is_heard = is_heard_};
+}
+
 void ElectorateSync::announce(const SbrDecree& decree, const SbrModel& model, Effects& out) {
-    const auto info = shared_info({.id = electorate_->id, .decree = decree, .is_heard = is_heard_});
-    adopt(electorate_->after(decree), decree.author == self_, out);
+    apply(decree, out);
+    const auto info = shared_info(last_step());
     out.emplace_back(effect::Count{"cluster.sbr.electorate.decrees"});
 
     const Ballot ballot = sync_ballot(electorate_->id.version);
@@ -92,7 +96,12 @@ void ElectorateSync::send_snapshot(const UniqueAddress& node, Effects& out) cons
 void ElectorateSync::compare_with(const VoteRequest& request, Effects& out) {
     if (!request.electorate) {
         if (electorate_->is_in_force && !peer(request.from).is_incompatible) ask(request.from, out);
+    } else if (request.electorate->id == previous_) {
+        const Ballot ballot = sync_ballot(electorate_->id.version);
+        const VoteRequest step{self_, request.from, VotePhase::Poll, ballot, {}, shared_info(last_step())};
+        out.emplace_back(effect::Send{request.from, step});
     } else if (request.electorate->id < electorate_->id) {
+        // It is never left out, because the roll call needs the version to arrive ahead of each answer.
         send_snapshot(request.from, out);
     } else if (request.electorate->id > electorate_->id) {
         peers_[request.from].id = request.electorate->id;
@@ -104,11 +113,14 @@ void ElectorateSync::on_request(const VoteRequest& request, const SbrModel& mode
     const SbrElectorateInfo* const info = request.electorate.get();
     if (info != nullptr) take(request.from, *info, model, out);
 
-    const std::uint64_t version = electorate_->id.version;
+    const bool names_own_id = info != nullptr && !info->decree;
     const bool is_behind =
-        info != nullptr && !info->decree ? info->id < electorate_->id : request.ballot.round < version;
+        names_own_id ? info->id < electorate_->id : request.ballot.round < electorate_->id.version;
+    const bool lacks_last_decree =
+        previous_ && (names_own_id ? info->id == *previous_ : request.ballot.round == previous_->version);
     VoteReply reply{self_, request.from, VotePhase::Poll, request.ballot, {}, {}, {}};
-    reply.electorate = shared_info(own_info(is_behind && claim_snapshot_for(request.from)));
+    reply.electorate = shared_info(
+        lacks_last_decree ? last_step() : own_info(is_behind && claim_snapshot_for(request.from)));
     out.emplace_back(effect::Send{request.from, std::move(reply)});
 }
 
@@ -132,12 +144,23 @@ void ElectorateSync::take(const UniqueAddress& from, const SbrElectorateInfo& in
     // A unanimous vote does not ask these members, so what only they know must stay unknown.
     if (model.find(from)->status() == MemberStatus::Exiting || model.is_departed(from)) return;
     if (info.decree && info.id == electorate_->id && info.id.version < SbrElectorate::version_max) {
-        adopt(electorate_->after(*info.decree), info.decree->author == self_, out);
+        apply(*info.decree, out);
         peer.id = std::max(*peer.id, electorate_->id);
+    } else if (info.id == previous_ && info.decree == last_decree_) {
+        peer.id = std::max(*peer.id, electorate_->id); // another member has sent that decree first
     } else if (info.snapshot && info.snapshot->id > electorate_->id) {
         out.emplace_back(effect::Count{"cluster.sbr.electorate.snapshots"});
         adopt(*info.snapshot, false, out);
+        previous_.reset();
+        last_decree_.reset();
     }
+}
+
+void ElectorateSync::apply(const SbrDecree& decree, Effects& out) {
+    const ElectorateId before = electorate_->id;
+    adopt(electorate_->after(decree), decree.author == self_, out);
+    last_decree_ = decree;
+    previous_ = before;
 }
 
 void ElectorateSync::adopt(SbrElectorate electorate, bool is_author, Effects& out) {

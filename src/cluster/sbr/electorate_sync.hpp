@@ -3,7 +3,10 @@
 /// Holds a node's version of the electorate, and exchanges versions with the other members (protocol.md
 /// §15.12).
 ///
-/// Members compare versions by a poll, and the one that is behind gets a snapshot. A member that keeps no
+/// Members compare versions by a poll, and the one that is behind gets a snapshot, or the last decree if it
+/// lacks only that.
+///
+/// A member that keeps no
 /// electorate, such as one with dry-run, answers that poll without a version, and is called *incompatible*.
 /// A rolling restart may change such a setting in any release. The version held only ever rises.
 #include "cluster/protocol/electorate.hpp"
@@ -57,6 +60,9 @@ public:
 private:
     SbrElectorateInfo own_info(bool with_snapshot) const;
     void take(const UniqueAddress& from, const SbrElectorateInfo& info, const SbrModel& model, Effects& out);
+    void apply(const SbrDecree& decree, Effects& out);
+    /// The last decree, for a member that holds the version before.
+    SbrElectorateInfo last_step() const;
     void adopt(SbrElectorate electorate, bool is_author, Effects& out);
     /// False if this version is most likely on its way to `node`. Otherwise the caller sends a snapshot.
     bool claim_snapshot_for(const UniqueAddress& node);
@@ -64,6 +70,9 @@ private:
 
     UniqueAddress self_;
     SbrElectoratePtr electorate_ = std::make_shared<const SbrElectorate>();
+    /// The decree that led to it, and the version that chose that decree; nothing after a snapshot.
+    std::optional<SbrDecree> last_decree_;
+    std::optional<ElectorateId> previous_;
     bool is_author_ = false;
     bool has_incompatible_entry_ = false;
     bool is_heard_ = false;

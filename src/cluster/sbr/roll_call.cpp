@@ -4,7 +4,6 @@
 #include "base/sorted_vector.hpp"
 #include "electorate.hpp"
 #include "electorate_sync.hpp"
-#include "poll_kind.hpp"
 #include <algorithm>
 #include <muster/cluster/failure/monitor_graph.hpp>
 #include <muster/cluster/protocol/settings.hpp>
@@ -73,13 +72,17 @@ void RollCall::end_unrest() {
     call_.reset();
     rounds_.clear();
     shared_.follow(nullptr);
-    is_asked_ = false;
+    is_asked_to_share_ = false;
 }
 
 void RollCall::restart(Instant now) {
     if (unrest_since_) unrest_since_ = now;
     call_.reset();
     rounds_.clear();
+}
+
+void RollCall::follow(const SbrElectoratePtr& electorate) {
+    if (!shared_.is_empty()) shared_.follow(electorate);
 }
 
 bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, const Limits& limits, Instant now,
@@ -90,12 +93,14 @@ bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, cons
 
     // Shared answers take several ticks to spread, so members begin with them before the roll call.
     const Duration until_call = *unrest_since_ + limits.unrest - limits.silence - limits.tick - now;
-    const bool is_sharing = shares_answers(model) && (is_asked_ || until_call <= limits.silence / 2);
+    const bool is_sharing = shares_answers(model) && (is_asked_to_share_ || until_call <= limits.silence / 2);
     shared_.follow(is_sharing ? model.electorate() : nullptr);
     shared_.note(model.self(), now);
     if (until_call > Duration::zero()) {
         call_.reset();
-        if (is_sharing) ask(next_monitors(model, 1), model, out);
+        if (!is_sharing) return false;
+        begin_round();
+        ask(next_monitors(model, 1), SbrPollKind::SharedRollCall, model, out);
         return false;
     }
 
@@ -108,7 +113,13 @@ bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, cons
     const Duration unanswered = now - call.quorum_at;
     const bool is_last_resort = unanswered > limits.silence - rounds_to_all_min * limits.tick;
     call.rounds_to_all = is_last_resort ? call.rounds_to_all + 1 : 0;
-    ask(whom_to_ask(call, model, limits), model, out);
+
+    begin_round();
+    if (is_sharing) {
+        const std::size_t count = unanswered > limits.silence / 4 ? monitors_per_tick : 1;
+        ask(next_monitors(model, count), SbrPollKind::SharedRollCall, model, out);
+    }
+    ask(whom_to_ask_directly(call, model, limits), SbrPollKind::RollCall, model, out);
     std::erase_if(call.heard, [this](const auto& item) { return !rounds_.contains(item.second); });
     call.is_in_doubt = unanswered > limits.silence / 2 && (call.is_in_doubt || !is_listening);
     return is_past_deadline && !calm_since_ && call.is_in_doubt && unanswered > limits.silence &&
@@ -155,8 +166,9 @@ void RollCall::count_shared_answers(Call& call, const DowningStrategy& strategy,
         if (count <= too_few) continue;
         too_few = count;
         if (!is_answering_quorum(strategy, model, shared_.answered_since(since))) continue;
-        call.on_quorum(std::min(now_, since + vouches_for));
-        if (may_vouch(model.find(model.self()))) vouches_until_ = since + vouches_for;
+        const Instant counts_until = shared_.earliest_since(since) + vouches_for;
+        call.on_quorum(std::min(now_, counts_until));
+        if (may_vouch(model.find(model.self()))) vouches_until_ = counts_until;
         return expire_vouching(now_);
     }
 }
@@ -180,32 +192,32 @@ std::vector<UniqueAddress> RollCall::next_monitors(const SbrModel& model, std::s
     return nodes;
 }
 
-std::vector<UniqueAddress> RollCall::whom_to_ask(const Call& call, const SbrModel& model,
-                                                 const Limits& limits) {
+std::vector<UniqueAddress> RollCall::whom_to_ask_directly(const Call& call, const SbrModel& model,
+                                                          const Limits& limits) const {
     if (call.rounds_to_all > 0) return counted_members(model);
-    const Duration unanswered = now_ - call.quorum_at;
-    const bool is_overdue = unanswered > limits.silence / 2;
-
-    std::vector<UniqueAddress> asked;
-    std::size_t deputy_count = is_overdue ? deputies_max : deputies;
-    if (shares_answers(model)) {
-        asked = next_monitors(model, unanswered > limits.silence / 4 ? monitors_per_tick : 1);
-        if (!is_overdue) return asked;
-        deputy_count = deputies; // members of 0.8.0 share no answers
+    const bool is_overdue = now_ - call.quorum_at > limits.silence / 2;
+    const bool is_sharing = shares_answers(model);
+    std::vector<UniqueAddress> first =
+        deputies_of(model, is_overdue && !is_sharing ? deputies_max : deputies);
+    const bool is_deputy = first.empty() || sorted_contains(first, model.self());
+    if (is_sharing && !is_overdue) {
+        // Members of 0.8.0 share no answers, and need a deputy that vouches without a gap.
+        const bool is_needed = is_deputy && asked_to_vouch_at_ > now_ - limits.silence / 2;
+        if (!is_needed || vouches_until_ > now_ + limits.silence / 4) return {};
     }
-    const std::vector<UniqueAddress> first = deputies_of(model, deputy_count);
-    if (first.empty() || sorted_contains(first, model.self())) return counted_members(model);
-    for (const UniqueAddress& node : first) sorted_insert(asked, node);
-    return asked;
+    return is_deputy ? counted_members(model) : first;
 }
 
-void RollCall::ask(std::vector<UniqueAddress> nodes, const SbrModel& model, Effects& out) {
+void RollCall::begin_round() {
     rounds_.emplace(++round_, now_);
     if (rounds_.size() > rounds_max) rounds_.erase(rounds_.begin());
+}
 
+void RollCall::ask(std::vector<UniqueAddress> nodes, SbrPollKind kind, const SbrModel& model,
+                   Effects& out) const {
     sorted_erase(nodes, model.self());
     const auto electorate = electorate_info_of(model);
-    const Ballot ballot = poll_ballot(SbrPollKind::RollCall, round_);
+    const Ballot ballot = poll_ballot(kind, round_);
     for (const UniqueAddress& node : nodes)
         out.emplace_back(
             effect::Send{node, VoteRequest{model.self(), node, VotePhase::Poll, ballot, {}, electorate}});
@@ -214,6 +226,7 @@ void RollCall::ask(std::vector<UniqueAddress> nodes, const SbrModel& model, Effe
 
 bool RollCall::owns(const Ballot& ballot) noexcept {
     return has_poll_kind(ballot, SbrPollKind::RollCall) ||
+           has_poll_kind(ballot, SbrPollKind::SharedRollCall) ||
            has_poll_kind(ballot, SbrPollKind::VouchedRollCall);
 }
 
@@ -222,10 +235,19 @@ void RollCall::expire_vouching(Instant now) noexcept {
     if (vouches_until_ && now > *vouches_until_) vouches_until_.reset();
 }
 
+void RollCall::on_request(const VoteRequest& request) noexcept {
+    if (has_poll_kind(request.ballot, SbrPollKind::SharedRollCall))
+        is_asked_to_share_ = unrest_since_.has_value();
+    else
+        asked_to_vouch_at_ = now_;
+}
+
 VoteReply RollCall::reply_to(const VoteRequest& request) const {
     const SbrPollKind kind = vouches_until_ ? SbrPollKind::VouchedRollCall : SbrPollKind::RollCall;
     const Ballot ballot = poll_ballot(kind, request.ballot.round);
-    return {request.to, request.from, VotePhase::Poll, ballot, {}, {}, {}, shared_.report(now_)};
+    VoteReply reply{request.to, request.from, VotePhase::Poll, ballot, {}, {}, {}};
+    if (has_poll_kind(request.ballot, SbrPollKind::SharedRollCall)) reply.electorate = shared_.report(now_);
+    return reply;
 }
 
 bool RollCall::on_reply(const VoteReply& reply) {

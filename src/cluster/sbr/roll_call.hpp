@@ -14,6 +14,7 @@
 /// - Otherwise, or if that shows no quorum, the first few members, the *deputies*, ask everybody. The others
 ///   ask the deputies, who *vouch* for a quorum that has lately answered.
 #include "answer_times.hpp"
+#include "poll_kind.hpp"
 #include <cstdint>
 #include <map>
 #include <muster/cluster/protocol/effects.hpp>
@@ -44,6 +45,8 @@ public:
     void observe(const SbrModel& model, bool has_converged, Instant now);
     /// Counts the present unrest from `now`.
     void restart(Instant now);
+    /// To be called when this node has a new version of the electorate.
+    void follow(const SbrElectoratePtr& electorate);
     std::optional<Instant> unrest_since() const noexcept { return unrest_since_; }
 
     /// Calls the roll if that is due. Returns whether the deadline has passed, and no quorum answers.
@@ -55,8 +58,8 @@ public:
     static bool owns(const Ballot& ballot) noexcept;
     /// To be called before reply_to(), because the node may have stalled since its last tick.
     void expire_vouching(Instant now) noexcept;
-    /// Another member calls the roll, and needs this node's share although its unrest may be younger.
-    void on_request() noexcept { is_asked_ = unrest_since_.has_value(); }
+    /// Another member calls the roll, and needs this node's help although that may know of a quorum itself.
+    void on_request(const VoteRequest& request) noexcept;
     VoteReply reply_to(const VoteRequest& request) const;
     /// False if the reply belongs to no round that is still open.
     bool on_reply(const VoteReply& reply);
@@ -79,8 +82,11 @@ private:
                               Duration vouches_for);
     /// Sorted.
     std::vector<UniqueAddress> next_monitors(const SbrModel& model, std::size_t count);
-    std::vector<UniqueAddress> whom_to_ask(const Call& call, const SbrModel& model, const Limits& limits);
-    void ask(std::vector<UniqueAddress> nodes, const SbrModel& model, Effects& out);
+    /// The deputies, everybody or nobody; sorted.
+    std::vector<UniqueAddress> whom_to_ask_directly(const Call& call, const SbrModel& model,
+                                                    const Limits& limits) const;
+    void begin_round();
+    void ask(std::vector<UniqueAddress> nodes, SbrPollKind kind, const SbrModel& model, Effects& out) const;
     void end_unrest();
 
     std::optional<Instant> unrest_since_;
@@ -93,7 +99,8 @@ private:
 
     AnswerTimes shared_;
     std::size_t monitors_asked_ = 0;
-    bool is_asked_ = false; ///< during this unrest
+    bool is_asked_to_share_ = false; ///< during this unrest
+    Instant asked_to_vouch_at_ = Instant::min();
 };
 
 } // namespace muster

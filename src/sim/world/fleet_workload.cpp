@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fleet_workload.hpp"
 
-#include "../shared_cpu.hpp"
 #include "fleet_scenario.hpp"
+#include "node_cpu.hpp"
 #include <fmt/format.h>
 #include <muster/sharding/actors.hpp>
 #include <muster/sim/world/checker.hpp>
@@ -28,6 +28,10 @@ struct FleetEntity : Actor<FleetEntity, FleetCall> {
     std::int64_t on(FleetCall /*call*/) { return ++state; }
 };
 using FleetTypes = std::vector<Actors<FleetEntity>>;
+struct FleetProgram {
+    SubscriptionHandle state_costs;
+    FleetTypes types;
+};
 
 class FleetWorkload final : public Workload {
 public:
@@ -36,15 +40,16 @@ public:
           cpu_(fleet_.cores, fleet_.segment_cost) {}
 
     std::shared_ptr<void> start(std::size_t node) override {
-        run_on(cpu_, *world_[node].runtime);
-        auto types = std::make_shared<FleetTypes>();
+        auto program = std::make_shared<FleetProgram>();
+        program->state_costs = run_node_on(cpu_, *world_[node].runtime, *world_[node].node);
         for (std::size_t type = 0; type < fleet_.types; ++type) {
             ActorOptions options{.name = fmt::format("type-{}", type), .count = fleet_.shards};
             options.placement = ShardPlacement::Balanced;
-            types->push_back(Actors<FleetEntity>::start(world_[node].daemon(), std::move(options)).value());
+            program->types.push_back(
+                Actors<FleetEntity>::start(world_[node].daemon(), std::move(options)).value());
         }
-        types_[node] = types.get();
-        return types;
+        types_[node] = &program->types;
+        return program;
     }
 
     void meet(const Fault& fault) override {

@@ -88,7 +88,9 @@ inline void HandshakeWatch::check() {
         patience_ = (patience_ <= patience_min ? 2 : slow_peer_growth) * context_.stretched(patience_);
         check_at(now + handshake_round_trips * round_trip_ + context_.stretched(patience_));
     } else {
-        check_at(now + context_.stretched(grace));
+        // A handshake that has been slow for long is checked less often: each check wakes the process.
+        const Duration wait = has_answered_ ? grace : std::max(grace, (now - overdue_at_) / 2);
+        check_at(now + std::max(wait, context_.stretched(grace)));
     }
 }
 

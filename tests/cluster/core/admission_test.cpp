@@ -156,6 +156,15 @@ TEST_F(StrainedAdmission, ALateSeedOfALargeClusterSpacesThemByHalfASecondPerLeve
     EXPECT_EQ(batch_interval(), milliseconds{10 + 2 * 500});
 }
 
+TEST_F(StrainedAdmission, ALargeClusterSpacesItsBatchesWhileAMemberIsJoining) {
+    hear_late_heartbeats();
+    grow_to(299);
+    const std::vector<Member> joiners{{node("z"), MemberStatus::Joining, {}}};
+    core.local_change(core.gossip().update(joiners));
+    core.held().publish();
+    EXPECT_EQ(batch_interval(), milliseconds{10 + 200 * 5});
+}
+
 TEST_F(StrainedAdmission, NodesThatAreAboutToJoinCountForTheSize) {
     be_late();
     core.expect_links(LinkCost::Plain, {});

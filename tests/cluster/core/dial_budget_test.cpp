@@ -34,6 +34,14 @@ struct DialBudgetTest : ::testing::Test {
     Effects out;
 };
 
+TEST_F(DialBudgetTest, AllowsFewDialsOfLowPriorityInALargeCluster) {
+    budget.set_members(1000);
+    EXPECT_EQ(take_all(DialPriority::Low), 1U);
+    now += seconds{2};
+    EXPECT_EQ(take_all(DialPriority::Low), 0U);
+    EXPECT_EQ(take_all(DialPriority::High), 32U);
+}
+
 TEST_F(DialBudgetTest, AllowsABurstOfOneSecondHoweverLongItWasUnused) {
     EXPECT_EQ(take_all(DialPriority::High), 32U);
     now += seconds{3600};

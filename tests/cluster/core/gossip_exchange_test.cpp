@@ -12,6 +12,8 @@ namespace muster::testing {
 namespace {
 
 struct GossipExchangeTest : ::testing::Test {
+    explicit GossipExchangeTest(const ClusterSettings& settings = {})
+        : core(core_of(a, all_up({a, b, c}), settings)) {}
     GossipExchange::Verdict judge(Gossip remote) {
         return exchange.judge(b, std::make_shared<const Gossip>(std::move(remote)), out);
     }
@@ -20,13 +22,17 @@ struct GossipExchangeTest : ::testing::Test {
     }
     void TearDown() override { exchange.check(); }
 
-    CoreState core = core_of(a, all_up({a, b, c}));
+    CoreState core;
     PeerBooks books;
     KnownVersions versions;
     GossipSender sender{core, books, versions};
     PeerLinks links{core};
     GossipExchange exchange{core, links, sender};
     Effects out;
+};
+
+struct ClassicGossipExchange : GossipExchangeTest {
+    ClassicGossipExchange() : GossipExchangeTest(ClusterSettings::classic()) {}
 };
 
 TEST_F(GossipExchangeTest, ANewerGossipIsInstalledSeenAndAnotherNodes) {
@@ -83,7 +89,7 @@ TEST_F(GossipExchangeTest, AStatusIsAnsweredByWhatTheOtherLacks) {
     EXPECT_EQ(exchange.judge(ahead), Answer::Status);
 }
 
-TEST_F(GossipExchangeTest, ARoundSendsTheStateToWhoHasNotSeenItAndADigestToWhoHas) {
+TEST_F(ClassicGossipExchange, ARoundSendsTheStateToWhoHasNotSeenItAndADigestToWhoHas) {
     exchange.round(out);
     EXPECT_EQ(sent<GossipStatus>(out).size(), 1U);
     out.clear();
@@ -137,7 +143,7 @@ TEST(GossipRounds, TheOtherOneOpensALinkWithTheLeaderAndTheNextInLineFirst) {
     EXPECT_EQ(met, (std::vector{a, b}));
 }
 
-TEST_F(GossipExchangeTest, WhileLessThanHalfHaveSeenThereAreExtraRounds) {
+TEST_F(ClassicGossipExchange, WhileLessThanHalfHaveSeenThereAreExtraRounds) {
     EXPECT_FALSE(exchange.is_speedup_needed());
     core.held().install(core.gossip().clear_seen());
     EXPECT_TRUE(exchange.is_speedup_needed());

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+// The roll call of a large cluster, whose members share their answers (protocol.md §15.5).
+#include "../sbr_support.hpp"
+#include "cluster/sbr/electorate.hpp"
+#include "cluster/sbr/roll_call.hpp"
+#include <gtest/gtest.h>
+#include <map>
+#include <muster/cluster/sbr/blame.hpp>
+#include <random>
+
+namespace muster::test::shared_roll_calls {
+namespace {
+
+using namespace std::chrono_literals;
+
+std::vector<Member> numbered_members(std::size_t count) {
+    std::vector<Member> members;
+    members.reserve(count);
+    for (std::size_t i = 0; i < count; ++i)
+        members.push_back(
+            member("m" + std::to_string(1000 + i), MemberStatus::Up, {}, static_cast<int>(i) + 1));
+    return members;
+}
+
+SbrElectoratePtr electorate_of(std::span<const Member> members, std::uint64_t version = 1) {
+    SbrElectorate electorate{{version, 0}, true};
+    for (const Member& m : members)
+        electorate.entries.push_back(
+            {m.unique_address(), ElectorStatus::Voting, static_cast<std::uint32_t>(m.up_number())});
+    return std::make_shared<const SbrElectorate>(std::move(electorate));
+}
+
+SbrModel model_of(const Member& self, std::span<const Member> members) {
+    SbrModel model{self.unique_address(), "default"};
+    model.count_downed();
+    model.add_new(members);
+    model.set_electorate(electorate_of(members));
+    return model;
+}
+
+/// 120 members with the default times. The last one is unreachable and silent.
+struct SharedRollCall : ::testing::Test {
+    static constexpr std::size_t size = 120;
+
+    SharedRollCall() {
+        for (std::size_t i = 0; i + 1 < size; ++i) {
+            models.push_back(model_of(members[i], members));
+            models[i].add_unreachable(members.back());
+            calls[i].observe(models[i], false, ms(0));
+        }
+    }
+    /// Members before `first` do not tick.
+    void run_until(std::int64_t end_s, std::size_t first = 0) {
+        while (now_s < end_s) {
+            const Instant now = ms(++now_s * 1000);
+            for (std::size_t i = first; i < models.size(); ++i) {
+                if (stopped_at.contains(i)) continue;
+                Effects out;
+                if (calls[i].tick(*strategy, models[i], {35s, 10s, 6s, 1s}, now, false, out))
+                    stopped_at[i] = now_s;
+                std::size_t requests = 0;
+                for (const Effect& effect : out)
+                    if (const auto* send = std::get_if<effect::Send>(&effect)) {
+                        ++requests;
+                        deliver(i, std::get<VoteRequest>(send->message), now);
+                    }
+                requests_max = std::max(requests_max, requests);
+            }
+        }
+    }
+    void deliver(std::size_t from, const VoteRequest& request, Instant now) {
+        const auto to = static_cast<std::size_t>(
+            std::ranges::lower_bound(members, request.to, {}, &Member::unique_address) - members.begin());
+        if (to == size - 1 || stopped_at.contains(to) || !answers(from, to)) return;
+        calls[to].expire_vouching(now);
+        calls[to].on_request(request);
+        VoteReply reply = calls[to].reply_to(request);
+        if (!has_tables) reply.electorate = nullptr;
+        calls[from].on_reply(reply);
+    }
+    void expect_stopped(std::size_t count, std::int64_t latest_s) const {
+        EXPECT_EQ(stopped_at.size(), count);
+        for (const auto& [stopped, second] : stopped_at) {
+            EXPECT_LT(stopped, count);
+            EXPECT_LE(second, latest_s);
+        }
+    }
+
+    std::vector<Member> members = numbered_members(size);
+    std::shared_ptr<const DowningStrategy> strategy = std::make_shared<KeepMajorityStrategy>();
+    std::vector<SbrModel> models;
+    std::vector<RollCall> calls = std::vector<RollCall>(size);
+    std::function<bool(std::size_t, std::size_t)> answers = [](std::size_t, std::size_t) { return true; };
+    bool has_tables = true;
+    std::int64_t now_s = 0;
+    std::map<std::size_t, std::int64_t> stopped_at;
+    std::size_t requests_max = 0; ///< of one member at one tick
+};
+
+TEST_F(SharedRollCall, NeedsNeitherTheLeaderNorItsSuccessorsAndAsksFewMembers) {
+    answers = [](std::size_t, std::size_t to) { return to >= 20; };
+    run_until(60, 20);
+    EXPECT_TRUE(stopped_at.empty());
+    EXPECT_LE(requests_max, RollCall::monitors_per_tick + 1) << "one monitor may be unreachable";
+}
+
+TEST_F(SharedRollCall, GetsTheHelpOfMembersWhoseUnrestIsYounger) {
+    for (std::size_t i = 0; i < models.size(); ++i)
+        if (i % 4 != 0) calls[i].restart(ms(18'000));
+    run_until(40);
+    EXPECT_TRUE(stopped_at.empty());
+    EXPECT_LT(requests_max, RollCall::deputies_max);
+}
+
+TEST_F(SharedRollCall, StopsALargeMinorityAtTheDeadlineAndKeepsANarrowMajority) {
+    answers = [](std::size_t from, std::size_t to) { return (from < 58) == (to < 58); };
+    run_until(60);
+    expect_stopped(58, 36);
+}
+
+TEST_F(SharedRollCall, StopsAMinorityWithinTheMarginOfItsLastContact) {
+    run_until(40);
+    answers = [](std::size_t from, std::size_t to) { return (from < 50) == (to < 50); };
+    run_until(60);
+    expect_stopped(50, 40 + 17);
+}
+
+TEST_F(SharedRollCall, CountsByTheStrategy) {
+    strategy = SbrSettings{.strategy = "keep-oldest"}.make_strategy().value();
+    answers = [](std::size_t from, std::size_t to) { return (from < 30) == (to < 30); };
+    run_until(40);
+    ASSERT_EQ(stopped_at.size(), size - 31);
+    EXPECT_EQ(stopped_at.begin()->first, 30U);
+}
+
+TEST_F(SharedRollCall, FallsBackOnTheDeputiesAmongMembersThatShareNothing) {
+    has_tables = false;
+    run_until(60);
+    EXPECT_TRUE(stopped_at.empty());
+}
+
+TEST(AnswerTimes, NeverMakeAnAnswerLookLaterAndPassOnlyWithinAVersion) {
+    const std::vector<Member> members = numbered_members(3);
+    const std::vector<UniqueAddress> last{members[2].unique_address()};
+    AnswerTimes replier;
+    replier.follow(electorate_of(members));
+    replier.note(last[0], ms(1000));
+
+    AnswerTimes asker;
+    asker.follow(electorate_of(members));
+    asker.merge(*replier.report(ms(3099)), ms(3099));
+    EXPECT_EQ(asker.count_since(ms(1001)), 0U);
+    EXPECT_EQ(asker.answered_since(ms(900)), last);
+    asker.follow(electorate_of(std::span{members}.subspan(1), 2));
+    EXPECT_EQ(asker.answered_since(ms(900)), last);
+
+    AnswerTimes ahead;
+    ahead.follow(electorate_of(members, 2));
+    ahead.merge(*replier.report(ms(3000)), ms(3000));
+    EXPECT_EQ(ahead.count_since(ms(0)), 0U);
+}
+
+/// Nine electors, of which some are unreachable, Down, departed or no longer members.
+SbrModel drawn_model(std::uint32_t seed) {
+    std::mt19937 random{seed};
+    const std::vector<Member> members = numbered_members(9);
+    const auto other = [&]() -> const Member& { return members[1 + random() % 8]; };
+    SbrModel model = model_of(members[0], members);
+    Reachability table;
+    for (auto records = random() % 7; records > 0; --records) {
+        const Member& observer = members[random() % 9];
+        const Member& subject = members[random() % 9];
+        if (observer == subject) continue;
+        table = table.unreachable(observer.unique_address(), subject.unique_address());
+        if (subject != members[0]) model.add_unreachable(subject);
+    }
+    if (random() % 4 == 0) model.add_unreachable(other().copy_with_status(MemberStatus::Down).value());
+    if (random() % 4 == 0) model.set_departed({other().unique_address()});
+    if (random() % 4 == 0) model.remove(std::span{&other(), 1});
+    model.set_reachability(table);
+    model.set_seen_by({model.self(), other().unique_address(), other().unique_address()});
+    return model;
+}
+
+TEST(ElectorCounts, AgreeWithTheLookupOfEachElectorAndWithTheVerdict) {
+    const KeepMajorityStrategy strategy;
+    std::size_t clear = 0;
+    for (std::uint32_t seed = 0; seed < 2000; ++seed) {
+        const SbrModel model = drawn_model(seed);
+        std::vector<Member> lost = model.members();
+        std::erase_if(lost, [&](const Member& m) { return !model.is_unreachable(m.unique_address()); });
+        ASSERT_EQ(model.unreachable_members(), lost) << seed;
+        ASSERT_EQ(model.reachable_members().size(), 9 - lost.size()) << seed;
+
+        if (!is_in_clear_majority(strategy, model)) continue;
+        ++clear;
+        const DowningVerdict verdict = verdict_of(strategy, model, SbrSettings::Indirect::Blamed, {}, {});
+        ASSERT_EQ(std::ranges::count(nodes_to_down(strategy, model, verdict).nodes, model.self()), 0) << seed;
+    }
+    EXPECT_GT(clear, 500U);
+}
+
+} // namespace
+} // namespace muster::test::shared_roll_calls

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Clusters of more than 100 nodes with default settings, whose leaders are slow or gone.
+#include "sim/world/node_cpu.hpp"
+#include <algorithm>
+#include <gtest/gtest.h>
+#include <muster/metrics.hpp>
+#include <muster/sim/world.hpp>
+
+namespace muster::sim::large_cluster_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+WorldOptions options_for(std::size_t nodes) {
+    WorldOptions options{.nodes = nodes, .seed_nodes = 3, .keep_events = false, .check = false};
+    options.network.hash_payloads = false;
+    options.config.daemon.sbr = SbrSettings{};
+    return options;
+}
+
+std::int64_t sum_of(World& world, std::string_view counter) {
+    std::int64_t sum = 0;
+    for (const std::size_t i : world.running()) sum += world[i].runtime->metrics().value(counter);
+    return sum;
+}
+
+/// The leader and those who would follow it.
+std::vector<std::size_t> first_in_line(World& world, std::size_t count) {
+    std::vector<std::size_t> nodes = world.running();
+    std::ranges::sort(nodes, {}, [&](std::size_t i) { return world[i].address; });
+    nodes.resize(count);
+    return nodes;
+}
+
+bool settles(World& world, std::size_t members, Duration limit) {
+    const auto is_settled = [&] { return world.running().size() == members && world.agreed(); };
+    for (const Instant end = world.now() + limit; !is_settled() && world.now() < end;) world.run_for(100ms);
+    return is_settled();
+}
+
+TEST(LargeCluster, StartsAndGrowsOnCoresThatItsHeartbeatsAloneWouldFill) {
+    constexpr std::size_t size = 200;
+    SharedCpu cpu{2, 250us};
+    World* running = nullptr;
+    WorldOptions options = options_for(size);
+    options.application = [&](std::size_t node, ClusterRemoteAdapter& adapter) {
+        return std::make_shared<SubscriptionHandle>(run_node_on(cpu, *(*running)[node].runtime, adapter));
+    };
+    World world{options};
+    running = &world;
+
+    for (std::size_t i = 0; i < size; ++i) {
+        world.start(i);
+        world.run_for(2ms);
+    }
+    ASSERT_TRUE(settles(world, size, 60s)) << world.disagreement();
+    for (int i = 0; i < 20; ++i) world.start(world.add_node());
+    EXPECT_TRUE(settles(world, size + 20, 60s)) << world.disagreement();
+    EXPECT_GT(sum_of(world, "cluster.heartbeat.starved"), 0);
+}
+
+TEST(LargeCluster, SpreadsTheLossOfItsLeaderAndFortySuccessors) {
+    constexpr std::size_t size = 130;
+    World world{options_for(size)};
+    world.start_all();
+    ASSERT_TRUE(settles(world, size, 10s));
+    world.run_for(2s);
+
+    const std::vector<std::size_t> zone = first_in_line(world, 41);
+    world.partition(zone);
+    EXPECT_TRUE(settles(world, size - zone.size(), 40s)) << world.disagreement();
+    for (const std::size_t i : zone) EXPECT_FALSE(world[i].running());
+}
+
+TEST(LargeCluster, AJoinerSparesASeedThatIsLateAndJoinsAsSoonAsItReplies) {
+    WorldOptions options = options_for(2);
+    options.seed_nodes = 1;
+    World world{options};
+    world.start(0);
+    ASSERT_TRUE(settles(world, 1, 2s));
+
+    world.pause(0, 30s);
+    world.start(1);
+    world.run_for(30s);
+    EXPECT_LT(world[1].turns, 200U) << "ten wake-ups a second would make 300";
+    EXPECT_LE(world[1].runtime->metrics().value("transport.handshakes.timed_out"), 3);
+    EXPECT_TRUE(settles(world, 2, 2s));
+}
+
+} // namespace
+} // namespace muster::sim::large_cluster_test
