@@ -9,7 +9,7 @@ from typing import Any, Optional, Sequence
 from . import clusters, durable, patterns, removal, round_trips
 from .clusters import freezes, report, updates
 from .clusters.outcomes import SATURATED, Outcome, was_saturated
-from .clusters.systems import DEFAULTS, MEMBERLIST, MUSTER, THROUGHPUT
+from .clusters.systems import DEFAULTS, MEMBERLIST, MUSTER, SLOWED, THROUGHPUT
 from .markdown import figure, replace_block, replace_rows, table
 from .removal_report import FREEZE, RECOMMENDED
 
@@ -75,13 +75,15 @@ def by_size(result: Result) -> str:
     peer_size = _peer_size(result, sizes)
     rows = []
     for measurement, (title, _) in _CLUSTER_MEASURES.items():
-        own = _by_nodes(result, measurement, MUSTER)
+        own = _by_nodes(result, measurement, MUSTER) | _by_nodes(result, measurement, MUSTER, SLOWED)
         peer = _cluster_cell(measurement, _by_nodes(result, measurement, MEMBERLIST).get(peer_size))
         if measurement == updates.NAME:  # memberlist's defaults limit its rate
             tuned_peer = _by_nodes(result, measurement, MEMBERLIST, THROUGHPUT).get(peer_size)
             peer += f"; tuned {_cluster_cell(measurement, tuned_peer)}"
         rows.append([title, *(_cluster_cell(measurement, own.get(nodes)) for nodes in sizes), peer])
-    head = [f"{MUSTER} {_release(result)}, default settings", *(f"{nodes} nodes" for nodes in sizes),
+    slowed = _by_nodes(result, "idle", MUSTER, SLOWED)
+    head = [f"{MUSTER} {_release(result)}, default settings",
+            *(f"{nodes} nodes, {SLOWED}" if nodes in slowed else f"{nodes} nodes" for nodes in sizes),
             f"{MEMBERLIST}, {peer_size} nodes"]
     return "\n\n".join(filter(None, [table(head, rows), _full_cores(result, peer_size)]))
 

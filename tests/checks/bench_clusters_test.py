@@ -88,7 +88,7 @@ def step(rate, share=1, busy=0.1, is_falling_behind=False):
 
 
 def search(offer, plan=plans.SHORT, **behaviour):
-    one = mock.Mock(plan=plan, **behaviour)
+    one = mock.Mock(plan=plan, time_factor=1, **behaviour)
     one.outcome_of = lambda error: outcomes.marked('failed' if error.args else 'out of time', str(error))
     return rates.search(one, updates.RATES, offer)
 
@@ -291,15 +291,16 @@ class Driver(unittest.TestCase):
         self.path = pathlib.Path(tempfile.mkdtemp(), 'clusters.json')
         self.addCleanup(shutil.rmtree, self.path.parent)
 
-    def run_all(self, start_cluster=start_well, measure=lambda *_: None, plan=plans.PUBLISHED, resume=None):
+    def run_all(self, start_cluster=start_well, measure=lambda *_: None, plan=plans.PUBLISHED, resume=None, **hosts):
         """The runs, where `measure` stands for each measurement, and gets its title and its cluster."""
         def stand_in(one):
             return one._replace(run=lambda on, _: measure(one.title, on) or dict.fromkeys(one.names, IDLE))
 
-        testbed = mock.Mock(cores=2, **{'host_without.return_value': None, 'busiest.return_value': 0,
-                                        'describe.return_value': []})
+        testbed = mock.Mock(**{'cores': 2, 'memory_mb': 20_000, 'host_without.return_value': None,
+                               'busiest.return_value': 0, 'describe.return_value': [], **hosts})
         with mock.patch.multiple(start, measure=start_cluster, repeat=mock.DEFAULT), \
                 mock.patch.object(measurements, '_ALL', list(map(stand_in, measurements._ALL))), \
+                mock.patch.object(measurements, '_BRIEF', list(map(stand_in, measurements._BRIEF))), \
                 mock.patch.object(driver, 'open_testbed', lambda *_: contextlib.nullcontext(testbed)):
             return driver.measure(self.path.parent, plan, [], lambda _: None, self.path, resume)['runs']
 
@@ -320,6 +321,33 @@ class Driver(unittest.TestCase):
         sizes = set()
         runs = self.run_all(measure=lambda _, one: sizes.add(one.size), resume=[])
         self.assertEqual((sizes, len(runs), self.marks()), ({100, 300}, 21, {}))
+
+    def large_runs(self, slowed_cpu_ms=1, size_max=1000, **more):
+        """The flags of the clusters above 100 nodes that have a rate. A node with default settings costs 2 ms/s."""
+        def start_cluster(one, found, _):
+            if one.size > size_max:
+                raise cluster.Broken('late')
+            cost = slowed_cpu_ms if one.system.flags else 2
+            found |= {'start': IDLE, 'idle': outcomes.measured(IDLE['figures'] | {'cpu_ms_per_s': cost}, 0)}
+
+        runs = self.run_all(start_cluster, plan=dataclasses.replace(plans.PUBLISHED, counts=(100, 1000)), **more)
+        return {(run['nodes'], run['system']): ' '.join(run['settings']['flags']) for run in runs
+                if run['nodes'] > 100 and 'figures' in run['measurements'].get(updates.NAME, {})}
+
+    def test_a_thousand_nodes_get_slower_heartbeats_only_on_few_cores(self):
+        self.assertEqual(self.large_runs(), {
+            (1000, 'muster, slower heartbeats'): '--failure-detection=wan --fast-heartbeat-interval=2s',
+            (1000, 'memberlist, slower heartbeats'):
+                '-probe-interval=2000ms -gossip-interval=400ms -compression=false'})
+        self.assertIn('-probe-interval=1000ms', self.large_runs(cores=4)[1000, 'memberlist, slower heartbeats'])
+        self.assertEqual(self.large_runs(cores=8)[1000, 'muster'], '')
+
+    def test_both_systems_run_at_the_size_that_fits_the_hosts(self):
+        for limit, size in (({'slowed_cpu_ms': 1.65}, 700), ({'memory_mb': 5000}, 500),
+                            ({'size_max': 999, 'busiest.return_value': 1}, 500)):
+            self.assertEqual([nodes for nodes, _ in self.large_runs(**limit)], [size, size])
+            again = self.large_runs(resume=[f'{size} nodes, memberlist, slower heartbeats'], **limit)
+            self.assertEqual([nodes for nodes, _ in again], [size, size])
 
     def test_a_part_runs_only_its_measurements_and_only_for_muster(self):
         def measured(name, **more):

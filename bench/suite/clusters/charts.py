@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from ..charts import COLOURS
 from . import churn, freezes, updates
 from .outcomes import was_saturated
-from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, THROUGHPUT, Setup
+from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, SLOWED, THROUGHPUT, Setup
 
 Result = dict[str, Any]
 
@@ -20,7 +20,7 @@ class Panel(NamedTuple):
     measurement: str
     key: str
     scale: float = 1
-    tunings: tuple[str, ...] = (DEFAULTS, DETECTION, THROUGHPUT)
+    tunings: tuple[str, ...] = (DEFAULTS, DETECTION, THROUGHPUT, SLOWED)
 
 
 class Point(NamedTuple):
@@ -56,14 +56,17 @@ CHARTS = {
 }
 
 _COLOURS = {MUSTER: COLOURS[0], MEMBERLIST: COLOURS[1]}
-_STYLES = {DEFAULTS: ("o", "-"), DETECTION: ("s", "--"), THROUGHPUT: ("D", ":")}  # the marker and the line
+# The marker and the line.
+_STYLES = {DEFAULTS: ("o", "-"), DETECTION: ("s", "--"), THROUGHPUT: ("D", ":"), SLOWED: ("^", "")}
 _LEGEND = {
     Setup(MUSTER, DEFAULTS): "muster, default settings",
     Setup(MUSTER, DETECTION): "muster, tuned for detection: shorter timeouts, early failover",
     Setup(MUSTER, THROUGHPUT): "muster, tuned for throughput: fewer heartbeats, larger batches",
+    Setup(MUSTER, SLOWED): "muster, heartbeats every 2 s to fit the cores",
     Setup(MEMBERLIST, DEFAULTS): "memberlist, default LAN settings",
     Setup(MEMBERLIST, DETECTION): "memberlist, tuned for detection: as many packets as muster",
     Setup(MEMBERLIST, THROUGHPUT): "memberlist, tuned for throughput: faster rounds, 16 kB datagrams",
+    Setup(MEMBERLIST, SLOWED): "memberlist, fitted to the same budget of CPU",
 }
 _COUNTED_KEYS = ("cpu_us",)  # a saturated host does not distort them
 _SPREAD = 1.035  # moves the systems apart at a node count, so that equal values stay visible

@@ -64,6 +64,11 @@ class Cluster:
     def change_seconds_max(self) -> float:
         return self.plan.patience * (3 + self.size / 50)
 
+    @property
+    def time_factor(self) -> float:
+        """Lengthens the waits for gossip in a large cluster."""
+        return max(1, self.size / 500)
+
     def address_of(self, node: int) -> str:
         return f"{self._connection_of(node).host.address}:{node}"
 
@@ -83,9 +88,9 @@ class Cluster:
             raise Broken("the processes did not load")
         return nodes
 
-    def join(self, nodes: list[int]) -> list[float]:
+    def join(self, nodes: list[int], gap_seconds: float = 0) -> list[float]:
         self.members += nodes
-        return self.command(nodes, "start")
+        return self.act([Step(i * gap_seconds, node, "start") for i, node in enumerate(nodes)])
 
     def retire(self, steps: list[Step]) -> list[float]:
         """As act(), for steps after which their nodes are no healthy members."""
@@ -184,7 +189,7 @@ class Cluster:
     def await_agreement(self) -> None:
         """Between measurements: waits until each member knows exactly the members, and helps those that lag."""
         end = time.monotonic() + self.agreement_seconds_max
-        while not self.wait(lambda: not self.disagreeing(), 2):
+        while not self.wait(lambda: not self.disagreeing(), max(2, self.size / 150)):
             if time.monotonic() > end:
                 raise Broken(f"{len(self.disagreeing())} nodes do not agree on the members")
             if self.system.NEEDS_SYNC:

@@ -21,6 +21,25 @@ _GAP_SECONDS = 0.4  # between faults, on average. It is random, so that they mee
 _DETECTION_SECONDS_MAX = 30
 
 
+def choose_faults(cluster: Cluster, faults: Iterator[str]) -> list[Step]:
+    """Of one wave."""
+    count = max(cluster.plan.victims_min, min(cluster.size // 10, _VICTIMS_MAX))
+    victims = random.sample(cluster.members[SEEDS:], min(count, (cluster.size - 1) // 3))
+    schedule = itertools.accumulate(random.uniform(0, 2 * _GAP_SECONDS) for _ in victims)
+    return [Step(delay, victim, next(faults)) for delay, victim in zip(schedule, victims)]
+
+
+def await_suspicions(cluster: Cluster, steps: list[Step], times: list[float]) -> list[float]:
+    """The seconds from each fault, which began at its entry of `times`, until its first suspicion."""
+    def waits() -> list[float]:
+        error = 2 * cluster.clock_error  # by which a suspicion may seem to precede its fault
+        return [max(0.0, cluster.seen.first_reaction("suspected", step.node, began - error) - began)
+                for step, began in zip(steps, times)]
+
+    cluster.wait(lambda: NEVER not in waits(), cluster.plan.patience * _DETECTION_SECONDS_MAX)
+    return waits()
+
+
 class _Trials:
     """A wave of trials fails up to a tenth of the nodes, waits until each is suspected, and replaces them."""
 
@@ -36,7 +55,7 @@ class _Trials:
 
     def run_wave(self) -> None:
         cluster = self._cluster
-        steps = self._choose_faults()
+        steps = choose_faults(cluster, self._faults)
         replies_before = cluster.seen.replies
         began = time.monotonic()
         self._set_load(self._requests_per_node)
@@ -51,24 +70,9 @@ class _Trials:
         cluster.replace([step.node for step in steps])
         self.replies += cluster.seen.replies - replies_before
 
-    def _choose_faults(self) -> list[Step]:
-        cluster = self._cluster
-        count = max(cluster.plan.victims_min, min(cluster.size // 10, _VICTIMS_MAX))
-        victims = random.sample(cluster.members[SEEDS:], min(count, (cluster.size - 1) // 3))
-        schedule = itertools.accumulate(random.uniform(0, 2 * _GAP_SECONDS) for _ in victims)
-        return [Step(delay, victim, next(self._faults)) for delay, victim in zip(schedule, victims)]
-
     def _time_faults(self, steps: list[Step]) -> None:
         cluster = self._cluster
-        times = cluster.retire(steps)
-
-        def waits() -> list[float]:
-            error = 2 * cluster.clock_error  # by which a suspicion may seem to precede its fault
-            return [max(0.0, cluster.seen.first_reaction("suspected", step.node, began - error) - began)
-                    for step, began in zip(steps, times)]
-
-        cluster.wait(lambda: NEVER not in waits(), cluster.plan.patience * _DETECTION_SECONDS_MAX)
-        for step, seconds in zip(steps, waits()):
+        for step, seconds in zip(steps, await_suspicions(cluster, steps, cluster.retire(steps))):
             self.delays[step.action].append(seconds)
             if step.action == "SIGSTOP":
                 cluster.note_reaction("suspected", seconds)

@@ -12,14 +12,14 @@ from typing import Any, Callable, Optional, Sequence, Union
 from .. import builds
 from ..programs import machine
 from ..rounds import Failed
-from . import NAME, TITLE, measurements, results, simulated, start, systems
+from . import NAME, TITLE, budget, measurements, results, simulated, start, systems
 from .cluster import Broken, Cluster, OutOfTime
 from .launcher import Host, HostFailed
 from .measurements import Measurement
 from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, all_of, marked
 from .plans import QUICK, Plan
 from .saturation import is_saturated
-from .systems import DEFAULTS, DETECTION, MUSTER, WITH_TYPES, Memberlist, Muster, Setup, System
+from .systems import DEFAULTS, DETECTION, MUSTER, SLOWED, WITH_TYPES, Memberlist, Muster, Setup, System
 from .testbed import Testbed, Usage, open_testbed
 
 Result = dict[str, Any]
@@ -31,6 +31,7 @@ NODES_MIN = 5  # the seeds are never victims
 NODES_MAX = 5000  # each node, also a replacement, takes a new port
 _UNSETTLED_COUNTS_MAX = 2  # a single one may have met a noisy period of the host
 _NOT_REACHED = marked(ABORTED, "the benchmark ended before this measurement")
+_FITTED = Setup(MUSTER, SLOWED)  # it decides the size of a large cluster, for memberlist too
 _START_SECONDS = 8  # about what the start and the idle cost take in the short form
 _START_WITH_TYPES_SECONDS = 20
 
@@ -40,9 +41,11 @@ def _seconds_min(size: int) -> float:
     return 10 + size / 20
 
 
-def _is_scheduled(plan: Plan, setup: Setup, size: int) -> bool:
+def _is_scheduled(plan: Plan, setup: Setup, size: int, cores: int) -> bool:
     if plan.setups:
         return setup in plan.setups
+    if (setup.tuning == SLOWED) != budget.needs_slower_heartbeats(size, cores):
+        return False
     return setup.tuning == WITH_TYPES or bool(measurements.planned(plan, setup.tuning, size))
 
 
@@ -75,6 +78,12 @@ class _Trial:
             self._progress("start and idle cost")
             seconds_max = self._cluster.agreement_seconds_max * (2 if setup.tuning == WITH_TYPES else 1)
             idle = start.measure(self._cluster, self.outcomes, seconds_max)
+            if setup == _FITTED:
+                cores = self._cluster.testbed.cores
+                load = budget.load_of(self.outcomes["idle"]["figures"]["cpu_ms_per_s"], self._cluster.size, cores)
+                if load > budget.IDLE_LOAD_MAX:
+                    return {**marked(SKIPPED, f"{self._cluster.size} idle nodes took {load:.0%} of the CPU time"),
+                            "fitting_nodes": budget.size_that_fits(self._cluster.size, load)}
             is_usable = True
             for measurement in planned:
                 self._progress(measurement.title)
@@ -138,10 +147,12 @@ class _Driver:
         self._save: Callable[[], None] = lambda: None
         self._runs = {(Setup(run["library"], run["tuning"]), run["nodes"]): run for run in kept}
         self._schedule = [(setup, size) for size in plan.counts for setup in systems.SETUPS
-                          if (setup, size) not in self._runs and _is_scheduled(plan, setup, size)]
+                          if (setup, size) not in self._runs and _is_scheduled(plan, setup, size, testbed.cores)]
         self._finished = 0  # of the schedule
         for setup, size in self._schedule:
             self._record(setup, size, {})
+        for run in kept:
+            self._schedule_smaller(run)
         # A reply may be outstanding after either error, so the agents get no further request.
         self.aborted_by: Union[HostFailed, KeyboardInterrupt, None] = None
 
@@ -155,9 +166,20 @@ class _Driver:
         self._save = save
         for setup, size in self._schedule:
             self._run(setup, size)
+            self._schedule_smaller(self._runs[setup, size])
             self._finished += 1
             save()
         return self.runs
+
+    def _schedule_smaller(self, run: Run) -> None:
+        """Adds the size that takes the place of one which did not fit the hosts."""
+        size = run.get("fitting_nodes", 0)
+        if size < NODES_MIN or size in self._plan.counts:
+            return
+        for setup in systems.SETUPS:
+            if setup.tuning == SLOWED and (setup, size) not in self._runs:
+                self._schedule.append((setup, size))
+                self._record(setup, size, {})
 
     def _record(self, setup: Setup, size: int, found: Run, rest: Outcome = _NOT_REACHED) -> None:
         run = {"system": setup.name, **setup._asdict(), "nodes": size, "measurements": {}, **found}
@@ -174,6 +196,9 @@ class _Driver:
         deadline = self._deadline()
         if not isinstance(system, System):
             rest: Optional[Outcome] = system
+        elif (needed_mb := system.memory_mb(size)) > self._testbed.memory_mb:
+            rest = {**marked(SKIPPED, f"{size} nodes of {setup.library} need about {needed_mb:.0f} MB of memory"),
+                    "fitting_nodes": size // 2}
         elif deadline - time.monotonic() < _seconds_min(size):
             rest = marked(OUT_OF_TIME, f"the {self._plan.name} form had no more time for this cluster")
         else:
@@ -183,6 +208,11 @@ class _Driver:
             found = trial.facts()
         if rest:
             self._progress(f"{rest['mark']}: {rest['reason']}")
+        if rest and setup == _FITTED:
+            if "fitting_nodes" in rest:
+                found["fitting_nodes"] = rest["fitting_nodes"]
+            elif rest["mark"] == SATURATED and size in self._plan.counts and not found.get("measurements"):
+                found["fitting_nodes"] = size // 2  # it did not start, so its idle load is unknown
         self._record(setup, size, found, rest or _NOT_REACHED)
 
     def _try(self, trial: _Trial, setup: Setup, planned: list[Measurement]) -> Optional[Outcome]:
@@ -208,8 +238,13 @@ class _Driver:
         if setup.library == MUSTER:
             own = systems.muster(setup.tuning, size)
             return dataclasses.replace(own, flags=own.flags + self._plan.muster_flags)
+        quiet_joins = size if self._plan.is_brief(setup.tuning) else 0
+        if setup.tuning == SLOWED:
+            smaller = self._latest_idle(Setup(setup.library, DEFAULTS), size)
+            peer = systems.slowed_memberlist(budget.memberlist_slowdown(smaller, size, self._testbed.cores))
+            return dataclasses.replace(peer, quiet_joins=quiet_joins)
         if setup.tuning != DETECTION:
-            return systems.memberlist(setup.tuning, size)
+            return dataclasses.replace(systems.memberlist(setup.tuning, size), quiet_joins=quiet_joins)
         if idle := self._latest_idle(Setup(MUSTER, DETECTION), size):
             return systems.memberlist(DETECTION, size, idle["packets_per_s"])
         return marked(SKIPPED, "muster's idle traffic is unknown")
@@ -220,6 +255,8 @@ class _Driver:
         program = self._build / _NODE_PROGRAMS[setup.library]
         if host := self._testbed.host_without(str(program)):
             return marked(SKIPPED, f"{host} lacks {program.name}")
+        if "fitting_nodes" in self._runs.get((_FITTED, size), {}):
+            return marked(SKIPPED, f"{size} nodes of {MUSTER} did not fit the hosts")
         idle = self._latest_idle(setup, size)
         tried = sum(run["system"] == setup.name and run["nodes"] < size and "seconds" in run for run in self.runs)
         if not idle and tried >= _UNSETTLED_COUNTS_MAX:
@@ -245,12 +282,12 @@ class _Driver:
     def _deadline(self) -> float:
         """The time that is left is shared by weight. The next cluster counts twice, as most end early.
 
-        Above the main count, only clusters with default settings have a share. The others get what those leave."""
+        Above the main count, tuned clusters have no share, and get what the others leave."""
         now = time.monotonic()
         current, *later = self._schedule[self._finished:]
         own = 2 * self._weight(*current)
         reserved = sum(self._weight(setup, size) for setup, size in later
-                       if (size <= (self._plan.main_count or size) or setup.tuning == DEFAULTS)
+                       if (size <= (self._plan.main_count or size) or setup.tuning in (DEFAULTS, SLOWED))
                        and not self._obstacle(setup, size))
         return now + (self._began + self._plan.seconds_max - now) * own / (own + reserved)
 

@@ -1,18 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One frozen node at a time: the time until its removal, and the longest pause that a system tolerates.
+"""Frozen nodes: the time until their removal, and the longest pause that a system tolerates.
 
 A system reacts twice to a silent member: it suspects it, and then removes it. Each reaction has its own longest pause.
-Victims do not overlap, because each new suspicion restarts the wait of muster's resolver."""
+muster's removals are timed one at a time, because each new suspicion restarts the wait of its resolver."""
 
+import itertools
 import random
 import time
 from typing import Callable, Optional
 
-from . import delays
+from . import delays, detection
 from .cluster import SEEDS, Broken, Cluster, Step
 from .delays import NEVER
 from .outcomes import Figures, Outcome, measured
 
+SUSPICION = "SIGSTOP, idle"
 REMOVAL = "removal"
 PAUSES = {"suspected": "pause without suspicion", "removed": "pause without removal"}  # by the reaction
 SHORTER = 0.9  # a pause that is tried, relative to the shortest that has caused the reaction
@@ -28,22 +30,51 @@ def _choose_victim(cluster: Cluster) -> int:
     return victim
 
 
+def _await_removal(cluster: Cluster, victim: int, frozen_at: float) -> float:
+    end = frozen_at + cluster.plan.patience * cluster.time_factor * _REMOVAL_SECONDS_MAX
+    cluster.wait(lambda: cluster.all_reported("removed", [victim], cluster.members), end - time.monotonic())
+    for reaction in PAUSES:
+        cluster.note_reaction(reaction, cluster.seen.first_reaction(reaction, victim, frozen_at) - frozen_at)
+    return max(cluster.seen.times("removed", victim, cluster.members)) - frozen_at
+
+
+def _removal_outcome(cluster: Cluster, trials: list[float], busy: float) -> Outcome:
+    """The earliest removal by any member bounds the tolerated pause."""
+    pause_ms = delays.summary([cluster.earliest_reactions["removed"]])["min_ms"]
+    return measured({**delays.summary(trials), "pause_ms": pause_ms}, busy)
+
+
 def measure_removal(cluster: Cluster) -> dict[str, Outcome]:
     """The time until the last member has removed the victim. No operator helps."""
     began = time.monotonic()
     plan = cluster.plan
     trials: list[float] = []
+    busy = 0.0
     while len(trials) < plan.removal_trials or plan.has_time_for_trial(len(trials), time.monotonic() - began):
         cluster.sleep(cluster.system.WARM_UP_SECONDS)
         victim = _choose_victim(cluster)
         frozen_at, = cluster.retire([Step(random.uniform(0, _PHASE_SECONDS), victim, "SIGSTOP")])
-        cluster.wait(lambda: cluster.all_reported("removed", [victim], cluster.members),
-                     plan.patience * _REMOVAL_SECONDS_MAX)
-        trials.append(max(cluster.seen.times("removed", victim, cluster.members)) - frozen_at)
-        for reaction in PAUSES:
-            cluster.note_reaction(reaction, cluster.seen.first_reaction(reaction, victim, frozen_at) - frozen_at)
+        trials.append(_await_removal(cluster, victim, frozen_at))
+        busy = max(busy, cluster.testbed.busiest(frozen_at, time.monotonic()))
         cluster.replace([victim])
-    return {REMOVAL: measured(delays.summary(trials), cluster.testbed.busiest(began, time.monotonic()))}
+    return {REMOVAL: _removal_outcome(cluster, trials, busy)}
+
+
+def measure_wave(cluster: Cluster) -> dict[str, Outcome]:
+    """Freezes a few nodes for their first suspicion. If the system removes them separately, it times that too."""
+    steps = detection.choose_faults(cluster, itertools.repeat("SIGSTOP"))
+    victims = [step.node for step in steps]
+    for victim in victims:
+        cluster.seen.forget("removed", victim)
+    times = cluster.retire(steps)
+    suspicions = detection.await_suspicions(cluster, steps, times)
+    outcomes = {SUSPICION: measured(delays.summary(suspicions), cluster.testbed.busiest(min(times), time.monotonic()))}
+
+    if cluster.system.REMOVES_SEPARATELY:
+        trials = [_await_removal(cluster, victim, frozen_at) for victim, frozen_at in zip(victims, times)]
+        outcomes[REMOVAL] = _removal_outcome(cluster, trials, cluster.testbed.busiest(min(times), time.monotonic()))
+    cluster.replace(victims)
+    return outcomes if REMOVAL in outcomes else outcomes | measure_removal(cluster)
 
 
 def longest_pause(reacts_after: float, pause: Callable[[float], float], trials_of: Callable[[float], int]) -> Figures:

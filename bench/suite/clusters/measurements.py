@@ -7,7 +7,7 @@ from . import batches, churn, detection, freezes, plans, rates, updates
 from .cluster import Cluster
 from .outcomes import Outcome
 from .plans import Plan
-from .systems import DEFAULTS, DETECTION, THROUGHPUT
+from .systems import DEFAULTS, DETECTION, SLOWED, THROUGHPUT
 from .testbed import Usage
 
 
@@ -42,9 +42,17 @@ _ALL = (
                 {DEFAULTS: 25, DETECTION: 10}),
     Measurement(plans.CHURN, (churn.NAME,), churn.measure, {DEFAULTS: 22, THROUGHPUT: 22}, overloads=True),
 )
+# The search comes last, so that its overload costs no second start.
+_BRIEF = (
+    Measurement(plans.FREEZES, (freezes.SUSPICION, freezes.REMOVAL), lambda cluster, _: freezes.measure_wave(cluster),
+                {SLOWED: 40}),
+    Measurement(plans.UPDATES, (updates.NAME,), updates.measure_rate, {SLOWED: 40}, overloads=True),
+)
 
 
 def planned(plan: Plan, tuning: str, size: int) -> list[Measurement]:
+    if plan.is_brief(tuning):
+        return [one for one in _BRIEF if tuning in one.seconds]
     searches = plan.searches if size == (plan.main_count or size) else 1
     return [one for one in _ALL if tuning in one.seconds and not plan.omits(tuning, one.title, size)
             for _ in range(searches if one.repeated else 1)]

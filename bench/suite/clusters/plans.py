@@ -5,13 +5,14 @@ import math
 from dataclasses import dataclass, replace
 from typing import Optional
 
-from .systems import DEFAULTS, DETECTION, THROUGHPUT, Setup
+from .systems import DEFAULTS, DETECTION, SLOWED, THROUGHPUT, Setup
 
 # The titles of the measurements.
 UPDATES = "metadata updates"
 SUSPICION = "first suspicion, idle"
 SUSPICION_LOADED = "first suspicion, under load"
 REMOVAL = "final removal"
+FREEZES = "frozen nodes"
 PAUSES = "longest pauses"
 BATCHES = "joins and leaves"
 CHURN = "churn"
@@ -55,6 +56,10 @@ class Plan:
             return None
         return max((count for count in self.counts if count <= self.main_count_max), default=min(self.counts))
 
+    def is_brief(self, tuning: str) -> bool:
+        """Whether one cluster is started, for frozen nodes and the rate of updates alone."""
+        return tuning == SLOWED
+
     def omits(self, tuning: str, measurement: str, size: int) -> bool:
         case = tuning, measurement
         return (case in self.omitted or (case in self.slow and size != self.main_count)
@@ -71,7 +76,7 @@ class Plan:
 _WAITS_OF_DEFAULTS = frozenset({(DEFAULTS, REMOVAL), (DEFAULTS, PAUSES)})
 _UNDER_LOAD = frozenset({(DEFAULTS, SUSPICION_LOADED), (DETECTION, SUSPICION_LOADED)})
 
-FULL = Plan("full", (10, 30, 100, 300), seconds_max=math.inf, patience=4, settle_seconds=35, idle_seconds=30,
+FULL = Plan("full", (10, 30, 100, 300, 1000), seconds_max=math.inf, patience=4, settle_seconds=35, idle_seconds=30,
             trials_min=20, main_trials_min=20, removal_trials=10, pause_seconds=100, pause_trials_max=20,
             batch_seconds=30, step_seconds=10, search_seconds=math.inf, search_precision=1.1,
             simulated_counts=(100, 300, 1000), simulated_seconds_max=600)

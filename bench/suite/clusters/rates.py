@@ -105,13 +105,13 @@ def rate_of(search: Outcome) -> int:
 def search(cluster: Cluster, rates: Range, offer: Callable[[int], Outcome]) -> Outcome:
     """`offer` runs one step. A step that breaks the cluster ends the search, and the lower rates still count."""
     plan = cluster.plan
-    end = time.monotonic() + plan.search_seconds
+    end = time.monotonic() + plan.search_seconds * cluster.time_factor
     steps: list[Outcome] = []
     while (rate := next_rate(steps, rates, plan.search_precision)) and (not steps or time.monotonic() < end):
         try:
             if steps and shortfall(steps[-1]):
                 cluster.sleep(_RECOVERY_SECONDS)
-                cluster.wait(cluster.has_spare_cpu, _BACKLOG_SECONDS_MAX)
+                cluster.wait(cluster.has_spare_cpu, _BACKLOG_SECONDS_MAX * cluster.time_factor)
             cluster.await_agreement()
         except (Broken, OutOfTime):
             if not steps:

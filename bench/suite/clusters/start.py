@@ -5,6 +5,7 @@ import statistics
 import time
 from typing import Optional
 
+from . import budget
 from .cluster import Broken, Cluster
 from .outcomes import Outcome, failed, measured
 from .saturation import is_saturated
@@ -19,6 +20,8 @@ _BYTES_NOISE = 200
 _STEADY_SECONDS_MAX = 4.0
 _CALM_SECONDS = 2.0  # no idle traffic that matters has a longer period
 _SAMPLES_PER_WINDOW = 8
+_EXCHANGES_AT_ONCE = 25
+_FURTHER_WINDOWS_MAX = 5
 
 
 def is_steady(first: Usage, second: Usage, nodes: int) -> bool:
@@ -58,6 +61,26 @@ def _await_steady(cluster: Cluster, seconds_max: float) -> tuple[Usage, Usage]:
     raise Broken("the traffic did not settle")
 
 
+def _start_nodes(cluster: Cluster, nodes: list[int]) -> float:
+    """Returns when the first one started. With quiet joins, each then fetches the later members from the seed."""
+    if not cluster.system.quiet_joins:
+        return min(cluster.join(nodes, cluster.system.start_gap_seconds))
+
+    began = time.monotonic()
+    end = began + cluster.agreement_seconds_max
+    groups = [nodes[i:i + _EXCHANGES_AT_ONCE] for i in range(0, len(nodes), _EXCHANGES_AT_ONCE)]
+    for group in groups:
+        cluster.join(group)
+        if not cluster.wait(lambda: cluster.all_reported("up", group, nodes[:1]), end - time.monotonic()):
+            raise Broken("the nodes did not join in time")
+    for group in groups:
+        cluster.command(group, "sync")
+        if not cluster.wait(lambda: all(len(cluster.seen.views[node]) == len(nodes) for node in group),
+                            cluster.change_seconds_max):
+            raise Broken("the nodes did not fetch the members in time")
+    return began
+
+
 def _await_serving(cluster: Cluster, seconds_max: float) -> Optional[float]:
     """When every node served and knew all members; None if that took too long."""
     members = cluster.members
@@ -79,10 +102,10 @@ def _idle_outcome(cluster: Cluster, first: Usage, last: Usage) -> Outcome:
 
 
 def measure(cluster: Cluster, outcomes: dict[str, Outcome], seconds_max: float) -> Usage:
-    """Starts all nodes at once. Adds "start" and "idle", and returns what the idle cluster uses."""
+    """Starts all nodes. Adds "start" and "idle", and returns what the idle cluster uses."""
     nodes = cluster.load_processes(cluster.size)
     before = cluster.testbed.usage()
-    began = min(cluster.join(nodes))
+    began = _start_nodes(cluster, nodes)
     serving = _await_serving(cluster, seconds_max)
     busy = cluster.testbed.busiest(began, time.monotonic())
     if serving is None:
@@ -107,13 +130,19 @@ def measure(cluster: Cluster, outcomes: dict[str, Outcome], seconds_max: float) 
         first = cluster.testbed.usage()
         cluster.sleep(cluster.plan.idle_seconds)
         last = cluster.testbed.usage()
+    for _ in range(_FURTHER_WINDOWS_MAX):  # the work of a large start can outlast its traffic
+        used = last - first
+        if used.cpu_seconds <= budget.IDLE_LOAD_MAX * cluster.testbed.cores * used.seconds:
+            break
+        cluster.sleep(_STEADY_SECONDS_MAX)
+        first, last = last, cluster.testbed.usage()
     outcomes["idle"] = _idle_outcome(cluster, first, last)
     return last - first
 
 
 def repeat(cluster: Cluster, idle: Usage) -> None:
     """Starts all nodes without measuring, and waits until their traffic has fallen to that of `idle`."""
-    cluster.join(cluster.load_processes(cluster.size))
+    _start_nodes(cluster, cluster.load_processes(cluster.size))
     cluster.await_agreement()
     packets_max = _PACKETS_RATIO_MAX * idle.packets / idle.seconds + _PACKETS_NOISE * cluster.size
     end = time.monotonic() + cluster.agreement_seconds_max

@@ -42,6 +42,7 @@ DEFAULTS = "defaults"
 DETECTION = "tuned for detection"
 THROUGHPUT = "tuned for throughput"
 WITH_TYPES = "5 entity types"
+SLOWED = "slower heartbeats"  # replaces all others in a cluster that is large for its hosts
 
 
 class Setup(NamedTuple):
@@ -56,7 +57,7 @@ class Setup(NamedTuple):
 
 # In the order of running: memberlist is tuned to the packets that muster has sent.
 SETUPS = (*(Setup(library, tuning) for tuning in (DEFAULTS, DETECTION, THROUGHPUT) for library in (MUSTER, MEMBERLIST)),
-          Setup(MUSTER, WITH_TYPES))
+          Setup(MUSTER, WITH_TYPES), Setup(MUSTER, SLOWED), Setup(MEMBERLIST, SLOWED))
 
 TYPES = 5
 SHARDS_PER_NODE = 10  # as sizing.md advises
@@ -66,7 +67,10 @@ _MUSTER_FLAGS = {
     # Fewer heartbeats, and more membership changes in a batch. Metadata has no setting.
     THROUGHPUT: ("--failure-detection=wan", "--eager-interval-min=20ms", "--eager-join-batch=50ms",
                  "--eager-repair-after=100ms"),
+    SLOWED: ("--failure-detection=wan", "--fast-heartbeat-interval=2s"),
 }
+_SLOWED_START_GAP_SECONDS = 0.01
+_PROBE_INTERVAL_DEFAULT_MS = 1000  # of memberlist
 _GOSSIP_INTERVAL_DEFAULT_MS = 200  # of memberlist
 
 
@@ -76,12 +80,20 @@ class System(abc.ABC):
     NEEDS_DOWN: ClassVar[bool] = False  # a dead member stays until `down` or the resolver removes it
     NEEDS_SYNC: ClassVar[bool] = False  # gossip can miss a node, which then waits for a periodic exchange
     REJOINS: ClassVar[bool] = False  # a removed node that still runs becomes a member again
+    REMOVES_SEPARATELY: ClassVar[bool] = False  # one failure does not delay the removal of another
+    PROCESS_MB: ClassVar[float]  # about what a node needs in a small cluster
 
     flags: tuple[str, ...]  # the settings that differ from the defaults
+    start_gap_seconds: float = 0  # between the first nodes
+    quiet_joins: int = 0  # a node does not gossip the first so many joins, so a start needs `sync`
 
     @abc.abstractmethod
     def command(self, build: Path, address: str, seeds: list[str]) -> list[str]:
         """The command line of the node at `address`."""
+
+    def memory_mb(self, size: int) -> float:
+        """An estimate for the whole cluster."""
+        return size * (self.PROCESS_MB + size / 250)
 
     def idle_packets_max(self) -> float:
         """A node that sends more packets a second is not idle yet."""
@@ -93,10 +105,12 @@ class Muster(System):
     PROGRAM = "bench/service/cluster_node"
     WARM_UP_SECONDS = 1.5
     NEEDS_DOWN = True
+    PROCESS_MB = 2
 
     flags: tuple[str, ...] = ()
     types: int = 0
     shards: int = 1
+    start_gap_seconds: float = 0
 
     def command(self, build: Path, address: str, seeds: list[str]) -> list[str]:
         # Without --same-host=off, the nodes of a host would use Unix sockets, and the kernel would report their exits.
@@ -113,13 +127,17 @@ class Memberlist(System):
     WARM_UP_SECONDS = 0.3
     NEEDS_SYNC = True
     REJOINS = True
+    REMOVES_SEPARATELY = True
+    PROCESS_MB = 7
 
     flags: tuple[str, ...] = ()
     # An idle node sends one ping per probe interval, and one ack on average. The default interval is 1 s.
     packets_per_second: float = 2
+    quiet_joins: int = 0
 
     def command(self, build: Path, address: str, seeds: list[str]) -> list[str]:
-        return [str(build / self.PROGRAM), f"-listen={address}", f"-seeds={','.join(seeds)}", *self.flags]
+        return [str(build / self.PROGRAM), f"-listen={address}", f"-seeds={','.join(seeds)}",
+                f"-quiet-joins={self.quiet_joins}", *self.flags]
 
     def idle_packets_max(self) -> float:
         return 1.1 * self.packets_per_second + 1  # with room for the periodic exchanges
@@ -128,7 +146,13 @@ class Memberlist(System):
 def muster(tuning: str, size: int) -> Muster:
     if tuning == WITH_TYPES:
         return Muster(types=TYPES, shards=SHARDS_PER_NODE * size)
-    return Muster(_MUSTER_FLAGS.get(tuning, ()))
+    return Muster(_MUSTER_FLAGS.get(tuning, ()), start_gap_seconds=_SLOWED_START_GAP_SECONDS if tuning == SLOWED else 0)
+
+
+def slowed_memberlist(factor: float) -> Memberlist:
+    return Memberlist((f"-probe-interval={factor * _PROBE_INTERVAL_DEFAULT_MS:.0f}ms",
+                       f"-gossip-interval={factor * _GOSSIP_INTERVAL_DEFAULT_MS:.0f}ms", "-compression=false"),
+                      Memberlist.packets_per_second / factor)
 
 
 def probe_interval_ms(packets_per_second: float) -> int:

@@ -36,6 +36,8 @@ class Testbed:
         self._descriptions = self.call_all("describe", programs)
         self._histories = [CpuHistory(description["cores"]) for description in self._descriptions]
         self.cores: int = sum(description["cores"] for description in self._descriptions)
+        # Each host gets the same number of nodes.
+        self.memory_mb: float = len(connections) * min(one["available_bytes"] for one in self._descriptions) / 1e6
 
     def describe(self) -> list[dict[str, Any]]:
         hosts = []

@@ -62,8 +62,8 @@ class _Steps:
         members = cluster.members
         descriptors = cluster.testbed.descriptors()
         before = cluster.testbed.usage()
-        series = self._begin(rate)
-        end = series.begin + series.length / rate + cluster.plan.late_seconds
+        series = self._begin(rate, max(1, round(rate * cluster.plan.step_seconds * cluster.time_factor)))
+        end = series.begin + series.length / rate + cluster.plan.late_seconds * cluster.time_factor
         cluster.wait(lambda: cluster.all_reported("complete", [series.first], members), end - time.monotonic())
         cost = Cost()
         cost.add(cluster, before, self._idle)
@@ -78,17 +78,21 @@ class _Steps:
                          "new_descriptors": max(0, cluster.testbed.descriptors() - descriptors) / len(members)},
                         cost.busy)
 
-    def _begin(self, rate: int) -> Series:
+    def _begin(self, rate: int, length: int) -> Series:
         cluster = self._cluster
         owners = random.sample(cluster.members, len(cluster.members))
         # Every node must have its command before the first update.
         begin = time.monotonic() + cluster.plan.patience * (0.1 + len(owners) / 1000)
-        series = Series(begin, rate, self._next_version, max(1, round(rate * cluster.plan.step_seconds)), owners)
+        series = Series(begin, rate, self._next_version, length, owners)
         self._next_version += series.length
         cluster.act([Step(0, node, f"updates {cluster.nanoseconds_at(node, begin)} {rate} {series.first} "
                                    f"{series.length} {rank} {len(owners)} {series.stride}")
                      for rank, node in enumerate(owners)])
         return series
+
+
+def measure_rate(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
+    return {NAME: rates.search(cluster, RATES, _Steps(cluster, idle).offer)}
 
 
 def measure(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:

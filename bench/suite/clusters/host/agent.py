@@ -34,6 +34,7 @@ class Agent:
 
     def describe(self, programs: list[str]) -> dict[str, Any]:
         return {"cores": counters.cores(), "partition_obstacle": self._partition_obstacle,
+                "available_bytes": counters.available_bytes(),
                 "missing": [program for program in programs if not os.access(program, os.X_OK)]}
 
     def spawn(self, commands: list[tuple[int, list[str]]]) -> None:

@@ -32,6 +32,16 @@ def throttled_seconds() -> float:
     return int(fields.get("throttled_usec", 0)) / 1e6
 
 
+def available_bytes() -> int:
+    """The memory that new processes can have, at most the limit of this container."""
+    fields = dict(line.split()[:2] for line in Path("/proc/meminfo").read_text().splitlines())
+    available = 1024 * int(fields["MemAvailable:"])
+    try:
+        return min(available, int(Path("/sys/fs/cgroup/memory.max").read_text()))
+    except (OSError, ValueError):
+        return available
+
+
 def interfaces_of(address: str) -> set[str]:
     """Loopback, and the interface that has `address`. All interfaces, if it is the primary address of none."""
     names = {name for _, name in socket.if_nameindex()}
