@@ -5,8 +5,9 @@
 //
 // to=handler sends borrowed bytes to a handler, and to=actor a struct with a string to an Actor. Each node
 // has one core and no worker, like the raw-socket baseline. It also takes the options of backend.hpp and of
-// Wiring.
+// Wiring. With plain=1 the coroutine calls tell, and awaits only after a refusal.
 #include <boost/asio/co_spawn.hpp>
+#include <boost/asio/post.hpp>
 
 #include "backend.hpp"
 #include "running_node.hpp"
@@ -55,6 +56,21 @@ boost::asio::awaitable<void> stream(Send send) {
     }
 }
 
+/// Yields after each batch, so that the node's loop can write it.
+template <class TrySend, class Send>
+boost::asio::awaitable<void> plain_stream(TrySend try_send, Send send) {
+    constexpr int batch = 256;
+    const auto executor = co_await boost::asio::this_coro::executor;
+    for (;;) {
+        for (int i = 0; i < batch; ++i) {
+            if (try_send()) continue;
+            const muster::result<void> sent = co_await send();
+            if (!sent) fail(program, sent.error().message());
+        }
+        co_await boost::asio::post(executor, boost::asio::use_awaitable);
+    }
+}
+
 void send(const Options& options, std::uint16_t port, std::size_t bytes, bool to_actor) {
     using boost::asio::use_awaitable;
     RunningNode running{0, port, make_runtime(program, options), Wiring::of(options)};
@@ -65,11 +81,16 @@ void send(const Options& options, std::uint16_t port, std::size_t bytes, bool to
         if (to_actor) return readers.async_tell("key", chunk, patience, use_awaitable);
         return running.node.async_tell(handler, muster::text(chunk.bytes), use_awaitable);
     };
+    const auto try_one = [&] {
+        if (to_actor) return static_cast<bool>(readers.tell("key", chunk));
+        return running.node.tell(handler, muster::text(chunk.bytes)) == muster::TellResult::Queued;
+    };
     if (to_actor) { // so that the stream does not begin by filling the buffer of a shard without a route
         const Chunk empty;
         readers.async_ask("key", empty, patience, boost::asio::use_future).get().value();
     }
-    co_spawn(running.runtime->executor(), stream(send_one), boost::asio::use_future).get();
+    auto sending = options.number("plain", 0) != 0 ? plain_stream(try_one, send_one) : stream(send_one);
+    co_spawn(running.runtime->executor(), std::move(sending), boost::asio::use_future).get();
 }
 
 } // namespace

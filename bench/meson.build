@@ -24,7 +24,7 @@ executable('entity_moves', files('entity_moves.cpp'), dependencies: [muster_dep,
 # Actors that tell and ask each other. It is the one program that times a round trip.
 executable('patterns', files('patterns.cpp'), dependencies: [muster_dep, fmt])
 # Two nodes with a worker each: counts under callgrind, and idle CPU.
-executable('node_pair', files('node_pair.cpp'), dependencies: [muster_dep, fmt])
+executable('node_pair', files('node_pair.cpp'), dependencies: [muster_dep, fmt, dl])
 # One stream of large messages.
 executable('bulk_stream', files('bulk_stream.cpp'), dependencies: [muster_dep, fmt])
 # One key that gets more asks than it can answer.

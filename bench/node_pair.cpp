@@ -13,12 +13,14 @@
 #if __has_include(<valgrind/callgrind.h>)
 #include <valgrind/callgrind.h>
 #else
+#define RUNNING_ON_VALGRIND false
 #define CALLGRIND_START_INSTRUMENTATION
 #define CALLGRIND_STOP_INSTRUMENTATION
 #endif
 
 #include "backend.hpp"
 #include "running_node.hpp"
+#include "stepped_clock.hpp"
 #include "steps.hpp"
 
 namespace {
@@ -30,6 +32,8 @@ constexpr std::string_view program = "node_pair";
 constexpr std::size_t shards = 100, recipients = 1000;
 /// Long, so that the retries of a refused tell add little to the caller's count.
 constexpr std::chrono::milliseconds retry_pause{20};
+
+constinit SteppedClock stepped_clock;
 
 /// In shared memory.
 struct Meeting {
@@ -136,6 +140,7 @@ void name_thread_of(muster::net::Runtime& loop) {
 
 template <class Loop, class Worker>
 void start_counting(RunningNode& running) {
+    if (RUNNING_ON_VALGRIND) stepped_clock.start();
     CALLGRIND_START_INSTRUMENTATION;
     name_thread_of<Loop>(*running.runtime);
     name_thread_of<Worker>(*running.node.workers().front());
@@ -270,6 +275,11 @@ private:
 };
 
 } // namespace
+
+// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): those of libc are reserved
+extern "C" int clock_gettime(clockid_t clock, timespec* time) noexcept {
+    return stepped_clock.read(clock, time);
+}
 
 int main(int argc, char** argv) {
     const Options options{program, argc, argv};

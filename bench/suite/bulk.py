@@ -21,9 +21,10 @@ _PROGRAM = "bench/bulk_stream"
 _SOCKETS = {False: "bench/peers/peer_limit", True: "bench/peers/peer_tls_limit"}
 TARGETS = (_PROGRAM, *_SOCKETS.values())
 
-_SIZES = {"1 KiB": KIB, "16 KiB": 16 * KIB, "256 KiB": 256 * KIB, "4 MiB": 4 * MIB}
+_PLAIN = "1 KiB, plain `tell`"  # the others await async_tell
+_SIZES = {"1 KiB": KIB, _PLAIN: KIB, "16 KiB": 16 * KIB, "256 KiB": 256 * KIB, "4 MiB": 4 * MIB}
 _SIDES = {"socket": "Raw socket, or plain OpenSSL", "handler": "To a handler", "actor": "To an `Actor`"}
-# With these, the 24 cells take about two minutes.
+# With these, the 27 cells take about two minutes.
 _ROUNDS_MAX = 8
 _WINDOW_MS_MAX = 400
 # The raw sockets send a number of messages, which takes about one window at this rate.
@@ -41,12 +42,14 @@ def _congestion_control() -> str:
     return "cubic"
 
 
-def _run(build: Path, method: Method, side: str, size: int, has_tls: bool) -> Run:
+def _run(build: Path, method: Method, side: str, label: str, has_tls: bool) -> Run:
+    size = _SIZES[label]
     if side == "socket":
         command = [str(build / _SOCKETS[has_tls]), "mode=stream", f"cc={_congestion_control()}",
                    f"n={max(4, _SOCKET_BYTES_PER_MS * method.window_ms // size)}"]
     else:
-        command = [str(build / _PROGRAM), f"to={side}", f"tls={has_tls:d}", *method.window_words]
+        command = [str(build / _PROGRAM), f"to={side}", f"tls={has_tls:d}", f"plain={label == _PLAIN:d}",
+                   *method.window_words]
     run = told_by([*command, f"payload={size}"], method.seconds_max)
     return {**run, "mb_per_s": run["msgs_per_s"] * size / 1e6}
 
@@ -57,8 +60,8 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
         method = dataclasses.replace(method, rounds=min(method.rounds, _ROUNDS_MAX),
                                      window_ms=min(method.window_ms, _WINDOW_MS_MAX))
     cells = {f"{label}, TLS" if has_tls else label:
-             {side: functools.partial(_run, build, method, side, size, has_tls) for side in _SIDES}
-             for has_tls in (False, True) for label, size in _SIZES.items()}
+             {side: functools.partial(_run, build, method, side, label, has_tls) for side in _SIDES}
+             for has_tls in (False, True) for label in _SIZES if not (has_tls and label == _PLAIN)}
     return {"question": NAME, "title": TITLE, "machine": machine(), "method": method.described,
             **series.measure(cells, method.rounds, say)}
 

@@ -48,9 +48,9 @@ _PUBLISHED = {
     "tls": Case("two nodes, TLS", words=("tls=1",), peers=("Erlang",)),
     "plain": Case("two nodes, without TLS", own=(MUSTER, EPOLL), peers=patterns.PEERS),
     "workers": Case("two workers of one node", nodes=1, workers=2, peers=patterns.PEERS),
+    "worker": Case("one worker of one node", nodes=1, peers=patterns.PEERS),
 }
 _FURTHER = {
-    "worker": Case("one worker", nodes=1, peers=patterns.PEERS),
     "busy": Case("two nodes, p99 beside a busy process", words=("timed=1", "busy=1"), figure=_key("p99_us"),
                  window_factor=4),
     "idle": Case("CPU of two idle nodes", _PAIR, ("mode=idle",), _key("cpu_ms_per_s"), " ms/s", window_factor=10),
@@ -91,7 +91,7 @@ def figures(result: Result, name: str, side: str) -> list[float]:
 def panels(result: Result) -> list[bars.Panel]:
     return [bars.Panel(f"{case.label} (less is better)", case.unit,
                        {side: figures(result, name, side) for side in (*case.own, *case.peers)}, case.own)
-            for name, case in _PUBLISHED.items()]
+            for name, case in _PUBLISHED.items() if name in result["runs"]]
 
 
 def _beside_baseline(result: Result) -> str:

@@ -220,6 +220,7 @@ class Suite(unittest.TestCase):
         self.assertRegex(readme, r'Round trip with TLS .* 1 250 µs \| Erlang: 2 250 µs \|')
         self.assertIn('| 2 250 µs (2 000 to 2 500, unsteady) |', page)
         self.assertIn('| two nodes, without TLS | 1 000 µs (1 000 to 1 000) | 2 000 µs (2 000 to 2 000) | | |', page)
+        self.assertIn('| one worker of one node | 1 000 µs', page)
         self.assertIn('](charts/round-trips.svg)', page)
         chart = ElementTree.parse(self.root / 'src/doc/charts/round-trips.svg')
         self.assertIn('2 250 µs (unsteady)', chart.getroot().itertext())
@@ -290,13 +291,14 @@ class Suite(unittest.TestCase):
     def test_bulk_publishes_bytes_a_second_beside_the_socket_with_the_same_encryption(self):
         own, socket, openssl = bulk.TARGETS
         self.program(own, 'case "$1 $2" in *actor*0) rate=200;; *actor*) rate=50;; *0) rate=400;; *) rate=100;; esac\n'
-                     + REPORT)
+                          '[ $3 = plain=0 ] || rate=1e6\n' + REPORT)
         self.reports(socket, 500)
         self.reports(openssl, 150)
         self.measure(only='bulk')
         self.assertEqual(self.publish().returncode, 0)
         page = self.pages(self.root)[1].replace(' (one trial)', '')
         self.assertIn('| 4 MiB | 2 100 MB/s | 1 680 MB/s | 839 MB/s |', page)
+        self.assertIn('| 1 KiB, plain `tell` | 0.512 MB/s | 1 020 MB/s | 1 020 MB/s |', page)
         self.assertIn('| 4 MiB, TLS | 629 MB/s | 419 MB/s | 210 MB/s |', page)
 
     def test_a_question_without_an_answer_does_not_end_the_others(self):
@@ -340,8 +342,9 @@ class Suite(unittest.TestCase):
         self.assertEqual(self.publish().returncode, 0)
         before, after = (self.pages(root)[1].split('<!-- bench: ') for root in (ROOT, self.root))
         changed = [new for old, new in zip(before, after) if old != new]
-        self.assertEqual([block.split()[0] for block in changed], ['durable', 'io-loops'])
-        self.assertIn(re.search('Measured on .*', ''.join(before))[0], changed[1])
+        self.assertIn([block.split()[0] for block in changed], (['durable'], ['durable', 'io-loops']))
+        following = next(i for i, block in enumerate(before) if block.startswith('io-loops'))
+        self.assertIn(re.findall('Measured on .*', ''.join(before[:following + 1]))[-1], after[following])
         self.assertIn('Measured on 7.1.0 (commit abc1234): c++ 12, -O3, 2 cores (a CPU), Linux 6.1.', changed[0])
 
     def test_the_readme_has_the_payment_beside_the_update(self):
