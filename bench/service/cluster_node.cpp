@@ -30,6 +30,7 @@ using Clock = std::chrono::steady_clock;
 constexpr std::string_view echo_path = "/user/echo";
 constexpr std::size_t request_bytes = 64;
 constexpr auto request_work = 100us;
+constexpr int further_keys = 8;
 
 struct Count {
     static constexpr auto manifest = "count";
@@ -118,7 +119,10 @@ private:
 /// Makes this node's metadata updates of a series, and counts those of all members.
 class Updates {
 public:
-    Updates(muster::Node& node, unsigned id) : node_(node), id_(id) {}
+    Updates(muster::Node& node, unsigned id) : node_(node), id_(id) {
+        for (int i = 0; i < further_keys; ++i)
+            labels_[fmt::format("label-{}", i)] = "eu-central-1a.rack-17.example";
+    }
 
     void begin(const muster::bench::Series& series) {
         series_ = series;
@@ -141,7 +145,9 @@ private:
         const auto now = Clock::now();
         for (; index < series_.count && series_.due(index) <= now; index += series_.owners) {
             count(series_.first + index);
-            node_.set_metadata({{"version", std::to_string(series_.first + index)}}).value();
+            muster::MemberMetadata changes = std::exchange(labels_, {});
+            changes["version"] = std::to_string(series_.first + index);
+            node_.set_metadata(changes).value();
         }
         if (index >= series_.count) return;
 
@@ -164,6 +170,7 @@ private:
 
     muster::Node& node_;
     unsigned id_;
+    muster::MemberMetadata labels_; ///< set with the first update, and never changed
     muster::bench::Series series_;
     muster::bench::Tally tally_;
     muster::Registration timer_;

@@ -103,6 +103,9 @@ class Searches(unittest.TestCase):
                 self.assertLessEqual(failed, max(plan.search_precision * held, held + 1), capacity)
                 self.assertLessEqual(len(found['steps']), steps_max, capacity)
 
+    def test_only_the_system_limits_the_rate_of_updates(self):
+        self.assertGreater(search(lambda rate: step(rate, rate <= 5e6))['figures']['per_s'], 5e6 / 1.35)
+
     def test_a_rate_is_sustained_on_a_saturated_host_but_not_with_a_backlog(self):
         self.assertIsNone(rates.shortfall(step(20, 0.95, busy=1)))
         self.assertEqual(rates.shortfall(step(20, 0.949)), 'all saw 94 %')
@@ -115,7 +118,6 @@ class Searches(unittest.TestCase):
         self.assertTrue(rates.is_falling_behind([0.01 + 0.25 * i / 50 for i in range(100)], 2))
 
     def test_a_search_without_a_limit_or_without_a_sustained_rate_says_so(self):
-        self.assertEqual(report.sustained_rate(search(step)), 'at least 100 000/s')
         self.assertEqual(report.sustained_rate(search(step, plans.QUICK)), 'at least 20.0/s')
         self.assertEqual(report.sustained_rate(search(lambda rate: step(rate, 0.5))), 'none')
 

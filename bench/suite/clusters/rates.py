@@ -32,7 +32,7 @@ class Range:
 
     lowest: int
     first: int
-    highest: int
+    highest: float  # may be infinite
     factor: int  # by which the rate rises while the hosts are nearly idle
 
 

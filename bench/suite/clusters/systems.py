@@ -20,7 +20,7 @@ It reads commands from stdin, and exits when that closes.
     updates BEGIN RATE FIRST COUNT RANK OWNERS STRIDE
                            take part in a series of COUNT metadata updates. Update I has the version FIRST + I, and the
                            node whose RANK is I % OWNERS makes it I / RATE seconds after the time BEGIN. It is timed if
-                           I is a multiple of STRIDE.
+                           I is a multiple of STRIDE. A muster node's first update also sets eight further keys.
     tally                  end the series, and report what has arrived
     leave                  leave gracefully and exit
     load RATE ADDRESS...   send RATE requests a second to these nodes in turn
@@ -81,6 +81,7 @@ class System(abc.ABC):
     NEEDS_SYNC: ClassVar[bool] = False  # gossip can miss a node, which then waits for a periodic exchange
     REJOINS: ClassVar[bool] = False  # a removed node that still runs becomes a member again
     REMOVES_SEPARATELY: ClassVar[bool] = False  # one failure does not delay the removal of another
+    HAS_KEYS: ClassVar[bool] = False  # its metadata is a map, and not a single value
     PROCESS_MB: ClassVar[float]  # about what a node needs in a small cluster
 
     flags: tuple[str, ...]  # the settings that differ from the defaults
@@ -95,6 +96,10 @@ class System(abc.ABC):
         """An estimate for the whole cluster."""
         return size * (self.PROCESS_MB + size / 250)
 
+    @abc.abstractmethod
+    def first_rate(self, size: int) -> int:
+        """Where the search for the rate of updates begins. A good guess saves steps, and limits nothing."""
+
     def idle_packets_max(self) -> float:
         """A node that sends more packets a second is not idle yet."""
         return math.inf
@@ -105,6 +110,7 @@ class Muster(System):
     PROGRAM = "bench/service/cluster_node"
     WARM_UP_SECONDS = 1.5
     NEEDS_DOWN = True
+    HAS_KEYS = True
     PROCESS_MB = 2
 
     flags: tuple[str, ...] = ()
@@ -119,6 +125,9 @@ class Muster(System):
                 *(f"--seed={seed}" for seed in seeds), "--same-host=off", "--insecure",
                 "--management-listen=127.0.0.1:0",
                 f"--types={self.types}", f"--shards={self.shards}", *self.flags]
+
+    def first_rate(self, size: int) -> int:
+        return math.ceil(2e6 / math.pow(size, 1.5))
 
 
 @dataclass(frozen=True)
@@ -138,6 +147,9 @@ class Memberlist(System):
     def command(self, build: Path, address: str, seeds: list[str]) -> list[str]:
         return [str(build / self.PROGRAM), f"-listen={address}", f"-seeds={','.join(seeds)}",
                 f"-quiet-joins={self.quiet_joins}", *self.flags]
+
+    def first_rate(self, size: int) -> int:
+        return min(20, math.ceil(3000 / size))
 
     def idle_packets_max(self) -> float:
         return 1.1 * self.packets_per_second + 1  # with room for the periodic exchanges

@@ -3,6 +3,7 @@
 
 The nodes make and count the updates themselves (systems.py), so the driver's work does not grow with the rate."""
 
+import dataclasses
 import functools
 import math
 import operator
@@ -19,8 +20,9 @@ from .outcomes import Figures, Outcome, measured
 from .testbed import Usage
 
 NAME = "metadata"
-FIRST = "first updates"  # the search's first step, before which no member has sent any metadata
-RATES = rates.Range(lowest=2, first=20, highest=100_000, factor=8)
+FIRST = "first updates"  # one step at RATES.first, before which no member has sent any metadata
+RATES = rates.Range(lowest=1, first=20, highest=math.inf, factor=8)
+_KEYED_MEMBERS_PER_SECOND = 200
 _TIMED_UPDATES = 100  # per step, at least
 
 
@@ -78,6 +80,22 @@ class _Steps:
                          "new_descriptors": max(0, cluster.testbed.descriptors() - descriptors) / len(members)},
                         cost.busy)
 
+    def search(self) -> Outcome:
+        cluster = self._cluster
+        if cluster.system.HAS_KEYS:
+            self._spread_keys()
+        # A plan without time for a search offers one rate, which any host sustains.
+        first = cluster.system.first_rate(cluster.size) if cluster.plan.search_seconds else RATES.first
+        return rates.search(cluster, dataclasses.replace(RATES, first=first), self.offer)
+
+    def _spread_keys(self) -> None:
+        """One update of each member, so that no step includes the arrival of the further keys."""
+        cluster = self._cluster
+        series = self._begin(_KEYED_MEMBERS_PER_SECOND, len(cluster.members))
+        if not cluster.wait(lambda: cluster.all_reported("complete", [series.first], cluster.members),
+                            cluster.agreement_seconds_max):
+            raise Broken("the members' keys did not reach all others")
+
     def _begin(self, rate: int, length: int) -> Series:
         cluster = self._cluster
         owners = random.sample(cluster.members, len(cluster.members))
@@ -92,9 +110,9 @@ class _Steps:
 
 
 def measure_rate(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
-    return {NAME: rates.search(cluster, RATES, _Steps(cluster, idle).offer)}
+    return {NAME: _Steps(cluster, idle).search()}
 
 
 def measure(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
-    outcome = rates.search(cluster, RATES, _Steps(cluster, idle).offer)
-    return {FIRST: outcome["steps"][0], NAME: outcome}
+    steps = _Steps(cluster, idle)
+    return {FIRST: steps.offer(RATES.first), NAME: steps.search()}
