@@ -23,7 +23,7 @@ sys.dont_write_bytecode = True
 
 from suite import actor_report, actors, bars, builds, bulk, clusters, durable, entities, headline  # noqa: E402
 from suite import instructions, io_loops, markdown, patterns, removal, round_trips, spread  # noqa: E402
-from suite.clusters import charts as cluster_charts, report  # noqa: E402
+from suite.clusters import google_benchmark, overview, report  # noqa: E402
 from suite.lean_svg import lean  # noqa: E402
 
 Result = dict[str, Any]
@@ -45,11 +45,14 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     entities.NAME: [(PERFORMANCE, "entities", entities.details)],
     removal.NAME: [(PERFORMANCE, "removal", removal.details)],
     instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],
+    overview.NAME: [(PERFORMANCE, "headline", overview.details)],
     clusters.NAME: [(CLUSTERS, "clusters", report.circumstances), (CLUSTERS, "start", report.start),
-                    (CLUSTERS, "idle", report.idle), (PERFORMANCE, "detection", report.detection),
-                    (PERFORMANCE, "changes", report.gossip), (SIZING, "largest", report.largest),
+                    (CLUSTERS, "idle", report.idle), (CLUSTERS, "detection", report.detection),
+                    (CLUSTERS, "updates", report.gossip), (SIZING, "largest", report.largest),
                     (CLUSTERS, "faults", report.kinds_of_fault), (CLUSTERS, "changes", report.other_changes)],
 }
+# bench/run has drawn the charts of these beside their JSON.
+DRAWN = {overview.NAME: "clusters.svg", removal.NAME: "removal.svg"}
 # The first block of each of these begins with a chart.
 PANELS: dict[str, Callable[[Result], list[bars.Panel]]] = {
     round_trips.NAME: round_trips.panels, patterns.NAME: patterns.panels, durable.NAME: durable.panels,
@@ -63,6 +66,8 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
         raise ValueError("a --quick run measures nothing")
     if failures := actors.failures(result) if question == actors.NAME else result.get("failed"):
         raise ValueError(f"a program failed: {failures[0]}")
+    if question == overview.NAME:
+        report.largest(result)  # refuses a result in which no cluster has held
 
     def read(page: str) -> str:
         return pages.get(root / page) or (root / page).read_text(encoding="utf-8")
@@ -85,17 +90,16 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
 
 
 def publish(path: Path, root: Path, pages: dict[Path, str]) -> None:
+    if path.name.endswith(google_benchmark.SUFFIX):
+        return
     result = {**json.loads(path.read_text(encoding="utf-8")), "baseline": None}
     if result["question"] not in BLOCKS:
         print(f"skipped {path}: no page shows {result['question']}")
         return
     if unsteady := render(result, root, pages):
         print(f"{path}: figures marked as {spread.UNSTEADY}: {unsteady}; run it again on a quiet machine")
-    # bench/run has drawn these beside the JSON.
-    suffixes = {clusters.NAME: list(cluster_charts.CHARTS), removal.NAME: [""]}
-    for suffix in suffixes.get(str(result["question"]), []):
-        drawn = path.with_name(f"{path.stem}{suffix}.svg")
-        pages[root / CHARTS / f"{result['question']}{suffix}.svg"] = lean(drawn.read_text(encoding="utf-8"))
+    if chart := DRAWN.get(str(result["question"])):
+        pages[root / CHARTS / chart] = lean(path.with_suffix(".svg").read_text(encoding="utf-8"))
 
 
 def main() -> int:

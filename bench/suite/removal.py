@@ -4,7 +4,6 @@
 Each setting of muster is paired with a memberlist that sends as many packets and tolerates about the same pause.
 bench/clusters.md has the method, and removal_report.py the table and the chart."""
 
-import dataclasses
 import math
 import random
 import time
@@ -15,10 +14,10 @@ from .actors import Method
 from .clusters import delays, launcher, plans, start, systems
 from .clusters.cluster import SEEDS, Broken, Cluster, Step
 from .clusters.outcomes import Outcome
-from .clusters.systems import DETECTION, MEMBERLIST, MUSTER, Memberlist, Muster, System
+from .clusters.systems import MEMBERLIST, MUSTER, RECOMMENDED, Memberlist, Muster, System
 from .clusters.testbed import Testbed, open_testbed
 from .programs import machine
-from .removal_report import FAULTS, FREEZE, RECOMMENDED, Point, Result, details
+from .removal_report import FAULTS, FREEZE, Point, Result, details
 from .rounds import Failed
 
 __all__ = ["NAME", "TARGETS", "TITLE", "details", "measure"]  # what bench/run uses
@@ -93,11 +92,7 @@ def _measure_point(testbed: Testbed, build: Path, system: System, count: int) ->
 
 
 def matching_memberlist(own: Point) -> Memberlist:
-    """Among ten nodes, memberlist's earliest removal takes one probe interval more than its multiplier."""
-    packets = own["idle"]["packets_per_s"]
-    peer = systems.memberlist(DETECTION, NODES, packets)
-    multiplier = max(1, round(own["pause_ms"] / systems.probe_interval_ms(packets)) - 1)
-    return dataclasses.replace(peer, flags=(*peer.flags, f"-suspicion-mult={multiplier}"))
+    return systems.matching_memberlist(NODES, own["idle"]["packets_per_s"], own["pause_ms"])
 
 
 def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:

@@ -17,7 +17,6 @@ Point = dict[str, Any]  # of one system with one setting
 FREEZE = "SIGSTOP"
 KILL = "SIGKILL"
 FAULTS = (FREEZE, KILL)
-RECOMMENDED = "--failover-after=1500ms"  # the setting that the README shows
 _TIE_RATIO_MAX = 1.25
 
 

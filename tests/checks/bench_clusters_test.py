@@ -19,9 +19,10 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
-from suite import builds, headline, markdown, removal, removal_report  # noqa: E402
+from suite import builds, headline, markdown, removal  # noqa: E402
 from suite.clusters import delays, detection, driver, launcher, outcomes, parts, report, start, updates  # noqa: E402
 from suite.clusters import charts, churn, cluster, freezes, measurements, plans, rates, results, systems  # noqa: E402
+from suite.clusters import google_benchmark, overview  # noqa: E402
 from suite.clusters.clocks import DRIFT_MAX, HostClock  # noqa: E402
 from suite.clusters.costs import Cost  # noqa: E402
 from suite.clusters.delays import NEVER  # noqa: E402
@@ -281,7 +282,7 @@ class Hosts(unittest.TestCase):
 
 
 IDLE = outcomes.measured({'cpu_ms_per_s': 1, 'packets_per_s': 40, 'bytes_per_s': 1, 'memory_mb': 1, 'descriptors': 1,
-                          'descriptors_max': 1}, 0)
+                          'descriptors_max': 1, 'pause_ms': 2050}, 0)
 
 
 def start_well(_, found, *__):
@@ -437,6 +438,22 @@ class Driver(unittest.TestCase):
         self.assertEqual([bool(run['settings']['flags']) for run in runs[:6]], [False] * 2 + [True] * 4)
         self.assertIn('-probe-interval=50ms', runs[3]['settings']['flags'])  # 40 packets a second
 
+    def test_muster_is_tuned_as_the_manual_advises_and_memberlist_to_the_same_pause(self):
+        flags = [run['settings']['flags'] for run in self.run_all() if run['tuning'] == systems.DETECTION]
+        self.assertEqual(flags[0], ('--failover-after=1500ms',))
+        self.assertEqual([flags[1][-1], flags[3][-1]], ['-suspicion-mult=40', '-suspicion-mult=20'])  # 10 and 100 nodes
+
+    def test_the_headline_starts_each_cluster_once_and_a_failing_size_costs_no_other(self):
+        def start_cluster(one, *rest):
+            if one.size == 100:
+                raise cluster.Broken('late')
+            start_well(one, *rest)
+
+        used = set()
+        self.run_all(start_cluster, lambda _, one: used.add(one), plans.HEADLINE)
+        self.assertEqual(sorted(one.size for one in used), [10] * 4 + [1000] * 2)
+        self.assertEqual({case.split()[0] for case, _ in self.marks()}, {'100'})
+
     def test_the_short_form_measures_everything_at_one_count_whichever_are_given(self):
         for counts, main in (((10, 100, 300), 100), ((20, 50), 50), ((200, 500), 200)):
             plan = dataclasses.replace(plans.SHORT, counts=counts)
@@ -548,32 +565,9 @@ class Tables(unittest.TestCase):
         mixed['build'] |= {'optimization': '0', 'library_optimization': '1'}
         self.assertIn('the library at -O1 and the programs at -O0', builds.provenance(mixed))
 
-    def test_a_row_of_the_readme_compares_the_same_event_tuning_and_size(self):
-        def run(library, tuning, nodes, ms, busy=0):
-            return run_of(library, tuning, nodes, removal=outcomes.measured(delays.summary([ms / 1000, 30]), busy))
-
-        runs = [run('muster', systems.DEFAULTS, nodes, 21_000 + 10 * nodes) for nodes in (10, 30, 100, 300)]
-        runs += [run('memberlist', systems.DEFAULTS, nodes, 7000, nodes == 100) for nodes in (10, 30, 100)]
-        runs += [run('muster', systems.DETECTION, 10, 1500, 1), run('memberlist', systems.DETECTION, 10, 400)]
-        text = headline.by_size(result() | {'runs': runs})
-        self.assertIn('| muster 7.1.0, default settings | 10 nodes | 30 nodes | 100 nodes | 300 nodes '
-                      '| memberlist, 100 nodes |', text)
-        self.assertIn('| It is removed after | 21.1 s | 21.3 s | 22.0 s | 24.0 s | 7.00 s |', text)
-        self.assertTrue(text.endswith('|\n\nThe cores were full for the removal in memberlist.'), text)
-
-    def test_the_readme_says_in_words_from_which_size_on_the_cores_were_full(self):
-        runs = [run_of(nodes=nodes, removal=outcomes.measured(delays.summary([21]), nodes >= 100))
-                for nodes in (10, 100, 300)]
-        text = headline.by_size(result() | {'runs': runs})
-        self.assertTrue(text.endswith('|\n\nThe cores were full for the removal from 100 nodes on.'), text)
-        self.assertNotIn(report.SATURATION_SIGN, text)
-
-    def test_the_readme_shows_bounds_marks_and_the_tuned_rate_of_the_peer(self):
-        runs = [run_of(metadata=rates.conclusion([step(320)])),
-                run_of('memberlist', metadata=outcomes.failed('late', 1)),
-                run_of('memberlist', systems.THROUGHPUT, metadata=rates.conclusion([step(20), step(80, 0.3)]))]
-        self.assertIn('| at least 320/s | failed on full cores; tuned 20.0/s |',
-                      headline.by_size(result() | {'runs': runs}))
+    def test_the_benchmark_of_crashes_prints_them(self):
+        killed = {'SIGKILL, idle': outcomes.measured(delays.summary([0.0345]), 0)}
+        self.assertIn('34.5 ms', parts.details(result(**killed) | {'question': 'crashes'}))
 
     def test_a_result_replaces_its_rows_of_the_readme_however_many_there_were(self):
         page = '<!-- bench: x -->\n| A |\n| B 1 |\n| C |\n| D |\n<!-- bench: end -->\n| B |'
@@ -588,25 +582,89 @@ class Tables(unittest.TestCase):
                          ['| Stored updates, 1 000 clients | 7.1.0 | 200/s | plain SQL: 300/s |',
                           '| Stored payments, 1 000 clients | 7.1.0 | 400/s | plain SQL: 500/s |'])
 
-    def test_one_json_file_fills_all_pages_and_brings_its_charts(self):
+
+class Headline(unittest.TestCase):
+    @staticmethod
+    def result():
+        def run(library, tuning, nodes, rate, removed):
+            found = {'idle': IDLE}
+            if rate:
+                found['metadata'] = rates.conclusion([step(rate, busy=nodes >= 100), step(2 * rate, 0.5)])
+                found['metadata']['figures']['seen_by_all'] = 2 * rate
+            if removed:
+                found[freezes.SUSPICION] = outcomes.measured(delays.summary([0.7]), 0)
+                found['removal'] = outcomes.measured({**delays.summary([removed]), 'pause_ms': 900 * removed}, 0)
+            return run_of(library, tuning, nodes, **found)
+
+        return result() | {'question': overview.NAME, 'runs': [
+            run('muster', systems.DEFAULTS, 10, 300_000, 21), run('muster', systems.DETECTION, 10, 0, 2),
+            run('memberlist', systems.DEFAULTS, 10, 26, 6), run('muster', systems.DEFAULTS, 100, 9000, 22),
+            run('muster', systems.DETECTION, 100, 0, 3), run('memberlist', systems.DEFAULTS, 100, 60, 10),
+            run('memberlist', systems.THROUGHPUT, 100, 70, 0), run('muster', systems.SLOWED, 1000, 100, 25),
+            run('memberlist', systems.SLOWED, 1000, 3, 30)]}
+
+    def test_a_cell_is_of_its_size_and_settings_and_the_conditions_are_in_words(self):
+        text = overview.by_size(self.result())
+        for line in ('| muster 7.1.0 | 10 nodes | 100 nodes | 1 000 nodes | memberlist, 100 | memberlist, 1 000 |',
+                     '| 300 000/s | 9 000/s | 100/s | 60.0/s; tuned 70.0/s | 3.00/s |',
+                     '| It is removed after | 21.0 s | 22.0 s | 25.0 s | 10.0 s | 30.0 s |',
+                     '1500ms` | 2.00 s | 3.00 s | | | |\n| Tolerated pause then | 1.80 s | 2.70 s | | | |',
+                     'From 1 000 nodes on, heartbeats are 2 s apart', 'Full cores limited updates from 100 nodes on.'):
+            self.assertIn(line, text)
+        self.assertNotIn(report.SATURATION_SIGN, text)
+
+    def test_a_failure_and_a_size_that_did_not_fit_are_named(self):
+        told = self.result()
+        told['runs'][0]['measurements']['metadata'] = outcomes.failed('late', 1)
+        told['runs'].append(run_of('muster', systems.SLOWED, 2000, idle=IDLE) | {'fitting_nodes': 1000})
+        self.assertRegex(overview.by_size(told), r'(?s)to all \| failed on full cores .* 2 000 nodes were too many')
+
+    def test_every_point_of_the_chart_is_in_the_table(self):
+        told = self.result()
+        points = [(setup, point) for panel in charts.CHARTS[''] for setup in systems.SETUPS
+                  for point in charts.points_of(told, panel, setup)]
+        self.assertEqual(len(points), 32)
+        for setup, point in points:
+            self.assertRegex(overview.details(told).replace('1 000', '1000'),
+                             rf'\| {point.nodes} \| {setup.name} \|.* {markdown.figure(point.value)}[ /]')
+
+    def test_google_benchmark_gets_a_time_for_each_figure_and_none_for_a_failure(self):
+        told = self.result()
+        told['runs'][0]['measurements'] |= {'metadata': rates.conclusion([step(20, 0)]),
+                                            'removal': outcomes.measured(delays.summary([NEVER]), 0),
+                                            'idle': outcomes.failed('late', 0)}
+        found = {one['name']: (one['real_time'], one['time_unit']) for one in google_benchmark.entries(told)}
+        self.assertEqual(len(found), 29)
+        self.assertEqual(found['gossip_update/muster_slower_heartbeats/nodes:1000'], (10_000, 'us'))
+        self.assertEqual(found['removal/memberlist/nodes:10'], (6000, 'ms'))
+
+    def published(self, told):
+        """The files that publishing changes."""
         root = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)
-        for folder in ('src/doc/charts', 'src/doc/operations', 'bench'):
-            (root / folder).mkdir(parents=True)
-        pages = ('README.md', 'src/doc/performance.md', 'src/doc/operations/sizing.md', 'bench/clusters.md')
+        pages = ('README.md', 'src/doc/performance.md', 'src/doc/operations/sizing.md', 'bench/clusters.md',
+                 'src/doc/charts/clusters.svg')
         for page in pages:
+            (root / page).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / page, root / page)
-        (root / 'clusters.json').write_text(json.dumps(result() | {'runs': [run_of(idle=IDLE)]}))
-        drawn = [f'clusters{suffix}.svg' for suffix in charts.CHARTS]
-        for name in drawn:
-            (root / name).write_text(f'<svg id="{name}"/>')
-        subprocess.run([sys.executable, '-S', ROOT / 'bench/publish.py', '--root', root, root / 'clusters.json'],
+        (root / 'it.json').write_text(json.dumps(told))
+        (root / 'it.svg').write_text('<svg/>')
+        google_benchmark.write(told, root / f'it{google_benchmark.SUFFIX}')
+        subprocess.run([sys.executable, '-S', ROOT / 'bench/publish.py', '--root', root, *root.glob('*.json')],
                        check=True, stdout=subprocess.DEVNULL)
-        self.assertIn('| Idle packets per node | 40.0/s | not measured |', (root / pages[0]).read_text())
-        self.assertEqual((root / pages[1]).read_text().count('Measured on 7.1.0'), 2)
-        self.assertEqual((root / pages[3]).read_text().count('Measured on'), 1)
-        for name in drawn:
-            self.assertEqual((root / 'src/doc/charts' / name).read_text(), f'<svg id="{name}"/>')
+        return {(root / page).name: text for page in pages
+                if (text := (root / page).read_text('utf-8')) != (ROOT / page).read_text('utf-8')}
+
+    def test_it_is_published_with_its_chart_beside_older_tables(self):
+        pages = self.published(self.result())
+        self.assertEqual(list(pages), ['README.md', 'performance.md', 'clusters.svg'])
+        self.assertIn(overview.by_size(self.result()), pages['README.md'])
+        self.assertRegex(pages['performance.md'], r'(?s)Measured on 7\.1\.0.*bench: removal.*Measured on ')
+
+    def test_the_other_forms_leave_its_table_and_its_chart_alone(self):
+        pages = self.published(result() | {'runs': [run_of(idle=IDLE)]})
+        self.assertEqual(list(pages), ['sizing.md', 'clusters.md'])
+        self.assertEqual(pages['clusters.md'].count('Measured on'), 1)
 
 
 class RemovalAgainstPause(unittest.TestCase):
@@ -619,7 +677,7 @@ class RemovalAgainstPause(unittest.TestCase):
     def result(self):
         return {'question': 'removal', 'title': 'Removal', 'nodes': 10, 'pairs': {
             flag: {'muster': self.point(flag, suspected), 'memberlist': self.point('-suspicion-mult=4', 0.075, 0.4)}
-            for flag, suspected in (('--failover-after=200ms', 0.08), (removal_report.RECOMMENDED, 0.7))}}
+            for flag, suspected in (('--failover-after=200ms', 0.08), (systems.RECOMMENDED, 0.7))}}
 
     def test_the_pause_is_the_first_removal_of_a_frozen_node_and_memberlist_is_matched_to_it(self):
         self.assertAlmostEqual(self.point('')['pause_ms'], 260)
@@ -629,7 +687,7 @@ class RemovalAgainstPause(unittest.TestCase):
     def test_only_close_figures_are_a_tie(self):
         self.assertTrue(removal.details(self.result()).endswith('is a tie with `--failover-after=200ms`.'))
 
-    def test_publishing_brings_the_chart_and_names_the_setting_in_the_readme(self):
+    def test_publishing_brings_the_chart(self):
         root = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)
         (root / 'src/doc/charts').mkdir(parents=True)
@@ -647,10 +705,6 @@ class RemovalAgainstPause(unittest.TestCase):
                          '<text style="font: 8px \'DejaVu Sans\', sans-serif"> a</text>\n'
                          '<text transform="rotate(-90 1 2)">b</text></g></svg>')
         self.assertIn('(charts/removal.svg)', (root / 'src/doc/performance.md').read_text(encoding='utf-8'))
-        old, new = ((folder / 'README.md').read_text(encoding='utf-8') for folder in (ROOT, root))
-        self.assertIn('With `--failover-after=1500ms`, 10 nodes of muster 7.1.0 suspect a frozen one after 0.700 s '
-                      'and remove it after 0.300 s. memberlist, tuned to match, takes 0.0750 s and 0.400 s.', new)
-        self.assertEqual(markdown.replace_block(new, 'tuned', ''), markdown.replace_block(old, 'tuned', ''))
 
 
 if __name__ == '__main__':

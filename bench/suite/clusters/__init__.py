@@ -12,8 +12,8 @@
                       the measurements, with rates.py, costs.py, delays.py and outcomes.py
     simulated.py      counts in virtual time
     results.py        the JSON file, and what a resumed run keeps of it
-    report.py, charts.py
-                      the tables and the charts, from the JSON
+    report.py, overview.py, charts.py, google_benchmark.py
+                      the tables, the charts and a second format, from the JSON
 """
 
 NAME = "clusters"

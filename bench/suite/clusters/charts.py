@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from ..charts import COLOURS
 from . import churn, freezes, updates
 from .outcomes import was_saturated
-from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, SLOWED, THROUGHPUT, Setup
+from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, RECOMMENDED, SLOWED, THROUGHPUT, Setup
 
 Result = dict[str, Any]
 
@@ -60,11 +60,11 @@ _COLOURS = {MUSTER: COLOURS[0], MEMBERLIST: COLOURS[1]}
 _STYLES = {DEFAULTS: ("o", "-"), DETECTION: ("s", "--"), THROUGHPUT: ("D", ":"), SLOWED: ("^", "")}
 _LEGEND = {
     Setup(MUSTER, DEFAULTS): "muster, default settings",
-    Setup(MUSTER, DETECTION): "muster, tuned for detection: shorter timeouts, early failover",
+    Setup(MUSTER, DETECTION): f"muster, {RECOMMENDED}",
     Setup(MUSTER, THROUGHPUT): "muster, tuned for throughput: fewer heartbeats, larger batches",
     Setup(MUSTER, SLOWED): "muster, heartbeats every 2 s to fit the cores",
     Setup(MEMBERLIST, DEFAULTS): "memberlist, default LAN settings",
-    Setup(MEMBERLIST, DETECTION): "memberlist, tuned for detection: as many packets as muster",
+    Setup(MEMBERLIST, DETECTION): "memberlist, tuned for detection: the packets and pause of muster",
     Setup(MEMBERLIST, THROUGHPUT): "memberlist, tuned for throughput: faster rounds, 16 kB datagrams",
     Setup(MEMBERLIST, SLOWED): "memberlist, fitted to the same budget of CPU",
 }
@@ -111,7 +111,7 @@ def _draw_panel(axes: Any, panel: Panel, lines: dict[Setup, list[Point]], counts
     ticks = (1,) if highest > 1000 * lowest else (1, 3) if highest > 30 * lowest else (1, 2, 5)
     axes.yaxis.set_major_locator(importlib.import_module("matplotlib.ticker").LogLocator(subs=ticks, numticks=20))
     axes.yaxis.set_major_formatter(lambda value, _: f"{value:,g}".replace(",", " "))
-    axes.set_xticks(counts, [f"{count} nodes" for count in counts])
+    axes.set_xticks(counts, [f"{count:,} nodes".replace(",", " ") for count in counts])
     axes.minorticks_off()
     axes.tick_params(labelsize=8)
     axes.set_title(panel.title, fontsize=9)
@@ -162,6 +162,10 @@ def _draw(panels: tuple[Panel, ...], result: Result, path: Path) -> None:
     with pyplot.rc_context({"svg.fonttype": "none", "svg.hashsalt": "muster"}):
         figure.savefig(path, metadata={"Date": None})
     pyplot.close(figure)
+
+
+def draw_overview(result: Result, path: Path) -> None:
+    _draw(CHARTS[""], result, path)
 
 
 def draw(result: Result, path: Path) -> None:

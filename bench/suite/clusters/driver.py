@@ -12,7 +12,7 @@ from typing import Any, Callable, Optional, Sequence, Union
 from .. import builds
 from ..programs import machine
 from ..rounds import Failed
-from . import NAME, TITLE, budget, measurements, results, simulated, start, systems
+from . import NAME, TITLE, budget, freezes, measurements, results, simulated, start, systems
 from .cluster import Broken, Cluster, OutOfTime
 from .launcher import Host, HostFailed
 from .measurements import Measurement
@@ -26,7 +26,8 @@ Result = dict[str, Any]
 Run = dict[str, Any]  # of one system at one node count
 
 _NODE_PROGRAMS = {MUSTER: Muster.PROGRAM, systems.MEMBERLIST: Memberlist.PROGRAM}
-TARGETS = (*_NODE_PROGRAMS.values(), simulated.PROGRAM)
+NODE_TARGETS = tuple(_NODE_PROGRAMS.values())
+TARGETS = (*NODE_TARGETS, simulated.PROGRAM)
 NODES_MIN = 5  # the seeds are never victims
 NODES_MAX = 5000  # each node, also a replacement, takes a new port
 _UNSETTLED_COUNTS_MAX = 2  # a single one may have met a noisy period of the host
@@ -42,10 +43,11 @@ def _seconds_min(size: int) -> float:
 
 
 def _is_scheduled(plan: Plan, setup: Setup, size: int, cores: int) -> bool:
+    may_slow = not plan.setups or _FITTED in plan.setups
+    if (setup.tuning == SLOWED) != (may_slow and budget.needs_slower_heartbeats(size, cores)):
+        return False
     if plan.setups:
         return setup in plan.setups
-    if (setup.tuning == SLOWED) != budget.needs_slower_heartbeats(size, cores):
-        return False
     return setup.tuning == WITH_TYPES or bool(measurements.planned(plan, setup.tuning, size))
 
 
@@ -240,14 +242,15 @@ class _Driver:
             return dataclasses.replace(own, flags=own.flags + self._plan.muster_flags)
         quiet_joins = size if self._plan.is_brief(setup.tuning) else 0
         if setup.tuning == SLOWED:
-            smaller = self._latest_idle(Setup(setup.library, DEFAULTS), size)
+            smaller = self._latest("idle", Setup(setup.library, DEFAULTS), size)
             peer = systems.slowed_memberlist(budget.memberlist_slowdown(smaller, size, self._testbed.cores))
             return dataclasses.replace(peer, quiet_joins=quiet_joins)
         if setup.tuning != DETECTION:
             return dataclasses.replace(systems.memberlist(setup.tuning, size), quiet_joins=quiet_joins)
-        if idle := self._latest_idle(Setup(MUSTER, DETECTION), size):
-            return systems.memberlist(DETECTION, size, idle["packets_per_s"])
-        return marked(SKIPPED, "muster's idle traffic is unknown")
+        idle, removal = (self._latest(name, Setup(MUSTER, DETECTION), size) for name in ("idle", freezes.REMOVAL))
+        if idle and removal and removal.get("pause_ms"):
+            return systems.matching_memberlist(size, idle["packets_per_s"], removal["pause_ms"])
+        return marked(SKIPPED, "muster's idle traffic or tolerated pause is unknown")
 
     def _obstacle(self, setup: Setup, size: int) -> Optional[Outcome]:
         if self.aborted_by:
@@ -257,7 +260,7 @@ class _Driver:
             return marked(SKIPPED, f"{host} lacks {program.name}")
         if "fitting_nodes" in self._runs.get((_FITTED, size), {}):
             return marked(SKIPPED, f"{size} nodes of {MUSTER} did not fit the hosts")
-        idle = self._latest_idle(setup, size)
+        idle = self._latest("idle", setup, size)
         tried = sum(run["system"] == setup.name and run["nodes"] < size and "seconds" in run for run in self.runs)
         if not idle and tried >= _UNSETTLED_COUNTS_MAX:
             return marked(SKIPPED, f"{tried} smaller clusters of {setup.name} did not start or settle")
@@ -267,9 +270,9 @@ class _Driver:
                 return marked(SATURATED, f"at the idle cost of a smaller cluster, the nodes need {cores:.1f} cores")
         return None
 
-    def _latest_idle(self, setup: Setup, size_max: int) -> Optional[Figures]:
-        """The idle cost in the largest cluster of this system, up to this size, for which it is known."""
-        outcomes = (run["measurements"]["idle"] for run in reversed(self.runs)
+    def _latest(self, measurement: str, setup: Setup, size_max: int) -> Optional[Figures]:
+        """From the largest cluster of this system, up to this size, that has figures for it."""
+        outcomes = (run["measurements"].get(measurement, {}) for run in reversed(self.runs)
                     if run["system"] == setup.name and run["nodes"] <= size_max)
         return next((outcome["figures"] for outcome in outcomes if "figures" in outcome), None)
 

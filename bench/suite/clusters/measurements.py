@@ -34,7 +34,7 @@ _ALL = (
     Measurement(plans.SUSPICION, detection.names("idle"), lambda cluster, _: detection.measure(cluster, "idle"),
                 {DEFAULTS: 12, DETECTION: 5}),
     Measurement(plans.REMOVAL, (freezes.REMOVAL,), lambda cluster, _: freezes.measure_removal(cluster),
-                {DEFAULTS: 20, DETECTION: 4}),
+                {DEFAULTS: 20, DETECTION: 5}),
     Measurement(plans.BATCHES, batches.NAMES, batches.measure, {DEFAULTS: 4}),
     Measurement(plans.SUSPICION_LOADED, detection.names("loaded"),
                 lambda cluster, _: detection.measure(cluster, "loaded"), {DEFAULTS: 9, DETECTION: 5}),
@@ -45,8 +45,9 @@ _ALL = (
 # The search comes last, so that its overload costs no second start.
 _BRIEF = (
     Measurement(plans.FREEZES, (freezes.SUSPICION, freezes.REMOVAL), lambda cluster, _: freezes.measure_wave(cluster),
-                {SLOWED: 40}),
-    Measurement(plans.UPDATES, (updates.NAME,), updates.measure_rate, {SLOWED: 40}, overloads=True),
+                {DEFAULTS: 25, DETECTION: 12, SLOWED: 40}),
+    Measurement(plans.UPDATES, (updates.NAME,), updates.measure_rate, {DEFAULTS: 22, THROUGHPUT: 22, SLOWED: 40},
+                overloads=True),
 )
 
 

@@ -25,12 +25,12 @@ class Part(NamedTuple):
     has_tls: bool = False
 
 
-_FAILURES = Part("failure detection", (report.detection,), _DETECTION, (DEFAULTS, DETECTION))
+_FAILURES = Part("failure detection", (report.detection, report.kinds_of_fault), _DETECTION, (DEFAULTS, DETECTION))
 PARTS = {
     "joins": Part("the start", (report.start,)),
     "steady": Part("the idle cost", (report.idle,)),
     "joins-tls": Part("the start and the idle cost, with TLS", (report.start, report.idle), has_tls=True),
-    "agreement": Part("gossip throughput, joins and leaves", (report.gossip,), _GOSSIP),
+    "agreement": Part("gossip throughput, joins and leaves", (report.gossip, report.other_changes), _GOSSIP),
     **dict.fromkeys(("crashes", "silence", "failover", "false-alarms"), _FAILURES),
 }
 TITLES = {name: f"Of clusters, for muster alone: {part.title}" for name, part in PARTS.items()}

@@ -5,7 +5,7 @@ import math
 from dataclasses import dataclass, replace
 from typing import Optional
 
-from .systems import DEFAULTS, DETECTION, SLOWED, THROUGHPUT, Setup
+from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, SLOWED, THROUGHPUT, Setup
 
 # The titles of the measurements.
 UPDATES = "metadata updates"
@@ -48,6 +48,7 @@ class Plan:
     main_count_max: Optional[int] = None  # without it, no count is the main one
     setups: tuple[Setup, ...] = ()  # if there are any, only these run, also if they have only a start
     muster_flags: tuple[str, ...] = ()  # beside those of the tuning
+    all_brief: bool = False  # see is_brief()
 
     @property
     def main_count(self) -> Optional[int]:
@@ -58,7 +59,7 @@ class Plan:
 
     def is_brief(self, tuning: str) -> bool:
         """Whether one cluster is started, for frozen nodes and the rate of updates alone."""
-        return tuning == SLOWED
+        return self.all_brief or tuning == SLOWED
 
     def omits(self, tuning: str, measurement: str, size: int) -> bool:
         case = tuning, measurement
@@ -91,9 +92,14 @@ SHORT = replace(PUBLISHED, name="short", counts=(10, 100), seconds_max=585, tria
                 search_seconds=20, search_precision=1.35, trial_seconds=0,
                 simulated_counts=(1000,), simulated_seconds_max=60, omitted=frozenset({(THROUGHPUT, CHURN)}),
                 slow=_WAITS_OF_DEFAULTS | _UNDER_LOAD | {(DETECTION, PAUSES), (DEFAULTS, CHURN), (THROUGHPUT, UPDATES)})
+HEADLINE = replace(SHORT, name="headline", counts=(10, 100, 1000), seconds_max=math.inf, search_precision=1.2,
+                   trial_seconds=10, simulated_counts=(), all_brief=True,
+                   setups=(*(Setup(MUSTER, tuning) for tuning in (DEFAULTS, DETECTION, SLOWED)),
+                           *(Setup(MEMBERLIST, tuning) for tuning in (DEFAULTS, THROUGHPUT, SLOWED))))
 # Shows that everything runs. Its figures mean nothing.
 QUICK = Plan("quick", (10,), seconds_max=math.inf, patience=4, settle_seconds=0, idle_seconds=4,
              trials_min=1, main_trials_min=1, removal_trials=1, pause_seconds=0, pause_trials_max=1, batch_seconds=0,
              step_seconds=0.5, search_seconds=0, search_precision=math.inf, simulated_counts=(20,),
              simulated_seconds_max=600, late_seconds=6, victims_min=3, needs_spare_cpu=False,
              omitted=_WAITS_OF_DEFAULTS | {(DETECTION, SUSPICION_LOADED), (THROUGHPUT, CHURN)})
+QUICK_HEADLINE = replace(QUICK, simulated_counts=(), all_brief=True, setups=HEADLINE.setups)

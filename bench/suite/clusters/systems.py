@@ -32,7 +32,7 @@ import abc
 import math
 from dataclasses import dataclass
 from pathlib import Path
-from typing import ClassVar, NamedTuple, Optional
+from typing import ClassVar, NamedTuple
 
 MUSTER = "muster"
 MEMBERLIST = "memberlist"
@@ -55,15 +55,16 @@ class Setup(NamedTuple):
         return self.library if self.tuning == DEFAULTS else f"{self.library}, {self.tuning}"
 
 
-# In the order of running: memberlist is tuned to the packets that muster has sent.
+# In the order of running: memberlist is tuned to the packets and the tolerated pause of muster.
 SETUPS = (*(Setup(library, tuning) for tuning in (DEFAULTS, DETECTION, THROUGHPUT) for library in (MUSTER, MEMBERLIST)),
           Setup(MUSTER, WITH_TYPES), Setup(MUSTER, SLOWED), Setup(MEMBERLIST, SLOWED))
 
 TYPES = 5
 SHARDS_PER_NODE = 10  # as sizing.md advises
+RECOMMENDED = "--failover-after=1500ms"  # by the manual, for a faster removal
 _MUSTER_FLAGS = {
     # The heartbeats stay as they are, and so do the packets.
-    DETECTION: ("--acceptable-pause=200ms", "--min-std-deviation=10ms", "--confirm-within=40ms", "--failover-after=1s"),
+    DETECTION: (RECOMMENDED,),
     # Fewer heartbeats, and more membership changes in a batch. Metadata has no setting.
     THROUGHPUT: ("--failure-detection=wan", "--eager-interval-min=20ms", "--eager-join-batch=50ms",
                  "--eager-repair-after=100ms"),
@@ -167,19 +168,17 @@ def slowed_memberlist(factor: float) -> Memberlist:
                       Memberlist.packets_per_second / factor)
 
 
-def probe_interval_ms(packets_per_second: float) -> int:
-    """At which an idle memberlist sends so many packets."""
-    return round(2000 / packets_per_second)
+def matching_memberlist(size: int, packets_per_second: float, pause_ms: float) -> Memberlist:
+    """It sends so many packets when idle, and tolerates about this pause: one probe, and the timeout of a suspicion."""
+    probe_ms = round(2000 / packets_per_second)
+    gossip_ms = min(probe_ms, _GOSSIP_INTERVAL_DEFAULT_MS)
+    multiplier = max(1, round((pause_ms / probe_ms - 1) / max(1, math.log10(size))))
+    return Memberlist((f"-probe-interval={probe_ms}ms", f"-gossip-interval={gossip_ms}ms", "-compression=false",
+                       f"-suspicion-mult={multiplier}"), packets_per_second)
 
 
-def memberlist(tuning: str, size: int, muster_packets_per_second: Optional[float] = None) -> Memberlist:
-    """Both tunings save the CPU time of compression. Gossip rounds without news send no packet."""
-    if tuning == DETECTION:
-        assert muster_packets_per_second
-        probe_ms = probe_interval_ms(muster_packets_per_second)
-        gossip_ms = min(probe_ms, _GOSSIP_INTERVAL_DEFAULT_MS)
-        return Memberlist((f"-probe-interval={probe_ms}ms", f"-gossip-interval={gossip_ms}ms", "-compression=false"),
-                          muster_packets_per_second)
+def memberlist(tuning: str, size: int) -> Memberlist:
+    """Every tuning saves the CPU time of compression. Gossip rounds without news send no packet."""
     if tuning == THROUGHPUT:
         # All nodes together run about 1 000 rounds a second.
         gossip_ms = max(10, min(size, _GOSSIP_INTERVAL_DEFAULT_MS))

@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A result in the JSON format of Google Benchmark, for its compare.py and for dashboards.
+
+Those compare times, and take less for better. So a rate is the time per update, with "items_per_second" beside it.
+A measurement without a figure has no entry."""
+
+import datetime
+import json
+import platform
+import re
+from pathlib import Path
+from typing import Any, Iterator
+
+from . import freezes, updates
+from .outcomes import was_saturated
+
+SUFFIX = ".benchmark.json"
+
+Result = dict[str, Any]
+Entry = dict[str, Any]
+
+_FAMILIES = {updates.NAME: "gossip_update", freezes.SUSPICION: "first_suspicion", freezes.REMOVAL: "removal",
+             "idle": "idle_cpu_per_second"}
+
+
+def _times(measurement: str, figures: dict[str, Any]) -> Entry:
+    """Empty without a figure. The format requires "cpu_time", so it repeats the time of a wait."""
+    if measurement == "idle":
+        return {"iterations": 1, "real_time": figures["cpu_ms_per_s"], "cpu_time": figures["cpu_ms_per_s"],
+                "time_unit": "ms", "packets_per_second": figures["packets_per_s"]}
+    if measurement == updates.NAME:
+        if not figures["per_s"]:
+            return {}
+        return {"iterations": figures["seen_by_all"], "real_time": 1e6 / figures["per_s"],
+                "cpu_time": figures["cpu_us"], "time_unit": "us", "items_per_second": figures["per_s"]}
+    if figures["p50_ms"] is None:
+        return {}
+    pause = {"tolerated_pause_ms": figures["pause_ms"]} if figures.get("pause_ms") else {}
+    return {"iterations": figures["samples"], "real_time": figures["p50_ms"], "cpu_time": figures["p50_ms"],
+            "time_unit": "ms", **pause}
+
+
+def entries(result: Result) -> Iterator[Entry]:
+    for family_index, (measurement, family) in enumerate(_FAMILIES.items()):
+        for index, run in enumerate(result["runs"]):
+            outcome = run["measurements"].get(measurement, {})
+            if "figures" in outcome and (times := _times(measurement, outcome["figures"])):
+                name = "/".join([family, re.sub(r"\W+", "_", run["system"]), f"nodes:{run['nodes']}"])
+                yield {"name": name, "family_index": family_index, "per_family_instance_index": index,
+                       "run_name": name, "run_type": "iteration", "repetitions": 1, "repetition_index": 0,
+                       "threads": 1, **times, **({"label": "full cores"} if was_saturated(outcome) else {})}
+
+
+def write(result: Result, path: Path) -> None:
+    context = {"date": datetime.datetime.now().astimezone().isoformat(timespec="seconds"),
+               "host_name": platform.node(), "executable": "bench/run",
+               "num_cpus": sum(host["cores"] for host in result["hosts"]), "caches": [], "json_schema_version": 1,
+               **{f"muster_{key}": value for key, value in result["build"].items()}}
+    path.write_text(json.dumps({"context": context, "benchmarks": list(entries(result))}, indent=1) + "\n",
+                    encoding="utf-8")
