@@ -3,15 +3,19 @@
 #include <muster/config/service.hpp>
 
 #include "../tls/pki.hpp"
+#include "node/common/restart_policy.hpp"
 #include "scratch_file.hpp"
 #include <atomic>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <boost/asio/thread_pool.hpp>
+#include <boost/asio/use_future.hpp>
 #include <csignal>
 #include <filesystem>
 #include <gtest/gtest.h>
+#include <latch>
 #include <muster/sharding/actors.hpp>
 #include <set>
 #include <thread>
@@ -63,6 +67,18 @@ asio::awaitable<void> tick_for_ever(asio::steady_timer& timer,
         timer.expires_after(1ms);
         co_await timer.async_wait(asio::use_awaitable);
     }
+}
+
+asio::awaitable<void> block_until(std::latch& released) {
+    released.wait();
+    co_return;
+}
+
+asio::awaitable<void> await_call(asio::any_io_executor executor, asio::awaitable<void> call,
+                                 std::latch& begun, [[maybe_unused]] std::unique_ptr<Counted> counted) {
+    begun.count_down();
+    co_await co_spawn(executor, std::move(call), asio::use_awaitable);
+    ADD_FAILURE() << "a loop that has ended resumes a coroutine";
 }
 
 struct Visit {
@@ -158,6 +174,68 @@ TEST_F(RunService, EndsAllCoroutinesBeforeRunReturns) {
     }
 }
 
+TEST_F(RunService, EndsACoroutineThatAwaitsAPoolBeforeThatPoolIsJoined) {
+    for (const char* const backend : {"auto", "epoll"}) {
+        int starts = 0;
+        std::atomic<int> coroutines{0};
+        const auto application = [&](Service& service) {
+            std::latch begun{2};
+            std::latch released{1};
+            asio::thread_pool pool{1};
+            // A coroutine on the node's loop awaits one on the worker, which awaits the pool.
+            auto inner = await_call(pool.get_executor(), block_until(released), begun,
+                                    std::make_unique<Counted>(coroutines));
+            auto outer = await_call(service.node().workers()[0]->executor(), std::move(inner), begun,
+                                    std::make_unique<Counted>(coroutines));
+            co_spawn(service.runtime().executor(), std::move(outer), asio::detached);
+            service.node().on_member_up([&] { begun.wait(); });
+
+            const int code = ++starts == 1 ? run_until_downed(service) : run_until_up(service);
+            released.count_down();
+            pool.join();
+            EXPECT_EQ(coroutines, 0);
+            return code;
+        };
+        EXPECT_EQ(run_service(joiner({"--workers=1", "--backend", backend}), application), 0);
+        EXPECT_EQ(starts, 2);
+    }
+}
+
+TEST_F(RunService, FailsTheFuturesOfThreadsThatPostWhileTheLoopsEnd) {
+    const auto post_until_it_fails = [](net::Runtime* loop) {
+        for (int failures = 0; failures < 3;) try {
+                std::future<void> done = asio::post(loop->executor(), asio::use_future);
+                ASSERT_EQ(done.wait_for(30s), std::future_status::ready);
+                done.get();
+            } catch (const std::future_error&) {
+                ++failures;
+            }
+    };
+    int starts = 0;
+    const auto application = [&](Service& service) {
+        const std::jthread to_loop{post_until_it_fails, &service.runtime()};
+        const std::jthread to_worker{post_until_it_fails, service.node().workers()[0]};
+        return ++starts < 5 && !HasFailure() ? run_until_downed(service) : run_until_up(service);
+    };
+    EXPECT_EQ(run_service(joiner({"--workers=1"}), application, {.rejoin_delay = 0ms}), 0);
+}
+
+TEST_F(RunService, DestroysALatePostWhoseDestructorNeedsALockOfThePoster) {
+    std::mutex mutex;
+    bool is_destroyed = false;
+    run_service(joiner(), [&](Service& service) {
+        const int code = run_until_up(service);
+        const auto note = [&mutex](bool* flag) {
+            const std::scoped_lock lock{mutex};
+            *flag = true;
+        };
+        const std::scoped_lock lock{mutex};
+        service.runtime().post([kept = std::shared_ptr<bool>{&is_destroyed, note}] {});
+        return code;
+    });
+    EXPECT_TRUE(is_destroyed);
+}
+
 TEST_F(RunService, EndsTheEntitiesWithTheirApplication) {
     int starts = 0;
     std::atomic<int> entities{0};
@@ -215,6 +293,86 @@ TEST_F(RunService, IsNotAliveIfTheApplicationDoesNotEnd) {
               42);
 }
 
+/// Each test runs a second time in a new process, which must exit.
+class StuckService : public RunService {
+protected:
+    void SetUp() override { GTEST_FLAG_SET(death_test_style, "threadsafe"); }
+
+    [[noreturn]] static void hang() {
+        for (;;) std::this_thread::sleep_for(1h);
+    }
+    Config with_worker(std::string limit) const {
+        return joiner({"--workers=1", "--phase-timeout=before-actor-system-terminate=100ms",
+                       "--phase-timeout=actor-system-terminate=100ms", std::move(limit)});
+    }
+    /// Calls `end` once the node has noticed its stuck worker.
+    static int run_stuck(Service& service, const std::function<void(Node&)>& end) {
+        Node& node = service.node();
+        const auto handler = node.receive(
+                                     "/hang", [](const Delivery&) { hang(); }, on_worker())
+                                 .value();
+        node.on_member_up([&] { node.tell(ActorAddress::of(node.address(), "/hang").value(), {}); });
+        const std::jthread observer{[&] {
+            while (node.worker_statuses()[0].stuck_in != "/hang") std::this_thread::sleep_for(10ms);
+            end(node);
+        }};
+        return service.run();
+    }
+    void run_service_stuck(std::string limit, const std::function<void(Node&)>& end) const {
+        run_service(with_worker(std::move(limit)), [&](Service& service) { return run_stuck(service, end); });
+    }
+    static void terminate(Node& /*node*/) { std::raise(SIGTERM); }
+
+    const ::testing::ExitedWithCode is_forced{static_cast<int>(ExitCode::Deadline)};
+};
+
+TEST_F(StuckService, ExitsAtTheExitDeadlineAfterASignal) {
+    EXPECT_EXIT(run_service_stuck("--exit-deadline=2s", terminate), is_forced,
+                "node.exit.forced.*worker 0 in /hang.*exit-deadline");
+}
+
+TEST_F(StuckService, ExitsAtTheExitDeadlineAfterALeave) {
+    EXPECT_EXIT(run_service_stuck("--exit-deadline=100ms", [](Node& node) { node.leave(); }), is_forced,
+                "node.exit.forced.*worker 0 in /hang.*exit-deadline");
+}
+
+TEST_F(StuckService, ExitsAtTheWorkerTimeoutInsteadOfRejoining) {
+    EXPECT_EXIT(run_service_stuck("--worker-timeout=1s", [&](Node& node) { down(node); }), is_forced,
+                "node.exit.forced.*worker 0 in /hang.*worker-timeout");
+}
+
+TEST_F(StuckService, ExitsAfterASignalIfItsOwnLoopIsStuck) {
+    const auto application = [](Service& service) {
+        service.runtime().post([&] {
+            terminate(service.node());
+            hang();
+        });
+        return service.run();
+    };
+    EXPECT_EXIT(run_service(joiner({"--exit-deadline=100ms"}), application), is_forced,
+                "node.exit.forced.*the node's loop");
+}
+
+TEST_F(StuckService, ExitsFromTheDestructorOfAPlainServiceAfterASignal) {
+    const auto program = [this] {
+        Service service = Service::start(with_worker("--exit-deadline=100ms")).value();
+        run_stuck(service, terminate);
+        std::cerr << "run() has returned\n";
+    };
+    EXPECT_EXIT(program(), is_forced, "has returned.*node.exit.forced.*worker 0 in /hang");
+}
+
+TEST_F(RunService, DoesNotLimitTheApplicationAfterRun) {
+    const auto application = [&](Service& service) {
+        run_until_downed(service);
+        service.stop();
+        std::this_thread::sleep_for(5s); // longer than both limits
+        return 42;
+    };
+    EXPECT_EQ(run_service(joiner({"--workers=1", "--worker-timeout=3s", "--exit-deadline=3s"}), application),
+              42);
+}
+
 TEST_F(RunService, EndsOnASignalALeaveAndADownCommand) {
     EXPECT_EQ(exit_code_after([](Node&) { std::raise(SIGTERM); }), 0);
     EXPECT_EQ(exit_code_after([&](Node& node) { seed.node().leave(node.address()); }), 0);
@@ -251,6 +409,60 @@ TEST_F(RunService, AppliesAReloadThatCameBetweenIncarnations) {
     run_service(joiner({"--config", file.path()}, program), application,
                 {.on_reloaded = [&](const std::string&) { running->stop(); }});
     EXPECT_EQ(limit, 2);
+}
+
+/// Another program takes a port of the node between two incarnations.
+class HeldPort : public RunService {
+protected:
+    /// Calls `meanwhile` on another thread, once two attempts to start have failed.
+    int run_beside_holder(const std::function<void()>& meanwhile) {
+        const auto log = std::make_shared<MemoryLogSink>();
+        Config config = joiner({"--log-level=warning"});
+        config.runtime.log_sink = log;
+        std::jthread observer;
+        return run_service(std::move(config), [&](Service& service) {
+            EXPECT_EQ(service.runtime().metrics().value("node.restarts"), starts);
+            if (++starts > 1) return run_until_up(service);
+            management_port = service.management()->local().port;
+            const int code = run_until_downed(service);
+            const auto taken = net::Endpoint::parse("127.0.0.1", service.node().address().port.value());
+            holder = other_program->listen(taken.value(), {}).value();
+            observer = std::jthread{[&](const std::stop_token& stop) {
+                for (; !stop.stop_requested(); std::this_thread::sleep_for(10ms))
+                    if (log->count("node.restart.delayed") >= 2) return meanwhile();
+            }};
+            return code;
+        });
+    }
+
+    const std::unique_ptr<net::Runtime> other_program = make_runtime(Backend::Epoll).value();
+    std::unique_ptr<net::Listener> holder;
+    std::uint16_t management_port = 0;
+    int starts = 0;
+};
+
+TEST_F(HeldPort, DelaysTheNextIncarnationUntilItIsFree) {
+    const int code = run_beside_holder([this] {
+        EXPECT_EQ(http_status(management_port, "/alive"), 200);
+        holder.reset();
+    });
+    EXPECT_EQ(code, 0);
+    EXPECT_EQ(starts, 2);
+}
+
+TEST_F(HeldPort, DoesNotDelayAStop) {
+    EXPECT_EQ(run_beside_holder([] { ::kill(::getpid(), SIGTERM); }), 0);
+    EXPECT_EQ(starts, 1);
+}
+
+TEST(FailedRestart, IsTriedAgainForFiveMinutesIfItsCauseMayPass) {
+    for (const Errc cause : {Errc::address_in_use, Errc::address_not_available}) {
+        const Error why{cause, {}, {}};
+        EXPECT_EQ(RestartPolicy::on_failed_start(why, 0s), 250ms);
+        EXPECT_EQ(RestartPolicy::on_failed_start(why, 299s), 4s);
+        EXPECT_FALSE(RestartPolicy::on_failed_start(why, 300s));
+    }
+    EXPECT_FALSE(RestartPolicy::on_failed_start({Errc::permission_denied, {}, {}}, 0s));
 }
 
 TEST_F(RunService, DoublesItsDelayUpToALimit) {

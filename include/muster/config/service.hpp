@@ -38,11 +38,18 @@ class Service;
 
 /// Runs a node and its application, and starts both again whenever the cluster downs the node
 /// (configuration.md). Returns the exit code for main(), and prints why if a node cannot start.
+/// After a downing, a missing address or a port in use is tried again for five minutes.
 ///
 /// `application` is called on this thread, once for each incarnation. It builds the application in local
 /// variables, and returns the result of Service::run(). When run() returns, the workers have stopped and
-/// the coroutines of all loops are destroyed, so none of them outlives those variables. If `application`
-/// returns another code or throws, run_service() does the same.
+/// the coroutines of all loops are destroyed, so none of them outlives those variables. One that awaits a
+/// thread of the application is destroyed when that thread finishes or drops the call, so join such threads
+/// right after run(). Whatever they post to a loop by then is destroyed, and its futures fail. If
+/// `application` returns another code or throws, run_service() does the same.
+///
+/// If a handler or a coroutine's destructor blocks, the process exits with ExitCode::Deadline, without
+/// running destructors. The limit is DaemonConfig::worker_timeout before a restart and Config::exit_deadline
+/// on a final stop, plus a second. The application's own code after run() has no limit.
 ///
 /// A signal, a leave, a down command and a refused join are final. SbrSettings::crash_after defaults to 4 s
 /// where the other settings allow it. Every call gets the same Service, whose stop() and reload() work until
@@ -59,6 +66,8 @@ public:
     /// On an error, prints it and calls std::exit() with ExitCode::CannotStart.
     static Service start_or_exit(Config config, ServiceOptions options = {});
     /// Not during run(). Does not leave the cluster. In a forked child it does nothing.
+    /// If it handles signals and was told to stop, it waits for a stuck worker only for
+    /// Config::exit_deadline, and then ends the process as run_service() does.
     ~Service();
     Service(Service&&) noexcept;
     Service& operator=(Service&&) noexcept;
