@@ -104,6 +104,9 @@ class Searches(unittest.TestCase):
                 self.assertLessEqual(failed, max(plan.search_precision * held, held + 1), capacity)
                 self.assertLessEqual(len(found['steps']), steps_max, capacity)
 
+    def test_a_search_whose_time_is_up_still_descends_to_a_sustained_rate(self):
+        self.assertEqual(search(lambda rate: step(rate, rate < 5), plans.QUICK)['figures']['per_s'], 2)
+
     def test_only_the_system_limits_the_rate_of_updates(self):
         self.assertGreater(search(lambda rate: step(rate, rate <= 5e6))['figures']['per_s'], 5e6 / 1.35)
 
@@ -346,7 +349,7 @@ class Driver(unittest.TestCase):
         self.assertEqual(self.large_runs(cores=8)[1000, 'muster'], '')
 
     def test_both_systems_run_at_the_size_that_fits_the_hosts(self):
-        for limit, size in (({'slowed_cpu_ms': 1.65}, 700), ({'memory_mb': 5000}, 500),
+        for limit, size in (({'slowed_cpu_ms': 1.65}, 650), ({'memory_mb': 5000}, 500),
                             ({'size_max': 999, 'busiest.return_value': 1}, 500)):
             self.assertEqual([nodes for nodes, _ in self.large_runs(**limit)], [size, size])
             again = self.large_runs(resume=[f'{size} nodes, memberlist, slower heartbeats'], **limit)
@@ -609,7 +612,7 @@ class Headline(unittest.TestCase):
                      '| 300 000/s | 9 000/s | 100/s | 60.0/s; tuned 70.0/s | 3.00/s |',
                      '| It is removed after | 21.0 s | 22.0 s | 25.0 s | 10.0 s | 30.0 s |',
                      '1500ms` | 2.00 s | 3.00 s | | | |\n| Tolerated pause then | 1.80 s | 2.70 s | | | |',
-                     'From 1 000 nodes on, heartbeats are 2 s apart', 'Full cores limited updates from 100 nodes on.'):
+                     'At 1 000 nodes, each system may idle at 60 %', 'Full cores limited updates from 100 nodes on.'):
             self.assertIn(line, text)
         self.assertNotIn(report.SATURATION_SIGN, text)
 

@@ -10,6 +10,7 @@ IDLE_LOAD_MAX = 0.6
 # On a slow core, this many idle nodes with default settings use up that share.
 NODES_PER_CORE_MAX = 200
 _MEMBERLIST_CPU_MS_PER_S = 2  # assumed if no smaller cluster was measured
+_FITTED_LOAD = 0.55  # below the limit, or noise would cost a further start
 _GROWTH = 1.2  # of a node's idle cost, from a smaller cluster to a large one
 
 
@@ -23,7 +24,7 @@ def load_of(cpu_ms_per_s: float, size: int, cores: int) -> float:
 
 def size_that_fits(size: int, load: float) -> int:
     """Rounded down to 50 nodes, from the load of an idle cluster of `size`."""
-    return int(size * IDLE_LOAD_MAX / load) // 50 * 50
+    return int(size * _FITTED_LOAD / load) // 50 * 50
 
 
 def memberlist_slowdown(idle: Optional[Figures], size: int, cores: int) -> float:

@@ -38,6 +38,10 @@ def _count(nodes: int) -> str:
     return f"{nodes:,}".replace(",", " ")
 
 
+def _listed(words: list[str]) -> str:
+    return " and ".join(filter(None, [", ".join(words[:-1]), words[-1]]))
+
+
 def _outcome(result: Result, library: str, nodes: int, row: Row) -> Optional[Outcome]:
     """Slower heartbeats take the place of the defaults."""
     tunings = (DEFAULTS, SLOWED) if row.tuning == DEFAULTS else (row.tuning,)
@@ -66,8 +70,9 @@ def _cell(result: Result, library: str, nodes: int, row: Row) -> str:
 def _notes(result: Result, columns: list[tuple[str, int]], too_large: set[int]) -> str:
     notes = []
     if slowed := {run["nodes"] for run in result["runs"] if run["tuning"] == SLOWED} - too_large:
-        notes.append(f"From {_count(min(slowed))} nodes on, heartbeats are 2 s apart, and each system may idle at "
-                     f"{100 * budget.IDLE_LOAD_MAX:.0f} % load.")
+        notes.append(f"At {_listed([*map(_count, sorted(slowed))])} nodes, each system may idle at "
+                     f"{100 * budget.IDLE_LOAD_MAX:.0f} % load, so {MUSTER} has `wan` detection "
+                     "and 2 s heartbeats.")
     if too_large:
         notes.append(f"{_count(min(too_large))} nodes were too many for these machines.")
 
@@ -77,7 +82,7 @@ def _notes(result: Result, columns: list[tuple[str, int]], too_large: set[int]) 
                      if row.measurement == measurement and was_saturated(_outcome(result, library, nodes, row) or {})]:
             limited.setdefault(min(sizes), []).append(name)
     if limited:
-        parts = (f"{' and '.join(names)} from {_count(nodes)} nodes on" for nodes, names in sorted(limited.items()))
+        parts = (f"{_listed(names)} from {_count(nodes)} nodes on" for nodes, names in sorted(limited.items()))
         notes.append(f"Full cores limited {', and '.join(parts)}.")
     return " ".join(notes)
 

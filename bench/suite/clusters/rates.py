@@ -107,7 +107,10 @@ def search(cluster: Cluster, rates: Range, offer: Callable[[int], Outcome]) -> O
     plan = cluster.plan
     end = time.monotonic() + plan.search_seconds * cluster.time_factor
     steps: list[Outcome] = []
-    while (rate := next_rate(steps, rates, plan.search_precision)) and (not steps or time.monotonic() < end):
+    while rate := next_rate(steps, rates, plan.search_precision):
+        # Without a sustained rate it goes on, or a first rate that was too high would give the result 0.
+        if time.monotonic() >= end and not all(map(shortfall, steps)):
+            break
         try:
             if steps and shortfall(steps[-1]):
                 cluster.sleep(_RECOVERY_SECONDS)
