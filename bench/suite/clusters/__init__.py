@@ -4,6 +4,7 @@
     driver.py         the order of the clusters, within the time that plans.py allows
     measurements.py   the order of the measurements on one cluster
     systems.py        muster and memberlist, their settings, and the protocol of their node programs
+    budget.py         the share of the CPUs to which a large cluster is fitted
     launcher.py       reaches a host, where the package `host` runs the nodes; clocks.py converts its times
     testbed.py        all hosts together; saturation.py judges their CPUs
     cluster.py        one running cluster; observations.py keeps what its nodes report
@@ -11,8 +12,8 @@
                       the measurements, with rates.py, costs.py, delays.py and outcomes.py
     simulated.py      counts in virtual time
     results.py        the JSON file, and what a resumed run keeps of it
-    report.py, charts.py
-                      the tables and the charts, from the JSON
+    report.py, overview.py, charts.py, google_benchmark.py
+                      the tables, the charts and a second format, from the JSON
 """
 
 NAME = "clusters"

@@ -7,7 +7,7 @@ from . import batches, churn, detection, freezes, plans, rates, updates
 from .cluster import Cluster
 from .outcomes import Outcome
 from .plans import Plan
-from .systems import DEFAULTS, DETECTION, THROUGHPUT
+from .systems import DEFAULTS, DETECTION, SLOWED, THROUGHPUT
 from .testbed import Usage
 
 
@@ -34,7 +34,7 @@ _ALL = (
     Measurement(plans.SUSPICION, detection.names("idle"), lambda cluster, _: detection.measure(cluster, "idle"),
                 {DEFAULTS: 12, DETECTION: 5}),
     Measurement(plans.REMOVAL, (freezes.REMOVAL,), lambda cluster, _: freezes.measure_removal(cluster),
-                {DEFAULTS: 20, DETECTION: 4}),
+                {DEFAULTS: 20, DETECTION: 5}),
     Measurement(plans.BATCHES, batches.NAMES, batches.measure, {DEFAULTS: 4}),
     Measurement(plans.SUSPICION_LOADED, detection.names("loaded"),
                 lambda cluster, _: detection.measure(cluster, "loaded"), {DEFAULTS: 9, DETECTION: 5}),
@@ -42,9 +42,18 @@ _ALL = (
                 {DEFAULTS: 25, DETECTION: 10}),
     Measurement(plans.CHURN, (churn.NAME,), churn.measure, {DEFAULTS: 22, THROUGHPUT: 22}, overloads=True),
 )
+# The search comes last, so that its overload costs no second start.
+_BRIEF = (
+    Measurement(plans.FREEZES, (freezes.SUSPICION, freezes.REMOVAL), lambda cluster, _: freezes.measure_wave(cluster),
+                {DEFAULTS: 25, DETECTION: 12, SLOWED: 40}),
+    Measurement(plans.UPDATES, (updates.NAME,), updates.measure_rate, {DEFAULTS: 22, THROUGHPUT: 22, SLOWED: 40},
+                overloads=True),
+)
 
 
 def planned(plan: Plan, tuning: str, size: int) -> list[Measurement]:
+    if plan.is_brief(tuning):
+        return [one for one in _BRIEF if tuning in one.seconds]
     searches = plan.searches if size == (plan.main_count or size) else 1
     return [one for one in _ALL if tuning in one.seconds and not plan.omits(tuning, one.title, size)
             for _ in range(searches if one.repeated else 1)]

@@ -20,7 +20,7 @@ It reads commands from stdin, and exits when that closes.
     updates BEGIN RATE FIRST COUNT RANK OWNERS STRIDE
                            take part in a series of COUNT metadata updates. Update I has the version FIRST + I, and the
                            node whose RANK is I % OWNERS makes it I / RATE seconds after the time BEGIN. It is timed if
-                           I is a multiple of STRIDE.
+                           I is a multiple of STRIDE. A muster node's first update also sets eight further keys.
     tally                  end the series, and report what has arrived
     leave                  leave gracefully and exit
     load RATE ADDRESS...   send RATE requests a second to these nodes in turn
@@ -32,7 +32,7 @@ import abc
 import math
 from dataclasses import dataclass
 from pathlib import Path
-from typing import ClassVar, NamedTuple, Optional
+from typing import ClassVar, NamedTuple
 
 MUSTER = "muster"
 MEMBERLIST = "memberlist"
@@ -42,6 +42,7 @@ DEFAULTS = "defaults"
 DETECTION = "tuned for detection"
 THROUGHPUT = "tuned for throughput"
 WITH_TYPES = "5 entity types"
+SLOWED = "slower heartbeats"  # replaces all others in a cluster that is large for its hosts
 
 
 class Setup(NamedTuple):
@@ -54,19 +55,23 @@ class Setup(NamedTuple):
         return self.library if self.tuning == DEFAULTS else f"{self.library}, {self.tuning}"
 
 
-# In the order of running: memberlist is tuned to the packets that muster has sent.
+# In the order of running: memberlist is tuned to the packets and the tolerated pause of muster.
 SETUPS = (*(Setup(library, tuning) for tuning in (DEFAULTS, DETECTION, THROUGHPUT) for library in (MUSTER, MEMBERLIST)),
-          Setup(MUSTER, WITH_TYPES))
+          Setup(MUSTER, WITH_TYPES), Setup(MUSTER, SLOWED), Setup(MEMBERLIST, SLOWED))
 
 TYPES = 5
 SHARDS_PER_NODE = 10  # as sizing.md advises
+RECOMMENDED = "--failover-after=1500ms"  # by the manual, for a faster removal
 _MUSTER_FLAGS = {
     # The heartbeats stay as they are, and so do the packets.
-    DETECTION: ("--acceptable-pause=200ms", "--min-std-deviation=10ms", "--confirm-within=40ms", "--failover-after=1s"),
+    DETECTION: (RECOMMENDED,),
     # Fewer heartbeats, and more membership changes in a batch. Metadata has no setting.
     THROUGHPUT: ("--failure-detection=wan", "--eager-interval-min=20ms", "--eager-join-batch=50ms",
                  "--eager-repair-after=100ms"),
+    SLOWED: ("--failure-detection=wan", "--fast-heartbeat-interval=2s"),
 }
+_SLOWED_START_GAP_SECONDS = 0.01
+_PROBE_INTERVAL_DEFAULT_MS = 1000  # of memberlist
 _GOSSIP_INTERVAL_DEFAULT_MS = 200  # of memberlist
 
 
@@ -76,12 +81,25 @@ class System(abc.ABC):
     NEEDS_DOWN: ClassVar[bool] = False  # a dead member stays until `down` or the resolver removes it
     NEEDS_SYNC: ClassVar[bool] = False  # gossip can miss a node, which then waits for a periodic exchange
     REJOINS: ClassVar[bool] = False  # a removed node that still runs becomes a member again
+    REMOVES_SEPARATELY: ClassVar[bool] = False  # one failure does not delay the removal of another
+    HAS_KEYS: ClassVar[bool] = False  # its metadata is a map, and not a single value
+    PROCESS_MB: ClassVar[float]  # about what a node needs in a small cluster
 
     flags: tuple[str, ...]  # the settings that differ from the defaults
+    start_gap_seconds: float = 0  # between the first nodes
+    quiet_joins: int = 0  # a node does not gossip the first so many joins, so a start needs `sync`
 
     @abc.abstractmethod
     def command(self, build: Path, address: str, seeds: list[str]) -> list[str]:
         """The command line of the node at `address`."""
+
+    def memory_mb(self, size: int) -> float:
+        """An estimate for the whole cluster."""
+        return size * (self.PROCESS_MB + size / 250)
+
+    @abc.abstractmethod
+    def first_rate(self, size: int) -> int:
+        """Where the search for the rate of updates begins. A good guess saves steps, and limits nothing."""
 
     def idle_packets_max(self) -> float:
         """A node that sends more packets a second is not idle yet."""
@@ -93,10 +111,13 @@ class Muster(System):
     PROGRAM = "bench/service/cluster_node"
     WARM_UP_SECONDS = 1.5
     NEEDS_DOWN = True
+    HAS_KEYS = True
+    PROCESS_MB = 2
 
     flags: tuple[str, ...] = ()
     types: int = 0
     shards: int = 1
+    start_gap_seconds: float = 0
 
     def command(self, build: Path, address: str, seeds: list[str]) -> list[str]:
         # Without --same-host=off, the nodes of a host would use Unix sockets, and the kernel would report their exits.
@@ -106,6 +127,9 @@ class Muster(System):
                 "--management-listen=127.0.0.1:0",
                 f"--types={self.types}", f"--shards={self.shards}", *self.flags]
 
+    def first_rate(self, size: int) -> int:
+        return math.ceil(2e6 / math.pow(size, 1.5))
+
 
 @dataclass(frozen=True)
 class Memberlist(System):
@@ -113,13 +137,20 @@ class Memberlist(System):
     WARM_UP_SECONDS = 0.3
     NEEDS_SYNC = True
     REJOINS = True
+    REMOVES_SEPARATELY = True
+    PROCESS_MB = 7
 
     flags: tuple[str, ...] = ()
     # An idle node sends one ping per probe interval, and one ack on average. The default interval is 1 s.
     packets_per_second: float = 2
+    quiet_joins: int = 0
 
     def command(self, build: Path, address: str, seeds: list[str]) -> list[str]:
-        return [str(build / self.PROGRAM), f"-listen={address}", f"-seeds={','.join(seeds)}", *self.flags]
+        return [str(build / self.PROGRAM), f"-listen={address}", f"-seeds={','.join(seeds)}",
+                f"-quiet-joins={self.quiet_joins}", *self.flags]
+
+    def first_rate(self, size: int) -> int:
+        return min(20, math.ceil(3000 / size))
 
     def idle_packets_max(self) -> float:
         return 1.1 * self.packets_per_second + 1  # with room for the periodic exchanges
@@ -128,22 +159,26 @@ class Memberlist(System):
 def muster(tuning: str, size: int) -> Muster:
     if tuning == WITH_TYPES:
         return Muster(types=TYPES, shards=SHARDS_PER_NODE * size)
-    return Muster(_MUSTER_FLAGS.get(tuning, ()))
+    return Muster(_MUSTER_FLAGS.get(tuning, ()), start_gap_seconds=_SLOWED_START_GAP_SECONDS if tuning == SLOWED else 0)
 
 
-def probe_interval_ms(packets_per_second: float) -> int:
-    """At which an idle memberlist sends so many packets."""
-    return round(2000 / packets_per_second)
+def slowed_memberlist(factor: float) -> Memberlist:
+    return Memberlist((f"-probe-interval={factor * _PROBE_INTERVAL_DEFAULT_MS:.0f}ms",
+                       f"-gossip-interval={factor * _GOSSIP_INTERVAL_DEFAULT_MS:.0f}ms", "-compression=false"),
+                      Memberlist.packets_per_second / factor)
 
 
-def memberlist(tuning: str, size: int, muster_packets_per_second: Optional[float] = None) -> Memberlist:
-    """Both tunings save the CPU time of compression. Gossip rounds without news send no packet."""
-    if tuning == DETECTION:
-        assert muster_packets_per_second
-        probe_ms = probe_interval_ms(muster_packets_per_second)
-        gossip_ms = min(probe_ms, _GOSSIP_INTERVAL_DEFAULT_MS)
-        return Memberlist((f"-probe-interval={probe_ms}ms", f"-gossip-interval={gossip_ms}ms", "-compression=false"),
-                          muster_packets_per_second)
+def matching_memberlist(size: int, packets_per_second: float, pause_ms: float) -> Memberlist:
+    """It sends so many packets when idle, and tolerates about this pause: one probe, and the timeout of a suspicion."""
+    probe_ms = round(2000 / packets_per_second)
+    gossip_ms = min(probe_ms, _GOSSIP_INTERVAL_DEFAULT_MS)
+    multiplier = max(1, round((pause_ms / probe_ms - 1) / max(1, math.log10(size))))
+    return Memberlist((f"-probe-interval={probe_ms}ms", f"-gossip-interval={gossip_ms}ms", "-compression=false",
+                       f"-suspicion-mult={multiplier}"), packets_per_second)
+
+
+def memberlist(tuning: str, size: int) -> Memberlist:
+    """Every tuning saves the CPU time of compression. Gossip rounds without news send no packet."""
     if tuning == THROUGHPUT:
         # All nodes together run about 1 000 rounds a second.
         gossip_ms = max(10, min(size, _GOSSIP_INTERVAL_DEFAULT_MS))

@@ -3,6 +3,7 @@
 
 The nodes make and count the updates themselves (systems.py), so the driver's work does not grow with the rate."""
 
+import dataclasses
 import functools
 import math
 import operator
@@ -19,8 +20,9 @@ from .outcomes import Figures, Outcome, measured
 from .testbed import Usage
 
 NAME = "metadata"
-FIRST = "first updates"  # the search's first step, before which no member has sent any metadata
-RATES = rates.Range(lowest=2, first=20, highest=100_000, factor=8)
+FIRST = "first updates"  # one step at RATES.first, before which no member has sent any metadata
+RATES = rates.Range(lowest=1, first=20, highest=math.inf, factor=8)
+_KEYED_MEMBERS_PER_SECOND = 200
 _TIMED_UPDATES = 100  # per step, at least
 
 
@@ -62,8 +64,8 @@ class _Steps:
         members = cluster.members
         descriptors = cluster.testbed.descriptors()
         before = cluster.testbed.usage()
-        series = self._begin(rate)
-        end = series.begin + series.length / rate + cluster.plan.late_seconds
+        series = self._begin(rate, max(1, round(rate * cluster.plan.step_seconds * cluster.time_factor)))
+        end = series.begin + series.length / rate + cluster.plan.late_seconds * cluster.time_factor
         cluster.wait(lambda: cluster.all_reported("complete", [series.first], members), end - time.monotonic())
         cost = Cost()
         cost.add(cluster, before, self._idle)
@@ -78,12 +80,28 @@ class _Steps:
                          "new_descriptors": max(0, cluster.testbed.descriptors() - descriptors) / len(members)},
                         cost.busy)
 
-    def _begin(self, rate: int) -> Series:
+    def search(self) -> Outcome:
+        cluster = self._cluster
+        if cluster.system.HAS_KEYS:
+            self._spread_keys()
+        # A plan without time for a search offers one rate, which any host sustains.
+        first = cluster.system.first_rate(cluster.size) if cluster.plan.search_seconds else RATES.first
+        return rates.search(cluster, dataclasses.replace(RATES, first=first), self.offer)
+
+    def _spread_keys(self) -> None:
+        """One update of each member, so that no step includes the arrival of the further keys."""
+        cluster = self._cluster
+        series = self._begin(_KEYED_MEMBERS_PER_SECOND, len(cluster.members))
+        if not cluster.wait(lambda: cluster.all_reported("complete", [series.first], cluster.members),
+                            cluster.agreement_seconds_max):
+            raise Broken("the members' keys did not reach all others")
+
+    def _begin(self, rate: int, length: int) -> Series:
         cluster = self._cluster
         owners = random.sample(cluster.members, len(cluster.members))
         # Every node must have its command before the first update.
         begin = time.monotonic() + cluster.plan.patience * (0.1 + len(owners) / 1000)
-        series = Series(begin, rate, self._next_version, max(1, round(rate * cluster.plan.step_seconds)), owners)
+        series = Series(begin, rate, self._next_version, length, owners)
         self._next_version += series.length
         cluster.act([Step(0, node, f"updates {cluster.nanoseconds_at(node, begin)} {rate} {series.first} "
                                    f"{series.length} {rank} {len(owners)} {series.stride}")
@@ -91,6 +109,10 @@ class _Steps:
         return series
 
 
+def measure_rate(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
+    return {NAME: _Steps(cluster, idle).search()}
+
+
 def measure(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
-    outcome = rates.search(cluster, RATES, _Steps(cluster, idle).offer)
-    return {FIRST: outcome["steps"][0], NAME: outcome}
+    steps = _Steps(cluster, idle)
+    return {FIRST: steps.offer(RATES.first), NAME: steps.search()}
