@@ -91,7 +91,8 @@ TEST(WaitingMetadata, IsMergedOnlyAtItsLimitOfMemory) {
     constexpr std::size_t values_max = metadata::ObserverQueue::bytes_max / value_bytes;
     metadata::ObserverQueue queue;
     const auto push = [&queue](std::size_t count, char letter) {
-        const metadata::MemberState change{{}, "k=" + std::string(value_bytes, letter) + "\n"};
+        const std::string state = "k=" + std::string(value_bytes, letter) + "\n";
+        const metadata::MemberState change{{}, state};
         for (std::size_t i = 0; i < count; ++i) queue.push({&change, 1}, Instant{});
     };
     for (int round = 0; round < 2; ++round) { // what has left the queue counts no longer

@@ -14,19 +14,20 @@ std::size_t memory_of(const MemberState& change) noexcept {
 void ObserverQueue::push(std::span<const MemberState> changes, Instant now) {
     for (const MemberState& change : changes) {
         Places& places = by_member_[change.member];
-        places.push_back(order_.insert(order_.end(), Waiting{change, now, memory_of(change)}));
+        Waiting waiting{{change.member, std::string{change.state}}, now, memory_of(change)};
+        places.push_back(order_.insert(order_.end(), std::move(waiting)));
         bytes_ += places.back()->bytes;
         if (bytes_ > bytes_max || is_overdue(*places.front())) merge(places);
     }
 }
 
-MemberState ObserverQueue::pop() {
+ObserverQueue::Change ObserverQueue::pop() {
     const auto member = by_member_.find(order_.front().change.member);
     if (is_overdue(order_.front())) merge(member->second);
     return take_oldest(member);
 }
 
-MemberState ObserverQueue::take_newest(const UniqueAddress& member) {
+ObserverQueue::Change ObserverQueue::take_newest(const UniqueAddress& member) {
     const auto found = by_member_.find(member);
     merge(found->second);
     return take_oldest(found);
@@ -50,9 +51,9 @@ void ObserverQueue::merge(Places& places) {
     }
 }
 
-MemberState ObserverQueue::take_oldest(ByMember::iterator member) {
+ObserverQueue::Change ObserverQueue::take_oldest(ByMember::iterator member) {
     Places& places = member->second;
-    MemberState change = std::move(places.front()->change);
+    Change change = std::move(places.front()->change);
     bytes_ -= places.front()->bytes;
     order_.erase(places.front());
     places.pop_front();

@@ -10,13 +10,14 @@
 ///
 /// Age alone is no lag, because a quick callback usually catches up in one batch after a pause of the
 /// process.
-#include "pairs.hpp"
+#include "state_list.hpp"
 #include <cstdint>
 #include <deque>
 #include <list>
 #include <map>
 #include <muster/time.hpp>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -28,16 +29,21 @@ public:
     /// An estimate of the memory. The queue exceeds it by one change per member at most.
     static constexpr std::size_t bytes_max = std::size_t{64} << 20;
 
+    struct Change {
+        UniqueAddress member;
+        std::string state;
+    };
+
     void push(std::span<const MemberState> changes, Instant now);
     /// The queue must not be empty.
-    MemberState pop();
+    Change pop();
     /// A batch of calls has used up its time budget.
     void end_batch(Instant now) noexcept { overdue_until_ = now - lag_max; }
     bool has(const UniqueAddress& member) const { return by_member_.contains(member); }
     /// Removes the oldest change of one of members().
-    MemberState take_oldest(const UniqueAddress& member) { return take_oldest(by_member_.find(member)); }
+    Change take_oldest(const UniqueAddress& member) { return take_oldest(by_member_.find(member)); }
     /// Removes all changes of one of members(), and returns the newest.
-    MemberState take_newest(const UniqueAddress& member);
+    Change take_newest(const UniqueAddress& member);
 
     bool is_empty() const noexcept { return order_.empty(); }
     /// Those with a waiting change.
@@ -47,7 +53,7 @@ public:
 
 private:
     struct Waiting {
-        MemberState change;
+        Change change;
         Instant since;
         std::size_t bytes;
     };
@@ -57,7 +63,7 @@ private:
 
     bool is_overdue(const Waiting& waiting) const noexcept { return waiting.since <= overdue_until_; }
     void merge(Places& places);
-    MemberState take_oldest(ByMember::iterator member);
+    Change take_oldest(ByMember::iterator member);
 
     std::list<Waiting> order_;
     ByMember by_member_;

@@ -6,6 +6,7 @@
 #include "base/utf8.hpp"
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <muster/ensure.hpp>
 #include <optional>
 
@@ -69,9 +70,36 @@ bool begins_before(std::string_view pairs, std::string_view key) noexcept {
 
 void overwrite_text(std::string& to, std::string_view from) {
     if (to.size() == from.size())
-        std::char_traits<char>::copy(to.data(), from.data(), from.size()); // a third of the cost of assign()
+        std::char_traits<char>::copy(to.data(), from.data(), from.size()); // cheaper than assign()
     else
         to.assign(from);
+}
+
+bool begins_with_pair(std::string_view pairs, std::string_view key, std::string_view value) noexcept {
+    const std::size_t end = key.size() + 1 + value.size();
+    return end < pairs.size() && pairs[end] == '\n' && pairs[key.size()] == '=' &&
+           std::memcmp(&pairs[key.size() + 1], value.data(), value.size()) == 0 &&
+           std::memcmp(pairs.data(), key.data(), key.size()) == 0;
+}
+
+/// False unless `pairs` only set the key of the line at `offset`, and the result is sure to be within the
+/// limits.
+bool replace_pair_at(std::size_t offset, std::string_view pairs, std::string& state) {
+    if (offset >= state.size() || (offset != 0 && state[offset - 1] != '\n')) return false;
+    std::string_view rest = std::string_view{state}.substr(offset);
+    const std::string_view line = take_pair_line(pairs);
+    if (line.empty() || !pairs.empty()) return false;
+    const std::string_view key = first_key(line);
+    if (line.size() == key.size() + pair_syntax_bytes || !begins_with_key(rest, key)) return false;
+
+    const std::size_t old_bytes = take_pair_line(rest).size();
+    if (line.size() == old_bytes)
+        line.copy(&state[offset], line.size());
+    else if (state.size() - old_bytes + line.size() <= metadata_bytes_max)
+        state.replace(offset, old_bytes, line);
+    else
+        return false;
+    return true;
 }
 
 } // namespace
@@ -111,6 +139,10 @@ MemberMetadata to_map(std::string_view state) {
 void assign_state(MemberMetadata& metadata, std::string_view state) {
     auto at = metadata.begin();
     for (; !state.empty(); ++at) {
+        if (at != metadata.end() && begins_with_pair(state, at->first, at->second)) {
+            state.remove_prefix(at->first.size() + at->second.size() + pair_syntax_bytes);
+            continue;
+        }
         std::string_view line = take_pair_line(state);
         if (at == metadata.end() || !begins_with_key(line, at->first)) {
             const std::string_view key = first_key(line);
@@ -150,6 +182,13 @@ bool are_valid_pairs(std::string_view pairs) noexcept {
 }
 
 bool apply_pairs(std::string_view pairs, std::string& state) {
+    std::size_t hint = 0;
+    return apply_pairs(pairs, state, hint);
+}
+
+bool apply_pairs(std::string_view pairs, std::string& state, std::size_t& hint) {
+    if (replace_pair_at(hint, pairs, state)) return true;
+
     std::array<char, 2 * pairs_bytes_max> merged; // NOLINT(cppcoreguidelines-pro-type-member-init)
     MUSTER_ENSURE(pairs.size() + state.size() <= merged.size(), "valid pairs are bounded");
     std::size_t size = 0;
@@ -165,6 +204,7 @@ bool apply_pairs(std::string_view pairs, std::string& state) {
         const char* const unchanged = rest.data();
         for (; begins_before(rest, key); ++keys) take_pair_line(rest);
         append({unchanged, rest.data()});
+        hint = size;
 
         if (begins_with_key(rest, key)) take_pair_line(rest);
         if (line.size() == key.size() + pair_syntax_bytes) continue;

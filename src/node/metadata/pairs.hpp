@@ -18,12 +18,6 @@ inline constexpr std::size_t pairs_bytes_max = 2 * (metadata_bytes_max + 2 * met
 /// Errors: invalid_argument for a key or value, too_large beyond a limit.
 result<void> check(const MemberMetadata& metadata);
 
-/// What the application gets as a MetadataChanged.
-struct MemberState {
-    UniqueAddress member;
-    std::string state;
-};
-
 std::string to_pairs(const MemberMetadata& metadata);
 MemberMetadata to_map(std::string_view state);
 /// As to_map(), but reuses the memory of the keys that `metadata` already has.
@@ -35,6 +29,9 @@ std::string pairs_between(std::string_view before, std::string_view after);
 bool are_valid_pairs(std::string_view pairs) noexcept;
 /// `pairs` are valid. False, and nothing changes, if the result would exceed a limit.
 [[nodiscard]] bool apply_pairs(std::string_view pairs, std::string& state);
+/// The same, but faster if one key changes again and again. The caller keeps `hint` for its next call; any
+/// value is valid.
+[[nodiscard]] bool apply_pairs(std::string_view pairs, std::string& state, std::size_t& hint);
 /// Applies the argument of set_metadata(). The errors are those of check(), and change nothing.
 result<void> apply_changes(const MemberMetadata& changes, std::string& state);
 

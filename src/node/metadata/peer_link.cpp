@@ -209,16 +209,18 @@ void PeerLink::add_entries(Batch& batch, Instant now, Counts& counts) {
         queue_.pop_front();
         Cursor& cursor = cursors_.at(owner);
         cursor.is_queued = false;
-        const Version latest = table_.version(owner);
+        const auto [latest, is_change, pairs] = table_.step_after({owner, cursor.version}, now);
         if (cursor.version >= latest) continue;
 
-        const Record step = table_.step_after({owner, cursor.version}, now);
-        const Version reached = std::holds_alternative<record::Change>(step) ? cursor.version + 1 : latest;
-        if (cursor.version != 0 && reached != version_direct)
-            counts.entries_merged += reached - cursor.version - 1;
         ++counts.entries_sent;
-        cursor.version = reached;
-        batch.add(step);
+        if (is_change) {
+            batch.add(record::Change{{owner, ++cursor.version}, pairs});
+        } else {
+            if (cursor.version != 0 && latest != version_direct)
+                counts.entries_merged += latest - cursor.version - 1;
+            cursor.version = latest;
+            batch.add(record::Snapshot{{owner, latest}, pairs});
+        }
         enqueue(cursor, {owner, latest});
     }
 }

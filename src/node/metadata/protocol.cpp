@@ -327,7 +327,7 @@ Protocol::Output Protocol::take_output(Instant now) {
         out.changes = table_.take_changes();
         // A node that stops withdraws all members, but keeps its own metadata.
         if (!self_ && state_)
-            std::erase_if(out.changes, [this](const MemberState& change) {
+            out.changes.erase_if([this](const MemberState& change) {
                 return change.member == state_->self && change.state.empty();
             });
     }

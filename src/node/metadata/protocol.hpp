@@ -22,7 +22,7 @@ public:
     struct Output {
         std::vector<std::pair<UniqueAddress, EncodedFrame>> frames;
         std::vector<std::pair<UniqueAddress, Message>> tells;
-        std::vector<MemberState> changes; ///< for the application
+        StateList changes; ///< for the application
         Counts counts;
         bool may_exit = false; ///< once after prepare_exit()
         Instant next_due = Instant::max();

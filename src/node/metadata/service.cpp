@@ -86,9 +86,9 @@ Registration Service::observe(std::function<void(const MetadataChanged&)> callba
         self.flush(); // or changes that are older than the table would follow it
         self.observers_.push_back(observer);
         std::unique_lock lock{self.mutex_};
-        const std::vector<MemberState> current = self.protocol_.table().all();
+        const StateList current = self.protocol_.table().all();
         lock.unlock();
-        self.report_first(observer, current);
+        self.report_first(observer, current.all());
     });
     return Registration{observer};
 }
@@ -190,7 +190,7 @@ void Service::flush() {
         timer_.set(runtime_, out.next_due, weak_from_this(), [](Service& self) {
             if (!self.is_closed_) self.flush();
         });
-    for (const auto& observer : observers_) report(observer, out.changes);
+    for (const auto& observer : observers_) report(observer, out.changes.all());
     if (out.may_exit) std::exchange(on_may_exit_, {})();
 }
 

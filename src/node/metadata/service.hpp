@@ -59,6 +59,7 @@ private:
             : service(std::move(s)), callback(std::move(c)) {}
         void end() noexcept override;
         void call(const MemberState& change);
+        void call(const ObserverQueue::Change& change) { call(MemberState{change.member, change.state}); }
         const std::weak_ptr<Service> service;
         const std::function<void(const MetadataChanged&)> callback;
         std::atomic<bool> is_over{false};

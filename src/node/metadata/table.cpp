@@ -88,7 +88,7 @@ void Table::set_version(Entry& entry, Version version) noexcept {
 void Table::replace(Entry& entry, std::string state) {
     if (state == entry.state) return;
     entry.state = std::move(state);
-    changes_.push_back({entry.node, entry.state});
+    changes_.push(entry.node, entry.state);
 }
 
 Table::Outcome Table::apply(const record::Change& change, Instant now) {
@@ -96,10 +96,10 @@ Table::Outcome Table::apply(const record::Change& change, Instant now) {
     if (entry == nullptr) return Outcome::UnknownOwner;
     if (change.stamp.version <= entry->version) return Outcome::Stale;
     if (change.stamp.version != entry->version + 1) return Outcome::Gap;
-    if (!apply_pairs(change.pairs, entry->state)) return Outcome::Invalid;
+    if (!apply_pairs(change.pairs, entry->state, entry->hint)) return Outcome::Invalid;
 
     set_version(*entry, change.stamp.version);
-    changes_.push_back({entry->node, entry->state});
+    changes_.push(entry->node, entry->state);
     entry->history.push(change.pairs, now);
     return Outcome::Applied;
 }
@@ -151,11 +151,14 @@ MemberMetadata Table::of(const UniqueAddress& node) const {
     return entry != nullptr && entry->node == node ? to_map(entry->state) : MemberMetadata{};
 }
 
-std::vector<MemberState> Table::all() const {
-    std::vector<MemberState> all;
+StateList Table::all() const {
+    std::vector<const Entry*> sorted;
     for (const Entry& entry : entries_)
-        if (!entry.state.empty()) all.push_back({entry.node, entry.state});
-    std::ranges::sort(all, {}, &MemberState::member);
+        if (!entry.state.empty()) sorted.push_back(&entry);
+    std::ranges::sort(sorted, {}, &Entry::node);
+
+    StateList all;
+    for (const Entry* const entry : sorted) all.push(entry->node, entry->state);
     return all;
 }
 
@@ -166,17 +169,15 @@ std::vector<Stamp> Table::stamps(OwnerId first, OwnerId last) const {
     return stamps;
 }
 
-Record Table::step_after(Stamp known, Instant now) const {
-    const Entry* const entry = find(known.owner);
-    MUSTER_ENSURE(entry != nullptr && known.version < entry->version, "the peer lacks a version");
-    if (entry->version == version_direct) return record::Snapshot{{known.owner, version_direct}, {}};
+Table::Step Table::step_after(Stamp known, Instant now) const {
+    const Entry& entry = entries_[places_.at(known.owner)];
+    if (known.version >= entry.version || entry.version == version_direct) return {entry.version};
 
-    const std::string_view pairs = entry->history.first_of_last(entry->version - known.version, now);
-    if (!pairs.empty()) return record::Change{{known.owner, known.version + 1}, pairs};
-    return record::Snapshot{{known.owner, entry->version}, entry->state};
+    const std::string_view change = entry.history.first_of_last(entry.version - known.version, now);
+    return {entry.version, !change.empty(), change.empty() ? std::string_view{entry.state} : change};
 }
 
-std::vector<MemberState> Table::take_changes() { return std::exchange(changes_, {}); }
+StateList Table::take_changes() { return std::exchange(changes_, {}); }
 
 void Table::check_invariants() const {
     MUSTER_ENSURE(places_.size() == entries_.size() && owners_.size() == entries_.size(),

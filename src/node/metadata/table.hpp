@@ -7,6 +7,7 @@
 #include "frame.hpp"
 #include "history.hpp"
 #include "pairs.hpp"
+#include "state_list.hpp"
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <muster/cluster/state/member.hpp>
 #include <muster/node/metadata.hpp>
@@ -23,6 +24,13 @@ public:
         Gap,          ///< the entry lacks the version before
         UnknownOwner, ///< not a member yet, or no longer
         Invalid,      ///< the result would exceed a limit
+    };
+
+    struct Step {
+        Version latest = 0;
+        /// Whether `pairs` lead to the peer's next version. Otherwise they are a snapshot of `latest`.
+        bool is_change = false;
+        std::string_view pairs{};
     };
 
     /// Drops the entries of all other nodes, and returns whether there were any.
@@ -43,17 +51,16 @@ public:
     /// Empty if there is none.
     MemberMetadata of(const UniqueAddress& node) const;
     /// Of every member that has metadata, in member order.
-    std::vector<MemberState> all() const;
+    StateList all() const;
     /// In ascending order, without version 0.
     std::vector<Stamp> stamps(OwnerId first = {}, OwnerId last = owner_id_max) const;
     /// Of stamps().
     std::uint64_t hash() const noexcept { return hash_; }
-    /// The next step for a peer that has `known`, which is below version(): a Change if the history has it,
-    /// and otherwise a Snapshot. It is valid until the table changes.
-    Record step_after(Stamp known, Instant now) const;
+    /// For a peer that has `known`, whose owner is a member. It is valid until the table changes.
+    Step step_after(Stamp known, Instant now) const;
 
     /// For the application, in order.
-    std::vector<MemberState> take_changes();
+    StateList take_changes();
     void check_invariants() const;
 
 private:
@@ -63,7 +70,8 @@ private:
         Version version = 0;
         Version direct_version = 0;
         std::string state{};
-        History history{}; ///< its last change has led to `version`
+        std::size_t hint = 0; ///< for apply_pairs()
+        History history{};    ///< its last change has led to `version`
     };
 
     const Entry* find(OwnerId owner) const noexcept;
@@ -77,7 +85,7 @@ private:
     boost::unordered_flat_map<OwnerId, std::size_t> places_; ///< in entries_
     std::vector<OwnerId> owners_;                            ///< of entries_, in ascending order
     std::uint64_t hash_ = 0;
-    std::vector<MemberState> changes_;
+    StateList changes_;
 };
 
 } // namespace muster::metadata

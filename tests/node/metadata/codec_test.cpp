@@ -153,6 +153,28 @@ TEST(MetadataPairs, LeadFromAnyStateToAnyOther) {
     }
 }
 
+TEST(MetadataPairs, SetOneKeyWithinTheLimitsWhateverTheHint) {
+    sim::Random random{6};
+    const std::array<std::string, 6> values{
+        "", "x", "y", "k=k=", std::string(510, 'x'), std::string(511, 'x')};
+    MemberMetadata expected;
+    std::string state;
+    std::size_t hint = 0;
+    for (int round = 0; round < 10'000; ++round) {
+        const std::string key(1 + random.below(3), 'k');
+        const std::string& value = values.at(random.below(values.size()));
+        MemberMetadata next = expected;
+        next.erase(key);
+        if (!value.empty()) next[key] = value;
+        const bool fits = check(next).has_value();
+        if (fits) expected = next;
+
+        if (random.chance(1, 2)) hint = random.below(20);
+        ASSERT_EQ(apply_pairs(to_pairs({{key, value}}), state, hint), fits);
+        ASSERT_EQ(state, to_pairs(expected));
+    }
+}
+
 TEST(MetadataPairs, LeaveNothingOfTheMapThatTheyAreAssignedTo) {
     sim::Random random{4};
     MemberMetadata reused;

@@ -132,7 +132,7 @@ void MetadataModel::flush(std::size_t index) {
         });
     }
 
-    for (const auto& [member, state] : out.changes) check(index, {member, metadata::to_map(state)});
+    for (const auto& [member, state] : out.changes.all()) check(index, {member, metadata::to_map(state)});
     node.merged += out.counts.entries_merged;
     node.leaves_unconfirmed += out.counts.leaves_unconfirmed;
     EXPECT_EQ(out.counts.entries_invalid, 0U);

@@ -92,7 +92,7 @@ TEST(MetadataTree, IsThatOfThePreviousRelease) {
                     hash = hash * 31 + node * size + other;
             }
         }
-    EXPECT_EQ(hash, 0U); // computed with release 0.8.0
+    EXPECT_EQ(hash, 8826492482799333223U); // computed with release 0.8.0
 }
 
 TEST(MetadataTree, ALostDataCenterSeparatesNoOthers) {
@@ -348,7 +348,7 @@ TEST(MetadataGossip, IgnoresNonMembersAndVersionsOfItsOwnEntry) {
     protocol.on_frame(model.nodes[1].address, frame_about(outsider), model.now);
 
     const metadata::Protocol::Output out = protocol.take_output(model.now);
-    EXPECT_TRUE(out.changes.empty());
+    EXPECT_TRUE(out.changes.all().empty());
     EXPECT_EQ(out.counts.messages_ignored, 1U);
     EXPECT_EQ(out.counts.entries_invalid, 1U);
     EXPECT_EQ(out.counts.entries_unknown_owner, 1U);
