@@ -75,11 +75,25 @@ void overwrite_text(std::string& to, std::string_view from) {
         to.assign(from);
 }
 
+/// Compares texts of one to two words of `word_bytes`.
+template <std::size_t word_bytes>
+bool have_same_ends(const char* at, std::string_view text) noexcept {
+    const std::size_t last = text.size() - word_bytes;
+    return std::memcmp(at, text.data(), word_bytes) == 0 &&
+           std::memcmp(at + last, &text[last], word_bytes) == 0;
+}
+
+/// Most keys and values are so short that a call of memcmp would cost more than the comparison.
+[[gnu::always_inline]] inline bool is_text_at(const char* at, std::string_view text) noexcept {
+    if (text.size() < 4 || text.size() > 32) return std::memcmp(at, text.data(), text.size()) == 0;
+    if (text.size() <= 8) return have_same_ends<4>(at, text);
+    return text.size() <= 16 ? have_same_ends<8>(at, text) : have_same_ends<16>(at, text);
+}
+
 bool begins_with_pair(std::string_view pairs, std::string_view key, std::string_view value) noexcept {
     const std::size_t end = key.size() + 1 + value.size();
     return end < pairs.size() && pairs[end] == '\n' && pairs[key.size()] == '=' &&
-           std::memcmp(&pairs[key.size() + 1], value.data(), value.size()) == 0 &&
-           std::memcmp(pairs.data(), key.data(), key.size()) == 0;
+           is_text_at(&pairs[key.size() + 1], value) && is_text_at(pairs.data(), key);
 }
 
 /// False unless `pairs` only set the key of the line at `offset`, and the result is sure to be within the

@@ -185,6 +185,19 @@ TEST(MetadataPairs, LeaveNothingOfTheMapThatTheyAreAssignedTo) {
     }
 }
 
+TEST(MetadataPairs, AreAssignedIfOneCharacterDiffers) {
+    for (std::size_t size = 1; size <= 40; ++size)
+        for (std::size_t at = 0; at < size; ++at) {
+            const std::string text(size, 'a');
+            const std::string other = std::string{text}.replace(at, 1, "b");
+            for (const auto& [key, value] : {std::pair{text, other}, std::pair{other, text}}) {
+                MemberMetadata reused{{text, text}};
+                assign_state(reused, to_pairs({{key, value}}));
+                ASSERT_EQ(reused, (MemberMetadata{{key, value}}));
+            }
+        }
+}
+
 TEST(MetadataPairs, ChangeNothingIfTheResultExceedsALimit) {
     const std::string full = "b=" + std::string(metadata_bytes_max - 1, 'x') + "\n";
     std::string state;
