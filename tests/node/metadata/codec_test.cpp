@@ -153,6 +153,28 @@ TEST(MetadataPairs, LeadFromAnyStateToAnyOther) {
     }
 }
 
+TEST(MetadataPairs, SetOneKeyWithinTheLimitsWhateverTheHint) {
+    sim::Random random{6};
+    const std::array<std::string, 6> values{
+        "", "x", "y", "k=k=", std::string(510, 'x'), std::string(511, 'x')};
+    MemberMetadata expected;
+    std::string state;
+    std::size_t hint = 0;
+    for (int round = 0; round < 10'000; ++round) {
+        const std::string key(1 + random.below(3), 'k');
+        const std::string& value = values.at(random.below(values.size()));
+        MemberMetadata next = expected;
+        next.erase(key);
+        if (!value.empty()) next[key] = value;
+        const bool fits = check(next).has_value();
+        if (fits) expected = next;
+
+        if (random.chance(1, 2)) hint = random.below(20);
+        ASSERT_EQ(apply_pairs(to_pairs({{key, value}}), state, hint), fits);
+        ASSERT_EQ(state, to_pairs(expected));
+    }
+}
+
 TEST(MetadataPairs, LeaveNothingOfTheMapThatTheyAreAssignedTo) {
     sim::Random random{4};
     MemberMetadata reused;
@@ -161,6 +183,19 @@ TEST(MetadataPairs, LeaveNothingOfTheMapThatTheyAreAssignedTo) {
         assign_state(reused, to_pairs(next));
         ASSERT_EQ(reused, next);
     }
+}
+
+TEST(MetadataPairs, AreAssignedIfOneCharacterDiffers) {
+    for (std::size_t size = 1; size <= 40; ++size)
+        for (std::size_t at = 0; at < size; ++at) {
+            const std::string text(size, 'a');
+            const std::string other = std::string{text}.replace(at, 1, "b");
+            for (const auto& [key, value] : {std::pair{text, other}, std::pair{other, text}}) {
+                MemberMetadata reused{{text, text}};
+                assign_state(reused, to_pairs({{key, value}}));
+                ASSERT_EQ(reused, (MemberMetadata{{key, value}}));
+            }
+        }
 }
 
 TEST(MetadataPairs, ChangeNothingIfTheResultExceedsALimit) {
