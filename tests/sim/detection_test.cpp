@@ -120,6 +120,27 @@ TEST_F(CrashAfter, DoesNotWaitForAPausedMemberAndSparesIt) {
     EXPECT_FALSE(is_removed_within(4, 40s));
 }
 
+TEST_F(CrashAfter, ItsDownsDelayASilentMemberOnlyUntilTheGuardVotes) {
+    form(7);
+    world->pause(6, 1h);
+    world->crash(5);
+    world->after(18s, [this] { world->crash(4); });
+    EXPECT_FALSE(is_removed_within(6, 20s));
+    EXPECT_TRUE(is_removed_within(6, 8s));
+}
+
+TEST_F(CrashAfter, LeavesOneSideIfTheLeaderIsCutOffAsItComesDue) {
+    for (Duration cut_at = 3700ms; cut_at <= 4300ms; cut_at += 200ms) {
+        form(7);
+        world->crash(6);
+        world->run_for(cut_at);
+        world->partition({0, 2});
+        for (int second = 0; second < 45; ++second, world->run_for(1s)) running_shards();
+        EXPECT_THAT(world->running(), testing::ElementsAre(1, 3, 4, 5));
+        EXPECT_EQ(running_shards(), shards);
+    }
+}
+
 TEST_F(CrashAfter, CountsLaterDeathsAgainstTheMajority) {
     form(4);
     world->crash(3);
