@@ -34,7 +34,11 @@ bool QueuePace::admits(const AskTime& ask, Instant now, std::size_t waiting, Dur
     const double periods = std::max(1.0, std::chrono::duration<double>{ask.timeout} / timeout_);
     const double fill = static_cast<double>(waiting) / (periods * static_cast<double>(capacity_));
     if (fill >= 1 || (!has_time && !is_impatient(ask))) is_catching_up_ = true;
-    return has_time && (!is_catching_up_ || fill <= 0.5);
+    // The asks of an overfull queue may all expire together. A few more keep it from running empty.
+    const bool keeps_busy = fill > 1 && now - admitted_at_ >= 2 * timeout_ / capacity_;
+    if (!has_time || (is_catching_up_ && fill > 0.5 && !keeps_busy)) return false;
+    admitted_at_ = now;
+    return true;
 }
 
 bool QueuePace::runs(const AskTime& ask, Instant now, Duration work) noexcept {

@@ -35,8 +35,9 @@ private:
 
     Duration timeout_{}; ///< of the ask that had no time left at the front; zero: there are no periods
     Instant period_end_{};
-    std::size_t turns_ = 0;       ///< in this period
-    std::size_t capacity_ = 0;    ///< the turns of the previous period; zero: unknown
+    Instant admitted_at_{};
+    std::uint32_t turns_ = 0;     ///< in this period
+    std::uint32_t capacity_ = 0;  ///< the turns of the previous period; zero: unknown
     bool is_catching_up_ = false; ///< until period_end_
 };
 

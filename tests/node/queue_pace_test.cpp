@@ -190,7 +190,7 @@ TEST_P(PacedQueue, AnswersAtItsCapacityUnderOverload) {
             SCOPED_TRACE(testing::Message() << percent << " % with turns of " << mean_turn / 1ms << " ms");
             ModelQueue queue = make_queue(mean_turn);
             queue.add_fixed_rate(percent);
-            queue.run_for(25s);
+            queue.run_for(timeout * 100 / (percent - 100) + 3 * timeout); // it fills, and counts its turns
             const ModelQueue::Tally tally = queue.run_for(30s);
             EXPECT_GE(tally.answered, 30s / mean_turn * 95 / 100);
             EXPECT_GE(tally.refused_on_arrival, is_entity() ? 9 * tally.refused_at_front : 0);
