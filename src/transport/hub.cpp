@@ -68,6 +68,7 @@ bool HubControl::send_frame(const wire::ServiceFrame& frame, const UniqueAddress
                             std::span<const std::byte> fields) {
     return hub_.routes().send_frame(frame, to, fields);
 }
+std::optional<Errc> HubControl::shortage() { return hub_.shortage(); }
 void HubControl::stop_intake() {
     if (!hub_.is_intake_stopped) hub_.sessions().stop_intake();
 }
@@ -149,7 +150,8 @@ void Hub::check_deadlines() {
     budget_.sweep();
     renew_links();
     std::erase_if(accounts, [](const auto& account) { return account.second.expired(); });
-    if (!table_.running().empty() || !sessions_.empty() || !acceptor_.empty()) arm_sweep();
+    const bool keeps_blocks = budgets->blocks->sweep(at);
+    if (keeps_blocks || !table_.running().empty() || !sessions_.empty() || !acceptor_.empty()) arm_sweep();
 }
 
 /// By the sweep and not at the reload, so that it also finds the links whose handshake was under way then.

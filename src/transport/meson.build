@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 muster_transport_sources = files(
-  'link/assembly.cpp', 'link/claims.cpp', 'link/defined_texts.cpp', 'link/dialling.cpp', 'link/frame_reader.cpp',
+  'link/assembly.cpp', 'link/block_pool.cpp',
+  'link/claims.cpp', 'link/defined_texts.cpp', 'link/dialling.cpp', 'link/frame_reader.cpp',
   'link/handshake.cpp', 'link/intern_table.cpp', 'link/link.cpp', 'link/link_end.cpp', 'link/link_ending.cpp',
   'link/link_handshake.cpp', 'link/message_queue.cpp', 'link/pair.cpp', 'link/speaker.cpp',
   'link/tell_decoder.cpp', 'link/tell_reader.cpp',
@@ -13,6 +14,7 @@ muster_transport_sources = files(
   'receiving/delivery_scheduler.cpp', 'receiving/inbound_session.cpp', 'receiving/inbound_sessions.cpp',
   'receiving/lane_delivery.cpp', 'receiving/receive_budget.cpp', 'receiving/session_input.cpp',
   'receiving/tell_delivery.cpp',
+  'connecting/accepted_links.cpp',
   'connecting/acceptor.cpp', 'connecting/claim_check.cpp', 'connecting/connections.cpp', 'connecting/dialler.cpp',
   'connecting/callback_reader.cpp', 'connecting/name_prefetch.cpp',
   'connecting/greeting.cpp', 'connecting/live_link.cpp', 'connecting/same_host.cpp', 'connecting/side_channel.cpp',
