@@ -34,8 +34,8 @@ ExitCode exit_code_of(ShutdownReason reason) {
 } // namespace
 
 Service::Impl::~Impl() {
-    // Outside run_service(), the Service may end only a process that it was told to end.
-    if (options.handles_signals && stopping) static_cast<void>(start_watchdog());
+    // Outside run_service(), the Service may end only a process that a signal was meant to end.
+    if (is_stop_signalled) static_cast<void>(start_watchdog());
     const ExitWatchdog::Wait wait{watchdog, running_calls(), exit_limit()};
     signals.stop(); // its thread posts to the Runtime
     credentials.reset();
@@ -113,6 +113,7 @@ result<void> Service::Impl::start() {
     watch_credentials();
     return signals.start(options.handles_signals, [this](int signal) {
         if (signal == SIGHUP) return reload();
+        is_stop_signalled = true;
         request_stop();
     });
 }

@@ -66,6 +66,7 @@ struct Service::Impl {
     std::mutex stop_mutex;
     std::condition_variable stop_requested;
     bool is_stop_requested = false; ///< under stop_mutex
+    std::atomic<bool> is_stop_signalled{false};
     std::mutex reload_mutex;
     std::atomic<unsigned> unfinished_reloads{0}; ///< the next node makes up for those that a halt cuts off
 };

@@ -302,8 +302,8 @@ protected:
         for (;;) std::this_thread::sleep_for(1h);
     }
     Config with_worker(std::string limit) const {
-        return joiner({"--workers=1", "--phase-timeout=before-actor-system-terminate=100ms",
-                       "--phase-timeout=actor-system-terminate=100ms", std::move(limit)});
+        return joiner(
+            {"--workers=1", "--phase-timeout=before-actor-system-terminate=100ms", std::move(limit)});
     }
     /// Calls `end` once the node has noticed its stuck worker.
     static int run_stuck(Service& service, const std::function<void(Node&)>& end) {
