@@ -47,9 +47,10 @@ class Service;
 /// right after run(). Whatever they post to a loop by then is destroyed, and its futures fail. If
 /// `application` returns another code or throws, run_service() does the same.
 ///
-/// If a handler or a coroutine's destructor blocks, the process exits with ExitCode::Deadline, without
-/// running destructors. The limit is DaemonConfig::worker_timeout before a restart and Config::exit_deadline
-/// on a final stop, plus a second. The application's own code after run() has no limit.
+/// If a handler or a coroutine's destructor blocks the end of the node, the process exits with
+/// ExitCode::Deadline, without running destructors. The limit is DaemonConfig::worker_timeout before a
+/// restart and Config::exit_deadline on a final stop, plus a second. The application's own code after run()
+/// has no limit.
 ///
 /// A signal, a leave, a down command and a refused join are final. SbrSettings::crash_after defaults to 4 s
 /// where the other settings allow it. Every call gets the same Service, whose stop() and reload() work until
@@ -66,8 +67,8 @@ public:
     /// On an error, prints it and calls std::exit() with ExitCode::CannotStart.
     static Service start_or_exit(Config config, ServiceOptions options = {});
     /// Not during run(). Does not leave the cluster. In a forked child it does nothing.
-    /// If it handles signals and was told to stop, it waits for a stuck worker only for
-    /// Config::exit_deadline, and then ends the process as run_service() does.
+    /// After SIGTERM or SIGINT it waits for a stuck worker only for Config::exit_deadline, and then
+    /// ends the process as run_service() does.
     ~Service();
     Service(Service&&) noexcept;
     Service& operator=(Service&&) noexcept;
