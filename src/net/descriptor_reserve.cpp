@@ -70,12 +70,13 @@ template <class Open>
 int open_in_place_of_spare(int error, const Open& open) noexcept {
     // The place of a spare is useless if the limit has been lowered to below it.
     const rlim_t limit = open_files_max();
+    int losses_left = 2; // a thread that spins on accept() must not get the whole reserve in one call
     for (SpareSlot& slot : spare_slots) {
         const int spare = slot.load().descriptor;
         if (spare < 0 || static_cast<rlim_t>(spare) >= limit || !close_spare(slot)) continue;
         if (const int descriptor = open(); descriptor >= 0) return descriptor;
         error = errno;
-        if (!lacks_descriptor(error)) break;
+        if (!lacks_descriptor(error) || --losses_left == 0) break;
     }
     refill_spares();
     errno = error;

@@ -32,6 +32,7 @@ inline std::vector<UniqueAddress> decode_shortage_fields(std::span<const std::by
     constexpr std::size_t head_bytes = sizeof(std::int64_t) + sizeof(std::uint16_t);
     if (fields.empty()) return {};
     const auto count = std::to_integer<std::size_t>(fields.front());
+    if (count > shortage_members_max) return {};
     fields = fields.subspan(1);
 
     std::vector<UniqueAddress> members;

@@ -47,14 +47,15 @@ struct Members {
         world.start(world.size() - 1);
         return world.size() - 1;
     }
+    bool is_up(std::size_t node) const {
+        return world[node].running() && world[node].snapshot().self_status() == MemberStatus::Up;
+    }
     bool has_logged(std::size_t node, std::string_view code) const {
         return std::ranges::count(world[node].log->records(), code, &LogRecord::code) != 0;
     }
     void expect_all_up_but(const Nodes& downed) {
         for (std::size_t node = 0; node < world.size(); ++node) {
-            const bool is_up =
-                world[node].running() && world[node].snapshot().self_status() == MemberStatus::Up;
-            EXPECT_EQ(is_up, std::ranges::count(downed, node) == 0) << "node " << node;
+            EXPECT_EQ(is_up(node), std::ranges::count(downed, node) == 0) << "node " << node;
         }
         EXPECT_TRUE(world.run_until_agreed(10s)) << world.disagreement();
     }
@@ -129,15 +130,29 @@ TEST(WithoutDescriptors, IsDrawnInSomeRunsOfTheCombinedScenario) {
     EXPECT_EQ(run(Scenario::named("combined:no-descriptors", 5, 1).value()).broken, std::nullopt);
 }
 
-TEST(WithoutDescriptors, ALeaderOrAnotherMemberOfManyHoldsUpNoJoiner) {
+/// Most of them do not monitor each other. The restarts begin with the leader or its successor.
+TEST(WithoutDescriptors, ARollingRestartOfManyMembersCostsNoHealthyOne) {
     for (const std::size_t sick : {0U, 7U}) {
         Members members(24);
         members.set_shortage({sick});
-        members.world.run_for(8s);
-        members.add_joiner();
-        members.world.run_for(one_verdict);
+        for (std::size_t node = 0; node < 24 && members.world[sick].running(); ++node) {
+            if (node == sick) continue;
+            members.restart(node);
+            ASSERT_TRUE(members.world.run_until([&] { return members.is_up(node); }, one_verdict))
+                << sick << " lacks them, " << node << " restarts";
+            members.world.run_for(2s);
+        }
         members.expect_all_up_but({sick});
     }
+}
+
+TEST(WithoutDescriptors, ALeaderHoldsUpNoJoinerThatItDoesNotMonitor) {
+    Members members(24);
+    members.set_shortage({0});
+    members.world.run_for(8s);
+    members.add_joiner();
+    members.world.run_for(one_verdict);
+    members.expect_all_up_but({0});
 }
 
 } // namespace
