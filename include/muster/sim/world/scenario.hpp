@@ -76,7 +76,7 @@ struct Fault {
                    ///< leaves (`amount` 0), is killed (1) or loses power (2).
         ScaleIn, ///< nodes leave for good, and lose power after `length`; those in `others` lose it at once.
                  ///< Scenario::pods are first listed as terminating for `amount` ns.
-        // This one does not.
+        // Any scenario may have this one.
         NoDescriptors, ///< each dial and accept on nodes fails with Errc::no_descriptors, for `length`
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
