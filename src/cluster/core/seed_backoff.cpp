@@ -17,7 +17,8 @@ SeedBackoff::Entry& SeedBackoff::entry_of(const Address& seed, Instant now) {
     return entry;
 }
 
-std::vector<Address> SeedBackoff::take_due(std::span<const Address> seeds, Instant now) {
+std::vector<Address> SeedBackoff::take_due(std::span<const Address> seeds, const Address* urgent,
+                                           Instant now) {
     std::erase_if(entries_,
                   [now](const auto& one) { return now - one.second.listed_at >= omitted_kept_for; });
 
@@ -28,7 +29,7 @@ std::vector<Address> SeedBackoff::take_due(std::span<const Address> seeds, Insta
         Entry& entry = entry_of(seed, now);
         if (now < entry.due) continue;
         const std::uint64_t distance = entry.rank - next_rank_; // wraps around
-        if (entry.pause < turn_interval) {
+        if (entry.pause < turn_interval || (urgent != nullptr && seed == *urgent)) {
             entry.pause = std::clamp(2 * entry.pause, pause_min, turn_interval);
             entry.due = now + entry.pause;
             due.push_back(seed);

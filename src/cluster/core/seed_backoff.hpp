@@ -26,8 +26,8 @@ public:
 
     explicit SeedBackoff(Address self) noexcept : self_(std::move(self)) {}
 
-    /// Those of `seeds` to probe now.
-    std::vector<Address> take_due(std::span<const Address> seeds, Instant now);
+    /// Those of `seeds` to probe now. `urgent`, unless it is null, backs off but waits for no turn.
+    std::vector<Address> take_due(std::span<const Address> seeds, const Address* urgent, Instant now);
     /// The next probe of `seed` is due at once, and its pauses start again.
     void reset(const Address& seed) { entries_.erase(seed); }
 

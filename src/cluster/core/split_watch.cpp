@@ -103,7 +103,13 @@ void SplitWatch::contact_seeds(Instant now, Effects& out) {
     const bool may_back_off = do_seeds_lead_here();
     for (const Address& seed : seeds)
         if (!may_back_off || !core_.gossip().find_all(seed).empty()) backoff_.reset(seed);
-    for (const Address& seed : backoff_.take_due(seeds, now)) contact_seed(seed, now, out);
+
+    // A first seed that needs no commits bootstraps after its seed timeout, if it cannot reach the others.
+    const ClusterSettings& settings = core_.settings();
+    const bool may_bootstrap_alone =
+        settings.bootstrap && settings.bootstrap_expect <= 1 && !settings.bootstrap_expect_all;
+    const Address* const urgent = may_bootstrap_alone && !seeds.empty() ? &seeds_.addresses.front() : nullptr;
+    for (const Address& seed : backoff_.take_due(seeds, urgent, now)) contact_seed(seed, now, out);
 }
 
 void SplitWatch::contact_seed(const Address& seed, Instant now, Effects& out) {

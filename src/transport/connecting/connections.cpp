@@ -65,7 +65,8 @@ bool has_peer_refused(const net::ConnectPlan& plan, const net::ConnectAttempts& 
         const bool is_fallback = i + plan.fallbacks >= plan.endpoints.size();
         const bool has_no_route = *error == Errc::unreachable || *error == Errc::address_not_available ||
                                   *error == Errc::not_supported;
-        const bool is_ignored = is_fallback && (is_peer_known || has_no_route);
+        const bool is_blocked = *error == Errc::timed_out || *error == Errc::permission_denied;
+        const bool is_ignored = is_fallback && (has_no_route || (is_peer_known && is_blocked));
         if (*error != Errc::refused && !is_ignored) return false;
     }
     return true;

@@ -118,6 +118,13 @@ TEST_F(SplitWatchTest, SilentSeedsBackOffAndThenTakeTurns) {
     EXPECT_EQ(sorted_unique(later).size(), 20U);
 }
 
+TEST_F(SplitWatchTest, AFirstSeedThatMayBootstrapAloneWaitsForNoTurn) {
+    identity.on_bootstrapped(at());
+    seeds = SeedList::configured({c.address(), d.address(), a.address()});
+    probed_in(seconds{6});
+    EXPECT_EQ(std::ranges::count(probed_in(10 * SeedBackoff::turn_interval), c.address()), 10);
+}
+
 TEST_F(SplitWatchTest, ASeedThatALookupOmitsKeepsItsBackoffForAMinute) {
     identity.on_bootstrapped(at());
     probed_in(seconds{6});
@@ -137,7 +144,7 @@ TEST_F(SplitWatchTest, SeedsBackOffOnlyWhileOneOfThemLeadsToAMember) {
     EXPECT_EQ(probed_in(seconds{10}).size(), 100U);
     watch.on_other_address(d.address(), b.address(), at(clock).monotonic, out);
     probed_in(seconds{6});
-    EXPECT_EQ(probed_in(seconds{6}).size(), 2U);
+    EXPECT_EQ(probed_in(seconds{6}).size(), 4U) << "two turns, and two probes of the first seed";
     seeds.addresses.pop_back();
     EXPECT_EQ(probed_in(seconds{1}).size(), 5U);
 }
