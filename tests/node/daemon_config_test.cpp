@@ -17,6 +17,17 @@ std::string refused(const std::function<void(DaemonConfig&)>& change) {
     return ok ? "" : ok.error().message();
 }
 
+TEST(StartNode, GivesItsOwnPortToASeedWithoutOne) {
+    sim::Network network{sim::NetworkOptions{}};
+    const auto of_seed = network.make_runtime(network.add_host("seed"));
+    const auto runtime = network.make_runtime(network.add_host("joiner"));
+    const auto seed = start_node(*of_seed, "test", "10.0.0.1:7000").value();
+    EXPECT_FALSE(start_node(*runtime, "test", "10.0.0.2:0", {"10.0.0.1"}));
+    const auto node = start_node(*runtime, "test", "10.0.0.2:7000", {"10.0.0.1"}).value();
+    network.run_for(5s);
+    EXPECT_EQ(node.snapshot().members().size(), 2U);
+}
+
 // --- the application's version (protocol.md §1.7)
 
 TEST(AppVersionLater, NobodyJoinsWithOrThroughANodeBeforeItHasItsVersion) {
