@@ -5,6 +5,7 @@
 /// otherwise.
 #include "cluster/core/data_center_outage.hpp"
 #include "cluster/core/operator_downs.hpp"
+#include "cluster/core/shortages.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include "common/callbacks.hpp"
 #include "common/core_timers.hpp"
@@ -14,6 +15,7 @@
 #include "lease/lease_keeper.hpp"
 #include "loop_monitor.hpp"
 #include "messaging/drain.hpp"
+#include "messaging/member_drain.hpp"
 #include "messaging/messaging.hpp"
 #include "net/timer_slot.hpp"
 #include "service_state.hpp"
@@ -118,6 +120,8 @@ public:
     void execute(DaemonCmd::Any command);
     void begin_shutdown(ShutdownReason reason);
     void set_exit_deadline(Instant deadline);
+    bool drains_as_member() const;
+    bool poll_member_drain();
     void on_stopped(UniqueFunction<void(ShutdownReason)> callback);
     void add_shutdown_task(ShutdownPhase phase, std::string name, ShutdownTask task) {
         shutdown_->add_task(phase, std::move(name), std::move(task));
@@ -263,6 +267,12 @@ private:
     void on_discovered(const std::vector<Address>& nodes, const std::vector<Address>& terminating);
     Duration discovery_pause() const;
 
+    // --- daemon_shortages.cpp: members without descriptors or memory
+    void tick_shortages();
+    /// Call it before the reply to `request`, so that the resolver has both when it decides.
+    void pass_on_shortages(const VoteRequest& request);
+    void send_shortage_notice(const ShortageNotice& notice);
+
     // --- daemon_resolver.cpp: the resolver
     void make_resolver();
     /// One step of the exchange between resolver, core and ownership lease. False: nothing was due.
@@ -377,6 +387,16 @@ private:
     };
     OperatorDowns operator_downs_{config_.former_cluster.get()};
     DownNoticeReceiver down_notices_{*this};
+    class ShortageNoticeReceiver final : public transport::FrameService {
+    public:
+        explicit ShortageNoticeReceiver(Daemon& daemon) noexcept : daemon_(daemon) {}
+        void on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
+
+    private:
+        Daemon& daemon_;
+    };
+    Shortages shortages_;
+    ShortageNoticeReceiver shortage_notices_{*this};
     std::vector<UniqueAddress> departed_; ///< as told to the resolver
 
     const std::shared_ptr<LeaseKeeper> lease_;
@@ -384,6 +404,7 @@ private:
     const std::shared_ptr<ShutdownRunner> shutdown_;
     bool may_rejoin_ = true; ///< no shutdown was requested for another reason than Downed
     const std::shared_ptr<Drain> drain_ = std::make_shared<Drain>(runtime_, messaging_);
+    MemberDrain member_drain_{runtime_, messaging_};
     Instant flush_ends_by_ = Instant::max(); ///< in time for the exit deadline
     bool is_abandoned_ = false;              ///< the shutdown began because the handle was destroyed
     std::optional<Instant> core_stopped_at_;

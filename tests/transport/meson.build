@@ -7,7 +7,7 @@ transport_harness = static_library('transport-harness', files('harness.cpp', 'ra
 transport_tests = executable('muster-transport-tests',
   files('agreement_test.cpp', 'association_test.cpp', 'congestion_test.cpp', 'decorator_test.cpp', 'link_end_test.cpp',
         'parting_test.cpp', 'bad_input_test.cpp', 'flood_test.cpp', 'proxy_test.cpp', 'session/session_bad_input_test.cpp',
-        'direct_send_test.cpp', 'lean_path_test.cpp',
+        'direct_send_test.cpp', 'several_addresses_test.cpp', 'lean_path_test.cpp',
         'shortage_test.cpp', 'stranger_test.cpp', 'compact_tells_test.cpp', 'drops_test.cpp', 'inprocess_test.cpp',
         'large_tells_test.cpp', 'order_test.cpp', 'outbox_interning_test.cpp', 'outbox_test.cpp', 'reference_names_test.cpp',
         'session/session_test.cpp', 'tells_test.cpp', 'traces_test.cpp', '../tls/pki.cpp', 'both_ways_test.cpp',
@@ -27,6 +27,7 @@ test('transport-loops', transport_loop_tests, protocol: 'gtest', suite: ['transp
 # The room of values: no Runtime, no sockets, no real time.
 link_tests = executable('muster-link-tests',
   files('link/accepted_link_test.cpp', 'link/both_ways_test.cpp', 'link/claims_test.cpp', 'link/credit_test.cpp', 'link/dialled_link_test.cpp',
+        'link/block_pool_test.cpp',
         'link/dialling_test.cpp', 'link/frame_reader_test.cpp', 'link/intern_table_test.cpp', 'link/interned_tells_test.cpp',
         'link/limits_test.cpp', 'link/link_properties_test.cpp', 'link/link_world.cpp', 'link/link_world_faults.cpp',
         'link/pair_test.cpp', 'link/parts_test.cpp', 'link/quarantine_list_test.cpp', 'link/same_host_test.cpp', 'link/speaker_test.cpp', 'link/vouching_test.cpp',
