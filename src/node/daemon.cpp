@@ -74,7 +74,8 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     make_resolver();
     if (resolver_) core_.set_non_voting_patience(resolver_->settings().stable_after);
     if (config_.cluster.patient_leave)
-        core_.expect_hand_overs(resolver_ ? Duration{resolver_->settings().stable_after} : exiting_time_min);
+        core_.expect_hand_overs(resolver_ ? Duration{resolver_->settings().stable_after}
+                                          : exiting_time_min(config_));
     ownership_ = std::make_shared<ownership::Service>(runtime_, gate_, *transport_, config_);
     metadata_ = std::make_shared<metadata::Service>(runtime_, gate_, *transport_,
                                                     config_.cluster.failure_detector, config_.metadata);

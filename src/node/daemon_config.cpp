@@ -32,7 +32,7 @@ result<void> validate_phases(const DaemonConfig& config) {
         if (settings.timeout > setting_duration_max) return bad("timeout", "use at most 8760 hours");
         if (!settings.enabled && std::ranges::find(membership_phases, phase) != membership_phases.end())
             return bad("enabled", "leave it enabled: the node ends its membership in this phase");
-        const bool leaves = phase == ShutdownPhase::ClusterLeave || phase == ShutdownPhase::ClusterExiting;
+        const bool leaves = phase == ShutdownPhase::ClusterLeave;
         if (leaves && config.cluster.patient_leave && settings.timeout != defaults[i].timeout)
             return bad("timeout", "set leave-timeout instead: it determines this phase's timeout");
         if (phase == ShutdownPhase::ActorSystemTerminate &&

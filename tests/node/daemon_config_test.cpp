@@ -163,7 +163,7 @@ TEST(ShutdownPhases, ASettingThatCannotWorkIsRefusedByName) {
                 HasSubstr("cluster-leave.enabled"));
     EXPECT_THAT(refusal(ShutdownPhase::ActorSystemTerminate, [](auto& p) { p.enabled = false; }),
                 HasSubstr("actor-system-terminate.enabled"));
-    EXPECT_THAT(refusal(ShutdownPhase::ClusterExiting, [](auto& p) { p.timeout = 1min; }),
+    EXPECT_THAT(refusal(ShutdownPhase::ClusterLeave, [](auto& p) { p.timeout = 1min; }),
                 HasSubstr("leave-timeout"));
     EXPECT_EQ(refusal(
                   ShutdownPhase::ClusterExiting, [](auto& p) { p.timeout = 1min; }, false),
@@ -171,6 +171,25 @@ TEST(ShutdownPhases, ASettingThatCannotWorkIsRefusedByName) {
     EXPECT_THAT(refusal(ShutdownPhase::ActorSystemTerminate, [](auto& p) { p.timeout = 1s; }),
                 HasSubstr("transport-shutdown-timeout"));
     EXPECT_EQ(refusal(ShutdownPhase::ServiceStop, [](auto& p) { p.timeout = 30s; }), "");
+}
+
+TEST(ShutdownPhases, AHandOverHasTheTimeoutOfClusterExitingBeyondThatOfTheLeave) {
+    World world;
+    world.add_host();
+    auto config = world.config(0);
+    const auto before = config.daemon.shutdown_time_max();
+    config.daemon.shutdown_phase(ShutdownPhase::ClusterExiting).timeout = 40s;
+    EXPECT_EQ(config.daemon.shutdown_time_max(), before + 30s);
+    auto& node = world.start(0, config);
+    ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
+    UniqueFunction<void()> never;
+    node.daemon().add_shutdown_task(ShutdownPhase::ClusterExiting, "stuck",
+                                    [&](UniqueFunction<void()> done) { never = std::move(done); });
+    node.daemon().shutdown();
+    world.network.run_for(config.daemon.leave_timeout_min() + 39s);
+    EXPECT_EQ(node.log->count("node.shutdown.phase_timeout"), 0U);
+    world.network.run_for(4s);
+    EXPECT_EQ(node.log->count("node.shutdown.phase_timeout"), 1U);
 }
 
 TEST(ShutdownPhases, TheLongestShutdownFollowsThem) {

@@ -6,6 +6,11 @@
 
 namespace muster {
 
+std::chrono::milliseconds exiting_time_min(const DaemonConfig& config) {
+    const auto phases = config.cluster.patient_leave ? config.shutdown_phases : default_shutdown_phases();
+    return phases[static_cast<std::size_t>(ShutdownPhase::ClusterExiting)].timeout;
+}
+
 /// Leave and exit are bounded by their own deadline (leave_then); these longer timeouts only catch a stuck
 /// phase.
 CoordinatedShutdown::Phases phases_of(const DaemonConfig& config) {
@@ -16,7 +21,7 @@ CoordinatedShutdown::Phases phases_of(const DaemonConfig& config) {
         return phases[static_cast<std::size_t>(phase)].timeout;
     };
     at(ShutdownPhase::ClusterLeave) = timeout + leave_phase_slack;
-    at(ShutdownPhase::ClusterExiting) = timeout + exiting_time_min + leave_phase_slack;
+    at(ShutdownPhase::ClusterExiting) = timeout + exiting_time_min(config) + leave_phase_slack;
     return phases;
 }
 
@@ -25,7 +30,7 @@ std::chrono::milliseconds DaemonConfig::shutdown_time_max() const {
     // Beyond this, cluster-exiting gets only the time that cluster-leave has left (exiting_deadline).
     if (cluster.patient_leave)
         phases[static_cast<std::size_t>(ShutdownPhase::ClusterExiting)].timeout =
-            exiting_time_min + leave_phase_slack;
+            exiting_time_min(*this) + leave_phase_slack;
     std::chrono::milliseconds total{0};
     for (const ShutdownPhaseSettings& phase : phases)
         if (phase.enabled) total += phase.timeout;
@@ -93,7 +98,7 @@ void GracefulLeave::confirm_exit_then(UniqueFunction<void()> done) {
 std::optional<Instant> GracefulLeave::exiting_deadline() const {
     if (!leave_deadline_ || !config_.cluster.patient_leave) return std::nullopt;
     // By then a crash is noticed, decided on and removed; a leave that has not ended now never will.
-    return std::max(*leave_deadline_, runtime_.monotonic_now()) + exiting_time_min;
+    return std::max(*leave_deadline_, runtime_.monotonic_now()) + exiting_time_min(config_);
 }
 
 std::optional<Instant> GracefulLeave::latest_end(ShutdownPhase phase) const {

@@ -12,7 +12,7 @@
 namespace muster {
 
 /// The least time of a leave between being Leaving and giving up.
-inline constexpr std::chrono::seconds exiting_time_min{10};
+std::chrono::milliseconds exiting_time_min(const DaemonConfig& config);
 /// The timeouts of cluster-leave and cluster-exiting exceed the deadlines of the leave by this much.
 inline constexpr std::chrono::seconds leave_phase_slack{1};
 /// The name of its task in each phase.
