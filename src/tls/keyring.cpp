@@ -71,7 +71,10 @@ void Keyring::keep_replaced() {
     for (auto& current : current_) {
         auto replaced = std::exchange(current, of_kind(current->kind()));
         if (replaced == current || have_same_trust(*replaced, *current)) continue;
-        if (previous_.size() == previous_credentials_max) previous_.pop_back();
+        if (previous_.size() == previous_credentials_max) {
+            previous_.pop_back();
+            runtime_.metrics().counter("transport.tls.graces_cut_short").add();
+        }
         previous_.insert(previous_.begin(), {std::move(replaced), runtime_.monotonic_now() + grace_});
         await_end_of_grace();
     }

@@ -314,6 +314,7 @@ TEST_P(RenewedLinksInVirtualTime, EachReloadHasItsOwnGraceAndTheFourthEndsTheFir
     run_for(10s);
     renew(own, with_secrets("5"));
     EXPECT_NE(logged("transport.tls.distrusted"), 0U);
+    EXPECT_GE(metric("transport.tls.graces_cut_short"), 1);
     run_for(55s);
     EXPECT_EQ(metric("transport.tls.previous_credentials"), 1);
     run_for(6s);
