@@ -291,6 +291,7 @@ void Daemon::on_session_ended(const SessionEnd& end) {
 }
 
 void Daemon::on_handshake_refused(const Address& peer, const Error& why) {
+    join_backoff_.reset();
     feed([&](const Now& now, Effects& out) { core_.on_handshake_refused(peer, why, now, out); });
 }
 

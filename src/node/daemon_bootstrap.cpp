@@ -43,6 +43,7 @@ void Daemon::force_bootstrap(std::vector<Address> confirmed_off,
     if (ended_ || shutdown_->reason())
         return done(Error{Errc::closed, core_.self().to_string(), "the node has stopped or is stopping", {}});
     finish_forced_bootstrap(); // an earlier attempt may have ended since the last tick
+    join_backoff_.reset();
 
     result<void> begun;
     feed([&](const Now& now, Effects& out) {

@@ -104,7 +104,7 @@ void Daemon::note_tick(Instant due) {
 Duration Daemon::join_tick_interval() const {
     if (core_.is_joined()) return joined_check_interval;
     return std::max(core_.local_health().stretch(JoinBackoff::interval_min),
-                    join_backoff_.interval(runtime_.monotonic_now()));
+                    join_backoff_.timer_interval(runtime_.monotonic_now()));
 }
 
 TickSchedule Daemon::tick_schedule() {
@@ -122,7 +122,8 @@ TickSchedule Daemon::tick_schedule() {
     };
 
     schedule.add(start + join_tick_interval(), [this] {
-        if (!core_.is_joined()) feed([&](const Now& now, Effects& out) { core_.tick_join(now, out); });
+        if (!core_.is_joined() && join_backoff_.take_turn(runtime_.monotonic_now()))
+            feed([&](const Now& now, Effects& out) { core_.tick_join(now, out); });
         update_join_wait();
         finish_forced_bootstrap();
         measure_identity();

@@ -21,7 +21,7 @@ ROOMS = {
     'cluster/state': set(),
     'cluster/protocol': {'cluster/state'},
     'cluster/failure': {'cluster/state', 'cluster/protocol'},
-    'cluster/sbr': {'cluster/state', 'cluster/protocol'},
+    'cluster/sbr': {'cluster/state', 'cluster/protocol', 'cluster/failure'},
     'cluster/core': {'cluster/state', 'cluster/protocol', 'cluster/failure'},
     'cluster/compat': {'cluster/state', 'cluster/protocol', 'cluster/failure', 'cluster/sbr', 'cluster/core'},
 }

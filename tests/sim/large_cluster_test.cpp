@@ -72,6 +72,32 @@ TEST(LargeCluster, SpreadsTheLossOfItsLeaderAndFortySuccessors) {
     for (const std::size_t i : zone) EXPECT_FALSE(world[i].running());
 }
 
+TEST(LargeCluster, LearnsOfAnotherDataCenterAlthoughItsLeaderDoesNotGossipAcross) {
+    constexpr std::size_t size = 110;
+    WorldOptions options = options_for(size + 1);
+    options.configure = [](std::size_t node, RemoteAdapterConfig& config) {
+        config.daemon.cluster.multi_dc.self_data_center = node < size ? "east" : "west";
+    };
+    World world{options};
+    world.start_all();
+    ASSERT_TRUE(settles(world, size + 1, 20s));
+    world.leave(0);
+    ASSERT_TRUE(settles(world, size, 20s));
+    world.start(0);
+    ASSERT_TRUE(settles(world, size + 1, 20s));
+
+    const auto knows = [&](std::size_t node) {
+        const auto state = world[node].snapshot().state;
+        const Member* const leaver = state->latest().find(world[size].identity.value());
+        return node != size && (leaver == nullptr || leaver->status() != MemberStatus::Up);
+    };
+    world.leave(size);
+    for (int step = 0; step < 100 && std::ranges::none_of(world.running(), knows); ++step)
+        world.run_for(100ms);
+    world.run_for(500ms);
+    EXPECT_EQ(std::ranges::count_if(world.running(), knows), size);
+}
+
 TEST(LargeCluster, AJoinerSparesASeedThatIsLateAndJoinsAsSoonAsItReplies) {
     WorldOptions options = options_for(2);
     options.seed_nodes = 1;

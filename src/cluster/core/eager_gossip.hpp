@@ -64,6 +64,8 @@ public:
     /// Sends, or owes, the reply of §6.3 to the sender of `remote`.
     void reply(const UniqueAddress& to, GossipOutcome outcome, const Gossip& remote, Effects& out);
 
+    /// The leader has settled on another version, and so has time for the news in this one.
+    void on_leader_settled_elsewhere() noexcept { ack_again_ = ack_again_ || is_large(); }
     /// The leader has sent a version that this node lacked.
     void on_news_from_leader(Instant now) { heard_leader_ = HeardLeader{*leader(), now}; }
     /// Whether the leader is at work on a change, so that this node's rounds within its data center would
@@ -91,8 +93,10 @@ public:
     void note_news() noexcept { has_news_ = true; }
     /// The new state adds or removes a member, or changes a status.
     void note_member_change() noexcept { change_kind_ = ChangeKind::Members; }
-    /// Whether `node` was sent the installed version, or is about to be.
+    /// Whether `node` has yet to answer the installed version, which it was sent or is about to be.
     bool tells(const UniqueAddress& node) const {
+        // After settling, the ack of another version means news, which slow rounds would be late to bring.
+        if (is_large() && settling_.is_settled()) return false;
         return books_.was_sent(node, gossip().version_id()) ||
                ((forward_due_ || pace_.has_batches_left()) && is_leader() &&
                 gossip().reachability().is_reachable(node));

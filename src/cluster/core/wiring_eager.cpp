@@ -72,6 +72,8 @@ void ClusterCore::Impl::on_repair_timer(std::uint64_t number, const Now& now, Ef
 }
 
 void ClusterCore::Impl::on(const Converged& m, const Now& now, Effects& out) {
+    if (is_initialized() && m.version_id != gossip().version_id() && eager.leader() == m.from)
+        eager.on_leader_settled_elsewhere();
     auto united = settling.on_converged(m, out);
     if (!united) return;
     if (united->seen_digest() != gossip().seen_digest()) {

@@ -235,11 +235,11 @@ void RollCall::expire_vouching(Instant now) noexcept {
     if (vouches_until_ && now > *vouches_until_) vouches_until_.reset();
 }
 
-void RollCall::on_request(const VoteRequest& request) noexcept {
+void RollCall::on_request(const VoteRequest& request, const SbrModel& model) {
     if (has_poll_kind(request.ballot, SbrPollKind::SharedRollCall))
         is_asked_to_share_ = unrest_since_.has_value();
-    else
-        asked_to_vouch_at_ = now_;
+    else if (!sorted_contains(deputies_of(model, deputies), request.from))
+        asked_to_vouch_at_ = now_; // deputies would otherwise keep each other at work
 }
 
 VoteReply RollCall::reply_to(const VoteRequest& request) const {

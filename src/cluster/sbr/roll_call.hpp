@@ -59,7 +59,7 @@ public:
     /// To be called before reply_to(), because the node may have stalled since its last tick.
     void expire_vouching(Instant now) noexcept;
     /// Another member calls the roll, and needs this node's help although that may know of a quorum itself.
-    void on_request(const VoteRequest& request) noexcept;
+    void on_request(const VoteRequest& request, const SbrModel& model);
     VoteReply reply_to(const VoteRequest& request) const;
     /// False if the reply belongs to no round that is still open.
     bool on_reply(const VoteReply& reply);

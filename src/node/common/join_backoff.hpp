@@ -15,16 +15,22 @@ class JoinBackoff {
 public:
     /// The precision of the join process's deadlines, while the seeds are punctual.
     static constexpr Duration interval_min = std::chrono::milliseconds{100};
-    static constexpr Duration interval_max = std::chrono::seconds{4};
 
     /// A running node owes this one a handshake, a reply or the Welcome.
     void on_waiting(Instant now) noexcept { since_ = since_.value_or(now); }
     /// This node has joined, or waits for something else than a late seed.
     void reset() noexcept { since_.reset(); }
 
-    /// Between the checks of the join process's deadlines.
-    Duration interval(Instant now) const noexcept {
-        return std::clamp((now - since_.value_or(now)) / 3, interval_min, interval_max);
+    /// Until the next call of take_turn(). It is short enough for reset() to take effect soon.
+    Duration timer_interval(Instant now) const noexcept {
+        return std::min(interval(now), timer_interval_max);
+    }
+    /// Whether the join process checks its deadlines and repeats its requests now.
+    bool take_turn(Instant now) noexcept {
+        if (since_ && now - *since_ > lasts_max) reset();
+        if (interval(now) > timer_interval_max && last_turn_ > now - interval(now)) return false;
+        last_turn_ = now;
+        return true;
     }
     /// As LocalHealth::patience().
     unsigned patience(Instant now) const noexcept {
@@ -33,7 +39,17 @@ public:
     }
 
 private:
+    static constexpr Duration interval_max = std::chrono::seconds{4};
+    static constexpr Duration timer_interval_max = std::chrono::seconds{1};
+    /// The seed may be gone by then. If it is still late, the wait begins anew.
+    static constexpr Duration lasts_max = std::chrono::minutes{1};
+
+    Duration interval(Instant now) const noexcept {
+        return std::clamp((now - since_.value_or(now)) / 3, interval_min, interval_max);
+    }
+
     std::optional<Instant> since_;
+    Instant last_turn_ = Instant::min();
 };
 
 } // namespace muster

@@ -73,7 +73,7 @@ struct SharedRollCall : ::testing::Test {
             std::ranges::lower_bound(members, request.to, {}, &Member::unique_address) - members.begin());
         if (to == size - 1 || stopped_at.contains(to) || !answers(from, to)) return;
         calls[to].expire_vouching(now);
-        calls[to].on_request(request);
+        calls[to].on_request(request, models[to]);
         VoteReply reply = calls[to].reply_to(request);
         if (!has_tables) reply.electorate = nullptr;
         calls[from].on_reply(reply);
@@ -137,6 +137,17 @@ TEST_F(SharedRollCall, FallsBackOnTheDeputiesAmongMembersThatShareNothing) {
     has_tables = false;
     run_until(60);
     EXPECT_TRUE(stopped_at.empty());
+}
+
+TEST_F(SharedRollCall, RelievesTheDeputiesOnceAnswersAreSharedAgain) {
+    has_tables = false;
+    run_until(35);
+    ASSERT_GT(requests_max, size / 2);
+    has_tables = true;
+    run_until(50);
+    requests_max = 0;
+    run_until(60);
+    EXPECT_LT(requests_max, RollCall::deputies_max);
 }
 
 TEST(AnswerTimes, NeverMakeAnAnswerLookLaterAndPassOnlyWithinAVersion) {
