@@ -112,6 +112,15 @@ TEST_P(SeveralAddresses, AnUnknownPeerMayLiveAtASilentAddress) {
     EXPECT_FALSE(is_refused_within(10s));
 }
 
+TEST_P(SeveralAddresses, EveryFourthDialWaitsForASlowAddress) {
+    resolve_to({silent("2001:db8::2"), v4_});
+    tell();
+    ASSERT_TRUE(run_until([this] { return metric("transport.connects.failed") == 3; }, 3s));
+    const Instant began = runtime_->monotonic_now();
+    ASSERT_TRUE(run_until([this] { return metric("transport.connects.failed") == 4; }));
+    EXPECT_GT(runtime_->monotonic_now() - began, options().connect_timeout - 100ms);
+}
+
 TEST_P(SeveralAddresses, APeerThatRestartsInTheOtherFamilyIsFound) {
     resolve_to({v4_, v6_});
     const auto first = start_peer();

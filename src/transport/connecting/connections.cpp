@@ -100,7 +100,7 @@ net::Task<void> leave_and_linger(std::shared_ptr<Context> context,
 } // namespace
 
 net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::ConnectOptions options,
-                                     net::NamedBy by, std::vector<net::Endpoint> tried) {
+                                     net::NamedBy by, std::vector<net::Endpoint> tried, FallbackWait wait) {
     options.uses_descriptor_reserve = true;
     const Instant deadline = options.deadline;
     ConnectOutcome outcome;
@@ -122,7 +122,8 @@ net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::Con
     }
 
     const std::optional<net::Endpoint> last_good = context.good_endpoints.find(address);
-    const net::ConnectPlan plan = plan_connect(context, last_good, std::move(*resolved), tried);
+    net::ConnectPlan plan = plan_connect(context, last_good, std::move(*resolved), tried);
+    if (wait == FallbackWait::UntilDeadline) plan.fallback_wait = deadline - context.now();
     auto connecting = net::connect_staggered(context.runtime, plan, std::move(options));
     net::ConnectAttempts attempts = co_await std::move(connecting);
     if (!attempts.connection) {

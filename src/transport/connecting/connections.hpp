@@ -19,10 +19,14 @@ struct ConnectOutcome {
     net::Endpoint endpoint; ///< of the connection
 };
 
+/// How long the other addresses of a name may take, once the likely ones have refused.
+enum class FallbackWait : std::uint8_t { Brief, UntilDeadline };
+
 /// Tries the addresses of a host: the last good one, its family or else this node's, and then the rest
 /// (protocol.md §16). Skips `tried`, unless no other address is left. Reports a delayed lookup to the node.
 net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::ConnectOptions options,
-                                     net::NamedBy by, std::vector<net::Endpoint> tried = {});
+                                     net::NamedBy by, std::vector<net::Endpoint> tried = {},
+                                     FallbackWait wait = FallbackWait::Brief);
 /// Sends `goodbye` on a connection that nothing else uses any more, and lingers, in a task of its own.
 void leave_connection(Context& context, std::shared_ptr<net::Connection> connection, Slice goodbye);
 /// The link with `peer` broke. Reports ProcessEnded if its process ends within a moment.

@@ -25,6 +25,11 @@ DiallingLimits dialling_limits_of(const TcpTransportOptions& options) {
             options.connect_timeout};
 }
 
+/// The first dials report a crash quickly. Every fourth can reach a peer at a slow address of its name.
+FallbackWait fallback_wait_after(unsigned failed_connects) noexcept {
+    return failed_connects % 4 == 3 ? FallbackWait::UntilDeadline : FallbackWait::Brief;
+}
+
 Error dead_connection() {
     return Error{Errc::timed_out,
                  "handshake",
@@ -82,12 +87,13 @@ net::Task<ConnectOutcome> Dialler::connect() {
         .congestion_control = context_.options.congestion_control};
     auto attempt = connect_to(context_, address_, options,
                               dialling_.dials_once() ? net::NamedBy::Stranger : net::NamedBy::Member,
-                              std::exchange(tried_, {}));
+                              std::exchange(tried_, {}), fallback_wait_after(failed_connects_));
     ConnectOutcome outcome = co_await std::move(attempt);
     const bool was_for_good = std::exchange(for_good_, false);
     tried_ = outcome.tried;
     round_trip_ = outcome.round_trip;
     if (outcome.connection || (outcome.error && *outcome.error == Errc::cancelled)) co_return outcome;
+    ++failed_connects_;
     drive([&](Dialling& dialling, DiallingActions& out) {
         if (!outcome.error)
             dialling.failed(false, context_.now(), out);
@@ -105,6 +111,7 @@ void Dialler::use(const std::shared_ptr<LiveLink>& link) {
     link_ = link;
     asked_on_ = {};
     tried_.clear();
+    failed_connects_ = 0;
     patience_ = HandshakeWatch::patience_min;
     if (!link->dials()) return;
     pair_.leads_to(link->peer());

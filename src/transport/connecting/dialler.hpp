@@ -102,6 +102,8 @@ private:
     bool for_good_ = false;    ///< of the last handshake that failed
     wire::Token asked_on_{};   ///< the connection of the peer's that the last knock named
     wire::Token their_dial_{}; ///< what a knock of the peer's names while both dial
+    /// Since the last link.
+    unsigned failed_connects_ = 0;
 };
 
 } // namespace muster::transport
