@@ -175,8 +175,8 @@ TEST(GoodEndpoints, ForgetThePeerWithTheOldestHandshakeAtTheirLimit) {
     };
     const net::Endpoint at = net::Endpoint::loopback_v4(1);
     for (std::size_t i = 0; i < transport::GoodEndpoints::peers_max; ++i) good.remember(peer(i), at);
-    good.remember(peer(0), at);
-    good.remember(peer(transport::GoodEndpoints::peers_max), at);
+    EXPECT_FALSE(good.remember(peer(0), at));
+    EXPECT_TRUE(good.remember(peer(transport::GoodEndpoints::peers_max), at));
     EXPECT_TRUE(good.find(peer(0)));
     EXPECT_FALSE(good.find(peer(1)));
     EXPECT_TRUE(good.find(peer(2)));

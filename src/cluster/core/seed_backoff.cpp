@@ -45,7 +45,7 @@ std::vector<Address> SeedBackoff::take_due(std::span<const Address> seeds, const
     }
 
     if (entries_.size() > seeds.size() + omitted_max)
-        std::erase_if(entries_, [now](const auto& one) { return one.second.listed_at != now; });
+        evicted_ += std::erase_if(entries_, [now](const auto& one) { return one.second.listed_at != now; });
     return due;
 }
 

@@ -30,6 +30,8 @@ public:
     std::vector<Address> take_due(std::span<const Address> seeds, const Address* urgent, Instant now);
     /// The next probe of `seed` is due at once, and its pauses start again.
     void reset(const Address& seed) { entries_.erase(seed); }
+    /// The addresses forgotten because of `omitted_max` since the last call.
+    std::size_t take_evicted() noexcept { return std::exchange(evicted_, 0); }
 
 private:
     struct Entry {
@@ -46,6 +48,7 @@ private:
     std::map<Address, Entry> entries_;
     Instant next_turn_{};
     std::uint64_t next_rank_ = 0;
+    std::size_t evicted_ = 0;
 };
 
 } // namespace muster

@@ -110,6 +110,8 @@ void SplitWatch::contact_seeds(Instant now, Effects& out) {
         settings.bootstrap && settings.bootstrap_expect <= 1 && !settings.bootstrap_expect_all;
     const Address* const urgent = may_bootstrap_alone && !seeds.empty() ? &seeds_.addresses.front() : nullptr;
     for (const Address& seed : backoff_.take_due(seeds, urgent, now)) contact_seed(seed, now, out);
+    if (const std::size_t evicted = backoff_.take_evicted(); evicted != 0)
+        count(out, "cluster.split.backoffs_evicted", evicted);
 }
 
 void SplitWatch::contact_seed(const Address& seed, Instant now, Effects& out) {

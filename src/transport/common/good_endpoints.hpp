@@ -16,12 +16,14 @@ public:
     /// As many names as the resolver keeps. A further peer displaces the one with the oldest handshake.
     static constexpr std::size_t peers_max = 4096;
 
-    void remember(const Address& peer, const net::Endpoint& endpoint) {
-        if (!peer.host || net::Endpoint::parse(*peer.host, 0)) return;
+    /// Returns whether another peer was displaced.
+    bool remember(const Address& peer, const net::Endpoint& endpoint) {
+        if (!peer.host || net::Endpoint::parse(*peer.host, 0)) return false;
         entries_.insert_or_assign(peer, Entry{endpoint, ++handshakes_});
-        if (entries_.size() <= peers_max) return;
+        if (entries_.size() <= peers_max) return false;
         const auto handshake_of = [](const auto& entry) { return entry.second.handshake; };
         entries_.erase(std::ranges::min_element(entries_, {}, handshake_of));
+        return true;
     }
 
     std::optional<net::Endpoint> find(const Address& peer) const {

@@ -156,7 +156,7 @@ net::Task<ClaimCheck::Answer> ClaimCheck::answer_from(Address address) {
         leave_connection(context_, connection,
                          goodbye_frame(wire::GoodbyeReason::Link, {}, wire::agreed_by_all));
     const auto from = answer_of(address, context_.identity.get().cluster_name, greeted->reply);
-    if (from) context_.good_endpoints.remember(address, reached.endpoint);
+    if (from) remember_endpoint(context_, address, reached.endpoint);
     if (const auto* accepted = std::get_if<wire::HelloAccepted>(&greeted->reply.answer); accepted && from)
         context_.reporter.features(*from, accepted->features);
     co_return Answer{from, false};

@@ -143,6 +143,11 @@ net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::Con
     co_return outcome;
 }
 
+void remember_endpoint(Context& context, const Address& peer, const net::Endpoint& endpoint) {
+    if (context.good_endpoints.remember(peer, endpoint))
+        context.runtime.metrics().counter("transport.addresses.evicted").add();
+}
+
 void leave_connection(Context& context, std::shared_ptr<net::Connection> connection, Slice goodbye) {
     context.tasks.spawn(
         leave_and_linger(context.shared_from_this(), std::move(connection), std::move(goodbye)));

@@ -27,6 +27,8 @@ enum class FallbackWait : std::uint8_t { Brief, UntilDeadline };
 net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::ConnectOptions options,
                                      net::NamedBy by, std::vector<net::Endpoint> tried = {},
                                      FallbackWait wait = FallbackWait::Brief);
+/// After a handshake with `peer` at `endpoint`, which connect_to() then tries first.
+void remember_endpoint(Context& context, const Address& peer, const net::Endpoint& endpoint);
 /// Sends `goodbye` on a connection that nothing else uses any more, and lingers, in a task of its own.
 void leave_connection(Context& context, std::shared_ptr<net::Connection> connection, Slice goodbye);
 /// The link with `peer` broke. Reports ProcessEnded if its process ends within a moment.

@@ -128,7 +128,7 @@ net::Task<std::shared_ptr<LiveLink>> Dialler::open_link(net::Notifier& wake) {
     const bool has_reply = link != nullptr;
     if (elsewhere_) link = co_await wait_for_theirs(wake, has_reply);
     if (!link || !link->link().about().was_open) co_return nullptr;
-    context_.good_endpoints.remember(address_, outcome.endpoint);
+    remember_endpoint(context_, address_, outcome.endpoint);
     if (link->dials()) co_await leave_the_network(link);
     co_return link;
 }
