@@ -130,19 +130,19 @@ TEST(WithoutDescriptors, IsDrawnInSomeRunsOfTheCombinedScenario) {
     EXPECT_EQ(run(Scenario::named("combined:no-descriptors", 5, 1).value()).broken, std::nullopt);
 }
 
-/// Most of them do not monitor each other. Only the first few restart, because they lead.
+/// Most of them do not monitor each other. The restarts begin with the leader or its successor.
 TEST(WithoutDescriptors, ARollingRestartOfManyMembersCostsNoHealthyOne) {
     for (const std::size_t sick : {0U, 7U}) {
         Members members(24);
         members.set_shortage({sick});
-        for (std::size_t node = 0; node < 3 && members.world[sick].running(); ++node) {
+        for (std::size_t node = 0; node < 24 && members.world[sick].running(); ++node) {
             if (node == sick) continue;
             members.restart(node);
             ASSERT_TRUE(members.world.run_until([&] { return members.is_up(node); }, one_verdict))
                 << sick << " lacks them, " << node << " restarts";
             members.world.run_for(2s);
         }
-        members.expect_all_up_but(members.world[sick].running() ? Nodes{} : Nodes{sick});
+        members.expect_all_up_but({sick});
     }
 }
 
