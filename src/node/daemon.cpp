@@ -269,7 +269,7 @@ void Daemon::on_message(const UniqueAddress&, ClusterMessage message, Instant re
 
 void Daemon::on_link(const UniqueAddress& peer, LinkEvent event) {
     if (event == LinkEvent::Established && !core_.is_joined())
-        join_backoff_.on_waiting(runtime_.monotonic_now());
+        join_backoff_.on_connected(runtime_.monotonic_now());
     feed([&](const Now& now, Effects& out) { core_.on_link(peer, event, now, out); });
     update_departed();
     const bool has_ended = event == LinkEvent::GoodbyeStopping || event == LinkEvent::ReconnectRefused ||

@@ -38,9 +38,10 @@ bool settles(World& world, std::size_t members, Duration limit) {
     return is_settled();
 }
 
-TEST(LargeCluster, StartsAndGrowsOnCoresThatItsHeartbeatsAloneWouldFill) {
+/// Idle traffic alone takes 70 % of the cores.
+TEST(LargeCluster, StartsAndGrowsOnFullCoresWithoutLosingANode) {
     constexpr std::size_t size = 200;
-    SharedCpu cpu{2, 250us};
+    SharedCpu cpu{2, 150us};
     World* running = nullptr;
     WorldOptions options = options_for(size);
     options.application = [&](std::size_t node, ClusterRemoteAdapter& adapter) {

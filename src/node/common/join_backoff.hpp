@@ -18,6 +18,11 @@ public:
 
     /// A running node owes this one a handshake, a reply or the Welcome.
     void on_waiting(Instant now) noexcept { since_ = since_.value_or(now); }
+    /// The request that waited for this connection may have expired, so the next turn is not skipped.
+    void on_connected(Instant now) noexcept {
+        on_waiting(now);
+        last_turn_ = Instant::min();
+    }
     /// This node has joined, or waits for something else than a late seed.
     void reset() noexcept { since_.reset(); }
 

@@ -89,7 +89,7 @@ inline void HandshakeWatch::check() {
         check_at(now + handshake_round_trips * round_trip_ + context_.stretched(patience_));
     } else {
         // A handshake that has been slow for long is checked less often: each check wakes the process.
-        const Duration wait = has_answered_ ? grace : std::max(grace, (now - overdue_at_) / 2);
+        const Duration wait = has_answered_ ? grace : std::max(grace, (now - overdue_at_) / 8);
         check_at(now + std::max(wait, context_.stretched(grace)));
     }
 }
