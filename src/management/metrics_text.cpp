@@ -110,6 +110,13 @@ private:
     std::map<std::string, Family> families_;
 };
 
+/// Counters that hardly any node ever raises, and on which no alert rests. They appear with their first
+/// event.
+bool is_rare_counter(std::string_view name) {
+    return name == "transport.addresses.evicted" || name == "transport.tls.graces_cut_short" ||
+           name == "cluster.split.backoffs_evicted" || name == "cluster.shortage.notices.ignored";
+}
+
 void add_registry(Page& page, const Metrics& metrics) {
     std::map<std::string, MetricValue> values;
     for (MetricValue& value : metrics.snapshot()) values.emplace(value.name, value);
@@ -120,7 +127,7 @@ void add_registry(Page& page, const Metrics& metrics) {
         // What another back end counts does not exist here, and a gauge that was never set has no value.
         // A transport that has I/O loops registers their counters itself.
         if (documented.kind == Kind::Counter && !documented.name.starts_with("runtime.uring.") &&
-            !documented.name.starts_with("transport.io_loops.") &&
+            !documented.name.starts_with("transport.io_loops.") && !is_rare_counter(documented.name) &&
             (has_sharding || !is_of_sharding(documented.name)))
             values.try_emplace(std::string{documented.name},
                                MetricValue{std::string{documented.name}, Kind::Counter});

@@ -38,7 +38,7 @@ JoinWait wait_of_unreachable_node(const Address& self, std::vector<BootstrapHold
         "the seeds answer, but cannot reach this node at its advertised address " + self.host_port(),
         "set advertise to an address that the other nodes can dial, such as a container's published port, "
         "or let them reach " +
-            self.host_port() + " through DNS and the firewall",
+            self.host_port() + " through DNS and the firewall; seeds that are overloaded look the same",
         std::move(nodes)};
 }
 
