@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// When a broken link ends a non-voting member (protocol.md §24.3).
+///
+/// The resolver ignores non-voting members, so it would never end one that is dead or cut off. Instead the
+/// leader downs one that stays unreachable, and one that has lost the voting members stops itself.
 #include "core_state.hpp"
 #include <map>
 #include <muster/cluster/failure/heartbeat_monitor.hpp>

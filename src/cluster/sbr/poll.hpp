@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Collects fresh evidence from the accusers before a resolver decides (protocol.md §15.1).
+///
+/// A reachability record may be stale, or the work of a node that has stalled itself. So no verdict rests on
+/// gossip alone: an accuser must reply that a probe of the member has failed since.
 #include "poll_kind.hpp"
 #include <cstdint>
 #include <map>
