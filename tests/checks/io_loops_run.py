@@ -37,8 +37,8 @@ LEFT_OUT: dict[str, str] = {
 
 # Cited tests that start no TcpClusterTransport.
 WITHOUT_TRANSPORT: tuple[str, ...] = (
-    'AskFailures.*', 'AsksTest.*', 'Evolution.*', 'FullOutbox.*', 'Postgres.*', 'PostgresAsRoot.*', 'ShardProtocol.*',
-    'SqliteFile.*', 'StaleMembers.*', 'StalledTell.*', 'StoreContract.*', 'TopicDirectory.*',
+    'AskFailures.*', 'AsksTest.*', 'Evolution.*', 'FullOutbox.*', 'PacedQueue.*', 'Postgres.*', 'PostgresAsRoot.*',
+    'ShardProtocol.*', 'SqliteFile.*', 'StaleMembers.*', 'StalledTell.*', 'StoreContract.*', 'TopicDirectory.*',
 )
 
 # ThreadSanitizer sees races only between real threads.
