@@ -31,7 +31,6 @@ Result = dict[str, Any]
 README = "README.md"
 PERFORMANCE = "src/doc/performance.md"
 CHARTS = "src/doc/charts"
-SIZING = "src/doc/operations/sizing.md"
 COMPONENTS = "bench/README.md"
 CLUSTERS = "bench/clusters.md"
 # For each benchmark: the page, the name of the block there, and the function that renders it.
@@ -48,7 +47,7 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     overview.NAME: [(PERFORMANCE, "headline", overview.details)],
     clusters.NAME: [(CLUSTERS, "clusters", report.circumstances), (CLUSTERS, "start", report.start),
                     (CLUSTERS, "idle", report.idle), (CLUSTERS, "detection", report.detection),
-                    (CLUSTERS, "updates", report.gossip), (SIZING, "largest", report.largest),
+                    (CLUSTERS, "updates", report.gossip), (CLUSTERS, "largest", report.largest),
                     (CLUSTERS, "faults", report.kinds_of_fault), (CLUSTERS, "changes", report.other_changes)],
 }
 # bench/run has drawn the charts of these beside their JSON.

@@ -645,7 +645,7 @@ class Headline(unittest.TestCase):
         """The files that publishing changes."""
         root = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)
-        pages = ('README.md', 'src/doc/performance.md', 'src/doc/operations/sizing.md', 'bench/clusters.md',
+        pages = ('README.md', 'src/doc/performance.md', 'bench/clusters.md',
                  'src/doc/charts/clusters.svg')
         for page in pages:
             (root / page).parent.mkdir(parents=True, exist_ok=True)
@@ -666,7 +666,7 @@ class Headline(unittest.TestCase):
 
     def test_the_other_forms_leave_its_table_and_its_chart_alone(self):
         pages = self.published(result() | {'runs': [run_of(idle=IDLE)]})
-        self.assertEqual(list(pages), ['sizing.md', 'clusters.md'])
+        self.assertEqual(list(pages), ['clusters.md'])
         self.assertEqual(pages['clusters.md'].count('Measured on'), 1)
 
 

@@ -189,7 +189,7 @@ def other_changes(result: Result) -> str:
 
 
 def largest(result: Result) -> str:
-    """For sizing.md. Raises ValueError if there is none."""
+    """The largest clusters that held. Raises ValueError if there is none."""
     def has_held(run: Run) -> bool:
         """A start, a batch and a load may fill the CPUs, and a search is meant to. Single faults must not."""
         found = run["measurements"]
