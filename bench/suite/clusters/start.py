@@ -21,6 +21,7 @@ _STEADY_SECONDS_MAX = 4.0
 _CALM_SECONDS = 2.0  # no idle traffic that matters has a longer period
 _SAMPLES_PER_WINDOW = 8
 _EXCHANGES_AT_ONCE = 25
+_STARTS_PER_GROUP = 100
 _FURTHER_WINDOWS_MAX = 5
 
 
@@ -61,10 +62,22 @@ def _await_steady(cluster: Cluster, seconds_max: float) -> tuple[Usage, Usage]:
     raise Broken("the traffic did not settle")
 
 
+def _start_in_groups(cluster: Cluster, nodes: list[int]) -> float:
+    """As sizing.md advises for shared cores, each group starts when the one before is Up and the CPUs have time."""
+    began = time.monotonic()
+    for first in range(0, len(nodes), _STARTS_PER_GROUP):
+        cluster.join(nodes[first:first + _STARTS_PER_GROUP], cluster.system.start_gap_seconds)
+        cluster.await_agreement()
+        cluster.wait(cluster.has_spare_cpu, cluster.change_seconds_max)
+    return began
+
+
 def _start_nodes(cluster: Cluster, nodes: list[int]) -> float:
     """Returns when the first one started. With quiet joins, each then fetches the later members from the seed."""
+    if cluster.system.start_gap_seconds:
+        return _start_in_groups(cluster, nodes)
     if not cluster.system.quiet_joins:
-        return min(cluster.join(nodes, cluster.system.start_gap_seconds))
+        return min(cluster.join(nodes))
 
     began = time.monotonic()
     end = began + cluster.agreement_seconds_max
