@@ -620,7 +620,7 @@ class Headline(unittest.TestCase):
         told = self.result()
         told['runs'][0]['measurements']['metadata'] = outcomes.failed('late', 1)
         told['runs'].append(run_of('muster', systems.SLOWED, 2000, idle=IDLE) | {'fitting_nodes': 1000})
-        self.assertRegex(overview.by_size(told), r'(?s)to all \| failed on full cores .* 2 000 nodes were too many')
+        self.assertRegex(overview.by_size(told), r'(?s)to all \| overloaded .* 2 000 nodes were too many')
 
     def test_every_point_of_the_chart_is_in_the_table(self):
         told = self.result()

@@ -53,7 +53,7 @@ def _text(outcome: Optional[Outcome], key: str) -> str:
     if not outcome:
         return ""
     if "mark" in outcome:
-        return "failed on full cores" if outcome["mark"] == SATURATED else str(outcome["mark"])
+        return "overloaded" if outcome["mark"] == SATURATED else str(outcome["mark"])
     if key == "per_s":
         return report.sustained_rate(outcome)
     if (value := outcome["figures"][key]) is None:
