@@ -33,11 +33,20 @@ OutOfMemory::OutOfMemory(std::uint64_t calls) noexcept { calls_left = calls; }
 OutOfMemory::~OutOfMemory() { calls_left = unlimited; }
 } // namespace muster::bench
 
-// The array forms and those that do not throw call these.
+// The array forms call these.
 void* operator new(std::size_t bytes) { return allocate(bytes, 0); }
 void* operator new(std::size_t bytes, std::align_val_t alignment) {
     return allocate(bytes, static_cast<std::size_t>(alignment));
 }
+// ASan has its own form of this one, whose memory std::stable_sort would return through free().
+void* operator new(std::size_t bytes, const std::nothrow_t&) noexcept {
+    try {
+        return allocate(bytes, 0);
+    } catch (const std::bad_alloc&) {
+        return nullptr;
+    }
+}
+void operator delete(void* memory, const std::nothrow_t&) noexcept { std::free(memory); }
 void operator delete(void* memory) noexcept { std::free(memory); }
 void operator delete(void* memory, std::size_t) noexcept { std::free(memory); }
 void operator delete(void* memory, std::align_val_t) noexcept { std::free(memory); }
