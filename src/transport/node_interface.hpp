@@ -73,6 +73,8 @@ public:
     virtual void attach(TransportControl& /*control*/) {}
     /// Asks that were answered Queued have been dropped unsent, or unconfirmed at a session's timeout.
     virtual void on_asks_dropped(const muster::detail::DroppedAsks& /*asks*/) {}
+    /// A dial has failed inside this process, with no_descriptors or no_memory.
+    virtual void on_dial_lacked_resources(const Address& /*peer*/, Errc /*lack*/) {}
 
     // --- local health (protocol.md §12.9)
     /// The factor by which the node stretches its waits because it is late itself. At least 1.

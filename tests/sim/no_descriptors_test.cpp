@@ -85,6 +85,31 @@ TEST(WithoutDescriptors, AMemberStaysWhileItsLinksWork) {
     EXPECT_TRUE(members.has_logged(0, "cluster.shortage.reported"));
 }
 
+TEST(WithoutDescriptors, AFirstSeedThatCannotAskTheOthersFormsNoSecondCluster) {
+    Members members(3);
+    members.set_shortage({0});
+    members.restart(0);
+    members.world.run_for(3min);
+    ASSERT_FALSE(members.is_up(0));
+    EXPECT_TRUE(members.has_logged(0, "cluster.join.founding_held"));
+
+    members.set_shortage({0}, false);
+    members.world.run_for(15s);
+    members.expect_all_up_but({});
+}
+
+TEST(WithoutDescriptors, AFirstSeedFormsTheFirstClusterOnceItCanAsk) {
+    World world{Members::options()};
+    while (world.size() < 3) world.add_node();
+    set_lacks_descriptors(world.network(), world.host(0), true);
+    world.start(0);
+    const auto has_joined = [&] { return world[0].snapshot().joined; };
+    EXPECT_FALSE(world.run_until(has_joined, 20s));
+
+    set_lacks_descriptors(world.network(), world.host(0), false);
+    EXPECT_TRUE(world.run_until(has_joined, 15s));
+}
+
 TEST(WithoutDescriptors, AMajorityCostsNobodyAndStillRemovesTheDead) {
     Members members(6);
     members.set_shortage({1, 2, 3, 4});

@@ -566,7 +566,8 @@ bool Joining::on_connect_refused(const Address& peer, const Now& now, Effects& o
 
 void Joining::on_handshake_refused(const Address& peer, const Error& why, const Now& now) {
     if (process_) process_->on_handshake_refused(peer, why.message(), now.monotonic);
-    if (forced_) forced_->unanimity().on_contact(peer);
+    const bool is_own_failure = why == Errc::no_descriptors || why == Errc::no_memory;
+    if (forced_ && !is_own_failure) forced_->unanimity().on_contact(peer);
 }
 
 void Joining::on_connected(const Address& peer) {

@@ -69,6 +69,11 @@ struct HandshakeRefused {
     Address peer;
     Error why;
 };
+struct DialLackedResources {
+    static constexpr Kind kind = Kind::Notice;
+    Address peer;
+    Errc lack{};
+};
 struct OtherAddress {
     static constexpr Kind kind = Kind::Notice;
     Address dialled;
@@ -102,11 +107,12 @@ struct LaneBacklog {
 
 } // namespace event
 
-using Event = std::variant<event::Message, event::FrameReceived, event::FrameUnsent, event::LinkChanged,
-                           event::FeaturesAgreed, event::SessionEnded, event::AsksDropped, event::StallEnded,
-                           event::ConnectRefused, event::HandshakeRefused, event::OtherAddress,
-                           event::LookupDelayed, event::QuarantinedBy, event::QuarantinedSeen,
-                           event::FeaturesMissing, event::Stalled, event::LaneBacklog>;
+using Event =
+    std::variant<event::Message, event::FrameReceived, event::FrameUnsent, event::LinkChanged,
+                 event::FeaturesAgreed, event::SessionEnded, event::AsksDropped, event::StallEnded,
+                 event::ConnectRefused, event::HandshakeRefused, event::DialLackedResources,
+                 event::OtherAddress, event::LookupDelayed, event::QuarantinedBy, event::QuarantinedSeen,
+                 event::FeaturesMissing, event::Stalled, event::LaneBacklog>;
 
 inline event::Kind kind_of(const Event& event) {
     return std::visit([]<class One>(const One&) { return One::kind; }, event);

@@ -37,6 +37,11 @@ Error dead_connection() {
                  {}};
 }
 
+void report_lack_of_resources(Context& context, const Address& peer, const Error& error) {
+    for (const Errc lack : {Errc::no_descriptors, Errc::no_memory})
+        if (error == lack) context.reporter.report(event::DialLackedResources{peer, lack});
+}
+
 } // namespace
 
 Dialler::Dialler(const DialServices& services, const Address& address, DiallingObserver& observer)
@@ -104,6 +109,7 @@ net::Task<ConnectOutcome> Dialler::connect() {
         else
             dialling.connect_failed(*outcome.error, outcome.is_refused, context_.now(), out);
     });
+    if (outcome.error) report_lack_of_resources(context_, address_, *outcome.error);
     co_return outcome;
 }
 
