@@ -20,6 +20,13 @@ protected:
         return world->run_until(
             [&] { return !at(1).snapshot().state->latest().has_member(*at(node).identity); }, limit);
     }
+    /// Whether a new member becomes Up while `node` is unreachable.
+    bool joins_while_accused(std::size_t node) {
+        if (!world->run_until([&] { return is_accused(node); }, 5s)) return false;
+        const std::size_t joiner = join();
+        const auto is_up = [&] { return at(joiner).snapshot().self_status() == MemberStatus::Up; };
+        return world->run_until(is_up, 5s) && is_accused(node);
+    }
     /// The new processes join node 2.
     void restart_majority(Duration after) {
         world->crash(0);
@@ -114,6 +121,32 @@ TEST_F(FailoverAfter, LeavesAMajorityOfTheLastHoursSize) {
     EXPECT_FALSE(is_removed_within(2, 1h));
     world->pause(2, 10s);
     EXPECT_TRUE(is_removed_within(2, 3s));
+}
+
+TEST_F(FailoverAfter, CountsAReplacementThatIsUpBeforeTheRemoval) {
+    failover_after = 5s;
+    form(5);
+    world->power_off(4);
+    ASSERT_TRUE(joins_while_accused(4));
+    ASSERT_TRUE(is_removed_within(4, 10s));
+    world->run_for(30s);
+
+    for (const std::size_t node : {2U, 3U}) world->power_off(node);
+    EXPECT_TRUE(is_removed_within(2, 10s));
+}
+
+TEST_F(FailoverAfter, ANewMemberDoesNotReplaceOneThatReturns) {
+    failover_after = 10s;
+    form(5);
+    world->pause(4, 7s);
+    ASSERT_TRUE(joins_while_accused(4));
+    ASSERT_FALSE(is_removed_within(4, 30s));
+    world->power_off(4);
+    ASSERT_TRUE(is_removed_within(4, 16s));
+    world->run_for(30s);
+
+    for (const std::size_t node : {2U, 3U}) world->power_off(node);
+    EXPECT_FALSE(is_removed_within(2, 18s)); // three of six are no majority
 }
 
 TEST_F(FailoverAfter, TheMarginOutlastsTheLoserAndStaysAfterAPatientVerdict) {
