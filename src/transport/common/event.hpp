@@ -72,7 +72,7 @@ struct HandshakeRefused {
 struct DialLackedResources {
     static constexpr Kind kind = Kind::Notice;
     Address peer;
-    Errc lack{};
+    Errc lack = Errc::no_descriptors;
 };
 struct OtherAddress {
     static constexpr Kind kind = Kind::Notice;
