@@ -29,7 +29,7 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noex
     bytes_ = took <= target ? std::max(bytes_, fitting) : std::clamp(fitting, lowest, bytes_);
     bytes_ = std::clamp(bytes_, bytes_min, bytes_max);
     has_queued_ = has_queued_ || took - round_trip_min_ > (target - round_trip_min_) / 2;
-    if (unconfirmed_bytes_ != 0) restore(flight, took);
+    if (unconfirmed_bytes_ != 0 && round_trip_min_ >= restoring_round_trip_min) restore(flight, took);
 
     if (bytes_ > bytes_min || took <= target) {
         starved_since_.reset();
@@ -56,10 +56,13 @@ void FlightWindow::restore(std::size_t flight, Duration took) noexcept {
     if (took > target || bytes_ >= unconfirmed_bytes_) unconfirmed_bytes_ = 0;
 }
 
-void FlightWindow::age(Instant now) noexcept {
+void FlightWindow::age(Instant now, std::size_t waiting) noexcept {
     if (now - measured_at_ < stale_after) return;
     const std::size_t earlier = std::min(bytes_, restored_bytes_max);
-    unconfirmed_bytes_ = std::max({unconfirmed_bytes_, earlier, has_queued_ ? 0 : presumed_bytes});
+    // To a new session, a path that others have filled looks long and fast. One message is worth that risk,
+    // but a stream would keep the queue full.
+    const bool may_presume = !has_queued_ && waiting <= presumed_bytes;
+    unconfirmed_bytes_ = std::max({unconfirmed_bytes_, earlier, may_presume ? presumed_bytes : 0});
     bytes_ = std::min(bytes_, bytes_initial);
 }
 

@@ -22,6 +22,9 @@ public:
     static constexpr std::size_t restored_bytes_max = 256 * 1024;
     /// The same for a path that has never been the bottleneck, however little it has carried.
     static constexpr std::size_t presumed_bytes = 128 * 1024;
+    /// On a shorter path the window only doubles, which restores it within drain_time_min. That is too little
+    /// to gain for a burst that may overflow the queue behind a token bucket, and so cost heartbeats.
+    static constexpr Duration restoring_round_trip_min = std::chrono::milliseconds{10};
 
     explicit FlightWindow(Duration round_trip = {}) noexcept : round_trip_min_(round_trip) {}
 
@@ -30,8 +33,8 @@ public:
     Duration drain_time() const noexcept;
     /// `flight` bytes were in flight, and the last of them was acknowledged after `took`.
     void measured(std::size_t flight, Duration took, Instant now) noexcept;
-    /// To be called before a send.
-    void age(Instant now) noexcept;
+    /// To be called before a send, for which `waiting` bytes are ready.
+    void age(Instant now, std::size_t waiting) noexcept;
 
 private:
     void restore(std::size_t flight, Duration took) noexcept;

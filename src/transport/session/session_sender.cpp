@@ -104,7 +104,7 @@ std::size_t SessionSender::room(wire::Lane id) const noexcept {
 wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant now) {
     const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
     LaneState& lane = lanes_[id];
-    if (flight() == 0) window_.age(now);
+    if (flight() == 0) window_.age(now, lane.bytes.unsent());
     // Replies carry the Acks of their asks, so there is nothing to request, however small the window is.
     if (lane.acked.consumed == lane.bytes.sent()) lane.unrequested = 0;
     const std::size_t bytes = std::min(room(id), lane.bytes.unsent());

@@ -207,7 +207,7 @@ TEST(SessionFlightWindow, FollowsTheRateAndTheDelayOfThePath) {
     EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 100'000, 1ms)), 62ms);
     EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 125, 1ms)), 62ms);
     EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 10'000, 200ms)), 300ms);
-    window.age(now + FlightWindow::stale_after);
+    window.age(now + FlightWindow::stale_after, 100'000);
     EXPECT_EQ(window.bytes(), FlightWindow::bytes_initial);
 }
 
@@ -232,8 +232,8 @@ std::size_t window_after_a_pause(std::int64_t earlier_bytes_per_ms, Duration too
     Instant now{1h};
     FlightWindow window{40ms};
     saturate(window, now, earlier_bytes_per_ms, 40ms);
-    window.age(now += 1min);
-    window.age(now += 1min);
+    window.age(now += 1min, 100'000);
+    window.age(now += 1min, 100'000);
     EXPECT_EQ(window.bytes(), FlightWindow::bytes_initial);
     window.measured(window.bytes(), took, now + took);
     return window.bytes();
@@ -247,9 +247,26 @@ TEST(SessionFlightWindow, ReturnsAfterAPauseInOneRoundTripIfThePathIsStillFast) 
 TEST(SessionFlightWindow, NeedsNoHistoryOnAPathThatHasNeverQueued) {
     const Instant now{1h};
     FlightWindow window{40ms};
-    window.age(now);
+    window.age(now, 100'000);
     window.measured(window.bytes(), 41ms, now + 41ms);
     EXPECT_EQ(window.bytes(), FlightWindow::presumed_bytes);
+}
+
+// A token bucket passes the first flight at once, however low its rate is.
+TEST(SessionFlightWindow, OnlyDoublesOnAShortPath) {
+    const Instant now{1h};
+    FlightWindow window{200us};
+    window.age(now, 100'000);
+    window.measured(window.bytes(), 200us, now + 200us);
+    EXPECT_EQ(window.bytes(), 2 * FlightWindow::bytes_initial);
+}
+
+TEST(SessionFlightWindow, GivesNoBurstToAStreamThatBeginsBehindTheQueueOfOthers) {
+    const Instant now{1h};
+    FlightWindow window{300ms};
+    window.age(now, 2 * FlightWindow::presumed_bytes);
+    window.measured(window.bytes(), 290ms, now + 290ms);
+    EXPECT_LE(window.bytes(), 2 * FlightWindow::bytes_initial);
 }
 
 TEST(SessionFlightWindow, StaysSmallAfterAPauseIfThePathHasBecomeSlow) {
