@@ -233,8 +233,17 @@ bool Protocol::has_unverified_peer() const {
     return self_ && (next_to_verify(place_.neighbours, {}) || next_to_verify(monitored_, {}));
 }
 
+/// Members get different factors, or the first update would make all of them compare their tables at once.
+Duration Protocol::scaled_by_size(Duration interval) const noexcept {
+    if (!self_ || table_.size() <= members_at_full_rate) return interval;
+    const std::size_t beyond = table_.size() - members_at_full_rate;
+    const std::size_t added = beyond / 2 + static_cast<std::size_t>(id_of(*self_)) % beyond;
+    return interval + interval * static_cast<std::int64_t>(added) / std::int64_t{members_at_full_rate};
+}
+
 void Protocol::run_round(Instant now) {
-    if (round_at_ == Instant::max() && has_unverified_peer()) round_at_ = now + round_interval;
+    if (round_at_ == Instant::max() && has_unverified_peer())
+        round_at_ = now + scaled_by_size(round_interval);
     if (now < round_at_) return;
 
     table_.forget_old_changes(now);
@@ -245,14 +254,14 @@ void Protocol::run_round(Instant now) {
         round_at_ = Instant::max();
         return;
     }
-    round_at_ = now + round_interval;
+    round_at_ = now + scaled_by_size(round_interval);
 
     if (const auto neighbour = next_to_verify(place_.neighbours, last_neighbour_)) {
         last_neighbour_ = *neighbour;
         link_to(*neighbour).send_summary();
     }
     if (now < lazy_round_at_ && state_->latest().reachability().is_all_reachable()) return;
-    lazy_round_at_ = now + lazy_round_interval;
+    lazy_round_at_ = now + scaled_by_size(lazy_round_interval);
     if (const auto monitored = next_to_verify(monitored_, last_monitored_)) {
         last_monitored_ = *monitored;
         link_to(*monitored).send_summary();

@@ -39,6 +39,9 @@ public:
     /// While all members are reachable, the tree should suffice, and monitored members get a turn only this
     /// often.
     static constexpr Duration lazy_round_interval = std::chrono::seconds{5};
+    /// During updates every round exchanges two lists of all members. Beyond this many, both intervals grow
+    /// with the cluster, so that a member's cost does not.
+    static constexpr std::size_t members_at_full_rate = 100;
     /// prepare_exit() waits at most this long, and only for an update that is younger than settled_after.
     static constexpr Duration exit_wait_max = std::chrono::seconds{3};
     static constexpr Duration settled_after = std::chrono::seconds{10};
@@ -96,6 +99,7 @@ private:
     std::optional<UniqueAddress> next_to_verify(std::span<const UniqueAddress> peers,
                                                 const UniqueAddress& last) const;
     bool has_unverified_peer() const;
+    Duration scaled_by_size(Duration interval) const noexcept;
     void run_round(Instant now);
     void run_polls(Instant now);
     bool finish_exit(Instant now);
