@@ -337,11 +337,7 @@ bool Daemon::is_acquainted(const Address& address) const {
            !core_.state()->latest().find_all(address).empty();
 }
 
-bool Daemon::is_member(const UniqueAddress& node) const {
-    const auto there = core_.state()->latest().find_all(node.address());
-    return std::any_of(there.begin(), there.end(),
-                       [&node](const Member& member) { return member.unique_address() == node; });
-}
+bool Daemon::is_member(const UniqueAddress& node) const { return core_.state()->latest().has_member(node); }
 
 void Daemon::on_timer(TimerKey key) {
     timers_.mark_due(key);

@@ -5,13 +5,29 @@
 #include <muster/cluster/core/gossip_targets.hpp>
 
 namespace muster {
+namespace {
+
+/// The first reachable Up members lead before all that follow them, so those need not be copied.
+std::vector<UniqueAddress> first_leaders(const MembershipState& state, std::size_t count) {
+    std::vector<Member> candidates;
+    std::size_t fit = 0;
+    for (const Member& member : state.members()) {
+        candidates.push_back(member);
+        const bool can_lead = member.status() == MemberStatus::Up && member.is_voting() &&
+                              state.is_own_dc(member) &&
+                              state.latest().reachability().is_reachable(member.unique_address());
+        if (can_lead && ++fit == count) break;
+    }
+    return leaders_in_turn(state, std::move(candidates), count);
+}
+
+} // namespace
 
 const std::vector<UniqueAddress>& LeaderLinks::first_two() const {
     // Only members and rows decide who leads, and they are what a version names.
     const Hash128 id = core_.gossip().version_id();
     if (of_version_ != id) {
-        const auto members = core_.gossip().members();
-        first_two_ = leaders_in_turn(*core_.membership(), {members.begin(), members.end()}, 2);
+        first_two_ = first_leaders(*core_.membership(), 2);
         of_version_ = id;
     }
     return first_two_;

@@ -154,6 +154,9 @@ bool Leaving::is_departed(const UniqueAddress& node, const PeerLink& link) const
 
 std::vector<UniqueAddress> Leaving::departed() const {
     std::vector<UniqueAddress> nodes;
+    const StatusSet statuses = core_.statuses();
+    // A leader has a link with every member, and asks whenever one of them changes.
+    if (!statuses.contains(MemberStatus::Leaving) && !statuses.contains(MemberStatus::Exiting)) return nodes;
     for (const auto& [node, link] : links_.all())
         if (is_departed(node, link)) nodes.push_back(node);
     return nodes;

@@ -32,7 +32,6 @@ std::vector<UniqueAddress> NonVotingWatch::overdue(Since& since, const std::vect
 
 std::vector<UniqueAddress> NonVotingWatch::missing_members() const {
     const MembershipState& state = *core_.membership();
-    if (first_non_voting(core_.gossip()) == nullptr) return {};
     // While a voting member is unreachable, the accusers may be the ones that are cut off. With an electorate
     // that state can last, so the records of the reachable members count, and the leader needs a quorum.
     const std::vector<UniqueAddress> unreachable = state.convergence_blocking_unreachable();
@@ -53,6 +52,12 @@ std::vector<UniqueAddress> NonVotingWatch::missing_members() const {
 }
 
 std::vector<Member> NonVotingWatch::lost_members(Instant now) {
+    if (all_vote_in_ == core_.gossip().version_id()) return {};
+    if (first_non_voting(core_.gossip()) == nullptr) {
+        all_vote_in_ = core_.gossip().version_id();
+        missing_.clear();
+        return {};
+    }
     std::vector<Member> lost;
     for (const UniqueAddress& node : overdue(missing_, missing_members(), now))
         lost.push_back(*core_.gossip().find(node));

@@ -45,9 +45,10 @@ private:
     const LocalHealth& health_;
     bool has_electorate_ = false;
     Duration patience_ = std::chrono::seconds{20};
-    Since missing_;     ///< non-voting members
-    Since silent_;      ///< voting members that this node monitors
-    Since unexplained_; ///< those of them that no voting member accuses
+    std::optional<Hash128> all_vote_in_; ///< a version that needs no further search
+    Since missing_;                      ///< non-voting members
+    Since silent_;                       ///< voting members that this node monitors
+    Since unexplained_;                  ///< those of them that no voting member accuses
 };
 
 } // namespace muster

@@ -7,11 +7,10 @@
 
 namespace muster {
 
-void SecondOpinion::look(Instant now, Effects& out) {
+void SecondOpinion::follow_records(Instant now) {
+    const Hash128 version = core_.gossip().version_id();
+    if (std::exchange(version_, version) == version) return;
     const auto before = std::exchange(accused_since_, {});
-    disputed_.clear();
-    if (core_.link_cost() == LinkCost::None) return;
-
     const Reachability& table = core_.gossip().reachability();
     for (const auto& [node, accusers] : table.observers_by_unreachable()) {
         if (accusers.size() != 1 || accusers.front() == core_.self() || node == core_.self()) continue;
@@ -25,6 +24,14 @@ void SecondOpinion::look(Instant now, Effects& out) {
         const auto known = before.find(node);
         const Instant since = known == before.end() ? now : known->second;
         accused_since_.emplace(node, since);
+    }
+}
+
+void SecondOpinion::look(Instant now, Effects& out) {
+    disputed_.clear();
+    if (core_.link_cost() == LinkCost::None) return;
+    follow_records(now);
+    for (const auto& [node, since] : accused_since_) {
         if (now - since < core_.settings().failure_detector.alone_after) continue;
 
         disputed_.push_back(node);
@@ -34,15 +41,19 @@ void SecondOpinion::look(Instant now, Effects& out) {
 }
 
 bool SecondOpinion::takes_part(const UniqueAddress& accused) const {
-    const std::vector<UniqueAddress> monitors = heartbeats_.monitors(accused);
-    std::size_t rank = 0;
+    // Finding the monitors takes O(members), and they cannot matter to a member that is far down the list.
+    const std::size_t rank_max =
+        members_max + 4 * core_.settings().failure_detector.monitored_by_nr_of_members;
+    std::vector<UniqueAddress> before;
     for (const Member& member : core_.gossip().members()) {
         if (member.unique_address() == core_.self()) break;
-        if (member.is_voting() && core_.membership()->is_own_dc(member) &&
-            !sorted_contains(monitors, member.unique_address()))
-            ++rank;
+        if (member.is_voting() && core_.membership()->is_own_dc(member))
+            before.push_back(member.unique_address());
+        if (before.size() == rank_max) return false;
     }
-    return rank < members_max;
+    const std::vector<UniqueAddress> monitors = heartbeats_.monitors(accused);
+    std::erase_if(before, [&](const UniqueAddress& node) { return sorted_contains(monitors, node); });
+    return before.size() < members_max;
 }
 
 } // namespace muster

@@ -28,12 +28,14 @@ public:
     const std::vector<UniqueAddress>& disputed() const noexcept { return disputed_; }
 
 private:
+    void follow_records(Instant now);
     bool takes_part(const UniqueAddress& accused) const;
 
     const CoreState& core_;
     const PeerLinks& links_;
     HeartbeatMonitor& heartbeats_;
     std::map<UniqueAddress, Instant> accused_since_; ///< the members with exactly one accuser
+    Hash128 version_;                                ///< of the gossip that shows them
     std::vector<UniqueAddress> disputed_;
 };
 

@@ -52,10 +52,40 @@ bool could_absent_reach(const FailoverCount& count, const SbrModel& partition) {
     return weight >= count.quorum_size;
 }
 
+/// Nothing unless the strategy counts each elector once.
+std::optional<FailoverCount> plain_count(const DowningStrategy& strategy) {
+    std::optional<FailoverCount> count = strategy.failover_count();
+    return count && count->role.empty() && count->weights.is_default() ? count : std::nullopt;
+}
+
+std::size_t elector_count(const SbrModel& model) {
+    return static_cast<std::size_t>(
+        std::ranges::count(model.electorate()->entries, ElectorStatus::Voting, &ElectorateEntry::status));
+}
+
+bool is_plain_majority(const DowningStrategy& strategy) {
+    return strategy.name() == "keep-majority" && plain_count(strategy);
+}
+
+/// Whether `voters` (sorted) include more than half of the electors. One that has ended is absent.
+bool have_most_electors(const SbrModel& model, std::span<const UniqueAddress> voters) {
+    std::size_t present = 0;
+    SortedCursor voter{voters};
+    SortedCursor members{std::span{model.all_members()}, &Member::unique_address};
+    for (const ElectorateEntry& entry : model.electorate()->entries) {
+        if (entry.status != ElectorStatus::Voting || voter.find(entry.node) == nullptr) continue;
+        const Member* const member = members.find(entry.node);
+        if (member != nullptr && member->status() != MemberStatus::Down && !model.is_departed(entry.node))
+            ++present;
+    }
+    return 2 * present > elector_count(model);
+}
+
 /// Whether `voters` are a quorum for one of `proposers`. Both are sorted.
 bool is_quorum_for(const DowningStrategy& strategy, const SbrModel& model,
                    std::span<const UniqueAddress> voters, std::span<const UniqueAddress> proposers) {
     if (model.electorate() && voters.size() < quorum_size_min(strategy, model)) return false;
+    if (model.electorate() && is_plain_majority(strategy) && have_most_electors(model, voters)) return true;
     SbrModel partition = partition_of(model, voters);
     if (model.electorate()) return strategy.decide(partition).decision == DowningDecision::DownUnreachable;
     assume_changes_are_unknown(partition);
@@ -68,15 +98,10 @@ bool is_quorum_for(const DowningStrategy& strategy, const SbrModel& model,
     return strategy.decide(partition).decision == DowningDecision::DownUnreachable;
 }
 
-/// Nothing unless the strategy counts each elector once.
-std::optional<FailoverCount> plain_count(const DowningStrategy& strategy) {
-    std::optional<FailoverCount> count = strategy.failover_count();
-    return count && count->role.empty() && count->weights.is_default() ? count : std::nullopt;
-}
-
-std::size_t elector_count(const SbrModel& model) {
-    return static_cast<std::size_t>(
-        std::ranges::count(model.electorate()->entries, ElectorStatus::Voting, &ElectorateEntry::status));
+bool is_self_in_a_record(const SbrModel& model) {
+    return std::ranges::any_of(model.reachability().records(), [&](const Reachability::Record& record) {
+        return record.observer == model.self() || record.subject == model.self();
+    });
 }
 
 } // namespace
@@ -113,12 +138,15 @@ std::size_t quorum_size_min(const DowningStrategy& strategy, const SbrModel& mod
 }
 
 bool is_in_clear_majority(const DowningStrategy& strategy, const SbrModel& model) {
-    if (!model.electorate() || strategy.name() != "keep-majority" || !plain_count(strategy)) return false;
-    const bool is_involved =
-        std::ranges::any_of(model.reachability().records(), [&](const Reachability::Record& record) {
-            return record.observer == model.self() || record.subject == model.self();
-        });
-    return !is_involved && 2 * model.unreachable_members().size() < elector_count(model);
+    if (!is_plain_majority(strategy) || is_self_in_a_record(model)) return false;
+    if (model.electorate()) return 2 * model.unreachable_members().size() < elector_count(model);
+    // As on a joiner that has yet to get the electorate. Unreachable joiners may be Up by now.
+    return 2 * std::ssize(model.unreachable_members({.possibly_up = true})) <
+           std::ranges::count_if(
+               model.all_members(),
+               [&](const Member& member) {
+                   return member.status() == MemberStatus::Up && !model.is_departed(member.unique_address());
+               });
 }
 
 bool keeps_this_side(const SbrModel& model, std::span<const UniqueAddress> nodes) {

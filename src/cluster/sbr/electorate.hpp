@@ -31,7 +31,7 @@ bool is_answering_quorum(const DowningStrategy& strategy, const SbrModel& model,
 std::size_t quorum_size_min(const DowningStrategy& strategy, const SbrModel& model);
 
 /// Whether every verdict of keep-majority leaves this node running, whoever is blamed: it is the end of no
-/// record, and most electors are reachable. False says nothing. It costs a fraction of a verdict.
+/// record, and most counted members are reachable. False says nothing. It costs a fraction of a verdict.
 bool is_in_clear_majority(const DowningStrategy& strategy, const SbrModel& model);
 
 /// Whether downing `nodes` (sorted) leaves a member of this side running. Only such a decision needs a vote.

@@ -24,7 +24,11 @@ bool Acceptor::accept(const Ballot& ballot, std::span<const UniqueAddress> nodes
 
 std::vector<UniqueAddress> not_yet_downed(const SbrModel& model, std::span<const UniqueAddress> value) {
     std::vector<UniqueAddress> nodes;
-    if (!value.empty()) std::ranges::set_intersection(model.downable(), value, std::back_inserter(nodes));
+    std::ranges::copy_if(value, std::back_inserter(nodes), [&](const UniqueAddress& node) {
+        const Member* const member = model.find(node);
+        return member != nullptr && member->status() != MemberStatus::Down &&
+               member->status() != MemberStatus::Exiting;
+    });
     return nodes;
 }
 

@@ -40,6 +40,8 @@ constexpr std::array<std::string_view, std::variant_size_v<ClusterEvent>> event_
 /// Up to this many roles are looked up one by one; each look-up ends at the role's leader. Beyond it one pass
 /// over all members finds all leaders.
 constexpr std::size_t roles_looked_up_max = 8;
+/// About leaders, reachability and convergence. Room for them saves moving an event for each member.
+constexpr std::size_t later_events_expected = 8;
 
 ClusterEvent event_of_status(const Member& m) {
     switch (m.status()) {
@@ -92,7 +94,7 @@ private:
     }
 
     void members() {
-        std::vector<ClusterEvent> changes; // published after all removals
+        std::vector<const Member*> changes; // published after all removals
         for_each_difference(old().members(), now().members(), &Member::unique_address,
                             [&](const Member* was, const Member* is) {
                                 if (is == nullptr) {
@@ -101,10 +103,11 @@ private:
                                     events_.emplace_back(MemberRemoved{*std::move(removed), was->status()});
                                 } else if (was == nullptr || was->status() != is->status() ||
                                            was->up_number() != is->up_number()) {
-                                    changes.push_back(event_of_status(*is));
+                                    changes.push_back(is);
                                 }
                             });
-        std::ranges::move(changes, std::back_inserter(events_));
+        events_.reserve(events_.size() + changes.size() + later_events_expected);
+        for (const Member* const member : changes) events_.push_back(event_of_status(*member));
     }
 
     void member_reachability() {

@@ -6,6 +6,7 @@
 #include "differences.hpp"
 #include "seen_positions.hpp"
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <functional>
 #include <muster/ensure.hpp>
@@ -29,6 +30,13 @@ Hash128 hash_of(const Tombstone& t) {
 
 std::span<const Member>::iterator lower_bound(std::span<const Member> members, const UniqueAddress& node) {
     return std::ranges::lower_bound(members, node, {}, &Member::unique_address);
+}
+
+/// Where a member with this hash was last found, in any gossip; only a guess. A node keeps looking for itself
+/// and its peers, and in a large cluster each step of a search misses the CPU's cache twice.
+std::uint32_t& last_place_of(std::uint64_t hash) noexcept {
+    thread_local std::array<std::uint32_t, 256> places{};
+    return places[hash % places.size()];
 }
 
 Error malformed(std::string subject, std::string advice) {
@@ -243,9 +251,13 @@ result<Gossip> Gossip::with_parts(SeenSet seen, Reachability reachability, Vecto
 
 std::optional<std::size_t> Gossip::index_of(const UniqueAddress& node) const noexcept {
     const std::span<const Member> all = *members_;
+    std::uint32_t& place = last_place_of(node.key().low);
+    if (place < all.size() && all[place].unique_address() == node) return place;
+
     const auto at = lower_bound(all, node);
     if (at == all.end() || at->unique_address() != node) return std::nullopt;
-    return static_cast<std::size_t>(at - all.begin());
+    place = static_cast<std::uint32_t>(at - all.begin());
+    return place;
 }
 
 const Member* Gossip::find(const UniqueAddress& node) const noexcept {
@@ -255,9 +267,16 @@ const Member* Gossip::find(const UniqueAddress& node) const noexcept {
 
 std::vector<Member> Gossip::find_all(const Address& address) const {
     // Incarnations of one address are neighbours in member order; the lowest uid comes first.
-    const auto range = std::ranges::equal_range(
-        *members_, address, {}, [](const Member& m) -> const Address& { return m.address(); });
-    return {range.begin(), range.end()};
+    const std::span<const Member> all = *members_;
+    const auto is_there = [&](std::size_t i) { return i < all.size() && all[i].address() == address; };
+    std::uint32_t& place = last_place_of(std::hash<Address>{}(address));
+    if (!is_there(place) || (place > 0 && is_there(place - 1)))
+        place = static_cast<std::uint32_t>(std::ranges::lower_bound(all, address, {}, &Member::address) -
+                                           all.begin());
+
+    std::vector<Member> found;
+    for (std::size_t i = place; is_there(i); ++i) found.push_back(all[i]);
+    return found;
 }
 
 bool Gossip::is_tombstoned(const UniqueAddress& node) const noexcept {

@@ -98,6 +98,16 @@ bool add_clock(const VectorClock& base, const Gossip& to, GossipDelta& delta) {
     return delta.clock.size() == changed.size();
 }
 
+/// Removes the records of `observer` from `rows`, with all that precede them.
+std::span<const Reachability::Record> take_rows_of(const UniqueAddress& observer,
+                                                   std::span<const Reachability::Record>& rows) {
+    const auto first = std::ranges::find_if(rows, [&](const auto& row) { return row.observer >= observer; });
+    const auto last =
+        std::find_if(first, rows.end(), [&](const auto& row) { return row.observer != observer; });
+    rows = {last, rows.end()};
+    return {first, last};
+}
+
 /// False when an observer's version went away.
 bool add_observers(const Reachability& base, const Gossip& to, GossipDelta& delta) {
     const Reachability& table = to.reachability();
@@ -109,12 +119,14 @@ bool add_observers(const Reachability& base, const Gossip& to, GossipDelta& delt
         MUSTER_ENSURE(at.has_value(), "observers and subjects are members (protocol.md §2)");
         return position(*at);
     };
+    std::span<const Reachability::Record> rows_left = table.records();
+    std::span<const Reachability::Record> old_rows_left = base.records();
     for (const auto& observer : table.versions()) {
         if (old != end && old->observer < observer.observer) return false;
         const bool is_known = old != end && old->observer == observer.observer;
-        const auto rows = table.records_of(observer.observer);
-        if (!is_known || old->version != observer.version ||
-            !std::ranges::equal(rows, base.records_of(observer.observer))) {
+        const auto rows = take_rows_of(observer.observer, rows_left);
+        const auto old_rows = take_rows_of(observer.observer, old_rows_left);
+        if (!is_known || old->version != observer.version || !std::ranges::equal(rows, old_rows)) {
             GossipDelta::Observer& said = delta.observers.emplace_back();
             said.observer = place_of(observer.observer);
             said.version = static_cast<std::uint64_t>(observer.version);
