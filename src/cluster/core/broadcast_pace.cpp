@@ -12,6 +12,9 @@ namespace {
 constexpr Duration batch_window_per_member = std::chrono::milliseconds{1};
 /// Members that have failed but are not yet accused never acknowledge. A small cluster hardly waits for them.
 constexpr Duration hold_per_member = std::chrono::milliseconds{4};
+/// A broadcast to more members takes longer than a gossip interval when CPU is short. A limit that did not
+/// grow would then start the next one, and so keep the CPU full.
+constexpr Duration::rep members_per_interval = 250;
 
 constexpr std::size_t three_quarters_of(std::size_t n) noexcept { return n * 3 / 4; }
 
@@ -22,7 +25,9 @@ Duration BroadcastPace::batch_window(std::size_t members) const noexcept {
 }
 
 Duration BroadcastPace::hold_max(std::size_t members) const noexcept {
-    return std::min(hold_per_member * static_cast<Duration::rep>(members), gossip_interval_);
+    const auto count = static_cast<Duration::rep>(members);
+    return std::min(hold_per_member * count,
+                    std::max(gossip_interval_, gossip_interval_ * count / members_per_interval));
 }
 
 void BroadcastPace::begin(const Broadcast& broadcast, std::vector<UniqueAddress> recipients, Instant now) {

@@ -27,7 +27,7 @@ public:
     /// Few enough that the leader's heartbeats, and those of recipients that share its CPUs, stay on time.
     static constexpr std::size_t batch_size = 64;
 
-    /// With a hold of `gossip_interval`, a broadcast is still as frequent as the periodic round.
+    /// `gossip_interval` limits the hold, so that a broadcast is still as frequent as the periodic round.
     explicit BroadcastPace(Duration gossip_interval) noexcept : gossip_interval_(gossip_interval) {}
 
     /// The least time between two broadcasts of records in a cluster of this size.

@@ -34,6 +34,8 @@ constexpr Duration link_time = std::chrono::milliseconds{50};
 /// most so many gossip intervals. That covers a broadcast, its acks and the leader's next tick.
 constexpr Duration rounds_pause_per_member = std::chrono::milliseconds{10};
 constexpr int rounds_paused_max = 3;
+/// After news from the leader of a large cluster. It covers the merge of a change by every member.
+constexpr Duration busy_leader_time_per_member = std::chrono::milliseconds{10};
 /// Acks kept for nodes whose membership has not arrived yet.
 constexpr std::size_t unknown_acks_max = 4096;
 /// Those that the leader of a large cluster answers at a time. The others are left to its broadcast.
@@ -267,7 +269,8 @@ std::vector<UniqueAddress> EagerGossip::forward_targets(Instant now, Effects& ou
     const std::size_t fanout = core_.settings().eager.fanout;
     if (!leader() || std::erase(unseen, *leader()) == 0) return sample(std::move(unseen), fanout, now, out);
     // Who made the changes has told others than the leader, and they may be nothing to hurry with.
-    const bool leader_alone = core_.held().is_merged() || !hurries_;
+    // In a large cluster, others would merge what the leader merges anyway.
+    const bool leader_alone = core_.held().is_merged() || !hurries_ || is_large();
     std::vector<UniqueAddress> targets = sample(std::move(unseen), leader_alone ? 0 : fanout - 1, now, out);
     targets.push_back(*leader());
     return targets;
@@ -325,8 +328,14 @@ bool EagerGossip::leaves_rounds_to_leader(Instant now) const {
                                                         rounds_paused_max * core_.settings().gossip_interval);
 }
 
-bool EagerGossip::relies_on_rounds() const {
-    if (is_leader() || may_have_lost_leaders(state())) return true;
+std::optional<Instant> EagerGossip::leader_counts_as_busy_until(Instant now) const {
+    if (!is_large() || !heard_leader_ || heard_leader_->leader != leader()) return std::nullopt;
+    const Instant end = heard_leader_->at + busy_leader_time_per_member * std::ssize(gossip().members());
+    return now < end ? std::optional{end} : std::nullopt;
+}
+
+bool EagerGossip::awaits_leader() const {
+    if (may_have_lost_leaders(state())) return true;
     return is_author_ && leader() && !gossip().seen_by(*leader());
 }
 
@@ -360,6 +369,8 @@ void EagerGossip::reply(const UniqueAddress& to, GossipOutcome outcome, const Go
 bool EagerGossip::is_repair_needed() const {
     if (is_leader()) return has_unseen_target(state());
     if (!leader() || gossip().seen_by(*leader()) || !gossip().seen_by(core_.self())) return false;
+    // Hundreds of authors would flood the leader's successors. Their rounds take over.
+    if (is_large() && may_have_lost_leaders(state())) return false;
     return (is_author_ || successor() == core_.self()) && has_unseen_target(state());
 }
 
@@ -411,6 +422,7 @@ void EagerGossip::repair(Instant now, Effects& out) {
     // A repair goes to all that lack the version, so it must not overtake a broadcast that is held back.
     const bool is_broadcast_due = forward_due_ || pace_.has_batches_left();
     if (is_leader()) due = std::max(due, is_broadcast_due ? now + patience : pace_.flight_end());
+    if (!is_leader()) due = std::max(due, leader_counts_as_busy_until(now).value_or(now));
     if (now < due) return set_timer(out, CoreTimer::EagerRepair, repair_timer, due - now);
     const std::vector<UniqueAddress> targets = repair_targets(now, out);
     ++repairs_;

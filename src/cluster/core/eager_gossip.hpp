@@ -72,8 +72,11 @@ public:
     /// only repeat what the leader sends.
     bool leaves_rounds_to_leader(Instant now) const;
 
-    /// Whether the installed version may have no other way to spread than this node's rounds.
-    bool relies_on_rounds() const;
+    /// In a large cluster, a leader that has lately sent news is more likely busy than gone. A follower then
+    /// neither repairs nor hastens its rounds, which would take the CPU that the leader needs.
+    std::optional<Instant> leader_counts_as_busy_until(Instant now) const;
+    /// On a follower: whether the installed version may have no other way to spread than its rounds.
+    bool awaits_leader() const;
 
     // --- timers
     void on_forward_timer(Instant now, Effects& out) {

@@ -236,7 +236,7 @@ GossipExchange::Answer GossipExchange::judge(const GossipStatus& m) const {
 
 void GossipExchange::tick(Effects& out, Reach reach, Duration lag) {
     if (!core_.is_initialized() || core_.gossip().is_singleton()) return;
-    pace_.tick(own_dc_size(*core_.membership()), lag);
+    pace_.tick(own_dc_size(*core_.membership()), lag, reach == Reach::AwaitingLeader);
     if (pace_.refreshes_leader_links()) refresh_leader_links(out);
     round(out, reach);
     if (!is_speedup_needed()) return;
@@ -273,7 +273,7 @@ std::optional<UniqueAddress> GossipExchange::choose_target() const {
 
 void GossipExchange::round(Effects& out, Reach reach) {
     if (core_.gossip().is_singleton()) return;
-    const bool is_paced_out = reach == Reach::Paced && !pace_.has_round();
+    const bool is_paced_out = (reach == Reach::Paced || reach == Reach::AwaitingLeader) && !pace_.has_round();
     if (is_paced_out && core_.membership()->is_all_own_dc()) return;
     const auto target = choose_target();
     if (!target) return;

@@ -45,9 +45,10 @@ public:
     // --- rounds
     /// What becomes of a round that picks a target in the own data center.
     enum class Reach : std::uint8_t {
-        All,      ///< it runs, because this node holds news that no leader spreads
-        Paced,    ///< it runs as often as RoundPace allows
-        OtherDcs, ///< it sends nothing
+        All,            ///< it runs
+        AwaitingLeader, ///< as Paced, but this node holds news that no leader has spread
+        Paced,          ///< it runs as often as RoundPace allows
+        OtherDcs,       ///< it sends nothing
     };
     /// `lag`: as LocalHealth::lag().
     void tick(Effects& out, Reach reach = Reach::All, Duration lag = {});

@@ -23,10 +23,16 @@ public:
           ticks_(phase) {}
 
     /// To be called every gossip-interval, with the size of this node's data center and LocalHealth::lag().
-    void tick(std::size_t members, Duration lag) noexcept {
+    /// `awaits_leader`: this node has news that no leader has spread.
+    void tick(std::size_t members, Duration lag, bool awaits_leader = false) noexcept {
         ++ticks_;
+        ticks_without_leader_ = awaits_leader ? ticks_without_leader_ + 1 : 0;
         is_slowed_ = applies_ && members > full_rate_members;
-        const std::size_t share = lag < late_lag ? full_rate_members : full_rate_members / late_slowdown;
+        const bool is_late = lag >= late_lag;
+        std::size_t share = is_late ? full_rate_members / late_slowdown : full_rate_members;
+        // The leader merges each member's news once. Rounds take log(members) merges on every member.
+        if (ticks_without_leader_ > members / full_rate_members)
+            share = is_late ? full_rate_members : members;
         has_round_ = !is_slowed_ || ticks_ * share % members < share;
     }
     bool is_slowed() const noexcept { return is_slowed_; }
@@ -43,6 +49,7 @@ private:
 
     bool applies_;
     std::uint64_t ticks_;
+    std::uint64_t ticks_without_leader_ = 0;
     bool is_slowed_ = false;
     bool has_round_ = true;
 };

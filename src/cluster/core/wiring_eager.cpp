@@ -14,7 +14,12 @@ void ClusterCore::Impl::remember_settled() {
 GossipExchange::Reach ClusterCore::Impl::reach_of_rounds(const Now& now) const {
     using enum GossipExchange::Reach;
     if (eager.leaves_rounds_to_leader(now.monotonic)) return OtherDcs;
-    return eager.relies_on_rounds() ? All : Paced;
+    if (eager.is_leader()) return All;
+    if (!eager.awaits_leader()) return Paced;
+    // A node that has lost most of its monitors is likely in a minority, which has to learn that in time.
+    const std::size_t lost = gossip().reachability().all_unreachable_from(self).size();
+    if (3 * lost >= 2 * settings.failure_detector.monitored_by_nr_of_members) return All;
+    return eager.leader_counts_as_busy_until(now.monotonic) ? Paced : AwaitingLeader;
 }
 
 void ClusterCore::Impl::finish_eager(const Now& now, Effects& out) {
