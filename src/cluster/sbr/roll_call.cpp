@@ -2,11 +2,10 @@
 #include "roll_call.hpp"
 
 #include "base/sorted_vector.hpp"
+#include "bystander.hpp"
 #include "electorate.hpp"
 #include "electorate_sync.hpp"
 #include <algorithm>
-#include <muster/cluster/failure/monitor_graph.hpp>
-#include <muster/cluster/protocol/settings.hpp>
 #include <muster/cluster/sbr/runtime.hpp>
 #include <utility>
 
@@ -15,6 +14,8 @@ namespace {
 
 /// A node that wakes from a stall has asked nobody yet. It gives up only after this many rounds to all.
 constexpr unsigned rounds_to_all_min = 2;
+/// Answers would spread too slowly between fewer.
+constexpr std::size_t monitors_asked_min = 9;
 
 /// Convergence waits for these members, so they know of a Down before the removal.
 bool may_vouch(const Member* member) noexcept {
@@ -50,13 +51,17 @@ std::vector<UniqueAddress> counted_members(const SbrModel& model) {
 }
 
 /// In a smaller cluster all members can act as deputies.
-bool shares_answers(const SbrModel& model) noexcept {
-    return model.electorate() && model.all_members().size() > RollCall::deputies_max;
+bool asks_monitors(const SbrModel& model) noexcept {
+    return model.all_members().size() > RollCall::deputies_max;
 }
+
+bool shares_answers(const SbrModel& model) noexcept { return model.electorate() && asks_monitors(model); }
 
 } // namespace
 
 void RollCall::observe(const SbrModel& model, bool has_converged, Instant now) {
+    is_bystander_.reset();
+    monitors_.clear();
     if (!model.all_unreachable_down_or_exiting() || is_self_accused(model)) {
         unrest_since_ = unrest_since_.value_or(now);
         calm_since_.reset();
@@ -82,6 +87,7 @@ void RollCall::restart(Instant now) {
 }
 
 void RollCall::follow(const SbrElectoratePtr& electorate) {
+    is_bystander_.reset();
     if (!shared_.is_empty()) shared_.follow(electorate);
 }
 
@@ -89,10 +95,12 @@ bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, cons
                     bool is_listening, Effects& out) {
     expire_vouching(now);
     if (calm_since_ && now - *calm_since_ > limits.calm) end_unrest();
-    if (!unrest_since_) return false;
+    if (!unrest_since_ || stand_by(strategy, model, limits.silence / 2, is_listening)) return false;
 
     // Shared answers take several ticks to spread, so members begin with them before the roll call.
-    const Duration until_call = *unrest_since_ + limits.unrest - limits.silence - limits.tick - now;
+    const Duration until_call = std::max(*unrest_since_ + limits.unrest - limits.silence - limits.tick,
+                                         stood_by_at_ + limits.silence / 2) -
+                                now;
     const bool is_sharing = shares_answers(model) && (is_asked_to_share_ || until_call <= limits.silence / 2);
     shared_.follow(is_sharing ? model.electorate() : nullptr);
     shared_.note(model.self(), now);
@@ -115,7 +123,7 @@ bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, cons
     call.rounds_to_all = is_last_resort ? call.rounds_to_all + 1 : 0;
 
     begin_round();
-    if (is_sharing) {
+    if (asks_monitors(model)) {
         const std::size_t count = unanswered > limits.silence / 4 ? monitors_per_tick : 1;
         ask(next_monitors(model, count), SbrPollKind::SharedRollCall, model, out);
     }
@@ -124,6 +132,21 @@ bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, cons
     call.is_in_doubt = unanswered > limits.silence / 2 && (call.is_in_doubt || !is_listening);
     return is_past_deadline && !calm_since_ && call.is_in_doubt && unanswered > limits.silence &&
            call.rounds_to_all > rounds_to_all_min;
+}
+
+bool RollCall::stand_by(const DowningStrategy& strategy, const SbrModel& model, Duration vouches_for,
+                        bool is_listening) {
+    if (std::exchange(vouches_as_bystander_, false)) vouches_until_.reset();
+    if (!is_bystander_) is_bystander_ = asks_monitors(model) && is_bystander(strategy, model, monitor_count_);
+    if (!*is_bystander_) return false;
+
+    stood_by_at_ = now_;
+    call_.reset();
+    shared_.follow(nullptr);
+    // After a stall, the view may be older than a partition.
+    vouches_as_bystander_ = !is_listening && may_vouch(model.find(model.self()));
+    if (vouches_as_bystander_) vouches_until_ = now_ + vouches_for;
+    return true;
 }
 
 void RollCall::Call::on_quorum(Instant asked_at) noexcept {
@@ -174,18 +197,19 @@ void RollCall::count_shared_answers(Call& call, const DowningStrategy& strategy,
 }
 
 std::vector<UniqueAddress> RollCall::next_monitors(const SbrModel& model, std::size_t count) {
-    // With other settings of the detector, some of these need a connection.
-    const FailureDetectorSettings defaults;
-    const MonitorGraph graph{defaults.monitored_by_nr_of_members, defaults.fast_monitors};
-    const std::vector<Neighbour> monitors =
-        graph.around(model.self(), {model.all_members(), model.self_data_center(), model.unreachable()})
-            .nodes;
+    if (monitors_.empty()) {
+        // With ring monitoring these are other members, which need a connection.
+        const MonitorGraph graph{std::max(monitor_count_, monitors_asked_min), 1};
+        monitors_ =
+            graph.around(model.self(), {model.all_members(), model.self_data_center(), model.unreachable()})
+                .nodes;
+    }
 
     // An unreachable monitor may only be late, and is asked too. It does not take the turn of another.
     std::vector<UniqueAddress> nodes;
-    while (count > 0 && nodes.size() < monitors.size()) {
+    while (count > 0 && nodes.size() < monitors_.size()) {
         const UniqueAddress& node =
-            monitors[(model.self().key().low + monitors_asked_++) % monitors.size()].node;
+            monitors_[(model.self().key().low + monitors_asked_++) % monitors_.size()].node;
         sorted_insert(nodes, node);
         if (!model.is_unreachable(node)) --count;
     }

@@ -9,14 +9,16 @@
 /// If every member asked everybody, a cluster that is merely late would not survive. So only a node that is
 /// about to stop does that. Until then it relies on others:
 ///
-/// - In a large cluster with an electorate, members ask their monitors, and *share* the answers that they
-///   know of (AnswerTimes). No member has more work than another, so a slow leader does not matter.
+/// - In a large cluster, a bystander (bystander.hpp) asks nobody, and vouches. The others ask their monitors.
+///   With an electorate those *share* the answers that they know of (AnswerTimes). No member has more work
+///   than another, so a slow leader does not matter.
 /// - Otherwise, or if that shows no quorum, the first few members, the *deputies*, ask everybody. The others
 ///   ask the deputies, who *vouch* for a quorum that has lately answered.
 #include "answer_times.hpp"
 #include "poll_kind.hpp"
 #include <cstdint>
 #include <map>
+#include <muster/cluster/failure/monitor_graph.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <muster/cluster/sbr/model.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
@@ -41,6 +43,8 @@ public:
     /// Replies to older rounds are ignored.
     static constexpr std::size_t rounds_max = 64;
 
+    /// Of each member; 0 unless monitoring is mutual.
+    void set_monitor_count(std::size_t count) noexcept { monitor_count_ = count; }
     /// To be called after each change of `model`.
     void observe(const SbrModel& model, bool has_converged, Instant now);
     /// Counts the present unrest from `now`.
@@ -76,6 +80,9 @@ private:
         void on_quorum(Instant asked_at) noexcept;
     };
 
+    /// Returns whether this node is a bystander.
+    bool stand_by(const DowningStrategy& strategy, const SbrModel& model, Duration vouches_for,
+                  bool is_listening);
     void count_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,
                        Duration vouches_for);
     void count_shared_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,
@@ -96,6 +103,13 @@ private:
     Instant now_{}; ///< of the last tick or request
     std::uint64_t round_ = 0;
     std::map<std::uint64_t, Instant> rounds_; ///< when each was sent
+
+    std::size_t monitor_count_ = 0;
+    // Both take O(members) to find, and are kept until the model changes.
+    std::optional<bool> is_bystander_;
+    std::vector<Neighbour> monitors_;
+    Instant stood_by_at_ = Instant::min();
+    bool vouches_as_bystander_ = false;
 
     AnswerTimes shared_;
     std::size_t monitors_asked_ = 0;

@@ -136,6 +136,10 @@ void SbrRuntime::report_unstable(const Now& now, Effects& out) const {
                                               {"limit_ms", ms_text(limit)}})});
 }
 
+void SbrRuntime::set_monitor_count(std::size_t count) noexcept {
+    if (Consultation* const members = consultation()) members->roll_call().set_monitor_count(count);
+}
+
 SbrAction SbrRuntime::call_roll(const Now& now, Effects& out) {
     const std::optional<Duration> time = guard_time(now);
     // An Exiting member has handed over, and stops by itself.

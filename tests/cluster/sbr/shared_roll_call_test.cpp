@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The roll call of a large cluster, whose members share their answers (protocol.md §15.5).
 #include "../sbr_support.hpp"
+#include "cluster/sbr/bystander.hpp"
 #include "cluster/sbr/electorate.hpp"
 #include "cluster/sbr/roll_call.hpp"
 #include <gtest/gtest.h>
@@ -148,6 +149,108 @@ TEST_F(SharedRollCall, RelievesTheDeputiesOnceAnswersAreSharedAgain) {
     requests_max = 0;
     run_until(60);
     EXPECT_LT(requests_max, RollCall::deputies_max);
+}
+
+/// The same with mutual monitoring.
+struct Bystanders : SharedRollCall {
+    static constexpr std::size_t monitors = 9;
+
+    Bystanders() {
+        for (RollCall& call : calls) call.set_monitor_count(monitors);
+    }
+    void lose(std::size_t observer, std::size_t first, std::size_t end) {
+        for (std::size_t i = first; i < end; ++i) models[observer].add_unreachable(members[i]);
+        calls[observer].observe(models[observer], false, ms(now_s * 1000));
+    }
+    /// The first `minority` members and the others notice that they are cut off from each other.
+    void partition(std::size_t minority) {
+        answers = [minority](std::size_t from, std::size_t to) {
+            return (from < minority) == (to < minority);
+        };
+        for (std::size_t i = 0; i < models.size(); ++i)
+            i < minority ? lose(i, minority, size) : lose(i, 0, minority);
+    }
+    const UniqueAddress& node_at(std::size_t i) const { return members[i].unique_address(); }
+    std::vector<Neighbour> monitors_of(std::size_t i) const {
+        return MonitorGraph{monitors, 1}.around(node_at(i), {members, "default"}).nodes;
+    }
+    bool stands_by(std::size_t i) const { return is_bystander(*strategy, models[i], monitors); }
+};
+
+TEST_F(Bystanders, AskNobodyAboutAFrozenMember) {
+    run_until(60);
+    EXPECT_TRUE(stopped_at.empty());
+    EXPECT_EQ(requests_max, 0U);
+}
+
+TEST_F(Bystanders, VouchForAnAccusedLeaderAndForAJoinerWithoutAnElectorate) {
+    for (const std::size_t i : {0, 50})
+        models[i].set_reachability(Reachability{}.unreachable(node_at(9), node_at(i)));
+    models[50].set_electorate(nullptr);
+    answers = [](std::size_t, std::size_t to) { return to >= RollCall::deputies_max; };
+    run_until(60);
+    EXPECT_TRUE(stopped_at.empty());
+    EXPECT_GT(requests_max, 0U);
+    EXPECT_LT(requests_max, RollCall::deputies_max);
+}
+
+TEST_F(Bystanders, DoNotKeepALostZoneRunning) {
+    partition(40);
+    run_until(60);
+    expect_stopped(40, 36);
+}
+
+TEST_F(Bystanders, StopWithinTheMarginOfALaterPartition) {
+    run_until(40);
+    partition(55);
+    run_until(60);
+    expect_stopped(55, 40 + 17);
+}
+
+TEST_F(Bystanders, DoNotVouchAfterAStall) {
+    const VoteRequest request{
+        node_at(1), node_at(0), VotePhase::Poll, poll_ballot(SbrPollKind::RollCall, 1), {}};
+    for (const bool is_listening : {false, true}) {
+        Effects out;
+        calls[0].tick(*strategy, models[0], {35s, 10s, 6s, 1s}, ms(++now_s * 1000), is_listening, out);
+        EXPECT_NE(has_poll_kind(calls[0].reply_to(request).ballot, SbrPollKind::VouchedRollCall),
+                  is_listening);
+    }
+}
+
+TEST_F(Bystanders, NeedMostOfTheirMonitors) {
+    const std::vector<Neighbour> own = monitors_of(0);
+    models[0] = model_of(members[0], members);
+    for (std::size_t lost = 0; 2 * lost < own.size(); ++lost) {
+        EXPECT_TRUE(stands_by(0));
+        models[0].add_unreachable(Member{*models[0].find(own[lost].node)});
+    }
+    EXPECT_FALSE(stands_by(0));
+    EXPECT_FALSE(is_bystander(*strategy, models[1], monitors - 1));
+}
+
+TEST_F(Bystanders, NeedMoreThanThreeFifthsOfTheMembers) {
+    const std::vector<Neighbour> own = monitors_of(0);
+    for (std::size_t i = 1; models[0].unreachable().size() < 2 * size / 5; ++i) {
+        EXPECT_TRUE(stands_by(0));
+        if (std::ranges::count(own, node_at(i), &Neighbour::node) == 0) lose(0, i, i + 1);
+    }
+    EXPECT_FALSE(stands_by(0));
+}
+
+TEST_F(Bystanders, NeedTheQuorumOfTheStrategy) {
+    strategy = SbrSettings{.strategy = "keep-oldest"}.make_strategy().value();
+    EXPECT_TRUE(stands_by(50));
+    lose(50, 0, 2);
+    EXPECT_FALSE(stands_by(50));
+}
+
+TEST_F(Bystanders, AreNotTheOnlyAccuserOfAMember) {
+    const Reachability alone = Reachability{}.unreachable(node_at(0), node_at(size - 1));
+    models[0].set_reachability(alone);
+    EXPECT_FALSE(stands_by(0));
+    models[0].set_reachability(alone.unreachable(node_at(1), node_at(size - 1)));
+    EXPECT_TRUE(stands_by(0));
 }
 
 TEST(AnswerTimes, NeverMakeAnAnswerLookLaterAndPassOnlyWithinAVersion) {
