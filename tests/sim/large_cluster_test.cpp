@@ -73,6 +73,25 @@ TEST(LargeCluster, SpreadsTheLossOfItsLeaderAndFortySuccessors) {
     for (const std::size_t i : zone) EXPECT_FALSE(world[i].running());
 }
 
+TEST(LargeCluster, RemovesAFrozenMemberWithoutARollCall) {
+    constexpr std::size_t size = 30;
+    World world{options_for(size)};
+    world.start_all();
+    ASSERT_TRUE(settles(world, size, 10s));
+    world.run_for(2s);
+
+    const std::vector<std::size_t> line = first_in_line(world, size);
+    const UniqueAddress frozen = world[line.back()].identity.value();
+    world.pause(line.back(), 60s);
+    const auto is_removed = [&] {
+        return !world[line.front()].snapshot().state->latest().has_member(frozen);
+    };
+    for (int second = 0; second < 40 && !is_removed(); ++second) world.run_for(1s);
+    EXPECT_TRUE(is_removed());
+    EXPECT_EQ(world.running().size(), size);
+    EXPECT_LT(sum_of(world, "cluster.sbr.roll_call.requests"), 10) << "one tick of all members would make 29";
+}
+
 TEST(LargeCluster, LearnsOfAnotherDataCenterAlthoughItsLeaderDoesNotGossipAcross) {
     constexpr std::size_t size = 110;
     WorldOptions options = options_for(size + 1);

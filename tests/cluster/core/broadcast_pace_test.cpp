@@ -76,10 +76,16 @@ TEST_F(BroadcastPaceTest, WithoutAcksAllBatchesAreSentWithinTheHoldLimit) {
     EXPECT_EQ(pace.next_batch(), after(600));
 }
 
-TEST_F(BroadcastPaceTest, NothingIsHeldBackForLongerThanAGossipInterval) {
-    broadcast(ChangeKind::Records, 2000);
-    EXPECT_EQ(pace.next(ChangeKind::Records), after(1000));
-    EXPECT_EQ(pace.next(ChangeKind::Members), after(1000));
+TEST_F(BroadcastPaceTest, NothingIsHeldBackForLongerThanAGossipIntervalPer250Members) {
+    broadcast(ChangeKind::Records, 1000);
+    EXPECT_EQ(pace.next(ChangeKind::Records), after(4000));
+    EXPECT_EQ(pace.next(ChangeKind::Members), after(4000));
+
+    const BroadcastPace frequent{milliseconds{100}};
+    EXPECT_EQ(frequent.hold_max(100), milliseconds{100});
+    EXPECT_EQ(frequent.hold_max(250), milliseconds{100});
+    EXPECT_EQ(frequent.hold_max(1000), milliseconds{400});
+    EXPECT_EQ(BroadcastPace{seconds{10}}.hold_max(1000), seconds{4});
 }
 
 } // namespace

@@ -404,5 +404,61 @@ TEST(EagerGossipSubject, TheSuccessorTriesTheLeaderTwiceAndThenRelaysOnceOverIts
               (std::vector<std::vector<Address>>{{a.address()}, {a.address()}, {a.address(), d.address()}}));
 }
 
+// --- restraint above 100 members
+
+/// Node d among `size` members. At 1 s it has heard the leader, and made a change that accuses the last
+/// `accused`.
+struct AuthorAmong : EagerOf {
+    explicit AuthorAmong(std::size_t size, std::size_t accused = 0) : EagerOf(d, cluster_of(size)) {
+        Reachability table;
+        for (const Member& member : core.gossip().members().last(accused))
+            table = table.unreachable(d, member.unique_address());
+        eager.on_news_from_leader(at(seconds{1}).monotonic);
+        change(core.gossip().with_reachability(table).increment(d));
+        finish(seconds{1});
+    }
+    static Gossip cluster_of(std::size_t size) {
+        std::vector members = two_hundred();
+        members.resize(size);
+        return all_up(members);
+    }
+    std::vector<Address> repair_at(Duration when) {
+        out.clear();
+        eager.repair(at(when).monotonic, out);
+        return targets<GossipEnvelope>(out);
+    }
+};
+
+TEST(EagerGossipSubject, InALargeClusterAnAuthorTellsTheLeaderAlone) {
+    EXPECT_EQ(targets<GossipEnvelope>(AuthorAmong(100).out).size(), 3U);
+    EXPECT_EQ(targets<GossipEnvelope>(AuthorAmong(101).out), std::vector{a.address()});
+}
+
+TEST(EagerGossipSubject, InALargeClusterRepairsWaitWhileTheLeaderCountsAsBusy) {
+    EXPECT_FALSE(AuthorAmong(100).repair_at(milliseconds{1500}).empty());
+
+    AuthorAmong author(200);
+    EXPECT_TRUE(author.repair_at(milliseconds{2500}).empty());
+    EXPECT_EQ(of_type<effect::SetTimer>(author.out).at(0).delay, milliseconds{500});
+    const std::vector<Address> told = author.repair_at(seconds{3});
+    for (const UniqueAddress& first : {a, b}) EXPECT_EQ(std::ranges::count(told, first.address()), 1);
+}
+
+TEST(EagerGossipSubject, TheSuccessorOfABusyLeaderDoesNotCountAsBusy) {
+    AuthorAmong author(200);
+    author.change(author.core.gossip().with_reachability(Reachability{}.unreachable(d, a)));
+    author.finish(seconds{2});
+    EXPECT_EQ(std::ranges::count(author.repair_at(milliseconds{2500}), b.address()), 1);
+}
+
+TEST(EagerGossipSubject, InALargeClusterAnAuthorLeavesAMassFailureToItsRounds) {
+    EXPECT_FALSE(AuthorAmong(100, 16).repair_at(seconds{9}).empty());
+    EXPECT_FALSE(AuthorAmong(200, 15).repair_at(seconds{9}).empty());
+
+    AuthorAmong author(200, 16);
+    EXPECT_TRUE(repairs_of(author).empty());
+    EXPECT_TRUE(author.eager.awaits_leader());
+}
+
 } // namespace
 } // namespace muster::testing

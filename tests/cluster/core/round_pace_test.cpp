@@ -86,6 +86,36 @@ TEST(RoundPace, DoesNotHoldBackNewsThatNoLeaderSpreads) {
     EXPECT_EQ(sent<GossipStatus>(follower.run(10, GossipExchange::Reach::All)).size(), 10U);
 }
 
+/// One of 500 members, with news that the leader has not seen.
+struct AwaitingLeader : ::testing::Test {
+    AwaitingLeader() { follower.hold_news(); }
+    std::size_t rounds_in(int ticks, Duration lag = {}) {
+        Effects out;
+        for (int i = 0; i < ticks; ++i)
+            follower.exchange.tick(out, GossipExchange::Reach::AwaitingLeader, lag);
+        return sent<GossipStatus>(out).size();
+    }
+
+    Follower follower{500};
+};
+
+TEST_F(AwaitingLeader, ReturnsToTheFullRateAfterTenMillisecondsPerMember) {
+    EXPECT_EQ(rounds_in(5), 1U);
+    EXPECT_EQ(rounds_in(10), 10U);
+}
+
+TEST_F(AwaitingLeader, ALateNodeReturnsOnlyToTheSlowRate) {
+    EXPECT_LE(rounds_in(5, milliseconds{10}), 1U);
+    EXPECT_EQ(rounds_in(40, milliseconds{10}), 8U);
+}
+
+TEST_F(AwaitingLeader, WaitsAnewOnceTheLeaderHasBeenHeard) {
+    ASSERT_EQ(rounds_in(10), 6U);
+    follower.run(1, GossipExchange::Reach::Paced);
+    EXPECT_EQ(rounds_in(5), 1U);
+    EXPECT_EQ(rounds_in(5), 5U);
+}
+
 TEST(LateLeader, CausesNoExtraRoundNoDialAndNoWholeState) {
     ClusterSettings settings;
     settings.gossip_open_link_probability = 1;

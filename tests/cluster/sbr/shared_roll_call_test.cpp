@@ -4,6 +4,7 @@
 #include "cluster/sbr/bystander.hpp"
 #include "cluster/sbr/electorate.hpp"
 #include "cluster/sbr/roll_call.hpp"
+#include <array>
 #include <gtest/gtest.h>
 #include <map>
 #include <muster/cluster/sbr/blame.hpp>
@@ -312,6 +313,69 @@ TEST(ElectorCounts, AgreeWithTheLookupOfEachElectorAndWithTheVerdict) {
         ASSERT_EQ(std::ranges::count(nodes_to_down(strategy, model, verdict).nodes, model.self()), 0) << seed;
     }
     EXPECT_GT(clear, 500U);
+}
+
+/// A drawn_model() in which up to four members are joining or leaving.
+SbrModel drawn_model_with_changes(std::uint32_t seed) {
+    using enum MemberStatus;
+    constexpr std::array statuses{Joining, WeaklyUp, Leaving, Exiting};
+    std::mt19937 random{~seed};
+    SbrModel model = drawn_model(seed);
+    for (auto changes = random() % 5; changes > 0; --changes) {
+        const Member old = model.all_members()[random() % model.all_members().size()];
+        if (old.status() == Up)
+            model.add(member(hosts({old.unique_address()}), statuses[random() % statuses.size()]));
+    }
+    return model;
+}
+
+TEST(ClearMajority, WithoutAnElectorateImpliesAVerdictThatKeepsThisNode) {
+    const KeepMajorityStrategy strategy;
+    std::size_t clear = 0;
+    for (std::uint32_t seed = 0; seed < 1000; ++seed) {
+        SbrModel model = drawn_model_with_changes(seed);
+        model.set_electorate(nullptr);
+        if (!is_in_clear_majority(strategy, model)) continue;
+        ++clear;
+        const DowningVerdict verdict = verdict_of(strategy, model, SbrSettings::Indirect::Blamed, {}, {});
+        ASSERT_NE(verdict.decision, DowningDecision::DownReachable) << seed;
+        ASSERT_NE(verdict.decision, DowningDecision::DownAll) << seed;
+        ASSERT_EQ(std::ranges::count(nodes_to_down(strategy, model, verdict).nodes, model.self()), 0) << seed;
+    }
+    EXPECT_GT(clear, 200U);
+}
+
+TEST(ClearMajority, IsNoQuorumWhereAllIndirectlyConnectedMembersMeanDownAll) {
+    SbrSettings settings = settings_of("keep-majority", 20'000);
+    settings.indirect = SbrSettings::Indirect::All;
+    Resolver resolver{"i", settings};
+    resolver.up(0, "abcdefghi");
+    resolver.unreachable(0, "bc");
+    resolver.tell(0, ReachabilityChanged{rows({{"a", "b"}, {"b", "c"}})});
+    ASSERT_EQ(downs(KeepMajorityStrategy{}, resolver.runtime.model()), "abcdefghi");
+    EXPECT_FALSE(resolver.runtime.has_quorum());
+}
+
+TEST(ElectorCounts, ThoseWhoAnswerAreAQuorumExactlyIfTheStrategyKeepsThem) {
+    const KeepMajorityStrategy strategy;
+    const std::vector<Member> members = numbered_members(9);
+    std::size_t quorums = 0;
+    for (std::uint32_t seed = 0; seed < 1000; ++seed) {
+        std::mt19937 random{seed + 1000};
+        SbrModel model = drawn_model_with_changes(seed);
+        model.set_electorate(electorate_of(std::span{members}.last(6 + random() % 4)));
+        std::vector<UniqueAddress> answered;
+        std::vector<UniqueAddress> silent;
+        for (const Member& m : members) (random() % 5 < 3 ? answered : silent).push_back(m.unique_address());
+
+        SbrModel partition = model.split_from(silent);
+        partition.set_reachability({});
+        const bool is_kept = strategy.decide(partition).decision == DowningDecision::DownUnreachable;
+        ASSERT_EQ(is_answering_quorum(strategy, model, answered), is_kept) << seed;
+        if (is_kept) ++quorums;
+    }
+    EXPECT_GT(quorums, 200U);
+    EXPECT_LT(quorums, 800U);
 }
 
 } // namespace

@@ -57,6 +57,28 @@ TEST(Gossip, KeepsMembersInOrderAndFindsEveryIncarnationOfAnAddress) {
     EXPECT_EQ(g.find(node("b", 3)), nullptr);
 }
 
+TEST(Gossip, FindsEveryIncarnationWhereverAnotherGossipHadTheAddress) {
+    const std::vector incarnations{Member{node("m", 1), Down}, Member{node("m", 2), Down},
+                                   Member{node("m", 3), Up}};
+    const auto g = gossip({member("a"), incarnations[0], incarnations[1], incarnations[2], member("z")});
+    const auto without = gossip({member("a"), member("z")});
+    const UniqueAddress& latest = incarnations[2].unique_address();
+
+    // Its place in the other gossip is before the incarnations, at each, after them, and beyond the end.
+    std::vector<Member> others{incarnations[2]};
+    for (const char* host : {"a", "b", "c", "d", "e", "f", "g"}) {
+        const auto other = gossip(others);
+        EXPECT_EQ(other.find_all(latest.address()).size(), 1U) << host;
+        EXPECT_EQ(g.find_all(latest.address()), incarnations) << host;
+        EXPECT_TRUE(without.find_all(latest.address()).empty()) << host;
+
+        EXPECT_EQ(other.find(latest), &other.members().back()) << host;
+        EXPECT_EQ(without.find(latest), nullptr) << host;
+        EXPECT_EQ(g.find(latest), &g.members()[3]) << host;
+        others.push_back(member(host));
+    }
+}
+
 TEST(Gossip, UpdateReplacesAddsAndKeepsWhoHasSeen) {
     const auto g = gossip({member("b"), member("d")}, {"b", "d"});
     const auto next = g.update(std::vector{member("c", Joining), member("b", Leaving), member("a", Joining)});

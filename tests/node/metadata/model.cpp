@@ -160,7 +160,12 @@ void MetadataModel::send_frame(std::size_t from, std::size_t to, const metadata:
     ++traffic.frames;
     traffic.bytes += bytes.size() + 5;
     transmit(from, to, bytes.size() + 5, [=, this] {
-        nodes[to].protocol->on_frame(nodes[from].address, metadata::Frame::decode(bytes).value(), now);
+        const metadata::Frame frame = metadata::Frame::decode(bytes).value();
+        for (const metadata::Record& record : frame.records) {
+            const auto* digest = std::get_if<metadata::record::Digest>(&record);
+            if (digest != nullptr && digest->last == metadata::owner_id_max) ++traffic.digests;
+        }
+        nodes[to].protocol->on_frame(nodes[from].address, frame, now);
     });
 }
 

@@ -283,6 +283,40 @@ TEST(MetadataGossip, RepairsALostLastFrameInTheNextRound) {
     EXPECT_TRUE(converges(model, 200ms));
 }
 
+/// An update is always under way, so most comparisons find a difference.
+double digests_per_member_and_second(std::size_t size) {
+    constexpr int seconds = 6;
+    MetadataModel model{1};
+    model.network.delay = 100ms;
+    model.add_many(size);
+    model.publish();
+    for (int i = 0; i < 5 * seconds; ++i) {
+        model.update(0);
+        model.run_for(200ms);
+    }
+    return static_cast<double>(model.traffic.digests) / static_cast<double>(size * seconds);
+}
+
+TEST(MetadataGossip, SendsFewerDigestsPerMemberAboveAHundredMembers) {
+    const double in_large_cluster = digests_per_member_and_second(200);
+    EXPECT_GT(in_large_cluster, 0);
+    EXPECT_LT(in_large_cluster, 0.7 * digests_per_member_and_second(100));
+}
+
+TEST(MetadataGossip, RepairsALostLastFrameInTheLaterRoundOfALargeCluster) {
+    MetadataModel model{1};
+    model.add_many(150); // a round takes 1.25 to 1.75 s
+    model.publish();
+    std::size_t leaf = model.nodes.size() - 1;
+    while (leaf > 0 && model.tree_neighbours(leaf).size() != 1) --leaf;
+
+    model.network.lost_permille = 1000;
+    model.update(leaf);
+    model.network.lost_permille = 0;
+    EXPECT_FALSE(converges(model, 1200ms));
+    EXPECT_TRUE(converges(model, 1s));
+}
+
 TEST(MetadataGossip, RepairsAGapWithoutWaitingForARound) {
     MetadataModel model{1};
     model.add_many(2);
