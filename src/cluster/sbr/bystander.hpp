@@ -14,6 +14,8 @@ namespace muster {
 
 /// With fewer monitors, too many members of a small group would keep most of theirs.
 constexpr std::size_t bystander_monitors_min = 9;
+/// Within stable-after, so that a minority without a leader learns in time how many members it has lost.
+constexpr int bystander_gossip_rounds_min = 15;
 
 /// `monitors`: of each member, with mutual monitoring. Takes O(members).
 bool is_bystander(const DowningStrategy& strategy, const SbrModel& model, std::size_t monitors);

@@ -30,7 +30,7 @@ bool is_answering_quorum(const DowningStrategy& strategy, const SbrModel& model,
 /// is_quorum(), which copies the model.
 std::size_t quorum_size_min(const DowningStrategy& strategy, const SbrModel& model);
 
-/// Whether every verdict of keep-majority leaves this node running, whoever is blamed: it is the end of no
+/// Whether every verdict of keep-majority with `blamed` leaves this node running: it is the end of no
 /// record, and most counted members are reachable. False says nothing. It costs a fraction of a verdict.
 bool is_in_clear_majority(const DowningStrategy& strategy, const SbrModel& model);
 

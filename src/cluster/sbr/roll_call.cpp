@@ -140,11 +140,13 @@ bool RollCall::stand_by(const DowningStrategy& strategy, const SbrModel& model, 
     if (!is_bystander_) is_bystander_ = asks_monitors(model) && is_bystander(strategy, model, monitor_count_);
     if (!*is_bystander_) return false;
 
-    stood_by_at_ = now_;
     call_.reset();
     shared_.follow(nullptr);
     // After a stall, the view may be older than a partition.
-    vouches_as_bystander_ = !is_listening && may_vouch(model.find(model.self()));
+    if (is_listening) return true;
+
+    stood_by_at_ = now_;
+    vouches_as_bystander_ = may_vouch(model.find(model.self()));
     if (vouches_as_bystander_) vouches_until_ = now_ + vouches_for;
     return true;
 }

@@ -43,7 +43,7 @@ public:
     /// Replies to older rounds are ignored.
     static constexpr std::size_t rounds_max = 64;
 
-    /// Of each member; 0 unless monitoring is mutual.
+    /// Of each member; 0 unless the settings allow bystanders.
     void set_monitor_count(std::size_t count) noexcept { monitor_count_ = count; }
     /// To be called after each change of `model`.
     void observe(const SbrModel& model, bool has_converged, Instant now);

@@ -271,7 +271,7 @@ void Protocol::run_round(Instant now) {
 // --- the last update
 
 void Protocol::prepare_exit(Instant now) {
-    const bool is_recent = own_version_ != 0 && now - own_changed_at_ < settled_after;
+    const bool is_recent = own_version_ != 0 && now - own_changed_at_ < scaled_by_size(settled_after);
     exit_ = Exit{.version = is_recent ? own_version_ : 0, .deadline = now + exit_wait_max, .poll_at = now};
     exit_->has_tree_confirmed = !is_recent;
     if (is_recent) direct_.hurry();

@@ -40,7 +40,7 @@ public:
     /// often.
     static constexpr Duration lazy_round_interval = std::chrono::seconds{5};
     /// During updates every round exchanges two lists of all members. Beyond this many, both intervals grow
-    /// with the cluster, so that a member's cost does not.
+    /// with the cluster, so that a member's cost does not. So does settled_after.
     static constexpr std::size_t members_at_full_rate = 100;
     /// prepare_exit() waits at most this long, and only for an update that is younger than settled_after.
     static constexpr Duration exit_wait_max = std::chrono::seconds{3};

@@ -496,7 +496,7 @@ void use_pods(Scenario& s) {
     s.pods = s.bootstrap_expect_all = true;
 }
 
-void use_production_guide(Scenario& s) {
+void use_bank_settings(Scenario& s) {
     use_run_service(s);
     s.tls = true;
     s.failover_after = 1500ms;
@@ -541,7 +541,7 @@ void draw_combined_settings(Scenario& s, Random& random) {
     if (s.data_centers > 1) s.seed_nodes = 4; // two of each site
     if (s.seed % 3 == 2) return draw_other_settings(s, random);
     if (follows_guide(s))
-        use_production_guide(s);
+        use_bank_settings(s);
     else if (random.chance(2, 3))
         use_run_service(s);
     if (s.rejoin && random.chance(1, 2)) use_pods(s);

@@ -42,27 +42,26 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noex
 }
 
 /// What `took` exceeds the round trip by is at least the time that the path needed for `flight`. The window
-/// returns to what passes at that rate within the margin, but not beyond unconfirmed_bytes_.
+/// returns to what passes at that rate within the margin, but not beyond its earlier or presumed size.
 void FlightWindow::restore(std::size_t flight, Duration took) noexcept {
     const Duration target = drain_time();
     const Duration excess = std::max<Duration>(took - round_trip_min_, std::chrono::microseconds{1});
     const double scale =
         static_cast<double>((target - round_trip_min_).count()) / static_cast<double>(excess.count());
-    const double passing =
-        std::min(static_cast<double>(flight) * scale, static_cast<double>(unconfirmed_bytes_));
+    const std::size_t limit = std::max(unconfirmed_bytes_, may_presume_ ? presumed_bytes : 0);
+    const double passing = std::min(static_cast<double>(flight) * scale, static_cast<double>(limit));
     // Fewer bytes take no measurable time on a slow path either.
     if (took <= target && flight >= bytes_initial / 2)
         bytes_ = std::max(bytes_, static_cast<std::size_t>(passing));
-    if (took > target || bytes_ >= unconfirmed_bytes_) unconfirmed_bytes_ = 0;
+    if (took > target || bytes_ >= limit) unconfirmed_bytes_ = 0;
 }
 
 void FlightWindow::age(Instant now, std::size_t waiting) noexcept {
-    if (now - measured_at_ < stale_after) return;
-    const std::size_t earlier = std::min(bytes_, restored_bytes_max);
     // To a new session, a path that others have filled looks long and fast. One message is worth that risk,
     // but a stream would keep the queue full.
-    const bool may_presume = !has_queued_ && waiting <= presumed_bytes;
-    unconfirmed_bytes_ = std::max({unconfirmed_bytes_, earlier, may_presume ? presumed_bytes : 0});
+    may_presume_ = !has_queued_ && waiting <= presumed_bytes;
+    if (now - measured_at_ < stale_after) return;
+    unconfirmed_bytes_ = std::max(unconfirmed_bytes_, std::min(bytes_, restored_bytes_max));
     bytes_ = std::min(bytes_, bytes_initial);
 }
 

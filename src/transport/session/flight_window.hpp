@@ -42,6 +42,7 @@ private:
     std::size_t bytes_ = bytes_initial;
     std::size_t unconfirmed_bytes_ = 0; ///< what the window may return to, until it has or the path is slower
     bool has_queued_ = false;           ///< a flight has used up half of the margin
+    bool may_presume_ = false;
     Duration round_trip_min_;
     Duration assumed_delay_{};
     Instant measured_at_{};

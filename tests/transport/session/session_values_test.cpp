@@ -264,6 +264,8 @@ TEST(SessionFlightWindow, OnlyDoublesOnAShortPath) {
 TEST(SessionFlightWindow, GivesNoBurstToAStreamThatBeginsBehindTheQueueOfOthers) {
     const Instant now{1h};
     FlightWindow window{300ms};
+    window.age(now, 100);
+    window.measured(100, 300ms, now);
     window.age(now, 2 * FlightWindow::presumed_bytes);
     window.measured(window.bytes(), 290ms, now + 290ms);
     EXPECT_LE(window.bytes(), 2 * FlightWindow::bytes_initial);
