@@ -233,6 +233,18 @@ TEST_F(LastingConditions, AMemberThatPausesDuringARestartStillVotesAtTheNextDeat
     expect_survivors({1, 2});
 }
 
+TEST_F(LastingConditions, AMemberThatHasMissedARestartLearnsOfItFromTheNewIncarnation) {
+    form({0, 1, 2});
+    cut({2}, {0, 1});
+    world_.run_for(1s);
+    world_.leave(1);
+    ASSERT_TRUE(world_.run_until([&] { return !world_[1].running(); }, 8s));
+    ASSERT_TRUE(comes_up(1, 2s));
+    world_.power_off(0);
+    world_.heal();
+    expect_survivors({1, 2});
+}
+
 TEST_F(LastingConditions, JoinersThatCrashDuringAPauseOfThreeSecondsCostNoMember) {
     form({2, 3, 4});
     world_.pause(4, 3s);

@@ -3,8 +3,23 @@
 #include "cluster/state/differences.hpp"
 #include "cluster/state/voters.hpp"
 #include "core_impl.hpp"
+#include <algorithm>
 
 namespace muster {
+namespace {
+
+/// Whether the sender has taken the place of a voter of `own`, which has missed both the removal and the
+/// join.
+bool is_from_replacement(const GossipEnvelope& m, const Gossip& own) {
+    if (own.has_member(m.from) || own.is_tombstoned(m.from) || !m.gossip->has_member(m.to)) return false;
+    const Member* const sender = m.gossip->find(m.from);
+    return sender != nullptr && sender->is_voting() &&
+           std::ranges::any_of(own.find_all(m.from.address()), [&](const Member& former) {
+               return former.is_voting() && m.gossip->is_tombstoned(former.unique_address());
+           });
+}
+
+} // namespace
 
 bool ClusterCore::Impl::is_sender_valid(const UniqueAddress& from, const UniqueAddress& to,
                                         std::string_view counter, const Now& now, Effects& out) {
@@ -23,6 +38,11 @@ void ClusterCore::Impl::on_envelope(const GossipEnvelope& m, Instant received, c
         return;
     }
     if (m.to == self && reunite(m.from, m.gossip, now, out)) return;
+    if (settings.eager.eager_gossip && m.to == self && is_from_replacement(m, gossip()) &&
+        admission.is_proven(m.from)) {
+        if (exchange.is_possible(m.from, *m.gossip, out)) take(m.from, m.gossip, now, out);
+        return;
+    }
     if (!is_sender_valid(m.from, m.to, ignored, now, out)) return;
     if (!m.gossip->has_member(self)) {
         const bool is_credible = !settings.voting || !is_non_voting(gossip(), m.from);

@@ -40,6 +40,9 @@ void ClusterCore::Impl::on(const InitJoinNack& m, const Now& now, Effects& out) 
 }
 void ClusterCore::Impl::on(const JoinDeferred& m, const Now& now, Effects& out) {
     joining.on_deferred(m, now, out);
+    // After NotMember. That member still lists this node's predecessor, and may lack a quorum to remove it.
+    if (settings.eager.eager_gossip && is_initialized() && m.to == self && is_member(m.from))
+        sender.send_whole_gossip(m.from, out);
 }
 void ClusterCore::Impl::on(const JoinRefused& m, const Now&, Effects& out) { joining.on_refused(m, out); }
 
