@@ -123,7 +123,7 @@ bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, cons
     call.rounds_to_all = is_last_resort ? call.rounds_to_all + 1 : 0;
 
     begin_round();
-    if (asks_monitors(model)) {
+    if (is_sharing || (asks_monitors(model) && monitor_count_ >= bystander_monitors_min)) {
         const std::size_t count = unanswered > limits.silence / 4 ? monitors_per_tick : 1;
         ask(next_monitors(model, count), SbrPollKind::SharedRollCall, model, out);
     }
