@@ -123,7 +123,7 @@ class Searches(unittest.TestCase):
 
     def test_a_search_without_a_limit_or_without_a_sustained_rate_says_so(self):
         self.assertEqual(report.sustained_rate(search(step, plans.QUICK)), 'at least 20.0/s')
-        self.assertEqual(report.sustained_rate(search(lambda rate: step(rate, 0.5))), 'none')
+        self.assertEqual(report.sustained_rate(search(lambda rate: step(rate, 0.5))), '0/s')
 
     def test_repeated_searches_give_their_median_and_range_and_a_broken_one_counts_as_nothing(self):
         updating = measurements.planned(plans.PUBLISHED, systems.DEFAULTS, 100)[0]

@@ -19,7 +19,7 @@ from .measurements import Measurement
 from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, all_of, marked
 from .plans import QUICK, Plan
 from .saturation import is_saturated
-from .systems import DEFAULTS, DETECTION, MUSTER, SLOWED, WITH_TYPES, Memberlist, Muster, Setup, System
+from .systems import DEFAULTS, DETECTION, MUSTER, SLOWED, THROUGHPUT, WITH_TYPES, Memberlist, Muster, Setup, System
 from .testbed import Testbed, Usage, open_testbed
 
 Result = dict[str, Any]
@@ -264,7 +264,8 @@ class _Driver:
         tried = sum(run["system"] == setup.name and run["nodes"] < size and "seconds" in run for run in self.runs)
         if not idle and tried >= _UNSETTLED_COUNTS_MAX:
             return marked(SKIPPED, f"{tried} smaller clusters of {setup.name} did not start or settle")
-        if idle and self._plan.needs_spare_cpu:
+        slows_with_size = setup.library != MUSTER and setup.tuning in (THROUGHPUT, SLOWED)
+        if idle and self._plan.needs_spare_cpu and not slows_with_size:
             cores = idle["cpu_ms_per_s"] * size / 1000
             if is_saturated(cores / self._testbed.cores):
                 return marked(SATURATED, f"at the idle cost of a smaller cluster, the nodes need {cores:.1f} cores")

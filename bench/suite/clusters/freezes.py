@@ -20,6 +20,7 @@ PAUSES = {"suspected": "pause without suspicion", "removed": "pause without remo
 SHORTER = 0.9  # a pause that is tried, relative to the shortest that has caused the reaction
 _PAUSE_SECONDS_MIN = 0.01
 _REMOVAL_SECONDS_MAX = 45
+_MISSING_SHARE_MAX = 0.02
 _PHASE_SECONDS = 0.2  # a freeze begins at a random time within this, to meet every phase of the heartbeats
 _LATE_REACTION_SECONDS = {"suspected": 0.25, "removed": 1.0}  # for which a reaction may follow the end of a pause
 
@@ -73,7 +74,11 @@ def measure_wave(cluster: Cluster) -> dict[str, Outcome]:
     if cluster.system.REMOVES_SEPARATELY:
         trials = [_await_removal(cluster, victim, frozen_at) for victim, frozen_at in zip(victims, times)]
         outcomes[REMOVAL] = _removal_outcome(cluster, trials, cluster.testbed.busiest(min(times), time.monotonic()))
-    cluster.replace(victims)
+    # In a large cluster the joins can take minutes, and change its size too little to matter.
+    if len(victims) > _MISSING_SHARE_MAX * cluster.size:
+        cluster.replace(victims)
+    else:
+        cluster.dispose(victims)
     return outcomes if REMOVAL in outcomes else outcomes | measure_removal(cluster)
 
 

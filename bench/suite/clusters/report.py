@@ -142,7 +142,7 @@ def kinds_of_fault(result: Result) -> str:
 def sustained_rate(outcome: Outcome) -> str:
     """With the lowest and highest of several searches. One that has found no limit gives only a lower bound."""
     figures = outcome["figures"]
-    text = f"{'' if figures['limit'] else 'at least '}{figure(figures['per_s'])}/s" if figures["per_s"] else "none"
+    text = f"{'' if figures['limit'] else 'at least '}{figure(figures['per_s'])}/s" if figures["per_s"] else "0/s"
     found = [rates.rate_of(search) for search in outcome.get("searches", ())]
     return f"{text} ({figure(min(found))} to {figure(max(found))})" if found else text
 
