@@ -307,6 +307,9 @@ TEST(MetadataGossip, RepairsALostLastFrameInTheLaterRoundOfALargeCluster) {
     MetadataModel model{1};
     model.add_many(150); // a round takes 1.25 to 1.75 s
     model.publish();
+    model.update(0);
+    ASSERT_TRUE(converges(model, 5s));
+    ASSERT_TRUE(model.run_until([&] { return model.is_quiet(); }, 120s));
     std::size_t leaf = model.nodes.size() - 1;
     while (leaf > 0 && model.tree_neighbours(leaf).size() != 1) --leaf;
 
