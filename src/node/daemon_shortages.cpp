@@ -26,12 +26,9 @@ void Daemon::tick_shortages() {
     update_monitored();
 }
 
-/// A seed that this node could not ask may be a member, so it holds a bootstrap like one whose handshake
-/// fails (protocol.md §5.3).
 void Daemon::on_dial_lacked_resources(const Address& peer, Errc lack) {
     if (core_.is_joined()) return;
-    const Error why{lack, "this node could not dial it", "raise this node's limits, or look for a leak", {}};
-    feed([&](const Now& now, Effects& out) { core_.on_handshake_refused(peer, why, now, out); });
+    feed([&](const Now& now, Effects& out) { core_.on_dial_lacked_resources(peer, lack, now, out); });
 }
 
 void Daemon::pass_on_shortages(const VoteRequest& request) {

@@ -272,7 +272,11 @@ SeedProcess::Step SeedProcess::on_refused(const Address& from, Instant now) {
 }
 
 void SeedProcess::on_handshake_refused(const Address& from, std::string reason, Instant now) {
-    Seed* const seed = find(from);
+    hold_bootstrap_for(from, std::move(reason), now);
+}
+
+void SeedProcess::hold_bootstrap_for(const Address& seed_address, std::string reason, Instant now) {
+    Seed* const seed = find(seed_address);
     if (seed == nullptr || seed->deployment == Deployment::Other) return;
     seed->is_absent = false;
     seed->refused_at.reset();
@@ -294,8 +298,7 @@ void SeedProcess::on_connected(const Address& from) {
 
 void SeedProcess::on_disconnected(const Address& from, Instant now) {
     Seed* const seed = find(from);
-    if (seed != nullptr && std::exchange(seed->owes_answer, false))
-        on_handshake_refused(from, unanswered, now);
+    if (seed != nullptr && std::exchange(seed->owes_answer, false)) hold_bootstrap_for(from, unanswered, now);
 }
 
 void SeedProcess::on_lookup_delayed(const Address& seed, Instant now) {
@@ -331,8 +334,8 @@ SeedProcess::Step SeedProcess::on_other_address(const Address& seed, const Addre
     }
     if (const Seed* const found = find(advertised);
         found != nullptr && !found->is_absent && !is_seed(advertised))
-        on_handshake_refused(advertised, "it replies at " + seed.to_string() + ", but not at its own address",
-                             now);
+        hold_bootstrap_for(advertised, "it replies at " + seed.to_string() + ", but not at its own address",
+                           now);
     return step;
 }
 

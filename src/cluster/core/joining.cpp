@@ -481,7 +481,7 @@ bool Joining::retry(const Now& now, Effects& out) {
     if (!has_seeds_) return rejoin_ ? start_seed_process({}, now, out) : join(target, now, out);
     const bool bootstraps = start_seed_process(seeds_.addresses, now, out);
     if (process_ && core_.settings().seed_ask_again_after && !has_left)
-        process_->on_handshake_refused(target, "it replied as a member, but sent no Welcome", now.monotonic);
+        process_->hold_bootstrap_for(target, "it replied as a member, but sent no Welcome", now.monotonic);
     return bootstraps;
 }
 
@@ -566,8 +566,13 @@ bool Joining::on_connect_refused(const Address& peer, const Now& now, Effects& o
 
 void Joining::on_handshake_refused(const Address& peer, const Error& why, const Now& now) {
     if (process_) process_->on_handshake_refused(peer, why.message(), now.monotonic);
-    const bool is_own_failure = why == Errc::no_descriptors || why == Errc::no_memory;
-    if (forced_ && !is_own_failure) forced_->unanimity().on_contact(peer);
+    if (forced_) forced_->unanimity().on_contact(peer);
+}
+
+void Joining::on_dial_lacked_resources(const Address& peer, Errc lack, const Now& now) {
+    if (!process_) return;
+    const Error why{lack, "this node could not dial it", "raise this node's limits, or look for a leak", {}};
+    process_->hold_bootstrap_for(peer, why.message(), now.monotonic);
 }
 
 void Joining::on_connected(const Address& peer) {

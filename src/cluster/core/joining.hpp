@@ -65,6 +65,8 @@ public:
     void on_discovery_failed();
     bool on_connect_refused(const Address& peer, const Now& now, Effects& out);
     void on_handshake_refused(const Address& peer, const Error& why, const Now& now);
+    /// A seed that this node could not ask may be a member, so it holds back a bootstrap (§5.3).
+    void on_dial_lacked_resources(const Address& peer, Errc lack, const Now& now);
     void on_connected(const Address& peer);
     /// A peer has reached this node at its advertised address.
     void on_accepted() noexcept { was_dialled_ = true; }

@@ -47,6 +47,16 @@ TEST_F(JoiningTest, TheFirstOfSeveralSeedsFoundsWhenTheOthersSayNo) {
     EXPECT_TRUE(joining.on_nack({b.address()}, at(), out));
 }
 
+TEST_F(JoiningTest, TheFirstOfSeveralSeedsFoundsNoClusterBesideOneThatItCouldNotDial) {
+    joining.join_seed_nodes({a.address(), b.address()}, at(), out);
+    joining.on_dial_lacked_resources(b.address(), Errc::no_descriptors, at());
+    EXPECT_FALSE(joining.tick(at(seconds{5}), out));
+    const auto logs = of_type<effect::Log>(out);
+    ASSERT_EQ(logs.size(), 1U);
+    EXPECT_EQ(logs[0].code, "cluster.join.founding_held");
+    EXPECT_NE(logs[0].fields.front().value.find("raise this node's limits"), std::string::npos);
+}
+
 TEST_F(JoiningTest, TheFirstOfSeveralSeedsSaysBesideWhomItFoundsNoCluster) {
     joining.join_seed_nodes({a.address(), b.address()}, at(), out);
     joining.on_handshake_refused(b.address(), {Errc::mismatch, "TLS", "its certificate has expired", {}},

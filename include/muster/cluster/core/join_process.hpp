@@ -89,6 +89,9 @@ public:
     /// Somebody who may be a member runs at this seed's address, but the handshake failed. A first seed
     /// founds no cluster for a minute after it.
     void on_handshake_refused(const Address& from, std::string reason, Instant now);
+    /// This seed may be a member, but could not be asked or has not answered. A first seed founds no cluster
+    /// for a minute after it.
+    void hold_bootstrap_for(const Address& seed_address, std::string reason, Instant now);
     /// A handshake with this seed completed. It holds back bootstrapping until it answers.
     void on_connected(const Address& from);
     /// The connection ended. A seed that has not answered holds back bootstrapping for another minute.
