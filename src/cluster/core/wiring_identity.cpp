@@ -16,10 +16,10 @@ void log_yield(const UniqueAddress& witness, const ClusterId& theirs, const std:
                           "without the lowest address, so it downs itself"
                         : "an older cluster with the same name and seeds exists, so this one downs itself"},
          {"their_cluster", to_string(theirs)},
-         {"advice",
-          is_side
-              ? "restart this node to join the other side; down only members that have stopped"
-              : "restart this node to join it; bootstrap-expect or no-bootstrap prevents a second cluster"}});
+         {"advice", is_side ? "restart this node to join the other side (run_service does that itself); down "
+                              "only members that have stopped"
+                            : "restart this node to join it (run_service does that itself); bootstrap-expect "
+                              "or no-bootstrap prevents a second cluster"}});
 }
 
 } // namespace

@@ -24,7 +24,8 @@ bool ClusterCore::Impl::may_take(const UniqueAddress& from, const Gossip& remote
 
 void ClusterCore::Impl::stop_as_cut_off(std::string reason, const Now& now, Effects& out) {
     log(out, LogLevel::Error, "cluster.non_voting.cut_off", {},
-        {{"reason", std::move(reason)}, {"next", "this node stops; restart it to join again"}});
+        {{"reason", std::move(reason)},
+         {"next", "this node stops; restart it to join again (run_service does that itself)"}});
     down({*gossip().find(self)}, now, out);
     stop(ShutdownReason::Downed, out);
 }
