@@ -33,7 +33,10 @@ int run_bank(config::Service& service, const boost::asio::ip::tcp::endpoint& htt
             .value();
 
     bank::Front front{service, accounts.ref(), http};
-    return service.run(); // until SIGTERM or SIGINT, or until the cluster downs this node
+    const int exit_code = service.run(); // until SIGTERM or SIGINT, or until the cluster downs this node
+    calls.stop();
+    calls.join();
+    return exit_code;
 }
 
 } // namespace
