@@ -89,8 +89,7 @@ wire::HelloReply answer_hello(const Identity& mine, const wire::Hello& hello, bo
                                   hello.from.address().to_string()));
     if (quarantined)
         return refuse(mine, RefusalReason::Quarantined,
-                      fmt::format("{} is quarantined: restart it to rejoin (run_service does that itself)",
-                                  hello.from.to_string()));
+                      fmt::format("{} is quarantined: restart it to rejoin", hello.from.to_string()));
     wire::HelloReply reply = reply_of(mine);
     reply.answer = wire::HelloAccepted{agreement->version, agreement->features};
     return reply;

@@ -234,6 +234,16 @@ TEST_F(JoiningTest, AForcedBootstrapDoesNotPassOverAProcessThatRefusesTheHandsha
     EXPECT_EQ(joining.take_forced_outcome().value().error(), Errc::timed_out);
 }
 
+TEST_F(JoiningTest, ADialThatLackedResourcesDoesNotContradictTheOperator) {
+    joining.join_seed_nodes({b.address()}, at(), out);
+    ASSERT_TRUE(joining.force_bootstrap({b.address()}, at()));
+    joining.on_dial_lacked_resources(b.address(), Errc::no_descriptors, at());
+    bool has_founded = false;
+    for (seconds time{0}; time <= seconds{10} && !has_founded; ++time)
+        has_founded = joining.tick(at(time), out);
+    EXPECT_TRUE(has_founded);
+}
+
 TEST_F(JoiningTest, ARefusalFromTheTargetEndsIt) {
     joining.join(b.address(), at(), out);
     joining.on_refused({c, a, "not mine to say"}, out);
