@@ -44,7 +44,8 @@ JoinWait wait_of_unreachable_node(const Address& self, std::vector<BootstrapHold
 
 /// Sorted. Of several reasons for one node, the first stays.
 std::vector<BootstrapHold> one_per_node(std::vector<BootstrapHold> holds) {
-    std::ranges::stable_sort(holds, {}, &BootstrapHold::node);
+    // With a pointer to the member, the shared library would export parts of stable_sort.
+    std::ranges::stable_sort(holds, {}, [](const BootstrapHold& hold) { return hold.node; });
     const auto repeated = std::ranges::unique(holds, {}, &BootstrapHold::node);
     holds.erase(repeated.begin(), repeated.end());
     return holds;
