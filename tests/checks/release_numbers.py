@@ -57,7 +57,7 @@ def report(root: pathlib.Path) -> int:
 
 
 PAGE = 'src/doc/guide/topics.md'
-SELF_TEST_TREE = {COMPATIBILITY: '| Version | 0.1.0 | 0.5.0 | 0.9.0 | 1.0.0 |\n', GUARANTEES: '', PAGE: ''}
+SELF_TEST_TREE = {COMPATIBILITY: '| Version | 0.1.0 | 0.5.0 | 0.9.0 | 0.10.0 | 1.0.0 |\n', GUARANTEES: '', PAGE: ''}
 # A file, its content (None: it is missing), and the start of the one problem (None: there is none).
 SELF_TEST: list[tuple[str, str | None, str | None]] = [
     (PAGE, 'Topics\n\nA node of 0.5.0 drops it.', f'{PAGE}:3: names 0.5.0;'),
@@ -65,7 +65,9 @@ SELF_TEST: list[tuple[str, str | None, str | None]] = [
     (PAGE, 'since v0.5.2', f'{PAGE}:1: names 0.5.2;'),
     (PAGE, 'in 0.5.x', f'{PAGE}:1: names 0.5.x;'),
     (PAGE, 'Release 0.5 drops it.', f'{PAGE}:1: names Release 0.5;'),
+    (PAGE, 'since 0.10.0', f'{PAGE}:1: names 0.10.0;'),
     (PAGE, 'after 0.5 s', None),
+    (PAGE, '0.10 ms on 10.0.10.0', None),
     (PAGE, '10.0.1.0, 0.1.0.7 and 10.5.0', None),
     (PAGE, 'atomr-cluster 0.9.2', None),
     (PAGE, 'find_package(muster 0.1)', None),
