@@ -7,6 +7,7 @@
 #include "samples.hpp"
 
 #include <algorithm>
+#include <array>
 #include <boost/json.hpp>
 #include <fstream>
 #include <gtest/gtest.h>
@@ -84,32 +85,46 @@ TEST(FramesOfVersion1, KeepTheirReasons) {
     EXPECT_EQ(reasons, 15U);
 }
 
-// --- release 0.8.0
+// --- releases
 
 constexpr Agreement with_0_8_0{1, features_known&(feature_release_0_9 - 1)};
+constexpr Agreement with_0_9_0{1, features_known&(feature_release_0_10 - 1)};
+
+void expect_read_and_written(const boost::json::array& recorded, std::size_t count, Agreement agreement) {
+    EXPECT_EQ(recorded.size(), count);
+    for (const auto& golden : recorded) {
+        const auto bytes = unhex(golden.at("frame_hex").as_string());
+        const auto decoded = decode_frame(body_in(Slice{bytes}), {.agreement = agreement});
+        ASSERT_TRUE(decoded) << golden.at("name") << ": " << decoded.error().message();
+        const Slice again = encode_frame(*decoded, frame_bytes_max_default, agreement).value();
+        EXPECT_EQ(hex(again.bytes()), golden.at("frame_hex").as_string()) << golden.at("name");
+    }
+}
+
+constexpr std::array released_recordings{std::pair{"frames_3718619b.json", with_0_8_0},
+                                         std::pair{"frames_ad02fc0d.json", with_0_9_0}};
 
 TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
-    std::size_t compared = 0;
-    for (const std::string_view list : {"own_frames", "votes_with_an_electorate"})
-        for (const auto& golden : recorded_frames("frames_3718619b.json", list)) {
-            const auto bytes = unhex(golden.at("frame_hex").as_string());
-            const auto decoded = decode_frame(body_in(Slice{bytes}), {.agreement = with_0_8_0});
-            ASSERT_TRUE(decoded) << golden.at("name") << ": " << decoded.error().message();
-            const Slice again = encode_frame(*decoded, frame_bytes_max_default, with_0_8_0).value();
-            EXPECT_EQ(hex(again.bytes()), golden.at("frame_hex").as_string()) << golden.at("name");
-            ++compared;
-        }
-    EXPECT_EQ(compared, 46U);
+    for (const auto& [file, agreement] : released_recordings) {
+        SCOPED_TRACE(file);
+        expect_read_and_written(recorded_frames(file, "own_frames"), 44, agreement);
+        expect_read_and_written(recorded_frames(file, "votes_with_an_electorate"), 2, agreement);
+    }
+    expect_read_and_written(recorded_frames("frames_ad02fc0d.json", "bootstrap_with_last_fields"), 11,
+                            with_0_9_0);
 }
 
 /// The recorded values stay in samples.hpp unchanged. A later frame or field gets a further value.
 TEST(ReleasedFrames, AreWhatTheSameValuesAreEncodedToToday) {
-    std::set<std::string> today;
-    for (const ClusterFrame& sample : samples::frames())
-        if (const auto frame = encode_frame(sample, frame_bytes_max_default, with_0_8_0))
-            today.insert(hex(frame->bytes()));
-    for (const auto& golden : recorded_frames("frames_3718619b.json", "own_frames"))
-        EXPECT_TRUE(today.contains(std::string{golden.at("frame_hex").as_string()})) << golden.at("name");
+    for (const auto& [file, agreement] : released_recordings) {
+        SCOPED_TRACE(file);
+        std::set<std::string> today;
+        for (const ClusterFrame& sample : samples::frames())
+            if (const auto frame = encode_frame(sample, frame_bytes_max_default, agreement))
+                today.insert(hex(frame->bytes()));
+        for (const auto& golden : recorded_frames(file, "own_frames"))
+            EXPECT_TRUE(today.contains(std::string{golden.at("frame_hex").as_string()})) << golden.at("name");
+    }
 }
 
 // --- the table
