@@ -22,7 +22,7 @@ import tempfile
 import lint
 
 BASELINE = '5f064bc'
-LAST_LINTED = 'b2096dbf'
+LAST_LINTED = 'ad02fc0d'
 # Most of clang-tidy's time goes into system headers, so this many files share one translation unit.
 UNIT_FILES_MAX = 100
 TSC = ('tsc --allowJs --checkJs --noEmit --strict --noUnusedLocals --noUnusedParameters --noImplicitReturns '
