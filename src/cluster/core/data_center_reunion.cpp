@@ -3,7 +3,6 @@
 
 #include "data_center_outage.hpp"
 #include "emit.hpp"
-#include "joining.hpp"
 #include <algorithm>
 #include <muster/cluster/protocol/random.hpp>
 
@@ -12,9 +11,6 @@ namespace {
 
 constexpr Duration reunion_interval = std::chrono::seconds{1};
 constexpr Duration verification_lasts = std::chrono::seconds{5};
-/// A node of 0.8.0 ignores the gossip of a non-member. It is sent a Join after this time, and replies with
-/// its gossip in the Welcome. That is the second choice: until the merge, it takes this node for a joiner.
-constexpr Duration reunion_join_after = std::chrono::seconds{5};
 
 /// Whether `other` has an old member of `data_center` of which `native`, the gossip of that data center, has
 /// never heard. The data center has then been rebuilt beside the group that holds `native`.
@@ -51,11 +47,10 @@ std::optional<Address> DataCenterReunion::next_probe(Instant now) {
 }
 
 void DataCenterReunion::on_verified(const UniqueAddress& node, Instant now) {
-    std::erase_if(peers_, [now](const auto& peer) { return now - peer.second.last >= verification_lasts; });
+    std::erase_if(peers_, [now](const auto& peer) { return now - peer.second >= verification_lasts; });
     const Member* const member = core_.gossip().find(node);
     if (member != nullptr && core_.membership()->is_own_dc(*member)) return;
-    if (peers_.size() < peers_max || peers_.contains(node))
-        peers_.try_emplace(node, Verification{now, now}).first->second.last = now;
+    if (peers_.size() < peers_max || peers_.contains(node)) peers_[node] = now;
 }
 
 void DataCenterReunion::tick(Instant now, Effects& out) {
@@ -63,8 +58,8 @@ void DataCenterReunion::tick(Instant now, Effects& out) {
 
     const std::vector<std::string> lost = lost_data_centers();
     std::vector<UniqueAddress> unreached;
-    for (const auto& [node, verified] : peers_) {
-        if (now - verified.last >= verification_lasts || core_.gossip().is_tombstoned(node)) continue;
+    for (const auto& [node, verified_at] : peers_) {
+        if (now - verified_at >= verification_lasts || core_.gossip().is_tombstoned(node)) continue;
         const Member* const member = core_.gossip().find(node);
         if (member == nullptr || std::ranges::count(lost, member->data_center()) != 0)
             unreached.push_back(node);
@@ -74,21 +69,11 @@ void DataCenterReunion::tick(Instant now, Effects& out) {
     next_gossip_ = now + reunion_interval;
     const UniqueAddress& target = unreached[uniform_below(core_.random(), unreached.size())];
     send(out, target, GossipEnvelope{core_.self(), target, core_.membership()->gossip});
-    if (now - peers_.at(target).first >= reunion_join_after && is_successor_in_other_data_center(target))
-        send(out, target, own_join(core_));
-}
-
-/// A Join must not reach another group of this data center, and only the address tells them apart.
-bool DataCenterReunion::is_successor_in_other_data_center(const UniqueAddress& node) const {
-    const auto predecessors = core_.gossip().find_all(node.address());
-    const auto is_local = [this](const Member& member) { return core_.membership()->is_own_dc(member); };
-    return !core_.gossip().has_member(node) && !predecessors.empty() &&
-           std::ranges::none_of(predecessors, is_local);
 }
 
 bool DataCenterReunion::accepts(const UniqueAddress& from, const Gossip& remote, Instant now) const {
     const auto peer = peers_.find(from);
-    if (peer == peers_.end() || now - peer->second.last >= verification_lasts) return false;
+    if (peer == peers_.end() || now - peer->second >= verification_lasts) return false;
 
     const Gossip& own = core_.gossip();
     if (own.has_member(from) && remote.has_member(core_.self())) return false;

@@ -39,17 +39,11 @@ public:
     bool accepts(const UniqueAddress& from, const Gossip& remote, Instant now) const;
 
 private:
-    struct Verification {
-        Instant first;
-        Instant last;
-    };
-
     /// Sorted.
     std::vector<std::string> lost_data_centers() const;
-    bool is_successor_in_other_data_center(const UniqueAddress& node) const;
 
     const CoreState& core_;
-    std::map<UniqueAddress, Verification> peers_;
+    std::map<UniqueAddress, Instant> peers_; ///< when each was last verified
     Instant next_probe_{};
     Instant next_gossip_{};
 };

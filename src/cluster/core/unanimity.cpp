@@ -79,19 +79,13 @@ void Unanimity::on_commit(const UniqueAddress& node) {
 bool Unanimity::on_info(const ClusterInfo& m) {
     Node* const node = find(m.from.address());
     if (node == nullptr || m.nonce != nonce_) return false;
-    node->replier = m.from.uid();
 
     if (!m.detail) {
-        // Release 0.8.0 knows no forced attempt, and its settings may forbid it to commit.
-        has_older_release_ = quorum_.rule() == BootstrapRule::Forced;
-        if (m.claim.is_member || m.claim.cluster)
-            note(*node, Answer::InCluster);
-        else if (quorum_.rule() == BootstrapRule::Forced)
-            confirm(*node, m.from.uid());
-        else
-            note(*node, Answer::OlderRelease);
+        // A node outside the upgrade window does not say whether a Welcome is on its way to it.
+        note(*node, m.claim.is_member || m.claim.cluster ? Answer::InCluster : Answer::OlderRelease);
         return true;
     }
+    node->replier = m.from.uid();
     node->is_voter = m.detail->standing != JoinStanding::NonVoting;
     switch (m.detail->standing) {
     case JoinStanding::NonVoting: confirm(*node, m.from.uid()); break;
@@ -152,11 +146,8 @@ void Unanimity::advance(const ClusterProbeQuery& query, Instant now, Effects& ou
             if (!node.has_repeated) node.uid.reset();
         return_to_first_round();
     }
-    // Release 0.8.0 does not say that a Welcome is on its way to it, so that gets time to arrive.
-    const auto must_listen = [this] {
-        return has_older_release_ || std::ranges::any_of(nodes_, &Node::is_excused);
-    };
-    if (round_ == Round::First && is_round_complete() && (now >= excused_from_ || !must_listen())) {
+    if (round_ == Round::First && is_round_complete() &&
+        (now >= excused_from_ || std::ranges::none_of(nodes_, &Node::is_excused))) {
         round_ = Round::Lookup;
         lookups_left_ = has_discovery_ ? lookups_between_rounds : 0;
     }

@@ -69,7 +69,7 @@ private:
     struct Node {
         Address address;
         std::optional<Uid> uid{};     ///< of the process that has confirmed
-        std::optional<Uid> replier{}; ///< of the process that last replied to a probe
+        std::optional<Uid> replier{}; ///< of the process that last replied to a probe with its standing
         bool is_voter = false;        ///< by its last reply to a probe
         bool has_repeated = false;    ///< in the second round
         bool is_excused = false;      ///< never together with `uid`
@@ -94,7 +94,6 @@ private:
     std::vector<Node> nodes_; ///< sorted by address
     Round round_ = Round::First;
     unsigned lookups_left_ = 0;
-    bool has_older_release_ = false; ///< among the nodes of a forced attempt
     Instant excused_from_{};
     Instant second_round_ends_{};
     Instant next_ask_{};

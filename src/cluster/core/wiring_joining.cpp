@@ -47,7 +47,6 @@ void ClusterCore::Impl::on(const JoinDeferred& m, const Now& now, Effects& out) 
 void ClusterCore::Impl::on(const JoinRefused& m, const Now&, Effects& out) { joining.on_refused(m, out); }
 
 void ClusterCore::Impl::on(const Welcome& m, const Now& now, Effects& out) {
-    if (m.to == self && reunite(m.from, m.gossip, now, out)) return;
     if (!joining.is_expected(m)) {
         count(out, "cluster.welcome.ignored");
         return;

@@ -227,7 +227,7 @@ std::vector<UniqueAddress> RollCall::whom_to_ask_directly(const Call& call, cons
         deputies_of(model, is_overdue && !is_sharing ? deputies_max : deputies);
     const bool is_deputy = first.empty() || sorted_contains(first, model.self());
     if (is_sharing && !is_overdue) {
-        // Members of 0.8.0 share no answers, and need a deputy that vouches without a gap.
+        // A member that is overdue or has no electorate yet needs a deputy that vouches without a gap.
         const bool is_needed = is_deputy && asked_to_vouch_at_ > now_ - limits.silence / 2;
         if (!is_needed || vouches_until_ > now_ + limits.silence / 4) return {};
     }

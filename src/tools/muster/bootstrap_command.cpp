@@ -49,7 +49,7 @@ result<Answer> request_bootstrap(Client& client, std::vector<std::string> off, c
 }
 
 std::string bootstrap_advice(const Answer& refusal, std::vector<std::string> off) {
-    if (refusal.status == 404) return "Check the URL. If that node runs release 0.8.0, ask a newer one.\n";
+    if (refusal.status == 404) return "Check the URL. Releases before 0.9.0 lack this command.\n";
     if (refusal.status == 405)
         return "Restart one waiting node with management-writes and management-write-token-file, and ask "
                "that node.\n";

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whose gossip is merged although it is no member, and who is sent a Join (protocol.md §13).
+// Whose gossip is merged although it is no member, and who is sent the gossip (protocol.md §13).
 #include "cluster/core/data_center_reunion.hpp"
 
 #include "subject_support.hpp"
@@ -18,16 +18,6 @@ struct ReunionTest : ::testing::Test {
     static Gossip gossip_from(const UniqueAddress& author, const std::vector<Member>& members) {
         return changed_by(author, Gossip{}.update(members));
     }
-    /// The receivers of a Join, while `peer` replies to a probe every second.
-    std::vector<Address> joins_within(seconds time, const UniqueAddress& peer) {
-        Effects out;
-        for (seconds elapsed{0}; elapsed <= time; ++elapsed) {
-            reunion.on_verified(peer, at(elapsed).monotonic);
-            reunion.tick(at(elapsed).monotonic, out);
-        }
-        EXPECT_EQ(std::ssize(sent<GossipEnvelope>(out)), time.count() + 1);
-        return targets<Join>(out);
-    }
 
     const UniqueAddress new_b{b.address(), Uid{77}};
     const UniqueAddress new_c{c.address(), Uid{78}};
@@ -45,10 +35,9 @@ TEST_F(ReunionTest, AcceptsGossipOnlyWhileItsSenderIsVerified) {
     EXPECT_FALSE(reunion.accepts(new_c, western, at(seconds{5}).monotonic));
 }
 
-TEST_F(ReunionTest, NeitherMergesNorJoinsAnotherGroupOfItsOwnDataCenter) {
+TEST_F(ReunionTest, RefusesAnotherGroupOfItsOwnDataCenter) {
     reunion.on_verified(new_b, at().monotonic);
     EXPECT_FALSE(reunion.accepts(new_b, gossip_from(new_b, {member_in("default", new_b)}), at().monotonic));
-    EXPECT_TRUE(joins_within(seconds{10}, new_b).empty());
 }
 
 TEST_F(ReunionTest, RefusesADataCenterThatHasBeenRebuiltBesideTheSender) {
@@ -69,7 +58,7 @@ TEST_F(ReunionTest, RefusesASenderThatHasRemovedThisNode) {
         reunion.accepts(new_c, western.update(self).remove(std::vector{a}, at().wall), at().monotonic));
 }
 
-TEST_F(ReunionTest, MergesTheWelcomeThatAnswersItsJoin) {
+TEST_F(ReunionTest, TheCoreMergesTheGossipOfANodeThatItsProbeHasVerified) {
     ClusterCore whole{a, ClusterSettings{}, random_source()};
     Effects out;
     const auto receive = [&](const ClusterMessage& message) {
@@ -83,16 +72,18 @@ TEST_F(ReunionTest, MergesTheWelcomeThatAnswersItsJoin) {
     receive(ClusterProbe{new_c, 1, claim});
     ASSERT_EQ(targets<ClusterProbe>(out), std::vector{c.address()});
     receive(ClusterInfo{new_c, a, sent<ClusterProbe>(out).front().nonce, claim});
-    receive(Welcome{new_c, a, std::make_shared<const Gossip>(western)});
+    receive(GossipEnvelope{new_c, a, std::make_shared<const Gossip>(western)});
     EXPECT_TRUE(whole.state()->latest().has_member(new_c));
 }
 
-TEST_F(ReunionTest, SendsNoJoinWhileTheGossipMayStillBeMerged) {
-    EXPECT_TRUE(joins_within(seconds{4}, new_c).empty());
-}
-
-TEST_F(ReunionTest, SendsAJoinToANodeThatIgnoresItsGossip) {
-    EXPECT_EQ(joins_within(seconds{5}, new_c), std::vector{c.address()});
+TEST_F(ReunionTest, SendsAVerifiedNodeItsGossipEverySecondAndNoJoin) {
+    Effects out;
+    for (seconds elapsed{0}; elapsed < seconds{10}; ++elapsed) {
+        reunion.on_verified(new_c, at(elapsed).monotonic);
+        reunion.tick(at(elapsed).monotonic, out);
+    }
+    EXPECT_EQ(targets<GossipEnvelope>(out), std::vector(10, c.address()));
+    EXPECT_TRUE(sent<Join>(out).empty());
 }
 
 } // namespace

@@ -25,7 +25,7 @@ struct UnanimityTest : ::testing::Test {
         if (quorum.on_commit({from, a, to_attempt}, now, out)) rounds->on_commit(from);
         rounds->advance({}, now, out);
     }
-    /// Without a standing, as release 0.8.0 does.
+    /// Without a standing, as a node outside the upgrade window does.
     void reply(std::optional<JoinStanding> standing, std::uint64_t to_nonce) {
         ClusterInfo info{b, a, to_nonce, {}};
         if (standing)
@@ -99,12 +99,15 @@ TEST_F(UnanimityTest, AForcedAttemptCountsACommitOnlyAfterTheReplyThatNamesVoter
     EXPECT_TRUE(rounds->awaits_lookup());
 }
 
-TEST_F(UnanimityTest, AForcedAttemptGivesAWelcomeTimeToReachAnOlderRelease) {
+TEST_F(UnanimityTest, AReplyWithoutAStandingHoldsAForcedAttemptBack) {
     begin(BootstrapRule::Forced);
+    rounds->excuse(std::vector{b.address()}, now + seconds{3});
     reply(std::nullopt, nonce());
-    EXPECT_FALSE(rounds->awaits_lookup());
+    commit(b, attempt());
     rounds->advance({}, now + seconds{3}, out);
-    EXPECT_TRUE(rounds->awaits_lookup());
+    EXPECT_FALSE(rounds->awaits_lookup());
+    ASSERT_EQ(rounds->missing().size(), 1U);
+    EXPECT_NE(rounds->missing().front().reason.find("older release"), std::string::npos);
 }
 
 } // namespace

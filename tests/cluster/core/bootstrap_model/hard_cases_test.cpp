@@ -169,22 +169,5 @@ TEST(ManyPods, FormAClusterSoonAfterTheLowestAddressHasStartedLast) {
     EXPECT_TRUE(model.run_until([&] { return model.bootstraps == 1; }, 2s));
 }
 
-TEST(ForcingAtOnce, WaitsForTheWelcomeOfANodeOfTheOlderRelease) {
-    Model model(1, std::nullopt);
-    add_and_start(model, 1, only_joining({0, 1}));
-    model.add(only_joining({0, 1}), true);
-    model.run_for(1ms);
-    model.force(0, {1});
-    ASSERT_TRUE(all_join_within(model, 5s));
-    model.welcome_delay = 900ms;
-    model.start(1);
-    model.run_for(50ms);
-
-    model.start(0);
-    model.force(0, {});
-    EXPECT_TRUE(all_join_within(model, 5s));
-    EXPECT_EQ(model.bootstraps, 1U);
-}
-
 } // namespace
 } // namespace muster::testing::bootstrap_model

@@ -13,12 +13,6 @@ constexpr std::uint16_t model_first_port = 1000;
 constexpr Duration model_tick_interval = std::chrono::milliseconds{100};
 constexpr Duration model_lookup_interval = std::chrono::milliseconds{500};
 
-void strip_fields_unknown_to_old_release(ClusterMessage& message) {
-    if (auto* probe = std::get_if<ClusterProbe>(&message)) probe->query = nullptr;
-    if (auto* info = std::get_if<ClusterInfo>(&message)) info->detail = nullptr;
-    if (auto* request = std::get_if<BootstrapRequest>(&message)) request->terms = nullptr;
-}
-
 } // namespace
 
 Address Model::address_of(std::size_t index) {
@@ -32,8 +26,8 @@ std::vector<Address> Model::addresses_of(const std::vector<std::size_t>& indexes
     return all;
 }
 
-std::size_t Model::add(ClusterSettings settings, bool is_old) {
-    machines_.push_back(std::make_unique<Machine>(Machine{address_of(size()), std::move(settings), is_old}));
+std::size_t Model::add(ClusterSettings settings) {
+    machines_.push_back(std::make_unique<Machine>(Machine{address_of(size()), std::move(settings)}));
     return size() - 1;
 }
 
@@ -189,9 +183,6 @@ void Model::send(std::size_t from, const Destination& to, ClusterMessage message
     const std::size_t index = std::size_t{*to.address.port} - model_first_port;
     const Machine& sender = *machines_[from];
     const Machine& receiver = *machines_.at(index);
-    const auto* request = std::get_if<BootstrapRequest>(&message);
-    if (sender.is_old && request != nullptr && request->terms) return;
-    if (sender.is_old || receiver.is_old) strip_fields_unknown_to_old_release(message);
     if (filter && !filter(from, index, message)) return;
 
     if (std::holds_alternative<Welcome>(message)) last_join = now_;

@@ -32,8 +32,6 @@ struct Process {
 struct Machine {
     Address address;
     ClusterSettings settings;
-    /// Release 0.8.0: it neither sends nor reads the optional last fields, and only its first seed proposes.
-    bool is_old = false;
     bool is_listed = false;
     bool is_terminating = false;
     bool refuses = true;                                  ///< without a process; otherwise it is silent
@@ -52,7 +50,7 @@ public:
     /// Addresses ascend with the index.
     static Address address_of(std::size_t index);
     static std::vector<Address> addresses_of(const std::vector<std::size_t>& indexes);
-    std::size_t add(ClusterSettings settings, bool is_old = false);
+    std::size_t add(ClusterSettings settings);
     Machine& operator[](std::size_t index) { return *machines_.at(index); }
     std::size_t size() const noexcept { return machines_.size(); }
 
@@ -82,8 +80,8 @@ public:
     Network network;
     Duration lookup_max = std::chrono::milliseconds{2};
     bool cuts_refuse = false; ///< as a firewall that rejects does
-    /// Sees every message; false drops it. A Welcome has no gossip.
-    std::function<bool(std::size_t from, std::size_t to, const ClusterMessage&)> filter;
+    /// Sees every message and may change it; false drops it. A Welcome has no gossip.
+    std::function<bool(std::size_t from, std::size_t to, ClusterMessage&)> filter;
     /// Called when a lookup of this machine has read the list.
     std::function<void(std::size_t)> on_list_read;
     Duration welcome_delay{};

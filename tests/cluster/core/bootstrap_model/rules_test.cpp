@@ -15,9 +15,9 @@ struct BootstrapRules : ::testing::Test {
     void TearDown() override { EXPECT_EQ(model.has_two_clusters, expects_two_clusters); }
 
     /// Adds, lists and starts so many machines.
-    void launch(std::size_t count, const ClusterSettings& settings, bool is_old = false) {
+    void launch(std::size_t count, const ClusterSettings& settings) {
         const std::size_t first = model.size();
-        for (std::size_t i = 0; i < count; ++i) model[model.add(settings, is_old)].is_listed = true;
+        for (std::size_t i = 0; i < count; ++i) model[model.add(settings)].is_listed = true;
         for (std::size_t index = first; index < model.size(); ++index)
             model.after({}, [this, index] { model.start(index); });
     }
@@ -51,36 +51,26 @@ struct BootstrapRules : ::testing::Test {
 
 // --- §5.11
 
-struct FormerVoters : BootstrapRules {
-    /// Node 0 knows only 1, which has since been downed from a cluster with 2.
-    void part_from_a_later_cluster(bool is_second_old) {
-        launch(1, expecting(0, {0, 1}));
-        launch(1, expecting(0, {0, 1}), is_second_old);
-        ASSERT_TRUE(becomes_whole());
-        model.cut({0});
-        model.down(0);
-        launch(1, expecting(0, {1}));
-        model.cut({0});
-        ASSERT_TRUE(model.run_until([&] { return model.is_member(2); }, 5s));
-        model.heal();
-        model.cut({2});
-        model.down(1);
-    }
-};
+using FormerVoters = BootstrapRules;
 
+/// Node 0 knows only 1, which has since been downed from a cluster with 2.
 TEST_F(FormerVoters, TheAskerWaitsForThoseThatTheReplyNames) {
-    part_from_a_later_cluster(false);
+    launch(2, expecting(0, {0, 1}));
+    ASSERT_TRUE(becomes_whole());
+    model.cut({0});
+    model.down(0);
+    launch(1, expecting(0, {1}));
+    model.cut({0});
+    ASSERT_TRUE(model.run_until([&] { return model.is_member(2); }, 5s));
+    model.heal();
+    model.cut({2});
+    model.down(1);
+
     EXPECT_TRUE(stays_without_bootstrap());
     EXPECT_EQ(nodes_of(wait_of(0).nodes), Model::addresses_of({2}));
     model.down(2);
     model.heal();
     EXPECT_TRUE(becomes_whole());
-}
-
-TEST_F(FormerVoters, TheOlderReleaseNamesNobody) {
-    part_from_a_later_cluster(true);
-    model.run_for(10s);
-    expects_two_clusters = true;
 }
 
 TEST_F(FormerVoters, AListIsNotSentAgain) {
@@ -219,16 +209,31 @@ TEST_F(ExpectAll, NonVotingAndTerminatingPodsOnlyHaveToConfirm) {
 
 TEST_F(ExpectAll, AListedVoterWithNoBootstrapHoldsIt) {
     launch(2, expecting_all());
-    launch(1, only_joining());
-    launch(1, only_joining(), true);
+    launch(2, only_joining());
     EXPECT_TRUE(stays_without_bootstrap());
     EXPECT_EQ(nodes_of(wait_of(0).nodes), Model::addresses_of({2, 3}));
     EXPECT_TRUE(force(1, {}).value().is_formed);
     EXPECT_TRUE(becomes_whole());
 }
 
+TEST_F(ExpectAll, AReplyFromOutsideTheUpgradeWindowConfirmsNothing) {
+    model.filter = [](std::size_t from, std::size_t, ClusterMessage& message) {
+        if (auto* info = std::get_if<ClusterInfo>(&message); info != nullptr && from == 2)
+            info->detail = nullptr;
+        return true;
+    };
+    launch(2, expecting_all());
+    launch(1, not_voting());
+    EXPECT_TRUE(stays_without_bootstrap());
+    EXPECT_EQ(nodes_of(wait_of(0).nodes), Model::addresses_of({2}));
+    EXPECT_FALSE(force(0, {}));
+
+    model.filter = nullptr;
+    EXPECT_TRUE(becomes_whole());
+}
+
 TEST_F(ExpectAll, ANodeDoesNotCommitToAnAttemptThatOnlyCounts) {
-    launch(1, expecting(3), true);
+    launch(1, expecting(3));
     launch(3, expecting_all());
     model.cut({3});
     EXPECT_TRUE(stays_without_bootstrap());
@@ -237,7 +242,7 @@ TEST_F(ExpectAll, ANodeDoesNotCommitToAnAttemptThatOnlyCounts) {
 TEST_F(ExpectAll, NodesWithANumberCommitToIt) {
     launch(1, expecting(9));
     launch(1, expecting_all());
-    launch(1, expecting(9), true);
+    launch(1, expecting(9));
     EXPECT_TRUE(becomes_whole());
 }
 
@@ -437,7 +442,7 @@ TEST_F(Forcing, TheSeedsJoinAClusterThatWasFormedOnAnotherNode) {
 struct SeedOrder : BootstrapRules {
     void launch_listing_the_others(std::size_t expected) {
         launch(1, expecting(expected, {1, 2}));
-        launch(1, expecting(expected, {2, 0}), true);
+        launch(1, expecting(expected, {2, 0}));
         launch(1, expecting(expected, {1, 0}));
     }
 };

@@ -59,9 +59,7 @@ public:
         const auto is_whole = [this] { return model_.is_whole(); };
         if (model_.run_until(is_whole, 25s)) return true;
         if (!family_.needs_operator_at_end) return false;
-        const auto takes_command = [this](std::size_t index) {
-            return !model_[index].is_old && model_[index].settings.voting;
-        };
+        const auto takes_command = [this](std::size_t index) { return model_[index].settings.voting; };
         const auto target = std::ranges::find_if(wanted_, takes_command);
         if (target == wanted_.end()) return true;
         model_.force(*target, machines_without_process());
@@ -76,7 +74,7 @@ private:
         model_.after(delay, std::move(action));
     }
 
-    /// Release 0.8.0 joins before it is listed, so the model assumes that it is listed first.
+    /// A node without `all` joins before it is listed, so the model assumes that it is listed first.
     void start_after(Duration delay, std::size_t index) {
         const bool may_be_late = model_[index].settings.bootstrap_expect_all && random_.chance(0.5);
         later(delay + (may_be_late ? random_.between({}, 3s) : Duration{}), [this, index] {
@@ -107,7 +105,7 @@ private:
             if (kind == 4 && model_.is_member(index)) model_.down(index);
             if (kind == 5 && family_.ends_processes) restart(index);
             if (kind == 6 && family_.coverage) replace(index);
-            if (kind >= 7 && family_.has_operators && !model_[index].is_old) force(index);
+            if (kind >= 7 && family_.has_operators) force(index);
         }
     }
 
@@ -196,12 +194,10 @@ TEST(BootstrapSchedules, OperatorsAndPodsThatExpectAllFormOneCluster) {
                         .has_operators = true});
 }
 
-TEST(BootstrapSchedules, PodsWithMixedManifestsAndReleasesFormOneCluster) {
+TEST(BootstrapSchedules, PodsWithMixedManifestsFormOneCluster) {
     const auto add = [](Model& model, std::size_t) {
-        const bool is_old = model.random.chance(0.5);
         if (model.random.chance(0.6)) return model.add(expecting_all());
-        // An old node with a number would not give up its attempt for an operator.
-        return model.add(!is_old && model.random.chance(0.5) ? expecting(1000) : only_joining(), is_old);
+        return model.add(model.random.chance(0.5) ? expecting(1000) : only_joining());
     };
     expect_one_cluster({.coverage = DiscoveryCoverage::CompleteAndCurrent,
                         .add = add,
@@ -211,16 +207,14 @@ TEST(BootstrapSchedules, PodsWithMixedManifestsAndReleasesFormOneCluster) {
 
 TEST(BootstrapSchedules, OperatorsOfNodesThatOnlyJoinFormOneCluster) {
     const auto add = [](Model& model, std::size_t size) {
-        const bool is_old = model.size() != 1 && model.random.chance(0.3);
-        return model.add(only_joining(random_seeds(model, size)), is_old);
+        return model.add(only_joining(random_seeds(model, size)));
     };
     expect_one_cluster({.add = add, .has_operators = true, .needs_operator_at_end = true});
 }
 
 TEST(BootstrapSchedules, MachinesWithSeedsInAnyOrderReturnByThemselvesAsOneCluster) {
     const auto add = [](Model& model, std::size_t size) {
-        const bool is_old = model.size() != 1 && model.random.chance(0.3);
-        return model.add(expecting(size, random_seeds(model, size)), is_old);
+        return model.add(expecting(size, random_seeds(model, size)));
     };
     expect_one_cluster({.add = add, .ends_slowly = true});
     expect_one_cluster({.add = add, .has_operators = true, .ends_slowly = true});
