@@ -20,7 +20,7 @@ compile = $(CXX) -std=c++20 -Wall -Wno-deprecated-declarations $(CXXFLAGS) $(she
 # For CXXFLAGS='-include OUT/compat.hpp'. No object depends on it, or each `make -B` would compile it again.
 .PHONY: precompiled
 precompiled:
-	../../src/pch/precompile $(OUT)/compat.hpp precompiled.hpp $(compile) -I. \
+	../../src/pch/precompile $(OUT)/compat.hpp pch/compat.hpp $(compile) -I.. \
 		$(if $(findstring clang++,$(CXX)),-fpch-instantiate-templates)
 
 $(objects): $(OUT)/%.o: %.cpp check.hpp
