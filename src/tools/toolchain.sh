@@ -3,9 +3,12 @@
 # Both compile the library with the same commands, so ccache gives the second one the objects of the first.
 # shellcheck shell=bash disable=SC2034,SC2154 # the scripts that source this one set and use the variables
 
+build_jobs() { "$root/src/tools/build_jobs" "$@"; }
+
 # A few cores finish soonest with one unit for each layer and test program. Many cores need smaller units to stay busy.
+# The available memory must not decide this: it varies between runs, which would then share no objects.
 whole_layers=(-Dwhole_layers=true)
-if [ "$(nproc)" -le 4 ]; then whole_layers+=(-Dunit_sources=256); fi
+if [ "$(build_jobs --cpus)" -le 4 ]; then whole_layers+=(-Dunit_sources=256); fi
 
 # Tuned for compile time: -O1 for the library, -O0 for the rest, and no debug information.
 quick_build=("${whole_layers[@]}" -Dprecompiled=true -Doptimization=0 -Doptimize_layers=true -Ddebug=false)

@@ -16,6 +16,8 @@ import shlex
 import subprocess
 import sys
 
+import compilers
+
 
 def parser_of(entry):
     """The entry's command, without its source and its outputs."""
@@ -61,7 +63,7 @@ def main():
                               stderr=subprocess.STDOUT, text=True)
 
     work, failed = list(sources_of(build)), 0
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+    with concurrent.futures.ThreadPoolExecutor(compilers.count()) as pool:
         for (source, _), done in zip(work, pool.map(parse, work)):
             name = os.path.relpath(source, root)
             failed += done.returncode != 0

@@ -21,6 +21,7 @@ import sys
 import tempfile
 import threading
 
+import compilers
 import lint_cache
 
 CLANG_TIDY = shutil.which('clang-tidy-22') or shutil.which('clang-tidy-16') or 'clang-tidy'
@@ -115,7 +116,7 @@ def main():
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument('root', type=lambda path: pathlib.Path(path).resolve())
     arguments.add_argument('build', type=lambda path: pathlib.Path(path).resolve())
-    arguments.add_argument('--jobs', type=int, default=os.cpu_count())
+    arguments.add_argument('--jobs', type=int, default=compilers.count())
     arguments.add_argument('below', nargs='*')
     chosen = arguments.parse_intermixed_args()
     work = list(units(chosen.root, chosen.build, chosen.below))

@@ -23,9 +23,10 @@ class Stages(unittest.TestCase):
         self.script('src/tools/setup', 'echo "groups: $*."')
         shutil.copy(TESTS.parent / 'src/tools/toolchain.sh', self.root / 'src/tools')
         self.script('bin/meson', '[ "$1" != setup ] || { mkdir "$2"; echo "$CXX" >compiler; }')
+        self.script('src/tools/build_jobs', 'echo "${BUILD_JOBS_MAX:-2}"')
         self.script('bin/ninja', 'true')
         self.script('bin/clang++', 'echo 14.0.6')
-        for tool in 'bash env dirname nproc mkdir rm mv cat awk grep sed cut tail flock sleep'.split():
+        for tool in 'bash env dirname mkdir rm mv cat awk grep sed cut tail flock sleep'.split():
             (self.root / 'bin' / tool).symlink_to(shutil.which(tool))
         (self.root / 'bin/python3').symlink_to(sys.executable)
 
@@ -124,6 +125,19 @@ class Stages(unittest.TestCase):
         (self.root / 'tests/stages/idle_jobs.py').unlink()
         self.stages('')
         self.assertIn('\n3 passed, 0 failed', self.output('--only', 'unit,fuzz,lint'))
+
+    def test_work_ahead_gets_only_the_spare_compilers(self):
+        self.need_idle_priority()
+        self.script('src/tools/build_jobs', '[ "$1" = --spare ] && echo 3 || echo "${BUILD_JOBS_MAX:-5}"')
+        self.script('bin/ninja', 'echo "$*" >>built')
+        self.stages('ahead_lint() { compile early; : >worked; }; stage_unit() { await worked; compile late; }')
+        self.output('--only', 'unit,lint')
+        self.assertEqual((self.root / 'built').read_text(), '-C early -j 3 -k 0\n-C late -j 5 -k 0\n')
+
+    def test_nothing_works_ahead_without_spare_memory(self):
+        self.script('src/tools/build_jobs', '[ "$1" = --spare ] && echo 0 || echo 2')
+        self.stages('stage_lint() { [ -z "${!:-}" ] && pass; }')
+        self.assertRegex(self.output('--only', 'unit,lint'), r'(?s)no work ahead: the memory.*\n2 passed')
 
     def test_a_serial_run_and_a_single_stage_work_nothing_ahead(self):
         self.stages('stage_lint() { [ -z "${!:-}" ] && pass; }')

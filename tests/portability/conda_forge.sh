@@ -19,7 +19,7 @@ if [ ! -f "$build/build.ninja" ]; then
         LDFLAGS="-L$prefix/lib -Wl,-rpath,$prefix/lib" meson setup "$build" --buildtype=plain --wrap-mode=nofallback \
         -Dstore=enabled
 fi
-ninja -C "$build" -j "$(nproc)" -k 0 all src/examples/game/game
+ninja -C "$build" -j "$(src/tools/build_jobs)" -k 0 all src/examples/game/game
 for backend in epoll auto; do
     python3 src/tools/demo_driver.py --node "$build/src/tools/muster-node" --game "$build/src/examples/game/game" \
         --backend "$backend" --tells 1000

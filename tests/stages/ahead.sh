@@ -7,13 +7,19 @@
 # It must not use `counted`, whose new session would regain the normal priority.
 
 start_ahead() { # STAGE..: those that follow the current one
-    local name list=''
+    local name spare list=''
     mkdir -p "$logs/ahead"
     for name; do
         if declare -F "ahead_$name" >/dev/null; then list+=,$name; fi
     done
     [ -n "$list" ] || return 0
-    python3 tests/stages/idle_jobs.py $$ "$logs/ahead" "${list#,}" tests/run --ahead </dev/null >"$logs/ahead/errors" 2>&1 &
+    spare=$(build_jobs --spare)
+    if [ "$spare" = 0 ]; then
+        echo "the memory is too small for a second build" >"$logs/ahead/errors"
+        return
+    fi
+    BUILD_JOBS_MAX=$spare python3 tests/stages/idle_jobs.py $$ "$logs/ahead" "${list#,}" tests/run --ahead \
+        </dev/null >"$logs/ahead/errors" 2>&1 &
     disown # stages call `wait`, and count their jobs
 }
 

@@ -132,7 +132,7 @@ stage_manual() {
 ahead_compat() {
     await_announcement installed
     mkdir -p build-compat
-    PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig make -B -j "$jobs" -C tests/compat CXX="$clangxx" OUT="$root/build-compat"
+    PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig make -B -j "$(build_jobs)" -C tests/compat CXX="$clangxx" OUT="$root/build-compat"
 }
 stage_compat() {
     need default || return
@@ -146,7 +146,7 @@ stage_protobuf() {
     local -x PKG_CONFIG_PATH=$installed/lib/pkgconfig LD_LIBRARY_PATH=$installed/lib
     rm -rf "$out" && mkdir -p "$out"
     check "a program with Protocol Buffers builds and passes clang-tidy" "$logs/protobuf.build" \
-        make -C tests/protobuf BUILD="$out" CXX="$clangxx" -j "$jobs" all lint || return
+        make -C tests/protobuf BUILD="$out" CXX="$clangxx" -j "$(build_jobs)" all lint || return
     counted protobuf "$out/protobuf_test"
 }
 
@@ -186,7 +186,7 @@ stage_consumer() {
         build=$root/build-consumer/$kind
         check "consumer $kind compiles through pkg-config" "$logs/consumer-$kind.build" \
             env -u LD_LIBRARY_PATH PKG_CONFIG_PATH="$root/build-consumer/prefix-$kind/lib/pkgconfig" CXX="$clangxx" \
-            make -C tests/consumer BUILD="$build" KIND=$kind -j "$jobs" || continue
+            make -C tests/consumer BUILD="$build" KIND=$kind -j "$(build_jobs)" || continue
         counted "consumer-$kind" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/consumer" "$kind"
         counted "consumer-$kind-sim" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/singleton_test"
         counted "consumer-$kind-programs" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/programs_test"
@@ -253,7 +253,7 @@ stage_wrap() {
         >"$project/subprojects/muster.wrap"
     check "meson clones muster through a wrap" "$logs/wrap.configure" \
         env CXX="$clangxx" meson setup --buildtype=plain "$project/build" "$project" || return
-    check "the README's program builds from the wrap" "$logs/wrap.build" ninja -C "$project/build" hello || return
+    check "the README's program builds from the wrap" "$logs/wrap.build" ninja -C "$project/build" -j "$(build_jobs)" hello || return
     check_readme_nodes wrap "$project/build"
 }
 

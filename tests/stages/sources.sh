@@ -23,6 +23,7 @@ stage_checks() {
     counted_beside mutations-have-a-place tests/conformance/mutate.py --check
     counted_beside run-tests-self-test "$checks/run_tests_test.py"
     counted_beside stages-self-test "$checks/stages_test.py"
+    counted_beside build-jobs "$checks/build_jobs_test.py"
     counted_beside bench-actors-self-test "$checks/bench_actors_test.py"
     counted_beside bench-clusters-self-test "$checks/bench_clusters_test.py"
     counted_beside deployment "$checks/deployment_test.py"
@@ -53,7 +54,7 @@ stage_headers() {
     mkdir -p build-headers
     # shellcheck disable=SC2016 # expanded by the inner shell
     COMPILE="$clangxx -std=c++20 -O0 -Iinclude $(pkg-config --cflags fmt)" \
-        xargs -P "$jobs" -I@header@ bash -c '
+        xargs -P "$(build_jobs)" -I@header@ bash -c '
             h=${1#include/}
             unit=build-headers/${h//\//-}
             printf "#include <%s>\n#include <%s>\n" "$h" "$h" >"$unit.cpp"
@@ -88,5 +89,5 @@ stage_lint() {
 
 stage_lint-all() {
     need lint || return
-    check "clang-tidy finds nothing" "$logs/lint" nice "$checks/lint.py" "$root" build-lint --jobs "$jobs"
+    check "clang-tidy finds nothing" "$logs/lint" nice "$checks/lint.py" "$root" build-lint
 }
