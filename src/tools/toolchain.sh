@@ -47,6 +47,8 @@ set_up_build() { # BUILD LOG CXX OPTION..: a build directory with exactly these 
     # Without the map, neither checkouts nor build directories could share ccache entries.
     local flags="'-fmacro-prefix-map=$root/$build/..=.'"
     if [[ $* == *b_sanitize* ]]; then flags+=' -g1'; fi
+    # g++ saves time if it collects no garbage below 2 GiB.
+    if [[ $* == *b_sanitize=thread* && ${tools[0]} == *' g++' ]]; then flags+=' --param=ggc-min-heapsize=2097152'; fi
     local wanted="${tools[*]} $* $flags"
     if [ -f "$build/build.ninja" ] && [ "$(cat "$build/options" 2>/dev/null)" = "$wanted" ]; then
         drop_stale_headers "$build"

@@ -2,10 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds the missing includes that precompiled headers hide, by parsing sources without them.
 
-    includes.py ROOT BUILD
+    includes.py ROOT BUILD [FOLDER..]
 
 BUILD is a build directory with unity units and without precompiled headers. Each unit of src/ that has no current
 object there is parsed with its own flags. So is each test of the archive alone: it shows what a user must include.
+With folders, such as src/config, only their units are parsed.
 """
 import concurrent.futures
 import json
@@ -41,10 +42,12 @@ def make_generated_sources(build):
     subprocess.run(['ninja', '-C', build, '--quiet', *files], check=True)
 
 
-def sources_of(build):
+def sources_of(build, folders):
     """Yields (source, command)."""
     for entry in json.loads((build / 'compile_commands.json').read_text()):
         output, source = entry['output'], (build / entry['file']).resolve()
+        if folders and not any(pathlib.Path(output).is_relative_to(folder) for folder in folders):
+            continue
         if output.startswith('src/') and not output.startswith('src/examples/caf/') and not is_current(build, output):
             yield source, parser_of(entry)
         elif output.startswith('tests/wire/muster-wire-tests.p/'):
@@ -53,16 +56,16 @@ def sources_of(build):
 
 
 def main():
-    if len(sys.argv) != 3:
+    if len(sys.argv) < 3:
         sys.exit(__doc__)
-    root, build = (pathlib.Path(path).resolve() for path in sys.argv[1:])
+    root, build = (pathlib.Path(path).resolve() for path in sys.argv[1:3])
     make_generated_sources(build)
 
     def parse(work):
         return subprocess.run([*work[1], work[0]], cwd=build, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True)
 
-    work, failed = list(sources_of(build)), 0
+    work, failed = list(sources_of(build, sys.argv[3:])), 0
     with concurrent.futures.ThreadPoolExecutor(compilers.count()) as pool:
         for (source, _), done in zip(work, pool.map(parse, work)):
             name = os.path.relpath(source, root)

@@ -5,8 +5,10 @@
 ahead_sanitizers() { make_asan; }
 stage_sanitizers() {
     need asan || return
-    # What is left out tests a web page, the compiler's messages and a Python script.
-    suites asan build-asan --skip 'timeline-browser|.*-refused.*|faults-checker' --layers "$layers"
+    # What is left out tests a web page, the compiler's messages and a Python script. A sanitized build has no models.
+    local skipped="timeline-browser|.*-refused.*|faults-checker|$model_suites"
+    if divides_suites; then skipped+="|$ci_plain_suites"; fi
+    suites asan build-asan --skip "$skipped" --layers "$layers"
     [ -n "$layers" ] || counted asan/postgres tests/store/postgres.py "$root/build-asan/tests/store/muster-postgres-tests"
 }
 

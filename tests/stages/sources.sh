@@ -37,7 +37,9 @@ stage_checks() {
 stage_includes() {
     choose_tsan
     need tsan || return
-    counted includes "$checks/includes.py" "$root" build-tsan
+    local folders=()
+    [ "$tier" != ci ] || folders=(src/config src/management src/platform src/store) # what a service links besides libmuster
+    counted includes "$checks/includes.py" "$root" build-tsan "${folders[@]}"
 }
 
 stage_declarations() {

@@ -4,22 +4,39 @@
 
 stage_build() { need default; }
 
-# Exhaustive searches, programs that must not compile, and the tests that the stage threads is for.
-long_suites='core-schedules|.*-model|.*-enumeration|.*-refused.*|threads'
+# Programs that must not compile, and the tests that the stage threads is for.
+long_suites='.*-refused.*|threads'
+
+# CI runs these suites in the stage unit, and leaves all others to the stage sanitizers.
+# The simulations take too long under ASan, and faults-checker is a Python script.
+ci_plain_suites='sim-world-.*|sim-failures|sim-actors|outages|faults-checker'
+# These run in both stages, because they count copies and memory only without a sanitizer.
+ci_repeated_suites='large-payloads|tls'
+divides_suites() { [ "$tier" = ci ] && [ -z "$layers" ]; }
 
 stage_unit() {
     local skipped=timeline-browser
     if [ "$edit" = yes ]; then
-        need edit && suites unit build-edit --skip "$skipped|$long_suites" --layers "$layers"
+        need edit && suites unit build-edit --skip "$skipped|$model_suites|$long_suites" --layers "$layers"
         return
     fi
     need default || return
-    [ -n "$layers" ] || skipped+="|$long_suites"
+    if divides_suites; then
+        suites unit build-test --only "$ci_plain_suites|$ci_repeated_suites"
+        return
+    fi
+    [ -n "$layers" ] || skipped+="|$model_suites|$long_suites"
     suites unit build-test --skip "$skipped" --layers "$layers"
 }
 
+ahead_models() { make_models; }
+stage_models() {
+    need models || return
+    suites models build-models --only "$model_suites"
+}
+
 stage_long-tests() {
-    need exhaustive-programs || return
+    need ci-programs || return
     suites long build-test --only "$long_suites"
     local -x PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig LD_LIBRARY_PATH=$root/build-test/prefix/lib
     check "a seed draws the same scenario with g++" "$logs/drawings" make -C tests/sim/drawings CXX="$gxx" OUT="$root/build-drawings"
