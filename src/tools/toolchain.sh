@@ -11,7 +11,7 @@ whole_layers=(-Dwhole_layers=true)
 if [ "$(build_jobs --cpus)" -le 4 ]; then whole_layers+=(-Dunit_sources=256); fi
 
 # Tuned for compile time: -O1 for the library, -O0 for the rest, and no debug information.
-quick_build=("${whole_layers[@]}" -Dprecompiled=true -Doptimization=0 -Doptimize_layers=true -Ddebug=false)
+quick_build=("${whole_layers[@]}" -Dprecompiled=true -Doptimization=0 -Doptimize_layers=true -Ddebug=false -Dinvariants=enabled)
 
 # Sets gxx, clangxx and lld. Without clang 16 or later, clangxx is g++. Must run after src/tools/setup.
 choose_tools() {
