@@ -30,6 +30,10 @@ stage_checks() {
     counted_beside guarantees "$checks/guarantees_test.py"
     counted_beside setup-script "$checks/setup_test.sh"
     counted_beside liburing-wrap "$checks/liburing_wrap_test.sh"
+    if need configured; then
+        counted_beside guarantees-in-ci-self-test "$checks/guarantees_in_ci_test.py" build-test
+        counted_beside guarantees-in-ci "$checks/guarantees_in_ci.py" build-test
+    fi
     wait
 }
 

@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""guarantees_in_ci_test.py BUILD: takes tests out of a copy of CI, and expects guarantees_in_ci.py to notice."""
+import pathlib
+import re
+import sys
+import unittest
+
+import guarantees_in_ci as check
+
+BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
+TABLE = '''
+| model | `Forcing.*` |
+| model or unit | `Forcing.*`, `MergeProperty.*` |
+| also filtered | `SimShards.*` |
+| source | `node/failing_dials_test.cpp` |
+| linked library | `StoreContract.RefusesEveryWriteOfAPredecessor` |
+| fault | `faults/scenarios/outages.py` |
+| process | `processes/security.py` |
+| scenario | `muster-sim --scenario survival` |
+| server | `platform/manifests.py` |
+| full tier | `compat/outside_window.py` |
+'''
+
+
+def without_stages(pattern):
+    return lambda text: re.sub(r'(default|ci)_stages=\([^)]*', lambda found: re.sub(pattern, '', found[0]), text)
+
+
+def programs_of(*arguments):
+    return {program for command in check.recorded_commands(*arguments) if command[0] == 'suites'
+            for program in check.programs_of_suites(BUILD, command[1:])}
+
+
+class GuaranteesInCi(unittest.TestCase):
+    def expect(self, edit, *untested):
+        self.assertEqual(check.untested_rows(TABLE, check.tests_that_count(BUILD, edit)), [*untested, 'full tier'])
+
+    def test_a_stage_that_leaves_ci_is_noticed(self):
+        self.expect(without_stages(' (models|faults|processes|seeds)'), 'model', 'fault', 'process', 'scenario')
+
+    def test_a_suite_that_no_stage_selects_is_noticed(self):
+        self.expect(lambda text: text.replace('--only "$ci_plain_suites|', '--only "'), 'also filtered', 'source')
+
+    def test_ci_divides_the_unit_test_programs_and_loses_none(self):
+        plain, sanitized = (programs_of('--ci', '--only', stage) for stage in ('unit', 'sanitizers'))
+        self.assertLessEqual(programs_of('--only', 'unit'), plain | sanitized)
+        self.assertIn('tests/sim/muster-sim-world-tests', plain - sanitized)
+        self.assertIn('tests/node/muster-node-tests', sanitized - plain)
+        self.assertEqual(programs_of('--full', '--only', 'sanitizers'), plain | sanitized)
+
+
+if __name__ == '__main__':
+    result = unittest.main(exit=False).result
+    failed = len(result.failures) + len(result.errors)
+    print(f'{result.testsRun - failed} passed, {failed} failed')
+    sys.exit(failed != 0)
