@@ -47,7 +47,7 @@ def recorded_commands(*arguments, edit=lambda text: text):
         copy = pathlib.Path(scratch).resolve()
         for folder in 'bin', 'src/tools', 'tests/stages':
             (copy / folder).mkdir(parents=True)
-        for tool in 'bash', 'dirname', 'mkdir', 'nproc', 'rm':
+        for tool in 'bash', 'dirname', 'mkdir', 'nproc':
             (copy / 'bin' / tool).symlink_to(shutil.which(tool))
         for name in 'src/tools/build_jobs', 'src/tools/toolchain.sh':
             (copy / name).symlink_to(ROOT / name)
