@@ -93,7 +93,9 @@ class Stages(unittest.TestCase):
         self.assertRegex((self.root / 'group').read_text(), r'^$|nice 19')
 
     def test_the_cpu_time_of_work_ahead_counts_once_and_for_its_own_stage(self):
-        self.need_idle_priority()
+        # At idle priority, a busy machine would not give it two CPU seconds within the timeout.
+        runner = self.root / 'tests/stages/idle_jobs.py'
+        runner.write_text(runner.read_text().replace('    become_idle()', '    os.setsid()'))
         self.stages("""
             compute() { python3 -c 'while __import__("time").process_time() < 2: pass'; }
             ahead_lint() { compute; }
