@@ -16,9 +16,10 @@ a Markdown link may not. A link under a heading that begins with "Index" counts 
 import bisect
 import pathlib
 import re
-import subprocess
 import sys
 import tempfile
+
+from source_files import files_of
 
 MANUAL = 'src/doc/'
 PROTOCOL = ('src/doc/protocol.md', 'src/doc/internals/protocol/')
@@ -70,16 +71,6 @@ def blank(text, pattern):
     return pattern.sub(lambda m: re.sub(r'[^\n]', ' ', m[0]), text)
 
 
-def files_of(root):
-    """The files of the tree: what git tracks, or all of a tree without git."""
-    listed = subprocess.run(['git', '-C', str(root), 'ls-files', '-co', '--exclude-standard'], capture_output=True, text=True)
-    if listed.returncode == 0 and (root / '.git').exists():
-        paths = [pathlib.Path(line) for line in listed.stdout.splitlines()]
-    else:
-        paths = [f.relative_to(root) for f in root.rglob('*') if f.is_file() and not f.relative_to(root).parts[0].startswith('build')]
-    return sorted(p for p in paths if (root / p).is_file() and not (root / p).is_symlink())
-
-
 def anchor_of(heading):
     """As web pages of a repository make it."""
     return re.sub(r'[^\w\- ]', '', heading.lower()).replace(' ', '-')
@@ -103,8 +94,9 @@ def properties_of(protocol):
 def scan(root):
     root = root.resolve()
     found = {rule: [] for rule in RULES}
-    files = [p for p in files_of(root) if p.suffix in SUFFIXES and str(p) not in NOT_SCANNED]
-    documents = {str(p): Document((root / p).read_text('utf-8')) for p in files_of(root) if p.suffix == '.md'}
+    paths = [p for p in files_of(root) if not (root / p).is_symlink()]
+    files = [p for p in paths if p.suffix in SUFFIXES and str(p) not in NOT_SCANNED]
+    documents = {str(p): Document((root / p).read_text('utf-8')) for p in paths if p.suffix == '.md'}
     sources = [str(p) for p in files if p.suffix in ('.hpp', '.cpp', '.ipp', '.py')
                and not (p.suffix == '.hpp' and FORWARDING in (root / p).read_text('utf-8'))]
     sources.append('tests/checks/citations.py')

@@ -19,6 +19,8 @@ import subprocess
 import sys
 import tempfile
 
+from source_files import files_of
+
 FORMATTER = 'clang-format-16'
 INSTALLS = f'{FORMATTER} is missing: src/tools/setup installs it (Debian 12: apt-get install clang-format-16)'
 COLUMNS = 110
@@ -69,16 +71,6 @@ NO_TYPE = {'return', 'co_return', 'co_await', 'co_yield', 'else', 'throw', 'new'
            'noexcept', 'operator', 'explicit'}
 TYPE = re.compile(r'^ *(?:struct|class|enum class|using) +([A-Za-z_]\w*)', re.MULTILINE)
 CONSTANT = re.compile(r'\bconstexpr +[\w:<>, ]+? (\w+)(?: =|\{)')
-
-
-def files_of(root):
-    """The files of the tree: what git knows, or all of a tree without git."""
-    listed = subprocess.run(['git', '-C', str(root), 'ls-files', '-co', '--exclude-standard'], capture_output=True, text=True)
-    if listed.returncode == 0 and (root / '.git').exists():
-        paths = [pathlib.Path(line) for line in listed.stdout.splitlines()]
-    else:
-        paths = [f.relative_to(root) for f in root.rglob('*') if f.is_file() and not f.relative_to(root).parts[0].startswith('build')]
-    return sorted(p for p in paths if (root / p).is_file())
 
 
 class Tree:
