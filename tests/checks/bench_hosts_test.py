@@ -13,6 +13,8 @@ import sys
 import tempfile
 import unittest
 
+import not_run
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 AHEAD_SECONDS = 86400
 DELAY_MS_MAX = 200_000
@@ -52,7 +54,7 @@ class TwoHosts(unittest.TestCase):
 
     def test_the_offset_of_each_clock_is_found_within_its_error_bound(self):
         if not self.ahead:
-            print('not run: a clock that differs (unshare --time needs Linux 5.6)')
+            not_run.report('a clock that differs', not_run.Cause.NETNS, 'unshare --time needs Linux 5.6')
         for host, offset in zip(self.result['hosts'], (0, self.ahead)):
             self.assertLessEqual(abs(host['clock_offset_s'] - offset), host['clock_error_s'])
             self.assertLess(host['clock_error_s'], DELAY_MS_MAX / 1000)
@@ -69,7 +71,7 @@ class TwoHosts(unittest.TestCase):
         faults = ('SIGKILL', 'SIGSTOP', 'partition')
         for name in (f'{fault}, {load}' for fault in faults for load in ('idle', 'loaded')):
             if self.measured[name].get('mark') == 'skipped':
-                print(f"not run: {name} (nft: {self.measured[name]['reason']})")
+                not_run.report(name, not_run.Cause.IPTABLES, self.measured[name]['reason'])
                 continue
             found = self.measured[name]['figures']
             self.assertEqual((found['samples'] >= 1, found['missed']), (True, 0), name)
@@ -101,7 +103,8 @@ if __name__ == '__main__':
     BUILD = sys.argv.pop(1)
     os.environ['PATH'] += ':/usr/sbin:/sbin'
     if not succeeds(*ISOLATED, 'sh', '-ec', NETWORK):
-        print('not run: the benchmark over two hosts (network namespaces need root)\n0 passed, 0 failed')
+        not_run.report('the benchmark over two hosts', not_run.Cause.NETNS, 'unshare is not permitted')
+        print('0 passed, 0 failed')
         sys.exit(0)
     outcome = unittest.main(exit=False).result
     bad = len(outcome.failures) + len(outcome.errors)

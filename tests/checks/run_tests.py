@@ -9,8 +9,8 @@ whole takes depends on the machine.
 Appends to FILE one line per outcome: "passed N", "failed NAME: why" or "not-run CAUSE NAME (cause and cure)".
 
 A GoogleTest program is counted by its test cases; any other by its "N passed, N failed" line; else it is one case, judged by
-its exit status. A case that finds the machine unable to run it prints "not run: NAME (cause and cure)" and returns; it
-counts as not run, provided that the cause is one of ALLOWED_CAUSES and MUSTER_REQUIRE does not ask for it.
+its exit status. A case that finds the machine unable to run it reports a cause of not_run.py and returns; it
+counts as not run, unless MUSTER_REQUIRE names that cause. All programs get the settings of standard_environment.py.
 
 The programs of a build run side by side, one for each core. Those of the suite "waits" run first: they mostly wait, so each is
 divided into shards. Where network namespaces are allowed, every shard has its own, and several share a core.
@@ -27,25 +27,8 @@ import sys
 import threading
 import time
 
-# The only reasons for which a test may not run, and how its sentence is recognised. The first match counts.
-ALLOWED_CAUSES = {
-    'incremental-buffers': r'incremental',
-    'uring': r'io_uring|\buring\b',
-    'iptables': r'iptables|nft',
-    'netns': r'network namespace|netns|unshare',
-    'seccomp': r'seccomp',
-    'ipv6': r'IPv6',
-    'tsan': r'ThreadSanitizer|TSan',
-    'another-user': r'another user',
-    'pidfd': r'pidfd',
-    'promtool': r'promtool',
-    'clang-format': r'clang-format',
-    'debootstrap': r'debootstrap',
-    'micromamba': r'micromamba',
-    'history': r'git history',
-    'idle-priority': r'idle priority',
-    'peer': r'src/tools/setup peers',
-}
+import standard_environment
+from not_run import CAUSES
 
 WAITING_SHARDS_PER_CORE = 6
 WAITING_SHARDS_MAX = 24
@@ -61,10 +44,6 @@ GTEST_RUN = re.compile(r'^\[ RUN      \] (\S+)')
 GTEST_END = re.compile(r'^\[ +(OK|FAILED|SKIPPED) +\] ([^\s,]+).*\(\d+ ms\)$')
 TOTALS = re.compile(r'^(\d+) passed, (\d+) failed$')
 NAMED_FAILURE = re.compile(r'^FAILED:? (.+)$')
-
-
-def cause_of(why):
-    return next((cause for cause, pattern in ALLOWED_CAUSES.items() if re.search(pattern, why, re.IGNORECASE)), None)
 
 
 class Tally:
@@ -97,8 +76,8 @@ class Tally:
             self.named.append(match[1])
 
     def excuse(self, name, why):
-        cause = cause_of(why)
-        if cause is None:
+        cause = why.partition(': ')[0]
+        if cause not in CAUSES:
             self.failed.append((name, f'not run for a cause that is not allowed: {why}'))
         elif cause in self.required:
             self.failed.append((name, f'not run, but MUSTER_REQUIRE has {cause}: {why}'))
@@ -110,7 +89,7 @@ class Tally:
         if verdict == 'FAILED':
             self.failed.append((self.running, 'failed'))
         elif verdict == 'SKIPPED' and not self.excused:
-            self.failed.append((self.running, 'skipped without saying "not run: NAME (cause and cure)"'))
+            self.failed.append((self.running, 'skipped without a cause; use tests/support/not_run.hpp'))
         elif not self.excused:
             self.passed += 1
         self.running = None
@@ -296,8 +275,9 @@ def main():
     parser.add_argument('command', nargs='*')
     options = parser.parse_args()
     required = {cause for cause in re.split(r'[,\s]+', os.environ.get('MUSTER_REQUIRE', '')) if cause}
-    if unknown := required - set(ALLOWED_CAUSES):
-        sys.exit(f'MUSTER_REQUIRE: unknown {", ".join(sorted(unknown))}; known are {", ".join(ALLOWED_CAUSES)}')
+    if unknown := required - set(CAUSES):
+        sys.exit(f'MUSTER_REQUIRE: unknown {", ".join(sorted(unknown))}; known are {", ".join(CAUSES)}')
+    standard_environment.enter()
 
     if options.build:
         # What takes longest begins first, so that no core is idle at the end.

@@ -86,15 +86,15 @@ class Counting(unittest.TestCase):
 
 
 class NotRun(unittest.TestCase):
-    LINE = 'not run: Suite.Two/3 (io_uring is denied by seccomp; allow it)'
+    LINE = 'not run: Suite.Two/3 (uring: denied by seccomp; allow it)'
 
     def test_an_allowed_cause_counts_neither_way(self):
         status, lines, _ = outcome(gtest_two(self.LINE))
         self.assertEqual((status, lines),
-                         (0, ['not-run uring it: Suite.Two/3 (io_uring is denied by seccomp; allow it)', 'passed 1']))
+                         (0, ['not-run uring it: Suite.Two/3 (uring: denied by seccomp; allow it)', 'passed 1']))
 
     def test_another_cause_is_a_failure(self):
-        status, lines, _ = outcome(gtest_two('not run: Suite.Two/3 (it is Monday; wait)'))
+        status, lines, _ = outcome(gtest_two('not run: Suite.Two/3 (Monday: io_uring rests; wait)'))
         self.assertEqual(status, 1)
         self.assertIn('not allowed', lines[0])
 

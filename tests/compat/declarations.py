@@ -16,7 +16,7 @@ import tempfile
 
 import public_api
 import releases
-from harness import HERE, Report
+from harness import HERE, Report, not_run
 
 ROOT = HERE.parents[1]
 
@@ -66,7 +66,7 @@ def main():
             if releases.is_in_history(version):
                 released[version] = pool.submit(describe_release, version)
             else:
-                print(f'not run: declarations of {version} (the git history lacks it; run git fetch --unshallow)')
+                not_run.report(f'declarations of {version}', not_run.Cause.HISTORY, 'its commit is missing')
         for version, lines in released.items():
             lost = breaks(version, lines.result(), current.result())
             for line in lost:

@@ -9,7 +9,7 @@ import tempfile
 
 import public_api
 import releases
-from harness import HERE, Report
+from harness import HERE, Report, not_run
 
 HEADER = '''
 namespace std { template <class...> class variant; }
@@ -104,7 +104,7 @@ def main():
     if releases.is_in_history(releases.PREVIOUS):
         report.case('a changed signature fails the comparison', plant_in_real_header)
     else:
-        print('not run: a changed signature (the git history lacks the previous release; run git fetch --unshallow)')
+        not_run.report('a changed signature', not_run.Cause.HISTORY, 'the previous release is missing')
     return report.finish()
 
 

@@ -10,6 +10,8 @@ import traceback
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1] / 'src' / 'tools'))
 mp = importlib.import_module('muster_process')
+sys.path.append(str(HERE.parent / 'checks'))
+not_run = importlib.import_module('not_run')
 
 
 def parse_arguments(description, versions, counts=None, **switches):

@@ -13,7 +13,6 @@ import struct
 import actor_checker
 import postgres_server
 from load_node import LoadNode, require, wait_until
-from machine import NotRun
 
 SHARDS = 100
 WAL_WRITE_LOCK = 120  # the byte of the -shm file that a writer locks
@@ -96,10 +95,7 @@ class Sqlite:
 
 class Postgres:
     def __init__(self, c):
-        try:
-            self.server = c.cleanup.enter_context(postgres_server.Postgres())
-        except FileNotFoundError as missing:
-            raise NotRun(f"postgresql: {missing}") from missing
+        self.server = c.cleanup.enter_context(postgres_server.Postgres())
         # A Unix socket reaches the server from every network namespace, so a node that is cut off can still write.
         self.location = (f"postgresql:///{postgres_server.DATABASE}?host={self.server.folder}&port={self.server.port}"
                          f"&user={postgres_server.USER}")

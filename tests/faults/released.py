@@ -8,7 +8,7 @@ import shlex
 import subprocess
 
 import releases
-from machine import NotRun
+from machine import Cause, NotRun
 
 HERE = pathlib.Path(__file__).resolve().parent
 MODULES = {"load": ["muster"], "actor_load": ["muster-config", "muster-store"]}
@@ -22,7 +22,7 @@ def load_program(build, version=releases.PREVIOUS, folder="load"):
     try:
         prefix = releases.installation(version, out)
     except releases.Unavailable as cause:
-        raise NotRun(str(cause)) from cause
+        raise NotRun(Cause.HISTORY, cause) from cause
     package = next(prefix.rglob("muster.pc"), None)
     assert package, f"muster is not installed in {prefix}"
 

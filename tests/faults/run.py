@@ -28,7 +28,7 @@ sys.dont_write_bytecode = True
 import released  # noqa: E402
 from catalog import SCENARIOS  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from machine import NotRun, uring_unavailable  # noqa: E402
+from machine import NotRun, standard_environment, uring_unavailable  # noqa: E402
 from scenarios import bank, bootstrap, credentials, departures, links, outages, overload, partitions  # noqa: E402, F401
 from scenarios import actors, entities, failover, game, gateways, resets, stored_actors, upgrade  # noqa: E402, F401
 
@@ -106,7 +106,7 @@ def run_case(options, name, scenario, tls, workers):
         try:
             scenario.run(cluster)
         except NotRun as cause:
-            print(f"not run: {name} ({cause})")
+            cause.report(name)
             outcome = "not run"
         except Exception:
             print(f"FAILED {name}\n{traceback.format_exc()}{summary(cluster, began)}; logs are in {log_dir}")
@@ -149,13 +149,14 @@ def main():
         for folder in released.MODULES:
             released.load_program(options.build, folder=folder)
         return 0
+    standard_environment.enter()
     sys.stdout.reconfigure(line_buffering=True)
     # SystemExit unwinds through Cluster.close, which removes the namespaces as well as the processes.
     for number in signal.SIGTERM, signal.SIGINT, signal.SIGHUP:
         signal.signal(number, lambda received, _frame: sys.exit(128 + received))
     outcomes = collections.Counter()
     if options.backend == "uring" and (cause := uring_unavailable(options.node)):
-        print(f"not run: faults/uring (uring: {' '.join(cause.split())})")
+        cause.report("faults/uring")
     else:
         idle = [name for name, (scenario, *_) in options.cases.items() if scenario.idle]
         for name, case in options.cases.items():

@@ -10,8 +10,12 @@
 
 namespace muster::test {
 
-/// Whether this process may act as another user: only root may.
-inline bool may_be_another_user() noexcept { return ::geteuid() == 0; }
+/// Whether this process may act as another user: only root may, and not in every container.
+inline bool may_be_another_user() {
+    bool may = false;
+    std::thread{[&] { may = ::geteuid() == 0 && ::syscall(SYS_setresuid, -1, 65'534, -1) == 0; }}.join();
+    return may;
+}
 
 /// A socket of another user that is connected to `at`, or listens there. -1: that failed.
 enum class Does { Connect, Listen };

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "../support/not_run.hpp"
 #include "suite.hpp"
 
 #include <boost/asio/io_context.hpp>
-#include <cstdio>
 #include <muster/net/asio_runtime.hpp>
 #include <muster/sim/runtime.hpp>
 #include <muster/uring/runtime.hpp>
@@ -91,7 +91,7 @@ std::vector<Backend> usable_backends() {
         usable.push_back({"Uring", &make_uring});
         usable.push_back({"UringBasic", &make_uring_basic});
     } else {
-        std::printf("not run: every suite over Uring (%s)\n", found.error().message().c_str());
+        muster::test::NotRun::uring().report_for("every suite over Uring", found.error().message());
     }
     return usable;
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The self-test of the io_uring back end, and what is left out when it fails.
+#include "../support/not_run.hpp"
 #include "uring/self_test.hpp"
 
-#include <cstdio>
 #include <gtest/gtest.h>
 #include <memory>
 #include <muster/log.hpp>
@@ -66,8 +66,7 @@ TEST(Pattern, ShowsWhatIsLostDoubledOrOutOfItsPlace) {
 TEST(SelfTest, PassesOnThisKernelWithAndWithoutEachFeature) {
     const auto found = probe();
     if (!found) {
-        std::printf("not run: SelfTest.PassesOnThisKernelWithAndWithoutEachFeature (%s)\n",
-                    found.error().message().c_str());
+        muster::test::NotRun::uring().report(found.error().message());
         return;
     }
     for (const bool incremental : {true, false}) {

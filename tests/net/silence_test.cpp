@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // A peer that has fallen silent is given up at the limit that was asked for, not at the system's.
+#include "../support/not_run.hpp"
 #include "descriptors.hpp"
 #include "net/silence.hpp"
 #include "private_network.hpp"
 #include "suite.hpp"
 
-#include <cstdio>
 #include <optional>
 
 namespace muster::net::test {
@@ -84,8 +84,7 @@ TEST_P(Silence, WithoutALimitTheSystemsTimesRemain) {
 TEST_P(Silence, ABlackHoleEndsBothEndsOfAConnection) {
     muster::test::PrivateNetwork network;
     if (!network.why_not().empty()) {
-        std::printf("not run: Silence.ABlackHoleEndsBothEndsOfAConnection (%s; run as root)\n",
-                    network.why_not().c_str());
+        muster::test::NotRun::netns().report(network.why_not());
         return;
     }
     auto body = [&]() -> Task<void> {

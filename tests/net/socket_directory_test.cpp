@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Unix sockets in a private folder: nobody else gets there, and what the killed have left goes.
+#include "../support/not_run.hpp"
 #include "net/socket_directory.hpp"
 
 #include "net/sockaddr.hpp"
@@ -138,14 +139,11 @@ TEST(SocketDirectory, HasToBePrivateAndSaysWhatIsWrong) {
     fs::create_directory_symlink(folder.path / "good", folder.path / "link");
     refused(folder.path / "link", "symbolic link");
     refused(folder.path / std::string(300, 'x'), "");
-    if (::geteuid() != 0) {
-        std::printf(
-            "not run: SocketDirectory.HasToBePrivateAndSaysWhatIsWrong, of another user (another user: only "
-            "root can be one; run as root)\n");
+    const fs::path his = folder.make("his", 0700);
+    if (::geteuid() != 0 || ::chown(his.c_str(), 65'534, 65'534) != 0) {
+        muster::test::NotRun::another_user().report("this process cannot give a folder to another user");
         return;
     }
-    const fs::path his = folder.make("his", 0700);
-    ASSERT_EQ(::chown(his.c_str(), 65'534, 65'534), 0);
     refused(his, "belongs to user 65534");
 }
 

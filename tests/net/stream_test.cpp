@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "../support/not_run.hpp"
 #include "suite.hpp"
 
 #include <arpa/inet.h>
-#include <cstdio>
+#include <unistd.h>
 
 namespace muster::net::test {
 
@@ -376,8 +377,7 @@ TEST_P(Streams, IPv6IsServedLikeIPv4) {
     ASSERT_TRUE(loopback.has_value());
     auto probe = runtime().listen(*loopback, ListenOptions{});
     if (!probe) {
-        std::printf("not run: Streams.IPv6IsServedLikeIPv4 (%s; enable IPv6 on the loopback interface)\n",
-                    probe.error().message().c_str());
+        muster::test::NotRun::ipv6().report(probe.error().message());
         return;
     }
     (*probe)->close();
@@ -466,6 +466,10 @@ TEST_P(Streams, AFloodLeavesOthersTheirTurn) {
 }
 
 TEST_P(Streams, AThousandConnectionsEcho) {
+    if (::sysconf(_SC_OPEN_MAX) < 2100) {
+        muster::test::NotRun::descriptors().report("the test needs 2100");
+        return;
+    }
     auto body = [&]() -> Task<void> {
         constexpr int count = 1000;
         auto listener = runtime().listen(Endpoint::loopback_v4(0), ListenOptions{});

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Unix sockets are connections like others, whose name can be nothing but a number, and which know the user
 // at the other end.
+#include "../support/not_run.hpp"
 #include "another_user.hpp"
 #include "connecting_process.hpp"
 #include "private_network.hpp"
 #include "suite.hpp"
 
 #include <cstddef>
-#include <cstdio>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -111,9 +111,7 @@ TEST_P(UnixSockets, KnowWhetherTheOtherEndIsTheSameUsers) {
         EXPECT_FALSE(tcp.client->same_user()) << "of TCP nobody vouches for anything";
 
         if (!muster::test::may_be_another_user()) {
-            std::printf(
-                "not run: UnixSockets.KnowWhetherTheOtherEndIsTheSameUsers (another user: only root can "
-                "be one; run as root)\n");
+            muster::test::NotRun::another_user().report("this process cannot change its user");
             co_return;
         }
         auto listener = runtime().listen(Endpoint::unix_socket(), {});
@@ -142,9 +140,7 @@ TEST_P(UnixSockets, KnowWhenTheProcessAtTheOtherEndHasEnded) {
         CO_ASSERT_OK(accepted);
         const auto process = (*accepted)->peer_process();
         if (!process) {
-            std::printf(
-                "not run: UnixSockets.KnowWhenTheProcessAtTheOtherEndHasEnded (pidfd: the system has no "
-                "SO_PEERPIDFD; Linux 6.5 has it)\n");
+            muster::test::NotRun::pidfd().report("the system has no SO_PEERPIDFD");
             co_return;
         }
         EXPECT_FALSE(process->has_ended());
@@ -163,9 +159,7 @@ TEST_P(UnixSockets, AreNotFoundFromAnotherNetworkNamespace) {
         CO_ASSERT_OK(listener);
         const muster::test::PrivateNetwork elsewhere;
         if (!elsewhere.why_not().empty()) {
-            std::printf(
-                "not run: UnixSockets.AreNotFoundFromAnotherNetworkNamespace (netns: %s; run as root)\n",
-                elsewhere.why_not().c_str());
+            muster::test::NotRun::netns().report(elsewhere.why_not());
             co_return;
         }
         auto connection = co_await connect_to((*listener)->local());

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What only the io_uring Runtime has: its buffers, its ring that belongs to one thread, its probe.
+#include "../support/not_run.hpp"
 #include "descriptors.hpp"
 #include "suite.hpp"
 
@@ -27,18 +28,15 @@
 namespace muster::net::test {
 namespace {
 
-bool usable(const char* name) {
+bool usable() {
     const auto found = uring::probe();
-    if (!found) std::printf("not run: %s (%s)\n", name, found.error().message().c_str());
+    if (!found) muster::test::NotRun::uring().report(found.error().message());
     return found.has_value();
 }
 
 class Uring : public ::testing::Test {
 protected:
-    void SetUp() override {
-        const auto* test = ::testing::UnitTest::GetInstance()->current_test_info();
-        usable_ = usable((std::string(test->test_suite_name()) + "." + test->name()).c_str());
-    }
+    void SetUp() override { usable_ = usable(); }
     bool make(uring::Options options = {}) {
         if (!usable_) return false;
         runtime_ = uring::make_runtime(std::move(options)).value();
@@ -453,8 +451,7 @@ long tasks_in_iowait() {
 TEST_F(Uring, AnIdleRingIsNotCountedAsWaitingForADisk) {
     if (!usable_) return;
     if (!kernel_can_hide_iowait()) {
-        std::printf("not run: Uring.AnIdleRingIsNotCountedAsWaitingForADisk (io_uring of Linux 6.15 or later "
-                    "is needed)\n");
+        muster::test::NotRun::uring().report("the test needs Linux 6.15");
         return;
     }
     // The count may include other programs' rings, so compare with the lowest count before.
@@ -672,8 +669,7 @@ TEST_F(Uring, WorksWhereTheKernelWantsReservedWordsSet) {
         answer_as_ubuntu(listener);
         ::close(listener);
     } else {
-        std::printf("not run: Uring.WorksWhereTheKernelWantsReservedWordsSet (seccomp: somebody else watches "
-                    "this process's system calls; run it outside of a container)\n");
+        muster::test::NotRun::seccomp().report("another listener is installed");
     }
     program.join();
 }
@@ -707,8 +703,7 @@ TEST_F(Uring, AMissingOptimisationIsNoWarning) {
         refuse_incremental_buffers(listener);
         ::close(listener);
     } else {
-        std::printf("not run: Uring.AMissingOptimisationIsNoWarning (seccomp: another listener is installed; "
-                    "run it outside of a container)\n");
+        muster::test::NotRun::seccomp().report("another listener is installed");
     }
     program.join();
     for (const LogRecord& record : sink->records()) {
@@ -742,7 +737,7 @@ TEST(UringDenied, AskedForItIsAnError) {
 }
 
 TEST(UringDenied, OtherwiseAutoTakesIt) {
-    if (!usable("UringDenied.OtherwiseAutoTakesIt")) return;
+    if (!usable()) return;
     const auto made = make_runtime(muster::Backend::Auto);
     ASSERT_TRUE(made.has_value());
     EXPECT_EQ((*made)->backend(), "uring");

@@ -28,7 +28,7 @@ def passes(function, options):
         try:
             function(options, pathlib.Path(folder))
         except servers.NotRun as cause:
-            print(f"not run: {name} ({cause})", flush=True)
+            cause.report(name)
             return None
         except Exception:
             print(f"FAILED: {name}\n{traceback.format_exc()}", flush=True)
@@ -48,7 +48,8 @@ def main(description):
             servers.apiserver_program()
         servers.enter_namespace()
     except servers.NotRun as cause:
-        print(f"not run: {parser.prog} {options.group} ({cause})\n0 passed, 0 failed")
+        cause.report(f"{parser.prog} {options.group}")
+        print("0 passed, 0 failed")
         return 0
     outcomes = [passes(function, options) for function, groups in CASES
                 if options.group in groups and options.only in function.__name__]

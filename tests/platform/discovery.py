@@ -17,6 +17,7 @@ from cases import case
 from registries import PORT, Dnsmasq, DnsRegistry, FailingNameServer, FileRegistry, PodRegistry
 from servers import Kubernetes, wait_until
 
+import files
 import muster_process as mp
 
 STARTS = {"dns": 3, "dns-full": 50, "kubernetes": 50}
@@ -206,7 +207,7 @@ def a_search_domain_that_fails_is_passed_over_as_by_the_system(options, folder):
     resolv_conf.write_text("nameserver 127.0.0.1\nsearch broken.example none.test muster.test\n")
     mocked = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"', str(resolv_conf)]
     if subprocess.run([*mocked, "true"], capture_output=True, check=False).returncode != 0:
-        raise servers.NotRun("unshare --mount or a bind mount on /etc/resolv.conf is forbidden; run as root")
+        raise servers.NotRun(servers.Cause.NETNS, "unshare --mount or a bind mount on /etc/resolv.conf is forbidden")
     with contextlib.closing(FailingNameServer()) as failing:
         with Dnsmasq(folder / "server", [f"--server=/broken.example/127.0.0.1#{failing.address[1]}"], 53) as server:
             DnsRegistry(server).publish(address)
@@ -223,7 +224,7 @@ def aaaa_records_lead_to_the_nodes(options, folder):
         for address in addresses:
             servers.run("ip", "address", "add", f"{address}/128", "dev", "lo", "nodad")
     except AssertionError as error:
-        raise servers.NotRun(f"IPv6: {error}") from error
+        raise servers.NotRun(servers.Cause.IPV6, error) from error
     with registry_of(options, folder) as registry, Nodes(options, folder, [*registry.flags, "--insecure"]) as nodes:
         registry.publish(*addresses)
         nodes.start(*addresses)
@@ -310,7 +311,7 @@ def bad_access_is_named_and_a_new_token_ends_it(options, folder):
             nodes.start(address)
             wait_until("the token is named", lambda: f"rejects the token in {token}" in nodes.log(address))
             assert nodes.bootstraps() == 0
-            token.write_text(server.token_file.read_text())
+            files.replace(token, server.token_file.read_text())
             nodes.expect_one_cluster()
         flags = registry.flags_with(server.token_file_with("getter", "pods", ["get"]))
         with Nodes(options, folder, flags, expect=1) as nodes:

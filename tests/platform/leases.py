@@ -14,6 +14,7 @@ import servers
 from cases import case
 from servers import Etcd, Kubernetes, wait_until
 
+import files
 import muster_process as mp
 from network import Network
 
@@ -332,7 +333,7 @@ def tokens_and_permissions(options, folder):
         with Cluster(options, folder, 1, using(token)) as cluster:
             server.call("DELETE", server.path("serviceaccounts", "revoked"))
             cluster.wait_until_lease_works(0)
-            token.write_text(server.token_of("muster"))
+            files.replace(token, server.token_of("muster"))
             cluster.wait_until_lease_works(1)
 
 
@@ -344,7 +345,7 @@ def a_lease_file_on_nfs_with_local_locks_gets_a_warning(options, folder):
     mocked = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/$$/mountinfo && exec "$@"', str(mountinfo)]
     mountinfo.touch()
     if subprocess.run([*mocked, "true"], capture_output=True, check=False).returncode != 0:
-        raise servers.NotRun("unshare --mount or a bind mount in /proc is forbidden; run as root")
+        raise servers.NotRun(servers.Cause.NETNS, "unshare --mount or a bind mount in /proc is forbidden")
     for mount_option, warnings in (("local_lock=none", 0), ("nolock", 1)):
         mountinfo.write_text(f"2 1 {os.major(device)}:{os.minor(device)} / /mnt rw - nfs h:/x rw,{mount_option}\n")
         command = node_command(options, f"127.0.0.1:{mp.free_ports(1)[0]}", ["--lease-file", folder / "lease"])

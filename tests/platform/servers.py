@@ -16,7 +16,8 @@ import urllib.request
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "src/tools"), str(ROOT / "tests/processes")]
 
-from machine import NotRun  # noqa: E402
+import files  # noqa: E402
+from machine import Cause, NotRun, standard_environment  # noqa: E402
 from muster_process import Timeout, free_ports  # noqa: E402
 
 MANIFESTS = ROOT / "src/deploy/kubernetes"
@@ -25,8 +26,8 @@ PROGRAMS = pathlib.Path(os.environ.get("MUSTER_TEST_SERVERS", ROOT / "build-serv
 INSIDE = "IN_TEST_NAMESPACE"
 
 
-def run(*command):
-    done = subprocess.run([str(part) for part in command], capture_output=True, text=True, check=False)
+def run(*command, env=None):
+    done = subprocess.run([str(part) for part in command], env=env, capture_output=True, text=True, check=False)
     assert done.returncode == 0, f"{command}: {done.stderr.strip()}"
     return done.stdout
 
@@ -38,11 +39,10 @@ def enter_namespace():
         return
     probe = subprocess.run(["unshare", "--net", "true"], capture_output=True, text=True, check=False)
     if probe.returncode != 0:
-        raise NotRun(f"netns: {probe.stderr.strip()}; run as root")
-    environment = {name: value for name, value in os.environ.items()
-                   if not name.startswith(("KUBERNETES_", "ETCD_")) and not name.lower().endswith("_proxy")}
+        raise NotRun(Cause.NETNS, probe.stderr)
+    standard_environment.enter()
     sys.stdout.flush()
-    os.execvpe("unshare", ["unshare", "--net", sys.executable, *sys.argv], {**environment, INSIDE: "1"})
+    os.execvpe("unshare", ["unshare", "--net", sys.executable, *sys.argv], {**os.environ, INSIDE: "1"})
 
 
 def wait_until(what, condition, timeout=30.0):
@@ -67,9 +67,9 @@ def apiserver_program():
     program = prefix / "bin/kube-apiserver"
     if not program.exists():
         if not shutil.which("micromamba"):
-            raise NotRun("micromamba is missing; it installs kube-apiserver from conda-forge")
+            raise NotRun(Cause.MICROMAMBA, "kube-apiserver comes from conda-forge")
         run("micromamba", "create", "-q", "-y", "-p", prefix, "--override-channels", "-c", "conda-forge",
-            "kubernetes-server")
+            "kubernetes-server", env=standard_environment.for_downloads())
     return str(program)
 
 
@@ -164,7 +164,7 @@ class Server:
         try:
             run("iptables", "-w", action, "INPUT", "-p", "tcp", "--dport", self.port, "-j", "DROP")
         except (AssertionError, FileNotFoundError) as error:
-            raise NotRun(f"iptables: {error}") from error
+            raise NotRun(Cause.IPTABLES, error) from error
 
     def cut_off(self):
         """Drops all packets to the client port, including those of request()."""
@@ -254,7 +254,7 @@ class Kubernetes(Server):
             self.call("POST", "/api/v1/namespaces", {"metadata": {"name": self.namespace}})
             for manifest in sorted(MANIFESTS.glob("*.yaml")):
                 self.apply(manifest)
-            self.token_file.write_text(self.token_of("muster"))
+            files.replace(self.token_file, self.token_of("muster"))
             wait_until("the role is in effect", lambda: self.allows("muster", "list", "pods"))
         except BaseException:
             self.close()

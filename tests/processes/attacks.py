@@ -13,6 +13,7 @@ import muster_process as mp
 import raw_peer
 import security
 import tls_peer
+from machine import need_connections
 
 KIB, MIB = 1024, 1024 * 1024
 RESIDENT_GROWTH_MAX = 64 * MIB
@@ -401,6 +402,7 @@ def somebody_on_the_path_breaks_connections_and_nothing_else(c):
 
 def two_thousand_slow_handshakes_hold_up_nobody(c):
     strangers_count = 2000
+    need_connections(strangers_count)
     pki = security.make_pki(c)
     addresses = c.form(3, "--tls-secret", f"{pki}/secret")
     host, port = addresses[0].rsplit(":", 1)

@@ -9,6 +9,7 @@ import pty
 import signal
 import subprocess
 
+import files
 import muster_process as mp
 from management import TOKEN, ask, jsonschema, muster, prometheus, url_of, wait_until, with_writes
 
@@ -27,8 +28,7 @@ def free_addresses(count):
 def listed_in(c, name, addresses):
     """The flags of discovery by a file that lists these nodes."""
     file = pathlib.Path(c.log_dir, name)
-    file.with_suffix(".new").write_text("".join(f"{address}\n" for address in addresses))
-    file.with_suffix(".new").rename(file)
+    files.replace(file, "".join(f"{address}\n" for address in addresses))
     return "--discovery", f"file:{file}"
 
 
@@ -102,7 +102,7 @@ def a_node_with_the_wrong_secret_is_not_advised_to_bootstrap(c):
 
     [member], [refused] = c.form(1, *secret("right")), free_addresses(1)
     c.start(refused, [member], "--no-bootstrap", *with_writes(c), *secret("wrong"))
-    wait_until("it names the cause", lambda: "credentials" in join_wait(c, refused)["advice"], 20)
+    wait_until("it names the cause", lambda: "credentials" in join_wait(c, refused).get("advice", ""), 20)
     assert "muster bootstrap" not in muster(c, "why", urls=[url_of(c, refused)])[1]
 
 
@@ -127,7 +127,7 @@ def bootstrap_forms_a_cluster_only_once_every_silent_node_is_confirmed_off(c):
     for address in (first_seed, other):
         c.start(address, machines, *flags)
     c.agree(machines)
-    assert bootstraps(c, machines) == 1
+    assert wait_until("the cached metrics expire", lambda: bootstraps(c, machines)) == 1
 
 
 @test

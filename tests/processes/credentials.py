@@ -29,7 +29,8 @@ def newcomer(c, seeds, *flags):
 
 def refused_at_start(c, *flags):
     """What a node says that does not even start, and its exit code."""
-    done = subprocess.run([c.options.node, *flags], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60)
+    done = subprocess.run([c.options.node, "--backend", c.options.backend, *flags], stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, timeout=60)
     assert len(done.stderr.splitlines()) == 1, done
     return done.returncode, done.stderr
 

@@ -2,24 +2,37 @@
 """Detects what this machine does not allow a test to do."""
 
 import pathlib
+import resource
+import sys
 import tempfile
 
 import muster_process as mp
 
+CHECKS = pathlib.Path(__file__).resolve().parents[1] / "checks"
+sys.path.append(str(CHECKS))
+import standard_environment  # noqa: E402, F401
+from not_run import PREFIX, Cause, NotRun  # noqa: E402, F401
 
-class NotRun(Exception):
-    """The machine forbids this test: cause and cure."""
+SPARE_DESCRIPTORS = 90  # for pipes, logs and the links of a cluster
+
+
+def need_connections(count):
+    limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if limit < count + SPARE_DESCRIPTORS:
+        raise NotRun(Cause.DESCRIPTORS, f"the test needs {count + SPARE_DESCRIPTORS}, and the limit is {limit}")
 
 
 def uring_unavailable(program):
-    """What muster-node says when this machine denies io_uring, or None."""
+    """A NotRun with the error of muster-node if this machine denies io_uring, or else None."""
     with tempfile.NamedTemporaryFile() as log:
-        node = mp.Node([program, "--backend", "uring", "--cluster", "probe"], name="probe", log_path=log.name)
+        command = [program, "--backend", "uring", "--listen", "127.0.0.1:0", "--management-listen", "off"]
+        node = mp.Node(command, name="probe", log_path=log.name)
         try:
             node.wait_event("listening")
         except mp.Timeout:
-            text = pathlib.Path(log.name).read_text(errors="replace").strip()
-            return text if node.process.poll() == 3 and "io_uring" in text else None
+            code = node.wait_exit()  # the output ends before the process does
+            text = pathlib.Path(log.name).read_text(errors="replace")
+            return NotRun(Cause.URING, text) if code == 3 and "io_uring" in text else None
         finally:
             node.close()
     return None

@@ -6,7 +6,6 @@ import os
 import pathlib
 import pty
 import re
-import resource
 import select
 import shutil
 import signal
@@ -23,8 +22,10 @@ import urllib.parse
 import urllib.request
 
 sys.path.append("/usr/lib/python3/dist-packages")  # Debian's modules, also for another python3
+import files  # noqa: E402
 import jsonschema  # noqa: E402
 import muster_process as mp  # noqa: E402
+from machine import Cause, NotRun, need_connections, standard_environment  # noqa: E402
 from prometheus_client.openmetrics.parser import text_string_to_metric_families as open_metrics  # noqa: E402
 from prometheus_client.parser import text_string_to_metric_families as prometheus  # noqa: E402
 
@@ -42,7 +43,7 @@ def test(function):
 def with_writes(c):
     """Flags for nodes that can be managed."""
     tokens = pathlib.Path(c.log_dir, "tokens")
-    tokens.write_text(f"# of the test\n{TOKEN}\n")
+    files.replace(tokens, f"# of the test\n{TOKEN}\n")
     return ("--management-listen", "127.0.0.1:0", "--management-writes", "--management-write-token-file", str(tokens))
 
 
@@ -160,7 +161,7 @@ def a_script_for_pekko_management_works(c):
     url = url_of(c, addresses[0])
 
     def curl(*args):
-        done = subprocess.run(["curl", "-sS", "--max-time", "10", "-H", f"Authorization: Bearer {TOKEN}", *args],
+        done = subprocess.run(["curl", "-q", "-sS", "--max-time", "10", "-H", f"Authorization: Bearer {TOKEN}", *args],
                               capture_output=True, text=True, timeout=20)
         assert done.returncode == 0, done.stderr
         return done.stdout
@@ -220,8 +221,12 @@ def metrics_are_read_by_strict_parsers(c):
     with urllib.request.urlopen(request, timeout=10) as answer:
         assert answer.headers["Content-Type"].startswith("application/openmetrics-text")
         count = len(list(open_metrics(answer.read().decode())))
-    # A metric appears with its first use, which may come between two requests.
-    assert len(families) <= count <= len(list(prometheus(ask(url + "/metrics")[1])))
+    # A metric appears with its first use, which may come between two requests. Each format has its own cache,
+    # so only a changed text is known to be newer than the OpenMetrics response.
+    later = text
+    if count != len(families):
+        later = wait_until("the cached text expires", lambda: (now := ask(url + "/metrics")[1]) != text and now)
+    assert len(families) <= count <= len(list(prometheus(later)))
     # What the alerts and the dashboard ask for is there.
     samples = {sample.name for family in families.values() for sample in family.samples}
     # Of a node with a lease and discovery; tests/compat/run checks that it still has them.
@@ -247,16 +252,20 @@ def promtool():
     kept = ROOT / "build-promtool" / "promtool"
     if found or kept.exists():
         return found or kept
-    with tempfile.TemporaryDirectory(prefix="muster-promtool-") as folder:
-        download = "apt-get -qq download promtool || apt-get -qq download prometheus"  # Debian 13, Debian 12
-        done = subprocess.run(f"({download}) && dpkg-deb --fsys-tarfile prom*.deb | tar x ./usr/bin/promtool",
-                              cwd=folder, shell=True, capture_output=True, text=True, timeout=120)
-        unpacked = pathlib.Path(folder, "usr/bin/promtool")
-        if not unpacked.exists():
-            return print(f"not run: promtool (promtool: {' '.join(done.stderr.split())[-200:]}; set MUSTER_PROMTOOL)")
+    download = "apt-get -qq download promtool || apt-get -qq download prometheus"  # Debian 13, Debian 12
+    try:
         kept.parent.mkdir(exist_ok=True)
-        shutil.move(unpacked, kept)
-    return kept
+        # On the same file system, so that a concurrent test never starts a partial copy.
+        with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
+            subprocess.run(f"({download}) && dpkg-deb --fsys-tarfile prom*.deb | tar x ./usr/bin/promtool", shell=True, check=True,
+                           cwd=folder, env=standard_environment.for_downloads(), capture_output=True, text=True, timeout=120)
+            return pathlib.Path(folder, "usr/bin/promtool").replace(kept)
+    except subprocess.CalledProcessError as error:
+        detail = error.stderr[-200:]
+    except (OSError, subprocess.TimeoutExpired) as error:
+        detail = error
+    NotRun(Cause.PROMTOOL, detail).report("promtool")
+    return None
 
 
 def check_with_promtool(c, text, expressions):
@@ -293,8 +302,7 @@ def management_answers_bad_clients_and_the_cluster_does_not_notice(c):
     assert raw(b"GET /cluster/members HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n") == 421
     assert raw(b"GET /../../etc/passwd HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n") == 404
     assert [ask(url + "/log-level", "PUT", {"level": "debug"}, "wrong")[0] for _ in range(12)] == [401] * 10 + [429] * 2
-    files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files[1], files[1]))
+    need_connections(4000)
     idle = [socket.create_connection((host, int(port))) for _ in range(4000)]
     assert ask(url + "/alive") == (200, "OK\n"), "an idle connection has made room"
     for s in idle:
@@ -318,7 +326,7 @@ def https_works_with_curl_urllib_and_muster(c):
     assert url.startswith("https://")
 
     def curl(*args):
-        return subprocess.run(["curl", "-sS", "--max-time", "10", *args], capture_output=True, text=True, timeout=20)
+        return subprocess.run(["curl", "-q", "-sS", "--max-time", "10", *args], capture_output=True, text=True, timeout=20)
 
     for version in ("1.2", "1.3"):
         done = curl("--cacert", trust, "--tlsv" + version, "--tls-max", version, f"{url}/cluster/members", f"{url}/alive")
@@ -344,7 +352,7 @@ def https_works_with_curl_urllib_and_muster(c):
     old = ssl.get_server_certificate((host, port))
     newer = make_pki(c, "127.0.0.1", "other")
     for name in ("127.0.0.1.key", "127.0.0.1.pem"):
-        shutil.copy(newer / name, pki / name)
+        files.copy(newer / name, pki / name)
     c.nodes[address].signal(signal.SIGHUP)
     wait_until("the new certificate is shown", lambda: ssl.get_server_certificate((host, port)) != old)
     assert curl("--cacert", newer / "ca.pem", f"{url}/alive").stdout == "OK\n"
@@ -524,11 +532,11 @@ def settings_come_from_flags_environment_and_file_in_this_order(c):
     running = mp.Node([c.options.node, "--config", str(file), "--listen", f"127.0.0.1:{port}", "--backend", c.options.backend], "configured")
     c.nodes["configured"] = running
     url = "http://" + running.wait_event("listening")["management"]
-    file.write_text(file.read_text().replace('"9s"', '"10s"') + "\n")
-    file.write_text('log-level = "info"\n' + file.read_text())
+    files.replace(file, 'log-level = "info"\n' + file.read_text().replace('"9s"', '"10s"'))
     log.rename(log.with_suffix(".old"))
     running.signal(signal.SIGHUP)
-    records = lambda: [json.loads(line) for line in log.read_text().splitlines()] if log.exists() else []  # noqa: E731
+    # The last line may be incomplete.
+    records = lambda: [json.loads(line) for line in log.read_text().split("\n")[:-1]] if log.exists() else []  # noqa: E731
     wait_until("the reload is logged", lambda: any(r["code"] == "muster_node.config.reloaded" for r in records()))
     assert [r["fields"]["setting"] for r in records() if r["code"] == "muster_node.config.needs_restart"] == ["stable-after"], records()
     assert all(r["cluster"] == "of-file" and r["node"] == f"127.0.0.1:{port}" for r in records()), records()

@@ -5,7 +5,7 @@ import itertools
 import os
 import subprocess
 
-from machine import NotRun
+from machine import Cause, NotRun
 
 
 def run_quietly(*command):
@@ -25,10 +25,10 @@ class Network:
         self.throttled = set()
         self.handles = itertools.count(1)
         if os.geteuid() != 0:
-            raise NotRun("netns: network namespaces need root; run as root")
+            raise NotRun(Cause.NETNS, "network namespaces need root")
         made = run_quietly("ip", "netns", "add", self.switch)
         if made.returncode != 0:
-            raise NotRun(f"netns: {made.stderr.strip() or 'ip netns add failed'}; run where CAP_SYS_ADMIN is given")
+            raise NotRun(Cause.NETNS, made.stderr or "ip netns add failed")
         try:
             self.ip(self.switch, "ip", "link", "add", "br0", "type", "bridge")
             self.ip(self.switch, "ip", "link", "set", "br0", "up")
@@ -36,13 +36,13 @@ class Network:
                 self.add_host(i)
             probe = run_quietly(*self.prefix(0), "iptables", "-w", "-A", "INPUT", "-s", "10.99.0.99", "-j", "DROP")
             if probe.returncode != 0:
-                raise NotRun(f"iptables: {probe.stderr.strip()}; install iptables and allow CAP_NET_ADMIN")
+                raise NotRun(Cause.IPTABLES, probe.stderr)
         except NotRun:
             self.close()
             raise
         except AssertionError as error:
             self.close()
-            raise NotRun(f"netns: {error}; allow veth and bridge devices") from error
+            raise NotRun(Cause.NETNS, f"no veth or bridge device: {error}") from error
 
     def ip(self, namespace, *command):
         done = run_quietly("ip", "netns", "exec", namespace, *command)

@@ -5,7 +5,6 @@ import contextlib
 import http.client
 import pathlib
 import re
-import shutil
 import signal
 import socket
 import ssl
@@ -13,6 +12,7 @@ import subprocess
 import urllib.parse
 from typing import Any
 
+import files
 import management
 import muster_process as mp
 import security
@@ -95,11 +95,11 @@ def sighup_reloads_certificates_and_keeps_the_old_ones_when_the_new_do_not_fit(c
     node = c.nodes[address]
     before = security.metrics(node)[EXPIRY]
     certificate, key = security.issue(pki, "renewed", days=10)
-    shutil.copy(certificate, pki / "127.0.0.1.pem")
+    files.copy(certificate, pki / "127.0.0.1.pem")
     node.signal(signal.SIGHUP)
     security.await_log(c, address, "node.credentials.reload_failed")
     assert "key does not match" in c.log_of(address) and security.metrics(node)[EXPIRY] == before
-    shutil.copy(key, pki / "127.0.0.1.key")
+    files.copy(key, pki / "127.0.0.1.key")
     node.signal(signal.SIGHUP)
     management.wait_until("the reload", lambda: security.metrics(node)["node.credentials.stale"] == 0)
     management.wait_until("the new expiry", lambda: security.metrics(node)[EXPIRY] < before)
@@ -112,10 +112,12 @@ def sighup_follows_new_file_names(c: Any) -> None:
     settings = pki / "node.toml"
 
     def configure(name: str, days: int, token: str) -> None:
-        certificate, key = security.issue(pki, name, days=days)
-        (pki / f"{name}.token").write_text(token)
-        settings.write_text(f'tls-cert = "{certificate}"\ntls-key = "{key}"\n'
-                            f'management-read-token-file = "{pki}/{name}.token"\n')
+        certificate, key = pki / f"{name}.pem", pki / f"{name}.key"
+        for new, watched in zip(security.issue(pki, "staged", days=days), (certificate, key)):
+            files.copy(new, watched)
+        files.replace(pki / f"{name}.token", token)
+        files.replace(settings, f'tls-cert = "{certificate}"\ntls-key = "{key}"\n'
+                                f'management-read-token-file = "{pki}/{name}.token"\n')
 
     configure("first", 20, OLD_TOKEN)
     (address,) = c.form(1, "--config", str(settings), "--tls-ca", f"{pki}/ca.pem", "--management-listen", "127.0.0.1:0",
@@ -148,10 +150,10 @@ def a_removed_token_ends_its_event_stream(c: Any) -> None:
     with socket.create_connection(at, timeout=30) as ends, socket.create_connection(at, timeout=30) as stays:
         streams = [get(ends, "/cluster/domain-events", OLD_TOKEN), get(stays, "/cluster/domain-events", NEW_TOKEN)]
         assert [stream.status for stream in streams] == [200, 200]
-        tokens.write_text("short\n")
+        files.replace(tokens, "short\n")
         security.await_log(c, address, f"({tokens})")
         assert management.muster(c, "members", urls=[url], token=f"{OLD_TOKEN}\r\n")[0] == 0
-        tokens.write_text(NEW_TOKEN)
+        files.replace(tokens, NEW_TOKEN)
         expect_end(ends)
         assert management.muster(c, "members", urls=[url], token=OLD_TOKEN)[0] == 4
         assert management.muster(c, "members", urls=[url], token=f"{NEW_TOKEN}\rHost: x")[0] == 2
@@ -208,7 +210,7 @@ def a_member_is_cut_off_when_its_renewed_certificate_is_revoked(c: Any) -> None:
     management.wait_until("both links use the first certificate", has_both_links)
     renewed = security.issue(pki, "renewed")
     for new, old in zip(renewed, identities[2]):
-        shutil.copy(new, old)
+        files.copy(new, old)
     management.wait_until("the links are replaced",
                           lambda: security.metrics(c.nodes[addresses[2]])["transport.links.renewed"] >= 2)
     write_crl(pki, renewed[0])

@@ -221,6 +221,7 @@ def files_that_do_not_fit_are_named_at_start(c):
             (None, 2, ("short", "32")),
             ({"--tls-ca": ""}, 2, ("--tls-ca",))):
         flags = {"--tls-secret": str(short)} if changed is None else {**good, **changed}
+        flags["--backend"] = c.options.backend
         done = subprocess.run([c.options.node, *(part for flag in flags.items() for part in flag)], stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, timeout=60)
         assert done.returncode == code, (changed, done)

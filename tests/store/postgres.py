@@ -13,7 +13,9 @@ import sys
 import tempfile
 
 sys.dont_write_bytecode = True
+sys.path.append(os.path.join(os.path.dirname(__file__), "..", "checks"))
 
+import not_run  # noqa: E402
 import postgres_server as pg  # noqa: E402
 import tls_front  # noqa: E402
 
@@ -55,7 +57,7 @@ def main():
     if not command:
         sys.exit(__doc__)
     if not enter_namespaces():
-        print("not run: *AsRoot.* (netns: unshare is not permitted; run as root)", flush=True)
+        not_run.report("*AsRoot.*", not_run.Cause.NETNS, "unshare is not permitted")
         command.insert(1, "--gtest_filter=-*AsRoot.*")
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with pg.Postgres() as server, pg.PgBouncer(server) as bouncer, contextlib.ExitStack() as cleanup:

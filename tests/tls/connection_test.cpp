@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The decorator over every Runtime.
+#include "../support/not_run.hpp"
 #include "tls/connection.hpp"
 
 #include "pki.hpp"
-#include <cstdio>
 #include <functional>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -45,7 +45,7 @@ std::vector<Kind> kinds() {
     if (const auto made = uring::make_runtime())
         all.push_back(Kind::Uring);
     else
-        std::printf("not run: TLS on io_uring (%s)\n", made.error().message().c_str());
+        muster::test::NotRun::uring().report_for("TLS on io_uring", made.error().message());
     return all;
 }
 

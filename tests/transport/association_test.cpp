@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "../support/not_run.hpp"
 #include <algorithm>
-#include <cstdio>
 #include <stdexcept>
 #include <string>
 
@@ -669,8 +669,7 @@ TEST_P(Association, SpeaksIPv6) {
     options.listen_host = "::1";
     auto tried = runtime_->listen(net::Endpoint::parse("::1", 0).value(), {});
     if (!tried) {
-        std::printf("not run: Association.SpeaksIPv6/%s (%s; enable IPv6 on the loopback interface)\n",
-                    GetParam().name, tried.error().message().c_str());
+        muster::test::NotRun::ipv6().report(tried.error().message());
         return;
     }
     tried.value()->close();

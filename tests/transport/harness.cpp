@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "harness.hpp"
+#include "../support/not_run.hpp"
 
 #include "net/io_loops.hpp"
 #include "net/sockaddr.hpp"
 #include <algorithm>
 #include <atomic>
-#include <cstdio>
 #include <muster/ensure.hpp>
 #include <muster/net/asio_runtime.hpp>
 #include <muster/uring/runtime.hpp>
@@ -65,7 +65,8 @@ Backend make_sim(std::shared_ptr<LogSink> log) {
 bool uring_works() {
     static const bool works = [] {
         const auto made = uring::make_runtime();
-        if (!made) std::printf("not run: transport tests on io_uring (%s)\n", made.error().message().c_str());
+        if (!made)
+            muster::test::NotRun::uring().report_for("transport tests on io_uring", made.error().message());
         return made.has_value();
     }();
     return works;

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // What becomes of links whose peer falls silent, and what is concluded from it.
+#include "../support/not_run.hpp"
 #include "link/link_end.hpp"
 
 #include "../net/private_network.hpp"
 #include "harness.hpp"
-
-#include <cstdio>
 
 namespace muster::transport {
 namespace {
@@ -50,7 +49,7 @@ INSTANTIATE_TEST_SUITE_P(Transport, BlackHole, testing::ValuesIn(real_backends()
 TEST_P(BlackHole, EndsItsLinksInBothDirectionsAtTheHalfOpenLimitAndProvesNothing) {
     PrivateNetwork network;
     if (!network.why_not().empty()) {
-        std::printf("not run: BlackHole.EndsItsLinks (%s; run as root)\n", network.why_not().c_str());
+        muster::test::NotRun::netns().report(network.why_not());
         return;
     }
     auto options = this->options();

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Two nodes of one host leave TCP once both have proven to be there; whatever somebody makes of that, TCP
 // remains.
+#include "../support/not_run.hpp"
 #include <algorithm>
 #include <bit>
-#include <cstdio>
 
 #include "../net/another_user.hpp"
 #include "harness.hpp"
@@ -262,9 +262,7 @@ TEST_P(SameHostLinks, AreNotMadeWithANodeThatDidNotShakeHandsOverTcp) {
 
 TEST_P(SameHostLinks, AreNotMadeWithAnotherUser) {
     if (!may_be_another_user()) {
-        std::printf(
-            "not run: SameHostLinks.AreNotMadeWithAnotherUser (another user: only root can be one; run "
-            "as root)\n");
+        muster::test::NotRun::another_user().report("this process cannot change its user");
         return;
     }
     auto a = node();

@@ -6,7 +6,7 @@ import time
 
 from catalog import scenario
 from deployment import Deployment
-from load_node import require
+from load_node import require, wait_until
 from scenarios import entities, outages, overload
 
 SETTING = {"failover_after_ms": 1500}
@@ -23,7 +23,8 @@ def replace_leader(c, fault):
     others[0].wait_event("UnreachableMember", victim.address, since=mark)
     require("asks", hosts.ask_all(others[0])[:5])
     c.facts["failover_s"] = round(time.monotonic() - began, 2)
-    assert "trigger=early" in (c.log_dir / f"{others[0].name}.log").read_text()
+    log = c.log_dir / f"{others[0].name}.log"  # another thread of the node writes it
+    wait_until("the log names an early decision", lambda: "trigger=early" in log.read_text())
     return hosts, victim
 
 
