@@ -109,6 +109,28 @@ TEST_P(Overload, CallersThatWaitAreAllAnsweredAgainWithinTwoTimeoutsOfASlowTurn)
     }
 }
 
+TEST_P(Overload, ATurnThatGivesItsAskOnlyTheTimeThatItMayWaitEndsInTime) {
+    scripts.by_name["order"] = [](Probe& self) -> awaitable<result<std::string>> {
+        const auto work = with<Do>("work");
+        const auto reply = co_await self.actors().ask("hot", work, 500ms);
+        if (reply) co_await self.sleep(400ms);
+        co_return reply;
+    };
+    form(1);
+    int late = 0;
+    // For 6 s, 150 % of the hot key's capacity.
+    for (int order = 0; order < 900; ++order, run_for(6667us))
+        sender().async_ask(
+            std::to_string(order), with<Do>("order"), 1s,
+            [this, &late, deadline = world.network.now() + 1s](const result<std::string>& reply) {
+                tally.answered += reply ? 1 : 0;
+                late += world.network.now() >= deadline ? 1 : 0;
+            });
+    run_for(2s);
+    EXPECT_THAT(tally.answered, AllOf(testing::Ge(570), testing::Le(650)));
+    EXPECT_EQ(late, 0);
+}
+
 TEST_P(Overload, BurstsAndUnevenTurnsAreNotRefusedBelowTheCapacity) {
     form(1);
     for (int burst = 0; burst < 3; ++burst, run_for(1s)) offer(90, {});
