@@ -42,10 +42,26 @@ class Service;
 ///
 /// `application` is called on this thread, once for each incarnation. It builds the application in local
 /// variables, and returns the result of Service::run(). When run() returns, the workers have stopped and
-/// the coroutines of all loops are destroyed, so none of them outlives those variables. One that awaits a
-/// thread of the application is destroyed when that thread finishes or drops the call, so join such threads
-/// right after run(). Whatever they post to a loop by then is destroyed, and its futures fail. If
-/// `application` returns another code or throws, run_service() does the same.
+/// the coroutines of all loops are destroyed, so none of them outlives those variables. If `application`
+/// returns another code or throws, run_service() does the same.
+///
+/// A coroutine that awaits a thread of the application outlives run(). It is destroyed on another thread,
+/// when that call ends or is dropped. So join your threads before you touch the loop's data:
+///
+///     const int code = service.run();
+///     pool.join();         // until here, destructors of coroutines may change open_requests
+///     save(open_requests);
+///     return code;
+///
+/// Work that is posted to a loop that has ended is destroyed. Its future becomes ready and throws, so a
+/// thread must expect that, even if it waits with a timeout:
+///
+///     auto count = co_spawn(service.runtime().executor(), count_requests(), use_future);
+///     try {
+///         if (count.wait_for(1s) == std::future_status::ready) report(count.get());
+///     } catch (const std::future_error&) {
+///         return; // the node has ended
+///     }
 ///
 /// If a handler or a coroutine's destructor blocks the end of the node, the process exits with
 /// ExitCode::Deadline, without running destructors. The limit is DaemonConfig::worker_timeout before a
