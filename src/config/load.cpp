@@ -9,6 +9,7 @@
 #include "draft.hpp"
 #include "effective_settings.hpp"
 #include "entity_store/location.hpp"
+#include "flag_names.hpp"
 #include "help.hpp"
 #include "sources.hpp"
 #include "start_checks.hpp"
@@ -78,28 +79,6 @@ Items split_items(const Items& items) {
         for (std::string& part : split_list(item)) all.push_back(std::move(part));
     }
     return all;
-}
-
-/// The error of a validate() function, with the flag in place of the library's name for the setting.
-std::string in_terms_of_flags(const Settings& settings, const Settings& own, const Error& error) {
-    constexpr std::string_view front = "setting ";
-    if (!error.subject.starts_with(front)) return error.message();
-    const std::string rest = error.subject.substr(front.size());
-    const std::string name = rest.substr(0, rest.find(' '));
-    std::string flag = name;
-    std::ranges::replace_if(
-        flag, [](char c) { return c == '_' || c == '.'; }, '-');
-    const bool has_flag = settings.find(flag) != nullptr && own.find(flag) == nullptr;
-    std::string subject = has_flag ? "--" + flag + rest.substr(name.size()) : error.subject;
-    for (const Setting& setting : settings.all()) {
-        const std::string& known = setting.library_name;
-        if (known == name) subject = "--" + setting.name + rest.substr(name.size());
-        if (known.ends_with('.') && rest.starts_with(known))
-            subject = fmt::format("--{} {}", setting.name,
-                                  rest.substr(known.size(), rest.rfind('.') - known.size()));
-    }
-    if (error == Errc::invalid_argument) return subject + ": " + error.advice;
-    return Error{error.code, subject, error.advice, error.cause}.message();
 }
 
 /// One pass from the sources to a Config.

@@ -57,7 +57,8 @@ void add_tls(Settings& s, Draft& d) {
     s.add("tls-also-takes", choice(files.also_takes, {"certificates", "secret"}),
           "During a migration, the kind of credentials that is accepted but not presented.");
     s.add("tls-plain-same-host", boolean(options.plain_on_same_host),
-          "Skips encryption between authenticated nodes of one host and user.");
+          "Skips encryption between authenticated nodes of one host and user.")
+        .known_as("tls.plain_on_same_host");
     s.add("tls-records-per-key", integer(options.records_per_key, 1, std::uint64_t{1} << 22U),
           "Records after which a link's key is renewed.");
     s.group("TLS", Level::Expert, certifies);

@@ -79,7 +79,7 @@ result<void> DaemonConfig::validate() const {
             Errc::invalid_argument,
             "setting leave-timeout",
             "use at least " + std::to_string(leave_timeout_min().count()) +
-                " ms, the time that failure-detector and split-brain-resolver.stable-after (plus the lease, "
+                " ms, the time that failure detection and split-brain-resolver.stable-after (plus the lease, "
                 "with lease-majority) may need to remove a crashed member, or leave it out",
             {}};
     return {};

@@ -7,6 +7,7 @@
 #include "scratch_file.hpp"
 #include <array>
 #include <gmock/gmock.h>
+#include <sstream>
 
 namespace muster::config {
 namespace {
@@ -325,6 +326,35 @@ TEST(Load, WarnsOfASettingWithoutEffect) {
             ElementsAre(HasSubstr(flags.front().substr(0, flags.front().find('=')) + ": it requires")));
     EXPECT_THAT(loaded({"--stable-after=20s", "--strategy=off"}).warnings, IsEmpty())
         << "that is its default";
+}
+
+TEST(Load, NamesOnlySettingsThatExistWhenTwoContradictEachOther) {
+    const std::pair<Items, std::string> cases[] = {
+        {{"--crash-after=4s", "--no-death-evidence"}, "no-death-evidence"},
+        {{"--crash-after=4s", "--no-eager-gossip"}, "no-eager-gossip"},
+        {{"--fast-failover", "--no-death-evidence"}, "no-death-evidence"},
+        {{"--failover-after=2s", "--no-eager-gossip"}, "no-eager-gossip"},
+        {{"--failover-after=2s", "--acceptable-pause=3s"}, "--acceptable-pause"},
+        {{"--alone-after=1ms"}, "--fast-heartbeat-interval and --acceptable-pause: no member"},
+        {{"--fast-heartbeat-interval=1h"}, "--heartbeat-interval"},
+        {{"--fast-monitors=50"}, "--monitored-by-nr-of-members"},
+        {{"--leave-timeout=1s"}, "--stable-after"},
+        {{"--backoff-max=1ms"}, "--backoff-min"},
+        {{"--assembly-bytes-max=1MiB", "--frame-bytes-max=1MiB"}, "--frame-bytes-max, which"}};
+    Draft draft;
+    const Settings settings = node_settings(draft);
+    for (const auto& [flags, other_setting] : cases) {
+        const std::string output = output_of(ExitCode::Usage, flags);
+        EXPECT_THAT(output, HasSubstr(other_setting));
+
+        std::istringstream words{output};
+        for (std::string word; words >> word;) {
+            word.erase(0, word.find_first_not_of("(-"));
+            word.erase(word.find_last_not_of(",:;.)") + 1);
+            if (word.find_first_of("-_.") == std::string::npos || word == "lease-majority") continue;
+            EXPECT_NE(settings.find(word), nullptr) << word << " in: " << output;
+        }
+    }
 }
 
 TEST(Load, RefusesAValueOutOfRangeOnlyWhereItHasAnEffect) {

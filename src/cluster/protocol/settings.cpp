@@ -157,7 +157,7 @@ void validate_mutual_monitoring(const FailureDetectorSettings& fd, Validator& v)
     v.require(fd.alone_after >= fd.fast_heartbeat_interval + fd.acceptable_heartbeat_pause,
               "failure-detector.alone-after",
               "use at least the sum of failure-detector.fast-heartbeat-interval and "
-              "acceptable-heartbeat-pause: no member is probed before then");
+              "failure-detector.acceptable-heartbeat-pause: no member is probed before then");
 }
 
 void validate_failure_detection(const ClusterSettings& s, Validator& v) {
