@@ -137,5 +137,23 @@ TEST_F(RemovedSides, ANodeWithoutAResolverStopsWhenItLearnsOfItsRemoval) {
     EXPECT_EQ(total(nodes({0, 1}), "cluster.split.detected"), 0);
 }
 
+TEST_F(RemovedSides, ANodeThatResumesAfterItsRemovalWarnsOfOnlyOneConnection) {
+    ASSERT_NO_FATAL_FAILURE(form(5));
+    world[4].runtime->pause();
+    ASSERT_TRUE(agree(nodes({0, 1, 2, 3})));
+    run_for(10s);
+    world[4].runtime->resume();
+    ASSERT_TRUE(world.run_until([&] { return world[4].stopped.has_value(); }, 15s));
+
+    const MemoryLogSink& log = *world[4].log;
+    EXPECT_GE(log.count("transport.handshake.failed"), 4U);
+    EXPECT_GE(log.count("transport.handshake.refused"), 4U);
+    const auto is_warning = [](const LogRecord& record) {
+        return record.level >= LogLevel::Warning &&
+               (record.code.starts_with("transport.handshake.") || record.code == "transport.link.goodbye");
+    };
+    EXPECT_EQ(std::ranges::count_if(log.records(), is_warning), 1);
+}
+
 } // namespace
 } // namespace muster::test

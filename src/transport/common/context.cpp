@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::chrono::milliseconds sweep_interval_min{5};
 constexpr std::chrono::milliseconds sweep_interval_max{1000};
+constexpr std::chrono::minutes quarantine_warning_interval{1};
 
 /// Fills in the limits that follow from others.
 TcpTransportOptions completed(TcpTransportOptions options) {
@@ -124,6 +125,13 @@ void Context::refused_by_tls(const Error& error, LogPeer peer, LogLevel level) {
     if (error == Errc::mismatch) counters.peers_unproven.add();
     log().write(level, "transport.handshake.failed", std::move(peer),
                 {{"error", error.message()}, {"side", "dialler"}});
+}
+
+LogLevel Context::level_of(const action::Log& record) noexcept {
+    if (!record.is_quarantine_notice) return record.level;
+    if (now() < next_quarantine_warning_) return LogLevel::Info;
+    next_quarantine_warning_ = now() + quarantine_warning_interval;
+    return record.level;
 }
 
 void Context::arm_sweep() {

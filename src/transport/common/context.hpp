@@ -145,6 +145,9 @@ struct Context : std::enable_shared_from_this<Context> {
 
     /// Counts and logs why a dialled connection came to nothing before Hello, or behind it.
     void refused_by_tls(const Error& error, LogPeer peer, LogLevel level);
+    /// The level at which to write `record`. Every member tells a removed node of its quarantine, on every
+    /// connection, so only one such notice a minute is a warning.
+    LogLevel level_of(const action::Log& record) noexcept;
     /// To be called when something starts that has deadlines, which `sweep` checks.
     void arm_sweep();
     /// Tells the node, later in this loop iteration.
@@ -199,6 +202,8 @@ struct Context : std::enable_shared_from_this<Context> {
 private:
     Context(net::Runtime& runtime, TcpTransportOptions options, std::unique_ptr<Guard> guard,
             UniqueAddress self, const Context* node);
+
+    Instant next_quarantine_warning_ = Instant::min();
 };
 
 /// Counts and logs the exception that a sink threw over `tells`. To be called inside the catch block.
@@ -216,7 +221,7 @@ struct NodeCarrier {
 
     void operator()(action::Count& a) const { context.counters.of(a.what).add(); }
     void operator()(action::Log& a) const {
-        context.log().write(a.level, a.code, peer_text(), std::move(a.fields));
+        context.log().write(context.level_of(a), a.code, peer_text(), std::move(a.fields));
     }
     void operator()(action::Report& a) const { context.reporter.report(event::LinkChanged{a.peer, a.event}); }
     void operator()(action::ReportQuarantinedBy& a) const {

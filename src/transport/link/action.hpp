@@ -73,6 +73,7 @@ struct Log {
     LogLevel level{};
     std::string_view code;
     LogFields fields;
+    bool is_quarantine_notice = false; ///< a peer has quarantined this node; see Context::level_of()
 };
 struct Report {
     UniqueAddress peer;

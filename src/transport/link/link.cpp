@@ -185,7 +185,8 @@ bool Link::on_goodbye(const wire::Goodbye& goodbye, Instant now, LinkActions& ou
                                  "transport.link.goodbye",
                                  {{"reason", wire::to_string(goodbye.reason)},
                                   {"detail", goodbye.detail},
-                                  {"direction", std::string{direction()}}}});
+                                  {"direction", std::string{direction()}}},
+                                 goodbye.reason == GoodbyeReason::Quarantined});
     if (is_at_its_address() && is_about_address(goodbye))
         out.emplace_back(
             action::Log{LogLevel::Error,

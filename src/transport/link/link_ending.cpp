@@ -190,8 +190,11 @@ void Link::over(LinkActions& out) const {
         count(timed_out_ ? Counted::handshakes_timed_out : Counted::handshakes_failed, out);
         // Only a connection that is encrypted ends in this way.
         if (error_ && *error_ == Errc::mismatch) count(Counted::peers_unproven, out);
+        // A dialler that gives up resets its connection and logs the reason itself. A node that resumes after
+        // a pause finds every such attempt in its backlog. TLS adds advice if it knows of another cause.
+        const bool is_abandoned = !timed_out_ && error_ && *error_ == Errc::reset && error_->advice.empty();
         out.emplace_back(
-            action::Log{LogLevel::Warning,
+            action::Log{is_abandoned ? LogLevel::Info : LogLevel::Warning,
                         timed_out_ ? "transport.handshake.timed_out" : "transport.handshake.failed",
                         {{"error", error_ ? error_->message() : std::string{}}, {"side", "acceptor"}}});
         return;

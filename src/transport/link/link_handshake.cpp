@@ -283,7 +283,8 @@ void Link::refused(const wire::HelloReply& reply, const wire::HelloRefused& refu
                                  {{"reason", wire::to_string(refused.reason)},
                                   {"detail", refused.detail},
                                   {"by", reply.from.to_string()},
-                                  {"side", "dialler"}}});
+                                  {"side", "dialler"}},
+                                 reason == RefusalReason::Quarantined});
     action::Shaken shaken{is_for_good(refused.reason) ? Outcome::RefusedForGood : Outcome::RefusedForNow,
                           reply.from, std::nullopt};
     const bool has_same_name = reply.cluster_name == node_.identity().cluster_name;
