@@ -45,6 +45,16 @@ def describe_build(build: Path) -> dict[str, str]:
     return described
 
 
+def memberlist_version() -> str:
+    """The version of the Debian package from which that peer is built, or "" without it."""
+    query = ["dpkg-query", "--show", "--showformat=${source:Upstream-Version}",
+             "golang-github-hashicorp-memberlist-dev"]
+    try:
+        return subprocess.check_output(query, text=True, stderr=subprocess.DEVNULL)
+    except (OSError, subprocess.CalledProcessError):
+        return ""
+
+
 def provenance(result: dict[str, Any]) -> str:
     """A sentence that says what a result of bench/run was measured on."""
     build, machine = result["build"], result["machine"]

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from .charts import COLOURS
-from .clusters.outcomes import Figures, was_saturated
+from .clusters.outcomes import was_saturated
 from .clusters.report import SATURATION_SIGN, median_and_range
 from .clusters.systems import MEMBERLIST, MUSTER
 from .markdown import figure, table
@@ -17,7 +17,6 @@ Point = dict[str, Any]  # of one system with one setting
 FREEZE = "SIGSTOP"
 KILL = "SIGKILL"
 FAULTS = (FREEZE, KILL)
-_TIE_RATIO_MAX = 1.25
 
 
 def _settings(point: Point) -> str:
@@ -28,17 +27,9 @@ def _pause(point: Point) -> str:
     return "missed" if point["pause_ms"] is None else f"{figure(point['pause_ms'])} ms"
 
 
-def is_tie(one: Figures, other: Figures) -> bool:
-    """Whether the medians are close, and each lies within the other's range."""
-    if one["missed"] or other["missed"]:
-        return False
-    return all(b["min_ms"] <= a["p50_ms"] <= min(b["max_ms"], _TIE_RATIO_MAX * b["p50_ms"])
-               for a, b in ((one, other), (other, one)))
-
-
 def details(result: Result) -> str:
     points = [(library, point) for pair in result["pairs"].values() for library, point in pair.items()]
-    text = table(
+    return table(
         ["System", "Settings", "Packets", "CPU", "Tolerated pause",
          *(f"{fault}: {reaction}" for fault in FAULTS for reaction in ("first suspicion", "removal")),
          "Trials", "Falsely suspected", "Broken clusters"],
@@ -47,10 +38,6 @@ def details(result: Result) -> str:
           *(median_and_range(point[reaction][fault]) for fault in FAULTS for reaction in ("suspected", "removed")),
           str(point["removed"][FREEZE]["samples"]), str(point["falsely_suspected"]), str(point["broken"])]
          for library, point in points))
-    if ties := [f"`{flag}`" for flag, pair in result["pairs"].items() if MEMBERLIST in pair
-                and is_tie(pair[MUSTER]["suspected"][FREEZE], pair[MEMBERLIST]["suspected"][FREEZE])]:
-        text += f"\n\nThe first suspicion of a frozen node is a tie with {' and '.join(ties)}."
-    return text
 
 
 def _draw_panel(axes: Any, result: Result, fault: str) -> None:

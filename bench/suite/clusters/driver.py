@@ -310,7 +310,8 @@ def measure(build: Path, plan: Plan, hosts: list[Host], say: Callable[[str], Non
     began = time.monotonic()
     method = {"form": plan.name, "quick": plan.name == QUICK.name, "counts": plan.counts, "seconds": 0}
     result: Result = {"question": question, "title": title, "machine": machine(),
-                      "build": builds.describe_build(build), "method": method, "runs": [], "simulated": []}
+                      "build": builds.describe_build(build), "memberlist_version": builds.memberlist_version(),
+                      "method": method, "runs": [], "simulated": []}
     if resume is not None:
         result = results.without(path, plan.name, resume)
         plan = dataclasses.replace(plan, counts=tuple(result["method"].get("counts", plan.counts)))

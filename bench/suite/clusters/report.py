@@ -8,7 +8,8 @@ from ..markdown import figure, table
 from . import batches, churn, freezes, rates, updates
 from .detection import FAULTS
 from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, all_of, was_saturated
-from .systems import DEFAULTS, MUSTER, WITH_TYPES
+from .plans import HEADLINE
+from .systems import DEFAULTS, MUSTER, WITH_TYPES, Setup
 
 Result = dict[str, Any]
 Run = dict[str, Any]
@@ -16,6 +17,7 @@ Run = dict[str, Any]
 SATURATION_SIGN = "†"
 _SATURATION_NOTE = (f"{SATURATION_SIGN} A host's CPUs were saturated, so the figure is only what that host allowed. "
                     "Counts of CPU time, bytes and packets hold all the same.")
+_HEADLINE_LINK = "[headline]"  # bench/clusters.md defines its target
 _SIMULATED_ROWS = {"idle": "an idle second", "join": "a join", "leave": "a leave", "update": "a lone metadata update",
                    "stream": "one of 1 000 metadata updates a second"}
 
@@ -98,12 +100,25 @@ def start(result: Result) -> str:
     return _joined(_table(result, "start", head, cells))
 
 
-def idle(result: Result) -> str:
+def _is_in_headline(run: Run) -> bool:
+    return run["nodes"] in HEADLINE.counts and Setup(run["library"], run["tuning"]) in HEADLINE.setups
+
+
+def idle(result: Result, cites_headline: bool = False) -> str:
+    """With `cites_headline`, a link replaces each figure that the headline has too, so that it is published once."""
     # A saturated host delays the heartbeats, so these are rates that depend on it.
-    costs = (Column(key, unit, depends_on_host=True)
-             for key, unit in (("cpu_ms_per_s", " ms/s"), ("bytes_per_s", " B/s"), ("packets_per_s", "/s")))
-    return _joined(_plain_table(result, "idle", [*_COST_HEAD, "Memory", "Descriptors", "Most descriptors"], *costs,
-                                Column("memory_mb", " MB"), Column("descriptors"), Column("descriptors_max")))
+    costs = [Column(key, unit, depends_on_host=True)
+             for key, unit in (("cpu_ms_per_s", " ms/s"), ("bytes_per_s", " B/s"), ("packets_per_s", "/s"))]
+
+    def cells(run: Run) -> list[str]:
+        outcome = run["measurements"]["idle"]
+        cpu, sent, packets, *rest = _cells(outcome, *costs, Column("memory_mb", " MB"), Column("descriptors"),
+                                           Column("descriptors_max"))
+        if cites_headline and "figures" in outcome and _is_in_headline(run):
+            cpu = packets = _HEADLINE_LINK
+        return [cpu, sent, packets, *rest]
+
+    return _joined(_table(result, "idle", [*_COST_HEAD, "Memory", "Descriptors", "Most descriptors"], cells))
 
 
 def _freezes(result: Result) -> str:
@@ -147,14 +162,15 @@ def sustained_rate(outcome: Outcome) -> str:
     return f"{text} ({figure(min(found))} to {figure(max(found))})" if found else text
 
 
-def _search(result: Result, name: str) -> str:
+def _search(result: Result, name: str, cites_headline: bool = False) -> str:
     def cells(run: Run) -> list[str]:
         outcome = run["measurements"][name]
         rest = _cells(outcome, *_DELAYS, *_COSTS, Column("falsely_suspected"))
         if "mark" in outcome:
             return [*rest, "", "", ""]
         limit = outcome["figures"]["limit"]
-        return [sustained_rate(outcome) + _sign(outcome), *rest,
+        rate = _HEADLINE_LINK if cites_headline and _is_in_headline(run) else sustained_rate(outcome) + _sign(outcome)
+        return [rate, *rest,
                 *((f"{figure(limit['offered_per_s'])}/s", limit["reason"]) if limit else ("", "none was tried"))]
 
     head = ["Sustained", *_DELAY_HEAD, *_COST_HEAD, "Falsely suspected", "Not sustained", "Because"]
@@ -171,8 +187,10 @@ def _simulated(result: Result) -> str:
                   for outcome in result["simulated"] for key, label in _SIMULATED_ROWS.items()))
 
 
-def gossip(result: Result) -> str:
-    return _joined("CPU, bytes and packets are per change and member. Metadata updates:", _search(result, updates.NAME))
+def gossip(result: Result, cites_headline: bool = False) -> str:
+    """`cites_headline` is as for idle()."""
+    return _joined("CPU, bytes and packets are per change and member. Metadata updates:",
+                   _search(result, updates.NAME, cites_headline))
 
 
 def other_changes(result: Result) -> str:
@@ -223,7 +241,7 @@ def _without_log(reason: str) -> str:
     return re.sub(r"(exited with status -?\d+): .*?(, and a host's CPUs.*)?$", r"\1\2", reason, flags=re.DOTALL)
 
 
-def _reasons(result: Result) -> Iterable[str]:
+def reasons(result: Result) -> Iterable[str]:
     """Why measurements are marked."""
     places: dict[tuple[str, str], dict[str, None]] = {}
     for run in result["runs"]:
@@ -239,20 +257,29 @@ def _reasons(result: Result) -> Iterable[str]:
         yield f"- {mark.capitalize()}{named}{'' if mark == OUT_OF_TIME else f': {reason}'}."
 
 
-def circumstances(result: Result) -> str:
+def hardware(result: Result) -> str:
     hosts = result["hosts"]
-    where = "one host" if len(hosts) == 1 else f"{len(hosts)} hosts"
-    text = (f"The {result['method']['form']} form took {result['method']['seconds']:.0f} s on {where}, "
-            f"with {sum(host['cores'] for host in hosts)} cores in all.")
+    cores = sum(host["cores"] for host in hosts)
+    return f"one host with {cores} cores" if len(hosts) == 1 else f"{len(hosts)} hosts with {cores} cores in all"
+
+
+def hosts_and_settings(result: Result) -> str:
+    hosts = result["hosts"]
+    text = f"The nodes share {hardware(result)}."
     if error := max(run.get("clock_error_ms", 0) for run in result["runs"]):
         text += f" The hosts' clocks add at most {figure(error, 2)} ms of error to a delay."
     if any(host["name"] != "localhost" for host in hosts):
         text += " Bytes and packets include the events sent to the driver, if those use the nodes' interface."
-    return "\n\n".join(filter(None, [text, _settings(result), "\n".join(_reasons(result))]))
+    return "\n\n".join(filter(None, [text, _settings(result)]))
+
+
+def circumstances(result: Result) -> str:
+    return "\n\n".join(filter(None, [hosts_and_settings(result), "\n".join(reasons(result))]))
 
 
 def details(result: Result) -> str:
-    sections = {"Start": start, "Idle cost per node": idle, "Failure detection": detection,
-                "Kinds of fault": kinds_of_fault, "Gossip throughput": gossip, "Other changes": other_changes}
+    sections: dict[str, Callable[[Result], str]] = {
+        "Start": start, "Idle cost per node": idle, "Failure detection": detection,
+        "Kinds of fault": kinds_of_fault, "Gossip throughput": gossip, "Other changes": other_changes}
     return "\n\n".join([*(f"## {title}\n\n{render(result)}" for title, render in sections.items()),
                         circumstances(result)])
