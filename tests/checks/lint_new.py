@@ -20,6 +20,7 @@ import sys
 import tempfile
 
 import lint
+import not_run
 
 BASELINE = '5f064bc'
 LAST_LINTED = 'ad02fc0d'
@@ -151,7 +152,7 @@ def main():
         if not file.is_file() or not file.is_relative_to(root):
             parser.error(f'{file} is not a file of the checkout')
     if not files and findings_of(root, 'git', 'cat-file', '-e', options.baseline):
-        print(f'not run: lint (the git history lacks {options.baseline}; use a full clone)')
+        not_run.report('lint', not_run.Cause.HISTORY, f'commit {options.baseline} is missing')
         return 0
     if not files:
         files = added_files(root, options.baseline)
@@ -160,7 +161,7 @@ def main():
     # It includes what protoc generates, so the stage protobuf lints it.
     files = [file for file in files if file != root / 'tests/protobuf/protobuf_test.cpp']
     for peer in unbuilt_peers(root, options.build.resolve(), files):
-        print(f'not run: clang-tidy {peer.relative_to(root)} (its library is missing; run src/tools/setup peers)')
+        not_run.report(f'clang-tidy {peer.relative_to(root)}', not_run.Cause.PEER, 'its library is missing')
         files.remove(peer)
     failed = 0
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:

@@ -239,9 +239,14 @@ def namespace_wrapper():
     return []
 
 
+def usable_cores():
+    """A container may see all cores of its host, and have a CPU quota for only a few."""
+    return int(subprocess.check_output([os.path.join(os.path.dirname(__file__), '../../src/tools/build_jobs'), '--cpus']))
+
+
 def run_programs(programs, timeout, required):
     """Yields (name, the results of its shards). `programs` are (name, command, directory, environment, waits)."""
-    cores = len(os.sched_getaffinity(0))
+    cores = usable_cores()
     waiting = [program for program in programs if program[4]]
     others = [program for program in programs if not program[4]]
     wrapper = namespace_wrapper() if waiting else []

@@ -9,6 +9,8 @@ import sys
 import tempfile
 import unittest
 
+import run_tests
+
 HERE = pathlib.Path(__file__).resolve().parent
 GTEST_TWO = '''cat <<'X'
 [ RUN      ] Suite.One
@@ -142,7 +144,7 @@ class Shards(unittest.TestCase):
 
     def setUp(self):
         self.WRAPPED = 'shift 5; exec "$@"'  # an unshare that is allowed, and does nothing
-        self.cores = len(os.sched_getaffinity(0))
+        self.cores = run_tests.usable_cores()
         self.count = min(6 * self.cores, 24)
 
     def test_every_shard_runs_once_and_an_empty_one_counts_for_nothing(self):

@@ -10,6 +10,8 @@ import sys
 import tempfile
 import unittest
 
+import not_run
+
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 
 
@@ -76,7 +78,8 @@ class Stages(unittest.TestCase):
     def need_idle_priority(self):
         probe = [sys.executable, TESTS / 'stages/idle_jobs.py', '0', self.root, 'probe', 'true']
         if subprocess.run(probe, capture_output=True).returncode != 0:
-            print(f'not run: {self.id()} (this machine forbids idle priority)')
+            print(flush=True)  # ends unittest's line of dots
+            not_run.report(self.id(), not_run.Cause.IDLE_PRIORITY, 'this machine forbids it')
             self.skipTest('')
 
     def test_work_ahead_follows_setup_is_idle_and_counts_for_nothing(self):

@@ -18,7 +18,7 @@ commands_of() { # PAGE HEADING: a script of the commands in that section
 readme_program() { program_of README.md; }
 check_readme_nodes() { # NAME FOLDER [VARIABLE=VALUE..]: the README's program is FOLDER/hello
     check "$1: three nodes of the README's program greet each other" "$logs/$1.run" \
-        env -C "$2" "${@:3}" "$root/tests/consumer/readme_nodes.sh"
+        "$checks/standard_environment.py" env -C "$2" "${@:3}" "$root/tests/consumer/readme_nodes.sh"
 }
 
 check_readme() { # PREFIX OUT: the README's program, with both compilers and strict warnings
@@ -56,7 +56,7 @@ stage_caf() {
 
 run_page() { # NAME PAGE HEADING [WRAPPER..]: runs the commands of that section in build-manual, into NAME.output
     commands_of "$2" "$3" >"build-manual/$1.sh"
-    check "the commands of $2 run" "$logs/page-$1" "${@:4}" env -C build-manual timeout 600 \
+    check "the commands of $2 run" "$logs/page-$1" "$checks/standard_environment.py" "${@:4}" env -C build-manual timeout 600 \
         bash -o pipefail -c "bash -e $1.sh | tee $1.output"
 }
 check_output() { # NAME PAGE HEADING: its commands have printed the lines of that section's text block, in this order
@@ -129,13 +129,32 @@ stage_manual() {
     wait
 }
 
+# The work ahead is a process of its own, which must compile with the flags of its stage.
+[ -n "$ahead" ] || export compat_tier=$tier
+
+# Sets CXXFLAGS. CI takes no precompiled header, which would hide an include that an installed header has lost.
+precompile_for_compat() {
+    [ "$compat_tier" = default ] || return 0
+    if [ ! -e "$logs/ahead/compat-header" ]; then
+        mkdir -p build-compat
+        PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig make -C tests/compat CXX="$clangxx" OUT="$root/build-compat" \
+            precompiled >"$logs/compat-header.build" 2>&1 || return 0 # the programs then report the error
+        [ -z "$ahead" ] || : >"$logs/compat-header"
+    fi
+    CXXFLAGS+=" -include $root/build-compat/compat.hpp"
+}
+
 ahead_compat() {
+    local -x CXXFLAGS=${CXXFLAGS:-}
     await_announcement installed
+    precompile_for_compat
     mkdir -p build-compat
     PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig make -B -j "$(build_jobs)" -C tests/compat CXX="$clangxx" OUT="$root/build-compat"
 }
 stage_compat() {
     need default || return
+    local -x CXXFLAGS=${CXXFLAGS:-}
+    precompile_for_compat
     CXX=$clangxx counted compat tests/compat/run --prefix "$root/build-test/prefix" --out "$root/build-compat"
 }
 

@@ -29,6 +29,9 @@ counted() { # NAME COMMAND..: a program that counts its own cases
     shift
     python3 "$checks/run_tests.py" --record "$record" --label "$name" --timeout 900 -- "$@"
 }
+not_run() { # NAME CAUSE DETAIL: a check that this host forbids
+    counted "$1" "$checks/not_run.py" "$@"
+}
 suites() { # LABEL BUILD [ARG..]: every test program of a build directory
     local label=$1 build=$2
     shift 2

@@ -5,7 +5,7 @@
 can_make_roots() {
     if [ "$(id -u)" != 0 ] || ! unshare --mount --pid --fork true 2>/dev/null || ! command -v debootstrap >/dev/null ||
         [ -z "$(tests/portability/fresh_root.sh --mirror)" ]; then
-        counted "$stage" echo "not run: $stage (needs debootstrap, root, mount namespaces and a Debian mirror in apt or MUSTER_MIRROR)"
+        not_run "$stage" debootstrap "this host cannot make a fresh root"
         return 1
     fi
 }
@@ -26,7 +26,7 @@ stage_packages() {
 
 stage_conda-forge() {
     if ! command -v micromamba >/dev/null; then
-        counted "$stage" echo "not run: $stage (micromamba is missing; install it)"
+        not_run "$stage" micromamba "it is not on the PATH"
         return
     fi
     check "muster builds with conda-forge's compiler and libraries" "$logs/$stage" tests/portability/conda_forge.sh

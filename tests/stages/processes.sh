@@ -22,6 +22,7 @@ on_both_backends() { # NAME SHARDS COMMAND..
 stage_processes() {
     local kind=default options=(--build "$root/build-test")
     if [ "$tier" = full ]; then kind=release options=(--build "$root/build-release" --long); fi
+    if [ "$tier" = ci ]; then options+=(--restricted); fi
     need "$kind" || return
     # The tests download promtool on first use, which they cannot do from inside a namespace.
     PYTHONPATH=tests/processes:src/tools python3 -B -c 'import management; management.promtool()' >"$logs/promtool" 2>&1

@@ -69,7 +69,7 @@ choose_tsan() {
 ahead_threads() { choose_tsan; make_tsan; }
 stage_threads() {
     if ! choose_tsan; then
-        counted threads echo "not run: threads (ThreadSanitizer cannot map its memory here; sysctl vm.mmap_rnd_bits=28)"
+        not_run threads tsan "ThreadSanitizer cannot map its memory here"
         return
     fi
     echo "  with ${tsan_cxx##* }${tsan_wrapper:+, run by $tsan_wrapper}"

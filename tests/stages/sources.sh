@@ -9,7 +9,7 @@ stage_checks() {
     if command -v clang-format-16 >/dev/null || [[ $(src/tools/setup --list unit) == *clang-format-16* ]]; then
         counted_beside tidy "$checks/tidy.py" "$root"
     else
-        counted_beside tidy echo "not run: tidy (this distribution has no clang-format-16; use Debian 12)"
+        not_run tidy clang-format "this distribution lacks version 16"
     fi
     counted_beside citations-self-test "$checks/citations.py" --self-test
     counted_beside citations "$checks/citations.py" "$root"
@@ -21,6 +21,7 @@ stage_checks() {
     counted_beside reference-names-self-test "$checks/reference_names.py" --self-test
     counted_beside reference-names "$checks/reference_names.py" "$root"
     counted_beside mutations-have-a-place tests/conformance/mutate.py --check
+    counted_beside hosts "$checks/hosts_test.py"
     counted_beside run-tests-self-test "$checks/run_tests_test.py"
     counted_beside stages-self-test "$checks/stages_test.py"
     counted_beside build-jobs "$checks/build_jobs_test.py"
