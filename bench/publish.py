@@ -15,6 +15,7 @@ The clusters may have marks in place of figures, if at least one cluster of must
 import argparse
 import json
 import sys
+from functools import partial
 from pathlib import Path
 from typing import Any, Callable
 
@@ -44,10 +45,12 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     entities.NAME: [(PERFORMANCE, "entities", entities.details)],
     removal.NAME: [(PERFORMANCE, "removal", removal.details)],
     instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],
-    overview.NAME: [(PERFORMANCE, "headline", overview.details)],
+    overview.NAME: [(PERFORMANCE, "headline", overview.points)],
     clusters.NAME: [(CLUSTERS, "clusters", report.circumstances), (CLUSTERS, "start", report.start),
-                    (CLUSTERS, "idle", report.idle), (CLUSTERS, "detection", report.detection),
-                    (CLUSTERS, "updates", report.gossip), (CLUSTERS, "largest", report.largest),
+                    (CLUSTERS, "idle", partial(report.idle, cites_headline=True)),
+                    (CLUSTERS, "detection", report.detection),
+                    (CLUSTERS, "updates", partial(report.gossip, cites_headline=True)),
+                    (CLUSTERS, "largest", report.largest),
                     (CLUSTERS, "faults", report.kinds_of_fault), (CLUSTERS, "changes", report.other_changes)],
 }
 # bench/run has drawn the charts of these beside their JSON.

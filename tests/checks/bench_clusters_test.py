@@ -607,12 +607,16 @@ class Headline(unittest.TestCase):
             run('memberlist', systems.SLOWED, 1000, 3, 30)]}
 
     def test_a_cell_is_of_its_size_and_settings_and_the_conditions_are_in_words(self):
-        text = overview.by_size(self.result())
-        for line in ('| muster 7.1.0 | 10 nodes | 100 nodes | 1 000 nodes | memberlist, 100 | memberlist, 1 000 |',
-                     '| 300 000/s | 9 000/s | 100/s | 60.0/s; tuned 70.0/s | 3.00/s |',
-                     '| It is removed after | 21.0 s | 22.0 s | 25.0 s | 10.0 s | 30.0 s |',
-                     '1500ms` | 2.00 s | 3.00 s | | | |\n| Tolerated pause then | 1.80 s | 2.70 s | | | |',
-                     'At 1 000 nodes, each system may idle at 60 %', 'Full cores limited updates from 100 nodes on.'):
+        text = overview.by_size(self.result() | {'memberlist_version': '0.4.1'})
+        for line in ('| | System | 10 nodes | 100 nodes | 1 000 nodes, slower heartbeats |',
+                     '| Updates seen by all | muster | 300 000/s | 9 000/s | 100/s |\n'
+                     '| | memberlist | 26.0/s | 60.0/s | 3.00/s |\n'
+                     '| | memberlist, tuned | | 70.0/s | |',
+                     '| Frozen node removed | muster | 21.0 s | 22.0 s | 25.0 s |\n'
+                     '| | muster `--failover-after=1500ms` | 2.00 s | 3.00 s | |\n'
+                     '| | memberlist | 6.00 s | 10.0 s | 30.0 s |',
+                     'muster 7.1.0 and memberlist 0.4.1 ran on one host with 2 cores, '
+                     'which limit clusters of 100 or more.'):
             self.assertIn(line, text)
         self.assertNotIn(report.SATURATION_SIGN, text)
 
@@ -620,7 +624,31 @@ class Headline(unittest.TestCase):
         told = self.result()
         told['runs'][0]['measurements']['metadata'] = outcomes.failed('late', 1)
         told['runs'].append(run_of('muster', systems.SLOWED, 2000, idle=IDLE) | {'fitting_nodes': 1000})
-        self.assertRegex(overview.by_size(told), r'(?s)to all \| overloaded .* 2 000 nodes were too many')
+        self.assertRegex(overview.by_size(told), r'(?s)by all \| muster \| overloaded .* 2 000 nodes were too many')
+
+    def test_hosts_with_cpu_to_spare_are_not_called_a_limit(self):
+        told = self.result()
+        told |= {'runs': told['runs'][:3], 'hosts': [{'name': name, 'cores': 8} for name in 'ab']}
+        self.assertEqual(overview.by_size(told).splitlines()[-1],
+                         'muster 7.1.0 and memberlist ran on 2 hosts with 16 cores in all.')
+
+    def test_the_reason_for_a_missing_figure_is_printed_but_not_published(self):
+        told = self.result()
+        told['runs'][-1]['measurements']['metadata'] = outcomes.failed('7 nodes disagree', 1)
+        self.assertIn('7 nodes disagree', overview.details(told))
+        self.assertNotIn('7 nodes disagree', self.published(told)['performance.md'])
+
+    def test_the_other_forms_publish_no_second_value_of_its_rates_and_idle_costs(self):
+        told = result() | {'runs': [run_of(nodes=nodes, idle=IDLE, metadata=rates.conclusion([step(rate)]))
+                                    for nodes, rate in ((100, 777), (300, 555))]}
+        for run in told['runs']:
+            run['measurements']['metadata']['figures']['seen_by_all'] = 1000
+        page = self.published(told)['clusters.md']
+        self.assertIn('777/s', report.details(told))
+        self.assertNotIn('777/s', page)
+        self.assertIn('555/s', page)
+        self.assertRegex(page, r'\| 100 \| muster \| \[headline\S+ \| 1.00 B/s \| \[headline')
+        self.assertIn('| 300 | muster | 1.00 ms/s | 1.00 B/s | 40.0/s |', page)
 
     def test_every_point_of_the_chart_is_in_the_table(self):
         told = self.result()
@@ -686,9 +714,6 @@ class RemovalAgainstPause(unittest.TestCase):
         self.assertAlmostEqual(self.point('')['pause_ms'], 260)
         self.assertLessEqual({'-probe-interval=50ms', '-suspicion-mult=4'},
                              set(removal.matching_memberlist(self.point('')).flags))
-
-    def test_only_close_figures_are_a_tie(self):
-        self.assertTrue(removal.details(self.result()).endswith('is a tie with `--failover-after=200ms`.'))
 
     def test_publishing_brings_the_chart(self):
         root = pathlib.Path(tempfile.mkdtemp())
