@@ -659,13 +659,19 @@ class Headline(unittest.TestCase):
             self.assertRegex(overview.details(told).replace('1 000', '1000'),
                              rf'\| {point.nodes} \| {setup.name} \|.* {markdown.figure(point.value)}[ /]')
 
-    def test_google_benchmark_gets_a_time_for_each_figure_and_none_for_a_failure(self):
+    def test_google_benchmark_gets_a_time_for_each_figure_and_an_error_for_a_failure(self):
         told = self.result()
         told['runs'][0]['measurements'] |= {'metadata': rates.conclusion([step(20, 0)]),
                                             'removal': outcomes.measured(delays.summary([NEVER]), 0),
                                             'idle': outcomes.failed('late', 0)}
         found = {one['name']: (one['real_time'], one['time_unit']) for one in google_benchmark.entries(told)}
-        self.assertEqual(len(found), 29)
+        errors = {one['name']: one['error_message'] for one in google_benchmark.entries(told)
+                  if one.get('error_occurred')}
+        self.assertEqual(errors, {'gossip_update/muster/nodes:10': 'no rate was sustained',
+                                  'removal/muster/nodes:10': 'too few trials finished for a median',
+                                  'idle_cpu_per_second/muster/nodes:10': 'failed: late'})
+        self.assertEqual([found[name] for name in errors], [(0, 'us'), (0, 'ms'), (0, 'ms')])
+        self.assertEqual(len(found) - len(errors), 29)
         self.assertEqual(found['gossip_update/muster_slower_heartbeats/nodes:1000'], (10_000, 'us'))
         self.assertEqual(found['removal/memberlist/nodes:10'], (6000, 'ms'))
 

@@ -2,7 +2,7 @@
 """A result in the JSON format of Google Benchmark, for its compare.py and for dashboards.
 
 Those compare times, and take less for better. So a rate is the time per update, with "items_per_second" beside it.
-A measurement without a figure has no entry."""
+A planned measurement without a figure has "error_occurred" and times of zero, as after SkipWithError()."""
 
 import datetime
 import json
@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Iterator
 
 from . import freezes, updates
-from .outcomes import was_saturated
+from .outcomes import Outcome, was_saturated
 
 SUFFIX = ".benchmark.json"
 
@@ -40,15 +40,27 @@ def _times(measurement: str, figures: dict[str, Any]) -> Entry:
             "time_unit": "ms", **pause}
 
 
+def _error(measurement: str, outcome: Outcome) -> Entry:
+    """It keeps the unit of its family, because compare.py pairs only entries with equal units."""
+    is_rate = measurement == updates.NAME
+    if "mark" in outcome:
+        message = f"{outcome['mark']}: {outcome['reason']}"
+    else:
+        message = "no rate was sustained" if is_rate else "too few trials finished for a median"
+    return {"error_occurred": True, "error_message": message, "iterations": 0, "real_time": 0, "cpu_time": 0,
+            "time_unit": "us" if is_rate else "ms"}
+
+
 def entries(result: Result) -> Iterator[Entry]:
     for family_index, (measurement, family) in enumerate(_FAMILIES.items()):
         for index, run in enumerate(result["runs"]):
-            outcome = run["measurements"].get(measurement, {})
-            if "figures" in outcome and (times := _times(measurement, outcome["figures"])):
+            if outcome := run["measurements"].get(measurement):
+                times = _times(measurement, outcome["figures"]) if "figures" in outcome else {}
                 name = "/".join([family, re.sub(r"\W+", "_", run["system"]), f"nodes:{run['nodes']}"])
                 yield {"name": name, "family_index": family_index, "per_family_instance_index": index,
                        "run_name": name, "run_type": "iteration", "repetitions": 1, "repetition_index": 0,
-                       "threads": 1, **times, **({"label": "full cores"} if was_saturated(outcome) else {})}
+                       "threads": 1, **(times or _error(measurement, outcome)),
+                       **({"label": "full cores"} if was_saturated(outcome) else {})}
 
 
 def write(result: Result, path: Path) -> None:
