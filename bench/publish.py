@@ -23,9 +23,10 @@ ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
 from suite import actor_report, actors, bars, builds, bulk, clusters, durable, entities, headline  # noqa: E402
-from suite import instructions, io_loops, markdown, patterns, removal, round_trips, spread  # noqa: E402
+from suite import instructions, io_loops, links, markdown, patterns, removal, round_trips, spread  # noqa: E402
 from suite.clusters import google_benchmark, overview, report  # noqa: E402
 from suite.lean_svg import lean  # noqa: E402
+from suite.links import report as link_report  # noqa: E402
 
 Result = dict[str, Any]
 
@@ -42,6 +43,7 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     io_loops.NAME: [(PERFORMANCE, "io-loops", io_loops.relative), (COMPONENTS, "io-loops", io_loops.absolute)],
     actors.NAME: [(PERFORMANCE, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],
     bulk.NAME: [(PERFORMANCE, "bulk", bulk.details)],
+    links.NAME: [(PERFORMANCE, "links", link_report.relative), (COMPONENTS, "link-figures", link_report.absolute)],
     entities.NAME: [(PERFORMANCE, "entities", entities.details)],
     removal.NAME: [(PERFORMANCE, "removal", removal.details)],
     instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],
@@ -58,7 +60,7 @@ DRAWN = {overview.NAME: "clusters.svg", removal.NAME: "removal.svg"}
 # The first block of each of these begins with a chart.
 PANELS: dict[str, Callable[[Result], list[bars.Panel]]] = {
     round_trips.NAME: round_trips.panels, patterns.NAME: patterns.panels, durable.NAME: durable.panels,
-    io_loops.NAME: io_loops.panels}
+    io_loops.NAME: io_loops.panels, links.NAME: link_report.panels}
 
 
 def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
@@ -70,6 +72,8 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
         raise ValueError(f"a program failed: {failures[0]}")
     if question == overview.NAME:
         report.largest(result)  # refuses a result in which no cluster has held
+    if question == links.NAME:
+        link_report.check_publishable(result)
 
     def read(page: str) -> str:
         return pages.get(root / page) or (root / page).read_text(encoding="utf-8")

@@ -59,7 +59,7 @@ def _extract(commit: str, source: Path) -> None:
     partial.rename(source)
 
 
-def _build_commit(name: str) -> tuple[Path, str]:
+def build_commit(name: str, target: str) -> tuple[Path, str]:
     """Returns the build directory and the commit."""
     try:
         commit = _output("git", "-C", str(ROOT), "rev-parse", "--quiet", "--verify", "--short=8", f"{name}^{{commit}}")
@@ -70,8 +70,18 @@ def _build_commit(name: str) -> tuple[Path, str]:
         _extract(commit, source)
     library = source / "build-bench"
     builds.configure(source, library)
-    subprocess.run(["ninja", "-C", str(library), _LIBRARY], check=True, stdout=sys.stderr)
+    subprocess.run(["ninja", "-C", str(library), target], check=True, stdout=sys.stderr)
     return library, commit
+
+
+def escaped(path: Path) -> str:
+    """As a path in a Ninja file."""
+    return str(path).replace("$", "$$").replace(" ", "$ ").replace(":", "$:")
+
+
+def joined(words: list[str]) -> str:
+    """As a command in a Ninja file."""
+    return shlex.join(words).replace("$", "$$")
 
 
 def _ninja_file(library: Path, folder: Path, programs: Iterable[str]) -> str:
@@ -83,12 +93,6 @@ def _ninja_file(library: Path, folder: Path, programs: Iterable[str]) -> str:
         raise Unusable(f"{library} does not build {_MODEL}")
     linker = commands[-1]
     after_object = linker.index(compiler[compiler.index("-o") + 1]) + 1
-
-    def escaped(path: Path) -> str:
-        return str(path).replace("$", "$$").replace(" ", "$ ").replace(":", "$:")
-
-    def joined(words: list[str]) -> str:
-        return shlex.join(words).replace("$", "$$")
 
     lines = [f"builddir = {escaped(folder)}",
              "rule compile",
@@ -117,7 +121,7 @@ def prepare(name: str, programs: Iterable[str]) -> Baseline:
             if not (source / ".git").exists():  # git would describe a repository around the folder
                 described["commit"] = "unknown"
         else:
-            library, commit = _build_commit(name)
+            library, commit = build_commit(name, _LIBRARY)
             folder, described = _FOLDER / commit, {**builds.describe_build(library), "commit": commit}
         folder.mkdir(parents=True, exist_ok=True)
         (folder / "build.ninja").write_text(_ninja_file(library, folder, sorted(set(programs))), encoding="utf-8")

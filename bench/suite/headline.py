@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """The README's tables. They show muster beside a peer, without ranges or signs, and name the release of each figure.
 
-`bench/run --headline` has a table of its own. Three other benchmarks share the table of messages."""
+`bench/run --headline` has a table of its own. Four other benchmarks share the table of messages."""
 
 import statistics
 from typing import Any, Sequence
 
-from . import durable, patterns, round_trips
+from . import durable, links, patterns, round_trips
 from .clusters import overview
+from .links import report as link_report
+from .links.situations import SITUATIONS
 from .markdown import figure, replace_block, replace_rows
 
 Result = dict[str, Any]
@@ -43,8 +45,17 @@ def _of_durable(result: Result) -> dict[str, Row]:
             for what, own, plain in (("updates", "durable", "plain"), ("payments", "payment", "plain-payment"))}
 
 
+def _of_links(result: Result) -> dict[str, Row]:
+    def cell(name: str, side: str) -> str:
+        return _median(link_report.values(result, name, 30, side), SITUATIONS[name].unit)
+
+    return {workload: [cell(name, links.MUSTER), f"plain TCP: {cell(name, links.TCP)}"]
+            for workload, name in (("Stream, 30 ms link", "stream"), ("Ask beside a stream, 30 ms link", "beside"))}
+
+
 # Each gives the cells of muster and of the peer, by workload.
-_MESSAGES = {patterns.NAME: _of_patterns, round_trips.NAME: _of_round_trips, durable.NAME: _of_durable}
+_MESSAGES = {patterns.NAME: _of_patterns, round_trips.NAME: _of_round_trips, durable.NAME: _of_durable,
+             links.NAME: _of_links}
 QUESTIONS = (overview.NAME, *_MESSAGES)
 
 
