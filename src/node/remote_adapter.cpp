@@ -40,6 +40,7 @@ result<ClusterRemoteAdapter> ClusterRemoteAdapter::start(net::Runtime& runtime, 
     if (auto ok = config.validate(); !ok) return ok.error();
     const std::size_t frame_bytes_max = config.transport.frame_bytes_max;
     const std::size_t association_bytes_max = config.transport.association_bytes_max;
+    const std::size_t priority_bytes_max = config.transport.priority_bytes_max;
     const wire::TellLimits limits{config.transport.tell_bytes_max, config.transport.assembly_bytes_max};
     if (!config.daemon.cluster.gossip_bytes_max)
         config.daemon.cluster.gossip_bytes_max = frame_bytes_max / gossip_frame_share;
@@ -62,6 +63,7 @@ result<ClusterRemoteAdapter> ClusterRemoteAdapter::start(net::Runtime& runtime, 
     Delivery::Port& delivery = *NodeServices{*daemon}.messaging().port();
     delivery.tell_bytes_max = limits.completed(frame_bytes_max).tell_bytes_max;
     delivery.association_bytes_max = association_bytes_max;
+    delivery.priority_bytes_max = priority_bytes_max;
     ClusterRemoteAdapter node(std::move(address), std::move(*daemon));
     node.atomr_address_ = std::move(atomr_address);
     return node;

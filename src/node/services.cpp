@@ -209,6 +209,8 @@ std::size_t NodeServices::Messenger::association_bytes_max() const noexcept {
     return port_->association_bytes_max;
 }
 
+std::size_t NodeServices::Messenger::priority_bytes_max() const noexcept { return port_->priority_bytes_max; }
+
 void NodeServices::Messenger::tell_when_room(const Address& to, const Tell& message,
                                              UniqueFunction<void(result<void>)> done) const {
     const auto outcome_of = [](TellResult told, const Address& node) {

@@ -9,6 +9,7 @@ namespace muster::sharding::limits {
 // --- the channel between two participants
 
 inline constexpr std::size_t segment_bytes_max = std::size_t{32} << 10;
+/// For all messages but states, which have a HandoverWindow.
 inline constexpr std::size_t channel_window_bytes = std::size_t{256} << 10;
 /// Above the SurveyReply of a host with ShardGroup::count_max shards.
 inline constexpr std::size_t message_bytes_max = std::size_t{4} << 20;
@@ -25,7 +26,6 @@ inline constexpr std::size_t routes_per_message = 4096;
 inline constexpr std::size_t encoded_route_bytes_max = 65;
 
 static_assert(segment_bytes_max <= channel_window_bytes / 4, "a quarter of a window is acknowledged at once");
-static_assert(part_bytes_max < channel_window_bytes, "the window paces a large state");
 static_assert(part_bytes_max < message_bytes_max &&
                   routes_per_message * encoded_route_bytes_max < message_bytes_max,
               "a longer message breaks the channel");
@@ -36,10 +36,8 @@ static_assert(acknowledge_after < stall_after_min && stall_after_min <= stall_af
 
 /// Few shards pause at once, so that each pauses briefly.
 inline constexpr std::size_t moves_at_once = 8;
-/// Fewer do if they have more keys than this together, or if more bytes of their states would wait for one
-/// target.
+/// Fewer do if they have more keys than this together.
 inline constexpr std::size_t paused_keys = 8192;
-inline constexpr std::size_t paused_bytes = std::size_t{2} << 20;
 inline constexpr std::chrono::milliseconds hail_timeout{500};
 /// Without an acknowledged byte.
 inline constexpr std::chrono::seconds offer_timeout{1};
@@ -50,7 +48,6 @@ inline constexpr std::chrono::seconds suggestion_timeout{30};
 /// A sender that misses the farewell learns the routes from the heirs. Only its asks may fail.
 inline constexpr std::chrono::seconds farewell_timeout{2};
 
-static_assert(2 * channel_window_bytes <= paused_bytes, "the paused states keep the channel busy");
 static_assert(2 * watch_interval + acknowledge_after < hail_timeout && hail_timeout <= offer_timeout,
               "a stall of this node alone aborts no move");
 static_assert(hail_timeout + offer_timeout < suggestion_timeout,

@@ -22,6 +22,7 @@ public:
     void open_queue(Shard, Stamp) override {}
     std::vector<Mark> handled(Shard) override { return {}; }
     std::vector<Mark> close_queue(Shard) override { return {}; }
+    std::unique_ptr<HandoverWindow::Sender> open_handover(NodeId) override { return nullptr; }
     bool has_lease() override { return true; }
     void take_over(Epoch) override {}
     void call_begin(ShardStart, bool) override {}

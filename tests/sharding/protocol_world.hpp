@@ -101,6 +101,9 @@ public:
                            [this, &other, outcome] { core.on_greeted(other.address, outcome, world_.now); });
             });
         }
+        std::unique_ptr<HandoverWindow::Sender> open_handover(NodeId target) override {
+            return HandoverWindows{1U << 20U}.open(target, [] {}); // the node has no other group
+        }
         bool has_lease() override { return true; }
         void take_over(Epoch floor) override {
             at(world_.now + world_.delay() + world_.takeover_time,

@@ -116,9 +116,10 @@ public:
         /// As NodeServices::with_runtime.
         bool with_runtime(const SyncFunction<void(net::Runtime&)>& use) const;
 
-        /// Of the transport. For an application's own they are SIZE_MAX and the default.
+        /// Of the transport. For an application's own they are SIZE_MAX and the defaults.
         std::size_t tell_bytes_max() const noexcept;
         std::size_t association_bytes_max() const noexcept;
+        std::size_t priority_bytes_max() const noexcept;
         /// As ClusterDaemonHandle::async_tell. `done` may be called inside this call, and is not called once
         /// the node has ended.
         void tell_when_room(const Address& to, const Tell& message,

@@ -121,8 +121,9 @@ public:
     PublishedState published;
     std::atomic<std::int64_t> uid{0};                  ///< of this node in that state
     std::atomic<std::size_t> tell_bytes_max{SIZE_MAX}; ///< of the transport, if it is known
-    /// Of the transport, or its default.
+    /// Of the transport, or its defaults.
     std::atomic<std::size_t> association_bytes_max{std::size_t{8} << 20};
+    std::atomic<std::size_t> priority_bytes_max{std::size_t{1} << 20};
     std::atomic<std::uint64_t> handlers_added{0};
     std::atomic<std::size_t> placed{0}; ///< mailboxes on any_worker
     // The counters are valid while the Dispatcher delivers, and inside node.pass().

@@ -159,6 +159,7 @@ private:
     void open_queue(Shard shard, sharding::Stamp stamp) override { hosting_->open_queue(shard, stamp); }
     std::vector<sharding::Mark> handled(Shard shard) override { return hosting_->handled(shard); }
     std::vector<sharding::Mark> close_queue(Shard shard) override { return hosting_->close_queue(shard); }
+    std::unique_ptr<sharding::HandoverWindow::Sender> open_handover(NodeId target) override;
     bool has_lease() override;
     void take_over(sharding::Epoch floor) override;
     bool runs_lent_keys() override { return extras_.holds_keys && extras_.holds_keys(false); }
@@ -212,6 +213,7 @@ private:
     std::optional<sharding::HostTraits> traits_ = extras_.traits;
     bool is_withdrawn_ = false; ///< by set_withdrawn()
     Registration takeover_;
+    std::shared_ptr<sharding::HandoverWindows> handover_windows_; ///< from the first move on
     net::TimerSlot timer_;
     Instant polled_at_{};
     std::size_t calls_ = 0; ///< of begin and end that have not returned

@@ -133,6 +133,14 @@ bool ShardGroup::Impl::redirect_if_idle(Shard shard, NodeId host, sharding::Stam
     return router_->redirect_if_idle(shard, {.host = host, .stamp = stamp}, local_queue(shard, host));
 }
 
+std::unique_ptr<sharding::HandoverWindow::Sender> ShardGroup::Impl::open_handover(NodeId target) {
+    if (!handover_windows_)
+        handover_windows_ = node_.shared<sharding::HandoverWindows>("handover windows", [this] {
+            return std::make_shared<sharding::HandoverWindows>(node_.messenger().priority_bytes_max());
+        });
+    return handover_windows_->open(target, input([](Impl&) {}));
+}
+
 bool ShardGroup::Impl::has_lease() {
     lacks_lease_ = !hosting_->has_lease();
     return !lacks_lease_;

@@ -18,8 +18,10 @@ constexpr std::chrono::milliseconds full_retry_after{2};
 
 void Channel::put(std::string_view message) {
     const auto length = static_cast<MessageLength>(message.size());
-    unacknowledged_.append(reinterpret_cast<const char*>(&length), sizeof length).append(message);
+    buffer_.append(reinterpret_cast<const char*>(&length), sizeof length).append(message);
 }
+
+void Channel::end_batch() { batch_ends_.push_back(written()); }
 
 std::optional<std::string_view> Channel::take_message(std::string_view& stream) noexcept {
     MessageLength length = 0;
@@ -31,11 +33,24 @@ std::optional<std::string_view> Channel::take_message(std::string_view& stream) 
     return message;
 }
 
+void Channel::drop_acknowledged() {
+    const bool had_batches = !batch_ends_.empty();
+    batch_ends_.erase(batch_ends_.begin(), std::ranges::upper_bound(batch_ends_, acknowledged_));
+
+    const std::size_t bytes = acknowledged_ - buffer_offset_;
+    // Otherwise each acknowledgement would move a whole window in memory.
+    if (2 * bytes < buffer_.size()) return;
+    buffer_.erase(0, bytes);
+    buffer_offset_ = acknowledged_;
+    // A hand-over reuses the memory, until its last Commit is acknowledged.
+    if (is_idle() && !had_batches && buffer_.capacity() > limits::channel_window_bytes)
+        buffer_.shrink_to_fit();
+}
+
 std::vector<std::string> Channel::receive(const Segment& segment, Instant now) {
-    if (segment.acknowledged > acknowledged_ &&
-        segment.acknowledged - acknowledged_ <= unacknowledged_.size()) {
-        unacknowledged_.erase(0, segment.acknowledged - acknowledged_);
+    if (segment.acknowledged > acknowledged_ && segment.acknowledged <= written()) {
         acknowledged_ = segment.acknowledged;
+        drop_acknowledged();
         sent_ = std::max(sent_, acknowledged_);
         stalls_ = 0;
         stalls_at_ = resend_at_ = never;
@@ -76,12 +91,14 @@ bool Channel::flush(unsigned patience, Instant now, const std::function<bool(Seg
     }
     if (retry_at_ != never && now < retry_at_) return is_stalled;
     retry_at_ = never;
-    const std::size_t sendable = std::min(unacknowledged_.size(), limits::channel_window_bytes);
-    while (sent_ - acknowledged_ < sendable || now >= report_at_) {
-        const std::size_t from = std::min<std::size_t>(sent_ - acknowledged_, sendable);
-        const std::size_t size = std::min(sendable - from, limits::segment_bytes_max);
-        if (!send(
-                {.offset = sent_, .acknowledged = received_, .bytes = unacknowledged_.substr(from, size)})) {
+    const std::uint64_t end = std::min(written(), window_end());
+    while (sent_ < end || now >= report_at_) {
+        const auto batch_end = std::ranges::upper_bound(batch_ends_, sent_);
+        const std::uint64_t cut = batch_end == batch_ends_.end() ? end : *batch_end;
+        const std::size_t size = std::min<std::uint64_t>(cut - sent_, limits::segment_bytes_max);
+        if (!send({.offset = sent_,
+                   .acknowledged = received_,
+                   .bytes = buffer_.substr(sent_ - buffer_offset_, size)})) {
             // The longer the peer is silent, the less often it is tried.
             retry_at_ = now + (has_stalled() ? stalls_after / 16 : full_retry_after);
             break;

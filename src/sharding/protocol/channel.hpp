@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Channel: reliable, ordered messages between two instances of a group. Sessions rarely lose a tell, so
-/// go-back-N suffices. The window keeps large states from filling the priority lane.
+/// go-back-N suffices. A HandoverWindow decides when states are written, so they leave at once. Behind the
+/// last state, a fixed window keeps the other messages from filling the priority lane.
 #include "messages.hpp"
 #include "sharding/limits.hpp"
 #include <chrono>
 #include <functional>
 #include <muster/time.hpp>
+#include <vector>
 
 namespace muster::sharding {
 
 class Channel {
 public:
     void put(std::string_view message);
-    /// Whether less than a window is unacknowledged.
-    bool has_room() const noexcept { return unacknowledged_.size() < limits::channel_window_bytes; }
+    /// All that is written so far counts against a HandoverWindow, and not against the channel's own.
+    /// A segment ends here, so that the peer can acknowledge this batch before the next one has arrived.
+    void end_batch();
+    /// Whether the next message would not wait for the channel's window.
+    bool has_room() const noexcept { return written() < window_end(); }
     /// Offsets in the stream: of its end, and up to which the peer has received it.
-    std::uint64_t written() const noexcept { return acknowledged_ + unacknowledged_.size(); }
+    std::uint64_t written() const noexcept { return buffer_offset_ + buffer_.size(); }
     std::uint64_t acknowledged() const noexcept { return acknowledged_; }
     std::uint64_t sent() const noexcept { return sent_; }
     /// Whether the peer's next message begins at this offset.
@@ -25,7 +30,7 @@ public:
     }
     /// Removes the message with which `stream` begins. Nothing if that is incomplete.
     static std::optional<std::string_view> take_message(std::string_view& stream) noexcept;
-    bool is_idle() const noexcept { return unacknowledged_.empty(); }
+    bool is_idle() const noexcept { return acknowledged_ == written(); }
 
     /// Returns the messages that the segment completes. A stream that announces a message above the limit
     /// yields one empty message, and nothing afterwards.
@@ -45,9 +50,15 @@ private:
 
     /// Whether it has stalled since the last acknowledgement.
     bool has_stalled() const noexcept { return stalls_ != 0; }
+    std::uint64_t window_end() const noexcept {
+        return (batch_ends_.empty() ? acknowledged_ : batch_ends_.back()) + limits::channel_window_bytes;
+    }
+    void drop_acknowledged();
 
-    std::string unacknowledged_;
-    std::uint64_t acknowledged_ = 0; ///< the offset of unacknowledged_
+    std::string buffer_; ///< the unacknowledged bytes, behind fewer acknowledged ones
+    std::uint64_t buffer_offset_ = 0;
+    std::uint64_t acknowledged_ = 0;
+    std::vector<std::uint64_t> batch_ends_; ///< the unacknowledged ones, ascending
     std::uint64_t sent_ = 0;
     Instant stalls_at_ = never;
     std::uint64_t stalls_ = 0; ///< since the last acknowledgement

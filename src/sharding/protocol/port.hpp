@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What the protocol of a shard group needs from its surroundings.
+#include "handover_window.hpp"
 #include "messages.hpp"
 #include "sharding/limits.hpp"
 #include <muster/time.hpp>
@@ -100,6 +101,9 @@ public:
     /// Discards the waiting messages, and calls GroupCore::on_stray() for their senders later. Returns the
     /// final handled().
     virtual std::vector<Mark> close_queue(Shard shard) = 0;
+
+    /// Joins the window that all groups of this node share for `target`. Its wake leads to GroupCore::tend().
+    virtual std::unique_ptr<HandoverWindow::Sender> open_handover(NodeId target) = 0;
 
     virtual bool has_lease() = 0;
     /// Leads to GroupCore::on_takeover() with an epoch above `floor`.

@@ -463,11 +463,6 @@ void Roster::put(Entry& entry, std::string_view encoded) {
     flush_at(entry, Instant::min());
 }
 
-bool Roster::has_room(NodeId to) const {
-    const auto found = entries_.find(to);
-    return found != entries_.end() && found->second.profile && found->second.channel->has_room();
-}
-
 void Roster::ping(NodeId to) {
     const Entry* const entry = participant(to);
     if (to != self() && entry && entry->channel->is_idle()) send(to, Ping{});

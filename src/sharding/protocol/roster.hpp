@@ -102,7 +102,6 @@ public:
     void send(NodeId to, const Message& message);
     /// To the other participants that `filter` selects. The message is encoded once.
     void send_to_all(const Message& message);
-    bool has_room(NodeId to) const;
     /// Finds out whether the participant still runs the group, even if its goodbye was lost.
     void ping(NodeId to);
 

@@ -31,6 +31,11 @@ void SharedChannel::put(std::string_view message) {
     owner_flushes_at_ = soon;
 }
 
+void SharedChannel::end_batch() {
+    const std::scoped_lock lock{mutex_};
+    channel_.end_batch();
+}
+
 std::vector<std::string> SharedChannel::receive(const Segment& segment, Instant now) {
     const std::scoped_lock lock{mutex_};
     std::vector<std::string> messages = channel_.receive(segment, now);

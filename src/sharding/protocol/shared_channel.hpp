@@ -34,6 +34,7 @@ public:
 
     // The owner; as the functions of Channel. After put(), receive() and on_greeted() it must flush() soon.
     void put(std::string_view message);
+    void end_batch();
     std::vector<std::string> receive(const Segment& segment, Instant now);
     void on_greeted(Instant now);
     /// The owner has handled what it has received.
