@@ -56,6 +56,7 @@ public:
     bool can_send(wire::Lane lane) const noexcept { return unsent(lane) != 0 && room(lane) != 0; }
     /// How many bytes the next segment of a lane may have.
     std::size_t room(wire::Lane lane) const noexcept;
+    const FlightWindow& window() const noexcept { return window_; }
     std::size_t unsent(wire::Lane lane) const noexcept { return lanes_[lane].bytes.unsent(); }
     std::uint64_t consumed(wire::Lane lane) const noexcept { return lanes_[lane].acked.consumed; }
 
