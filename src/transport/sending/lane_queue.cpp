@@ -238,13 +238,14 @@ LaneQueue::Taken LaneQueue::take(std::vector<Slice>& out, std::size_t bytes_max)
     const CheckOnReturn checked{[this] { check(); }};
     Taken taken{.bytes = definitions_.size()};
     if (!definitions_.empty()) out.push_back(std::exchange(definitions_, Slice{}));
-    // One fragment, what is queued, and more fragments if there is room: neither holds up the other.
-    if (large_.any()) take_large(out, 1, taken);
-    const Outbox::Batch small = outbox_.take(out, bytes_max - std::min(bytes_max, taken.bytes));
+    // Small tells go first, but leave a quarter for fragments: neither holds up the other.
+    const std::size_t for_large = large_.any() ? bytes_max / 4 : 0;
+    const Outbox::Batch small = outbox_.take(out, bytes_max - std::min(bytes_max, taken.bytes + for_large));
     taken.of_outbox = small.bytes;
     taken.bytes += small.bytes;
     taken.tells += small.frames;
-    if (taken.bytes < bytes_max && large_.any()) take_large(out, bytes_max - taken.bytes, taken);
+    const std::size_t rest = bytes_max - std::min(bytes_max, taken.bytes);
+    if (large_.any()) take_large(out, std::max({rest, for_large, std::size_t{1}}), taken);
     return taken;
 }
 

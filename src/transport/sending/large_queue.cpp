@@ -17,6 +17,8 @@ namespace {
 
 /// No part has a longer head.
 constexpr std::size_t part_head_bytes_max = 64;
+/// Other tells wait for a part, so parts shrink to this size if the writer can send no more.
+constexpr std::size_t part_bytes_min = 10 * 1024;
 /// Frames up to this size are copied into chunks, if they fill them. The pool keeps as many bytes of free
 /// chunks.
 constexpr std::size_t packed_bytes_max = 4 * 1024 * 1024;
@@ -151,7 +153,7 @@ LargeQueue::Taken LargeQueue::take(std::vector<Slice>& out, std::size_t bytes_ma
             continue;
         }
         if (item.is_large && now.in_parts) {
-            take_part(item, out, taken);
+            take_part(item, std::max(bytes_max, part_bytes_min), out, taken);
             if (item.offset < body_bytes) continue;
         } else {
             take_deadline(item, out, taken);
@@ -159,6 +161,7 @@ LargeQueue::Taken LargeQueue::take(std::vector<Slice>& out, std::size_t bytes_ma
             out.insert(out.end(), std::move_iterator{item.pieces.begin()},
                        std::move_iterator{item.pieces.end()});
         }
+        if (item.is_large) last_large_ = item.bytes;
         taken.frames += item.count;
         (item.is_large ? taken.held.large : taken.held.small) += item.bytes;
         pass_on();
@@ -174,10 +177,10 @@ void LargeQueue::take_deadline(const Item& item, std::vector<Slice>& out, Taken&
 }
 
 /// Takes one part, whose bytes all come from one piece.
-void LargeQueue::take_part(Item& item, std::vector<Slice>& out, Taken& taken) {
+void LargeQueue::take_part(Item& item, std::size_t bytes_max, std::vector<Slice>& out, Taken& taken) {
     const std::size_t skipped = item.offset == 0 ? wire::frame_header_bytes : 0;
     Slice& piece = item.pieces[item.first_piece];
-    const std::size_t count = std::min(part_bytes_max_, piece.size() - skipped);
+    const std::size_t count = std::min({bytes_max, part_bytes_max_, piece.size() - skipped});
     const wire::TellPartView part{item.offset == 0 ? number_ + 1 : number_,
                                   item.bytes - wire::frame_header_bytes, item.offset,
                                   piece.bytes().subspan(skipped, count)};
@@ -238,7 +241,7 @@ std::size_t LargeQueue::drop(bool only_marked, std::vector<Slice>* frames) {
         Item& first = recipients_.front().items.front();
         Taken ignored;
         while (first.offset != 0 && first.offset < first.bytes - wire::frame_header_bytes)
-            take_part(first, *frames, ignored);
+            take_part(first, part_bytes_max_, *frames, ignored);
     }
     std::size_t dropped = 0;
     for (Recipient& recipient : recipients_)

@@ -38,6 +38,8 @@ public:
     bool has(std::string_view recipient) const noexcept;
     /// The bytes of large frames, or of small ones, that are not written yet.
     std::size_t bytes(bool large) const noexcept { return large ? large_ : small_; }
+    /// Of the large tell whose end was taken last.
+    std::size_t last_large_bytes() const noexcept { return last_large_; }
 
     /// `told`: the outbox at the time of the tell, which goes behind what was told there. Takes `frame`
     /// unless it throws.
@@ -106,7 +108,7 @@ private:
     static void find_place(Recipient& recipient, const Outbox::Progress& outbox) noexcept;
     std::size_t& bytes_of(const Item& item) noexcept { return item.is_large ? large_ : small_; }
     static void take_deadline(const Item& item, std::vector<Slice>& out, Taken& taken);
-    void take_part(Item& item, std::vector<Slice>& out, Taken& taken);
+    void take_part(Item& item, std::size_t bytes_max, std::vector<Slice>& out, Taken& taken);
     void pass_on();
 
     const std::shared_ptr<ChunkPool> chunks_;
@@ -115,6 +117,7 @@ private:
     std::uint64_t number_ = 0;        ///< of the last tell on this connection
     std::size_t large_ = 0;
     std::size_t small_ = 0;
+    std::size_t last_large_ = 0;
 };
 
 } // namespace muster::transport

@@ -74,7 +74,11 @@ std::size_t LargeTells::bytes() {
 bool LargeTells::has_room(const Kept& kept, std::size_t frame_bytes) const noexcept {
     const std::size_t used = kept.queue.bytes(is_large(frame_bytes));
     const std::size_t bytes_max = outbox_.limits().bytes_max;
-    return used == 0 || (frame_bytes <= bytes_max && used <= bytes_max - frame_bytes);
+    if (used == 0 || (frame_bytes <= bytes_max && used <= bytes_max - frame_bytes)) return true;
+    // A large tell holds all its room until its end is confirmed, a round trip after the writer has taken it.
+    // The link would idle meanwhile if the next one had to fit beside it.
+    return is_large(frame_bytes) && kept.queue.empty() &&
+           used - std::min(used, kept.queue.last_large_bytes()) < bytes_max;
 }
 
 LargeTells::Put LargeTells::refusal(const Kept& kept, std::string_view recipient,

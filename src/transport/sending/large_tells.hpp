@@ -30,7 +30,7 @@ public:
     static constexpr std::size_t whole_bytes_max = Outbox::chunked_bytes_max;
 
     /// `outbox` must live as long, and says whether there is a route. Its byte limit also holds for large
-    /// tells (one always fits), and for the small ones behind them.
+    /// tells, of which two may exceed it, and for the small ones behind them.
     LargeTells(Outbox& outbox, std::size_t tell_bytes_max) noexcept
         : outbox_(outbox), limit_(tell_bytes_max), tell_bytes_max_(tell_bytes_max) {}
     ~LargeTells();

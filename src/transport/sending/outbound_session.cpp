@@ -119,7 +119,10 @@ void OutboundSession::connect(SendBatch& batch) {
 }
 
 std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
-    const LaneQueue::Taken taken = queue.take(stream_->parts, refill_bytes_max);
+    // A later tell can pass only the fragments that are still in the queue.
+    const std::size_t bytes_max =
+        queue.large().any() ? std::min(stream_->sender.room(lane), refill_bytes_max) : refill_bytes_max;
+    const LaneQueue::Taken taken = queue.take(stream_->parts, bytes_max);
     if (taken.bytes == 0) return 0;
     Stream::Pending& pending = stream_->pending[lane].push_back({0, taken});
     pending.end = stream_->sender.append(lane, stream_->parts, taken.tells);
