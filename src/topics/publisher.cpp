@@ -322,6 +322,7 @@ void Publisher::send_mark(const UniqueAddress& node, std::uint64_t step) {
     Peer& peer = found->second;
     MUSTER_ENSURE(peer.timer_delay.has_value(), "a step sends one mark");
     peer.timer_delay.reset();
+    peer.marks.push_back(step);
     peer.window.on_mark_sent();
     peer.burst.on_mark_sent();
     auto on_answer = [weak = weak_from_this(), node, step,
@@ -346,17 +347,25 @@ void Publisher::on_receipt(const UniqueAddress& node, std::uint64_t step, const 
 
     const std::scoped_lock lock{mutex_};
     const auto found = peers_.find(node);
-    if (found == peers_.end() || found->second.step != step) return;
+    if (found == peers_.end() || !std::ranges::binary_search(found->second.marks, step)) return;
     Peer& peer = found->second;
-    MUSTER_ENSURE(!peer.timer_delay, "no timer is set while a mark is in flight");
+    // The outcome of a mark also holds for the earlier ones, whose receipts may be lost.
+    while (peer.marks.front() != step) abandon_oldest_mark(peer);
     if (!answer && (answer.error() == Errc::timed_out || answer.error() == Errc::unreachable))
         peer.is_silent = true;
     if (!receipt) return on_mark_failed(node, peer);
     peer.is_silent = false;
+    peer.marks.erase(peer.marks.begin());
     peer.window.on_receipt(*receipt);
     peer.burst.on_receipt(*receipt);
     send_waiting(node, peer);
     schedule_mark(node, peer);
+}
+
+void Publisher::abandon_oldest_mark(Peer& peer) {
+    peer.marks.erase(peer.marks.begin());
+    peer.window.on_mark_failed();
+    peer.burst.on_mark_failed();
 }
 
 void Publisher::on_mark_failed(const UniqueAddress& node, Peer& peer) {
@@ -373,7 +382,7 @@ void Publisher::on_mark_failed(const UniqueAddress& node, Peer& peer) {
         for (const Copy& copy : waiting->take_if([](const Copy& one) { return one.publication != nullptr; }))
             outcomes_.settle(copy.publication.get(), out_of_reach(node));
     }
-    peer.window.on_mark_failed();
+    abandon_oldest_mark(peer);
     schedule_mark(node, peer);
 }
 

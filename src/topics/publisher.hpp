@@ -7,8 +7,8 @@
 /// A *replay* is what was published before the peer's subscriptions were known, and goes ahead of later
 /// copies.
 ///
-/// A peer has at most one current *step*: a timer for its next mark, or that mark in flight. Any thread
-/// publishes, and the steps run on the node's loop.
+/// A *step* is a timer for a peer's next mark, and then that mark in flight. A peer has at most one current
+/// timer. Any thread publishes, and the steps run on the node's loop.
 #include "base/backlog.hpp"
 #include "queue_waits.hpp"
 #include "waiting_copies.hpp"
@@ -60,13 +60,14 @@ private:
         /// publish() cannot wait, so it may go beyond `window` by what the transport's queue holds. This one
         /// counts as that queue does, and shares the marks of the other.
         Window burst;
-        /// The timer or the mark of this peer owns them, so that they fail when the node ends.
+        /// The timer and the marks of this peer own them, so that they fail when the node ends.
         std::weak_ptr<WaitingCopies> waiting;
         Instant swept_at{};                    ///< when its cancelled copies were last removed
         bool waits_for_window = false;         ///< a copy waits for the next receipt, not for a full mailbox
         bool is_replaying = false;             ///< one of a replay does, so later messages queue behind it
         PartyHoldings<TopicKey> behind_replay; ///< the bytes that publish() has queued so far
-        std::uint64_t step = 0;                ///< names the current timer or mark
+        std::uint64_t step = 0;                ///< names the current timer
+        std::vector<std::uint64_t> marks;      ///< the steps in flight, the oldest first
         std::optional<std::chrono::milliseconds> timer_delay;
         bool is_silent = false; ///< a mark has found no response since the last receipt
         /// The topics that have a probe, with the copies dropped since it was called.
@@ -107,6 +108,7 @@ private:
     /// An error if a further copy of `key` must not wait for `node`.
     result<void> check_wait(const UniqueAddress& node, const Peer& peer, WaitingCopies& waiting,
                             TopicKey key) const;
+    static void abandon_oldest_mark(Peer& peer);
     void on_mark_failed(const UniqueAddress& node, Peer& peer);
     void fail_waiting(Peer& peer, const Error& why) const;
 

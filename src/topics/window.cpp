@@ -96,39 +96,50 @@ void Window::charge(TopicKey topic, std::size_t bytes) {
 }
 
 std::optional<std::chrono::milliseconds> Window::mark_delay() const noexcept {
-    if (is_marking_) return std::nullopt;
-    if (unconfirmed_ != 0) return retry_delay;
-    if (unmarked_ >= bytes_ / marks_per_window || (held_ != 0 && is_resumed_))
+    const bool is_due = unmarked_ >= bytes_ / marks_per_window;
+    if (!marks_.empty()) {
+        if (!is_due || marks_.size() >= marks_per_window) return std::nullopt;
         return std::chrono::milliseconds{0};
+    }
+    if (unconfirmed_ != 0) return retry_delay;
+    if (is_due || (held_ != 0 && is_resumed_)) return std::chrono::milliseconds{0};
     return held_ != 0 ? std::optional{poll_delay} : std::nullopt;
 }
 
 void Window::on_mark_sent() {
     std::size_t of_topics = 0;
+    Mark& mark = marks_.emplace_back();
     for (auto& [topic, own] : topics_) {
+        if (own.unmarked == 0) continue;
+        mark.emplace_back(topic, own.unmarked);
         of_topics += own.unmarked;
+        own.in_flight += own.unmarked;
         own.marked += std::exchange(own.unmarked, 0);
     }
     MUSTER_ENSURE(of_topics == unmarked_, "each unmarked byte belongs to one topic");
     unconfirmed_ += std::exchange(unmarked_, 0);
-    is_marking_ = true;
     is_resumed_ = false;
 }
 
 void Window::on_receipt(const HeldTopics& receipt) {
-    is_marking_ = false;
+    end_oldest_mark();
     unconfirmed_ = held_ = 0;
     receipt_ = receipt;
     mailbox_bytes_.assign(receipt.held.size(), 0);
     for (auto& [topic, own] : topics_) {
         const std::optional<std::size_t> mailbox = receipt.mailbox_of(topic);
         if (mailbox) mailbox_bytes_[*mailbox] += own.unmarked + own.marked;
-        if (!mailbox && !receipt.holds_all) own.marked = 0;
-        held_ += own.marked;
+        if (!mailbox && !receipt.holds_all) own.marked = own.in_flight;
+        held_ += own.marked - own.in_flight;
+        unconfirmed_ += own.in_flight;
     }
     std::erase_if(topics_, [](const auto& one) { return one.second.unmarked + one.second.marked == 0; });
 }
 
-void Window::on_mark_failed() noexcept { is_marking_ = false; }
+void Window::end_oldest_mark() noexcept {
+    MUSTER_ENSURE(!marks_.empty(), "only a mark that was sent ends");
+    for (const auto& [topic, bytes] : marks_.front()) topics_.find(topic)->second.in_flight -= bytes;
+    marks_.erase(marks_.begin());
+}
 
 } // namespace muster::topics

@@ -40,7 +40,8 @@ struct HeldTopics {
 };
 
 /// What a publisher has outstanding at one node. A mark follows the messages on their lane, so its receipt
-/// also settles those that were lost with a session. One mark is in flight at a time.
+/// also settles those that were lost with a session. Several marks may be in flight: with one at a time, a
+/// window would take two round trips.
 ///
 /// While a topic has no room, a mark is in flight or mark_delay() asks for one.
 class Window {
@@ -76,8 +77,9 @@ public:
     /// When the next mark is due; nothing while none is needed.
     std::optional<std::chrono::milliseconds> mark_delay() const noexcept;
     void on_mark_sent();
+    /// These two end the oldest mark in flight. The next receipt settles the messages of a failed one.
     void on_receipt(const HeldTopics& receipt);
-    void on_mark_failed() noexcept;
+    void on_mark_failed() noexcept { end_oldest_mark(); }
     /// The node says that a mailbox has room again.
     void on_resume() noexcept { is_resumed_ = true; }
 
@@ -85,8 +87,12 @@ private:
     struct Outstanding {
         std::size_t unmarked = 0;
         std::size_t marked = 0;
+        std::size_t in_flight = 0; ///< of `marked`: its mark is in flight
     };
+    /// The bytes of each topic since the previous mark.
+    using Mark = std::vector<std::pair<TopicKey, std::size_t>>;
 
+    void end_oldest_mark() noexcept;
     /// Whether the limits of held topics stop one that has `own` bytes outstanding.
     bool is_stopped_by_hold(TopicKey topic, std::size_t own) const noexcept;
 
@@ -97,7 +103,7 @@ private:
     std::size_t unmarked_ = 0;
     std::size_t unconfirmed_ = 0; ///< marked, and without a receipt
     std::size_t held_ = 0;        ///< as of the last receipt
-    bool is_marking_ = false;
+    std::vector<Mark> marks_;     ///< in flight, the oldest first
     bool is_resumed_ = false;
 };
 
