@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// A call of Topics::async_publish that is under way.
+#include "node/paced_send.hpp"
 #include <muster/node/completion.hpp>
 #include <mutex>
 
@@ -13,7 +14,7 @@ public:
     using Caller = std::shared_ptr<detail::Completable<result<void>>>;
 
     Publication(Caller caller, bool skips_unreachable) noexcept
-        : skips_unreachable_(skips_unreachable), complete_(std::move(caller)) {}
+        : skips_unreachable_(skips_unreachable), caller_(*caller), complete_(std::move(caller)) {}
 
     bool skips_unreachable() const noexcept { return skips_unreachable_; }
     void add_parts(std::size_t count) {
@@ -21,7 +22,12 @@ public:
         unsettled_ += count;
     }
     /// For the owner of a part that is not settled.
-    bool is_cancelled() const noexcept { return complete_.pending->is_over(); }
+    bool is_cancelled() const noexcept { return caller_.is_over(); }
+    /// As detail::pace. For the owner of a part that is not settled.
+    void pace(detail::PacedTarget& target, std::string_view recipient) {
+        const std::scoped_lock lock{mutex_};
+        detail::pace(complete_.pending, target, recipient);
+    }
     void settle(result<void> outcome) {
         const std::scoped_lock lock{mutex_};
         if (outcome_) outcome_ = std::move(outcome);
@@ -30,6 +36,7 @@ public:
 
 private:
     const bool skips_unreachable_;
+    const Caller::element_type& caller_; ///< kept by complete_
     std::mutex mutex_;
     std::size_t unsettled_ = 1;
     detail::Completer<result<void>> complete_;

@@ -177,6 +177,7 @@ void Publisher::publish_when_room(std::string_view topic, const Tell& message,
     std::unique_lock lock{mutex_};
     for (const UniqueAddress& node : nodes) {
         Peer& peer = peer_of(node);
+        pace(*publication, node, peer, topic, message);
         const Window::Room room = peer.window.room_for(key);
         if (room <= Window::Room::Reserve && !peer.is_replaying) {
             charge(peer, key, cost_of(topic, message));
@@ -200,6 +201,17 @@ void Publisher::publish_when_room(std::string_view topic, const Tell& message,
     Tell shared = message;
     const Slice payload = share_payload_among(with_room, shared);
     for (const UniqueAddress* const node : with_room) send(outcomes_, topic, shared, *node, publication);
+}
+
+void Publisher::pace(Publication& publication, const UniqueAddress& node, Peer& peer, std::string_view topic,
+                     const Tell& message) const {
+    if (!peer.route) {
+        peer.route = services_.route(node.address());
+        peer.paced = detail::PacedTarget::of(peer.route);
+    }
+    if (!detail::needs_pacing(peer.paced, message)) return;
+    TopicTell tell{topic, message};
+    publication.pace(*peer.paced, tell.to(node.uid()).target_path);
 }
 
 void Publisher::replay(const UniqueAddress& node, std::vector<KeptMessage> messages) {

@@ -10,7 +10,7 @@ muster_transport_sources = files(
   'common/handler_adapter.cpp', 'common/loop_interner.cpp', 'common/reporter.cpp',
   'sending/addressed_tells.cpp', 'sending/association_teller.cpp', 'sending/gathering.cpp', 'sending/lane_queue.cpp', 'sending/large_queue.cpp',
   'sending/large_tells.cpp', 'sending/message_output.cpp', 'sending/outbound_session.cpp', 'sending/outbox.cpp',
-  'sending/outbox_interning.cpp', 'sending/tell_queues.cpp', 'sending/asks_in_frames.cpp',
+  'sending/outbox_interning.cpp', 'sending/pacer.cpp', 'sending/tell_queues.cpp', 'sending/asks_in_frames.cpp',
   'receiving/delivery_scheduler.cpp', 'receiving/inbound_session.cpp', 'receiving/inbound_sessions.cpp',
   'receiving/lane_delivery.cpp', 'receiving/receive_budget.cpp', 'receiving/session_input.cpp',
   'receiving/tell_delivery.cpp',

@@ -148,10 +148,12 @@ def layer_of(path):
                 'topic_subscription.hpp': 'topics',
                 'entity_store.hpp': 'entity_store', 'memory_entity_store.hpp': 'entity_store'}.get(rest[1], 'sharding')
     if parts[:2] == ('src', 'transport'):
-        if rest[1] in ('node_interface.hpp', 'loop_receiver.hpp'):  # what the node implements for the transport
+        if rest[1] in ('node_interface.hpp', 'loop_receiver.hpp', 'paced_target.hpp'):  # its interfaces to the node
             return 'transport'
         return 'transport/wiring' if len(rest) == 2 or rest[1] == 'loops' else f'transport/{rest[1]}'
     if parts[:2] == ('src', 'node'):
+        if rest[1] == 'paced_send.hpp':  # it needs only installed headers of the node, and serves sharding and topics too
+            return 'node'
         return 'node/daemon' if len(rest) == 2 else f'node/{rest[1]}'
     return rest[0] if rest[0] in ALLOWED else None
 

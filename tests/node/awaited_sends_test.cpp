@@ -21,7 +21,7 @@ protected:
 
     /// Tells the numbers from 0 to count - 1.
     boost::asio::awaitable<void> send(Progress& progress, std::size_t count, std::size_t padding = 0) {
-        const ActorAddress to = worker(1);
+        const ActorAddress to = worker(recipient);
         while (progress.sent < count && !progress.error) {
             const std::string payload = std::to_string(progress.sent) + std::string(padding, ' ');
             const Tell tell = text(payload);
@@ -49,6 +49,7 @@ protected:
         return node(1).receive(path, handler).value();
     }
 
+    std::size_t recipient = 1;
     Progress first;
     Progress second;
     std::size_t arrived = 0;
@@ -69,6 +70,7 @@ TEST_P(AwaitedSends, DoNotSuspendWhileThereIsRoom) {
 
 TEST_P(AwaitedSends, LetTimersAndOtherSendersRun) {
     start();
+    recipient = 0; // `look` keeps virtual time from advancing, so a link would never take the tells
     constexpr std::size_t budget = net::SendBudget::sends_max;
     std::size_t sent_before_timer = 0;
     std::size_t lead_max = 0;

@@ -442,6 +442,26 @@ TEST(TopicWindow, BoundsWhatIsOutstandingAndNeverStallsWithoutAMark) {
     }
 }
 
+TEST(TopicWindow, FreesWithEachReceiptWhatPrecededItsMark) {
+    constexpr topics::TopicKey topic{1};
+    topics::Window window{1600};
+    for (int mark = 0; mark < 4; ++mark) {
+        window.charge(topic, 500);
+        EXPECT_EQ(window.mark_delay(), 0ms);
+        window.on_mark_sent();
+        EXPECT_FALSE(window.mark_delay());
+    }
+    window.on_mark_failed();
+    EXPECT_FALSE(window.has_room(topic));
+    window.on_receipt({});
+    EXPECT_EQ(window.bytes_of(topic), 1000U);
+    window.on_receipt({.held = {topic}});
+    EXPECT_EQ(window.bytes_of(topic), 1000U);
+    window.on_receipt({});
+    EXPECT_EQ(window.bytes_of(topic), 0U);
+    EXPECT_FALSE(window.mark_delay());
+}
+
 TEST(TopicWindow, StopsHeldTopicsAtFourWindowsAndLetsOthersGoOn) {
     for (const bool holds_all : {false, true}) {
         topics::Window window{100};

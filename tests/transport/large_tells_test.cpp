@@ -184,6 +184,18 @@ TEST_F(LargeTellsQueue, LetsTheNextRecipientsLargeTellGoBeforeTheSecondOfOne) {
     EXPECT_EQ(send_all(), (std::vector<std::string>{"/a:1", "/b:1", "/a:2"}));
 }
 
+TEST_F(LargeTellsQueue, ExceedsItsLimitByAtMostTwoTellsWhileNoneIsConfirmed) {
+    for (const std::size_t bytes : {30'000U, 60'000U, 500'000U}) {
+        LargeQueue::Held held;
+        std::vector<Slice> parts;
+        std::size_t tells = 0;
+        for (; tells < 10 && tell("/a", "1", bytes) != Outbox::Put::Full; ++tells)
+            held.large += large_.take(parts, 1'000'000).held.large;
+        EXPECT_EQ(tells, outbox_.limits().bytes_max / bytes + 2);
+        large_.sent(held);
+    }
+}
+
 TEST_F(LargeTellsQueue, TakesOneTellAboveItsLimitAndIsThenFullUntilThatIsWritten) {
     EXPECT_EQ(tell("/a", "1", 500'000), Outbox::Put::Wake);
     EXPECT_EQ(tell("/b", "1", 20'000), Outbox::Put::Full);

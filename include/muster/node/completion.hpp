@@ -42,13 +42,41 @@ public:
     virtual const void* context() const noexcept { return nullptr; }
 };
 
+/// The part of a PendingCompletion that does not depend on its handler.
+template <class T>
+class CallState {
+protected:
+    static T outcome_of_cancellation() { return Error{Errc::cancelled, {}, {}, {}}; }
+};
+/// That of a send, which may wait on after its message was queued.
+template <>
+class CallState<result<void>> {
+public:
+    /// Before the call starts: its token is use_future.
+    void note_future() noexcept { is_future_ = true; }
+    bool is_future() const noexcept { return is_future_; }
+    /// From now on a cancellation ends only the wait, and reports success. Any thread.
+    void note_queued() noexcept { is_queued_.store(true, std::memory_order_release); }
+
+protected:
+    result<void> outcome_of_cancellation() const {
+        if (is_queued_.load(std::memory_order_acquire)) return {};
+        return Error{Errc::cancelled, {}, {}, {}};
+    }
+
+private:
+    std::atomic<bool> is_queued_{false};
+    bool is_future_ = false;
+};
+
 /// Completes once: with a value from the library, or with Errc::cancelled by the caller, whichever comes
 /// first. The handler runs on its associated executor (`fallback` when it has none), and not inside
 /// complete(). Until then the executor's context has work. Afterwards it holds nothing of the
 /// caller's, even if the library keeps its reference.
 template <class T, class Handler>
 class PendingCompletion final : public Completable<T>,
-                                public std::enable_shared_from_this<PendingCompletion<T, Handler>> {
+                                public std::enable_shared_from_this<PendingCompletion<T, Handler>>,
+                                public CallState<T> {
     /// Otherwise it belongs on the Runtime's thread. Asio's default executor (system_executor, later
     /// inline_executor) stands for none: a ranged parallel_group gives it to its handlers.
     static constexpr bool has_own_executor =
@@ -74,7 +102,7 @@ public:
         auto slot = boost::asio::get_associated_cancellation_slot(*handler_);
         if (slot.is_connected())
             slot.assign([weak = this->weak_from_this()](boost::asio::cancellation_type) {
-                if (auto self = weak.lock()) self->complete(Error{Errc::cancelled, {}, {}, {}});
+                if (auto self = weak.lock()) self->complete(self->outcome_of_cancellation());
             });
     }
     void complete(T value) override {
@@ -166,6 +194,9 @@ std::shared_ptr<Completable<T>> pending_completion(Handler handler,
     const auto allocator = boost::asio::get_associated_allocator(handler);
     auto pending =
         std::allocate_shared<PendingCompletion<T, Handler>>(allocator, std::move(handler), fallback);
+    if constexpr (std::is_same_v<T, result<void>> &&
+                  is_future_executor<boost::asio::associated_executor_t<Handler>>)
+        pending->note_future();
     pending->watch_cancellation();
     return pending;
 }

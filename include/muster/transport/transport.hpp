@@ -29,6 +29,9 @@ namespace muster {
 
 class ActorLife; // node/actor_life.hpp
 namespace detail {
+class PacedTarget;
+}
+namespace detail {
 struct Backlog;
 }
 
@@ -169,6 +172,7 @@ public:
     explicit operator bool() const noexcept { return target_ != nullptr; }
 
 private:
+    friend class detail::PacedTarget;
     /// False if it is empty, and in a forked child that lacks the node's threads.
     bool has_usable_target() const noexcept;
 

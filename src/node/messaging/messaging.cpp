@@ -142,9 +142,11 @@ void Messaging::tell_when_room(const Address& to, const Tell& tell,
         [&](net::Runtime&, const Sender& sender) { sender.tell_when_room(to, tell, std::move(done)); });
 }
 
-std::optional<TellResult> Messaging::try_tell(const Address& to, const Tell& tell) const {
+std::optional<TellResult> Messaging::try_paced_tell(const Address& to, const Tell& tell,
+                                                    detail::SendCaller& caller) const {
     std::optional<TellResult> told;
-    port_->node.pass([&](net::Runtime&, const Sender& sender) { told = sender.try_tell(to, tell); });
+    port_->node.pass(
+        [&](net::Runtime&, const Sender& sender) { told = sender.try_paced_tell(to, tell, caller); });
     return told;
 }
 

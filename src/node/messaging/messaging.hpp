@@ -34,8 +34,9 @@ public:
     TellResult tell(const Address& to, const Tell& tell) const;
     TellResult tell_actor(const ActorAddress& to, const Tell& tell) const;
     void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) const;
-    /// As Sender::try_tell. Nothing once the node has ended.
-    std::optional<TellResult> try_tell(const Address& to, const Tell& tell) const;
+    /// As Sender::try_paced_tell. Nothing once the node has ended.
+    std::optional<TellResult> try_paced_tell(const Address& to, const Tell& tell,
+                                             detail::SendCaller& caller) const;
     TellRoute route(const Address& to) const;
     void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit, Asks::Asker asker,
              Send send, Asks::Kind kind = Asks::Kind::Plain) const;

@@ -11,6 +11,7 @@
 /// except for asks to other recipients.
 #include "base/actor_access.hpp"
 #include "local_tells.hpp"
+#include "transport/paced_target.hpp"
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <deque>
 #include <map>
@@ -39,6 +40,8 @@ public:
     TellResult tell_actor(const ActorAddress& to, const Tell& tell);
     /// As ClusterTransport::tell_when_room, but `done` may be called on this worker.
     void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done);
+    /// Null if the route has none. Valid until the next call of another function.
+    detail::PacedTarget* paced_target(const Address& to) { return peer_at(to).paced; }
     /// Keeps `token` until everything sent so far is in its peer's queue, or was delivered on this node.
     void keep_until_sent(mail::Token token);
     void flush();
@@ -48,6 +51,7 @@ public:
 private:
     struct Peer {
         std::unique_ptr<Teller> teller;
+        detail::PacedTarget* paced = nullptr; ///< kept by `teller`
         bool is_self = false;
         bool has_gathered = false;
         bool was_used = true;

@@ -4,6 +4,7 @@
 #include "base/first_attempt.hpp"
 #include "local_replies.hpp"
 #include "net/worker_loops.hpp"
+#include "node/paced_send.hpp"
 #include "outlet.hpp"
 #include <muster/node/awaited_send.hpp>
 #include <muster/transport/tcp.hpp>
@@ -120,6 +121,21 @@ std::optional<TellResult> Sender::try_tell(const Address& to, const Tell& tell) 
     if (!keeps_order_with_waiting_ || (own && !detail::CoroutineSends::is_running())) return std::nullopt;
     const FirstAttempt attempt;
     const TellResult told = own ? own->tell(to, tell) : transport_.tell(to, tell);
+    return told == TellResult::Full ? std::nullopt : std::optional{told};
+}
+
+std::optional<TellResult> Sender::try_paced_tell(const Address& to, const Tell& tell,
+                                                 detail::SendCaller& caller) const {
+    if (tell.priority) return try_tell(to, tell);
+    Outlet* const own = outlet();
+    const TellRoute route = own ? TellRoute{} : transport_.route(to);
+    detail::PacedTarget* const target = own ? own->paced_target(to) : detail::PacedTarget::of(route);
+    if (detail::needs_pacing(target, tell)) detail::pace(caller, *target, tell.target_path);
+    if (!route || !keeps_order_with_waiting_) return try_tell(to, tell);
+
+    // The route saves a second look-up of the address.
+    const FirstAttempt attempt;
+    const TellResult told = route.tell(tell);
     return told == TellResult::Full ? std::nullopt : std::optional{told};
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 /// Sender: where a tell goes from the calling thread. A worker has its Outlet, any other uses the transport.
 #include <memory>
+#include <muster/node/awaited_send.hpp>
 #include <muster/transport/transport.hpp>
 #include <optional>
 #include <vector>
@@ -35,6 +36,9 @@ public:
     TellRoute route(const Address& to) const;
     /// The cheap first attempt of a tell that may wait. Nothing if it needs tell_when_room().
     std::optional<TellResult> try_tell(const Address& to, const Tell& tell) const;
+    /// The same, and paces `caller`, which it may replace.
+    std::optional<TellResult> try_paced_tell(const Address& to, const Tell& tell,
+                                             detail::SendCaller& caller) const;
 
 private:
     class Route;

@@ -4,6 +4,7 @@
 
 #include "base/invariants.hpp"
 #include "net/loop_check.hpp"
+#include "transport/paced_target.hpp"
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -67,6 +68,7 @@ Router::HostRoute* Router::resolve(NodeId node) {
     if (!peer.route) {
         peer.node = node;
         peer.route = node_.route(peer.target.node());
+        peer.paced = detail::PacedTarget::of(peer.route);
     }
     return peer.route ? &peer : nullptr;
 }

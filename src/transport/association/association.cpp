@@ -29,7 +29,7 @@ Association::Association(const AssociationServices& services, Address address)
     : address_(std::move(address)), alive_(services.dial.links.context.weak_from_this()), services_(services),
       context_(services.dial.links.context), outgoing_(*this, context_, frame_limit_of(context_, address_)),
       dialler_(services.dial, address_, *this) {
-    if (address_ == context_.identity.address()) tells().begin(wire::agreed_by_all);
+    if (address_ == context_.identity.address()) tells().begin_locally();
 }
 
 void Association::send(std::optional<Uid> to, MessageLane lane, OutgoingMessage message) {

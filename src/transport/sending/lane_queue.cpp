@@ -175,6 +175,18 @@ result<void> LaneQueue::when_room(RoomWaiter waiter) {
     return route_has_ended();
 }
 
+void LaneQueue::hold(HeldCall call, std::string_view recipient, Duration timeout) {
+    const std::optional<Pacer::Position> position = pacer_.backlog_before(recipient);
+    if (!position || timeout < Pacer::check_interval) return;
+    lifeline_.use([&](net::Runtime& loop, Counters&) {
+        const Instant deadline = loop.monotonic_now() + std::min(timeout, Pacer::hold_max);
+        auto add = [this, &loop, owner = owner_.shared_from_this(), held = std::move(call), position,
+                    deadline]() mutable { pacer_.hold(std::move(held), *position, deadline, loop, owner); };
+        if (loop.in_runtime_thread()) return add();
+        loop.post(std::move(add));
+    });
+}
+
 void LaneQueue::wake_runner() {
     if (lifeline_.loan().borrow([this]() noexcept { return owner_.send_directly(); })) return;
     bool here = false;
@@ -270,6 +282,7 @@ void LaneQueue::release(const Taken& taken) {
 void LaneQueue::set_closed(bool closed) {
     const CheckOnReturn checked{[this] { check(); }};
     outbox_.set_closed(closed);
+    if (closed) pacer_.lift();
     report_room();
 }
 
@@ -310,6 +323,7 @@ std::size_t LaneQueue::drop_all(std::vector<Slice>* frames) {
     std::vector<Outbox::Done> failed;
     const std::size_t small = outbox_.drop_all(failed, frames).frames;
     const std::size_t large = large_.drop_all(failed, frames);
+    pacer_.allow(Outbox::unpaced_bytes);
     complete(std::move(failed), TellResult::NoRoute);
     complete_granted();
     return small + large;

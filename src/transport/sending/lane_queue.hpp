@@ -11,6 +11,7 @@
 #include "base/observed_count.hpp"
 #include "large_tells.hpp"
 #include "outbox.hpp"
+#include "pacer.hpp"
 #include "transport/common/lifeline.hpp"
 #include "transport/link/room_waiters.hpp"
 
@@ -59,6 +60,9 @@ public:
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done);
     /// As TellRoute::when_room.
     result<void> when_room(RoomWaiter waiter);
+    /// As those of PacedTarget.
+    bool may_hold() const noexcept { return outbox_.is_beyond_pace_limit() || large_.any(); }
+    void hold(HeldCall call, std::string_view recipient, Duration timeout);
 
     /// What take() gave. It counts against the limits until release().
     struct Taken {
@@ -102,6 +106,7 @@ public:
     bool empty() const { return !large_.any() && outbox_.empty(); }
     Outbox& outbox() noexcept { return outbox_; }
     LargeTells& large() noexcept { return large_; }
+    Pacer& pacer() noexcept { return pacer_; }
 
 private:
     friend class AssociationTeller;
@@ -130,6 +135,7 @@ private:
     Lifeline& lifeline_;
     Outbox outbox_;
     LargeTells large_;
+    Pacer pacer_{large_};
     Slice definitions_; ///< of the texts in what was queued before begin()
     std::uint64_t mark_ = 0;
     bool interns_ = false;

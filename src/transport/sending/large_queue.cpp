@@ -100,6 +100,7 @@ void LargeQueue::push(std::string_view path, Frame&& frame, const Outbox::Progre
     item.is_large = frame.is_large;
     item.time = frame.time;
     bytes_of(item) += item.bytes;
+    accepted_ += item.bytes;
 }
 
 std::byte* LargeQueue::room_for(std::string_view path, std::size_t frame_bytes,
@@ -125,6 +126,7 @@ std::byte* LargeQueue::room_for(std::string_view path, std::size_t frame_bytes,
         item.is_open = true;
     }
     small_ += frame_bytes;
+    accepted_ += frame_bytes;
     chunk.view({chunk.data(), chunk.size() + frame_bytes});
     find(path)->chunk = std::move(chunk);
     return place;
@@ -203,6 +205,7 @@ void LargeQueue::take_part(Item& item, std::size_t bytes_max, std::vector<Slice>
 /// Removes the first item, which is done. Large tells of other recipients go before its recipient's next one.
 void LargeQueue::pass_on() {
     Recipient& first = recipients_.front();
+    passed_ += first.items.front().bytes;
     first.items.pop_front();
     if (first.items.empty()) {
         recipients_.pop_front();
@@ -250,6 +253,7 @@ std::size_t LargeQueue::drop(bool only_marked, std::vector<Slice>* frames) {
             if (frames && item.offset == 0)
                 frames->insert(frames->end(), item.pieces.begin(), item.pieces.end());
             dropped += item.count;
+            passed_ += item.bytes;
             bytes_of(item) -= item.bytes;
             return true;
         });

@@ -38,6 +38,11 @@ public:
     bool has(std::string_view recipient) const noexcept;
     /// The bytes of large frames, or of small ones, that are not written yet.
     std::size_t bytes(bool large) const noexcept { return large ? large_ : small_; }
+    /// The bytes that were ever queued, and those of them that are taken or dropped.
+    std::uint64_t accepted() const noexcept { return accepted_; }
+    std::uint64_t passed() const noexcept {
+        return passed_ + (empty() ? 0 : recipients_.front().items.front().offset);
+    }
     /// Of the large tell whose end was taken last.
     std::size_t last_large_bytes() const noexcept { return last_large_; }
 
@@ -118,6 +123,8 @@ private:
     std::size_t large_ = 0;
     std::size_t small_ = 0;
     std::size_t last_large_ = 0;
+    std::uint64_t accepted_ = 0;
+    std::uint64_t passed_ = 0; ///< of whole items
 };
 
 } // namespace muster::transport

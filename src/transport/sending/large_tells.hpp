@@ -61,6 +61,14 @@ public:
     /// Not written yet.
     std::size_t bytes();
 
+    // --- the Pacer
+    Outbox& outbox() const noexcept { return outbox_; }
+    /// The bytes that were ever accepted, if they exceed the pace limit and `recipient` has a tell here.
+    std::optional<std::uint64_t> backlog_before(std::string_view recipient);
+    /// As those of the Outbox.
+    std::uint64_t pace_limit();
+    void set_pace_limit(std::optional<std::size_t> allowed);
+
     // --- the writer
     /// A connection begins. `in_parts`: the peer takes such tells.
     void begin(bool in_parts);

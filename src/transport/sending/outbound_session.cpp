@@ -15,6 +15,10 @@ constexpr std::chrono::milliseconds keepalive_interval_max{1000};
 constexpr std::chrono::milliseconds clock_sample_interval{100};
 /// A longer gap between two checks is a stall of this process, and is not held against the peer.
 constexpr Duration check_gap_max = std::chrono::seconds{2};
+/// A paced stream may queue what the link carries in this time, so that the writer need not wait for it.
+constexpr Duration paced_backlog_time = std::chrono::milliseconds{1};
+/// A little above TCP's shortest retransmission timeout, so that a lost packet is not taken for a stall.
+constexpr Duration retransmission_time = std::chrono::milliseconds{250};
 
 } // namespace
 
@@ -40,7 +44,24 @@ struct OutboundSession::Stream {
             owes_clock_sample = true;
     }
 
+    /// How many more bytes the ordinary lane should have ready for the writer.
+    std::size_t paced_bytes() const noexcept {
+        const FlightWindow& window = sender.window();
+        const auto steps = static_cast<std::size_t>(1 + window.drain_time() / paced_backlog_time);
+        const std::uint64_t end =
+            std::min(ordinary.received + window.bytes(), ordinary.limit) + window.bytes() / steps;
+        return end - std::min(end, sender.frames(wire::Lane::Ordinary).end());
+    }
+    /// How long the ordinary lane may stand still before it counts as stalled.
+    Duration stall_time() const noexcept {
+        if (!sender.is_attached()) return Pacer::opening_max;
+        const Duration drain_time = sender.window().drain_time();
+        const bool is_held_by_peer = ordinary.received == ordinary.limit;
+        return 2 * drain_time + (is_held_by_peer ? Duration{} : retransmission_time);
+    }
+
     SessionSender sender;
+    wire::LanePosition ordinary; ///< as last acknowledged
     wire::PerLane<Fifo<Pending>> pending;
     std::vector<Slice> parts;
     std::size_t first_lane = 0;
@@ -124,6 +145,8 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
         queue.large().any() ? std::min(stream_->sender.room(lane), refill_bytes_max) : refill_bytes_max;
     const LaneQueue::Taken taken = queue.take(stream_->parts, bytes_max);
     if (taken.bytes == 0) return 0;
+    if (lane == wire::Lane::Ordinary && queue.pacer().stalls_at() == Instant::max())
+        queue.pacer().set_stalls_at(context_.now() + stream_->stall_time());
     Stream::Pending& pending = stream_->pending[lane].push_back({0, taken});
     pending.end = stream_->sender.append(lane, stream_->parts, taken.tells);
     // A fragmented tell holds all its room until its end is confirmed.
@@ -198,10 +221,27 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
         checked_at_.reset();
     }
     for (const wire::Lane lane : wire::all_lanes) release(lane, stream_->sender.consumed(lane));
+    pace(frame);
     if (!ack) return std::nullopt;
     settle(ack->lane);
     stream_->note_ack(context_.now());
     return std::nullopt;
+}
+
+/// Passes the progress of the ordinary lane to its Pacer. The reply to a keepalive is no progress.
+void OutboundSession::pace(const wire::SessionFrame& frame) {
+    constexpr wire::Lane lane = wire::Lane::Ordinary;
+    const auto* const ack = std::get_if<wire::Ack>(&frame);
+    if (ack && ack->lane != lane) return;
+    const wire::LanePosition& position = ack ? ack->position : std::get<wire::Resumed>(frame).lanes[lane];
+    const wire::LanePosition before = std::exchange(stream_->ordinary, position);
+    LaneQueue* const queue = queues_.find(lane);
+    if (!queue || (position.received == before.received && position.limit == before.limit)) return;
+
+    const bool is_idle =
+        position.received == stream_->sender.frames(lane).end() && (!queue->may_hold() || queue->empty());
+    queue->pacer().set_stalls_at(is_idle ? Instant::max() : context_.now() + stream_->stall_time());
+    queue->pacer().allow(std::max(stream_->paced_bytes(), is_idle ? Outbox::unpaced_bytes : 0));
 }
 
 void OutboundSession::settle(wire::Lane lane) {

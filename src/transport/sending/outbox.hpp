@@ -48,6 +48,10 @@ public:
     /// chunk, so it has to fill a good part of it.
     static constexpr std::size_t gathered_copied_max = 24 * 1024;
 
+    /// What an idle lane accepts before it paces its senders.
+    static constexpr std::size_t unpaced_bytes = 64 * 1024;
+    static constexpr std::uint64_t no_pace_limit = UINT64_MAX;
+
     using Done = UniqueFunction<void(TellResult)>;
 
     /// What became of a frame. Wake: queued, and the writer sleeps: the caller has to wake it.
@@ -143,6 +147,16 @@ public:
     /// Returns the memory kept for the next burst.
     void trim();
 
+    // --- the Pacer
+    /// Whether more than the limit was accepted. It takes no lock.
+    bool is_beyond_pace_limit() const noexcept {
+        return is_beyond_pace_limit_.load(std::memory_order_relaxed);
+    }
+    /// The writer's thread.
+    std::uint64_t pace_limit() const noexcept { return pace_limit_; }
+    /// Sets it about `allowed` bytes beyond those taken, or removes it. The writer's thread.
+    void set_pace_limit(std::optional<std::size_t> allowed);
+
     /// A connection ends: everything accepted from now on lies behind this mark, and any peer can read it.
     /// `resumable`: the numbers stay, for resume().
     std::uint64_t mark(bool resumable = false);
@@ -198,11 +212,12 @@ private:
         Done done;
         NamedParty recipient = 0;
     };
-    /// What each recipient holds of a full outbox.
+    /// What each recipient holds of a full outbox. An outbox that was never full needs none of this.
     struct Shares {
         PartyHoldings<NamedParty> waiting_tells;
         PartyHoldings<NamedParty> waiting_bytes;
-        AskReserve asks; ///< its positions are those of accepted_bytes()
+        AskReserve asks;           ///< its positions are those of accepted_bytes()
+        std::vector<Done> granted; ///< of the tells that have waited, for take_granted()
     };
 
     struct Text;
@@ -215,8 +230,8 @@ private:
     /// In one piece.
     std::byte* room_for(std::size_t size) {
         end_idleness();
-        if (!tail_ || tail_->size() - tail_end_ < size) [[unlikely]]
-            new_tail();
+        if (tail_end_ + size >= tail_stop_) [[unlikely]]
+            pass_tail_stop(size);
         prefetch_for_appending(tail_->data() + tail_end_);
         return tail_->data() + tail_end_;
     }
@@ -248,6 +263,7 @@ private:
     }
     /// Up to date with what has left.
     Shares& shares();
+    bool has_granted() const noexcept { return shares_ && !shares_->granted.empty(); }
     void fail_waiting(std::vector<Done>& failed);
     Put refusal(std::size_t size) const noexcept;
     Put accepted() noexcept {
@@ -255,6 +271,9 @@ private:
         return std::exchange(asleep_, false) ? Put::Wake : Put::Queued;
     }
     void end_idleness() noexcept { is_idle_.store(false, std::memory_order_relaxed); }
+    void pass_tail_stop(std::size_t size);
+    /// Sets is_beyond_pace_limit_ and tail_stop_. `coming` bytes are about to be written to the tail.
+    void compare_with_pace_limit(std::size_t coming = 0) noexcept;
     void new_tail();
     void begin_tail(Buffer& chunk) noexcept;
     void seal_tail();
@@ -280,8 +299,9 @@ private:
     /// A put() that it misses that way finds the writer asleep, and wakes it. Written under mutex_.
     std::atomic<bool> is_idle_{false};
 
-    std::atomic<bool> interning_{false}; // written under mutex_
-    std::uint16_t misses_ = 0;           // tells with a text for which no number was free; it may wrap
+    std::atomic<bool> interning_{false};            // written under mutex_
+    std::atomic<bool> is_beyond_pace_limit_{false}; // written under mutex_
+    std::uint16_t misses_ = 0; // tells with a text for which no number was free; it may wrap
     InternTable texts_;
     std::uint64_t compact_until_ = 0; // the end of the last CompactTell
     std::uint64_t marked_ = 0;        // by mark(), last
@@ -294,12 +314,14 @@ private:
     std::size_t tail_begin_ = 0;
     std::size_t tail_end_ = 0;
     std::size_t tail_lead_ = 0;
+    /// Where the chunk ends or reaches the pace limit, so that a tell checks both at once. 0 without a chunk.
+    std::size_t tail_stop_ = 0;
+    std::uint64_t pace_limit_ = unpaced_bytes;
 
     std::uint64_t waited_ = 0;       // tells, ever
     std::unique_ptr<Shares> shares_; // made when the outbox is full
     std::vector<Waiting> waiting_;   // from first_waiting_ on
     std::size_t first_waiting_ = 0;
-    std::vector<Done> granted_;
 };
 
 } // namespace muster::transport

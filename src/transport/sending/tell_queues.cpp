@@ -30,7 +30,7 @@ LaneQueue& TellQueues::make(wire::Lane lane) {
     if (lane == wire::Lane::Priority) limits.bytes_max = priority_bytes_max_;
     auto queue = std::make_unique<LaneQueue>(owner_, *lifeline_, chunks_, limits, tell_bytes_max_);
     if (terms_) queue->begin(*terms_);
-    if (peer_tell_bytes_max_) queue->large().limit(*peer_tell_bytes_max_);
+    queue->large().limit(peer_tell_bytes_max_);
     if (suspended_) queue->suspend(false);
     queue->outbox().set_closed(closed_);
     lanes_[lane].store(queue.get(), std::memory_order_release);
@@ -64,7 +64,7 @@ std::size_t TellQueues::begin(const wire::Agreement& agreement) {
                           .fragments = accepts_frame<wire::TellPart>(agreement)};
     const std::scoped_lock lock{mutex_};
     terms_ = terms;
-    peer_tell_bytes_max_.reset();
+    peer_tell_bytes_max_ = UINT64_MAX;
     suspended_ = false;
     std::size_t dropped = 0;
     for (const wire::Lane lane : wire::all_lanes)

@@ -9,7 +9,7 @@
 namespace muster::transport {
 
 /// A lane takes no memory until its first tell. Threads: as LaneQueue.
-class TellQueues final : public TellRoute::Target {
+class TellQueues final : public muster::detail::PacedTarget {
 public:
     /// `frame_bytes_max`: of a tell that is not fragmented.
     TellQueues(QueueOwner& owner, Context& context, std::size_t frame_bytes_max);
@@ -24,6 +24,14 @@ public:
     }
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
         queue_for(tell).tell_when_room(tell, std::move(done));
+    }
+    bool may_hold() const noexcept override {
+        const LaneQueue* const queue = find(wire::Lane::Ordinary);
+        return queue != nullptr && queue->may_hold() && has_link_;
+    }
+    void hold(HeldCall call, std::string_view recipient, Duration timeout) override {
+        if (!wire::is_ask_path(recipient))
+            get(wire::Lane::Ordinary).hold(std::move(call), recipient, timeout);
     }
     wire::Lane lane_for(const Tell& tell) const noexcept {
         if (tell.priority) [[unlikely]]
@@ -57,6 +65,11 @@ public:
 
     /// Starts new streams. Returns what LaneQueue::begin() dropped.
     std::size_t begin(const wire::Agreement& agreement);
+    /// In place of begin(), before the first tell, if the queues lead to this node itself.
+    void begin_locally() {
+        has_link_ = false;
+        begin(wire::agreed_by_all);
+    }
     void suspend(bool resumable);
     void resume();
     /// The peer accepts no larger tell.
@@ -92,10 +105,11 @@ private:
     const std::shared_ptr<ChunkPool> chunks_;
     const Outbox::Limits limits_;
     wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owned
+    bool has_link_ = true;
 
-    std::mutex mutex_; ///< for the state that a new lane has to catch up with, below
+    BriefMutex mutex_; ///< for the state that a new lane has to catch up with, below
+    std::uint64_t peer_tell_bytes_max_ = UINT64_MAX;
     std::optional<LaneTerms> terms_;
-    std::optional<std::uint64_t> peer_tell_bytes_max_;
     bool suspended_ = false;
     bool closed_ = false;
     bool is_sealed_ = false;

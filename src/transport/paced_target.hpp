@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// What a route offers to those who keep a stream at the pace of its link (transport.md, Pacing).
+#include <muster/transport/transport.hpp>
+
+namespace muster::detail {
+
+/// A call that completes when its last owner lets go of it.
+using HeldCall = std::shared_ptr<void>;
+
+/// A target whose ordinary lane has a Pacer. Any thread.
+class PacedTarget : public TellRoute::Target {
+public:
+    /// Null if the route has another kind of target. Valid as long as the route.
+    static PacedTarget* of(const TellRoute& route) noexcept {
+        return dynamic_cast<PacedTarget*>(route.target_.get());
+    }
+
+    /// False if hold() would keep no call. It takes no lock.
+    virtual bool may_hold() const noexcept = 0;
+    /// Keeps `call` until the link can take the tells that would now precede one to `recipient`, but no
+    /// longer than `timeout`.
+    virtual void hold(HeldCall call, std::string_view recipient, Duration timeout) = 0;
+};
+
+} // namespace muster::detail

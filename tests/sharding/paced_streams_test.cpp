@@ -1,0 +1,292 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Awaited streams to handlers, topics and entities, on links with a delay and a rate.
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
+#include <boost/asio/use_future.hpp>
+#include <gtest/gtest.h>
+#include <muster/sharding/entities.hpp>
+#include <muster/sharding/topics.hpp>
+#include <muster/sim/world.hpp>
+
+namespace muster::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+enum class StreamTo : std::uint8_t { Handler, Topic, Entity };
+
+struct StreamedEntity final : Entity {
+    explicit StreamedEntity(Dispatcher::Handler on_tell) : handler(std::move(on_tell)) {}
+    void receive(const Delivery& tell) override { handler(tell); }
+    Dispatcher::Handler handler;
+};
+
+struct StreamSetup {
+    std::size_t tell_bytes = 16'384;
+    std::uint64_t bytes_per_second = 5'000'000;
+    Duration round_trip = 30ms;
+    std::size_t io_loops = 0;
+};
+
+/// Node 1 streams to node 0. At the default rate, a full queue would delay an ask by 1.7 s.
+class PacedStreams : public testing::TestWithParam<StreamTo> {
+protected:
+    void start(const StreamSetup& chosen) {
+        setup = chosen;
+        payload.resize(setup.tell_bytes, ' ');
+        sim::WorldOptions options{.nodes = 2};
+        options.config.daemon.workers = 1;
+        options.config.daemon.sbr->stable_after = 20s;
+        options.config.transport.io_loops = setup.io_loops;
+        options.links.delay.min = options.links.delay.max = setup.round_trip / 2;
+        options.links.bytes_per_second = setup.bytes_per_second;
+        options.network.window_bytes = std::size_t{64} << 20;
+        options.network.hash_payloads = false;
+        world.emplace(options);
+        world->start_all();
+        ASSERT_TRUE(world->run_until_agreed(60s));
+        start_recipients();
+        world->run_for(5s);
+    }
+    void start_recipients() {
+        const auto handler = [this](const Delivery& tell) {
+            if (tell.is_question()) return static_cast<void>(tell.reply({}));
+            EXPECT_EQ(std::stoul(std::string{tell.text().substr(0, 10)}), arrived++);
+        };
+        for (const char* const path : {"/user/sink", "/user/other"})
+            kept.push_back(node(0).receive(path, handler).value());
+        for (std::size_t i = 0; i < 2; ++i) topics.push_back(Topics::start(node(i)).value());
+        kept.push_back(topics[0].subscribe("news", handler).value());
+        const auto make = [handler](auto&&...) { return std::make_unique<StreamedEntity>(handler); };
+        entities.push_back(Entities::start(node(0), {.name = "sinks"}, {make}).value());
+        entities.push_back(Entities::start_proxy(node(1), {.name = "sinks"}).value());
+    }
+    ClusterDaemonHandle& node(std::size_t index) { return (*world)[index].daemon(); }
+
+    template <class Token>
+    auto send(Token token) {
+        std::ranges::copy(std::to_string(started++), payload.begin());
+        const Tell tell{.target_path = "/user/sink", .payload = payload_of(payload)};
+        if (GetParam() == StreamTo::Topic) return topics[1].async_publish("news", tell, std::move(token));
+        if (GetParam() == StreamTo::Entity)
+            return entities[1].async_tell("key", tell, timeout, std::move(token));
+        return node(1).async_tell((*world)[0].address, tell, std::move(token));
+    }
+    auto count_success() {
+        return [this](const result<void>& outcome) { ++(outcome ? succeeded : failed); };
+    }
+    boost::asio::awaitable<void> stream() {
+        while (started < tells_max && failed == 0) {
+            const result<void> outcome = co_await send(boost::asio::use_awaitable);
+            count_success()(outcome);
+        }
+    }
+    void spawn() { boost::asio::co_spawn((*world)[1].runtime->executor(), stream(), boost::asio::detached); }
+    /// Queues more than the link takes in three seconds, so that the next call is held.
+    void start_with_backlog() {
+        start({.bytes_per_second = 500'000});
+        for (int i = 0; i < 100; ++i) send([](const result<void>&) {});
+        world->run_for(1ms);
+    }
+
+    Duration time_of_ask() {
+        const Instant asked = world->now();
+        bool has_ended = false;
+        node(1).async_ask((*world)[0].address, {.target_path = "/user/other"}, 10s,
+                          [&](const result<Answer>& reply) {
+                              EXPECT_TRUE(reply);
+                              has_ended = true;
+                          });
+        EXPECT_TRUE(world->run_until([&] { return has_ended; }, 20s));
+        return world->now() - asked;
+    }
+    /// From one arrival to another, because large tells arrive in steps.
+    double share_of_link(Duration time) {
+        const auto await_arrival = [this] {
+            EXPECT_TRUE(world->run_until([this, seen = arrived] { return arrived != seen; }, 5s));
+        };
+        await_arrival();
+        const Instant since = world->now();
+        const std::size_t before = arrived;
+        world->run_for(time);
+        await_arrival();
+        return static_cast<double>((arrived - before) * setup.tell_bytes) /
+               static_cast<double>(setup.bytes_per_second) /
+               std::chrono::duration<double>{world->now() - since}.count();
+    }
+    void expect_quick_asks_on_a_full_link() {
+        for (int i = 0; i < 15; ++i) EXPECT_LT(time_of_ask() / 1ms, 250) << "ask " << i;
+        EXPECT_GT(share_of_link(1s), 0.9);
+        finish();
+    }
+    void finish() {
+        tells_max = 0;
+        EXPECT_TRUE(world->run_until([this] { return arrived == started && succeeded == started; }, 30s));
+    }
+
+    StreamSetup setup;
+    std::string payload;
+    std::chrono::milliseconds timeout = 30s;
+    std::size_t tells_max = SIZE_MAX;
+    std::size_t started = 0;
+    std::size_t succeeded = 0;
+    std::size_t failed = 0;
+    std::size_t arrived = 0;
+    boost::asio::cancellation_signal cancellation;
+    std::optional<sim::World> world;
+    std::vector<Topics> topics;
+    std::vector<Entities> entities;
+    std::vector<Registration> kept;
+};
+
+TEST_P(PacedStreams, DelayNoAskWithSmallTellsOnASlowLink) {
+    start({.tell_bytes = 1000, .bytes_per_second = 1'000'000});
+    spawn();
+    expect_quick_asks_on_a_full_link();
+}
+
+TEST_P(PacedStreams, DelayNoAskWithLargeTellsAndQueueFewOfThem) {
+    start({.tell_bytes = 400'000, .bytes_per_second = 1'000'000});
+    spawn();
+    world->run_for(3s);
+    EXPECT_LE(started - arrived, 3U);
+    expect_quick_asks_on_a_full_link();
+}
+
+TEST_P(PacedStreams, DelayNoAskFromAWorkerWithIoLoops) {
+    start({.tell_bytes = 2000, .io_loops = 2});
+    boost::asio::co_spawn(node(1).workers()[0]->executor(), stream(), boost::asio::detached);
+    expect_quick_asks_on_a_full_link();
+}
+
+TEST_P(PacedStreams, DelayNoAskWhenThereAreMany) {
+    start({.tell_bytes = 2000});
+    for (int i = 0; i < 50; ++i) spawn();
+    expect_quick_asks_on_a_full_link();
+}
+
+TEST_P(PacedStreams, DelayNoAskFromAThreadOutsideTheNode) {
+    start({});
+    while (started < 500) {
+        send(count_success());
+        ASSERT_TRUE(world->run_until([this] { return succeeded == started; }, 5s));
+    }
+    EXPECT_LT(time_of_ask() / 1ms, 250);
+}
+
+TEST_P(PacedStreams, FillALinkThatHoldsMostOfATopicWindow) {
+    start({.bytes_per_second = 32'000'000, .round_trip = 100ms});
+    spawn();
+    world->run_for(2s);
+    EXPECT_GT(share_of_link(1s), 0.9);
+    finish();
+}
+
+TEST_P(PacedStreams, OverlapTellsOfMoreThanHalfTheQueue) {
+    start({.tell_bytes = 5'000'000, .bytes_per_second = 32'000'000, .round_trip = 100ms});
+    spawn();
+    world->run_for(2s);
+    EXPECT_GT(share_of_link(1s), 0.9);
+    finish();
+}
+
+TEST_P(PacedStreams, DoNotHoldASingleTellOfAnySize) {
+    start({.tell_bytes = 2'000'000});
+    send(count_success());
+    world->run_for(1ms);
+    EXPECT_EQ(succeeded, 1U);
+}
+
+TEST_P(PacedStreams, BufferABurstWhileThePeerPausesAndArePacedAgainAfterwards) {
+    start({});
+    world->pause(0, 1500ms);
+    spawn();
+    world->run_for(700ms);
+    EXPECT_GT(succeeded, 200U);
+    world->run_for(1s);
+    EXPECT_TRUE(world->run_until([this, burst = started] { return arrived >= burst; }, 20s));
+    expect_quick_asks_on_a_full_link();
+}
+
+TEST_P(PacedStreams, BufferABurstWhileAFullMailboxHoldsTheLane) {
+    start({});
+    kept.push_back(
+        node(0).receive("/user/full", [](const Delivery&) {}, {.tells_max = 1, .worker = 0}).value());
+    auto& worker = dynamic_cast<sim::Runtime&>(*node(0).workers()[0]);
+    worker.pause();
+    for (int i = 0; i < 100; ++i) node(1).tell((*world)[0].address, {.target_path = "/user/full"});
+    spawn();
+    world->run_for(700ms);
+    EXPECT_GT(succeeded, 200U);
+    EXPECT_EQ(arrived, 0U);
+    worker.resume();
+    finish();
+}
+
+TEST_P(PacedStreams, DoNotHoldAFutureOfTheThreadThatRunsTheLoop) {
+    start_with_backlog();
+    EXPECT_EQ(send(boost::asio::use_future).wait_for(20s), std::future_status::ready);
+}
+
+TEST_P(PacedStreams, HoldACallNoLongerThanASecondOrItsTimeout) {
+    start_with_backlog();
+    timeout = GetParam() == StreamTo::Entity ? 200ms : 1s;
+    send(count_success());
+    world->run_for(timeout - 20ms);
+    EXPECT_EQ(succeeded, 0U);
+    world->run_for(21ms);
+    EXPECT_EQ(succeeded, 1U);
+}
+
+TEST_P(PacedStreams, ReportAQueuedTellAsSentWhenItsCallbackIsCancelled) {
+    start_with_backlog();
+    send(boost::asio::bind_cancellation_slot(cancellation.slot(), count_success()));
+    world->run_for(50ms);
+    EXPECT_EQ(succeeded, 0U);
+    cancellation.emit(boost::asio::cancellation_type::terminal);
+    world->run_for(1ms);
+    EXPECT_EQ(succeeded, 1U);
+    EXPECT_TRUE(world->run_until([this] { return arrived == started; }, 10s));
+}
+
+TEST_P(PacedStreams, ReportAQueuedTellAsSentWhenItsCoroutineIsCancelled) {
+    start_with_backlog();
+    tells_max = started + 1;
+    boost::asio::co_spawn((*world)[1].runtime->executor(), stream(),
+                          boost::asio::bind_cancellation_slot(cancellation.slot(), boost::asio::detached));
+    world->run_for(50ms);
+    EXPECT_EQ(succeeded, 0U);
+    cancellation.emit(boost::asio::cancellation_type::terminal);
+    world->run_for(1ms);
+    EXPECT_EQ(succeeded, 1U);
+}
+
+TEST_P(PacedStreams, ReportAQueuedTellAsSentWhenThePeerCrashes) {
+    start_with_backlog();
+    send(count_success());
+    world->run_for(50ms);
+    world->crash(0);
+    world->run_for(700ms);
+    EXPECT_EQ(succeeded, 1U);
+}
+
+TEST_P(PacedStreams, ReportAQueuedTellAsSentWhenTheirNodeStops) {
+    start_with_backlog();
+    send(count_success());
+    world->leave(1);
+    EXPECT_TRUE(world->run_until([this] { return !(*world)[1].running(); }, 30s));
+    EXPECT_EQ(succeeded, 1U);
+}
+
+std::string name_of_stream(const testing::TestParamInfo<StreamTo>& test) {
+    return std::array{"Handler", "Topic", "Entity"}.at(static_cast<std::size_t>(test.param));
+}
+
+INSTANTIATE_TEST_SUITE_P(To, PacedStreams,
+                         testing::Values(StreamTo::Handler, StreamTo::Topic, StreamTo::Entity),
+                         name_of_stream);
+
+} // namespace
+} // namespace muster::test
