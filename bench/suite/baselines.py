@@ -70,7 +70,7 @@ def build_commit(name: str, target: str) -> tuple[Path, str]:
         _extract(commit, source)
     library = source / "build-bench"
     builds.configure(source, library)
-    subprocess.run(["ninja", "-C", str(library), target], check=True, stdout=sys.stderr)
+    builds.ninja(library, target)
     return library, commit
 
 
@@ -125,7 +125,7 @@ def prepare(name: str, programs: Iterable[str]) -> Baseline:
             folder, described = _FOLDER / commit, {**builds.describe_build(library), "commit": commit}
         folder.mkdir(parents=True, exist_ok=True)
         (folder / "build.ninja").write_text(_ninja_file(library, folder, sorted(set(programs))), encoding="utf-8")
-        subprocess.run(["ninja", "-C", str(library), "-f", str(folder / "build.ninja")], check=True, stdout=sys.stderr)
+        builds.ninja(library, "-f", str(folder / "build.ninja"))
     except (OSError, subprocess.CalledProcessError) as error:
         raise Unusable(str(error)) from None
     return Baseline(folder, described)

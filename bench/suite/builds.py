@@ -19,6 +19,12 @@ def configure(source: Path, build: Path) -> None:
         subprocess.run(["meson", "setup", str(build), str(source), *options], check=True, stdout=sys.stderr)
 
 
+def ninja(build: Path, *arguments: str) -> None:
+    """Builds with as many compilers as the CPUs and the memory allow."""
+    compilers = int(subprocess.check_output([Path(__file__).resolve().parents[2] / "src/tools/build_jobs"]))
+    subprocess.run(["ninja", "-C", str(build), f"-j{compilers}", *arguments], check=True, stdout=sys.stderr)
+
+
 def buildable(build: Path, files: Iterable[str]) -> list[str]:
     """Those of `files` that a configured build directory can make. It cannot make peers that are not installed."""
     known = {Path(file).resolve() for target in _introspect(build, "intro-targets") for file in target["filename"]}
@@ -30,7 +36,8 @@ def describe_build(build: Path) -> dict[str, str]:
     described = dict.fromkeys(("version", "compiler", "optimization", "commit"), "unknown")
     try:
         described["version"] = _introspect(build, "intro-projectinfo")["version"]
-        program = next(target for target in _introspect(build, "intro-targets") if target["name"] == "actor_workloads")
+        targets = {target["name"]: target for target in _introspect(build, "intro-targets")}
+        program = targets.get("actor_workloads") or targets["muster_base"]
         compiler = program["target_sources"][0]["compiler"]
         described["compiler"] = subprocess.check_output([*compiler, "--version"], text=True).splitlines()[0]
         options = {one["name"]: one["value"] for one in _introspect(build, "intro-buildoptions")}
@@ -40,7 +47,7 @@ def describe_build(build: Path) -> dict[str, str]:
         described["commit"] = subprocess.check_output(
             ["git", "describe", "--always", "--dirty", "--exclude=*"], text=True, stderr=subprocess.DEVNULL,
             cwd=_introspect(build, "meson-info")["directories"]["source"]).strip()
-    except (OSError, StopIteration, subprocess.CalledProcessError):
+    except (OSError, KeyError, subprocess.CalledProcessError):
         pass
     return described
 

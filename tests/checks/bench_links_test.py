@@ -6,7 +6,6 @@
 
 No bound here is a speed: a busy host can only make a link slower than it was asked to be."""
 import json
-import os
 import pathlib
 import shutil
 import subprocess
@@ -14,6 +13,8 @@ import sys
 import tempfile
 import unittest
 from unittest import mock
+
+import not_run
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'bench'))
@@ -187,8 +188,8 @@ if __name__ == '__main__':
     if len(sys.argv) > 1:
         BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
         missing = emulation.obstacle(BUILD)
-        if missing and 'netns' not in os.environ.get('MUSTER_REQUIRE', ''):
-            print(f'not run: the programs of the benchmark of links ({missing})')
+        if missing:
+            not_run.report('the programs of the benchmark of links', not_run.Cause.NETNS, missing)
         else:
             cases.append('Programs')
     outcome = unittest.main(exit=False, defaultTest=cases).result

@@ -19,6 +19,7 @@ import subprocess
 import sys
 import tempfile
 
+import compilers
 import lint
 import not_run
 
@@ -164,7 +165,7 @@ def main():
         not_run.report(f'clang-tidy {peer.relative_to(root)}', not_run.Cause.PEER, 'its library is missing')
         files.remove(peer)
     failed = 0
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+    with concurrent.futures.ThreadPoolExecutor(compilers.count()) as pool:
         work = list(start_linters(pool, root, options.build.resolve(), files))
         for linter, linted, future in work:
             findings = future.result()

@@ -99,6 +99,7 @@ stage_clang-tests() {
 stage_bench() {
     need release || return
     counted bench-suite-self-test "$checks/bench_suite_test.py"
+    counted bench-links-self-test "$checks/bench_links_test.py" build-release
     check "bench/run --quick answers every question" "$logs/bench-quick" \
         bench/run --quick --build build-release --out "$logs/bench-results"
 }
