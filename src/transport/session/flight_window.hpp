@@ -1,6 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Limits the bytes in flight on a connection by the time they take to drain (sessions.md, Bytes in flight).
+/// Limits a session's bytes in flight, so that they do not delay heartbeats (sessions.md, Bytes in flight).
+///
+/// The rule: the session's own bytes may lengthen the round trip by a margin, and no more.
+///
+/// The *base delay* is the round trip without those bytes. It includes the queues that others have filled.
+/// The window grows until it adds half of the margin to that. A longer round trip does not show who caused
+/// it, so the sender *probes*, as BBR does: it lets its own bytes leave the queues, and measures the base
+/// delay again. The window then shrinks only for the part of the delay that went away.
+///
+/// Nothing but a probe lowers the window, so a pause costs nothing. Sharing the link is left to TCP.
 #include <cstddef>
 #include <muster/time.hpp>
 #include <optional>
@@ -9,44 +18,52 @@ namespace muster::transport {
 
 class FlightWindow {
 public:
+    /// Less would be mostly headers.
     static constexpr std::size_t bytes_min = 512;
-    static constexpr std::size_t bytes_initial = 4 * 1024;
-    static constexpr std::size_t bytes_max = 1024 * 1024 * 1024;
-    static constexpr Duration drain_time_min = std::chrono::milliseconds{60};
-    /// A delay that lasts this long at the smallest window is assumed to belong to the path.
-    static constexpr Duration starved_max = std::chrono::seconds{3};
-    /// A rate that was not measured for this long has to be confirmed, starting from bytes_initial.
-    static constexpr Duration stale_after = std::chrono::seconds{5};
-    /// The most that one confirmation restores. A token bucket lets a short burst pass at any rate, so this
-    /// bounds the queue on a path that was throttled during the pause.
-    static constexpr std::size_t restored_bytes_max = 256 * 1024;
-    /// The same for a path that has never been the bottleneck, however little it has carried.
-    static constexpr std::size_t presumed_bytes = 128 * 1024;
-    /// On a shorter path the window only doubles, which restores it within drain_time_min. That is too little
-    /// to gain for a burst that may overflow the queue behind a token bucket, and so cost heartbeats.
-    static constexpr Duration restoring_round_trip_min = std::chrono::milliseconds{10};
+    /// What a link of 1 Mbit/s carries within the margin.
+    static constexpr std::size_t bytes_initial = 8 * 1024;
+    static constexpr Duration margin_min = std::chrono::milliseconds{60};
+    /// The time between two probes while the delay keeps the window from growing, but is within the margin.
+    static constexpr Duration probe_interval = std::chrono::seconds{2};
 
-    explicit FlightWindow(Duration round_trip = {}) noexcept : round_trip_min_(round_trip) {}
+    explicit FlightWindow(Duration round_trip = {}) noexcept
+        : round_trip_min_(round_trip), base_delay_(round_trip) {}
 
-    std::size_t bytes() const noexcept { return bytes_; }
-    /// How long a full window should take until it is acknowledged.
-    Duration drain_time() const noexcept;
+    /// How many bytes may be in flight now.
+    std::size_t bytes() const noexcept { return probe_ ? probe_->bytes : bytes_; }
+    /// The longest that a full window should take until it is acknowledged.
+    Duration drain_time() const noexcept { return base_delay_ + margin(); }
     /// `flight` bytes were in flight, and the last of them was acknowledged after `took`.
     void measured(std::size_t flight, Duration took, Instant now) noexcept;
-    /// To be called before a send, for which `waiting` bytes are ready.
-    void age(Instant now, std::size_t waiting) noexcept;
 
 private:
-    void restore(std::size_t flight, Duration took) noexcept;
+    struct Sample {
+        /// The bytes that pass in `time` at this sample's rate.
+        std::size_t bytes_within(Duration time) const noexcept;
+
+        std::size_t flight = 0;
+        Duration took{};
+    };
+    struct Probe {
+        Instant began_at;
+        std::size_t bytes = 0; ///< the window meanwhile
+        Sample loaded;         ///< the newest sample of bytes that were sent before the probe
+    };
+
+    Duration margin() const noexcept;
+    Duration target() const noexcept { return base_delay_ + margin() / 2; }
+    void grow(const Sample& sample) noexcept;
+    bool is_probe_due(const Sample& sample, Instant now) noexcept;
+    void drain(const Sample& loaded) noexcept;
+    void end_probe(Duration base_delay) noexcept;
 
     std::size_t bytes_ = bytes_initial;
-    std::size_t unconfirmed_bytes_ = 0; ///< what the window may return to, until it has or the path is slower
-    bool has_queued_ = false;           ///< a flight has used up half of the margin
-    bool may_presume_ = false;
+    bool has_filled_path_ = false; ///< a probe has found that the session's own bytes caused the delay
     Duration round_trip_min_;
-    Duration assumed_delay_{};
-    Instant measured_at_{};
-    std::optional<Instant> starved_since_;
+    Duration base_delay_;
+    std::optional<Instant> above_target_since_; ///< while the window is in use
+    std::optional<Instant> above_margin_since_;
+    std::optional<Probe> probe_;
 };
 
 } // namespace muster::transport

@@ -68,13 +68,21 @@ Violation SessionSender::acknowledged(const wire::Ack& ack, Instant now) {
         ++progress_;
         progress_at_ = now;
     }
+    measure(lane, ack.position.received, now);
     lane.acked = ack.position;
-    for (; !lane.segments.empty() && lane.segments.front().end <= lane.acked.received;
-         lane.segments.pop_front()) {
-        const InFlight& segment = lane.segments.front();
-        if (segment.flight != 0) window_.measured(segment.flight, now - segment.sent_at, now);
-    }
     return std::nullopt;
+}
+
+/// Forgets the segments up to `received`, and gives the window the round trip of the newest byte. That byte
+/// may be inside a segment: on a path that has become slow, the end of a large one comes too late.
+void SessionSender::measure(LaneState& lane, std::uint64_t received, Instant now) {
+    Fifo<InFlight>& segments = lane.segments;
+    if (received > lane.acked.received) {
+        while (segments.front().end < received) segments.pop_front();
+        const InFlight& newest = segments.front();
+        window_.measured(newest.flight - (newest.end - received), now - newest.sent_at, now);
+    }
+    while (!segments.empty() && segments.front().end <= received) segments.pop_front();
 }
 
 std::uint64_t SessionSender::append(wire::Lane id, std::span<Slice> frames, std::uint64_t tells) {
@@ -104,7 +112,6 @@ std::size_t SessionSender::room(wire::Lane id) const noexcept {
 wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant now) {
     const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
     LaneState& lane = lanes_[id];
-    if (flight() == 0) window_.age(now, lane.bytes.unsent());
     // Replies carry the Acks of their asks, so there is nothing to request, however small the window is.
     if (lane.acked.consumed == lane.bytes.sent()) lane.unrequested = 0;
     const std::size_t bytes = std::min(room(id), lane.bytes.unsent());
@@ -115,7 +122,7 @@ wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant
     const bool ack_now = bytes == 0 || room(id) == 0 || queue_fills || lane.bytes.sent() == lane.ack_at ||
                          lane.unrequested >= std::min(window_.bytes() / 4, unrequested_bytes_max);
     if (ack_now) lane.unrequested = 0;
-    lane.segments.push_back({lane.bytes.sent(), now, ack_now ? flight() : 0});
+    lane.segments.push_back({lane.bytes.sent(), now, flight()});
     return {id, ack_now, lane.bytes.sent() == lane.acked.limit, static_cast<std::uint32_t>(bytes)};
 }
 

@@ -86,7 +86,7 @@ private:
     struct InFlight {
         std::uint64_t end = 0;
         Instant sent_at;
-        std::size_t flight = 0; ///< of all lanes, if the acknowledgement measures the drain rate
+        std::size_t flight = 0; ///< of all lanes, including this segment
     };
     struct LaneState {
         ReplayBuffer bytes;
@@ -100,6 +100,7 @@ private:
     };
 
     static Violation validate(const LaneState& lane, const wire::LanePosition& position) noexcept;
+    void measure(LaneState& lane, std::uint64_t received, Instant now);
     wire::PerLane<wire::LanePosition> acked_positions() const noexcept;
     /// Invariants (ENSURE), at the end of an input. `before`: acked_positions() at its start.
     void check(const wire::PerLane<wire::LanePosition>& before) const noexcept;
