@@ -12,7 +12,7 @@ bool session_fields(auto& f, detail::Like<LanePosition> auto& m) {
     return f(m.received) && f(m.consumed) && f(m.tells) && f(m.limit);
 }
 bool session_fields(auto& f, detail::Like<Resume> auto& m) {
-    return f(m.token) && f(m.session) && f(m.attempt);
+    return f(m.token) && f(m.session) && f(m.attempt) && f.unless_zero(m.ticket);
 }
 bool session_fields(auto& f, detail::Like<Resumed> auto& m) {
     return f(m.known) && f(m.tell_bytes_max) &&
@@ -26,6 +26,9 @@ bool session_fields(auto& f, detail::Like<Ack> auto& m) {
 }
 bool session_fields(auto& f, detail::Like<LaneClosed> auto& m) { return f(m.lane); }
 bool session_fields(auto& f, detail::Like<ClockSample> auto& m) { return f(m.nanoseconds); }
+bool session_fields(auto& f, detail::Like<SessionTicket> auto& m) {
+    return f(m.number) && m.number != 0 && session_fields(f, m.clock);
+}
 
 struct SessionFieldWriter {
     bool operator()(const Token& token) noexcept {
@@ -83,7 +86,8 @@ std::optional<SessionFrame> parse_session_frame(std::span<const std::byte> body)
     case 2: return parse_session_fields<Segment>(body);
     case 3: return parse_session_fields<Ack>(body);
     case 4: return parse_session_fields<LaneClosed>(body);
-    default: return parse_session_fields<ClockSample>(body);
+    case 5: return parse_session_fields<ClockSample>(body);
+    default: return parse_session_fields<SessionTicket>(body);
     }
 }
 

@@ -37,6 +37,9 @@ struct Resume {
     Token token{};
     std::uint64_t session = 0; ///< the attempt that opened it; equal to `attempt` for a new one
     std::uint64_t attempt = 0; ///< rises with every Resume that has this token
+    /// In place of an opening that had early data and got no reply: the SessionTicket's number. 0 is not
+    /// written.
+    std::uint64_t ticket = 0;
     bool operator==(const Resume&) const = default;
 };
 
@@ -77,11 +80,21 @@ struct ClockSample {
     bool operator==(const ClockSample&) const = default;
 };
 
+/// Allows the peer to send the first segments of a new session right behind its Resume.
+struct SessionTicket {
+    std::uint64_t number = 0; ///< above 0
+    ClockSample clock;        ///< for the early data of the opposite direction
+    bool operator==(const SessionTicket&) const = default;
+};
+inline constexpr Needs session_ticket_needs{.features = 0};
+
 /// In the order of their numbers on the wire.
-using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed, ClockSample>;
+using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed, ClockSample, SessionTicket>;
 inline constexpr std::uint32_t session_frame_number_first = 64;
 static_assert(frame_number_end <= session_frame_number_first);
 
+/// The credit with which each lane of a session begins.
+inline constexpr std::size_t lane_credit_initial = 64 * 1024;
 inline constexpr std::size_t segment_bytes_max = 512 * 1024;
 /// Of any encoded session frame, length prefix included.
 inline constexpr std::size_t session_frame_bytes_max = 128;
@@ -89,6 +102,10 @@ inline constexpr std::size_t session_frame_bytes_max = 128;
 inline bool is_session_frame(std::span<const std::byte> body) noexcept {
     return !body.empty() && std::to_integer<std::uint32_t>(body.front()) - session_frame_number_first <
                                 std::variant_size_v<SessionFrame>;
+}
+inline bool is_session_ticket(std::span<const std::byte> body) noexcept {
+    constexpr std::size_t number = session_frame_number_first + SessionFrame{SessionTicket{}}.index();
+    return !body.empty() && std::to_integer<std::size_t>(body.front()) == number;
 }
 /// Empty if `body` is no well-formed session frame.
 std::optional<SessionFrame> parse_session_frame(std::span<const std::byte> body) noexcept;

@@ -25,14 +25,20 @@ public:
         if (const auto* ack = std::get_if<wire::Ack>(&frame)) {
             sender_.acknowledged(*ack, now);
         } else if (const auto* resumed = std::get_if<wire::Resumed>(&frame)) {
-            sender_.disconnect();
-            sender_.connect({}, 1, now);
+            if (sender_.is_attached() || !sender_.is_connected()) reconnect(now);
             sender_.resumed(*resumed, now);
+        } else if (const auto* ticket = std::get_if<wire::SessionTicket>(&frame)) {
+            reconnect(now);
+            sender_.allow_early_data(ticket->number);
         }
         send(now);
     }
 
 private:
+    void reconnect(Instant now) {
+        sender_.disconnect();
+        sender_.connect({}, 1, now);
+    }
     void take(const wire::Resume& resume) {
         const auto resumes = [&] {
             return receiver_.judge(receiver_.peer(), resume) == SessionReceiver::Verdict::Resume;
@@ -88,7 +94,7 @@ private:
             Slice tell = Slice::copy_of("a tell");
             const std::uint64_t end = sender_.append(lane, {&tell, 1}, 1);
             std::vector<Slice> parts;
-            sender_.cut(lane, parts, now);
+            if (sender_.is_attached() || sender_.can_send(lane)) sender_.cut(lane, parts, now);
             MUSTER_ENSURE(sender_.consumed(lane) + sender_.unsent(lane) <= end && !sender_.is_settled(),
                           "only sent bytes are confirmed");
         }

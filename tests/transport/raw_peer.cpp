@@ -154,7 +154,9 @@ std::vector<wire::ClusterFrame> RawPeer::frames() const {
 std::vector<wire::SessionFrame> RawPeer::session_frames() const {
     std::vector<wire::SessionFrame> frames;
     for (const Slice& body : bodies())
-        if (const auto frame = wire::parse_session_frame(body.bytes())) frames.push_back(*frame);
+        if (const auto frame = wire::parse_session_frame(body.bytes());
+            frame && !wire::is_session_ticket(body.bytes()))
+            frames.push_back(*frame);
     return frames;
 }
 

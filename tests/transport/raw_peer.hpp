@@ -64,6 +64,7 @@ public:
     /// Complete frames received so far, decoded.
     std::vector<wire::ClusterFrame> frames() const;
     /// The frames of sessions, which frames() leaves out.
+    /// Without the SessionTicket, which every connection has.
     std::vector<wire::SessionFrame> session_frames() const;
     /// The first frame of type T.
     template <class T>

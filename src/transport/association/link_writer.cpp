@@ -68,6 +68,7 @@ void LinkWriter::credited() {
     const std::optional<std::uint64_t> bytes_max = link_->link().about().tell_bytes_max;
     if (!bytes_max) return;
     outgoing_.tells.limit(*bytes_max);
+    outgoing_.session.set_ticket(link_->ticket());
     wake_.notify();
 }
 

@@ -53,7 +53,7 @@ public:
 private:
     std::vector<Slice> parts_;
     std::size_t bytes_ = 0;
-    /// Fits a Resume, a Resumed, a ClockSample, and an Ack and a Segment per lane.
+    /// Fits a SessionTicket, a Resume, a Resumed, a ClockSample, and an Ack and a Segment per lane.
     std::array<std::byte, 4 * wire::session_frame_bytes_max> scratch_{};
     std::size_t scratch_used_ = 0;
 };

@@ -345,7 +345,14 @@ void LiveLink::take_session_frame(const wire::SessionFrame& frame) {
     if (const auto* resume = std::get_if<wire::Resume>(&frame))
         return session_.resume(link_.origin(), *resume);
     if (const auto* sample = std::get_if<wire::ClockSample>(&frame)) return session_.add_sample(*sample);
+    if (const auto* ticket = std::get_if<wire::SessionTicket>(&frame)) return take_ticket(*ticket);
     if (sender_) sender_->acknowledged(frame);
+}
+
+void LiveLink::take_ticket(const wire::SessionTicket& ticket) {
+    session_.add_sample(ticket.clock);
+    ticket_ = ticket.number;
+    if (sender_) sender_->credited();
 }
 
 /// `next`: what the reader said last; `any`: it had a frame of the open link.
@@ -408,6 +415,8 @@ void LiveLink::carry_out(LinkActions&& actions) {
         }
         void operator()(action::Grant& a) const {
             self.credit_ = std::move(a.credit);
+            if (self.link_.has_sessions() && self.link_.about().agreement.meets(wire::session_ticket_needs))
+                self.session_.issue_ticket();
             self.write_soon();
         }
         void operator()(action::Assembled&) const {} // only a lane's decoder has it

@@ -27,7 +27,7 @@ class LinkSender {
 public:
     /// The handshake of a link that this sender dialled is over.
     virtual void shaken(const action::Shaken& /*shaken*/) {}
-    /// The peer has announced the largest tell that it accepts.
+    /// The peer has announced the largest tell that it accepts, or has sent its SessionTicket.
     virtual void credited() {}
     /// The peer has sent Resumed or Ack.
     virtual void acknowledged(const wire::SessionFrame& /*frame*/) {}
@@ -61,6 +61,8 @@ public:
     bool is_open() const noexcept { return link_.is_open(); }
     /// Rises with every link that the transport begins.
     std::uint64_t number() const noexcept { return number_; }
+    /// The number of the peer's SessionTicket, or 0.
+    std::uint64_t ticket() const noexcept { return ticket_; }
     /// Whether this node opened it.
     bool dials() const noexcept { return role_ == Link::Role::Dialler; }
 
@@ -121,6 +123,7 @@ private:
     bool take_frame(FrameReader::Frame& frame);
     bool hand_over_at(const FrameReader::Frame& first);
     void take_session_frame(const wire::SessionFrame& frame);
+    void take_ticket(const wire::SessionTicket& ticket);
     Step after_frames(FrameReader::Next next, bool any);
     bool takes_frames() const noexcept { return link_.takes_frames() || greeting(); }
     void carry_out(LinkActions&& actions);
@@ -145,6 +148,7 @@ private:
     Link link_;
     DeadlineTimer timer_;
     SessionInput session_;
+    std::uint64_t ticket_ = 0;
     TurnBudget budget_;
     std::shared_ptr<ByteCount> bytes_of_peer_; ///< null: it is not known yet who that is
     LinkSender* sender_ = nullptr;

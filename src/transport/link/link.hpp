@@ -128,7 +128,8 @@ public:
     /// The session frame in `body`, which the driver passes to the session. If empty, `body` goes to frame().
     std::optional<wire::SessionFrame> session_frame(std::span<const std::byte> body) {
         if (!wire::is_session_frame(body) || !has_sessions() || !takes_frames()) return std::nullopt;
-        outflow_.use().note(Traffic::Needed, about_.last_received);
+        // Every connection gets a ticket, so that shows no use.
+        if (!wire::is_session_ticket(body)) outflow_.use().note(Traffic::Needed, about_.last_received);
         return wire::parse_session_frame(body);
     }
     /// A service frame that needs `feature` has arrived. True: the driver passes it to its service. False: it

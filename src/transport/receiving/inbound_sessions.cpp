@@ -19,7 +19,8 @@ InboundSessions::Found InboundSessions::find(const TellOrigin& origin, const wir
         case Judged::Replace: remove(session); break;
         }
     }
-    return SessionReceiver::opens(resume) ? open(origin, resume) : Found{};
+    if (!SessionReceiver::opens(resume) || forgotten_.may_contain(resume)) return {};
+    return open(origin, resume);
 }
 
 InboundSessions::Found InboundSessions::open(const TellOrigin& origin, const wire::Resume& resume) {
@@ -47,6 +48,7 @@ InboundSessions::Sessions InboundSessions::at(const Address& address) const {
 }
 
 void InboundSessions::remove(const std::shared_ptr<InboundSession>& session) {
+    forgotten_.add(session->token(), session->receiver().id());
     session->close();
     by_token_.erase(session->token());
     count_.set(by_token_.size());

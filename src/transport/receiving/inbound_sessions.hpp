@@ -2,6 +2,7 @@
 #pragma once
 /// The sessions in which peers send to this node.
 #include "delivery_scheduler.hpp"
+#include "transport/session/forgotten_sessions.hpp"
 #include <map>
 
 namespace muster::transport {
@@ -24,6 +25,8 @@ public:
     };
     /// The session that `resume` continues or opens.
     Found find(const TellOrigin& origin, const wire::Resume& resume);
+    /// The number for a SessionTicket.
+    std::uint64_t ticket() const noexcept { return forgotten_.ticket(); }
     /// Ends the sessions of a quarantined peer.
     void end(const UniqueAddress& peer);
     /// Ends the sessions of other incarnations at the address of `peer`.
@@ -47,6 +50,7 @@ private:
     ReceiveBudget& budget_;
     std::map<wire::Token, std::shared_ptr<InboundSession>> by_token_;
     std::map<Address, Sessions> by_address_; ///< the oldest first
+    ForgottenSessions forgotten_;
     BudgetShare count_;
     DeliveryScheduler scheduler_;
 };

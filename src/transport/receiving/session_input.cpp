@@ -31,6 +31,9 @@ void SessionInput::resume(const TellOrigin& origin, const wire::Resume& resume) 
         session_ = found.session;
         session_address_ = found.session.get();
         was_attached_ = true;
+        // Early data may have waited in the socket, together with its own sample.
+        if (PeerClock& clock = found.session->clock(); early_sample_ && !clock.has_sample())
+            clock.add_sample(early_sample_->sent_at, early_sample_->received_at);
     }
     carrier_.write_soon();
 }
@@ -57,8 +60,11 @@ void SessionInput::begin(const TellOrigin& origin, const wire::Segment& segment)
 }
 
 void SessionInput::add_sample(const wire::ClockSample& sample) {
+    const Instant sent_at = wire::instant_of(sample.nanoseconds);
     if (auto* const session = attached())
-        session->clock().add_sample(wire::instant_of(sample.nanoseconds), context_.now());
+        session->clock().add_sample(sent_at, context_.now());
+    else
+        early_sample_ = {sent_at, context_.now()};
 }
 
 void SessionInput::push(Slice bytes) {
@@ -79,6 +85,9 @@ void SessionInput::flush() {
 }
 
 void SessionInput::collect(SendBatch& batch, AckPacing pacing) {
+    if (owed_ticket_ != 0)
+        batch.add_frame(
+            wire::SessionTicket{std::exchange(owed_ticket_, 0), {wire::nanoseconds_of(context_.now())}});
     if (reply_) batch.add_frame(*std::exchange(reply_, std::nullopt));
     if (const auto session = attached()) session->collect(batch, pacing);
 }

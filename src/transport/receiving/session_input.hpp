@@ -14,6 +14,8 @@ public:
     SessionInput(const SessionInput&) = delete;
     SessionInput& operator=(const SessionInput&) = delete;
 
+    /// Allows the peer early data. Must precede the first Resume on the connection.
+    void issue_ticket() noexcept { owed_ticket_ = sessions_.ticket(); }
     void resume(const TellOrigin& origin, const wire::Resume& resume);
     void begin(const TellOrigin& origin, const wire::Segment& segment);
     void add_sample(const wire::ClockSample& sample);
@@ -29,6 +31,11 @@ public:
     void peer_stops();
 
 private:
+    struct ReceivedSample {
+        Instant sent_at;
+        Instant received_at;
+    };
+
     /// Null if the session has ended or moved to another connection. Whoever may end it locks session_ first.
     InboundSession* attached() const noexcept;
     void refuse(const TellOrigin& origin, const StreamFault& why);
@@ -38,6 +45,8 @@ private:
     SessionCarrier& carrier_;
     std::weak_ptr<InboundSession> session_;
     InboundSession* session_address_ = nullptr; ///< spares each segment the atomic instructions of a lock()
+    std::uint64_t owed_ticket_ = 0;
+    std::optional<ReceivedSample> early_sample_; ///< from before the Resume
     std::optional<wire::Resumed> reply_;
     wire::Segment segment_;
     std::size_t expected_ = 0;

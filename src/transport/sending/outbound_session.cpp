@@ -91,10 +91,16 @@ void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& a
     attached_ = true;
 }
 
+void OutboundSession::set_ticket(std::uint64_t ticket) noexcept {
+    ticket_ = ticket;
+    if (stream_ && ticket != 0) stream_->sender.allow_early_data(ticket);
+}
+
 void OutboundSession::detach() {
     const CheckOnReturn checked{[this] { check(); }};
     attached_ = false;
-    if (stream_ && !stream_->sender.is_established()) stream_.reset();
+    ticket_ = 0;
+    if (stream_ && !stream_->sender.has_begun()) stream_.reset();
     if (stream_ && !has_tells()) {
         stream_.reset();
         reset_account();
@@ -110,8 +116,8 @@ std::size_t OutboundSession::collect(SendBatch& batch) {
     const CheckOnReturn checked{[this] { check(); }};
     if (!attached_) return 0;
     if (!stream_ || !stream_->sender.is_connected()) {
-        if (has_tells()) connect(batch);
-        return 0;
+        if (!has_tells()) return 0;
+        connect(batch);
     }
     if (stream_->owes_clock_sample) stream_->sample_clock(context_.now(), batch);
     SessionSender& sender = stream_->sender;
@@ -136,6 +142,7 @@ void OutboundSession::connect(SendBatch& batch) {
     const wire::Resume resume = stream_->sender.connect(token_, ++attempts_, context_.now());
     account_->set_name({resume.token, resume.session, resume.attempt + 1});
     batch.add_frame(resume);
+    if (ticket_ != 0) stream_->sender.allow_early_data(ticket_);
     stream_->clock_sample_due = Instant::min(); // the last one may be lost
 }
 

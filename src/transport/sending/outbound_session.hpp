@@ -26,6 +26,8 @@ public:
 
     /// A connection with `peer` is open.
     void attach(const UniqueAddress& peer, const wire::Agreement& agreement);
+    /// The number of that connection's SessionTicket, or 0. The queues must know the peer's limit of size.
+    void set_ticket(std::uint64_t ticket) noexcept;
     /// Takes a Resumed or an Ack. After a violation the session has ended, and the connection has to.
     Violation receive(const wire::SessionFrame& frame);
 
@@ -78,6 +80,7 @@ private:
     wire::Agreement agreement_;
     wire::Token token_{}; ///< the same for all sessions between two incarnations
     std::uint64_t attempts_ = 0;
+    std::uint64_t ticket_ = 0; ///< of the present connection
     std::unique_ptr<Stream> stream_;
     std::shared_ptr<SessionAccount> account_; ///< while the session exists()
     bool attached_ = false;

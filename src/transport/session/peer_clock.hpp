@@ -26,6 +26,7 @@ public:
         late_.reset();
     }
 
+    bool has_sample() const noexcept { return sampled_at_.has_value(); }
     /// No deadline before the first sample.
     muster::detail::AskTime to_local(const muster::detail::AskTime& time) const noexcept {
         if (!sampled_at_) return {};

@@ -17,7 +17,10 @@ public:
         Foreign, ///< the token belongs to another incarnation
     };
 
-    static bool opens(const wire::Resume& resume) noexcept { return resume.session == resume.attempt; }
+    /// Whether `resume` asks for a new session, unless that is here already.
+    static bool opens(const wire::Resume& resume) noexcept {
+        return resume.session == resume.attempt || resume.ticket != 0;
+    }
 
     SessionReceiver(UniqueAddress peer, std::uint64_t id) : peer_(std::move(peer)), id_(id) {}
 
@@ -36,6 +39,7 @@ public:
         return reply;
     }
 
+    std::uint64_t id() const noexcept { return id_; }
     const UniqueAddress& peer() const noexcept { return peer_; }
     UndeliveredBytes& undelivered(wire::Lane lane) noexcept { return lanes_[lane]; }
     AckDue ack_due() const noexcept {

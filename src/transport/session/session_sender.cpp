@@ -15,10 +15,21 @@ constexpr std::size_t unrequested_bytes_max = 1024 * 1024;
 
 wire::Resume SessionSender::connect(const wire::Token& token, std::uint64_t attempt, Instant now) {
     const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
-    if (!established_) id_ = attempt;
+    if (!has_begun()) {
+        id_ = attempt;
+        ticket_ = 0;
+    }
     state_ = State::Resuming;
     progress_at_ = now;
-    return {token, id_, attempt};
+    return {token, id_, attempt, established_ ? 0 : ticket_};
+}
+
+void SessionSender::allow_early_data(std::uint64_t ticket) noexcept {
+    const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
+    if (state_ != State::Resuming || has_begun()) return;
+    ticket_ = ticket;
+    state_ = State::SendingEarly;
+    for (LaneState& lane : lanes_.items) lane.acked.limit = wire::lane_credit_initial;
 }
 
 void SessionSender::disconnect() noexcept {
@@ -39,8 +50,10 @@ Violation SessionSender::validate(const LaneState& lane, const wire::LanePositio
 
 Violation SessionSender::resumed(const wire::Resumed& reply, Instant now) {
     const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
-    if (state_ != State::Resuming) return "the peer sent Resumed without a request";
-    if (!reply.known) return established_ ? Violation{} : "the peer refused to open a new session";
+    if (!awaits_reply()) return "the peer sent Resumed without a request";
+    if (!reply.known)
+        return state_ == State::Resuming && has_begun() ? Violation{}
+                                                        : "the peer refused to open a new session";
     for (const wire::Lane id : wire::all_lanes)
         if (const Violation wrong = validate(lanes_[id], reply.lanes[id])) return wrong;
     for (const wire::Lane id : wire::all_lanes) {
@@ -51,7 +64,8 @@ Violation SessionSender::resumed(const wire::Resumed& reply, Instant now) {
         }
         if (reply.lanes[id].received > lane.acked.received) ++progress_;
         lane.acked = reply.lanes[id];
-        lane.bytes.rewind(lane.acked.received);
+        // Early data is on its way behind the Resume.
+        if (state_ == State::Resuming) lane.bytes.rewind(lane.acked.received);
     }
     window_ = FlightWindow{now - progress_at_};
     state_ = State::Attached;
@@ -103,7 +117,7 @@ std::size_t SessionSender::room(wire::Lane id) const noexcept {
     const std::size_t used = flight();
     const std::size_t window = window_.bytes();
     // Waiting for an eighth of the window keeps segments from getting ever smaller.
-    if (state_ != State::Attached || used + window / 8 > window) return 0;
+    if (!may_send() || used + window / 8 > window) return 0;
     const LaneState& lane = lanes_[id];
     return std::min<std::uint64_t>(
         {window - used, lane.acked.limit - lane.bytes.sent(), wire::segment_bytes_max});
@@ -131,7 +145,7 @@ bool SessionSender::is_settled() const noexcept {
 }
 
 std::optional<Instant> SessionSender::oldest_send() const noexcept {
-    if (state_ == State::Resuming) return progress_at_;
+    if (awaits_reply()) return progress_at_;
     std::optional<Instant> oldest;
     for (const LaneState& lane : lanes_.items)
         if (!lane.segments.empty())
@@ -140,7 +154,8 @@ std::optional<Instant> SessionSender::oldest_send() const noexcept {
 }
 
 Duration SessionSender::overdue(Instant now) const noexcept {
-    if (state_ != State::Attached) return {};
+    // The round trip is unknown before the reply, so only early data that can block the stream counts.
+    if (!may_send() || (awaits_reply() && flight() <= FlightWindow::bytes_min)) return {};
     return std::max(now - oldest_send().value_or(now) - window_.drain_time(), Duration{});
 }
 
@@ -169,7 +184,7 @@ void SessionSender::check(const wire::PerLane<wire::LanePosition>& before) const
         MUSTER_ENSURE(acked.consumed >= before[id].consumed && acked.received >= before[id].received &&
                           acked.limit >= before[id].limit && acked.tells >= before[id].tells,
                       "no acknowledged position decreases");
-        if (state_ != State::Attached) continue;
+        if (!may_send()) continue;
         MUSTER_ENSURE((lane.segments.empty() ? acked.received : lane.segments.back().end) == sent,
                       "the segments in flight cover all bytes that were sent and not received");
     }

@@ -32,6 +32,8 @@ public:
     }
 
     wire::Resume connect(const wire::Token& token, std::uint64_t attempt, Instant now);
+    /// Lets a new session send before the reply to its Resume. Has no effect on any other session.
+    void allow_early_data(std::uint64_t ticket) noexcept;
     void disconnect() noexcept;
     /// If the reply is valid but not `known`, the session is over.
     Violation resumed(const wire::Resumed& reply, Instant now);
@@ -51,7 +53,7 @@ public:
     /// Whether to append() to a lane. A settled session takes frames without room too, so that it has a
     /// reason for keepalives while credit is withheld.
     bool is_hungry(wire::Lane lane) const noexcept {
-        return state_ == State::Attached && unsent(lane) == 0 && (room(lane) != 0 || is_settled());
+        return may_send() && unsent(lane) == 0 && (room(lane) != 0 || is_settled());
     }
     bool can_send(wire::Lane lane) const noexcept { return unsent(lane) != 0 && room(lane) != 0; }
     /// How many bytes the next segment of a lane may have.
@@ -65,6 +67,8 @@ public:
     bool is_attached() const noexcept { return state_ == State::Attached; }
     /// Whether the peer has ever accepted this session.
     bool is_established() const noexcept { return established_; }
+    /// Whether the session has to go on under its name, because the peer has it or may have its early data.
+    bool has_begun() const noexcept { return established_ || !is_settled(); }
     /// Whether everything appended was consumed.
     bool is_settled() const noexcept;
     bool is_settled(wire::Lane lane) const noexcept { return consumed(lane) == lanes_[lane].bytes.end(); }
@@ -82,7 +86,7 @@ public:
     std::optional<Duration> stalled(Instant now) const noexcept;
 
 private:
-    enum class State : std::uint8_t { Detached, Resuming, Attached };
+    enum class State : std::uint8_t { Detached, Resuming, SendingEarly, Attached };
     struct InFlight {
         std::uint64_t end = 0;
         Instant sent_at;
@@ -99,6 +103,8 @@ private:
         bool is_closed = false;
     };
 
+    bool may_send() const noexcept { return state_ == State::Attached || state_ == State::SendingEarly; }
+    bool awaits_reply() const noexcept { return state_ == State::Resuming || state_ == State::SendingEarly; }
     static Violation validate(const LaneState& lane, const wire::LanePosition& position) noexcept;
     void measure(LaneState& lane, std::uint64_t received, Instant now);
     wire::PerLane<wire::LanePosition> acked_positions() const noexcept;
@@ -110,6 +116,7 @@ private:
     State state_ = State::Detached;
     bool established_ = false;
     std::uint64_t id_ = 0;
+    std::uint64_t ticket_ = 0; ///< under which the session was allowed early data
     std::uint64_t progress_ = 0;
     Instant progress_at_{}; ///< or the time of the Resume
     FlightWindow window_;

@@ -14,7 +14,7 @@ enum class AckDue : std::uint8_t { No, Delayed, Now };
 /// their size plus pinned_bytes_free.
 class UndeliveredBytes {
 public:
-    static constexpr std::size_t window_initial = 64 * 1024;
+    static constexpr std::size_t window_initial = wire::lane_credit_initial;
     static constexpr std::size_t pinned_bytes_free = 1024 * 1024;
 
     /// Whether the sender had credit for `segment`.
