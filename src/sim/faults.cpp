@@ -75,6 +75,19 @@ Duration scaled(Duration base, std::uint64_t factor, unsigned bits, Duration mos
     return product >= static_cast<Wide>(most.count()) ? most : Duration(static_cast<Duration::rep>(product));
 }
 
+/// The lower of two limits, of which zero means none.
+template <class Limit>
+Limit tighter(Limit a, Limit b) noexcept {
+    return a == Limit{} || b == Limit{} ? std::max(a, b) : std::min(a, b);
+}
+
+/// The queue that a competing flow keeps. As with CUBIC, it grows until it overflows, and then falls to 70 %.
+Duration competing_queue(Duration queue_max, Instant now) noexcept {
+    constexpr std::chrono::milliseconds step{10};
+    const auto permille = 700 + now.time_since_epoch() / step % 300;
+    return queue_max / 1000 * permille;
+}
+
 } // namespace
 
 Duration DelayDistribution::draw(Random& random) const {
@@ -102,9 +115,10 @@ LinkFaults LinkFaults::worse(const LinkFaults& a, const LinkFaults& b) {
         return std::tuple(d.min + (varies ? d.mean : Duration::zero()), varies ? d.max : d.min);
     };
     result.delay = slowness(a.delay) < slowness(b.delay) ? b.delay : a.delay;
-    result.bytes_per_second = a.bytes_per_second == 0   ? b.bytes_per_second
-                              : b.bytes_per_second == 0 ? a.bytes_per_second
-                                                        : std::min(a.bytes_per_second, b.bytes_per_second);
+    result.bytes_per_second = tighter(a.bytes_per_second, b.bytes_per_second);
+    result.competing_flow = a.competing_flow || b.competing_flow;
+    result.queue_max =
+        result.competing_flow ? std::max(a.queue_max, b.queue_max) : tighter(a.queue_max, b.queue_max);
     result.loss = std::max(a.loss, b.loss);
     result.reset = std::max(a.reset, b.reset);
     result.corruption = std::max(a.corruption, b.corruption);
@@ -237,10 +251,13 @@ Fate FaultyLinks::decide(const Segment& segment, Instant now, Random& random) {
     }
     if (faults.bytes_per_second != 0) {
         Instant& busy = busy_until_[{segment.from, segment.to}];
-        const Wide ns = static_cast<Wide>(segment.bytes) * 1'000'000'000 / faults.bytes_per_second;
+        if (faults.queue_max != Duration::zero() && busy - now > faults.queue_max) return {.lost = true};
+        const unsigned flows = faults.competing_flow ? 2 : 1;
+        const Wide ns = static_cast<Wide>(segment.bytes) * flows * 1'000'000'000 / faults.bytes_per_second;
         busy = std::max(busy, now) + Duration(static_cast<Duration::rep>(ns));
         fate.delay += busy - now;
     }
+    if (faults.competing_flow) fate.delay += competing_queue(faults.queue_max, now);
     if (segment.kind == Segment::Kind::Data && happens(faults.reset, random)) {
         fate.reset = true;
         fate.bytes = static_cast<std::size_t>(random.below(segment.bytes + 1));

@@ -222,6 +222,24 @@ TEST(FaultyLinks, ANarrowLinkSendsOneSegmentAfterTheOther) {
     EXPECT_EQ(links.decide(data(a, b, 10'000), now + 1s, random).delay, 100us + 10ms);
 }
 
+TEST(FaultyLinks, AFullQueueLosesSegmentsUntilItHasRoom) {
+    FaultyLinks links({.bytes_per_second = 1'000'000, .queue_max = 15ms});
+    Random random(1);
+    const Instant now(1s);
+    EXPECT_FALSE(links.decide(data(a, b, 10'000), now, random).lost);
+    EXPECT_FALSE(links.decide(data(a, b, 10'000), now, random).lost);
+    EXPECT_TRUE(links.decide(data(a, b, 10), now, random).lost);
+    EXPECT_EQ(links.decide(data(a, b, 10'000), now + 5ms, random).delay, 100us + 25ms);
+}
+
+TEST(FaultyLinks, ACompetingFlowFillsTheQueueAndTakesHalfOfTheRate) {
+    FaultyLinks links({.bytes_per_second = 1'000'000, .queue_max = 100ms, .competing_flow = true});
+    Random random(1);
+    EXPECT_EQ(links.decide(data(a, b, 10'000), Instant{3s}, random).delay, 100us + 70ms + 20ms);
+    EXPECT_EQ(links.decide(data(a, b, 10'000), Instant{5s}, random).delay, 100us + 90ms + 20ms);
+    EXPECT_EQ(links.decide(data(a, b, 10'000), Instant{6s}, random).delay, 100us + 70ms + 20ms);
+}
+
 TEST(FaultyLinks, CorruptionChangesOneToFourBytes) {
     FaultyLinks links({.corruption = 0.5});
     Random random(5);

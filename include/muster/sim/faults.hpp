@@ -42,6 +42,12 @@ struct LinkFaults {
     double corruption = 0.0; ///< [0, 1] of Data segments in which one to four bytes change
     bool cut = false;        ///< nothing arrives, and nobody is told: a silent partition
     bool rejected = false;   ///< nothing arrives, and the sender is reset: a firewall that rejects
+    /// The depth of the queue in front of the link, as the time to drain it; 0: no limit. A segment that
+    /// finds the queue full of the two machines' own bytes is lost. The simulated TCP has no congestion
+    /// control.
+    Duration queue_max{};
+    /// Another program's upload takes half of `bytes_per_second`, and keeps the queue 70 to 100 % full.
+    bool competing_flow = false;
     bool operator==(const LinkFaults&) const = default;
 
     /// The worse of both in each respect: the conditions for a segment that passes two faulty places.

@@ -17,6 +17,9 @@ constexpr std::size_t kibibyte = 1024;
 /// Chosen so that no seed recorded before load existed draws it (tests/sim/load_test.cpp lists them).
 constexpr std::uint64_t load_salt = 0x6c6f6164007c0000ULL;
 
+/// The deepest queue of a competing flow beside which load must raise no alarm.
+constexpr Duration tolerated_competing_queue = 200ms;
+
 class LoadDrawing {
 public:
     LoadDrawing(Scenario scenario, Random random) : s_(std::move(scenario)), random_(random) {}
@@ -34,6 +37,7 @@ public:
         const auto plan = random_.below(100);
         if (plan >= 35) draw_resets();
         if (plan >= 70) draw_outage();
+        if (plan < 35 && random_.chance(1, 2)) draw_competing_flow();
         std::ranges::stable_sort(s_.faults, {}, &Fault::at);
         return std::move(s_);
     }
@@ -59,6 +63,13 @@ private:
         }
         s_.faults.push_back({at_, Kind::Saturate, loaded_, {}, length_, tell_bytes});
         if (random_.chance(1, 3)) s_.faults.back().others = {loaded_[0]};
+    }
+
+    /// It begins before the load or during it.
+    void draw_competing_flow() {
+        const Duration at = at_ + between(-2s, 2s);
+        const Duration queue = between(100ms, tolerated_competing_queue);
+        s_.faults.push_back({at, Kind::CompetingFlow, {loaded_[0]}, {}, length_, queue.count()});
     }
 
     void draw_resets() {
@@ -126,6 +137,8 @@ bool Scenario::has_only_load() const {
         case Kind::Busy: return handler_cost <= tolerated_handler_cost;
         // A link that narrows under load is a network fault: bytes in flight cannot be recalled.
         case Kind::Narrow: return fault.amount >= tolerated_bytes_per_second && fault.at < saturated_from;
+        case Kind::CompetingFlow:
+            return detection_suits_resets(*this) && Duration(fault.amount) <= tolerated_competing_queue;
         case Kind::Reset: return detection_suits_resets(*this);
         case Kind::ForgedReset: return detection_suits_resets(*this) && Duration(fault.amount) >= 1s;
         default: return false;

@@ -61,6 +61,7 @@ constexpr std::array kind_names = {
     std::pair{Kind::DnsOutage, std::string_view("dns-outage")},
     std::pair{Kind::NoNewConnections, std::string_view("no-new-connections")},
     std::pair{Kind::NoDescriptors, std::string_view("no-descriptors")},
+    std::pair{Kind::CompetingFlow, std::string_view("competing-flow")},
     std::pair{Kind::CrashLoop, std::string_view("crash-loop")},
     std::pair{Kind::Rollout, std::string_view("rollout")},
     std::pair{Kind::ScaleIn, std::string_view("scale-in")},
@@ -114,6 +115,7 @@ bool is_harmless(const Scenario& s, const Fault& m) {
     case Kind::Stuck: // dialled anew before anybody but its ends notices (protocol.md §12.8)
         return s.detection != "classic" && s.stable_after >= seconds(3) && !has_down_all_guard(s);
     case Kind::ClockDrift: return std::abs(m.amount) <= 1'000'000;
+    case Kind::CompetingFlow:
     case Kind::Slow: return m.amount <= 300'000'000;
     case Kind::Overload: return m.amount * static_cast<std::int64_t>(s.nodes) <= Duration(busy_max).count();
     case Kind::Busy: return Duration(m.amount) <= tolerated_handler_cost;

@@ -239,6 +239,8 @@ std::string describe(const Fault& m) {
     case Kind::SlowCpu: return fmt::format("slow CPU: {}; {} times the cost", who, m.amount);
     case Kind::DnsOutage: return fmt::format("DNS outage: {}", who);
     case Kind::NoNewConnections: return fmt::format("no new connections: {}", who);
+    case Kind::CompetingFlow:
+        return fmt::format("competing flow: {}; a queue of {}", who, short_time(amount));
     case Kind::NoDescriptors: return fmt::format("no descriptors: {}", who);
     case Kind::CrashLoop: return fmt::format("crash loop: {}; {} after each start", who, short_time(amount));
     case Kind::Rollout:

@@ -76,8 +76,9 @@ struct Fault {
                    ///< leaves (`amount` 0), is killed (1) or loses power (2).
         ScaleIn, ///< nodes leave for good, and lose power after `length`; those in `others` lose it at once.
                  ///< Scenario::pods are first listed as terminating for `amount` ns.
-        // Any scenario may have this one.
+        // Any scenario may have these.
         NoDescriptors, ///< each dial and accept on nodes fails with Errc::no_descriptors, for `length`
+        CompetingFlow, ///< another program fills a queue of `amount` ns on the way to nodes, for `length`
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};

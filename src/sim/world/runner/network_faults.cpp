@@ -171,6 +171,10 @@ std::optional<LinkFaults> NetworkFaults::host_faults(const Fault& m) const {
     case Kind::Narrow:
         faults.bytes_per_second = static_cast<std::uint64_t>(std::max<std::int64_t>(m.amount, 1));
         return faults;
+    case Kind::CompetingFlow:
+        faults.competing_flow = true;
+        faults.queue_max = Duration(m.amount);
+        return faults;
     case Kind::Corrupt: faults.corruption = amount / 1e6; return faults;
     case Kind::Break: faults.reset = amount / 1e6; return faults;
     default: return std::nullopt;
