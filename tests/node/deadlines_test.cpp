@@ -142,6 +142,16 @@ TEST_F(Deadlines, CountAPauseThatBeganBeforeTheFirstAskOfASession) {
     EXPECT_THAT(run_for(3200ms), ElementsAre(about(2000)));
 }
 
+TEST_F(Deadlines, CountAPauseThatBeganBeforeTheSessionOpened) {
+    start_without_ask();
+    world->reset_connections(0, 1); // the next one begins with a sample of the present clock
+    run_for(1s);
+
+    world->pause(1, 3s);
+    ask("/loop", 5s);
+    EXPECT_THAT(run_for(3200ms), ElementsAre(about(2000)));
+}
+
 TEST_F(Deadlines, CountTheTimeUntilAReconnect) {
     start();
     world->partition({0});

@@ -37,25 +37,30 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noex
     drain(sample);
 }
 
-/// Until it has filled the path once, the window doubles with each round trip, as in TCP's slow start.
+/// Until it has filled the path once, the window doubles with each round trip, as in TCP's slow start. Later
+/// it grows by the share that would reach the target. Behind a long delay that is too slow, so the share is
+/// then computed as for a shorter one.
 void FlightWindow::grow(const Sample& sample) noexcept {
-    bytes_ = std::max(bytes_, has_filled_path_ ? sample.bytes_within(target()) : 2 * sample.flight);
+    const Sample shortened{sample.flight, std::min(sample.took, 2 * margin())};
+    const std::size_t fitting = shortened.bytes_within(shortened.took + target() - sample.took);
+    bytes_ = std::max(bytes_, has_filled_path_ ? fitting : 2 * sample.flight);
 }
 
-/// The delay has to last. The acknowledgements that follow a stall or a lost packet are late too, but they
-/// arrive together.
+/// The delay has to last, as in CoDel. The queue of a burst is gone after a round trip, and the late
+/// acknowledgements that follow a stall or a lost packet arrive together.
 bool FlightWindow::is_probe_due(const Sample& sample, Instant now) noexcept {
     const bool is_held_back = sample.took > target() && sample.flight >= bytes_ / 2;
     const Duration above_target = time_held(is_held_back, above_target_since_, now);
     const Duration above_margin = time_held(sample.took > drain_time(), above_margin_since_, now);
-    return above_margin >= margin() / 2 || above_target >= probe_interval;
+    return above_margin >= std::max(margin() / 2, round_trip_min_) || above_target >= probe_interval;
 }
 
-/// The bytes that pass in the shortest round trip need no queue. The probe allows half of them, because the
+/// The bytes that pass in the shortest round trip need no queue. The probe allows fewer, because the
 /// session may never have seen the path without a queue.
 void FlightWindow::drain(const Sample& loaded) noexcept {
+    const Duration time = round_trip_min_ - std::min(round_trip_min_, margin()) / 2;
     probe_->loaded = loaded;
-    probe_->bytes = std::clamp(loaded.bytes_within(round_trip_min_ / 2), bytes_min, probe_->bytes);
+    probe_->bytes = std::clamp(loaded.bytes_within(time), bytes_min, probe_->bytes);
 }
 
 void FlightWindow::end_probe(Duration base_delay) noexcept {

@@ -10,6 +10,8 @@ namespace muster::transport {
 namespace {
 
 constexpr std::size_t unrequested_bytes_max = 1024 * 1024;
+/// A segment of this size is cheap enough. Waiting for more room would leave a large window partly unused.
+constexpr std::size_t awaited_room_max = 64 * 1024;
 
 } // namespace
 
@@ -117,7 +119,7 @@ std::size_t SessionSender::room(wire::Lane id) const noexcept {
     const std::size_t used = flight();
     const std::size_t window = window_.bytes();
     // Waiting for an eighth of the window keeps segments from getting ever smaller.
-    if (!may_send() || used + window / 8 > window) return 0;
+    if (!may_send() || used + std::min(window / 8, awaited_room_max) > window) return 0;
     const LaneState& lane = lanes_[id];
     return std::min<std::uint64_t>(
         {window - used, lane.acked.limit - lane.bytes.sent(), wire::segment_bytes_max});

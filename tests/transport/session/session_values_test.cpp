@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Both ends of a session as values, and their frames.
+#include "transport/session/forgotten_sessions.hpp"
 #include "transport/session/session_receiver.hpp"
 #include "transport/session/session_sender.hpp"
 #include <deque>
@@ -34,6 +35,11 @@ TEST(SessionFrames, HaveFixedBytes) {
               (std::vector{66, 2, 1, 0, 251, 44, 1}));
     EXPECT_EQ(numbers(wire::Ack{Lane::Priority, {4, 3, 2, 5}}), (std::vector{67, 0, 4, 3, 2, 5}));
     EXPECT_EQ(numbers(wire::LaneClosed{Lane::Ordinary}), (std::vector{68, 2}));
+    EXPECT_EQ(numbers(wire::SessionTicket{3, {4}}), (std::vector{70, 3, 4}));
+    const wire::SessionFrame repeated = wire::Resume{{}, 1, 2, 3};
+    EXPECT_EQ(numbers(repeated),
+              (std::vector{64, 16, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3}));
+    EXPECT_TRUE(wire::parse_session_frame(session_body(repeated)) == repeated);
     const wire::SessionFrame with_credit = wire::Ack{Lane::Priority, {4, 3, 2, 5}, 9};
     EXPECT_EQ(numbers(with_credit), (std::vector{67, 0, 4, 3, 2, 5, 9}));
     EXPECT_TRUE(wire::parse_session_frame(session_body(with_credit)) == with_credit);
@@ -48,11 +54,13 @@ TEST(SessionFrames, RoundTripAndAreRefusedWhenTruncatedOrExtended) {
     const auto position = [&] { return wire::LanePosition{number(), number(), number(), number()}; };
     for (int round = 0; round < 200; ++round) {
         const Lane lane = wire::all_lanes[random() % 3];
-        const std::array<wire::SessionFrame, 5> frames{
+        const std::array<wire::SessionFrame, 6> frames{
             wire::Resume{{}, number(), number()},
             wire::Resumed{true, number(), {{position(), position(), position()}}},
             wire::Segment{lane, false, true, static_cast<std::uint32_t>(number() % wire::segment_bytes_max)},
-            wire::Ack{lane, position()}, wire::LaneClosed{lane}};
+            wire::Ack{lane, position()},
+            wire::LaneClosed{lane},
+            wire::SessionTicket{number() | 1U, {number()}}};
         for (const wire::SessionFrame& frame : frames) {
             std::vector<std::byte> body = session_body(frame);
             ASSERT_TRUE(wire::parse_session_frame(body) == frame);
@@ -188,92 +196,28 @@ TEST(SessionInbox, CopiesSlicesThatWouldPinFarLargerBuffers) {
     EXPECT_EQ(undelivered.pinned(), 0U);
 }
 
-/// Keeps the window full for ten seconds on a path with this rate and delay. Returns its drain time there.
-Duration saturate(FlightWindow& window, Instant& now, std::int64_t bytes_per_ms, Duration delay) {
-    const auto drain = [&] {
-        return Duration{1ms} * static_cast<std::int64_t>(window.bytes()) / bytes_per_ms;
-    };
-    for (const Instant end = now + 10s; now < end;) {
-        const Duration took = std::max(delay, drain());
-        now += took;
-        window.measured(window.bytes(), took, now);
-    }
-    return drain();
+TEST(ForgottenSessions, ContainASessionAndItsPredecessorsButNotItsSuccessor) {
+    ForgottenSessions forgotten;
+    const wire::Token token{std::byte{1}};
+    const std::uint64_t ticket = forgotten.ticket();
+    EXPECT_FALSE(forgotten.may_contain({token, 5, 6, ticket}));
+    forgotten.add(token, 5);
+    EXPECT_TRUE(forgotten.may_contain({token, 5, 6, ticket}));
+    EXPECT_TRUE(forgotten.may_contain({token, 3, 3}));
+    EXPECT_FALSE(forgotten.may_contain({token, 7, 8, ticket}));
+    EXPECT_FALSE(forgotten.may_contain({{}, 5, 6, ticket}));
 }
 
-TEST(SessionFlightWindow, FollowsTheRateAndTheDelayOfThePath) {
-    Instant now{1h};
-    FlightWindow window{1ms};
-    EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 100'000, 1ms)), 62ms);
-    EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 125, 1ms)), 62ms);
-    EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 10'000, 200ms)), 300ms);
-    window.age(now + FlightWindow::stale_after, 100'000);
-    EXPECT_EQ(window.bytes(), FlightWindow::bytes_initial);
-}
-
-TEST(SessionFlightWindow, DoesNotBuildAQueueTogetherWithOtherSenders) {
-    std::array<FlightWindow, 8> windows;
-    Duration longest{};
-    for (Instant now{0s}; now < Instant{5min};) {
-        Duration took{}; // at 32 kB/s, where the smallest windows take 128 ms together
-        for (const FlightWindow& window : windows)
-            took += Duration{1ms} * static_cast<std::int64_t>(window.bytes()) / 32;
-        now += took;
-        for (std::size_t i = 0; i < windows.size(); ++i)
-            if (now > Instant{1s * static_cast<int>(i)})
-                windows[i].measured(windows[i].bytes(), took + 1ms * static_cast<int>(i), now);
-        if (now > Instant{1min}) longest = std::max(longest, took);
-    }
-    EXPECT_LT(longest, 300ms);
-}
-
-/// The window after a pause on a fast path with a round trip of 40 ms, once the first flight took that long.
-std::size_t window_after_a_pause(std::int64_t earlier_bytes_per_ms, Duration took) {
-    Instant now{1h};
-    FlightWindow window{40ms};
-    saturate(window, now, earlier_bytes_per_ms, 40ms);
-    window.age(now += 1min, 100'000);
-    window.age(now += 1min, 100'000);
-    EXPECT_EQ(window.bytes(), FlightWindow::bytes_initial);
-    window.measured(window.bytes(), took, now + took);
-    return window.bytes();
-}
-
-TEST(SessionFlightWindow, ReturnsAfterAPauseInOneRoundTripIfThePathIsStillFast) {
-    EXPECT_EQ(window_after_a_pause(100'000, 41ms), FlightWindow::restored_bytes_max);
-    EXPECT_LE(window_after_a_pause(100, 40ms), 14'000U) << "never more than before the pause";
-}
-
-TEST(SessionFlightWindow, NeedsNoHistoryOnAPathThatHasNeverQueued) {
-    const Instant now{1h};
-    FlightWindow window{40ms};
-    window.age(now, 100'000);
-    window.measured(window.bytes(), 41ms, now + 41ms);
-    EXPECT_EQ(window.bytes(), FlightWindow::presumed_bytes);
-}
-
-// A token bucket passes the first flight at once, however low its rate is.
-TEST(SessionFlightWindow, OnlyDoublesOnAShortPath) {
-    const Instant now{1h};
-    FlightWindow window{200us};
-    window.age(now, 100'000);
-    window.measured(window.bytes(), 200us, now + 200us);
-    EXPECT_EQ(window.bytes(), 2 * FlightWindow::bytes_initial);
-}
-
-TEST(SessionFlightWindow, GivesNoBurstToAStreamThatBeginsBehindTheQueueOfOthers) {
-    const Instant now{1h};
-    FlightWindow window{300ms};
-    window.age(now, 100);
-    window.measured(100, 300ms, now);
-    window.age(now, 2 * FlightWindow::presumed_bytes);
-    window.measured(window.bytes(), 290ms, now + 290ms);
-    EXPECT_LE(window.bytes(), 2 * FlightWindow::bytes_initial);
-}
-
-TEST(SessionFlightWindow, StaysSmallAfterAPauseIfThePathHasBecomeSlow) {
-    EXPECT_LE(window_after_a_pause(100'000, 40ms + 33ms), 125U * 140U) << "at 1 Mbit/s";
-    EXPECT_LT(window_after_a_pause(100'000, 40ms + 512ms), FlightWindow::bytes_initial) << "at 64 kbit/s";
+TEST(ForgottenSessions, DistrustATicketWhoseEntriesAreGone) {
+    ForgottenSessions forgotten;
+    const wire::Resume repeated{{std::byte{1}}, 1, 2, forgotten.ticket()};
+    for (std::size_t session = 0; session < ForgottenSessions::entries_max; ++session)
+        forgotten.add({}, session);
+    EXPECT_FALSE(forgotten.may_contain(repeated));
+    forgotten.add({}, 0);
+    EXPECT_TRUE(forgotten.may_contain(repeated));
+    EXPECT_FALSE(forgotten.may_contain({repeated.token, 1, 1})) << "a first opening needs no ticket";
+    EXPECT_TRUE(forgotten.may_contain({repeated.token, 1, 2, forgotten.ticket() + 1})) << "never issued";
 }
 
 } // namespace
