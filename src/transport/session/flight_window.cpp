@@ -21,8 +21,13 @@ std::size_t FlightWindow::Sample::bytes_within(Duration time) const noexcept {
     return static_cast<std::size_t>(static_cast<double>(flight) * scale);
 }
 
-/// On a long path, jitter and the repair of a lost packet must not be taken for a queue.
-Duration FlightWindow::margin() const noexcept { return margin_min + std::min(round_trip_min_, margin_min); }
+/// A long delay varies by about its own size, through lost packets or another program's congestion control. So
+/// the margin grows with it, but only for a large window. Senders of a few packets each must not outbid each
+/// other until the queue overflows, because TCP would repair their losses only after a timeout.
+Duration FlightWindow::margin() const noexcept {
+    const Duration by_size = margin_min * static_cast<Duration::rep>(bytes_) / Duration::rep{bytes_initial};
+    return std::min(margin_min + std::min(base_delay_, by_size), margin_max);
+}
 
 void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noexcept {
     const Sample sample{flight, took};
@@ -37,13 +42,9 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noex
     drain(sample);
 }
 
-/// Until it has filled the path once, the window doubles with each round trip, as in TCP's slow start. Later
-/// it grows by the share that would reach the target. Behind a long delay that is too slow, so the share is
-/// then computed as for a shorter one.
+/// Until it has filled the path once, the window doubles with each round trip, as in TCP's slow start.
 void FlightWindow::grow(const Sample& sample) noexcept {
-    const Sample shortened{sample.flight, std::min(sample.took, 2 * margin())};
-    const std::size_t fitting = shortened.bytes_within(shortened.took + target() - sample.took);
-    bytes_ = std::max(bytes_, has_filled_path_ ? fitting : 2 * sample.flight);
+    bytes_ = std::max(bytes_, has_filled_path_ ? sample.bytes_within(target()) : 2 * sample.flight);
 }
 
 /// The delay has to last, as in CoDel. The queue of a burst is gone after a round trip, and the late

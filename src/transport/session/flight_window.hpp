@@ -23,6 +23,7 @@ public:
     /// What a link of 1 Mbit/s carries within the margin.
     static constexpr std::size_t bytes_initial = 8 * 1024;
     static constexpr Duration margin_min = std::chrono::milliseconds{60};
+    static constexpr Duration margin_max = std::chrono::milliseconds{400};
     /// The time between two probes while the delay keeps the window from growing, but is within the margin.
     static constexpr Duration probe_interval = std::chrono::seconds{2};
 
