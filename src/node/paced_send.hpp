@@ -24,9 +24,10 @@ public:
         if (is_queued_) return;
         if (!outcome) return caller_->complete(std::move(outcome));
         is_queued_ = true;
-        AwaitedSend::note_queued(*caller_);
+        caller_->note_queued();
     }
     bool is_over() const noexcept override { return caller_->is_over(); }
+    bool is_paced() const noexcept override { return true; }
 
 private:
     const SendCaller caller_;
@@ -40,8 +41,7 @@ inline bool needs_pacing(const PacedTarget* target, const Tell& tell) noexcept {
 
 /// Only a loop ends a hold, so a thread that runs one could wait for its own future for ever.
 inline bool may_block_loop(const SendCaller& caller) noexcept {
-    const auto* const state = dynamic_cast<const CallState<result<void>>*>(caller.get());
-    return state != nullptr && state->is_future() && net::SendBudget::of_this_thread().has_run_loop();
+    return caller->is_future() && net::SendBudget::of_this_thread().has_run_loop();
 }
 
 /// Replaces `caller` with a PacedSend that `target` may hold. Call it before the tell is queued, once for
@@ -49,8 +49,7 @@ inline bool may_block_loop(const SendCaller& caller) noexcept {
 inline void pace(SendCaller& caller, PacedTarget& target, std::string_view recipient,
                  Duration timeout = Duration::max()) {
     if (may_block_loop(caller)) return;
-    if (dynamic_cast<PacedSend*>(caller.get()) == nullptr)
-        caller = std::make_shared<PacedSend>(std::move(caller));
+    if (!caller->is_paced()) caller = std::make_shared<PacedSend>(std::move(caller));
     target.hold(caller, recipient, timeout);
 }
 

@@ -27,8 +27,7 @@ class AwaitedSend : public Completable<result<void>> {
 public:
     void complete(result<void> outcome) final;
     bool is_over() const noexcept final;
-    /// As CallState::note_queued, for any kind of caller.
-    static void note_queued(Completable& caller) noexcept;
+    void note_queued() noexcept final;
 
     // For the coroutine, after the send was started.
     bool has_outcome() const noexcept { return (state_.load(std::memory_order_acquire) & is_stored) != 0; }

@@ -40,34 +40,21 @@ public:
     /// The execution context on which the caller waits; null if that is unknown. If it is a worker, then
     /// complete_at_once() is called there.
     virtual const void* context() const noexcept { return nullptr; }
-};
 
-/// The part of a PendingCompletion that does not depend on its handler.
-template <class T>
-class CallState {
-protected:
-    static T outcome_of_cancellation() { return Error{Errc::cancelled, {}, {}, {}}; }
-};
-/// That of a send, which may wait on after its message was queued.
-template <>
-class CallState<result<void>> {
-public:
-    /// Before the call starts: its token is use_future.
-    void note_future() noexcept { is_future_ = true; }
-    bool is_future() const noexcept { return is_future_; }
+    // For a send, which may wait on after its message was queued.
     /// From now on a cancellation ends only the wait, and reports success. Any thread.
-    void note_queued() noexcept { is_queued_.store(true, std::memory_order_release); }
-
-protected:
-    result<void> outcome_of_cancellation() const {
-        if (is_queued_.load(std::memory_order_acquire)) return {};
-        return Error{Errc::cancelled, {}, {}, {}};
-    }
-
-private:
-    std::atomic<bool> is_queued_{false};
-    bool is_future_ = false;
+    virtual void note_queued() noexcept {}
+    /// Whether the caller's token is use_future.
+    virtual bool is_future() const noexcept { return false; }
+    /// Whether this is a PacedSend.
+    virtual bool is_paced() const noexcept { return false; }
 };
+
+/// Recognises the executor of use_future by its template arguments, because its name is private to Asio.
+template <class Executor>
+inline constexpr bool is_future_executor = false;
+template <template <class, class> class Executor, class T>
+inline constexpr bool is_future_executor<Executor<T, boost::asio::execution::blocking_t::possibly_t>> = true;
 
 /// Completes once: with a value from the library, or with Errc::cancelled by the caller, whichever comes
 /// first. The handler runs on its associated executor (`fallback` when it has none), and not inside
@@ -75,8 +62,7 @@ private:
 /// caller's, even if the library keeps its reference.
 template <class T, class Handler>
 class PendingCompletion final : public Completable<T>,
-                                public std::enable_shared_from_this<PendingCompletion<T, Handler>>,
-                                public CallState<T> {
+                                public std::enable_shared_from_this<PendingCompletion<T, Handler>> {
     /// Otherwise it belongs on the Runtime's thread. Asio's default executor (system_executor, later
     /// inline_executor) stands for none: a ranged parallel_group gives it to its handlers.
     static constexpr bool has_own_executor =
@@ -105,6 +91,10 @@ public:
                 if (auto self = weak.lock()) self->complete(self->outcome_of_cancellation());
             });
     }
+    void note_queued() noexcept override { is_queued_.store(true, std::memory_order_release); }
+    bool is_future() const noexcept override {
+        return is_future_executor<boost::asio::associated_executor_t<Handler>>;
+    }
     void complete(T value) override {
         if (const auto executor = claim()) boost::asio::post(*executor, call(std::move(value)));
     }
@@ -126,6 +116,11 @@ public:
     const void* context() const noexcept override { return context_; }
 
 private:
+    T outcome_of_cancellation() const {
+        if constexpr (std::is_same_v<T, result<void>>)
+            if (is_queued_.load(std::memory_order_acquire)) return {};
+        return Error{Errc::cancelled, {}, {}, {}};
+    }
     static Tracked track(const Handler& handler, const boost::asio::any_io_executor& fallback) {
         constexpr auto tracked = boost::asio::execution::outstanding_work_t::tracked;
         if constexpr (has_own_executor)
@@ -160,6 +155,7 @@ private:
     std::optional<Handler> handler_;
     const void* context_ = nullptr;
     std::atomic<bool> claimed_{false};
+    std::atomic<bool> is_queued_{false};
 };
 
 /// Calls complete() once; destroyed uncalled (the daemon or its Runtime is gone) it completes with
@@ -176,12 +172,6 @@ struct Completer {
     void operator()(T value) { std::exchange(pending, nullptr)->complete(std::move(value)); }
 };
 
-/// Recognises the executor of use_future by its template arguments, because its name is private to Asio.
-template <class Executor>
-inline constexpr bool is_future_executor = false;
-template <template <class, class> class Executor, class T>
-inline constexpr bool is_future_executor<Executor<T, boost::asio::execution::blocking_t::possibly_t>> = true;
-
 /// Logs node.future.on_loop if the calling thread runs `loop`, and that is a node's loop or worker.
 void note_future(const boost::asio::any_io_executor& loop);
 
@@ -194,9 +184,6 @@ std::shared_ptr<Completable<T>> pending_completion(Handler handler,
     const auto allocator = boost::asio::get_associated_allocator(handler);
     auto pending =
         std::allocate_shared<PendingCompletion<T, Handler>>(allocator, std::move(handler), fallback);
-    if constexpr (std::is_same_v<T, result<void>> &&
-                  is_future_executor<boost::asio::associated_executor_t<Handler>>)
-        pending->note_future();
     pending->watch_cancellation();
     return pending;
 }

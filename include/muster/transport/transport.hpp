@@ -30,10 +30,8 @@ namespace muster {
 class ActorLife; // node/actor_life.hpp
 namespace detail {
 class PacedTarget;
-}
-namespace detail {
 struct Backlog;
-}
+} // namespace detail
 
 /// Sends membership messages: best effort, never blocks, never throws. Used on the Runtime's thread.
 class GossipTransport {

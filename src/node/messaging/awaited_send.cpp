@@ -29,17 +29,12 @@ bool AwaitedSend::is_over() const noexcept {
 void AwaitedSend::forward_to(SendCaller waiter) {
     waiter_ = std::move(waiter);
     const unsigned state = state_.fetch_or(is_forwarded, std::memory_order_acq_rel);
-    if ((state & is_queued) != 0) note_queued(*waiter_);
+    if ((state & is_queued) != 0) waiter_->note_queued();
     if ((state & is_stored) != 0) waiter_->complete(take_outcome());
 }
 
-void AwaitedSend::note_queued(Completable& caller) noexcept {
-    if (auto* const send = dynamic_cast<AwaitedSend*>(&caller)) {
-        if ((send->state_.fetch_or(is_queued, std::memory_order_acq_rel) & is_forwarded) != 0)
-            note_queued(*send->waiter_);
-    } else if (auto* const pending = dynamic_cast<CallState<result<void>>*>(&caller)) {
-        pending->note_queued();
-    }
+void AwaitedSend::note_queued() noexcept {
+    if ((state_.fetch_or(is_queued, std::memory_order_acq_rel) & is_forwarded) != 0) waiter_->note_queued();
 }
 
 struct TellCopy::Large {
