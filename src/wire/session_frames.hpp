@@ -86,7 +86,7 @@ struct SessionTicket {
     ClockSample clock;        ///< for the early data of the opposite direction
     bool operator==(const SessionTicket&) const = default;
 };
-inline constexpr Needs session_ticket_needs{.features = 0};
+inline constexpr Needs session_ticket_needs{.features = feature_release_0_10};
 
 /// In the order of their numbers on the wire.
 using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed, ClockSample, SessionTicket>;

@@ -68,7 +68,6 @@ void LinkWriter::credited() {
     const std::optional<std::uint64_t> bytes_max = link_->link().about().tell_bytes_max;
     if (!bytes_max) return;
     outgoing_.tells.limit(*bytes_max);
-    outgoing_.session.set_ticket(link_->ticket());
     wake_.notify();
 }
 
@@ -191,7 +190,7 @@ Traffic LinkWriter::collect() {
 
     if (!link_->link().has_sessions()) refuse_tells();
     const std::size_t before = batch_.bytes();
-    tells_ = outgoing_.session.collect(batch_);
+    tells_ = outgoing_.session.collect(batch_, link_->ticket());
     watch_.arm();
     return batch_.bytes() == before ? what : Traffic::Needed;
 }
@@ -199,7 +198,7 @@ Traffic LinkWriter::collect() {
 /// The part of collect() that a borrower may do.
 Traffic LinkWriter::collect_tells() {
     link_->collect_control(batch_, ack_pacing());
-    outgoing_.session.collect(batch_);
+    outgoing_.session.collect(batch_, link_->ticket());
     return Traffic::Needed;
 }
 

@@ -91,15 +91,9 @@ void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& a
     attached_ = true;
 }
 
-void OutboundSession::set_ticket(std::uint64_t ticket) noexcept {
-    ticket_ = ticket;
-    if (stream_ && ticket != 0) stream_->sender.allow_early_data(ticket);
-}
-
 void OutboundSession::detach() {
     const CheckOnReturn checked{[this] { check(); }};
     attached_ = false;
-    ticket_ = 0;
     if (stream_ && !stream_->sender.has_begun()) stream_.reset();
     if (stream_ && !has_tells()) {
         stream_.reset();
@@ -112,7 +106,7 @@ void OutboundSession::detach() {
 
 // --- sending
 
-std::size_t OutboundSession::collect(SendBatch& batch) {
+std::size_t OutboundSession::collect(SendBatch& batch, std::uint64_t ticket) {
     const CheckOnReturn checked{[this] { check(); }};
     if (!attached_) return 0;
     if (!stream_ || !stream_->sender.is_connected()) {
@@ -121,6 +115,8 @@ std::size_t OutboundSession::collect(SendBatch& batch) {
     }
     if (stream_->owes_clock_sample) stream_->sample_clock(context_.now(), batch);
     SessionSender& sender = stream_->sender;
+    // A fragment of a tell that is too large for the peer would end the session.
+    if (!sender.is_established() && ticket != 0 && queues_.knows_limit()) sender.allow_early_data(ticket);
     std::size_t tells = 0;
     const std::size_t first = stream_->first_lane;
     for (std::size_t turn = first; turn < first + wire::all_lanes.size(); ++turn) {
@@ -142,7 +138,6 @@ void OutboundSession::connect(SendBatch& batch) {
     const wire::Resume resume = stream_->sender.connect(token_, ++attempts_, context_.now());
     account_->set_name({resume.token, resume.session, resume.attempt + 1});
     batch.add_frame(resume);
-    if (ticket_ != 0) stream_->sender.allow_early_data(ticket_);
     stream_->clock_sample_due = Instant::min(); // the last one may be lost
 }
 

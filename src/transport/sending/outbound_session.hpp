@@ -26,13 +26,12 @@ public:
 
     /// A connection with `peer` is open.
     void attach(const UniqueAddress& peer, const wire::Agreement& agreement);
-    /// The number of that connection's SessionTicket, or 0. The queues must know the peer's limit of size.
-    void set_ticket(std::uint64_t ticket) noexcept;
     /// Takes a Resumed or an Ack. After a violation the session has ended, and the connection has to.
     Violation receive(const wire::SessionFrame& frame);
 
     /// Adds what may be sent now. Returns how many tells it took from the queues.
-    std::size_t collect(SendBatch& batch);
+    /// `ticket`: the number of the connection's SessionTicket, or 0.
+    std::size_t collect(SendBatch& batch, std::uint64_t ticket);
     /// False if collect() has more. Otherwise a new tell that can be sent wakes the writer.
     bool sleep();
     /// Until when a Goodbye has to wait for tells. Empty: it need not.
@@ -80,7 +79,6 @@ private:
     wire::Agreement agreement_;
     wire::Token token_{}; ///< the same for all sessions between two incarnations
     std::uint64_t attempts_ = 0;
-    std::uint64_t ticket_ = 0; ///< of the present connection
     std::unique_ptr<Stream> stream_;
     std::shared_ptr<SessionAccount> account_; ///< while the session exists()
     bool attached_ = false;

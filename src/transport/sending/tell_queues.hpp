@@ -74,6 +74,8 @@ public:
     void resume();
     /// The peer accepts no larger tell.
     void limit(std::uint64_t tell_bytes_max);
+    /// Whether limit() was called since begin(). Runtime's thread.
+    bool knows_limit() const noexcept { return peer_tell_bytes_max_ != UINT64_MAX; }
     /// While closed, tells answer NoRoute.
     void set_closed(bool closed);
     /// Closes them for good. Any thread; the loop's set_closed() must follow, for those who wait for room.
