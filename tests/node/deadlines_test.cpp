@@ -144,8 +144,7 @@ TEST_F(Deadlines, CountAPauseThatBeganBeforeTheFirstAskOfASession) {
 
 TEST_F(Deadlines, CountAPauseThatBeganBeforeTheSessionOpened) {
     start_without_ask();
-    world->reset_connections(0, 1); // the next one begins with a sample of the present clock
-    run_for(1s);
+    run_for(5min);
 
     world->pause(1, 3s);
     ask("/loop", 5s);

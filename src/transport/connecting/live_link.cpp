@@ -351,8 +351,7 @@ void LiveLink::take_session_frame(const wire::SessionFrame& frame) {
 
 void LiveLink::take_ticket(const wire::SessionTicket& ticket) {
     session_.add_sample(ticket.clock);
-    ticket_ = ticket.number;
-    if (sender_) sender_->credited();
+    if (std::exchange(ticket_, ticket.number) == 0 && sender_) sender_->credited();
 }
 
 /// `next`: what the reader said last; `any`: it had a frame of the open link.
@@ -490,6 +489,7 @@ void LiveLink::superseded(const UniqueAddress& by) {
 void LiveLink::sweep(Instant now) {
     drive([&](Link& link, LinkActions& out) { link.time(now, out); });
     if (link_.is_open() && now - link_.about().last_received >= reader_kept_for) reader_.trim();
+    session_.renew_ticket(now);
 }
 
 bool LiveLink::is_mute(Instant since) const noexcept {

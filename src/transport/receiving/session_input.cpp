@@ -85,9 +85,11 @@ void SessionInput::flush() {
 }
 
 void SessionInput::collect(SendBatch& batch, AckPacing pacing) {
-    if (owed_ticket_ != 0)
-        batch.add_frame(
-            wire::SessionTicket{std::exchange(owed_ticket_, 0), {wire::nanoseconds_of(context_.now())}});
+    if (std::exchange(owes_ticket_, false)) {
+        const Instant now = context_.now();
+        batch.add_frame(wire::SessionTicket{sessions_.ticket(), {wire::nanoseconds_of(now)}});
+        ticket_renewal_ = now + ticket_interval;
+    }
     if (reply_) batch.add_frame(*std::exchange(reply_, std::nullopt));
     if (const auto session = attached()) session->collect(batch, pacing);
 }

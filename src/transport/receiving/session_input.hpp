@@ -14,8 +14,10 @@ public:
     SessionInput(const SessionInput&) = delete;
     SessionInput& operator=(const SessionInput&) = delete;
 
-    /// Allows the peer early data. Must precede the first Resume on the connection.
-    void issue_ticket() noexcept { owed_ticket_ = sessions_.ticket(); }
+    /// Allows the peer early data, from the next send on.
+    void issue_ticket() noexcept { owes_ticket_ = true; }
+    /// Lets the next send replace an old ticket, whose number and clock sample lose their value with time.
+    void renew_ticket(Instant now) noexcept { owes_ticket_ = owes_ticket_ || now >= ticket_renewal_; }
     void resume(const TellOrigin& origin, const wire::Resume& resume);
     void begin(const TellOrigin& origin, const wire::Segment& segment);
     void add_sample(const wire::ClockSample& sample);
@@ -31,6 +33,8 @@ public:
     void peer_stops();
 
 private:
+    static constexpr Duration ticket_interval = std::chrono::seconds{5};
+
     struct ReceivedSample {
         Instant sent_at;
         Instant received_at;
@@ -45,12 +49,13 @@ private:
     SessionCarrier& carrier_;
     std::weak_ptr<InboundSession> session_;
     InboundSession* session_address_ = nullptr; ///< spares each segment the atomic instructions of a lock()
-    std::uint64_t owed_ticket_ = 0;
+    Instant ticket_renewal_ = Instant::max();
     std::optional<ReceivedSample> early_sample_; ///< from before the Resume
     std::optional<wire::Resumed> reply_;
     wire::Segment segment_;
     std::size_t expected_ = 0;
     bool was_attached_ = false;
+    bool owes_ticket_ = false;
     bool has_pushed_ = false;
 };
 

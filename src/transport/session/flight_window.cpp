@@ -21,11 +21,12 @@ std::size_t FlightWindow::Sample::bytes_within(Duration time) const noexcept {
     return static_cast<std::size_t>(static_cast<double>(flight) * scale);
 }
 
-/// A long delay varies by about its own size, through lost packets or another program's congestion control. So
-/// the margin grows with it, but only for a large window. Senders of a few packets each must not outbid each
-/// other until the queue overflows, because TCP would repair their losses only after a timeout.
+/// A long delay varies by about its own size, through lost packets or another program's congestion control.
+/// So the margin grows with it, but only for a large window. Senders of a few packets each must not outbid
+/// each other until the queue overflows, because TCP would repair their losses only after a timeout.
 Duration FlightWindow::margin() const noexcept {
-    const Duration by_size = margin_min * static_cast<Duration::rep>(bytes_) / Duration::rep{bytes_initial};
+    const Duration by_size =
+        margin_min / 2 * static_cast<Duration::rep>(bytes_) / Duration::rep{bytes_initial};
     return std::min(margin_min + std::min(base_delay_, by_size), margin_max);
 }
 
@@ -42,6 +43,11 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noex
     drain(sample);
 }
 
+/// A few small messages in a large window build no queue, so their delay says nothing about the path's rate.
+bool FlightWindow::can_be_cause(const Sample& sample) const noexcept {
+    return sample.flight >= std::min(bytes_ / 4, bytes_initial);
+}
+
 /// Until it has filled the path once, the window doubles with each round trip, as in TCP's slow start.
 void FlightWindow::grow(const Sample& sample) noexcept {
     bytes_ = std::max(bytes_, has_filled_path_ ? sample.bytes_within(target()) : 2 * sample.flight);
@@ -51,8 +57,9 @@ void FlightWindow::grow(const Sample& sample) noexcept {
 /// acknowledgements that follow a stall or a lost packet arrive together.
 bool FlightWindow::is_probe_due(const Sample& sample, Instant now) noexcept {
     const bool is_held_back = sample.took > target() && sample.flight >= bytes_ / 2;
+    const bool is_late = sample.took > drain_time() && can_be_cause(sample);
     const Duration above_target = time_held(is_held_back, above_target_since_, now);
-    const Duration above_margin = time_held(sample.took > drain_time(), above_margin_since_, now);
+    const Duration above_margin = time_held(is_late, above_margin_since_, now);
     return above_margin >= std::max(margin() / 2, round_trip_min_) || above_target >= probe_interval;
 }
 
@@ -66,7 +73,7 @@ void FlightWindow::drain(const Sample& loaded) noexcept {
 
 void FlightWindow::end_probe(Duration base_delay) noexcept {
     base_delay_ = base_delay;
-    if (probe_->loaded.took > target()) {
+    if (probe_->loaded.took > target() && can_be_cause(probe_->loaded)) {
         bytes_ = std::clamp(probe_->loaded.bytes_within(target()), bytes_min, bytes_);
         has_filled_path_ = true;
     }

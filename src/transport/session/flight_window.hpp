@@ -20,8 +20,8 @@ class FlightWindow {
 public:
     /// Less would be mostly headers.
     static constexpr std::size_t bytes_min = 512;
-    /// What a link of 1 Mbit/s carries within the margin.
-    static constexpr std::size_t bytes_initial = 8 * 1024;
+    /// What a link of 1 Mbit/s carries in half of the smallest margin.
+    static constexpr std::size_t bytes_initial = 4 * 1024;
     static constexpr Duration margin_min = std::chrono::milliseconds{60};
     static constexpr Duration margin_max = std::chrono::milliseconds{400};
     /// The time between two probes while the delay keeps the window from growing, but is within the margin.
@@ -53,6 +53,7 @@ private:
 
     Duration margin() const noexcept;
     Duration target() const noexcept { return base_delay_ + margin() / 2; }
+    bool can_be_cause(const Sample& sample) const noexcept;
     void grow(const Sample& sample) noexcept;
     bool is_probe_due(const Sample& sample, Instant now) noexcept;
     void drain(const Sample& loaded) noexcept;

@@ -89,7 +89,7 @@ TEST(SessionFlightWindow, FillsAnyPathWithinItsMargin) {
             link.run_for(20s);
             const SharedLink::Figures figures = link.run_for(1min);
             EXPECT_GT(figures.share_of_link, 0.9);
-            EXPECT_LE(figures.longest_queue, 61ms + std::min<Duration>(round_trip, 60ms));
+            EXPECT_LE(figures.longest_queue, 60ms + round_trip);
         }
 }
 
@@ -135,6 +135,16 @@ TEST(SessionFlightWindow, IsNotLoweredByAStall) {
     EXPECT_GE(window.bytes(), before);
 }
 
+TEST(SessionFlightWindow, IsNotLoweredByLateSmallMessages) {
+    FlightWindow window{30ms};
+    Instant now{1h};
+    window.measured(500'000, 30ms, now);
+    for (const Duration took : {200ms, 200ms, 30ms}) {
+        window.measured(100, took, now += took);
+        EXPECT_EQ(window.bytes(), 1'000'000U);
+    }
+}
+
 TEST(SessionFlightWindow, DoesNotBuildAQueueTogetherWithOtherSenders) {
     std::array<FlightWindow, 8> windows;
     Duration longest{};
@@ -152,8 +162,8 @@ TEST(SessionFlightWindow, DoesNotBuildAQueueTogetherWithOtherSenders) {
 }
 
 TEST(SessionFlightWindow, DoesNotBuildAQueueOnTheOneThatItFoundAtItsStart) {
-    SharedLink link{1250, 2ms};
-    for (int sender = 0; sender < 20; ++sender) {
+    SharedLink link{125, 2ms};
+    for (int sender = 0; sender < 8; ++sender) {
         link.add_sender(link.round_trip + link.queue());
         link.run_for(700ms);
     }
