@@ -6,6 +6,9 @@
 namespace muster::transport {
 namespace {
 
+/// About TCP's initial window of ten packets.
+constexpr std::size_t large_window_bytes = 16 * 1024;
+
 /// For how long a condition has held at every call. `since` is its state.
 Duration time_held(bool holds, std::optional<Instant>& since, Instant now) noexcept {
     since = holds ? std::optional{since.value_or(now)} : std::nullopt;
@@ -25,9 +28,7 @@ std::size_t FlightWindow::Sample::bytes_within(Duration time) const noexcept {
 /// So the margin grows with it, but only for a large window. Senders of a few packets each must not outbid
 /// each other until the queue overflows, because TCP would repair their losses only after a timeout.
 Duration FlightWindow::margin() const noexcept {
-    const Duration by_size =
-        margin_min / 2 * static_cast<Duration::rep>(bytes_) / Duration::rep{bytes_initial};
-    return std::min(margin_min + std::min(base_delay_, by_size), margin_max);
+    return bytes_ < large_window_bytes ? margin_min : std::min(margin_min + base_delay_, margin_max);
 }
 
 void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noexcept {
