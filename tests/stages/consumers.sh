@@ -90,7 +90,8 @@ check_bank() {
     # Debug information and ccache's handling of the precompiled header would only slow this build.
     run_page bank src/examples/bank/README.md 'Three nodes on one machine' \
         env CXX=c++ CXXFLAGS=-g0 python3 -B tests/store/postgres_server.py && check_balances bank
-    check "the bank project passes its own tests" "$logs/bank" meson test -C $out/bank/build --print-errorlogs
+    check "the bank project passes its own tests" "$logs/bank" "$checks/standard_environment.py" \
+        meson test -C $out/bank/build --print-errorlogs
 }
 
 check_atomr_api() {
@@ -104,7 +105,8 @@ start_service_checks() { # EXAMPLE
     local name=$1 page=README.md
     run_page "$name" "src/examples/$name/$page" 'Run it' env CXX="$clangxx" || return
     check_balances "$name"
-    check "the $name service passes its own tests" "$logs/$name" meson test -C "build-manual/$name/build" --print-errorlogs &
+    check "the $name service passes its own tests" "$logs/$name" "$checks/standard_environment.py" \
+        meson test -C "build-manual/$name/build" --print-errorlogs &
 }
 
 # The manual's C++ blocks compile, and the guide's commands work as written. Like a reader's programs, they link against a
@@ -141,7 +143,7 @@ precompile_for_compat() {
             precompiled >"$logs/compat-header.build" 2>&1 || return 0 # the programs then report the error
         [ -z "$ahead" ] || : >"$logs/compat-header"
     fi
-    CXXFLAGS+=" -include $root/build-compat/compat.hpp"
+    CXXFLAGS+=" -I.. -include $root/build-compat/compat.hpp"
 }
 
 ahead_compat() {

@@ -5,7 +5,6 @@ import hashlib
 import os
 import shlex
 import subprocess
-import sys
 from pathlib import Path
 from typing import Sequence
 
@@ -56,7 +55,7 @@ def compile_against(library: Path, programs: Sequence[str]) -> Baseline:
     try:
         folder.mkdir(parents=True, exist_ok=True)
         (folder / "build.ninja").write_text(_ninja_file(place, compiler, programs), encoding="utf-8")
-        subprocess.run(["ninja", "-C", str(folder)], check=True, stdout=sys.stderr)
+        builds.ninja(folder)
         version, = _pkg_config(place, "--modversion", _PACKAGE)
     except (OSError, subprocess.CalledProcessError) as error:
         raise Unusable(str(error)) from None
