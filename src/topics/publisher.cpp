@@ -210,6 +210,7 @@ void Publisher::pace(Publication& publication, const UniqueAddress& node, Peer& 
         peer.paced = detail::PacedTarget::of(peer.route);
     }
     if (!detail::needs_pacing(peer.paced, message)) return;
+    if (is_out_of_reach(*services_.snapshot().state, node, peer.is_silent)) return;
     TopicTell tell{topic, message};
     publication.pace(*peer.paced, tell.to(node.uid()).target_path);
 }
@@ -411,8 +412,10 @@ void Publisher::on_reachability() {
     outcomes_.queue_waits->on_reachability(state->latest().reachability(), state->self);
     const std::scoped_lock lock{mutex_};
     for (auto& [node, peer] : peers_) {
+        if (node == state->self || !is_out_of_reach(*state, node, peer.is_silent)) continue;
+        if (peer.paced) peer.paced->end_holds();
         const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
-        if (!waiting || node == state->self || !is_out_of_reach(*state, node, peer.is_silent)) continue;
+        if (!waiting) continue;
         for (const Copy& copy : waiting->take_if(&Copy::skips_unreachable))
             outcomes_.settle(copy.publication.get(), out_of_reach(node));
         if (waiting->empty()) peer.waits_for_window = false;

@@ -12,15 +12,15 @@ using HeldCall = std::shared_ptr<void>;
 class PacedTarget : public TellRoute::Target {
 public:
     /// Null if the route has another kind of target. Valid as long as the route.
-    static PacedTarget* of(const TellRoute& route) noexcept {
-        return dynamic_cast<PacedTarget*>(route.target_.get());
-    }
+    static PacedTarget* of(const TellRoute& route) noexcept;
 
     /// False if hold() would keep no call. It takes no lock.
     virtual bool may_hold() const noexcept = 0;
     /// Keeps `call` until the link can take the tells that would now precede one to `recipient`, but no
     /// longer than `timeout`.
     virtual void hold(HeldCall call, std::string_view recipient, Duration timeout) = 0;
+    /// Lets go of the calls that are held.
+    virtual void end_holds() = 0;
 };
 
 } // namespace muster::detail

@@ -152,7 +152,7 @@ def layer_of(path):
             return 'transport'
         return 'transport/wiring' if len(rest) == 2 or rest[1] == 'loops' else f'transport/{rest[1]}'
     if parts[:2] == ('src', 'node'):
-        if rest[1] == 'paced_send.hpp':  # it needs only installed headers of the node, and serves sharding and topics too
+        if rest[1] == 'paced_send.hpp':  # sharding and topics use it too
             return 'node'
         return 'node/daemon' if len(rest) == 2 else f'node/{rest[1]}'
     return rest[0] if rest[0] in ALLOWED else None

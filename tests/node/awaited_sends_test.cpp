@@ -106,7 +106,7 @@ TEST_P(AwaitedSends, WaitForRoomInOrderAndCountNoRefusal) {
     const Registration handler = count_in_order();
     cut(0, 1);
     spawn(send(first, 1000, kib));
-    world.network.run_for(100ms);
+    world.network.run_for(600ms); // until the lane counts as stalled, and its queue fills
     EXPECT_LT(first.sent, 1000U);
     world.heal();
     EXPECT_TRUE(world.run_until([&] { return arrived == 1000; }));
@@ -119,7 +119,7 @@ TEST_P(AwaitedSends, CanBeCancelledWhileTheyWait) {
     boost::asio::cancellation_signal signal;
     boost::asio::co_spawn(loop().executor(), send(first, 1000, kib),
                           boost::asio::bind_cancellation_slot(signal.slot(), boost::asio::detached));
-    world.network.run_for(100ms);
+    world.network.run_for(600ms); // until the lane counts as stalled, and its queue fills
     ASSERT_FALSE(first.error);
     signal.emit(boost::asio::cancellation_type::terminal);
     world.network.run_for(10ms);

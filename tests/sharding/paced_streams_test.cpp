@@ -28,6 +28,7 @@ struct StreamSetup {
     std::uint64_t bytes_per_second = 5'000'000;
     Duration round_trip = 30ms;
     std::size_t io_loops = 0;
+    std::size_t socket_bytes = std::size_t{64} << 20;
 };
 
 /// Node 1 streams to node 0. At the default rate, a full queue would delay an ask by 1.7 s.
@@ -42,7 +43,7 @@ protected:
         options.config.transport.io_loops = setup.io_loops;
         options.links.delay.min = options.links.delay.max = setup.round_trip / 2;
         options.links.bytes_per_second = setup.bytes_per_second;
-        options.network.window_bytes = std::size_t{64} << 20;
+        options.network.window_bytes = setup.socket_bytes;
         options.network.hash_payloads = false;
         world.emplace(options);
         world->start_all();
@@ -174,6 +175,17 @@ TEST_P(PacedStreams, DelayNoAskFromAThreadOutsideTheNode) {
         ASSERT_TRUE(world->run_until([this] { return succeeded == started; }, 5s));
     }
     EXPECT_LT(time_of_ask() / 1ms, 250);
+}
+
+TEST_P(PacedStreams, QueueLittleBehindASocketThatTakesLessThanTheWindow) {
+    start({.bytes_per_second = 100'000'000, .socket_bytes = 1'000'000});
+    spawn();
+    world->run_for(1s);
+    for (int i = 0; i < 20; ++i) {
+        world->run_for(7ms);
+        EXPECT_LT((started - arrived) * setup.tell_bytes, setup.socket_bytes + 250'000);
+    }
+    finish();
 }
 
 TEST_P(PacedStreams, FillALinkThatHoldsMostOfATopicWindow) {

@@ -187,6 +187,12 @@ void LaneQueue::hold(HeldCall call, std::string_view recipient, Duration timeout
     });
 }
 
+void LaneQueue::end_holds() {
+    lifeline_.use([&](net::Runtime& loop, Counters&) {
+        loop.post([this, owner = owner_.shared_from_this()] { pacer_.lift(); });
+    });
+}
+
 void LaneQueue::wake_runner() {
     if (lifeline_.loan().borrow([this]() noexcept { return owner_.send_directly(); })) return;
     bool here = false;

@@ -63,6 +63,7 @@ public:
     /// As those of PacedTarget.
     bool may_hold() const noexcept { return outbox_.is_beyond_pace_limit() || large_.any(); }
     void hold(HeldCall call, std::string_view recipient, Duration timeout);
+    void end_holds();
 
     /// What take() gave. It counts against the limits until release().
     struct Taken {

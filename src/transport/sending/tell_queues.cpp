@@ -2,6 +2,14 @@
 #include "tell_queues.hpp"
 
 #include "association_teller.hpp"
+#include <typeinfo>
+
+/// Each awaited tell to a handler calls it, and a dynamic_cast costs far more.
+muster::detail::PacedTarget* muster::detail::PacedTarget::of(const TellRoute& route) noexcept {
+    TellRoute::Target* const target = route.target_.get();
+    if (target == nullptr || typeid(*target) != typeid(transport::TellQueues)) return nullptr;
+    return static_cast<PacedTarget*>(target);
+}
 
 namespace muster::transport {
 namespace {

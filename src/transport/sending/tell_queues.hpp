@@ -33,6 +33,9 @@ public:
         if (!wire::is_ask_path(recipient))
             get(wire::Lane::Ordinary).hold(std::move(call), recipient, timeout);
     }
+    void end_holds() override {
+        if (may_hold()) get(wire::Lane::Ordinary).end_holds();
+    }
     wire::Lane lane_for(const Tell& tell) const noexcept {
         if (tell.priority) [[unlikely]]
             return wire::Lane::Priority;
