@@ -3,6 +3,7 @@
 
 #include "asks_in_frames.hpp"
 #include "base/invariants.hpp"
+#include "link_pace.hpp"
 #include <fmt/format.h>
 #include <muster/ensure.hpp>
 
@@ -15,12 +16,6 @@ constexpr std::chrono::milliseconds keepalive_interval_max{1000};
 constexpr std::chrono::milliseconds clock_sample_interval{100};
 /// A longer gap between two checks is a stall of this process, and is not held against the peer.
 constexpr Duration check_gap_max = std::chrono::seconds{2};
-/// A paced stream may queue what the link carries in this time, so that the writer need not wait for it.
-constexpr Duration paced_backlog_time = std::chrono::milliseconds{1};
-/// How long a socket counts as full after it was last seen so.
-constexpr Duration full_socket_time = std::chrono::seconds{1};
-/// A little above TCP's shortest retransmission timeout, so that a lost packet is not taken for a stall.
-constexpr Duration retransmission_time = std::chrono::milliseconds{250};
 
 } // namespace
 
@@ -46,35 +41,8 @@ struct OutboundSession::Stream {
             owes_clock_sample = true;
     }
 
-    /// How many more bytes the ordinary lane should have ready for the writer.
-    std::size_t paced_bytes(Instant now) const noexcept {
-        const FlightWindow& window = sender.window();
-        const auto steps = static_cast<std::size_t>(1 + window.drain_time() / paced_backlog_time);
-        const std::uint64_t end =
-            std::min(ordinary.received + window.bytes(), ordinary.limit) + window.bytes() / steps;
-        const std::size_t bytes = end - std::min(end, sender.frames(wire::Lane::Ordinary).end());
-        if (now >= socket_is_full_until) return bytes;
-        return std::min(bytes, std::max(window.bytes() / steps, Outbox::unpaced_bytes));
-    }
-    /// Whether the writer has left room unused although much is in flight. If tells wait, its socket is full.
-    bool has_unused_room(Instant now) const noexcept {
-        const std::uint64_t sent = sender.frames(wire::Lane::Ordinary).sent();
-        const std::size_t flight = sent - std::min(sent, ordinary.received);
-        return flight >= Outbox::unpaced_bytes && flight < sender.window().bytes() / 4 * 3 &&
-               sent < ordinary.limit && now - sent_at >= paced_backlog_time;
-    }
-    /// How long the ordinary lane may stand still before it counts as stalled.
-    Duration stall_time() const noexcept {
-        if (!sender.is_attached()) return Pacer::opening_max;
-        const Duration drain_time = sender.window().drain_time();
-        const bool is_held_by_peer = ordinary.received == ordinary.limit;
-        return 2 * drain_time + (is_held_by_peer ? Duration{} : retransmission_time);
-    }
-
     SessionSender sender;
-    wire::LanePosition ordinary; ///< as last acknowledged
-    /// Until then the window overstates what the link takes, so a paced stream follows the writer instead.
-    Instant socket_is_full_until = Instant::min();
+    LinkPace pace{sender};
     wire::PerLane<Fifo<Pending>> pending;
     std::vector<Slice> parts;
     std::size_t first_lane = 0;
@@ -165,7 +133,7 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
     // A fragmented tell holds all its room until its end is confirmed.
     if (taken.of_large.large != 0) stream_->sender.request_ack(lane);
     stream_->parts.clear();
-    if (lane == wire::Lane::Ordinary) pace_after_refill(queue.pacer());
+    if (lane == wire::Lane::Ordinary) stream_->pace.refilled(queue.pacer(), context_.now());
     context_.counters.tells_sent.add(taken.tells);
     return taken.tells;
 }
@@ -242,30 +210,12 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
     return std::nullopt;
 }
 
-void OutboundSession::pace_after_refill(Pacer& pacer) {
-    const Instant now = context_.now();
-    if (pacer.stalls_at() == Instant::max()) pacer.set_stalls_at(now + stream_->stall_time());
-    if (now < std::min(stream_->socket_is_full_until, pacer.stalls_at()))
-        pacer.allow(stream_->paced_bytes(now));
-}
-
-/// Passes the progress of the ordinary lane to its Pacer. The reply to a keepalive is no progress.
 void OutboundSession::pace(const wire::SessionFrame& frame) {
     constexpr wire::Lane lane = wire::Lane::Ordinary;
     const auto* const ack = std::get_if<wire::Ack>(&frame);
     if (ack && ack->lane != lane) return;
     const wire::LanePosition& position = ack ? ack->position : std::get<wire::Resumed>(frame).lanes[lane];
-    LaneQueue* const queue = queues_.find(lane);
-    const Instant now = context_.now();
-    if (queue && stream_->has_unused_room(now) && !queue->empty())
-        stream_->socket_is_full_until = now + full_socket_time;
-    const wire::LanePosition before = std::exchange(stream_->ordinary, position);
-    if (!queue || (position.received == before.received && position.limit == before.limit)) return;
-
-    const bool is_idle =
-        position.received == stream_->sender.frames(lane).end() && (!queue->may_hold() || queue->empty());
-    queue->pacer().set_stalls_at(is_idle ? Instant::max() : now + stream_->stall_time());
-    queue->pacer().allow(std::max(stream_->paced_bytes(now), is_idle ? Outbox::unpaced_bytes : 0));
+    stream_->pace.acknowledged(position, queues_.find(lane), stream_->sent_at, context_.now());
 }
 
 void OutboundSession::settle(wire::Lane lane) {

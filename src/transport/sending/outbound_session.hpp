@@ -63,7 +63,6 @@ private:
     void add_segment(wire::Lane lane, SendBatch& batch);
     Violation resumed(const wire::Resumed& reply);
     void release(wire::Lane lane, std::uint64_t consumed);
-    void pace_after_refill(Pacer& pacer);
     void pace(const wire::SessionFrame& frame);
     void settle(wire::Lane lane);
     void reset_account();
