@@ -46,11 +46,11 @@ inline bool may_block_loop(const SendCaller& caller) noexcept {
 
 /// Replaces `caller` with a PacedSend that `target` may hold. Call it before the tell is queued, once for
 /// each target of the send, and let go of `caller` after completing it.
-inline void pace(SendCaller& caller, PacedTarget& target, std::string_view recipient,
+inline void pace(SendCaller& caller, PacedTarget& target, std::string_view recipient, const Tell& tell,
                  Duration timeout = Duration::max()) {
     if (may_block_loop(caller)) return;
     if (!caller->is_paced()) caller = std::make_shared<PacedSend>(std::move(caller));
-    target.hold(caller, recipient, timeout);
+    target.hold(caller, recipient, tell.payload.size(), timeout);
 }
 
 } // namespace muster::detail

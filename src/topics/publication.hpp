@@ -24,9 +24,9 @@ public:
     /// For the owner of a part that is not settled.
     bool is_cancelled() const noexcept { return caller_.is_over(); }
     /// As detail::pace. For the owner of a part that is not settled.
-    void pace(detail::PacedTarget& target, std::string_view recipient) {
+    void pace(detail::PacedTarget& target, std::string_view recipient, const Tell& message) {
         const std::scoped_lock lock{mutex_};
-        detail::pace(complete_.pending, target, recipient);
+        detail::pace(complete_.pending, target, recipient, message);
     }
     void settle(result<void> outcome) {
         const std::scoped_lock lock{mutex_};

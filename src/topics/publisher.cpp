@@ -212,7 +212,7 @@ void Publisher::pace(Publication& publication, const UniqueAddress& node, Peer& 
     if (!detail::needs_pacing(peer.paced, message)) return;
     if (is_out_of_reach(*services_.snapshot().state, node, peer.is_silent)) return;
     TopicTell tell{topic, message};
-    publication.pace(*peer.paced, tell.to(node.uid()).target_path);
+    publication.pace(*peer.paced, tell.to(node.uid()).target_path, message);
 }
 
 void Publisher::replay(const UniqueAddress& node, std::vector<KeptMessage> messages) {

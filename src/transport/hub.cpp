@@ -109,6 +109,7 @@ void Hub::serve(ReportTarget& node, std::shared_ptr<RemoteMessageSink> s) {
     reporter.start(node);
     sink = std::move(s);
     started = true;
+    runtime.post([line = lifeline] { line->note_running(); });
     neighbours_ = LoopNeighbours::of(runtime);
     neighbours_->push_back(this);
     acceptor_.start();

@@ -17,8 +17,9 @@ public:
     /// False if hold() would keep no call. It takes no lock.
     virtual bool may_hold() const noexcept = 0;
     /// Keeps `call` until the link can take the tells that would now precede one to `recipient`, but no
-    /// longer than `timeout`.
-    virtual void hold(HeldCall call, std::string_view recipient, Duration timeout) = 0;
+    /// longer than `timeout`. `payload_bytes`: of the call's own tell.
+    virtual void hold(HeldCall call, std::string_view recipient, std::size_t payload_bytes,
+                      Duration timeout) = 0;
     /// Lets go of the calls that are held.
     virtual void end_holds() = 0;
 };

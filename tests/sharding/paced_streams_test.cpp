@@ -9,6 +9,7 @@
 #include <muster/sharding/entities.hpp>
 #include <muster/sharding/topics.hpp>
 #include <muster/sim/world.hpp>
+#include <thread>
 
 namespace muster::test {
 namespace {
@@ -240,6 +241,35 @@ TEST_P(PacedStreams, BufferABurstWhileAFullMailboxHoldsTheLane) {
 TEST_P(PacedStreams, DoNotHoldAFutureOfTheThreadThatRunsTheLoop) {
     start_with_backlog();
     EXPECT_EQ(send(boost::asio::use_future).wait_for(20s), std::future_status::ready);
+}
+
+TEST_P(PacedStreams, AreNotSlowedByABacklogOfPlainTells) {
+    start({.tell_bytes = 100});
+    const std::string chunk(10'000, 'x');
+    kept.push_back(node(0).receive("/user/plain", [](const Delivery&) {}).value());
+    for (int i = 0; i < 400; ++i)
+        ASSERT_EQ(
+            node(1).tell((*world)[0].address, {.target_path = "/user/plain", .payload = payload_of(chunk)}),
+            TellResult::Queued);
+    tells_max = 1000;
+    spawn();
+    world->run_for(10ms);
+    EXPECT_EQ(succeeded, tells_max);
+    finish();
+}
+
+TEST(PacedFutures, CompleteBeforeTheLoopHasRun) {
+    std::thread{[] { // the thread of the other tests has run a loop
+        sim::World world{{.nodes = 2}};
+        world.start_all();
+        const std::string chunk(100'000, 'x');
+        const Tell tell{.target_path = "/user/sink", .payload = payload_of(chunk)};
+        for (int i = 0; i < 3; ++i)
+            EXPECT_EQ(
+                world[1].daemon().async_tell(world[0].address, tell, boost::asio::use_future).wait_for(20s),
+                std::future_status::ready);
+    }}
+        .join();
 }
 
 TEST_P(PacedStreams, HoldACallNoLongerThanASecondOrItsTimeout) {

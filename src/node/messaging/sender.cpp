@@ -130,7 +130,7 @@ std::optional<TellResult> Sender::try_paced_tell(const Address& to, const Tell& 
     Outlet* const own = outlet();
     const TellRoute route = own ? TellRoute{} : transport_.route(to);
     detail::PacedTarget* const target = own ? own->paced_target(to) : detail::PacedTarget::of(route);
-    if (detail::needs_pacing(target, tell)) detail::pace(caller, *target, tell.target_path);
+    if (detail::needs_pacing(target, tell)) detail::pace(caller, *target, tell.target_path, tell);
     if (!route || !keeps_order_with_waiting_) return try_tell(to, tell);
 
     // The route saves a second look-up of the address.

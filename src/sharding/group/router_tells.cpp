@@ -43,7 +43,7 @@ void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell&
         if (is_closed_) return Placed{TellResult::NoRoute};
         Path& path = used_path(number);
         if (path.owner && path.owner->paced && path.owner->paced->may_hold())
-            detail::pace(caller, *path.owner->paced, path.owner->target.path(), limit);
+            detail::pace(caller, *path.owner->paced, path.owner->target.path(), message, limit);
         if (path.traffic->tells.empty() && !waits_for_lane(path, out, limit)) [[likely]] {
             if (const Placed placed = place(number, path, out); placed.told != TellResult::Full)
                 return placed;

@@ -175,13 +175,17 @@ result<void> LaneQueue::when_room(RoomWaiter waiter) {
     return route_has_ended();
 }
 
-void LaneQueue::hold(HeldCall call, std::string_view recipient, Duration timeout) {
+void LaneQueue::hold(HeldCall call, std::string_view recipient, std::size_t payload_bytes, Duration timeout) {
+    // Only the loop ends a hold, so a thread that waits for its call before it runs the loop would hang.
+    if (timeout < Pacer::check_interval || !lifeline_.has_run()) return;
     const std::optional<Pacer::Position> position = pacer_.backlog_before(recipient);
-    if (!position || timeout < Pacer::check_interval) return;
+    if (!position) return;
     lifeline_.use([&](net::Runtime& loop, Counters&) {
         const Instant deadline = loop.monotonic_now() + std::min(timeout, Pacer::hold_max);
-        auto add = [this, &loop, owner = owner_.shared_from_this(), held = std::move(call), position,
-                    deadline]() mutable { pacer_.hold(std::move(held), *position, deadline, loop, owner); };
+        Pacer::Call held{std::move(call), *position, recipient.size() + payload_bytes, deadline};
+        auto add = [this, &loop, owner = owner_.shared_from_this(), added = std::move(held)]() mutable {
+            pacer_.hold(std::move(added), loop, owner);
+        };
         if (loop.in_runtime_thread()) return add();
         loop.post(std::move(add));
     });

@@ -62,7 +62,7 @@ public:
     result<void> when_room(RoomWaiter waiter);
     /// As those of PacedTarget.
     bool may_hold() const noexcept { return outbox_.is_beyond_pace_limit() || large_.any(); }
-    void hold(HeldCall call, std::string_view recipient, Duration timeout);
+    void hold(HeldCall call, std::string_view recipient, std::size_t payload_bytes, Duration timeout);
     void end_holds();
 
     /// What take() gave. It counts against the limits until release().

@@ -4,31 +4,46 @@
 #include <deque>
 
 namespace muster::transport {
+namespace {
+
+/// The calls whose tells are beyond the pace limit of one queue, in their order. Not all of them are held.
+class PacedCalls {
+public:
+    std::size_t size() const noexcept { return calls_.size(); }
+
+    /// `backlog`: the bytes between the pace limit and the call's tell.
+    void add(Pacer::Call call, std::uint64_t backlog) {
+        call.bytes += framing_bytes;
+        if (4 * (bytes_ + call.bytes) < backlog) call.held.reset();
+        bytes_ += calls_.emplace_back(std::move(call)).bytes;
+    }
+    void release_up_to(std::uint64_t limit) {
+        for (; !calls_.empty() && calls_.front().position.bytes <= limit; calls_.pop_front())
+            bytes_ -= calls_.front().bytes;
+    }
+    void release_due(Instant time) {
+        for (Pacer::Call& call : calls_)
+            if (call.deadline < time) call.held.reset();
+    }
+
+private:
+    /// An estimate of the rest of a frame.
+    static constexpr std::size_t framing_bytes = 32;
+
+    std::deque<Pacer::Call> calls_;
+    std::size_t bytes_ = 0;
+};
+
+} // namespace
 
 struct Pacer::Calls {
-    struct Call {
-        HeldCall held;
-        std::uint64_t position = 0;
-        Instant deadline;
-    };
-    /// In the order of the calls, in which they also complete.
-    using Line = std::deque<Call>;
-
     std::size_t size() const noexcept { return small.size() + large.size(); }
-    static void release_up_to(Line& line, std::uint64_t limit) {
-        while (!line.empty() && line.front().position <= limit) line.pop_front();
-    }
-    static void release_due(Line& line, Instant time) {
-        for (Call& call : line)
-            if (call.deadline < time) call.held.reset();
-        std::erase_if(line, [](const Call& call) { return !call.held; });
-    }
 
     std::shared_ptr<void> owner;
     net::Runtime* loop = nullptr;
     net::TimerId timer{};
-    Line small;
-    Line large;
+    PacedCalls small;
+    PacedCalls large;
 };
 
 std::optional<Pacer::Position> Pacer::backlog_before(std::string_view recipient) const {
@@ -37,12 +52,13 @@ std::optional<Pacer::Position> Pacer::backlog_before(std::string_view recipient)
     return std::nullopt;
 }
 
-void Pacer::hold(HeldCall call, Position position, Instant deadline, net::Runtime& loop,
-                 std::shared_ptr<void> owner) {
+void Pacer::hold(Call call, net::Runtime& loop, std::shared_ptr<void> owner) {
     const Instant now = loop.monotonic_now();
     if (now >= stalls_at_) return lift();
+    const Position position = call.position;
+    const std::uint64_t limit = position.is_in_large_queue ? large_.pace_limit() : outbox().pace_limit();
     // A call from another thread may arrive after its tells have left.
-    if (position.bytes <= (position.is_in_large_queue ? large_.pace_limit() : outbox().pace_limit())) return;
+    if (position.bytes <= limit) return;
     if (stalls_at_ == Instant::max()) stalls_at_ = now + opening_max;
 
     std::shared_ptr<Calls> calls = calls_.lock();
@@ -54,8 +70,7 @@ void Pacer::hold(HeldCall call, Position position, Instant deadline, net::Runtim
         check_later(calls);
     }
     if (calls->size() >= outbox().limits().waiting_max) return;
-    (position.is_in_large_queue ? calls->large : calls->small)
-        .push_back({std::move(call), position.bytes, deadline});
+    (position.is_in_large_queue ? calls->large : calls->small).add(std::move(call), position.bytes - limit);
 }
 
 void Pacer::allow(std::size_t bytes) {
@@ -75,8 +90,8 @@ void Pacer::lift() {
 void Pacer::release_allowed() {
     const std::shared_ptr<Calls> calls = calls_.lock();
     if (!calls) return;
-    Calls::release_up_to(calls->small, outbox().pace_limit());
-    Calls::release_up_to(calls->large, large_.pace_limit());
+    calls->small.release_up_to(outbox().pace_limit());
+    calls->large.release_up_to(large_.pace_limit());
 }
 
 void Pacer::check_later(const std::shared_ptr<Calls>& calls) {
@@ -84,8 +99,8 @@ void Pacer::check_later(const std::shared_ptr<Calls>& calls) {
     calls->timer = loop.schedule(loop.monotonic_now() + check_interval, [this, &loop, calls] {
         const Instant now = loop.monotonic_now();
         if (now >= stalls_at_) return lift();
-        Calls::release_due(calls->small, now + check_interval);
-        Calls::release_due(calls->large, now + check_interval);
+        calls->small.release_due(now + check_interval);
+        calls->large.release_due(now + check_interval);
         if (calls->size() == 0) return calls_.reset();
         check_later(calls);
     });

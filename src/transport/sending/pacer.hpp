@@ -7,6 +7,9 @@
 /// reached the bytes before its tell. So a single tell never waits, whatever its size, and later tells starve
 /// no call.
 ///
+/// Holding calls does not shorten a backlog of plain tells. So a call is held only if awaited tells are a
+/// quarter of the backlog or more.
+///
 /// A lane that stalls has no limit until it moves again, so that its queue still buffers a burst.
 #include "large_tells.hpp"
 #include "outbox.hpp"
@@ -20,7 +23,7 @@ using muster::detail::HeldCall;
 /// The Runtime's thread, unless stated otherwise.
 class Pacer {
 public:
-    /// No call is held longer, also behind a flood of plain tells.
+    /// No call is held longer.
     static constexpr Duration hold_max = std::chrono::seconds{1};
     /// Of the timer that ends holds. A call with a shorter timeout is not held.
     static constexpr Duration check_interval = std::chrono::milliseconds{10};
@@ -32,14 +35,19 @@ public:
         std::uint64_t bytes = 0;
         bool is_in_large_queue = false;
     };
+    struct Call {
+        HeldCall held;
+        Position position;
+        std::size_t bytes = 0; ///< of its tell's recipient and payload
+        Instant deadline;
+    };
 
     explicit Pacer(LargeTells& large) noexcept : large_(large) {}
 
     /// Nothing if a tell to `recipient` need not wait. Any thread.
     std::optional<Position> backlog_before(std::string_view recipient) const;
     /// `owner` keeps this object. Beyond Outbox::Limits::waiting_max calls, further ones are not held.
-    void hold(HeldCall call, Position position, Instant deadline, net::Runtime& loop,
-              std::shared_ptr<void> owner);
+    void hold(Call call, net::Runtime& loop, std::shared_ptr<void> owner);
 
     /// The link can take `bytes` more than the writer has taken.
     void allow(std::size_t bytes);

@@ -29,9 +29,10 @@ public:
         const LaneQueue* const queue = find(wire::Lane::Ordinary);
         return queue != nullptr && queue->may_hold() && has_link_;
     }
-    void hold(HeldCall call, std::string_view recipient, Duration timeout) override {
+    void hold(HeldCall call, std::string_view recipient, std::size_t payload_bytes,
+              Duration timeout) override {
         if (!wire::is_ask_path(recipient))
-            get(wire::Lane::Ordinary).hold(std::move(call), recipient, timeout);
+            get(wire::Lane::Ordinary).hold(std::move(call), recipient, payload_bytes, timeout);
     }
     void end_holds() override {
         if (may_hold()) get(wire::Lane::Ordinary).end_holds();
