@@ -7,6 +7,7 @@
 #include "node/paced_send.hpp"
 #include "outlet.hpp"
 #include <muster/node/awaited_send.hpp>
+#include <muster/transport/atomr.hpp>
 #include <muster/transport/tcp.hpp>
 #include <utility>
 #include <vector>
@@ -90,7 +91,8 @@ private:
 
 Sender::Sender(ClusterTransport& transport)
     : transport_(transport), self_(transport.self().address()),
-      keeps_order_with_waiting_(dynamic_cast<TcpClusterTransport*>(&transport) != nullptr) {}
+      keeps_order_with_waiting_(dynamic_cast<TcpClusterTransport*>(&transport) != nullptr),
+      has_paced_routes_(keeps_order_with_waiting_ || dynamic_cast<AtomrTransport*>(&transport) != nullptr) {}
 
 Outlet* Sender::find_outlet() const noexcept {
     const net::CurrentWorker worker = net::current_worker();
@@ -126,7 +128,7 @@ std::optional<TellResult> Sender::try_tell(const Address& to, const Tell& tell) 
 
 std::optional<TellResult> Sender::try_paced_tell(const Address& to, const Tell& tell,
                                                  detail::SendCaller& caller) const {
-    if (tell.priority) return try_tell(to, tell);
+    if (tell.priority || !has_paced_routes_) return try_tell(to, tell);
     Outlet* const own = outlet();
     const TellRoute route = own ? TellRoute{} : transport_.route(to);
     detail::PacedTarget* const target = own ? own->paced_target(to) : detail::PacedTarget::of(route);

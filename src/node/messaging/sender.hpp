@@ -47,6 +47,7 @@ private:
     ClusterTransport& transport_;
     const Address self_;
     const bool keeps_order_with_waiting_; ///< the transport's tell() overtakes no tell that waits for room
+    const bool has_paced_routes_;
     std::vector<std::shared_ptr<LocalReplies>> local_replies_;
     std::vector<std::shared_ptr<Outlet>> outlets_;
 };
