@@ -126,6 +126,7 @@ stage_manual() {
     check_first_path
     start_service_checks routing
     start_service_checks streaming
+    start_service_checks actors
     check_bank
     check_atomr_api
     wait
