@@ -472,6 +472,61 @@ TEST_P(CafBridge, AStreamReachesItsRemoteSink) {
     EXPECT_EQ(next<int>(self), 500'500);
 }
 
+/// On each of two nodes, a source feeds a mapper on the other node, which feeds a counter on the first.
+class CafPipeline : public CafBridge {
+public:
+    static constexpr int count = 2000;
+    static constexpr std::size_t item_bytes = 4 * kib;
+
+    /// Runs `source(self, mapper)` on both nodes, and waits until the counters have all items.
+    template <class Source>
+    void run(Source source) {
+        const std::array<caf::scoped_actor, 2> observers{{{*at(0).system}, {*at(1).system}}};
+        const std::array mappers{mapper_for(0, caf::actor{observers[0]}),
+                                 mapper_for(1, caf::actor{observers[1]})};
+        for (const std::size_t node : {0U, 1U}) at(node).system->spawn<caf::detached>(source, mappers[node]);
+        for (const auto& observer : observers) EXPECT_EQ(next<int>(observer), count);
+        EXPECT_EQ(at(0).metric("caf.dropped.unsent") + at(1).metric("caf.dropped.unsent"), 0);
+    }
+    caf::actor mapper_for(std::size_t node, const caf::actor& observer) {
+        Member& own = at(node);
+        Member& other = at(1 - node);
+        const auto counter = [observer](caf::event_based_actor* self) -> caf::behavior {
+            return {[=, counted = std::make_shared<int>(0)](const std::string&) {
+                if (++*counted == count) self->send(observer, *counted);
+            }};
+        };
+        const auto mapper = [to = other.import(own, own.system->spawn(counter))](
+                                caf::event_based_actor* self) -> caf::behavior {
+            return {[=](std::string& item) { return self->delegate(to, std::move(item)); }};
+        };
+        return own.import(other, other.system->spawn(mapper));
+    }
+    static void request_items(caf::event_based_actor* self, const caf::actor& mapper, int left) {
+        if (left == 0) return;
+        self->request(mapper, patience, std::string(item_bytes, 'x')).then([=] {
+            request_items(self, mapper, left - 1);
+        });
+    }
+};
+
+INSTANTIATE_TEST_SUITE_P(IoLoops, CafPipeline, testing::Values(0U, 3U), testing::PrintToStringParamName());
+
+TEST_P(CafPipeline, EndsIfTheReserveHoldsAllThatASourceSends) {
+    start(2, small_backlog);
+    run([](caf::event_based_actor* self, const caf::actor& mapper) {
+        for (int i = 0; i < count; ++i) self->send(mapper, std::string(item_bytes, 'x'));
+    });
+}
+
+TEST_P(CafPipeline, EndsWithASmallReserveIfTheSourceLimitsItsOpenRequests) {
+    start(2, {.backlog_bytes_max = 256 * kib, .reserve_bytes_max = 1024 * kib});
+    run([](caf::event_based_actor* self, const caf::actor& mapper) {
+        constexpr int window = 100;
+        for (int i = 0; i < window; ++i) request_items(self, mapper, count / window);
+    });
+}
+
 TEST(CafCalculator, AddsAndStopsInAnotherProcess) {
     using muster::testing::Process;
     const std::string program = muster::testing::beside_this_program("calculator");
