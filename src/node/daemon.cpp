@@ -272,11 +272,17 @@ void Daemon::on_link(const UniqueAddress& peer, LinkEvent event) {
         join_backoff_.on_connected(runtime_.monotonic_now());
     feed([&](const Now& now, Effects& out) { core_.on_link(peer, event, now, out); });
     update_departed();
+    if (event == LinkEvent::Accepted || event == LinkEvent::Established)
+        messaging_.watches().on_connected(peer);
     const bool has_ended = event == LinkEvent::GoodbyeStopping || event == LinkEvent::ReconnectRefused ||
                            event == LinkEvent::OtherIncarnation || event == LinkEvent::ProcessEnded;
     if (!has_ended) return;
     const Asks::End end = kind_of_end(core_.state()->latest(), peer, event);
     after_replies(peer.address(), [this, peer, end] { end_asks_to(peer, end); });
+}
+
+void Daemon::on_last_tell_delivered(const UniqueAddress& peer) {
+    if (!core_.is_stopped()) messaging_.watches().on_last_tell_delivered(peer);
 }
 
 void Daemon::on_connect_refused(const Address& peer) {

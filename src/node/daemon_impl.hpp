@@ -167,6 +167,7 @@ public:
     // --- transport::NodeHooks
     void attach(transport::TransportControl& control) override;
     void on_asks_dropped(const detail::DroppedAsks& asks) override { messaging_.on_asks_dropped(asks); }
+    void on_last_tell_delivered(const UniqueAddress& peer) override;
     void on_dial_lacked_resources(const Address& peer, Errc lack) override;
     unsigned patience() const noexcept override;
     bool may_dial_extra(DialPriority priority) override;

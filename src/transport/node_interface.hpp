@@ -73,6 +73,9 @@ public:
     virtual void attach(TransportControl& /*control*/) {}
     /// Asks that were answered Queued have been dropped unsent, or unconfirmed at a session's timeout.
     virtual void on_asks_dropped(const muster::detail::DroppedAsks& /*asks*/) {}
+    /// `peer` has stopped, and the sink has had all of its tells that have arrived. Not called if the peer
+    /// had no session with this node, or if its Goodbye is lost.
+    virtual void on_last_tell_delivered(const UniqueAddress& /*peer*/) {}
     /// A dial has failed inside this process, with no_descriptors or no_memory.
     virtual void on_dial_lacked_resources(const Address& /*peer*/, Errc /*lack*/) {}
 

@@ -81,6 +81,9 @@ protected:
 
 TEST_F(Successor, GetsOnlyTheNoticesOfItsOwnWatches) {
     Registration earlier = watched_handler("/user/earlier");
+    // Without a session, node 2 keeps the watch until it quarantines the predecessor.
+    world.reset_connections(1, 2);
+    world.run_for(2s);
     world.leave(1);
     ASSERT_TRUE(world.run_until([&] { return !world[1].running(); }, 30s));
     world.run_for(2s);

@@ -46,8 +46,10 @@ void RemoteActors::watch_peer(const muster::UniqueAddress& node, std::chrono::mi
 
 muster::Registration RemoteActors::watch_actor(const std::shared_ptr<Peer>& owner, caf::actor_id id,
                                                std::chrono::milliseconds waited) {
-    const auto on_end = [weak = weak_from_this(), owner, id, waited](muster::ActorFate fate,
-                                                                     std::string_view reason) {
+    // The watch itself waits some seconds for an unknown node, which counts too.
+    const auto began = std::chrono::steady_clock::now() - waited;
+    const auto on_end = [weak = weak_from_this(), owner, id, began](muster::ActorFate fate,
+                                                                    std::string_view reason) {
         const auto self = weak.lock();
         if (!self) return;
         const auto retry = [owner, id](RemoteActors& actors, std::chrono::milliseconds total) {
@@ -55,7 +57,9 @@ muster::Registration RemoteActors::watch_actor(const std::shared_ptr<Peer>& owne
                 static_cast<Proxy*>(known->get())->replace_watch(actors.watch_actor(owner, id, total));
         };
         const bool may_live = fate == muster::ActorFate::NodeRemoved || fate == muster::ActorFate::Refused;
-        if (may_live && self->retry_later(owner->address, waited, retry)) return;
+        const auto elapsed =
+            std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
+        if (may_live && self->retry_later(owner->address, elapsed, retry)) return;
         self->context_->if_running([&] { self->kill(*owner, id, self->exit_reason_of(fate, reason)); });
     };
     return context_->node.watch(address_of(owner->address, id), on_end);

@@ -143,6 +143,13 @@ void ActorWatches::receive(const UniqueAddress& from, const WatchMessage& messag
     queue(from, {Kind::Unwatch, message.id});
 }
 
+void ActorWatches::on_leaving(const UniqueAddress& node) {
+    const auto found = peers_.find(node);
+    if (found == peers_.end() || found->second.watches.empty()) return;
+    const auto& [id, watch] = *found->second.watches.begin();
+    queue(node, {Kind::Watch, id, std::string{watch->actor.plain_path()}});
+}
+
 void ActorWatches::on_removed(const UniqueAddress& node) {
     const auto found = peers_.find(node);
     if (found == peers_.end()) return;

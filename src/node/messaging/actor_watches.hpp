@@ -76,6 +76,9 @@ public:
     void cancel(const ActorWatch& watch);
     void receive(const UniqueAddress& from, const WatchMessage& message, const HandlerOf& handler_of);
     void on_handler_ended(std::uint64_t handler, const std::string& reason);
+    /// Repeats one Watch. The reply opens a session, if an idle one has ended, and only the end of a session
+    /// shows that a node's last tell has arrived.
+    void on_leaving(const UniqueAddress& node);
     /// No further tell of this incarnation will be delivered.
     void on_removed(const UniqueAddress& node);
     /// Queues the unanswered messages again, since a session that ends loses its tells.

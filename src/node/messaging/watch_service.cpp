@@ -39,16 +39,6 @@ private:
     std::atomic<bool> is_over_{false};
 };
 
-/// The incarnation that `actor` names, or else the one at its address, if that is a member.
-std::optional<UniqueAddress> member_hosting(const MembershipState& state, const ActorAddress& actor) {
-    if (const auto uid = actor.uid()) {
-        const UniqueAddress named{actor.node(), *uid};
-        return state.latest().has_member(named) ? std::optional{named} : std::nullopt;
-    }
-    const auto member = member_at(state, actor.node());
-    return member ? std::optional{member->unique_address()} : std::nullopt;
-}
-
 } // namespace
 
 template <class Action>
@@ -72,6 +62,9 @@ void WatchService::watch_node(std::shared_ptr<Watch> watch) {
 }
 
 void WatchService::on_published(const MembershipState& state, std::span<const ClusterEvent> events) {
+    begin_all(pending_.on_published(state), state);
+    follow_leaves(events);
+
     if (watches_.size() == 0) return;
     std::vector<Watches::Told> told;
     watches_.on_published(state, events, runtime_.monotonic_now(), told);
@@ -102,6 +95,8 @@ std::shared_ptr<WatchCallbacks> WatchService::callbacks() {
 void WatchService::stop() {
     is_stopped_ = true;
     actor_watches_ = ActorWatches{};
+    pending_ = PendingWatches{};
+    pending_timer_.cancel(runtime_);
     std::vector<Watches::Told> own;
     watches_.close(port_->published.state()->self, own);
     tell_watchers(std::move(own));
@@ -138,11 +133,54 @@ Registration WatchService::watch_actor(const ActorAddress& actor, ActorWatch::Ca
 
 void WatchService::add(const std::shared_ptr<ActorWatch>& watch) {
     if (is_stopped_ || watch->is_over) return;
-    if (const auto member = member_hosting(*port_->published.state(), watch->actor))
-        actor_watches_.add(watch, *member);
-    else if (!watch->is_over.exchange(true))
-        watch->callback(ActorFate::NodeRemoved, {});
+    const auto state = port_->published.state();
+    if (!pending_.is_unknown(*state, watch->actor))
+        begin(watch, *state);
+    else if (!pending_.add(watch))
+        notify(watch, ActorFate::Refused);
     tend_actor_watches();
+}
+
+void WatchService::begin(const std::shared_ptr<ActorWatch>& watch, const MembershipState& state) {
+    if (watch->is_over) return;
+    if (const auto member = member_hosting(state, watch->actor))
+        actor_watches_.add(watch, *member);
+    else
+        notify(watch, ActorFate::NodeRemoved);
+}
+
+void WatchService::begin_all(const PendingWatches::Released& watches, const MembershipState& state) {
+    for (const auto& watch : watches) begin(watch, state);
+    if (!watches.empty()) tend_actor_watches();
+}
+
+void WatchService::notify(std::shared_ptr<ActorWatch> watch, ActorFate fate) {
+    callbacks()->add([watch = std::move(watch), fate] {
+        if (!watch->is_over.exchange(true)) watch->callback(fate, watch->reason);
+    });
+}
+
+void WatchService::on_connected(const UniqueAddress& peer) {
+    pending_.on_connected(*port_->published.state(), peer);
+}
+
+void WatchService::follow_leaves(std::span<const ClusterEvent> events) {
+    for (const ClusterEvent& event : events) {
+        if (const auto* const left = std::get_if<MemberLeft>(&event)) {
+            actor_watches_.on_leaving(left->member.unique_address());
+            if (actor_watches_.has_unsent()) tend_actor_watches();
+        } else if (const auto* const removed = std::get_if<MemberRemoved>(&event)) {
+            const UniqueAddress& node = removed->member.unique_address();
+            if (stopped_members_.erase(node) != 0) on_removed(node);
+        }
+    }
+}
+
+void WatchService::on_last_tell_delivered(const UniqueAddress& node) {
+    if (port_->published.state()->latest().has_member(node))
+        stopped_members_.insert(node);
+    else
+        on_removed(node);
 }
 
 void WatchService::on_removed(const UniqueAddress& node) {
@@ -225,15 +263,20 @@ void WatchService::tend_actor_watches() {
         actor_watches_.flush([this](const UniqueAddress& to, const WatchMessage& message) {
             return send_watch_message(to, message);
         });
-    runtime_.metrics().gauge("node.watches").set(static_cast<std::int64_t>(actor_watches_.size()));
+    runtime_.metrics()
+        .gauge("node.watches")
+        .set(static_cast<std::int64_t>(actor_watches_.size() + pending_.size()));
     if (const std::size_t dropped = actor_watches_.take_dropped())
         runtime_.metrics().counter("node.watches.messages_dropped").add(dropped);
-    for (auto& notice : actor_watches_.take_notices())
-        callbacks()->add([notice = std::move(notice)] {
-            const auto& [watch, fate] = notice;
-            if (!watch->is_over.exchange(true)) watch->callback(fate, watch->reason);
-        });
+    for (auto& [watch, fate] : actor_watches_.take_notices()) notify(std::move(watch), fate);
 
+    if (pending_.size() != 0 && !pending_timer_.is_set()) {
+        const Instant due = runtime_.monotonic_now() + PendingWatches::tick_interval;
+        pending_timer_.set(runtime_, due, weak_from_this(), [](WatchService& self) {
+            self.begin_all(self.pending_.tick(), *self.port_->published.state());
+            self.tend_actor_watches();
+        });
+    }
     if (actor_watches_.has_unsent() && !std::exchange(actor_watch_retries_, true)) {
         auto retry = [this] {
             actor_watch_retries_ = false;

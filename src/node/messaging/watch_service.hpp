@@ -4,6 +4,7 @@
 #include "actor_watches.hpp"
 #include "delivery_port.hpp"
 #include "net/timer_slot.hpp"
+#include "pending_watches.hpp"
 #include "watch_callbacks.hpp"
 #include "watches.hpp"
 #include <memory>
@@ -26,6 +27,10 @@ public:
     void watch_node(std::shared_ptr<Watch> watch);
 
     void on_published(const MembershipState& state, std::span<const ClusterEvent> events);
+    /// A handshake has named `peer`.
+    void on_connected(const UniqueAddress& peer);
+    /// As transport::NodeHooks::on_last_tell_delivered(). The watches end once `node` is removed as well.
+    void on_last_tell_delivered(const UniqueAddress& node);
     /// No further tell of this incarnation will be delivered.
     void on_removed(const UniqueAddress& node);
     /// False if the tell is malformed or not from a member.
@@ -38,6 +43,10 @@ private:
     template <class Action>
     void post(Action action);
     void add(const std::shared_ptr<ActorWatch>& watch);
+    void begin(const std::shared_ptr<ActorWatch>& watch, const MembershipState& state);
+    void begin_all(const PendingWatches::Released& watches, const MembershipState& state);
+    void follow_leaves(std::span<const ClusterEvent> events);
+    void notify(std::shared_ptr<ActorWatch> watch, ActorFate fate);
     std::optional<std::uint64_t> watched_handler(std::string_view path);
     std::uint64_t id_of(ActorLife& life);
     bool send_watch_message(const UniqueAddress& to, const WatchMessage& message);
@@ -52,9 +61,12 @@ private:
     Watches watches_;
     net::TimerSlot watch_timer_;
     ActorWatches actor_watches_;
-    std::uint64_t watched_handlers_ = 0; ///< the last id of an ActorLife
-    bool actor_watch_retries_ = false;   ///< its timer is set
-    bool actor_watch_repeats_ = false;   ///< its timer is set
+    PendingWatches pending_;
+    net::TimerSlot pending_timer_;
+    std::set<UniqueAddress> stopped_members_; ///< their last tell is delivered, and they await their removal
+    std::uint64_t watched_handlers_ = 0;      ///< the last id of an ActorLife
+    bool actor_watch_retries_ = false;        ///< its timer is set
+    bool actor_watch_repeats_ = false;        ///< its timer is set
 };
 
 } // namespace muster

@@ -51,6 +51,10 @@ struct SessionEnded {
     static constexpr Kind kind = Kind::Change;
     SessionEnd end;
 };
+struct LastTellDelivered {
+    static constexpr Kind kind = Kind::Change;
+    UniqueAddress peer;
+};
 struct AsksDropped {
     static constexpr Kind kind = Kind::Change;
     muster::detail::DroppedAsks asks;
@@ -112,7 +116,7 @@ using Event =
                  event::FeaturesAgreed, event::SessionEnded, event::AsksDropped, event::StallEnded,
                  event::ConnectRefused, event::HandshakeRefused, event::DialLackedResources,
                  event::OtherAddress, event::LookupDelayed, event::QuarantinedBy, event::QuarantinedSeen,
-                 event::FeaturesMissing, event::Stalled, event::LaneBacklog>;
+                 event::FeaturesMissing, event::Stalled, event::LaneBacklog, event::LastTellDelivered>;
 
 inline event::Kind kind_of(const Event& event) {
     return std::visit([]<class One>(const One&) { return One::kind; }, event);

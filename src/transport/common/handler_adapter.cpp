@@ -19,6 +19,7 @@ struct CallHandler {
             service->on_link(e.peer, (e.features & frame.feature) != 0);
     }
     void operator()(event::SessionEnded& e) const { handler.on_session_ended(e.end); }
+    void operator()(event::LastTellDelivered& e) const { hooks.on_last_tell_delivered(e.peer); }
     void operator()(event::AsksDropped& e) const { hooks.on_asks_dropped(e.asks); }
     void operator()(event::StallEnded& e) const { handler.on_stall_ended(e.peer); }
 

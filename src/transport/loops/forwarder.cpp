@@ -73,8 +73,10 @@ void Forwarder::report(Event&& event) {
 
 void Forwarder::forward_change(Event&& event) {
     // The end of a link fails the asks to its peer, so its replies must be queued for the node's loop by
-    // then.
-    if (std::holds_alternative<event::LinkChanged>(event)) sink_->flush();
+    // then. Likewise the notices of watches must find the peer's tells queued for their workers.
+    if (std::holds_alternative<event::LinkChanged>(event) ||
+        std::holds_alternative<event::LastTellDelivered>(event))
+        sink_->flush();
     node_.report([queued = std::move(event), renewals = renewals_](NodeSide& node) mutable {
         node.deliver(std::move(queued), renewals);
     });

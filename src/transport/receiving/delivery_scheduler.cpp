@@ -74,6 +74,7 @@ void DeliveryScheduler::confirm_detoured() {
         if (!session) return true;
         session->awaits_detour() = session->confirm_detoured();
         session->schedule_acks();
+        session->finish_if_delivered();
         return !session->awaits_detour();
     });
 }

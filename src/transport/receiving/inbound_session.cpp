@@ -33,6 +33,7 @@ DeliveryStop InboundSession::deliver(wire::Lane id, Instant deadline) {
         const DeliveryStop stop = lane->deliver(deadline);
         if (lane->fault()) fail(*lane->fault());
         schedule_acks();
+        finish_if_delivered();
         return stop;
     } catch (const std::bad_alloc&) {
         context_.counters.links_no_memory.add();
@@ -103,6 +104,19 @@ void InboundSession::collect_acks(SendBatch& batch, AckPacing pacing) {
         batch.add_frame(
             wire::Ack{lane, undelivered.acknowledge(), lanes_[lane] ? lanes_[lane]->text_credit() : 0});
     }
+}
+
+void InboundSession::on_peer_stopped() {
+    has_peer_stopped_ = true;
+    finish_if_delivered();
+}
+
+void InboundSession::finish_if_delivered() {
+    if (!has_peer_stopped_ || closed_ || receiver_.backlog() != 0) return;
+    for (const auto& lane : lanes_.items)
+        if (lane && lane->has_waiting_tells()) return;
+    close();
+    context_.reporter.report(event::LastTellDelivered{origin_.peer});
 }
 
 void InboundSession::close() {

@@ -47,6 +47,17 @@ public:
     /// Adds the Acks that are due, and a LaneClosed.
     void collect(SendBatch& batch, AckPacing pacing);
 
+    /// As LaneDelivery::held_position().
+    std::optional<std::uint64_t> held_position(wire::Lane lane) noexcept {
+        return !closed_ && lanes_[lane] ? lanes_[lane]->held_position() : std::nullopt;
+    }
+
+    /// The peer has sent Goodbye{stopping} on the session's connection, so no further tell arrives. A Goodbye
+    /// on another connection does not count, because it may overtake tells.
+    void on_peer_stopped();
+    /// Closes the session of a stopped peer once no tell waits, and reports event::LastTellDelivered.
+    void finish_if_delivered();
+
     /// Discards what was not delivered, which the sender counts as unconfirmed.
     void close();
     /// Also logs the cause, and closes the connection.
@@ -75,6 +86,7 @@ private:
     DeadlineTimer ack_timer_;
     bool awaits_detour_ = false;
     bool has_sent_lane_closed_ = false; ///< to the present carrier
+    bool has_peer_stopped_ = false;
     bool closed_ = false;
 };
 

@@ -34,6 +34,17 @@ public:
     /// Frees idle memory, and gives up a non-member's frame that takes too long. `connected`: the peer can
     /// send.
     void sweep(Instant now, bool connected);
+    /// Whether the sink has yet to get a tell that has arrived.
+    bool has_waiting_tells() noexcept {
+        return undelivered_.backlog() != 0 || undelivered_.awaits_detour() ||
+               decoder_.assembly().waits_for_room();
+    }
+    /// If tells wait because a sink holds the lane: a number that rises whenever the sink gets one.
+    std::optional<std::uint64_t> held_position() noexcept {
+        const ReceiveAccount& account = *tells_.account();
+        if (!account.is_held_by_sink() || !has_waiting_tells()) return std::nullopt;
+        return delivered_ + account.detoured_done();
+    }
     /// Set when the lane cannot continue.
     const std::optional<StreamFault>& fault() const noexcept { return fault_; }
     /// For the lane's acknowledgements.

@@ -14,8 +14,7 @@ void SessionInput::detach() noexcept {
 }
 
 void SessionInput::peer_stops() {
-    if (auto* const session = attached(); session && session->receiver().backlog() == 0)
-        session_.lock()->close();
+    if (attached() != nullptr) session_.lock()->on_peer_stopped();
 }
 
 void SessionInput::resume(const TellOrigin& origin, const wire::Resume& resume) {

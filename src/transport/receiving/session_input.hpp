@@ -29,7 +29,7 @@ public:
     /// Adds the frames that the peer waits for.
     void collect(SendBatch& batch, AckPacing pacing);
     void detach() noexcept;
-    /// The peer will not resume: frees its session, unless that still has tells to deliver.
+    /// The peer will not resume: frees its session, once that has no tells to deliver.
     void peer_stops();
 
 private:

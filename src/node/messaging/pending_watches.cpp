@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "pending_watches.hpp"
+
+#include <algorithm>
+#include <muster/cluster/state/questions.hpp>
+
+namespace muster {
+namespace {
+
+bool has_tombstone_at(const Gossip& gossip, const Address& address) {
+    const auto address_of = [](const Tombstone& one) -> const Address& { return one.node.address(); };
+    return std::ranges::binary_search(gossip.tombstones(), address, {}, address_of);
+}
+
+bool is_unknown_successor(const Gossip& gossip, const UniqueAddress& node) {
+    return !gossip.has_member(node) && !gossip.is_tombstoned(node) &&
+           (has_tombstone_at(gossip, node.address()) || !gossip.find_all(node.address()).empty());
+}
+
+} // namespace
+
+std::optional<UniqueAddress> member_hosting(const MembershipState& state, const ActorAddress& actor) {
+    if (const auto uid = actor.uid()) {
+        const UniqueAddress named{actor.node(), *uid};
+        return state.latest().has_member(named) ? std::optional{named} : std::nullopt;
+    }
+    const auto member = member_at(state, actor.node());
+    return member ? std::optional{member->unique_address()} : std::nullopt;
+}
+
+bool PendingWatches::is_unknown(const MembershipState& state, const ActorAddress& actor) const {
+    if (member_hosting(state, actor)) return false;
+    if (const auto uid = actor.uid()) return !state.latest().is_tombstoned({actor.node(), *uid});
+    return !has_tombstone_at(state.latest(), actor.node()) || successors_.contains(actor.node());
+}
+
+void PendingWatches::on_connected(const MembershipState& state, const UniqueAddress& peer) {
+    if (is_unknown_successor(state.latest(), peer)) successors_[peer.address()] = peer.uid();
+}
+
+bool PendingWatches::add(std::shared_ptr<ActorWatch> watch) {
+    if (size_ >= max_) return false;
+    std::list<Pending>& waiting = by_node_[{watch->actor.node(), watch->actor.uid()}];
+    waiting.push_back({std::move(watch), ticks_ + ticks_max});
+    ++size_;
+    return true;
+}
+
+PendingWatches::Released PendingWatches::on_published(const MembershipState& state) {
+    std::erase_if(successors_, [&state](const auto& successor) {
+        return !is_unknown_successor(state.latest(), {successor.first, successor.second});
+    });
+
+    Released released;
+    for (auto at = by_node_.begin(); at != by_node_.end();) {
+        if (is_unknown(state, at->second.front().watch->actor)) {
+            ++at;
+            continue;
+        }
+        for (Pending& pending : at->second) released.push_back(std::move(pending.watch));
+        at = by_node_.erase(at);
+    }
+    size_ -= released.size();
+    return released;
+}
+
+PendingWatches::Released PendingWatches::tick() {
+    ++ticks_;
+    Released released;
+    for (auto at = by_node_.begin(); at != by_node_.end();) {
+        std::list<Pending>& waiting = at->second;
+        for (; !waiting.empty() && waiting.front().last_tick <= ticks_; waiting.pop_front())
+            released.push_back(std::move(waiting.front().watch));
+        at = waiting.empty() ? by_node_.erase(at) : std::next(at);
+    }
+    size_ -= released.size();
+    return released;
+}
+
+} // namespace muster

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// PendingWatches: the watches of actors whose node this node has not heard of. No I/O and no clock.
+///
+/// The address of an actor can arrive before the gossip that its node has joined. So such a watch waits
+/// until the node is a member or has a tombstone, and for at most `ticks_max` ticks. A stall of this process
+/// counts as one tick, and so leaves time to read the gossip.
+#include "actor_watches.hpp"
+#include <list>
+#include <muster/cluster/state/membership.hpp>
+
+namespace muster {
+
+/// The incarnation that `actor` names, or else the one at its address, if that is a member.
+std::optional<UniqueAddress> member_hosting(const MembershipState& state, const ActorAddress& actor);
+
+class PendingWatches {
+public:
+    static constexpr std::chrono::milliseconds tick_interval{500};
+    static constexpr std::uint64_t ticks_max = 10;
+    using Released = std::vector<std::shared_ptr<ActorWatch>>;
+
+    explicit PendingWatches(std::size_t max = ActorWatches::watches_max) noexcept : max_(max) {}
+
+    /// Whether the node of `actor` is neither a member nor known to be removed. An address without a uid
+    /// means the removed incarnation there, unless another one has connected since.
+    bool is_unknown(const MembershipState& state, const ActorAddress& actor) const;
+    void on_connected(const MembershipState& state, const UniqueAddress& peer);
+
+    /// False if too many wait. A cancelled watch counts until it is released.
+    bool add(std::shared_ptr<ActorWatch> watch);
+    /// Releases the watches whose node is no longer unknown.
+    Released on_published(const MembershipState& state);
+    /// Releases the watches whose time is over.
+    Released tick();
+    std::size_t size() const noexcept { return size_; }
+
+private:
+    struct Pending {
+        std::shared_ptr<ActorWatch> watch;
+        std::uint64_t last_tick = 0;
+    };
+
+    std::size_t max_;
+    std::size_t size_ = 0;
+    std::uint64_t ticks_ = 0;
+    std::map<std::pair<Address, std::optional<Uid>>, std::list<Pending>> by_node_; ///< none is empty
+    /// Non-members that have connected from the address of a member or a tombstone, which limits them.
+    std::map<Address, Uid> successors_;
+};
+
+} // namespace muster
