@@ -2,6 +2,7 @@
 #pragma once
 /// Backlog: one sample of a queue that is full. Each layer samples its own queues, and the node's
 /// BacklogMonitor reports those that stay full.
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -11,7 +12,10 @@ namespace muster::detail {
 
 struct Backlog {
     /// Causes come before their symptoms: a full mailbox fills a topic's window, or pauses a lane.
-    enum class Kind : std::uint8_t { Mailbox, Topic, Shard, Lane };
+    /// Deadlock is a queue to the peer `name` that does not advance, while a lane from that peer is held.
+    enum class Kind : std::uint8_t { Mailbox, Topic, Shard, Lane, Deadlock };
+    /// Neither direction has advanced for so long at the first sample of a Deadlock.
+    static constexpr std::chrono::seconds deadlock_sampled_after{5};
 
     Kind kind{};
     std::string name;

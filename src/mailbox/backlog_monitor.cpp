@@ -10,6 +10,8 @@ namespace muster::detail::mail {
 namespace {
 
 constexpr std::size_t backlog_name_bytes_max = 512;
+constexpr std::string_view deadlock_advice =
+    "a recipient that holds a lane must not wait for room; limit its senders with credit instead";
 
 struct BacklogWords {
     std::string_view noun;
@@ -17,6 +19,7 @@ struct BacklogWords {
     int weight;            ///< among the problems: above failing sends, and below a slow key
 };
 
+/// Not for a Deadlock, which has its own texts.
 const BacklogWords& words_of(Backlog::Kind kind) noexcept {
     static constexpr std::array<BacklogWords, 4> words{{{"mailbox", "dropped", 5},
                                                         {"topic", "dropped", 4},
@@ -55,6 +58,41 @@ std::string backlog_problem(const Backlog& backlog, std::string_view where, doub
     return fmt::format(
         R"({{"cause":"Full {}","weight":{},"name":{},"text":{},"waitingBytes":{},"dropped":{}}})", words.noun,
         weight, backlog_json_string(backlog.name), backlog_json_string(text), backlog.bytes, backlog.dropped);
+}
+
+bool is_deadlock(const BacklogTable::Entry& entry) noexcept {
+    return entry.backlog.kind == Backlog::Kind::Deadlock;
+}
+
+std::string deadlock_seconds(const BacklogTable::Entry& entry) {
+    return std::to_string((Backlog::deadlock_sampled_after + entry.full_for()).count());
+}
+
+/// It is the cause of full mailboxes and lanes, so it weighs more than they do.
+std::string deadlock_problem(const BacklogTable::Entry& entry, std::string_view holder) {
+    const std::string text =
+        fmt::format("{} has held this peer's lane for {} s, while {} KiB wait for the peer; {}", holder,
+                    deadlock_seconds(entry), (entry.backlog.bytes + 1023) / 1024, deadlock_advice);
+    return fmt::format(R"({{"cause":"Likely deadlock","weight":1e9,"name":{},"text":{},"waitingBytes":{}}})",
+                       backlog_json_string(entry.backlog.name), backlog_json_string(text),
+                       entry.backlog.bytes);
+}
+
+void log_backlog_due(net::Runtime& runtime, const BacklogTable::Entry& entry) {
+    if (!is_deadlock(entry)) return runtime.log().warning("node.backlog.full", {}, backlog_fields(entry));
+    runtime.log().warning(
+        "transport.lane.deadlock", entry.backlog.name,
+        {{"reason",
+          "likely deadlock: this node holds the peer's lane, and its own queue to the peer is full"},
+         {"for_s", deadlock_seconds(entry)},
+         {"bytes", std::to_string(entry.backlog.bytes)},
+         {"advice", std::string{deadlock_advice}}});
+}
+
+void log_backlog_cleared(net::Runtime& runtime, const BacklogTable::Entry& entry) {
+    if (!is_deadlock(entry)) return runtime.log().info("node.backlog.cleared", {}, backlog_fields(entry));
+    runtime.log().info("transport.lane.deadlock_ended", entry.backlog.name,
+                       {{"for_s", deadlock_seconds(entry)}});
 }
 
 /// Only its text has the path, since a request without a token gets the name. Failing asks are a symptom, so
@@ -110,17 +148,17 @@ void BacklogMonitor::tick(net::Runtime& runtime) {
     }
 
     const BacklogTable::Changes changes = table_.tick();
-    for (const BacklogTable::Entry& entry : changes.due)
-        runtime.log().warning("node.backlog.full", {}, backlog_fields(entry));
-    for (const BacklogTable::Entry& entry : changes.cleared)
-        runtime.log().info("node.backlog.cleared", {}, backlog_fields(entry));
+    for (const BacklogTable::Entry& entry : changes.due) log_backlog_due(runtime, entry);
+    for (const BacklogTable::Entry& entry : changes.cleared) log_backlog_cleared(runtime, entry);
     if (changes.dropped != 0) runtime.metrics().counter("node.backlog.overflow").add(changes.dropped);
     set_gauges(runtime.metrics());
     if (!table_.empty()) ensure_timer();
 }
 
 void BacklogMonitor::set_gauges(Metrics& metrics) {
-    const std::vector<const BacklogTable::Entry*> lasting = table_.lasting();
+    std::vector<const BacklogTable::Entry*> lasting = table_.lasting();
+    // The lanes of a deadlock have entries of their own.
+    std::erase_if(lasting, [](const BacklogTable::Entry* entry) { return is_deadlock(*entry); });
     if (lasting.empty() && gauged_queues_ == 0) return;
     std::int64_t bytes = 0;
     for (const BacklogTable::Entry* const entry : lasting)
@@ -144,7 +182,12 @@ std::string BacklogMonitor::problems_json(FailedAsks& asks) const {
     std::map<Backlog::Kind, OfKind> kinds;
     std::string rows;
     const auto put = [&rows](const std::string& row) { rows += rows.empty() ? row : ',' + row; };
+    std::size_t deadlocks = 0;
     for (const BacklogTable::Entry* const entry : table_.lasting()) {
+        if (is_deadlock(*entry)) {
+            if (++deadlocks <= shown_max) put(deadlock_problem(*entry, address_));
+            continue;
+        }
         const Backlog& backlog = entry->backlog;
         OfKind& kind = kinds[backlog.kind];
         if (++kind.queues <= shown_max) {

@@ -5,7 +5,18 @@
 
 namespace muster::detail::mail {
 
+bool BacklogTable::are_mailboxes_draining(Instant now) const {
+    bool has_mailbox = false;
+    for (const auto& [key, entry] : entries_) {
+        if (entry.backlog.kind != Backlog::Kind::Mailbox) continue;
+        if (!entry.shrunk_at || now - *entry.shrunk_at > Backlog::deadlock_sampled_after) return false;
+        has_mailbox = true;
+    }
+    return has_mailbox;
+}
+
 void BacklogTable::add(Backlog sample, Instant now) {
+    if (sample.kind == Backlog::Kind::Deadlock && are_mailboxes_draining(now)) return;
     const auto [at, is_new] = entries_.try_emplace({sample.kind, sample.name});
     Entry& entry = at->second;
     if (is_new) {
@@ -13,6 +24,8 @@ void BacklogTable::add(Backlog sample, Instant now) {
     } else if (entry.sampled_at == now) {
         sample.bytes += entry.backlog.bytes;
         if (sample.messages) *sample.messages += entry.backlog.messages.value_or(0);
+    } else if (sample.messages < entry.backlog.messages) {
+        entry.shrunk_at = now;
     }
     sample.dropped += entry.backlog.dropped;
     entry.backlog = std::move(sample);

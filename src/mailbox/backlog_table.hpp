@@ -30,6 +30,7 @@ public:
         Backlog backlog; ///< the last sample, with the drops of all samples
         Instant since;
         Instant sampled_at;
+        std::optional<Instant> shrunk_at; ///< of the last sample with fewer messages than the one before
         std::uint64_t full_ticks = 0;
         std::uint64_t reported_drops = 0; ///< in Changes::dropped
         unsigned idle_ticks = 0;          ///< that have ended since the last sample
@@ -41,6 +42,8 @@ public:
     };
 
     /// Samples with the same name and time add up, as those of the subscribers of one topic do.
+    /// A Deadlock is ignored if there are full mailboxes and all of them shrink: they will release their
+    /// lanes.
     void add(Backlog sample, Instant now);
     Changes tick();
 
@@ -49,6 +52,8 @@ public:
     std::vector<const Entry*> lasting() const;
 
 private:
+    bool are_mailboxes_draining(Instant now) const;
+
     std::map<std::pair<Backlog::Kind, std::string>, Entry> entries_;
 };
 

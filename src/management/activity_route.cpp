@@ -79,7 +79,8 @@ boost::json::object merge_without_keys(const Address& self, const std::vector<Me
         boost::json::object& row = problem.as_object();
         if (!row.contains("waitingBytes"))
             row["text"] = "details need a token";
-        else if (row["cause"] != "Full lane" && row["cause"] != "Full shard")
+        else if (row["cause"] != "Full lane" && row["cause"] != "Full shard" &&
+                 row["cause"] != "Likely deadlock")
             row["name"] = "(its name needs a token)";
     }
     all["busiest"].emplace_array();

@@ -148,6 +148,7 @@ void Hub::check_deadlines() {
     for (Association* association : table_.running()) association->sweep(at);
     acceptor_.sweep(at);
     sessions_.sweep(at);
+    deadlocks_.sweep(table_.running(), sessions_, reporter, at);
     budget_.sweep();
     renew_links();
     std::erase_if(accounts, [](const auto& account) { return account.second.expired(); });

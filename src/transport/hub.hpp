@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The parts of one TcpClusterTransport, wired: associations, acceptor, claims, messages.
+#include "deadlock_detector.hpp"
 #include "neighbours.hpp"
 #include "transport/association/association.hpp"
 #include "transport/association/association_table.hpp"
@@ -150,6 +151,7 @@ private:
     MessageRoutes routes_{*this, table_, acceptor_};
     LinkRenewal renewal_{*this};
     NamePrefetch names_{*this};
+    DeadlockDetector deadlocks_;
     std::shared_ptr<Neighbours> neighbours_; ///< from start() until drop_all()
     bool abandoned_ = false;
 };

@@ -245,6 +245,21 @@ void Association::sweep(Instant now) {
     if (outflow.due() != before) notify();
 }
 
+Association::Backpressure Association::backpressure() {
+    Backpressure sum;
+    const SessionSender* const sender = outgoing_.session.sender();
+    if (sender == nullptr || outgoing_.stall.is_stalled()) return sum;
+    for (const wire::Lane lane : wire::all_lanes) {
+        LaneQueue* const queue = tells().find(lane);
+        if (!queue) continue;
+        const std::size_t bytes = queue->outbox().bytes() + queue->large().bytes();
+        if (bytes <= queue->outbox().limits().bytes_max / 2) continue;
+        sum.bytes += bytes;
+        sum.consumed += sender->consumed(lane);
+    }
+    return sum;
+}
+
 PeerTraffic Association::traffic() {
     return {.sent_bytes = outgoing_.sent_bytes.get(),
             .received_bytes = received_bytes_->get(),

@@ -77,6 +77,14 @@ public:
     /// Checks the deadlines of the session, of the link, and of tells that wait for room.
     void sweep(Instant now);
 
+    /// Sums over the lanes whose queue is more than half full, and so may have no room for a large tell.
+    struct Backpressure {
+        std::size_t bytes = 0;      ///< that wait
+        std::uint64_t consumed = 0; ///< bytes that the peer has delivered in this session
+    };
+    /// Zero while the peer does not respond.
+    Backpressure backpressure();
+
     PeerTraffic traffic(); ///< any thread
     /// Where a link with this peer counts the bytes that it receives, whoever opened it.
     const std::shared_ptr<LiveLink::ByteCount>& received_bytes() const noexcept { return received_bytes_; }

@@ -20,6 +20,7 @@ public:
     enum class Report : std::uint8_t { None, Stalled, Ended };
 
     void on_response() noexcept { has_response_ = true; }
+    bool is_stalled() const noexcept { return is_reported_; }
 
     /// To be called at least once a second while there are tells. `limit`: stalled_after, or more on a late
     /// node.

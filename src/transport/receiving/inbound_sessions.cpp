@@ -80,6 +80,14 @@ void InboundSessions::stop_intake() {
     for (const auto& [token, session] : by_token_) session->schedule_acks();
 }
 
+std::optional<std::uint64_t> InboundSessions::held_position(const Address& peer) const {
+    std::optional<std::uint64_t> sum;
+    for (const auto& session : at(peer))
+        for (const wire::Lane lane : wire::all_lanes)
+            if (const auto position = session->held_position(lane)) sum = sum.value_or(0) + *position;
+    return sum;
+}
+
 void InboundSessions::sweep(Instant now) {
     Sessions closed;
     for (const auto& [address, sessions] : by_address_)

@@ -36,6 +36,8 @@ public:
     void stop_intake();
     void sweep(Instant now);
     bool empty() const noexcept { return by_address_.empty(); }
+    /// The sum of LaneDelivery::held_position() over the lanes of `peer`. Empty if none has one.
+    std::optional<std::uint64_t> held_position(const Address& peer) const;
 
     DeliveryScheduler& scheduler() noexcept { return scheduler_; }
     ReceiveBudget& budget() noexcept { return budget_; }
