@@ -44,8 +44,8 @@ struct NodeSetup {
             fail(program, "work_ns and in_flight apply to tells only; remove them or asks");
         if (in_flight_max != 0 && in_flight_max < workload.threads)
             fail(program, "in_flight: use at least one for each thread");
-        // Paths get their numbers as the receiver's text credit grows, which takes several tells per actor.
-        const std::size_t until_numbered = std::min<std::size_t>(8 * workload.actors, 1'000'000);
+        // Paths get their numbers by reuse, which takes many tells per actor.
+        const std::size_t until_numbered = std::min<std::size_t>(24 * workload.actors, 2'400'000);
         if (work_seconds == 0) workload.warmup_messages = std::max(workload.warmup_messages, until_numbered);
     }
 

@@ -39,7 +39,7 @@ protected:
             handlers.push_back(there->receive(std::string{recipients.back().path()}, count).value());
             senders.push_back(here->actor("/user/client/" + std::to_string(i)));
         }
-        while (told < 3 * actors && !HasFatalFailure()) {
+        while (told < 8 * actors && !HasFatalFailure()) { // a name gets a wide number by reuse
             tell(burst);
             arrive();
         }

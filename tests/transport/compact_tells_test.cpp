@@ -127,6 +127,10 @@ protected:
         }
         send();
     }
+    /// Tells all recipients in turn, often enough for wide numbers.
+    void reuse_each(std::size_t count) {
+        for (std::size_t round = 0; round < ReuseFilter::periods_min + 1; ++round) tell_each(0, count);
+    }
     /// Why the decoder refuses a frame with this body.
     std::string fault_of(std::initializer_list<int> numbers) {
         std::vector<std::byte> body;
@@ -231,9 +235,9 @@ TEST_F(CompactTells, ReadNoMemoryOfAnActorAddressThatHasANumber) {
     using muster::detail::ActorSlab;
     std::vector<std::pair<ActorAddress, ActorAddress>> pairs;
     for (std::size_t i = 0; i < 5000; ++i) pairs.emplace_back(recipient(i), sender(i));
-    for (int round = 0; round < 4; ++round) { // the credit for wide numbers grows meanwhile
+    for (int round = 0; round < 30 && outbox.interned() <= 2 * pairs.size(); ++round) {
         for (const auto& [to, from] : pairs) tell(to, from);
-        send();
+        send(); // the credit for wide numbers grows meanwhile
     }
     const auto protect = [&](int rights) {
         // A larger page holds other memory too. The tells are then only checked for their bytes.
@@ -277,16 +281,29 @@ TEST_F(CompactTells, LeaveWhatIsNotSendableToTheCaller) {
 
 TEST_F(CompactTells, GiveManyRecipientsATag) {
     constexpr std::size_t recipients = 15'000;
-    tell_each(0, recipients);
-    tell_each(0, recipients);
+    reuse_each(recipients);
     tagged = other_frames = 0;
     tell_each(0, recipients);
     EXPECT_EQ(tagged, recipients);
     EXPECT_EQ(other_frames, 0U) << "nothing is defined again";
 }
 
+TEST_F(CompactTells, LeaveNoLastingEntryForActorsThatAreUsedAFewTimes) {
+    for (std::size_t i = 0; i < 8000; ++i) {
+        const ActorAddress to = recipient(i);
+        const ActorAddress from = sender(i);
+        for (std::size_t use = 0; use <= i % 8; ++use) tell(to, from);
+        if (i >= 2000) tell(recipient(i - 2000), sender(i - 2000));
+        if (i % 100 == 0) send();
+    }
+    send();
+    EXPECT_TRUE(expected.empty());
+    EXPECT_GT(credits.bytes(), 0U);
+    EXPECT_EQ(outbox.interned(), wire::interned_texts_max);
+}
+
 TEST_F(CompactTells, NeedBoundedMemoryForPathsThatNeverRepeat) {
-    tell_each(0, 30'000);
+    reuse_each(30'000);
     const std::size_t interned = outbox.interned();
     const std::size_t charged = budget.bytes();
     EXPECT_EQ(credits.bytes(), budget_bytes / 2) << "one lane's share";
@@ -300,7 +317,7 @@ TEST_F(CompactTells, NeedBoundedMemoryForPathsThatNeverRepeat) {
 }
 
 TEST_F(CompactTells, GiveAFrequentRecipientANumberInAFullTable) {
-    tell_each(0, 30'000);
+    reuse_each(30'000);
     for (int i = 0; i < 20'000; ++i) tell({"/user/hot"});
     send();
     tagged = 0;

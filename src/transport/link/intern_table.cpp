@@ -1,52 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "intern_table.hpp"
 
+#include "base/text_hash.hpp"
 #include <algorithm>
-#include <cstring>
 #include <new>
 #include <span>
 #include <utility>
 
 namespace muster::transport {
-namespace {
-
-std::uint64_t folded_product(std::uint64_t a, std::uint64_t b) noexcept {
-    const wire::Uint128 product = wire::Uint128{a} * b;
-    return static_cast<std::uint64_t>(product) ^ static_cast<std::uint64_t>(product >> 64U);
-}
-
-std::uint64_t word_at(const char* bytes) noexcept {
-    std::uint64_t word = 0;
-    std::memcpy(&word, bytes, sizeof word);
-    return word;
-}
-
-/// One multiplication per 16 bytes. The same in every process, since it decides which texts get numbers.
-[[gnu::always_inline]] inline std::size_t hash_of_text(std::string_view text) noexcept {
-    constexpr std::uint64_t odd = 0x9e37'79b9'7f4a'7c15;
-    constexpr std::uint64_t other_odd = 0xbf58'476d'1ce4'e5b9;
-    const char* const bytes = text.data();
-    const std::size_t size = text.size();
-    std::uint64_t state = other_odd + size;
-    std::uint64_t low = 0;
-    std::uint64_t high = 0;
-    if (size >= 8) {
-        for (std::size_t at = 0; at + 16 < size; at += 16)
-            state = folded_product(word_at(bytes + at) ^ odd, word_at(bytes + at + 8) ^ state);
-        low = word_at(bytes + (size > 16 ? size - 16 : 0));
-        high = word_at(bytes + size - 8);
-    } else {
-        for (const char c : text) low = low << 8U | static_cast<unsigned char>(c);
-    }
-    return folded_product(folded_product(low ^ odd, high ^ state), odd);
-}
-
-} // namespace
-
-InternTable::Entry* InternTable::look_up(std::string_view text) const noexcept {
-    const auto found = index_.find(Probe{hash_of_text(text), text});
-    return found == index_.end() ? nullptr : found->entry;
-}
 
 InternTable::Entry* InternTable::find(Role role, std::string_view text) noexcept {
     if (const Place place = place_of(role, text)) {
@@ -55,9 +16,29 @@ InternTable::Entry* InternTable::find(Role role, std::string_view text) noexcept
     } else if (Entry* const entry = recent(role, text); entry && same_text(entry->text.view(), text)) {
         return entry;
     }
-    Entry* const entry = look_up(text);
-    if (entry) remember(role, text, *entry);
-    return entry;
+    return look_up(role, text, hash_of_text(text));
+}
+
+InternTable::Entry* InternTable::look_up(Role role, std::string_view text, std::size_t hash) noexcept {
+    const auto found = index_.find(Probe{hash, text});
+    if (found == index_.end()) return nullptr;
+    remember(role, text, *found->entry);
+    return found->entry;
+}
+
+InternTable::Use InternTable::use_unknown(Role role, std::string_view text) {
+    if (text.size() > wire::interned_text_bytes_max) return {};
+    const std::size_t hash = hash_of_text(text);
+    if (Entry* const entry = look_up(role, text, hash)) return {use_in_frame(*entry)};
+    if (narrow_.has_free()) return {.has_free_number = true};
+    if (!has_wide_room(role, text)) return {};
+    if (!reuse_) reuse_ = std::make_unique<ReuseFilter>();
+    return {.has_free_number = reuse_->count(hash)};
+}
+
+bool InternTable::has_free_number(Role role, std::string_view text) const noexcept {
+    return narrow_.has_free() ||
+           (has_wide_room(role, text) && reuse_ && reuse_->is_reused(hash_of_text(text)));
 }
 
 /// Lets use_known() find `entry` by this view of its text.
@@ -104,10 +85,12 @@ void InternTable::drop_shortcut(Entry& entry) noexcept {
 InternTable::Entry* InternTable::add(Role role, std::string_view text, Position taken) {
     if (text.size() > wire::interned_text_bytes_max) return nullptr;
     const std::size_t hash = hash_of_text(text);
+    const bool is_free = has_free_number(role, text);
+    // Once the wide numbers are used up, recipients replace each other there. All else replaces narrow ones.
     const bool wide =
-        !narrow_.has_free() && credit_ != 0 && (role == Role::Target || has_free_number(role, text));
+        is_free ? !narrow_.has_free() : role == Role::Target && credit_ != 0 && !has_wide_room(role, text);
     Range& range = wide ? wide_ : narrow_;
-    if (!has_free_number(role, text) && !(seen_lately(hash) && make_room(range, text, taken))) return nullptr;
+    if (!is_free && !(seen_lately(hash) && make_room(range, text, taken))) return nullptr;
     Entry& entry = range.next_free();
     entry.text.assign(text);
     index_.insert(Slot{hash, &entry});
@@ -115,6 +98,7 @@ InternTable::Entry* InternTable::add(Role role, std::string_view text, Position 
     entry.defined = true;
     use(entry, taken);
     if (wide) wide_bytes_ += cost_of(text);
+    if (reuse_) reuse_->erase(hash);
     remember(role, text, entry);
     return &entry;
 }
@@ -164,9 +148,9 @@ void InternTable::remove(Range& range, Entry& entry) noexcept {
 }
 
 bool InternTable::seen_lately(std::size_t hash) {
-    if (door_.empty()) door_.resize(doors);
+    if (!door_) door_ = std::make_unique<std::array<std::uint16_t, doors>>();
     const auto mark = static_cast<std::uint16_t>((hash >> 32U) | 1U); // none is 0
-    return std::exchange(door_[hash % doors], mark) == mark;
+    return std::exchange((*door_)[hash % doors], mark) == mark;
 }
 
 void InternTable::forget_before(Position taken) {

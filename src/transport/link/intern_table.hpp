@@ -3,6 +3,7 @@
 /// The texts that the sender's side of a lane has given numbers (wire.md, Interned tells).
 #include "address_shortcuts.hpp"
 #include "base/prefetch.hpp"
+#include "reuse_filter.hpp"
 #include "small_memory.hpp"
 #include "small_text.hpp"
 #include "wire/compact_tell.hpp"
@@ -19,7 +20,8 @@
 namespace muster::transport {
 
 /// Any text may get one of the 4096 narrow numbers. Recipients also get wide ones, within the peer's credit,
-/// and so do senders that are ActorAddresses.
+/// and so do senders that are ActorAddresses. Both nodes keep a wide number until the session ends, so a new
+/// one goes only to a text that the ReuseFilter has seen again and again.
 ///
 /// A number is given to another text only when no unsent frame uses it, and then to the place of a text that
 /// was not used for long (second chance). While all numbers are taken a text gets one on its second use
@@ -64,8 +66,8 @@ public:
     };
     /// The next frame begins at `begin`.
     void begin_frame(Position begin) noexcept { in_frame_ = (begin + 1) | 1U; }
-    /// The number of `text`, which that frame uses; `unknown` if only find() can tell. Does not read the view
-    /// of an ActorAddress.
+    /// The number of `text`, which that frame uses; `unknown` if only use_unknown() can tell. Does not read
+    /// the view of an ActorAddress.
     [[gnu::always_inline]] Known use_known(Role role, std::string_view text) noexcept {
         if (const Place place = place_of(role, text)) {
             const auto [shortcut, is_unread] = shortcuts_.find(place, text.size());
@@ -75,6 +77,12 @@ public:
         Entry* const entry = recent(role, text);
         return {entry && same_text(entry->text.view(), text) ? use_in_frame(*entry) : unknown};
     }
+    struct Use {
+        std::uint32_t number = unknown;
+        bool has_free_number = false; ///< of a text without one
+    };
+    /// The number of a text that use_known() did not know. If it has none, this use counts towards one.
+    Use use_unknown(Role role, std::string_view text);
     std::uint32_t number_now(const Known& known) noexcept {
         if (!known.unread) return known.number;
         write_numbers(); // or an earlier use would be noted after this one
@@ -103,9 +111,7 @@ public:
     /// lost.
     Entry* add(Role role, std::string_view text, Position taken);
     /// Whether add() has a number for `text` that no other text has to give up.
-    bool has_free_number(Role role, std::string_view text) const noexcept {
-        return narrow_.has_free() || (wide_.has_free() && has_credit(role, text));
-    }
+    bool has_free_number(Role role, std::string_view text) const noexcept;
     /// What the wide numbers may cost the peer, in bytes. 0 after clear().
     void set_credit(std::uint64_t bytes) noexcept { credit_ = bytes; }
     /// Takes the numbers from all texts that no frame behind `taken` uses.
@@ -189,7 +195,8 @@ private:
         return range_of(number).at(number - range_of(number).first);
     }
     /// Senders leave the last quarter to recipients, whose numbers also save the peer a look-up.
-    bool has_credit(Role role, std::string_view text) const noexcept {
+    bool has_wide_room(Role role, std::string_view text) const noexcept {
+        if (!wide_.has_free()) return false;
         if (role == Role::Target) return wide_bytes_ + cost_of(text) <= credit_;
         return wide_bytes_ + cost_of(text) <= credit_ - credit_ / 4 && place_of(role, text);
     }
@@ -210,7 +217,7 @@ private:
     void collect_use(Entry& entry) const noexcept;
     void drop_shortcut(Entry& entry) noexcept;
     Entry* next_unused(Range& range, Position taken) noexcept;
-    Entry* look_up(std::string_view text) const noexcept;
+    Entry* look_up(Role role, std::string_view text, std::size_t hash) noexcept;
     bool seen_lately(std::size_t hash);
     bool make_room(Range& range, std::string_view text, Position taken);
     void remove(Range& range, Entry& entry) noexcept;
@@ -225,8 +232,10 @@ private:
     Range wide_{wire::interned_texts_max, wire::compact_texts_max};
     boost::unordered_flat_set<Slot, Hash, Equal> index_;
     std::uint64_t credit_ = 0;
-    std::uint64_t wide_bytes_ = 0;    // of the credit
-    std::vector<std::uint16_t> door_; // parts of the hashes of texts seen without a number
+    std::uint64_t wide_bytes_ = 0; // of the credit
+    // Parts of the hashes of texts seen without a number.
+    std::unique_ptr<std::array<std::uint16_t, doors>> door_;
+    std::unique_ptr<ReuseFilter> reuse_; // made when the first text could get a wide number
 };
 
 } // namespace muster::transport

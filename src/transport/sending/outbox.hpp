@@ -248,7 +248,7 @@ private:
                                          std::uint32_t sender);
     std::optional<Put> encode_defining(const Tell& tell, bool replaces);
     wire::CompactText name(InternTable::Role role, std::string_view text, std::uint32_t known,
-                           const Tell& tell);
+                           const Tell& tell, bool& has_free_number);
     bool define(Texts& texts, bool replaces);
     std::byte* write_compact(const wire::CompactTell& frame, std::size_t bytes);
     Put put_compact(const wire::CompactTell& frame, const muster::detail::AskTime& time, bool has_room);

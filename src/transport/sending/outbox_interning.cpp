@@ -187,46 +187,50 @@ Outbox::Put Outbox::put(const Tell& tell, std::size_t plain_bytes) {
     return accepted();
 }
 
-/// How a text of `tell` travels in the next frame, for which use_known() has answered `known`.
-[[gnu::always_inline]] inline wire::CompactText Outbox::name(Role role, std::string_view text,
-                                                             std::uint32_t known, const Tell& tell) {
+/// How a text of `tell` travels in the next frame, for which use_known() has answered `known`. Sets
+/// `has_free_number` if it travels inline, but is due for a number.
+[[gnu::always_inline]] inline wire::CompactText
+Outbox::name(Role role, std::string_view text, std::uint32_t known, const Tell& tell, bool& has_free_number) {
     using Form = wire::CompactText::Form;
     if (known != InternTable::unknown) return {Form::Number, known};
-    if (role != Role::Manifest && (wire::ends_with_number(text, tell.ask) || wire::is_ask_path(text))) {
+    InternTable::Use use;
+    const bool may_be_ask = role != Role::Manifest && !muster::detail::ActorSlab::of(text.data());
+    if (may_be_ask && (wire::ends_with_number(text, tell.ask) || wire::is_ask_path(text))) {
         const wire::AskPathParts parts = *wire::split_ask_path(text, tell.ask);
         if (const std::uint32_t front = texts_.number_now(texts_.use_known(role, parts.front));
             front != InternTable::unknown)
             return {Form::Question, front, parts.number};
-        if (InternTable::Entry* const front = texts_.find(role, parts.front))
-            return {Form::Question, texts_.use_in_frame(*front), parts.number};
-    } else if (InternTable::Entry* const entry = texts_.find(role, text)) {
-        return {Form::Number, texts_.use_in_frame(*entry)};
+        use = texts_.use_unknown(role, parts.front);
+        if (use.number != InternTable::unknown) return {Form::Question, use.number, parts.number};
+    } else {
+        use = texts_.use_unknown(role, text);
+        if (use.number != InternTable::unknown) return {Form::Number, use.number};
     }
+    has_free_number = has_free_number || use.has_free_number;
     return {Form::Inline, static_cast<std::uint32_t>(text.size()), 0, text.data()};
 }
 
 /// A compact tell of which some numbers are InternTable::unknown.
 std::optional<Outbox::Put> Outbox::encode_looking_up(const Tell& tell, std::uint32_t target,
                                                      std::uint32_t manifest, std::uint32_t sender) {
-    const wire::CompactTell frame{name(Role::Target, tell.target_path, target, tell),
-                                  name(Role::Manifest, tell.manifest, manifest, tell),
-                                  tell.sender_path ? name(Role::Sender, *tell.sender_path, sender, tell)
-                                                   : wire::CompactText{},
+    bool has_free_number = false;
+    const wire::CompactTell frame{name(Role::Target, tell.target_path, target, tell, has_free_number),
+                                  name(Role::Manifest, tell.manifest, manifest, tell, has_free_number),
+                                  tell.sender_path
+                                      ? name(Role::Sender, *tell.sender_path, sender, tell, has_free_number)
+                                      : wire::CompactText{},
                                   tell.trace_context, tell.payload};
     bool is_missing = false;
     bool is_valid = true;
-    bool has_free_number = false;
-    const auto check = [&](Role role, const wire::CompactText& text) {
+    const auto check = [&](const wire::CompactText& text) {
         if (text.form != wire::CompactText::Form::Inline) return;
         const std::string_view spelled{text.bytes, text.value};
         is_valid = is_valid && wire::is_utf8(spelled);
-        if (spelled.size() > wire::interned_text_bytes_max) return;
-        is_missing = true;
-        has_free_number = has_free_number || texts_.has_free_number(role, spelled);
+        is_missing = is_missing || spelled.size() <= wire::interned_text_bytes_max;
     };
-    check(Role::Target, frame.target);
-    check(Role::Manifest, frame.manifest);
-    check(Role::Sender, frame.sender);
+    check(frame.target);
+    check(frame.manifest);
+    check(frame.sender);
     if (!is_valid) return std::nullopt;
     const bool replaces = is_missing && ++misses_ % misses_per_attempt == 0;
     if (has_free_number || replaces) return encode_defining(tell, replaces);

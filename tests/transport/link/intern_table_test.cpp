@@ -2,6 +2,7 @@
 /// Which texts get which numbers (wire.md, Interned tells), on the side that sends.
 #include "link/intern_table.hpp"
 
+#include "base/split_mix64.hpp"
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <muster/actor_address.hpp>
@@ -22,6 +23,16 @@ protected:
         InternTable::Entry* const entry = table.add(Role::Target, text, taken);
         if (entry) InternTable::use(*entry, ++end);
         return entry;
+    }
+    /// Ends a period of the ReuseFilter.
+    void pass_period() {
+        for (std::size_t i = 0; i < ReuseFilter::period_uses; ++i) table.use_unknown(Role::Target, "/other");
+    }
+    /// Uses the texts from `first` on often enough for wide numbers. They need credit.
+    void reuse(std::size_t first, std::size_t count, const std::string& front = {}) {
+        for (std::size_t period = 0; period < ReuseFilter::periods_min; ++period, pass_period())
+            for (std::size_t i = first; i < first + count; ++i)
+                table.use_unknown(Role::Target, front + text(i));
     }
     void fill() {
         for (std::size_t i = 0; i < all; ++i) ASSERT_NE(add(text(i)), nullptr);
@@ -146,7 +157,8 @@ TEST_F(InternTableTest, GivesWideNumbersToRecipientsWithinTheCredit) {
     fill();
     const std::size_t cost = text(10'000).size() + wire::text_overhead_bytes;
     table.set_credit(100 * cost);
-    EXPECT_EQ(table.add(Role::Sender, "/user/sender", taken), nullptr);
+    reuse(10'000, 101);
+    EXPECT_EQ(table.add(Role::Sender, text(10'100), taken), nullptr);
     for (std::size_t i = 0; i < 100; ++i) {
         const InternTable::Entry* const entry = add(text(10'000 + i));
         ASSERT_NE(entry, nullptr);
@@ -163,6 +175,34 @@ TEST_F(InternTableTest, GivesWideNumbersToRecipientsWithinTheCredit) {
     });
     EXPECT_LE(used, 100 * cost);
     EXPECT_GT(used, 99 * cost);
+}
+
+TEST_F(InternTableTest, GivesAWideNumberInTheSixthPeriodOfUseHoweverLongTheBursts) {
+    fill();
+    table.set_credit(1U << 20U);
+    for (int period = 0; period < 5; ++period, pass_period()) {
+        for (int i = 0; i < 100; ++i) ASSERT_FALSE(table.use_unknown(Role::Target, "/a").has_free_number);
+        ASSERT_EQ(add("/a"), nullptr);
+    }
+    EXPECT_TRUE(table.use_unknown(Role::Target, "/a").has_free_number);
+    EXPECT_NE(add("/a"), nullptr);
+    EXPECT_EQ(table.use_unknown(Role::Target, "/a").number, all);
+}
+
+TEST(ReuseFilter, FindsMoreLastingTextsThanItHasSlotsAfterAFloodOfTemporaryOnes) {
+    const auto filter = std::make_unique<ReuseFilter>();
+    SplitMix64 random{1};
+    for (int i = 0; i < 600'000; ++i) ASSERT_FALSE(filter->count(random()));
+
+    std::vector<std::size_t> lasting(150'000);
+    for (std::size_t& hash : lasting) hash = random();
+    for (int round = 0; round < 24; ++round)
+        std::erase_if(lasting, [&](std::size_t hash) {
+            const bool is_reused = filter->count(hash);
+            if (is_reused) filter->erase(hash);
+            return is_reused;
+        });
+    EXPECT_LT(lasting.size(), 1500U);
 }
 
 class InternedAddresses : public InternTableTest {
@@ -212,9 +252,11 @@ TEST_F(InternedAddresses, GetWideNumbersAsSendersButLeaveSomeToRecipients) {
     fill();
     const std::size_t cost = actor(10'000).text().size() + wire::text_overhead_bytes;
     table.set_credit(100 * cost);
+    reuse(10'000, 100, actor(0).node().to_string());
+    reuse(20'000, 1);
     for (std::size_t i = 0; i < 100; ++i)
         EXPECT_EQ(table.add(Role::Sender, actor(10'000 + i).text(), taken) != nullptr, i < 75) << i;
-    EXPECT_NE(add("/user/recipient"), nullptr);
+    EXPECT_NE(add(text(20'000)), nullptr);
 }
 
 TEST_F(InternedAddresses, TakeLimitedMemoryHoweverScatteredTheyAreAndMakeWayForBusyOnes) {
