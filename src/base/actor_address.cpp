@@ -6,6 +6,7 @@
 #include "incarnation_path.hpp"
 #include "setting_limits.hpp"
 #include "utf8.hpp"
+#include <array>
 #include <fmt/format.h>
 #include <utility>
 
@@ -19,6 +20,12 @@ std::string shown(std::string_view text) {
     for (char& c : front)
         if (static_cast<unsigned char>(c) < ' ' || c == 0x7f) c = '?';
     return front + (text.size() > shown_max ? ".." : "");
+}
+
+/// Whether check_path() succeeds, without the cost of its result.
+bool is_actor_path(std::string_view path) noexcept {
+    return path.size() >= 2 && path.size() <= ActorAddress::path_bytes_max && path.front() == '/' &&
+           is_label(path);
 }
 
 } // namespace
@@ -49,29 +56,39 @@ ActorAddress detail::ActorAccess::owner_of(std::string_view text) noexcept {
 }
 
 result<void> ActorAddress::check_path(std::string_view path) {
+    if (is_actor_path(path)) return {};
     const auto bad = [&](Errc code, const char* advice) {
         return Error{code, fmt::format("actor path \"{}\"", shown(path)), advice, {}};
     };
     if (path.size() > path_bytes_max) return bad(Errc::too_large, "use at most 1024 bytes");
     if (path.size() < 2 || path.front() != '/')
         return bad(Errc::invalid_argument, R"(begin it with '/', as in "/user/name")");
-    if (!is_label(path)) return bad(Errc::invalid_argument, "use UTF-8 text without control characters");
-    return {};
+    return bad(Errc::invalid_argument, "use UTF-8 text without control characters");
+}
+
+ActorAddress detail::ActorAccess::of_or_nobody(const UniqueAddress& node, std::string_view path) {
+    return is_actor_path(path) ? adopt(register_actor(node, path)) : ActorAddress{};
 }
 
 result<ActorAddress> ActorAddress::of(const Address& node, std::string_view path) {
-    if (auto ok = check_path(path); !ok) return std::move(ok).error();
-    detail::ActorCell& cell = detail::register_actor(node, path);
-    const std::size_t path_at = cell.node->text.size();
-    return ActorAddress{{cell.text(), path_at + path.size()}, path_at};
+    if (!is_actor_path(path)) return check_path(path).error();
+    return detail::ActorAccess::adopt(detail::register_actor(node, path));
 }
 
 result<ActorAddress> ActorAddress::of_incarnation(const UniqueAddress& incarnation, std::string_view path) {
-    if (auto ok = check_path(path); !ok) return std::move(ok).error();
+    if (!is_actor_path(path)) return check_path(path).error();
     if (path.starts_with(reserved_path_front))
         return Error{Errc::invalid_argument, fmt::format("actor path \"{}\"", shown(path)),
                      "use the plain_path() of an actor: paths below /temp/ask/ are reserved"};
-    return of(incarnation.address(), incarnation_path(incarnation.uid(), path));
+
+    // Most addresses that a thread makes are of its own node.
+    thread_local IncarnationPrefix prefix{Uid{}};
+    if (prefix.uid() != incarnation.uid()) prefix = IncarnationPrefix{incarnation.uid()};
+    std::array<char, IncarnationPrefix::bytes_max + path_bytes_max> whole;
+    const std::size_t path_at = prefix.text().copy(whole.data(), IncarnationPrefix::bytes_max);
+    const std::size_t size = path_at + path.copy(whole.data() + path_at, path_bytes_max);
+    if (size > path_bytes_max) return check_path({whole.data(), size}).error();
+    return detail::ActorAccess::adopt(detail::register_actor(incarnation, {whole.data(), size}));
 }
 
 std::optional<Uid> ActorAddress::uid() const noexcept {

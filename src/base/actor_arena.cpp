@@ -90,13 +90,22 @@ private:
 /// Whether some part of `path` is the path of an ask (wire.md, Asks).
 bool has_ask_number(std::string_view path) noexcept {
     constexpr std::string_view front = "/temp/ask/";
-    for (std::size_t at = path.find(front); at != std::string_view::npos; at = path.find(front, at + 1))
-        if (const std::string_view next = path.substr(at + front.size(), 1); next >= "0" && next <= "9")
-            return true;
+    // Searches for the 'k', which is much rarer in a path than '/'.
+    constexpr std::size_t k_at = front.find('k');
+    for (std::size_t k = path.find('k', k_at); k != std::string_view::npos; k = path.find('k', k + 1)) {
+        const std::string_view rest = path.substr(k - k_at);
+        const char next = rest.size() > front.size() ? rest[front.size()] : '/';
+        if (next >= '0' && next <= '9' && rest.starts_with(front)) return true;
+    }
     return false;
 }
 
-std::size_t cells_of(const ActorSlab& slab) noexcept { return ActorSlab::bytes / slab.cell_bytes; }
+/// `bytes` / cell_bytes without a division, for at most the bytes of a slab.
+std::size_t cells_in(const ActorSlab& slab, std::uint64_t bytes) noexcept {
+    return bytes * slab.cell_inverse >> 32U;
+}
+
+std::size_t cells_of(const ActorSlab& slab) noexcept { return cells_in(slab, ActorSlab::bytes); }
 
 bool has_free_cell(const ActorSlab& slab) noexcept {
     return slab.free != ActorSlab::no_cell || slab.touched < cells_of(slab) ||
@@ -139,7 +148,8 @@ ActorCell& ActorCells::allocate(ActorNode& node, std::string_view path) {
     ASAN_UNPOISON_MEMORY_REGION(memory, bytes);
     auto* const cell =
         new (memory) ActorCell{.path_bytes = static_cast<std::uint16_t>(path.size()), .node = &node};
-    *std::ranges::copy(path, std::ranges::copy(node.text, cell->text()).out).out = '\0';
+    char* const path_at = cell->text() + std::string_view{node.text}.copy(cell->text(), node.text.size());
+    path_at[path.copy(path_at, path.size())] = '\0';
     return *cell;
 }
 
@@ -162,7 +172,7 @@ void ActorCells::deallocate(ActorCell& cell) noexcept {
     ActorSlab* const slab = ActorSlab::of(&cell);
     if (!slab) return ::operator delete(&cell);
     ASAN_POISON_MEMORY_REGION(cell.text(), slab->cell_bytes - sizeof(ActorCell));
-    const std::ptrdiff_t index = (reinterpret_cast<std::byte*>(&cell) - slab->block) / slab->cell_bytes;
+    const std::size_t index = cells_in(*slab, reinterpret_cast<std::byte*>(&cell) - slab->block);
     cell.next_free = std::exchange(slab->retired, static_cast<std::uint16_t>(index));
     ++slab->retired_count;
     set_open(*slab, has_free_cell(*slab));

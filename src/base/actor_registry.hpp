@@ -7,6 +7,8 @@ namespace muster::detail {
 
 /// The cell of `path` on `node`, with a reference for the caller. Any thread.
 ActorCell& register_actor(const Address& node, std::string_view path);
+/// The same for node.address(), but faster when it is repeated. The uid has no effect.
+ActorCell& register_actor(const UniqueAddress& node, std::string_view path);
 /// Frees a cell whose last reference is gone. Any thread.
 void unregister_actor(ActorCell& cell) noexcept;
 

@@ -2,8 +2,30 @@
 #include "utf8.hpp"
 #include "setting_limits.hpp"
 #include <algorithm>
+#include <cstdint>
+#include <cstring>
 
 namespace muster {
+namespace {
+
+bool is_printable_ascii(std::string_view text) noexcept {
+    constexpr std::uint64_t ones = 0x0101'0101'0101'0101;
+    if (text.size() < sizeof ones)
+        return std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; });
+
+    // Sets the high bit of some byte if one of eight is below ' ' or above '~'.
+    const auto outliers_at = [text](std::size_t at) {
+        std::uint64_t word = 0;
+        std::memcpy(&word, text.data() + at, sizeof word);
+        return (word - ' ' * ones) | (word + ones);
+    };
+    const std::size_t last = text.size() - sizeof ones;
+    std::uint64_t outliers = outliers_at(last);
+    for (std::size_t at = 0; at < last; at += sizeof ones) outliers |= outliers_at(at);
+    return (outliers & 0x80 * ones) == 0;
+}
+
+} // namespace
 
 std::size_t utf8_character(std::string_view text) noexcept {
     if (text.empty()) return 0;
@@ -35,9 +57,7 @@ bool is_utf8(std::string_view text) noexcept {
 
 bool is_label(std::string_view text) noexcept {
     // The path of every tell to a prefix handler comes here, and is nearly always printable ASCII.
-    std::size_t printable = 0;
-    while (printable < text.size() && text[printable] >= ' ' && text[printable] <= '~') ++printable;
-    if (printable == text.size()) return !text.empty();
+    if (is_printable_ascii(text)) return !text.empty();
     if (!is_utf8(text)) return false;
     for (std::size_t i = 0; i < text.size(); ++i) {
         const auto byte = static_cast<unsigned char>(text[i]);

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/actor_access.hpp"
+#include "base/incarnation_path.hpp"
+#include "base/sender_cache.hpp"
 #include <gtest/gtest.h>
 #include <map>
 #include <muster/actor_address.hpp>
@@ -32,6 +34,16 @@ TEST(ActorAddress, SharesItsNodeWithOthersOfThatNode) {
     EXPECT_EQ(&x.node(), &y.node());
 }
 
+TEST(ActorAddress, KeepsApartNodesThatShareAHostAndAPort) {
+    const UniqueAddress one{node, Uid{1}};
+    const Address other = Address::remote("akka.tcp", "b", "h", 1);
+    for (int round = 0; round < 2; ++round) {
+        EXPECT_EQ(ActorAddress::of_incarnation(one, "/x").value().text(),
+                  "akka.tcp://a@h:1/temp/ask/uid/1/x");
+        EXPECT_EQ(ActorAddress::of(other, "/x").value().node(), other);
+    }
+}
+
 TEST(ActorAddress, IsAKeyOfHashesAndMaps) {
     const auto x = ActorAddress::of(node, "/user/x").value();
     const auto y = ActorAddress::of(node, "/user/y").value();
@@ -53,6 +65,31 @@ TEST(ActorAddress, RefusesWhatIsNoPathAndShowsLittleOfIt) {
         EXPECT_EQ(refused.error().message().find('\n'), std::string::npos);
     }
     EXPECT_EQ(ActorAddress::of(node, huge).error(), Errc::too_large);
+}
+
+TEST(ActorAddress, ChecksEveryByteOfAPath) {
+    for (const std::size_t size : {7, 8, 9, 17})
+        for (std::size_t at = 1; at < size; ++at)
+            for (int byte = 0; byte < 256; ++byte) {
+                std::string path = '/' + std::string(size - 1, at % 2 == 0 ? ' ' : '~');
+                path[at] = static_cast<char>(byte);
+                ASSERT_EQ(ActorAddress::of(node, path).has_value(), byte >= ' ' && byte <= '~')
+                    << size << ' ' << at << ' ' << byte;
+            }
+}
+
+TEST(IncarnationPrefix, BeginsNoPathThatDiffersInAnyByte) {
+    for (const std::int64_t uid : {std::int64_t{0}, std::int64_t{-123'456'789}, INT64_MIN, INT64_MAX}) {
+        const IncarnationPrefix prefix{Uid{uid}};
+        const std::string own = "/temp/ask/uid/" + std::to_string(uid) + '/';
+        EXPECT_TRUE(prefix.begins(own + "user/a"));
+        for (std::size_t at = 0; at < own.size(); ++at) {
+            std::string other = own + "user/a";
+            ++other[at];
+            EXPECT_FALSE(prefix.begins(other)) << other;
+            EXPECT_FALSE(prefix.begins(std::string_view{own}.substr(0, at))) << at;
+        }
+    }
 }
 
 TEST(ActorAddress, RefusesATextWithoutNodeOrPath) {
@@ -149,6 +186,51 @@ TEST(ActorAddress, MayBeMadeOnOneThreadWhileAnEqualOneEndsOnAnother) {
                 ASSERT_EQ(actor.path(), "/user/" + std::to_string(i % 3));
             }
         });
+}
+
+TEST(SenderCache, ComparesPeerAndTextWhenHashesAreEqual) {
+    const auto cache = std::make_unique<SenderCache>();
+    const UniqueAddress peer{node, Uid{1}};
+    const UniqueAddress other{Address::remote("akka.tcp", "a", "h", 2), Uid{1}};
+    cache->offer({peer, "/user/1", 7}, numbered_actor(1));
+    ASSERT_NE(cache->find({peer, "/user/1", 7}), nullptr);
+    EXPECT_EQ(*cache->find({peer, "/user/1", 7}), numbered_actor(1));
+    EXPECT_EQ(cache->find({peer, "/user/2", 7}), nullptr);
+    EXPECT_EQ(cache->find({other, "/user/1", 7}), nullptr);
+}
+
+TEST(SenderCache, LearnsFrequentSendersWhenItIsFullOfTemporaryOnes) {
+    const auto cache = std::make_unique<SenderCache>();
+    const UniqueAddress peer{node, Uid{1}};
+    const auto hits = [&](std::size_t first, std::size_t count) {
+        std::size_t found = 0;
+        for (std::size_t i = first; i < first + count; ++i) {
+            const ActorAddress sender = numbered_actor(i);
+            if (cache->find({peer, sender.text()}))
+                ++found;
+            else
+                cache->offer({peer, sender.text()}, sender);
+        }
+        return found;
+    };
+    ASSERT_EQ(hits(1000, 20'000), 0U);
+    for (int round = 0; round < 150; ++round) hits(0, 200);
+    hits(100'000, 2000);
+    EXPECT_GT(hits(0, 200), 180U);
+}
+
+TEST(SenderCache, EndsWithItsThreadAndIsNotMadeAgainByALaterDestructor) {
+    struct Later {
+        ~Later() { EXPECT_EQ(SenderCache::of_this_thread(), nullptr); }
+    };
+    const ActorAddress sender = numbered_actor(1);
+    const auto& references = detail::ActorCell::of(sender.text().data()).references;
+    std::thread{[&] {
+        thread_local const Later later;
+        SenderCache::of_this_thread()->offer({{node, Uid{1}}, sender.text()}, sender);
+        EXPECT_EQ(references, 2U);
+    }}.join();
+    EXPECT_EQ(references, 1U);
 }
 
 } // namespace

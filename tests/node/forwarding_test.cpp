@@ -154,6 +154,20 @@ TEST_F(Forwarding, ANonMemberCanNeitherNameAnotherSenderNorUseTheRelay) {
     EXPECT_EQ(metric(1, "node.forwards"), 0);
 }
 
+TEST_F(Forwarding, TheSenderOfAViaPathIsDecidedAnewForEachTell) {
+    start();
+    std::vector<ActorAddress> senders;
+    const auto record = [&](const Delivery& got) {
+        senders.push_back(Delivery{got.raw(), got.path(), nullptr}.sender()); // knows no members
+        senders.push_back(got.sender());
+    };
+    const auto target = node(1).receive(path, record).value();
+    const std::string claim = world.address_of(0).to_string() + "/temp/ask/via/1/" + client(1).to_string();
+    node(0).tell(worker(1), {.sender_path = claim});
+    world.network.run_for(2s);
+    EXPECT_EQ(senders, (std::vector{ActorAddress::parse(claim).value(), client(1)}));
+}
+
 TEST_F(Forwarding, ANonMemberCannotAnswerAForwardedAsk) {
     start();
     const std::size_t outside = start_non_member();

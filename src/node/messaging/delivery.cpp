@@ -2,6 +2,8 @@
 /// Delivery: a handler's ways to reply.
 #include <muster/node/dispatcher.hpp>
 
+#include "base/actor_access.hpp"
+#include "base/sender_cache.hpp"
 #include "base/setting_limits.hpp"
 #include "base/split_mix64.hpp"
 #include "delivery_port.hpp"
@@ -60,6 +62,16 @@ std::optional<std::chrono::milliseconds> Delivery::Port::time_left(const detail:
     return std::chrono::floor<std::chrono::milliseconds>(std::max(left, Duration{}));
 }
 
+void Delivery::Port::set_uid(Uid uid) {
+    if (prefixes_.front().uid() != uid)
+        prefix_.store(&prefixes_.emplace_front(uid), std::memory_order_release);
+}
+
+std::string_view Delivery::Port::parse_own_path(std::string_view path) const noexcept {
+    const auto named = parse_incarnation_path(path);
+    return named && named->uid == prefix().uid() ? named->path : path;
+}
+
 void Delivery::Port::find_origin(const ReceivedTell& tell) {
     const auto gate = reinterpret_cast<std::uintptr_t>(tell.gate ? tell.gate->get() : nullptr);
     auto& origin = origins_[SplitMix64(gate)() % origins_.size()];
@@ -74,10 +86,20 @@ void Delivery::Port::forget_origins() noexcept {
 
 ActorAddress Delivery::sender() const {
     if (!tell_.sender_path) return {};
+    const auto or_nobody = [](result<ActorAddress> made) { return made ? *std::move(made) : ActorAddress{}; };
+    if (!tell_.from) return or_nobody(ActorAddress::parse(*tell_.sender_path));
+
+    const SenderCache::Key key{*tell_.from, *tell_.sender_path};
+    const bool is_used_once = wire::ends_with_number(key.text, tell_.ask);
+    SenderCache* const cache = is_used_once ? nullptr : SenderCache::of_this_thread();
+    if (const ActorAddress* const known = cache ? cache->find(key) : nullptr) return *known;
+
     const ReplyTarget target{tell_, port_};
-    auto sender =
-        tell_.from ? ActorAddress::of(target.node(), target.path()) : ActorAddress::parse(*tell_.sender_path);
-    return sender ? *std::move(sender) : ActorAddress{};
+    if (target.is_forwarded()) return or_nobody(ActorAddress::of(target.node(), target.path()));
+    ActorAddress sender = detail::ActorAccess::of_or_nobody(*tell_.from, target.path());
+    // What a via path means depends on whether the peer is a member, which changes.
+    if (cache && !target.path().starts_with(via_path_front)) cache->offer(key, sender);
+    return sender;
 }
 
 bool Delivery::is_question() const noexcept {

@@ -13,6 +13,7 @@
 #include "transport/loop_receiver.hpp"
 #include "wire/ask_path.hpp"
 #include <array>
+#include <forward_list>
 #include <muster/metrics.hpp>
 #include <muster/node/dispatcher.hpp>
 #include <muster/transport/transport.hpp>
@@ -83,9 +84,13 @@ public:
         target = without_address(target);
         if (!target.starts_with(incarnation_path_front)) [[likely]]
             return target;
-        const auto named = parse_incarnation_path(target);
-        return named && named->uid.value == uid.load(std::memory_order_relaxed) ? named->path : target;
+        const IncarnationPrefix& own = prefix();
+        return own.begins(target) ? target.substr(own.text().size()) : parse_own_path(target);
     }
+    /// Of this node in the published state. Any thread.
+    const IncarnationPrefix& prefix() const noexcept { return *prefix_.load(std::memory_order_acquire); }
+    /// The node's loop.
+    void set_uid(Uid uid);
     bool is_member(const UniqueAddress& peer) const {
         const auto state = membership();
         return state && state->latest().has_member(peer);
@@ -119,7 +124,6 @@ public:
     const std::shared_ptr<Replies> replies;
     const Loops loops;
     PublishedState published;
-    std::atomic<std::int64_t> uid{0};                  ///< of this node in that state
     std::atomic<std::size_t> tell_bytes_max{SIZE_MAX}; ///< of the transport, if it is known
     /// Of the transport, or its defaults.
     std::atomic<std::size_t> association_bytes_max{std::size_t{8} << 20};
@@ -154,7 +158,12 @@ public:
 
 private:
     void find_origin(const ReceivedTell& tell);
+    /// For the uid of another incarnation, or another spelling of this one's.
+    std::string_view parse_own_path(std::string_view path) const noexcept;
 
+    /// One for each uid that this node has had, the latest first. Other threads may still read earlier ones.
+    alignas(64) std::forward_list<IncarnationPrefix> prefixes_{IncarnationPrefix{Uid{}}};
+    std::atomic<const IncarnationPrefix*> prefix_{&prefixes_.front()};
     alignas(64) std::array<std::shared_ptr<const mail::Origin>, 64> origins_; ///< by a hash of the gate
     const mail::Origin* last_origin_ = nullptr;
 };

@@ -108,9 +108,12 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         const Delivering delivering{port};
         const mail::ExecutorRunner::Batch batch;
         if (port) port->batch = tells;
-        if (rest && table.size() == 0 && !lookup().has_reserved(tells) && !lookup().any_may_expire(tells)) {
-            wait_for_calls_on_io_loops(reading);
-            return rest->deliver_batch(tells);
+        if (rest && table.size() == 0 && !lookup().any_may_expire(tells)) {
+            if (!lookup().has_reserved(tells)) {
+                wait_for_calls_on_io_loops(reading);
+                return rest->deliver_batch(tells);
+            }
+            if (!is_rest_on_io_loops && lookup().try_give_all_to_sink(*rest, tells)) return;
         }
         deliver(tells, reading);
     }

@@ -6,8 +6,25 @@
 #include "via_path.hpp"
 #include <algorithm>
 #include <array>
+#include <boost/container/static_vector.hpp>
 
 namespace muster {
+namespace {
+
+/// Copies of tells, whose targets lack the uid. Unlike an array, it is not initialised first.
+using PlainTells = boost::container::static_vector<ReceivedTell, HandlerTable::queries_max>;
+
+void call_noting_failures(RemoteMessageSink& sink, std::span<const ReceivedTell> tells,
+                          BatchFailures& failures) {
+    try {
+        net::note_application_call();
+        sink.deliver_batch(tells);
+    } catch (...) {
+        failures.note(tells.front().target_path);
+    }
+}
+
+} // namespace
 
 bool HandlerLookup::is_for_node(const ReceivedTell& tell) const noexcept {
     const std::string_view path = own_path(tell.target_path);
@@ -61,26 +78,34 @@ void HandlerLookup::give_to_sink(RemoteMessageSink& sink, std::span<const Receiv
 
 void HandlerLookup::call_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells,
                               BatchFailures& failures) const {
-    const auto give = [&](std::span<const ReceivedTell> some) {
-        try {
-            net::note_application_call();
-            sink.deliver_batch(some);
-        } catch (...) {
-            failures.note(some.front().target_path);
-        }
-    };
     if (std::ranges::none_of(tells, [this](const ReceivedTell& tell) { return names_incarnation(tell); }))
-        return give(tells);
+        return call_noting_failures(sink, tells, failures);
 
-    std::array<ReceivedTell, HandlerTable::queries_max> plain;
-    for (std::size_t first = 0; first < tells.size(); first += plain.size()) {
-        const std::size_t count = std::min(tells.size() - first, plain.size());
-        for (std::size_t i = 0; i < count; ++i) {
-            plain[i] = tells[first + i];
-            if (names_incarnation(plain[i])) plain[i].target_path = own_path(plain[i].target_path);
-        }
-        give(std::span{plain}.first(count));
+    PlainTells plain;
+    for (const ReceivedTell& tell : tells) {
+        plain.push_back(tell);
+        if (names_incarnation(tell)) plain.back().target_path = own_path(tell.target_path);
+        if (plain.size() != PlainTells::static_capacity && &tell != &tells.back()) continue;
+        call_noting_failures(sink, {plain.data(), plain.size()}, failures);
+        plain.clear();
     }
+}
+
+bool HandlerLookup::try_give_all_to_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells) const {
+    if (port_ == nullptr || tells.size() > PlainTells::static_capacity) return false;
+    const IncarnationPrefix& own = port_->prefix();
+    PlainTells plain;
+    for (const ReceivedTell& tell : tells) {
+        std::string_view target = tell.target_path;
+        if (own.begins(target)) target.remove_prefix(own.text().size());
+        if (is_reserved(port_->without_address(target))) return false;
+        plain.emplace_back(tell).target_path = target;
+    }
+
+    BatchFailures failures;
+    call_noting_failures(sink, {plain.data(), plain.size()}, failures);
+    failures.report();
+    return true;
 }
 
 } // namespace muster

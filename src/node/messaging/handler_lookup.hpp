@@ -77,6 +77,9 @@ public:
     /// or LookupGuard.
     void give_to_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells, AskAdmission& admission,
                       BatchFailures& failures) const;
+    /// give_to_sink() in one pass, for tells without handlers of which none may expire. Does nothing and
+    /// returns false if one of them may be for the node. Throws as BatchFailures::report().
+    bool try_give_all_to_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells) const;
     /// Whether the node's asks_expire applies.
     bool may_expire(const ReceivedTell& tell) const noexcept {
         return tell.time && port_ != nullptr && port_->asks_expire;

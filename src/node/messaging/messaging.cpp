@@ -250,7 +250,7 @@ void Messaging::fail_asks(const std::function<void(Asks&)>& fail) const {
 }
 
 void Messaging::set_state(std::shared_ptr<const MembershipState> state) {
-    port_->uid.store(state->self.uid().value, std::memory_order_relaxed);
+    port_->set_uid(state->self.uid());
     const bool is_all_reachable =
         state->latest().reachability().records().empty() &&
         std::ranges::count(state->latest().members(), MemberStatus::Down, &Member::status) == 0;
