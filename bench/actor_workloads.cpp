@@ -7,6 +7,8 @@
 // api=route: a TellRoute into a sink. trace=1 adds a trace context. workers=N gives each handler a mailbox on
 // one of N workers, and executor=1 on an io_context with one thread. nodes=N spreads the actors over N
 // members on the receiver's loop. batch=N sends N tells with each call of a route.
+// api=sink: api=route with ActorAddresses, into a sink that reads each path. There, incarnation=1 makes them
+// with of_incarnation(), sender=1 calls Delivery::sender(), and temporary=1 makes a new sender for each tell.
 // Workload, Wiring and NodeSetup have the other options.
 #include "actor_node.hpp"
 
@@ -15,6 +17,7 @@
 #include <boost/asio/use_future.hpp>
 #include <boost/serialization/string.hpp>
 #include <boost/serialization/vector.hpp>
+#include <charconv>
 #include <muster/node/typed.hpp>
 
 namespace {
@@ -28,15 +31,22 @@ using bench::Meter;
 using bench::NumberedPath;
 
 constexpr std::string_view traceparent = "00-0123456789abcdef0123456789abcdef-0123456789abcdef-01";
+/// With api=sink, however many recipients there are.
+constexpr std::size_t sink_senders = 1000;
 
 struct Setup : bench::NodeSetup {
     Setup(std::string_view name, const bench::Options& options)
         : NodeSetup(name, options), api(options.text("api", "actor")),
           traced(options.number("trace", 0) != 0), on_executor(options.number("executor", 0) != 0),
           nodes(bench::BoundedNumber{name, options}("nodes", 1, 1, Meter::nodes_max)),
-          batch(bench::BoundedNumber{name, options}("batch", 1, 1, 1024)) {
-        if (api != "actor" && api != "typed" && api != "route")
-            bench::fail(program, "api: use actor, typed or route");
+          batch(bench::BoundedNumber{name, options}("batch", 1, 1, 1024)),
+          names_incarnation(options.number("incarnation", 0) != 0),
+          reads_sender(options.number("sender", 0) != 0),
+          has_temporary_senders(options.number("temporary", 0) != 0) {
+        if (api != "actor" && api != "typed" && api != "route" && api != "sink")
+            bench::fail(program, "api: use actor, typed, route or sink");
+        if (api != "sink" && (names_incarnation || reads_sender || has_temporary_senders))
+            bench::fail(program, "incarnation, sender and temporary need api=sink");
         if (api != "actor" && (workload.asks != 0 || workload.rate != 0))
             bench::fail(program, "asks and rate need api=actor");
         if (api != "actor" && (workers != 0 || on_executor || work_seconds > 0 || nodes != 1))
@@ -54,6 +64,9 @@ struct Setup : bench::NodeSetup {
     bool on_executor;
     std::size_t nodes; ///< actor i is on node i % nodes
     std::size_t batch; ///< tells of one call
+    bool names_incarnation;
+    bool reads_sender;
+    bool has_temporary_senders;
 };
 
 /// About 64 bytes when encoded.
@@ -87,12 +100,36 @@ private:
     bench::Tally& tally_;
 };
 
+/// Reads what an actor system needs to find the recipient, and to reply.
+class ReadingSink final : public RemoteMessageSink {
+public:
+    ReadingSink(const Setup& setup, bench::Tally& tally) : setup_(setup), tally_(tally) {}
+    void deliver(std::string_view, std::string_view, const Slice&, std::optional<std::string_view>) override {
+        bench::fail(setup_.program, "a tell arrived outside a batch");
+    }
+    void deliver_batch(std::span<const ReceivedTell> tells) override {
+        for (const ReceivedTell& tell : tells) {
+            const Delivery delivery = Delivery::of(tell);
+            if (!delivery.path().starts_with(account_prefix) ||
+                (setup_.reads_sender && delivery.sender().is_nobody()))
+                bench::fail(setup_.program, "a tell has a wrong recipient or no sender");
+        }
+        tally_.add(tells.size());
+    }
+
+private:
+    const Setup& setup_;
+    bench::Tally& tally_;
+};
+
 /// The receiving members, which share one loop.
 class Receiver {
 public:
     Receiver(const Setup& setup, Meter& meter)
         : setup_(setup), meter_(meter), runtime_(setup.checked(make_runtime(setup.backend))) {
-        const auto sink = setup.api == "route" ? std::make_shared<CountingSink>(meter.tallies[0]) : nullptr;
+        std::shared_ptr<RemoteMessageSink> sink;
+        if (setup.api == "route") sink = std::make_shared<CountingSink>(meter.tallies[0]);
+        if (setup.api == "sink") sink = std::make_shared<ReadingSink>(setup, meter.tallies[0]);
         for (std::size_t i = 0; i < setup.nodes; ++i) {
             auto config = Setup::config({}, setup.wiring);
             if (i != 0) config.daemon.cluster.seed_nodes = {nodes_.front().address()};
@@ -168,7 +205,7 @@ public:
           node_(setup.checked(ClusterRemoteAdapter::start(*runtime_, Setup::config(peer_, setup.wiring)))),
           asks_(setup.workload, 0) {
         if (setup.traced) model_.trace_context = payload_of(traceparent);
-        if (setup.api == "route") return;
+        if (setup.api == "route" || setup.api == "sink") return;
         std::vector<Address> peers;
         for (std::size_t i = 0; i < setup.nodes; ++i) peers.push_back(bench::loopback_node(meter.ports[i]));
         accounts_ = setup.addresses(peers, account_prefix);
@@ -178,6 +215,7 @@ public:
     [[noreturn]] void run() {
         runtime_->start_thread();
         node_.async_up(boost::asio::use_future).get().value();
+        if (setup_.api == "sink") make_sink_addresses();
         if (setup_.workload.asks != 0) {
             runtime_->post([this] {
                 for (std::size_t i = 0; i < setup_.workload.asks; ++i) ask(i % setup_.nodes);
@@ -210,7 +248,45 @@ private:
         return neighbour < accounts_.size() ? neighbour : peer;
     }
 
+    ActorAddress address_on(const UniqueAddress& node, std::string_view path) const {
+        return setup_.checked(setup_.names_incarnation ? ActorAddress::of_incarnation(node, path)
+                                                       : ActorAddress::of(node.address(), path));
+    }
+
+    /// After the join, which makes the peer's uid known.
+    void make_sink_addresses() {
+        const UniqueAddress peer = node_.snapshot().find(peer_)->unique_address();
+        NumberedPath account{account_prefix};
+        NumberedPath client{client_prefix};
+        for (std::size_t i = 0; i < setup_.workload.actors; ++i)
+            accounts_.push_back(address_on(peer, account.of(i)));
+        for (std::size_t i = 0; i < sink_senders; ++i)
+            clients_.push_back(address_on(node_.unique_address(), client.of(i)));
+    }
+
+    [[noreturn]] void tell_sink_forever(std::uint64_t seed) {
+        const TellRoute route = node_.route(peer_);
+        const UniqueAddress self = node_.unique_address();
+        Tell tell = model_;
+        std::array<char, 64> path{};
+        char* const digits = fmt::format_to(path.data(), "{}{}/", client_prefix, seed);
+        std::uint64_t spawned = 0;
+        ActorAddress temporary;
+        bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {
+            if (setup_.has_temporary_senders) {
+                char* const end = std::to_chars(digits, path.data() + path.size(), ++spawned).ptr;
+                temporary = address_on(self, {path.data(), end});
+            }
+            tell.target_path = accounts_[message.recipient].path();
+            tell.sender_path =
+                (setup_.has_temporary_senders ? temporary : clients_[message.sender % sink_senders]).text();
+            tell.payload = message.payload;
+            return route.tell(tell);
+        });
+    }
+
     void tell_forever(std::uint64_t seed) {
+        if (setup_.api == "sink") tell_sink_forever(seed);
         Tell tell = model_;
         if (setup_.api == "route") {
             const TellRoute route = node_.route(peer_);

@@ -66,6 +66,11 @@ class Workload:
 WORKLOADS = (
     Workload("route-1", 1, ("api=route",), (ZEROMQ,)),
     Workload("route-1k", 1000, ("api=route",), ()),
+    Workload("sink-1k", 1000, ("api=sink",), ()),
+    Workload("incarnation-1k", 1000, ("api=sink", "incarnation=1"), ()),
+    Workload("sender-1k", 1000, ("api=sink", "incarnation=1", "sender=1"), ()),
+    Workload("temporary-1k", 1000, ("api=sink", "incarnation=1", "sender=1", "temporary=1"), ()),
+    Workload("incarnation-1m", 1_000_000, ("api=sink", "incarnation=1"), ()),
     Workload("actor-1", 1, (), (*ACTOR_PEERS, ZEROMQ)),
     Workload("actor-1k", 1000),
     Workload("actor-100k", 100_000),
