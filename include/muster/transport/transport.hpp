@@ -122,10 +122,10 @@ private:
     void (*call_)(void*, std::span<std::byte>);
 };
 
-/// The fastest way to one node, for one thread. A Teller gathers tells in memory of its own, without a lock,
-/// and sends them together. They keep their order among themselves, and with calls of TellRoute that come
-/// after a flush(). So call flush() before another thread tells the same recipient in the name of the same
-/// sender.
+/// Gathers one thread's tells to one node, and locks the queue once for all. That costs more CPU per tell
+/// than TellRoute::tell, so use it only where many threads contend for that lock. The tells keep their order
+/// among themselves, and with calls of TellRoute that come after a flush(). So call flush() before another
+/// thread tells the same recipient in the name of the same sender.
 class Teller {
 public:
     virtual ~Teller() = default; ///< flushes
