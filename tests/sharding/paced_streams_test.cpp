@@ -219,7 +219,9 @@ TEST_P(PacedStreams, BufferABurstWhileThePeerPausesAndArePacedAgainAfterwards) {
     world->run_for(700ms);
     EXPECT_GT(succeeded, 200U);
     world->run_for(1s);
-    EXPECT_TRUE(world->run_until([this, burst = started] { return arrived >= burst; }, 20s));
+    // The stream adds to the backlog until the calls since the stall are a quarter of it.
+    for (int round = 0; round < 2; ++round)
+        EXPECT_TRUE(world->run_until([this, burst = started] { return arrived >= burst; }, 20s));
     expect_quick_asks_on_a_full_link();
 }
 

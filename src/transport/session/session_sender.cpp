@@ -12,6 +12,8 @@ namespace {
 constexpr std::size_t unrequested_bytes_max = 1024 * 1024;
 /// A segment of this size is cheap enough. Waiting for more room would leave a large window partly unused.
 constexpr std::size_t awaited_room_max = 64 * 1024;
+/// A window is not divided into smaller segments, which would fill hardly more than one packet.
+constexpr std::size_t divided_bytes_min = 2 * 1024;
 
 } // namespace
 
@@ -130,7 +132,10 @@ wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant
     LaneState& lane = lanes_[id];
     // Replies carry the Acks of their asks, so there is nothing to request, however small the window is.
     if (lane.acked.consumed == lane.bytes.sent()) lane.unrequested = 0;
-    const std::size_t bytes = std::min(room(id), lane.bytes.unsent());
+    std::size_t bytes = std::min(room(id), lane.bytes.unsent());
+    // A window that leaves as one segment gets one Ack, and the link idles until that arrives.
+    if (const std::size_t quarter = window_.bytes() / 4; bytes > quarter && flight() + bytes > 3 * quarter)
+        bytes = std::min(bytes, std::max(quarter, divided_bytes_min));
     lane.bytes.read(bytes, out);
     lane.unrequested += bytes;
     const bool queue_fills = lane.bytes.end() - lane.acked.consumed >= lane.queue_bytes_max / 2 &&
