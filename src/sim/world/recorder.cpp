@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sim/world/recorder.hpp>
 
+#include "wire/session_frames.hpp"
 #include <algorithm>
 #include <muster/wire/frame.hpp>
 #include <utility>
@@ -27,6 +28,14 @@ std::string describe(const Segment& segment, const std::string& frames) {
 bool is_of_interest(const Segment& segment) noexcept {
     return segment.from != segment.to && segment.kind != Segment::Kind::Accept &&
            segment.kind != Segment::Kind::Window;
+}
+
+std::string_view name_of_frame(wire::FrameKind kind) noexcept {
+    constexpr std::array of_sessions{"Resume",     "Resumed",     "Segment",      "Ack",
+                                     "LaneClosed", "ClockSample", "SessionTicket"};
+    static_assert(of_sessions.size() == std::variant_size_v<wire::SessionFrame>);
+    const std::size_t index = static_cast<std::size_t>(kind) - wire::session_frame_number_first;
+    return index < of_sessions.size() ? of_sessions[index] : wire::name_of(kind);
 }
 
 } // namespace
@@ -160,7 +169,7 @@ std::string Recorder::FrameReader::read(std::span<const std::byte> bytes) {
     for (const auto& [kind, count] : counts) {
         if (!text.empty()) text += ", ";
         if (count > 1) text += std::to_string(count) + " ";
-        text += wire::name_of(kind);
+        text += name_of_frame(kind);
     }
     return text;
 }
