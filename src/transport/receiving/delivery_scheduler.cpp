@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "delivery_scheduler.hpp"
 
-#include "net/send_budget.hpp"
-
 namespace muster::transport {
 namespace {
 
 /// Sinks release payloads on any thread and without notice, so a lane that lacks memory polls.
 constexpr std::chrono::milliseconds memory_poll_interval{5};
-/// So long after its first delivery, an iteration of the loop leaves further tells to the next one.
-constexpr std::chrono::milliseconds iteration_time_max{10};
 
 } // namespace
 
@@ -30,10 +26,7 @@ void DeliveryScheduler::run() {
     const auto keep = context_.shared_from_this();
     const std::shared_ptr<RemoteMessageSink> sink = context_.sink;
     Instant now = context_.now();
-    // Each link that has read tells calls this, so their budgets add up within one iteration of the loop.
-    const auto iteration = net::SendBudget::of_this_thread().number();
-    if (std::exchange(iteration_, iteration) != iteration) iteration_ends_ = now + iteration_time_max;
-    const Instant end = std::min<Instant>(now + TurnBudget::time_max, iteration_ends_);
+    const Instant end = now + TurnBudget::time_max;
     while (!ready_.empty() && now < end) {
         const Duration time_budget =
             std::max(TurnBudget::time_min, TurnBudget::time_max / std::ssize(ready_));
@@ -45,7 +38,6 @@ void DeliveryScheduler::run() {
     if (now < end || context_.cancelled()) return;
     // A timer, since a posted task would run before the sockets are read.
     context_.counters.turns_over.add();
-    iteration_.reset();
     next_iteration_.set(now);
 }
 

@@ -33,8 +33,6 @@ private:
     std::vector<Entry> ready_;
     std::vector<Entry> paused_;
     std::vector<std::weak_ptr<InboundSession>> awaiting_detours_; ///< each at most once
-    std::optional<std::uint64_t> iteration_;                      ///< of the loop, at the last run()
-    Instant iteration_ends_;
     DeadlineTimer next_iteration_;
     DeadlineTimer memory_poll_;
 };
