@@ -201,7 +201,7 @@ TEST_P(PacedStreams, OverlapTellsOfMoreThanHalfTheQueue) {
     start({.tell_bytes = 5'000'000, .bytes_per_second = 32'000'000, .round_trip = 100ms});
     spawn();
     world->run_for(2s);
-    EXPECT_GT(share_of_link(1s), 0.9);
+    EXPECT_GT(share_of_link(4s), 0.9);
     finish();
 }
 
