@@ -87,6 +87,8 @@ void UndeliveredBytes::set_confirmed(std::uint64_t bytes, std::uint64_t tells) n
 void UndeliveredBytes::grant(std::size_t window_max) noexcept {
     // The handlers are idle while the sender waits for credit, so the window is the bottleneck.
     if (backlog() == 0 && std::exchange(sender_blocked_, false)) window_ *= 2;
+    // Several segments of one round trip may report that. The window must not outgrow what the handlers took.
+    window_ = std::min<std::uint64_t>(window_, processed_ + 3 * window_initial);
     window_ = std::max(std::min(window_, window_max), window_initial);
     position_.limit = std::max(position_.limit, processed_ + window_);
 }
