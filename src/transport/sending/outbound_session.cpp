@@ -123,9 +123,11 @@ void OutboundSession::connect(SendBatch& batch) {
 }
 
 std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
-    // A later tell can pass only the fragments that are still in the queue.
+    // A later tell can pass only the fragments that are still in the queue. What is taken together is
+    // released together, so in the small priority lane a delivered tell would keep its room for too long.
+    const bool takes_only_room = queue.large().any() || lane == wire::Lane::Priority;
     const std::size_t bytes_max =
-        queue.large().any() ? std::min(stream_->sender.room(lane), refill_bytes_max) : refill_bytes_max;
+        takes_only_room ? std::min(stream_->sender.room(lane), refill_bytes_max) : refill_bytes_max;
     const LaneQueue::Taken taken = queue.take(stream_->parts, bytes_max);
     if (taken.bytes == 0) return 0;
     Stream::Pending& pending = stream_->pending[lane].push_back({0, taken});
