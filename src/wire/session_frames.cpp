@@ -22,7 +22,8 @@ bool session_fields(auto& f, detail::Like<Segment> auto& m) {
     return f(m.lane) && f(m.ack_now) && f(m.blocked) && f(m.bytes) && m.bytes <= segment_bytes_max;
 }
 bool session_fields(auto& f, detail::Like<Ack> auto& m) {
-    return f(m.lane) && session_fields(f, m.position) && f.unless_zero(m.text_credit);
+    return f(m.lane) && session_fields(f, m.position) && f.unless_zero(m.text_credit, m.microseconds) &&
+           m.microseconds <= ack_microseconds_max;
 }
 bool session_fields(auto& f, detail::Like<LaneClosed> auto& m) { return f(m.lane); }
 bool session_fields(auto& f, detail::Like<ClockSample> auto& m) { return f(m.nanoseconds); }
@@ -40,6 +41,9 @@ struct SessionFieldWriter {
         return true;
     }
     bool unless_zero(std::uint64_t number) noexcept { return number == 0 || (*this)(number); }
+    bool unless_zero(std::uint64_t first, std::uint64_t last) noexcept {
+        return last == 0 ? unless_zero(first) : (*this)(first) && (*this)(last);
+    }
     std::byte* out;
 };
 
@@ -56,6 +60,9 @@ struct SessionFieldReader {
     bool operator()(Lane& lane) noexcept { return below(all_lanes.size(), lane); }
     bool unless_zero(std::uint64_t& number) noexcept {
         return in.at_end() || (in.u64(number) && number != 0);
+    }
+    bool unless_zero(std::uint64_t& first, std::uint64_t& last) noexcept {
+        return in.at_end() || (in.u64(first) && unless_zero(last) && (first != 0 || last != 0));
     }
 
     template <class T>

@@ -63,10 +63,15 @@ struct Segment {
 struct Ack {
     Lane lane{};
     LanePosition position;
-    /// The bytes of wide numbers that the lane may define (wire.md, Compact tells). 0 is not written.
+    /// The bytes of wide numbers that the lane may define (wire.md, Compact tells).
     std::uint64_t text_credit = 0;
+    /// The receiver's monotonic time when it sent this frame. 0 is not written.
+    std::uint64_t microseconds = 0;
     bool operator==(const Ack&) const = default;
 };
+inline constexpr Needs ack_time_needs{.features = feature_release_0_10};
+/// 71 years, so that sums of such times do not overflow.
+inline constexpr std::uint64_t ack_microseconds_max = std::uint64_t{1} << 51U;
 
 /// The receiver will deliver no further tell of the lane.
 struct LaneClosed {

@@ -193,7 +193,7 @@ TEST_P(PacedStreams, FillALinkThatHoldsMostOfATopicWindow) {
     start({.bytes_per_second = 32'000'000, .round_trip = 100ms});
     spawn();
     world->run_for(2s);
-    EXPECT_GT(share_of_link(1s), 0.9);
+    for (int second = 0; second < 6; ++second) EXPECT_GT(share_of_link(1s), 0.9) << "second " << second;
     finish();
 }
 

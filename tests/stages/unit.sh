@@ -76,6 +76,7 @@ stage_seeds() {
     counted seeds build-test/src/tools/muster-sim --seeds 1..16 --shrink 0 --out "$logs"
     counted combined-seeds build-test/src/tools/muster-sim --scenario combined --nodes 30 --seeds 1..60 --shrink 0 --out "$logs"
     counted survival-seeds build-test/src/tools/muster-sim --scenario survival --nodes 30 --seeds 1..24 --shrink 0 --out "$logs"
+    counted load-seeds build-test/src/tools/muster-sim --scenario saturated-links --nodes 3 --seeds 1..12 --shrink 0 --out "$logs"
     counted shard-seeds build-test/src/tools/muster-sim --scenario shards --seeds 1..24 --shrink 0 --out "$logs"
     counted move-seeds build-test/src/tools/muster-sim --scenario shard-moves --seeds 1..24 --shrink 0 --out "$logs"
     counted failover-seeds build-test/src/tools/muster-sim --scenario rolling-failover --seeds 1..24 --shrink 0 --out "$logs"

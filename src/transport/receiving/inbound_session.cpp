@@ -10,6 +10,13 @@ namespace {
 /// wait for the reply from a worker. Half of that leaves room for the next small ask.
 constexpr std::size_t postponed_bytes_max = FlightWindow::bytes_initial / 8;
 
+/// Never 0, which stands for no time.
+std::uint64_t ack_time_of(Instant now) noexcept {
+    const auto microseconds =
+        static_cast<std::uint64_t>(now.time_since_epoch() / std::chrono::microseconds{1});
+    return 1 + microseconds % wire::ack_microseconds_max;
+}
+
 } // namespace
 
 InboundSession::InboundSession(Context& context, ReceiveBudget& budget, TellOrigin origin,
@@ -98,11 +105,12 @@ void InboundSession::collect_acks(SendBatch& batch, AckPacing pacing) {
 
     paced_until_ = now + ack_interval_min;
     ack_deadline_.reset();
+    const std::uint64_t time = origin_.agreement.meets(wire::ack_time_needs) ? ack_time_of(now) : 0;
     for (const wire::Lane lane : wire::all_lanes) {
         UndeliveredBytes& undelivered = receiver_.undelivered(lane);
         if (undelivered.ack_due() == AckDue::No) continue;
-        batch.add_frame(
-            wire::Ack{lane, undelivered.acknowledge(), lanes_[lane] ? lanes_[lane]->text_credit() : 0});
+        const std::uint64_t text_credit = lanes_[lane] ? lanes_[lane]->text_credit() : 0;
+        batch.add_frame(wire::Ack{lane, undelivered.acknowledge(), text_credit, time});
     }
 }
 

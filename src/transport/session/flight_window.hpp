@@ -9,6 +9,9 @@
 /// it, so the sender *probes*, as BBR does: it lets its own bytes leave the queues, and measures the base
 /// delay again. The window then shrinks only for the part of the delay that went away.
 ///
+/// Two floods in opposite directions would each take the other's queue for base delay, and outbid each other
+/// without end. So the base delay is the sum of two one-way delays, each with a minimum of its own.
+///
 /// Nothing but a probe lowers the window, so a pause costs nothing. Sharing the link is left to TCP.
 #include <cstddef>
 #include <muster/time.hpp>
@@ -34,8 +37,10 @@ public:
     std::size_t bytes() const noexcept { return probe_ ? probe_->bytes : bytes_; }
     /// The longest that a full window should take until it is acknowledged.
     Duration drain_time() const noexcept { return base_delay_ + margin(); }
-    /// `flight` bytes were in flight, and the last of them was acknowledged after `took`.
-    void measured(std::size_t flight, Duration took, Instant now) noexcept;
+    /// `flight` bytes were in flight, and the last of them was acknowledged after `took`. The peer sent that
+    /// acknowledgement at `peer_time`, by its own clock.
+    void measured(std::size_t flight, Duration took, Instant now,
+                  std::optional<Instant> peer_time = {}) noexcept;
 
 private:
     struct Sample {
@@ -44,6 +49,8 @@ private:
 
         std::size_t flight = 0;
         Duration took{};
+        Duration back{}; ///< the acknowledgement's part of `took`, plus the offset between the clocks
+        bool has_back = false;
     };
     struct Probe {
         Instant began_at;
@@ -53,16 +60,20 @@ private:
 
     Duration margin() const noexcept;
     Duration target() const noexcept { return base_delay_ + margin() / 2; }
+    Duration excused_delay(const Sample& sample) const noexcept;
     bool can_be_cause(const Sample& sample) const noexcept;
+    void lower_base_delay(const Sample& sample) noexcept;
     void grow(const Sample& sample) noexcept;
     bool is_probe_due(const Sample& sample, Instant now) noexcept;
     void drain(const Sample& loaded) noexcept;
-    void end_probe(Duration base_delay) noexcept;
+    void end_probe(const Sample& unloaded) noexcept;
 
     std::size_t bytes_ = bytes_initial;
     bool has_filled_path_ = false; ///< a probe has found that the session's own bytes caused the delay
     Duration round_trip_min_;
     Duration base_delay_;
+    Duration forward_min_ = Duration::max(); ///< since the last probe
+    Duration back_min_ = Duration::max();
     std::optional<Instant> above_target_since_; ///< while the window is in use
     std::optional<Instant> above_margin_since_;
     std::optional<Probe> probe_;

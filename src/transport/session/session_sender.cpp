@@ -15,6 +15,11 @@ constexpr std::size_t awaited_room_max = 64 * 1024;
 /// A window is not divided into smaller segments, which would fill hardly more than one packet.
 constexpr std::size_t divided_bytes_min = 2 * 1024;
 
+std::optional<Instant> time_of(const wire::Ack& ack) noexcept {
+    if (ack.microseconds == 0) return std::nullopt;
+    return Instant{std::chrono::microseconds{ack.microseconds}};
+}
+
 } // namespace
 
 wire::Resume SessionSender::connect(const wire::Token& token, std::uint64_t attempt, Instant now) {
@@ -86,19 +91,20 @@ Violation SessionSender::acknowledged(const wire::Ack& ack, Instant now) {
         ++progress_;
         progress_at_ = now;
     }
-    measure(lane, ack.position.received, now);
+    measure(lane, ack, now);
     lane.acked = ack.position;
     return std::nullopt;
 }
 
-/// Forgets the segments up to `received`, and gives the window the round trip of the newest byte. That byte
+/// Forgets the acknowledged segments, and gives the window the round trip of the newest byte. That byte
 /// may be inside a segment: on a path that has become slow, the end of a large one comes too late.
-void SessionSender::measure(LaneState& lane, std::uint64_t received, Instant now) {
+void SessionSender::measure(LaneState& lane, const wire::Ack& ack, Instant now) {
+    const std::uint64_t received = ack.position.received;
     Fifo<InFlight>& segments = lane.segments;
     if (received > lane.acked.received) {
         while (segments.front().end < received) segments.pop_front();
         const InFlight& newest = segments.front();
-        window_.measured(newest.flight - (newest.end - received), now - newest.sent_at, now);
+        window_.measured(newest.flight - (newest.end - received), now - newest.sent_at, now, time_of(ack));
     }
     while (!segments.empty() && segments.front().end <= received) segments.pop_front();
 }

@@ -106,7 +106,7 @@ private:
     bool may_send() const noexcept { return state_ == State::Attached || state_ == State::SendingEarly; }
     bool awaits_reply() const noexcept { return state_ == State::Resuming || state_ == State::SendingEarly; }
     static Violation validate(const LaneState& lane, const wire::LanePosition& position) noexcept;
-    void measure(LaneState& lane, std::uint64_t received, Instant now);
+    void measure(LaneState& lane, const wire::Ack& ack, Instant now);
     wire::PerLane<wire::LanePosition> acked_positions() const noexcept;
     /// Invariants (ENSURE), at the end of an input. `before`: acked_positions() at its start.
     void check(const wire::PerLane<wire::LanePosition>& before) const noexcept;

@@ -34,7 +34,7 @@ public:
             segments_.pop_front();
             now_ = std::max(now_, segment.acknowledged_at);
             segment.sender->flight -= segment.bytes;
-            segment.sender->window.measured(segment.flight, now_ - segment.sent_at, now_);
+            segment.sender->window.measured(segment.flight, now_ - segment.sent_at, now_, now_ + 5h);
             send(*segment.sender);
             figures.longest_queue = std::max(figures.longest_queue, queue());
             figures.share_of_link += 1.0 * time_for(segment.bytes) / time;
@@ -169,6 +169,25 @@ TEST(SessionFlightWindow, DoesNotBuildAQueueOnTheOneThatItFoundAtItsStart) {
     }
     link.run_for(10s);
     EXPECT_LT(link.run_for(2min).longest_queue, 300ms);
+}
+
+TEST(SessionFlightWindow, ManyFloodsOnAFastLinkDelayNoHeartbeatByASecond) {
+    SharedLink link{12'500, 2ms};
+    for (int sender = 0; sender < 20; ++sender) {
+        link.add_sender(link.round_trip);
+        link.run_for(130ms);
+    }
+    link.run_for(10s);
+    EXPECT_LT(link.run_for(1min).longest_queue, 600ms);
+}
+
+TEST(SessionFlightWindow, ShrinksBehindALongQueueOnlyWithoutThePeersTime) {
+    for (const bool has_time : {false, true}) {
+        FlightWindow window{30ms};
+        for (Instant now{1h}; now < Instant{1h + 10s}; now += 900ms)
+            window.measured(window.bytes(), 900ms, now, has_time ? std::optional{now - 1h} : std::nullopt);
+        EXPECT_EQ(window.bytes() >= FlightWindow::bytes_initial, has_time);
+    }
 }
 
 // A token bucket passes the first flight at once, however low its rate is.

@@ -20,6 +20,16 @@ protected:
         EXPECT_TRUE(tell(a, "/x", bytes) && all_arrive());
         return network.now() - start;
     }
+    /// Runs for a second, which is also the longest result.
+    Duration heartbeat_delay() {
+        const Instant sent_at = network.now();
+        Duration delay = 1s;
+        b.handler.also = [&] { delay = network.now() - sent_at; };
+        a.transport->send(Destination{b.address()}, Heartbeat{a.address(), 1, 0});
+        network.run_for(1s);
+        b.handler.also = nullptr;
+        return delay;
+    }
     /// Sends a tell every 10 ms. Returns the most that were under way at once.
     int tell_steadily(std::size_t bytes, Duration time) {
         int most = 0;
@@ -80,6 +90,29 @@ TEST_F(SessionPaths, AFloodDoesNotOverflowTheQueueOfASlowLink) {
     network.on_trace({});
 }
 
+TEST_F(SessionPaths, FloodsInOppositeDirectionsDoNotOutbidEachOther) {
+    const sim::LinkFaults path{.delay = {.min = 15ms}, .bytes_per_second = 500'000};
+    links->set(a.id, b.id, path);
+    links->set(b.id, a.id, path);
+    auto tell_back = [&, next = 0]() mutable {
+        std::string text = std::to_string(next);
+        text.resize(10'000, ' ');
+        const Tell back{.target_path = "/y", .payload = std::as_bytes(std::span{text})};
+        return b.transport->tell(a.address(), back) == TellResult::Queued && ++next > 0;
+    };
+
+    Duration longest{};
+    for (int second = 0; second < 100; ++second) {
+        fill(a, "/x", 10'000);
+        longest = std::max(longest, heartbeat_delay());
+        while (tell_back()) {
+        }
+    }
+    EXPECT_LT(longest, 200ms);
+    EXPECT_GE(b.sink->next["/x"], 3000) << "of 5000";
+    EXPECT_GE(a.sink->next["/y"], 3000);
+}
+
 TEST_F(SessionPaths, HeartbeatsPassAgainOnceALinkThatBecameSlowHasDrainedOneWindow) {
     set_path(2ms, {.bytes_per_second = 125'000'000});
     for (int warm = 0; warm < 4; ++warm) time_to_deliver(100'000);
@@ -87,14 +120,7 @@ TEST_F(SessionPaths, HeartbeatsPassAgainOnceALinkThatBecameSlowHasDrainedOneWind
     set_path(2ms, {.bytes_per_second = 125'000});
     fill(a, "/x", 1000);
     network.run_for(4s);
-
-    const Instant sent_at = network.now();
-    std::optional<Duration> delay;
-    b.handler.also = [&] { delay = network.now() - sent_at; };
-    a.transport->send(Destination{b.address()}, Heartbeat{a.address(), 1, 0});
-    network.run_for(1s);
-    b.handler.also = nullptr;
-    EXPECT_LT(delay.value_or(1s), 70ms);
+    EXPECT_LT(heartbeat_delay(), 70ms);
 }
 
 } // namespace

@@ -43,6 +43,11 @@ TEST(SessionFrames, HaveFixedBytes) {
     const wire::SessionFrame with_credit = wire::Ack{Lane::Priority, {4, 3, 2, 5}, 9};
     EXPECT_EQ(numbers(with_credit), (std::vector{67, 0, 4, 3, 2, 5, 9}));
     EXPECT_TRUE(wire::parse_session_frame(session_body(with_credit)) == with_credit);
+    const wire::SessionFrame with_time = wire::Ack{Lane::Priority, {4, 3, 2, 5}, 0, 7};
+    EXPECT_EQ(numbers(with_time), (std::vector{67, 0, 4, 3, 2, 5, 0, 7}));
+    EXPECT_TRUE(wire::parse_session_frame(session_body(with_time)) == with_time);
+    EXPECT_FALSE(
+        wire::parse_session_frame(session_body(wire::Ack{.microseconds = wire::ack_microseconds_max + 1})));
 }
 
 TEST(SessionFrames, RoundTripAndAreRefusedWhenTruncatedOrExtended) {
