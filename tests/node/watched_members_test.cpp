@@ -189,6 +189,40 @@ TEST_P(WatchedMembers, EachWatchOfANodeThatNeverJoinsEndsAfterFiveSeconds) {
     EXPECT_EQ(watches(0), 0);
 }
 
+TEST_P(WatchedMembers, AProgramThatRetriesItsWatchWaitsOnlyOnce) {
+    start_without_joining(world.add_node());
+    watch(incarnation(3));
+    for (std::size_t attempts = 2; attempts <= 4; ++attempts) {
+        world.run_for(20s);
+        watch(incarnation(3));
+        EXPECT_EQ(fates, Fates(attempts, ActorFate::NodeRemoved));
+    }
+
+    world.run_for(31s);
+    fates.clear();
+    expect_watches_to_begin_at_join(3);
+}
+
+TEST_P(WatchedMembers, WatchesWaitAgainForAnOverdueNodeOnceItHasConnected) {
+    start_without_joining(world.add_node());
+    watch(plain(3));
+    watch(incarnation(3));
+    EXPECT_EQ(fates_after(6s), Fates(2, ActorFate::NodeRemoved));
+
+    fates.clear();
+    ASSERT_EQ(node(3).tell(plain(0), text("hello")), TellResult::Queued);
+    ASSERT_TRUE(world.run_until([&] { return handled == 1; }, 5s));
+    expect_watches_to_begin_at_join(3);
+}
+
+TEST_P(WatchedMembers, AWatchOfNobodyOrOfAnotherClusterEndsAtOnce) {
+    Address foreign = world[2].address;
+    foreign.system = "another";
+    watch(ActorAddress{});
+    watch(ActorAddress::of(foreign, child).value());
+    EXPECT_EQ(fates, Fates(2, ActorFate::NodeRemoved));
+}
+
 TEST_P(WatchedMembers, AWatchThatIsCancelledWhileItWaitsNeverBegins) {
     start_without_joining(world.add_node());
     watch(incarnation(3));

@@ -17,6 +17,11 @@ bool is_unknown_successor(const Gossip& gossip, const UniqueAddress& node) {
            (has_tombstone_at(gossip, node.address()) || !gossip.find_all(node.address()).empty());
 }
 
+/// False for nobody, and for an address of another cluster.
+bool could_join(const Address& node, const Address& self) {
+    return !node.is_local() && node.protocol == self.protocol && node.system == self.system;
+}
+
 } // namespace
 
 std::optional<UniqueAddress> member_hosting(const MembershipState& state, const ActorAddress& actor) {
@@ -29,13 +34,22 @@ std::optional<UniqueAddress> member_hosting(const MembershipState& state, const 
 }
 
 bool PendingWatches::is_unknown(const MembershipState& state, const ActorAddress& actor) const {
-    if (member_hosting(state, actor)) return false;
+    if (member_hosting(state, actor) || !could_join(actor.node(), state.self.address())) return false;
     if (const auto uid = actor.uid()) return !state.latest().is_tombstoned({actor.node(), *uid});
     return !has_tombstone_at(state.latest(), actor.node()) || successors_.contains(actor.node());
 }
 
 void PendingWatches::on_connected(const MembershipState& state, const UniqueAddress& peer) {
     if (is_unknown_successor(state.latest(), peer)) successors_[peer.address()] = peer.uid();
+    overdue_.erase({peer.address(), peer.uid()});
+    overdue_.erase({peer.address(), std::nullopt});
+}
+
+bool PendingWatches::renew_overdue(const ActorAddress& actor) {
+    const auto found = overdue_.find({actor.node(), actor.uid()});
+    if (found == overdue_.end()) return false;
+    found->second = ticks_ + overdue_ticks;
+    return true;
 }
 
 bool PendingWatches::add(std::shared_ptr<ActorWatch> watch) {
@@ -66,11 +80,15 @@ PendingWatches::Released PendingWatches::on_published(const MembershipState& sta
 
 PendingWatches::Released PendingWatches::tick() {
     ++ticks_;
+    std::erase_if(overdue_, [this](const auto& node) { return node.second <= ticks_; });
+
     Released released;
     for (auto at = by_node_.begin(); at != by_node_.end();) {
         std::list<Pending>& waiting = at->second;
-        for (; !waiting.empty() && waiting.front().last_tick <= ticks_; waiting.pop_front())
-            released.push_back(std::move(waiting.front().watch));
+        for (; !waiting.empty() && waiting.front().last_tick <= ticks_; waiting.pop_front()) {
+            const auto& watch = released.emplace_back(std::move(waiting.front().watch));
+            if (!watch->is_over && overdue_.size() < max_) overdue_[at->first] = ticks_ + overdue_ticks;
+        }
         at = waiting.empty() ? by_node_.erase(at) : std::next(at);
     }
     size_ -= released.size();

@@ -5,6 +5,9 @@
 /// The address of an actor can arrive before the gossip that its node has joined. So such a watch waits
 /// until the node is a member or has a tombstone, and for at most `ticks_max` ticks. A stall of this process
 /// counts as one tick, and so leaves time to read the gossip.
+///
+/// A node for which a watch has waited in vain is overdue, and further watches do not wait for it. Otherwise
+/// a program that retries its watch would wait again at every attempt.
 #include "actor_watches.hpp"
 #include <list>
 #include <muster/cluster/state/membership.hpp>
@@ -18,15 +21,19 @@ class PendingWatches {
 public:
     static constexpr std::chrono::milliseconds tick_interval{500};
     static constexpr std::uint64_t ticks_max = 10;
+    /// A node stays overdue for so long after its last watch, or until it connects.
+    static constexpr std::uint64_t overdue_ticks = 60;
     using Released = std::vector<std::shared_ptr<ActorWatch>>;
 
     explicit PendingWatches(std::size_t max = ActorWatches::watches_max) noexcept : max_(max) {}
 
-    /// Whether the node of `actor` is neither a member nor known to be removed. An address without a uid
+    /// Whether the node of `actor` is no member, but could become one. An address without a uid
     /// means the removed incarnation there, unless another one has connected since.
     bool is_unknown(const MembershipState& state, const ActorAddress& actor) const;
     void on_connected(const MembershipState& state, const UniqueAddress& peer);
 
+    /// Whether the node of `actor` is overdue. If so, its `overdue_ticks` begin anew.
+    bool renew_overdue(const ActorAddress& actor);
     /// False if too many wait. A cancelled watch counts until it is released.
     bool add(std::shared_ptr<ActorWatch> watch);
     /// Releases the watches whose node is no longer unknown.
@@ -34,8 +41,10 @@ public:
     /// Releases the watches whose time is over.
     Released tick();
     std::size_t size() const noexcept { return size_; }
+    bool needs_ticks() const noexcept { return size_ != 0 || !overdue_.empty(); }
 
 private:
+    using NodeName = std::pair<Address, std::optional<Uid>>;
     struct Pending {
         std::shared_ptr<ActorWatch> watch;
         std::uint64_t last_tick = 0;
@@ -44,7 +53,9 @@ private:
     std::size_t max_;
     std::size_t size_ = 0;
     std::uint64_t ticks_ = 0;
-    std::map<std::pair<Address, std::optional<Uid>>, std::list<Pending>> by_node_; ///< none is empty
+    std::map<NodeName, std::list<Pending>> by_node_; ///< none is empty
+    /// With the last tick of each. Beyond `max_` nodes, every watch of a further one waits.
+    std::map<NodeName, std::uint64_t> overdue_;
     /// Non-members that have connected from the address of a member or a tombstone, which limits them.
     std::map<Address, Uid> successors_;
 };

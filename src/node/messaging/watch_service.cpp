@@ -134,7 +134,7 @@ Registration WatchService::watch_actor(const ActorAddress& actor, ActorWatch::Ca
 void WatchService::add(const std::shared_ptr<ActorWatch>& watch) {
     if (is_stopped_ || watch->is_over) return;
     const auto state = port_->published.state();
-    if (!pending_.is_unknown(*state, watch->actor))
+    if (!pending_.is_unknown(*state, watch->actor) || pending_.renew_overdue(watch->actor))
         begin(watch, *state);
     else if (!pending_.add(watch))
         notify(watch, ActorFate::Refused);
@@ -270,7 +270,7 @@ void WatchService::tend_actor_watches() {
         runtime_.metrics().counter("node.watches.messages_dropped").add(dropped);
     for (auto& [watch, fate] : actor_watches_.take_notices()) notify(std::move(watch), fate);
 
-    if (pending_.size() != 0 && !pending_timer_.is_set()) {
+    if (pending_.needs_ticks() && !pending_timer_.is_set()) {
         const Instant due = runtime_.monotonic_now() + PendingWatches::tick_interval;
         pending_timer_.set(runtime_, due, weak_from_this(), [](WatchService& self) {
             self.begin_all(self.pending_.tick(), *self.port_->published.state());
