@@ -20,6 +20,8 @@ using boost::asio::use_awaitable;
 constexpr std::size_t item_count = 20'000;
 constexpr std::size_t item_bytes = 4096;
 constexpr std::array<std::size_t, 2> both_nodes{0, 1};
+/// Longer than the default turn_timeout, so that a mapper's wait for room is too.
+constexpr std::chrono::seconds counter_pause{12};
 
 struct Item {
     static constexpr auto manifest = "item";
@@ -29,12 +31,13 @@ struct Item {
 struct Totals {
     std::size_t counted = 0;
     std::size_t refused = 0;
+    std::size_t cancelled = 0; ///< of those refused
 };
 
 struct Counter : Actor<Counter, Item> {
     explicit Counter(Totals* all) : totals(all) {}
     awaitable<void> on(Item /*item*/) {
-        if (++totals->counted % 1000 == 0) co_await sleep(3s);
+        if (++totals->counted % 1000 == 0) co_await sleep(counter_pause);
     }
     Totals* totals;
 };
@@ -49,6 +52,7 @@ struct Mapper : Actor<Mapper, Item> {
         else
             sent = counters.tell(item.counter, item);
         if (!sent) ++totals->refused;
+        if (!sent && sent.error() == Errc::cancelled) ++totals->cancelled;
     }
     Totals* totals;
     bool waits_for_room;
@@ -64,7 +68,7 @@ struct Source : Actor<Source, Item> {
 class EntityPipeline : public testing::Test {
 public:
     void run(bool waits_for_room, const ActorOptions& mappers = {.name = "mappers"}) {
-        kit.start<Counter>({.name = "counters"}, &totals);
+        kit.start<Counter>({.name = "counters", .turn_timeout = 5min}, &totals);
         kit.start<Mapper>(mappers, &totals, waits_for_room);
         kit.start<Source>({.name = "sources"}, &senders);
         kit.advance(10s);
@@ -100,6 +104,7 @@ public:
 TEST_F(EntityPipeline, CancelsATellThatWaitsBeyondTheTurnTimeout) {
     run(true);
     EXPECT_GT(totals.refused, 0U);
+    EXPECT_EQ(totals.cancelled, totals.refused);
 }
 
 TEST_F(EntityPipeline, LosesNothingIfEachStageMayWaitForTheWholeBacklogOfTheNext) {
