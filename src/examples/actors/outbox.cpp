@@ -47,7 +47,9 @@ bool Outbox::try_send(const Entry& entry) {
 }
 
 void Outbox::charge(const ActorAddress& to, std::size_t bytes) {
-    if ((unasked_[to] += bytes) >= credit_step_bytes) await_credit(to, unasked_.extract(to).mapped());
+    std::size_t& unasked = unasked_[to];
+    unasked += bytes;
+    if (unasked >= credit_step_bytes) await_credit(to, unasked_.extract(to).mapped());
     if (unasked_.size() < recipients_max) return;
     for (const auto& [recipient, sent] : unasked_) await_credit(recipient, sent);
     unasked_.clear();
