@@ -3,8 +3,8 @@
 // TO in `stream` is handler, entities or topic. It has these commands beside those of commands.hpp:
 //
 //     entities host|proxy       starts the entity type
-//     resize BYTES              sets the size of each entity's state, and reports how many had that size
-//     before topic subscribe|publish   starts the topics
+//     resize BYTES              resizes each entity's state, and reports how many already had that size
+//     topic subscribe|publish   starts the topics
 //
 // Everything runs on the node's loop, as it does with the default of no workers.
 #include <boost/asio/co_spawn.hpp>

@@ -57,7 +57,7 @@ TEST_F(DecoratedSessions, KeepBothSecondConnectionsWhileOneSideWaitsForItsResump
     const Tell back{.target_path = "/x", .payload = std::as_bytes(std::span{large})};
     ASSERT_EQ(b.transport->tell(a.address(), back), TellResult::Queued);
     network.run_for(41s);
-    // The stuck stream is replaced again and again, and may be between two connections.
+    // The stuck stream is replaced every 3 s, so each new dial waits for a random backoff of up to 5 s.
     within(5s,
            [&] { return a.metric("transport.links.inbound") + b.metric("transport.links.inbound") == 3; });
     EXPECT_EQ(a.metric("transport.side_channels.opened") + b.metric("transport.side_channels.opened"), 2);
