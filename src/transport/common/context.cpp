@@ -129,9 +129,11 @@ void Context::refused_by_tls(const Error& error, LogPeer peer, LogLevel level) {
 
 LogLevel Context::level_of(const action::Log& record) noexcept {
     if (!record.is_quarantine_notice) return record.level;
-    if (now() < next_quarantine_warning_) return LogLevel::Info;
-    next_quarantine_warning_ = now() + quarantine_warning_interval;
-    return record.level;
+    std::atomic<Instant>& next = budgets->next_quarantine_warning;
+    Instant due = next.load();
+    if (now() < due) return LogLevel::Info;
+    const bool is_first = next.compare_exchange_strong(due, now() + quarantine_warning_interval);
+    return is_first ? record.level : LogLevel::Info;
 }
 
 void Context::arm_sweep() {

@@ -146,7 +146,7 @@ struct Context : std::enable_shared_from_this<Context> {
     /// Counts and logs why a dialled connection came to nothing before Hello, or behind it.
     void refused_by_tls(const Error& error, LogPeer peer, LogLevel level);
     /// The level at which to write `record`. Every member tells a removed node of its quarantine, on every
-    /// connection, so only one such notice a minute is a warning.
+    /// connection, so only one such notice a minute is a warning, whichever loop gets it.
     LogLevel level_of(const action::Log& record) noexcept;
     /// To be called when something starts that has deadlines, which `sweep` checks.
     void arm_sweep();
@@ -202,8 +202,6 @@ struct Context : std::enable_shared_from_this<Context> {
 private:
     Context(net::Runtime& runtime, TcpTransportOptions options, std::unique_ptr<Guard> guard,
             UniqueAddress self, const Context* node);
-
-    Instant next_quarantine_warning_ = Instant::min();
 };
 
 /// Counts and logs the exception that a sink threw over `tells`. To be called inside the catch block.

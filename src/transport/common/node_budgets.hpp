@@ -30,6 +30,7 @@ struct NodeBudgets {
     const std::shared_ptr<BlockPool> blocks = std::make_shared<BlockPool>();
     /// Rises whenever a lane waits for assembly memory, which a stalled tell on another loop may hold.
     std::atomic<std::uint64_t> assembly_shortages{0};
+    std::atomic<Instant> next_quarantine_warning{Instant::min()}; ///< see Context::level_of()
 
     // Sums of a BudgetShare for each loop.
     std::atomic<std::size_t> credit_windows{0};
