@@ -98,7 +98,7 @@ void Service::report_first(const std::shared_ptr<Observer>& observer, std::span<
     for (; !members.empty() && !observer->is_over && runtime_.monotonic_now() < ends_at;
          members = members.subspan(1))
         observer->call(members.front());
-    report(observer, members);
+    if (!members.empty() && !observer->is_over) report_later(observer, members);
 }
 
 void Service::before_published(const MembershipState& state) {
@@ -208,10 +208,13 @@ void Service::report(const std::shared_ptr<Observer>& observer, std::span<const 
             count_skipped(*observer);
         }
     }
+    report_later(observer, changes);
+}
 
+void Service::report_later(const std::shared_ptr<Observer>& observer, std::span<const MemberState> changes) {
     const Instant now = runtime_.monotonic_now();
-    waiting.push(changes, now);
-    waiting.end_batch(now);
+    observer->waiting.push(changes, now);
+    observer->waiting.end_batch(now);
     const std::weak_ptr<Observer> weak = observer;
     observer->next_batch.set(runtime_, now, weak, [weak](const Observer& waiter) {
         if (const auto self = waiter.service.lock(); self && !self->is_closed_) self->report(weak.lock(), {});

@@ -85,6 +85,8 @@ private:
     void report_first(const std::shared_ptr<Observer>& observer, std::span<const MemberState> members);
     /// Calls back within the observer's time budget, and queues the remaining `changes`.
     void report(const std::shared_ptr<Observer>& observer, std::span<const MemberState> changes);
+    /// Ends a batch, and leaves `changes` to the next iteration of the loop.
+    void report_later(const std::shared_ptr<Observer>& observer, std::span<const MemberState> changes);
     /// Calls back at once with the waiting changes of each chosen member, and after last_report_time_max only
     /// with its newest.
     void report_last(const std::function<bool(const UniqueAddress&)>& is_chosen);
