@@ -217,6 +217,22 @@ TEST_F(ManyCallbacks, TheAsksToACrashedMemberFailInBatches) {
     EXPECT_LT(after_crash.most_calls(), many / 5);
 }
 
+TEST_F(ManyCallbacks, SlowPostedTasksKeepTheirOrderAndLetATimerRun) {
+    auto& runtime = *world[0].runtime;
+    std::size_t calls_before_timer = many;
+    runtime.post([&] {
+        runtime.schedule(runtime.monotonic_now(), [&] { calls_before_timer = calls; });
+        for (std::size_t i = 0; i < many; ++i)
+            runtime.post([this, i] {
+                EXPECT_EQ(calls, i);
+                work();
+            });
+    });
+    ASSERT_TRUE(all_are_called());
+    world.network.run_for(1s);
+    EXPECT_EQ(calls_before_timer, std::size_t{20ms / cost});
+}
+
 TEST_F(ManyCallbacks, TheSimulatorReportsAnIterationThatGoesOnCalling) {
     const auto violation_of = [this](std::size_t count, Duration each) {
         const sim::IterationWatch watch;
