@@ -160,6 +160,7 @@ void LoopContext::take_inbox() noexcept {
 void LoopContext::run_timers() {
     if (timers_.empty()) return;
     const Instant time = now();
+    SendBudget::of_this_thread().note_iteration_start(time);
     const std::uint64_t mark = timers_.mark();
     const ForkStamp process;
     while (!stop_requested()) {
@@ -176,11 +177,6 @@ void LoopContext::run_timers() {
 }
 
 void LoopContext::run_ready() {
-    // Each task may have a budget of its own, and the thread may lose its core in any of them. The time of
-    // the timers does not count, or slow timers would leave only one task to each iteration.
-    constexpr std::chrono::milliseconds time_max{20};
-    if (ready_.empty()) return;
-    const Instant began_at = now();
     const SendBudget& sends = SendBudget::of_this_thread();
     for (std::size_t left = ready_per_turn_max; left > 0 && !stop_requested() && !sends.ends_iteration();
          --left) {
@@ -190,7 +186,6 @@ void LoopContext::run_ready() {
         task->function_(task, LoopTask::Act::Run);
         stop_forked_child(process);
         recycled_.rethrow_pending_exception();
-        if (ready_.empty() || now() - began_at >= time_max) return;
     }
 }
 

@@ -10,11 +10,13 @@ namespace muster::net {
 SendBudget::Iteration::Iteration(const LoopContext& loop) noexcept
     : budget_(of_this_thread()), outer_(std::exchange(budget_.loop_, &loop)) {
     budget_.has_run_loop_ = true;
+    budget_.iteration_start_.reset();
     budget_.begin();
 }
 
 SendBudget::Iteration::~Iteration() {
     budget_.loop_ = outer_;
+    budget_.iteration_start_.reset();
     budget_.begin();
 }
 

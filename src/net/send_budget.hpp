@@ -9,6 +9,7 @@
 /// before it looks at timers and sockets, so it also ends its iteration when a new budget begins.
 #include <cstdint>
 #include <muster/time.hpp>
+#include <optional>
 
 namespace muster::net {
 
@@ -52,6 +53,12 @@ public:
     bool has_run_loop() const noexcept { return has_run_loop_; }
     /// Differs between any two iterations on this thread.
     std::uint64_t number() const noexcept { return number_; }
+    /// The loop passes on the time that it has read for its timers, which saves another reading.
+    void note_iteration_start(Instant time) noexcept { iteration_start_ = time; }
+    /// How long the present iteration has run. Zero outside a loop, and on a loop without timers.
+    Duration iteration_time() const noexcept {
+        return iteration_start_ ? now() - *iteration_start_ : Duration{};
+    }
 
 private:
     /// Reading the clock costs as much as a small tell, so later sends read it this rarely.
@@ -62,6 +69,7 @@ private:
 
     const LoopContext* loop_ = nullptr; ///< null on any other executor
     std::uint64_t number_ = 1;
+    std::optional<Instant> iteration_start_;
     Instant began_at_{};
     std::uint32_t sends_ = 0;
     bool is_used_up_ = false;

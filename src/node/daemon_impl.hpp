@@ -342,6 +342,7 @@ private:
     std::size_t publications_held_ = 0; ///< the last so many wait for the I/O loops
     std::list<UpWaiter> up_waiters_;    ///< cancelled ones go when another one comes
     net::Notifier published_;
+    net::TimerSlot publication_timer_;
     net::Notifier finished_;
     net::TaskGroup tasks_; ///< everything periodic
     net::TaskGroup main_;  ///< run(), which owns this object while it runs

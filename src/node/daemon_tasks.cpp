@@ -3,6 +3,7 @@
 /// The coroutine of each peer's connection is the transport's Association::run().
 #include "daemon_impl.hpp"
 #include "metadata/service.hpp"
+#include "net/send_budget.hpp"
 #include "node/common/downing.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
@@ -12,6 +13,8 @@ namespace muster {
 namespace {
 
 constexpr auto joined_check_interval = std::chrono::seconds(1);
+/// The events of a change cannot be divided. After this much of an iteration they wait for the next one.
+constexpr auto publication_start_max = std::chrono::milliseconds(20);
 
 } // namespace
 
@@ -50,6 +53,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     timers_.cancel_all();
     settle_timer_.cancel(runtime_);
     vote_timer_.cancel(runtime_);
+    publication_timer_.cancel(runtime_);
     loop_monitor_.stop();
     leave_->stop();
     lease_->stop();
@@ -177,7 +181,11 @@ net::Task<void> Daemon::ticks() {
 
 net::Task<void> Daemon::publisher() {
     while (true) {
-        deliver_publications();
+        if (net::SendBudget::of_this_thread().iteration_time() < publication_start_max)
+            deliver_publications();
+        else if (!publication_timer_.is_set())
+            publication_timer_.set(runtime_, runtime_.monotonic_now(), weak_from_this(),
+                                   [](Daemon& self) { self.deliver_publications(); });
         auto woken = co_await published_.wait();
         if (!woken) co_return;
     }

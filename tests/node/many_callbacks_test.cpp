@@ -217,20 +217,23 @@ TEST_F(ManyCallbacks, TheAsksToACrashedMemberFailInBatches) {
     EXPECT_LT(after_crash.most_calls(), many / 5);
 }
 
-TEST_F(ManyCallbacks, SlowPostedTasksKeepTheirOrderAndLetATimerRun) {
+TEST_F(ManyCallbacks, MembershipEventsDoNotLengthenAnIterationThatHasRunLong) {
     auto& runtime = *world[0].runtime;
-    std::size_t calls_before_timer = many;
-    runtime.post([&] {
-        runtime.schedule(runtime.monotonic_now(), [&] { calls_before_timer = calls; });
-        for (std::size_t i = 0; i < many; ++i)
-            runtime.post([this, i] {
-                EXPECT_EQ(calls, i);
-                work();
-            });
+    bool has_timer_run = false;
+    std::optional<bool> came_after_timer;
+    world.network.run_for(5s);
+    const auto subscription = node().events().subscribe([&](const ClusterEvent&) {
+        if (!came_after_timer) came_after_timer = has_timer_run;
     });
-    ASSERT_TRUE(all_are_called());
+    world.network.run_for(1ms);
+    came_after_timer.reset();
+    runtime.post([&] {
+        runtime.schedule(runtime.monotonic_now(), [&] { has_timer_run = true; });
+        runtime.spend(30ms);
+        node().leave();
+    });
     world.network.run_for(1s);
-    EXPECT_EQ(calls_before_timer, std::size_t{20ms / cost});
+    EXPECT_EQ(came_after_timer, true);
 }
 
 TEST_F(ManyCallbacks, TheSimulatorReportsAnIterationThatGoesOnCalling) {
