@@ -32,6 +32,9 @@ SPDX = 'SPDX-License-Identifier: Apache-2.0'
 
 # Names that are called, specialised or required by somebody else's code, each with who that is.
 USED_ELSEWHERE = {
+    'compare_with_library': 'the loader calls it',
+    'push_macro': 'a pragma',
+    'pop_macro': 'a pragma',
     'is_steady': 'a Clock of std::chrono has it',
     'save_binary': "Boost's Archive concept has it",
     'load_binary': "Boost's Archive concept has it",
@@ -147,7 +150,7 @@ def build_lists(tree):
 
 
 def unincluded(tree):
-    places = [pathlib.Path('src'), pathlib.Path('include')]
+    places = [pathlib.Path('src'), pathlib.Path('include'), pathlib.Path('src/net/wrappers')]
     for path in tree.paths:
         if path.name == 'meson.build':
             for name in re.findall(r"include_directories\('([^']+)'\)", tree.texts[path]):

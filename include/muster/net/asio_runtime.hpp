@@ -32,11 +32,15 @@ result<std::unique_ptr<Runtime>> make_hosted_runtime(boost::asio::io_context& co
 /// other handlers. While the Runtime exists, `context` has work. The thread that runs `context` destroys the
 /// Runtime, or any thread while none runs it. Errors: no_descriptors, no_memory; not_supported where program
 /// and library have an Asio call stack each (a program that hides Boost's symbols: the scheduler of `context`
-/// would crash).
+/// would crash), or differ in a compiler flag that changes an io_context.
 ///
 /// Inline, so that the mark lies on the stack which the program's own handlers of `context` use.
 inline result<std::unique_ptr<Runtime>> make_asio_runtime(boost::asio::io_context& context,
                                                           RuntimeOptions options = {}) {
+    namespace flags = detail::build_flags;
+    if (auto ok = flags::check({flags::has_epoll, flags::has_handler_tracking, flags::has_typeid}); !ok)
+        return ok.error();
+
     using boost::asio::detail::thread_context;
     using boost::asio::detail::thread_info_base;
     thread_context mark;

@@ -15,6 +15,7 @@
 #include <muster/error.hpp>
 #include <muster/log.hpp>
 #include <muster/metrics.hpp>
+#include <muster/net/build_flags.hpp>
 #include <muster/net/endpoint.hpp>
 #include <muster/net/idle_policy.hpp>
 #include <muster/time.hpp>
