@@ -2,6 +2,7 @@
 #pragma once
 /// The Runtime of a benchmark, by its words backend=auto|uring|epoll and spin=MICROSECONDS.
 #include <chrono>
+#include <cstdio>
 #include <memory>
 #include <muster/log.hpp>
 #include <muster/net/asio_runtime.hpp>
@@ -30,6 +31,7 @@ inline std::unique_ptr<net::Runtime> make_runtime(std::string_view program, cons
         auto made = uring::make_runtime(std::move(uring_options));
         if (made) return std::move(*made);
         if (backend == "uring") fail(program, made.error().message());
+        std::fprintf(stderr, "this node uses epoll: %s\n", made.error().message().c_str());
     }
     auto made = net::make_asio_runtime(std::move(common));
     if (!made) fail(program, made.error().message());

@@ -8,9 +8,10 @@
 namespace muster {
 namespace {
 
-result<std::unique_ptr<net::Runtime>> make_uring(const net::RuntimeOptions& common) {
+result<std::unique_ptr<net::Runtime>> make_uring(const net::RuntimeOptions& common, Backend backend) {
     uring::Options options;
     static_cast<net::RuntimeOptions&>(options) = common;
+    options.io_loops_may_use_epoll = backend == Backend::Auto;
     return uring::make_runtime(std::move(options));
 }
 
@@ -39,7 +40,7 @@ std::optional<Backend> parse_backend(std::string_view text) noexcept {
 
 result<std::unique_ptr<net::Runtime>> make_runtime(Backend backend, net::RuntimeOptions options) {
     if (backend == Backend::Epoll) return net::make_asio_runtime(std::move(options));
-    auto uring = make_uring(options);
+    auto uring = make_uring(options, backend);
     if (uring || backend == Backend::Uring) return uring;
     auto epoll = net::make_asio_runtime(std::move(options));
     if (epoll) tell_why_not_uring(**epoll, uring.error());

@@ -3,12 +3,14 @@
 
 #include "net/stream_hint.hpp"
 #include "probe.hpp"
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <ctime>
 #include <muster/ensure.hpp>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <thread>
 #include <unistd.h>
 
 namespace muster::uring {
@@ -17,6 +19,20 @@ namespace {
 constexpr std::size_t completions_per_copy = 64;
 /// Completions of one turn: a ring that fills as fast as it is emptied must not keep timers waiting.
 constexpr std::size_t completions_per_turn_max = 16 * 1024;
+
+/// Repeats `attempt`, which returns an errno value, while it lacks memory. The kernel releases the locked
+/// memory of a closed ring some milliseconds after the close.
+template <class Attempt>
+int once_memory_is_released(Attempt attempt) {
+    constexpr std::chrono::milliseconds pause{10};
+    constexpr int pauses_max = 500;
+    int error = attempt();
+    for (int pauses = 0; error == ENOMEM && pauses < pauses_max; ++pauses) {
+        std::this_thread::sleep_for(pause);
+        error = attempt();
+    }
+    return error;
+}
 
 } // namespace
 
@@ -33,7 +49,9 @@ Context::Counters::Counters(Metrics& m)
       connections(m.gauge("net.connections.open")), lateness(m.histogram("runtime.timer.lateness_ns")) {}
 
 Ring::Setup Context::ring_setup(const Options& options, TaskRun task_run_max) {
-    return {options.submission_entries, options.completion_entries, task_run_max};
+    // The kernel refuses a completion queue that is shorter than the submission queue.
+    const unsigned completion_entries = std::max(options.completion_entries, options.submission_entries);
+    return {options.submission_entries, completion_entries, task_run_max};
 }
 
 Context::Buffers Context::make_buffers(const Options& options, bool incremental) {
@@ -171,12 +189,16 @@ void Context::bind_ring() {
     if (ring_thread_ != 0 || ring_->is_inherited()) {
         for (const auto& group : buffers_) group->detach(*ring_);
         ring_.reset(); // its descriptor and memory may be the last that the limits allow
-        auto created = Ring::create(ring_setup_);
+        Ring::Created created;
+        once_memory_is_released([&] {
+            created = Ring::create(ring_setup_);
+            return created.error;
+        });
         MUSTER_ENSURE(created.ring,
                       "a thread that takes over the loop can make a ring as the first one could");
         ring_ = std::move(created.ring);
         for (const auto& group : buffers_)
-            MUSTER_ENSURE(group->attach(*ring_) == 0,
+            MUSTER_ENSURE(once_memory_is_released([&] { return group->attach(*ring_); }) == 0,
                           "a second ring takes the buffers that the first one took");
         counters_.rings.add();
     }

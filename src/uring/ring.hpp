@@ -29,7 +29,7 @@ class Ring {
 public:
     struct Setup {
         unsigned submission_entries = 256;
-        unsigned completion_entries = 16'384;
+        unsigned completion_entries = 2048;
         TaskRun task_run_max = TaskRun::Deferred;
     };
     struct Created {

@@ -25,8 +25,8 @@ WallTime read_wall_clock() noexcept {
 
 Runtime::Runtime(const Options& options)
     : log_(options.log_sink ? options.log_sink : stderr_log_sink(), read_wall_clock, options.log),
-      owned_(*this, options, [this](net::LoopRole role) { return make_io_loop(*this, role, trusted_); }) {
-    log_.count_into(metrics_);
+      owned_(*this, options, [this](net::LoopRole role) { return create_io_loop(role); }) {
+    log_.count_into(*metrics_);
 }
 
 // An optimising g++ does not see that the destroying operator delete ends in the global one.
@@ -39,12 +39,12 @@ result<std::unique_ptr<net::Runtime>> Runtime::create(Options options) {
     if (!trusted) return trusted.error();
     runtime->trusted_ = *trusted;
     Capabilities found;
-    auto context = Context::create(*trusted, runtime->metrics_, found);
+    auto context = Context::create(*trusted, *runtime->metrics_, found);
     if (!context) return context.error();
     runtime->context_ = std::move(*context);
     runtime->context_->owner().allow_takeover();
     runtime->resolver_.emplace(*runtime, options.resolve_queue_max);
-    runtime->metrics_.gauge("runtime.backend.uring").set(1);
+    runtime->metrics_->gauge("runtime.backend.uring").set(1);
     auto missing = found.missing();
     if (options.task_run_max != TaskRun::Deferred) {
         std::erase_if(missing, [](const std::string& what) { return what.starts_with("deferred"); });
@@ -139,6 +139,21 @@ result<net::Runtime*> Runtime::worker(std::size_t index) {
 result<net::Runtime*> Runtime::io_loop(std::size_t index) {
     if (auto claimed = context_->owner().claim(); !claimed) return claimed.error();
     return owned_.io_loop(index);
+}
+
+result<std::unique_ptr<net::OwnedLoop>> Runtime::create_io_loop(net::LoopRole role) {
+    auto with_ring = make_io_loop(*this, role, trusted_);
+    if (with_ring || with_ring.error() != Errc::no_memory || !trusted_.io_loops_may_use_epoll)
+        return with_ring;
+
+    auto with_epoll = net::make_epoll_loop(*this, role, trusted_.idle, metrics_);
+    if (!with_epoll) return with_epoll;
+    metrics_->gauge("runtime.backend.epoll").set(1);
+    const Error& why = with_ring.error();
+    log_.warning(
+        "runtime.uring.loop_on_epoll", "",
+        {{"loop", std::to_string(role.index)}, {"cause", why.cause.message()}, {"advice", why.advice}});
+    return with_epoll;
 }
 
 void Runtime::start_thread() {

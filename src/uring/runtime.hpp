@@ -37,7 +37,7 @@ public:
     void stop() noexcept override { context_->stop(); }
     void start_thread() override;
     Logger& log() noexcept override { return log_; }
-    Metrics& metrics() noexcept override { return metrics_; }
+    Metrics& metrics() noexcept override { return *metrics_; }
     const std::shared_ptr<ChunkPool>& chunks() noexcept override { return chunks_; }
     result<net::Runtime*> worker(std::size_t index) override;
     result<net::Runtime*> io_loop(std::size_t index) override;
@@ -47,9 +47,10 @@ public:
 private:
     explicit Runtime(const Options& options);
     void join_threads() noexcept;
+    result<std::unique_ptr<net::OwnedLoop>> create_io_loop(net::LoopRole role);
 
     Logger log_;
-    Metrics metrics_;
+    std::shared_ptr<Metrics> metrics_ = std::make_shared<Metrics>(); ///< shared with connections on epoll
     std::shared_ptr<ChunkPool> chunks_ = ChunkPool::create();
     std::unique_ptr<Context> context_;
     std::optional<net::Resolver> resolver_;

@@ -503,6 +503,16 @@ def result(**changed):
             'machine': {'cores': 2, 'cpu': 'a CPU', 'kernel': '6.1'}}
 
 
+class BackEnds(unittest.TestCase):
+    def test_only_a_cluster_with_both_back_ends_is_reported(self):
+        def text(**figures):
+            return report.hosts_and_settings({'hosts': [{'name': 'localhost', 'cores': 2}],
+                                              'runs': [{'nodes': 100, 'measurements': {'idle': {'figures': figures}}}]})
+
+        self.assertIn('only 28 of 100 nodes had io_uring', text(uring_nodes=28))
+        self.assertNotIn('io_uring', text(uring_nodes=100) + text(uring_nodes=0) + text())
+
+
 class Charts(unittest.TestCase):
     def test_only_measured_values_are_points_and_bounds_are_marked(self):
         found = {10: rates.conclusion([step(20)]), 30: rates.conclusion([step(20, busy=1), step(60, 0.5)]),

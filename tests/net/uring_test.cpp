@@ -2,6 +2,8 @@
 // What only the io_uring Runtime has: its buffers, its ring that belongs to one thread, its probe.
 #include "../support/not_run.hpp"
 #include "descriptors.hpp"
+#include "net/connection_transfer.hpp"
+#include "on_loop.hpp"
 #include "suite.hpp"
 
 #include <algorithm>
@@ -710,6 +712,100 @@ TEST_F(Uring, AMissingOptimisationIsNoWarning) {
         if (record.code != "runtime.uring.reduced") continue;
         EXPECT_EQ(record.level, LogLevel::Info);
     }
+}
+
+/// Asks for the first I/O loop on a thread that gets no memory for a ring.
+result<Runtime*> io_loop_without_locked_memory(Runtime& owner) {
+    result<Runtime*> loop = nullptr;
+    std::thread{[&] {
+        EXPECT_TRUE(deny_io_uring(ENOMEM, __NR_io_uring_setup));
+        loop = io_loop_of(owner, 0);
+    }}.join();
+    return loop;
+}
+
+TEST_F(Uring, AskedForItAnIoLoopWithoutLockedMemoryIsAnError) {
+    if (!usable_) return;
+    runtime_ = make_runtime(muster::Backend::Uring).value();
+    const auto loop = io_loop_without_locked_memory(runtime());
+    ASSERT_FALSE(loop);
+    EXPECT_EQ(loop.error().code, Errc::no_memory);
+}
+
+TEST_F(Uring, UnderAutoAnIoLoopWithoutLockedMemoryUsesEpollAndGetsWhatTheRingHasRead) {
+    if (!usable_) return;
+    const auto sink = std::make_shared<MemoryLogSink>();
+    RuntimeOptions options;
+    options.log_sink = sink;
+    runtime_ = make_runtime(muster::Backend::Auto, options).value();
+    Runtime& loop = *io_loop_without_locked_memory(runtime()).value();
+    EXPECT_EQ(loop.backend(), "epoll");
+    EXPECT_EQ(sink->count("runtime.uring.loop_on_epoll"), 1U);
+
+    std::string received;
+    const auto read_to_end = [&](std::unique_ptr<DetachedConnection> detached) -> Task<void> {
+        const auto connection = detached->attach(loop).value();
+        for (;;) {
+            const auto bytes = co_await connection->receive();
+            if (!bytes) co_return;
+            received += bytes->text();
+        }
+    };
+    const std::string early(300'000, 'a');
+    const std::string late = "z";
+    const auto body = [&]() -> Task<void> {
+        const Pair pair = co_await connect_pair();
+        co_await send_all(*pair.client, late);
+        static_cast<void>(co_await pair.server->receive()); // from here on the ring reads ahead
+        co_await send_all(*pair.client, early);
+        co_await send_all(*pair.client, late);
+        while (metric("net.receive.bytes") < std::ssize(early) + 2)
+            static_cast<void>(co_await runtime().sleep_for(1ms));
+
+        auto detached = co_await dynamic_cast<DetachableConnection&>(*pair.server).detach();
+        co_await send_all(*pair.client, late);
+        pair.client->close(Close::Graceful);
+        Task<void> there = on_loop(loop, read_to_end(std::move(detached).value()));
+        co_await std::move(there);
+    };
+    run(body());
+    EXPECT_TRUE(received == early + late + late) << received.size();
+}
+
+TEST_F(Uring, MoreCompletionsThanTheRingHoldsAreNotLost) {
+    uring::Options options;
+    options.submission_entries = options.completion_entries = 4;
+    if (!make(options)) return;
+    const auto body = [&]() -> Task<void> {
+        std::vector<Pair> pairs(100);
+        for (Pair& pair : pairs) pair = co_await connect_pair();
+        for (int round = 0; round < 3; ++round) {
+            const std::string text = std::to_string(round);
+            TaskGroup senders{runtime()};
+            for (const Pair& pair : pairs) senders.spawn(send_all(*pair.client, text));
+            co_await senders.join();
+            for (const Pair& pair : pairs) {
+                const auto bytes = co_await pair.server->receive();
+                EXPECT_EQ(bytes.value().text(), text);
+            }
+        }
+    };
+    run(body());
+}
+
+TEST_F(Uring, TakesMoreSubmissionsThanTheDefaultOfCompletions) {
+    if (!usable_) return;
+    uring::Options options;
+    options.submission_entries = 2 * options.completion_entries;
+    EXPECT_TRUE(uring::make_runtime(options).has_value());
+}
+
+TEST(UringOptions, AHundredAndThirtyRingsFitTheDefaultLimitOfLockedMemory) {
+    const uring::Options options;
+    constexpr std::size_t other_bytes = 3 * 4096; // the ring's header, and two lists of buffers
+    const std::size_t ring_bytes =
+        options.submission_entries * sizeof(io_uring_sqe) + options.completion_entries * sizeof(io_uring_cqe);
+    EXPECT_LE(130 * (ring_bytes + other_bytes), 8U << 20);
 }
 
 TEST(UringDenied, ByTheMemoryLimitNamesIt) {

@@ -64,7 +64,7 @@ def _conditions(result: Result, too_large: set[int]) -> str:
         text += f", which limit clusters of {_count(min(limited))} or more"
     if too_large:
         text += f". {_count(min(too_large))} nodes were too many for these machines"
-    return f"{text}."
+    return f"{text}. {report.mixed_back_ends(result)}".rstrip()
 
 
 def by_size(result: Result) -> str:

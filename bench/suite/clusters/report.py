@@ -263,6 +263,17 @@ def hardware(result: Result) -> str:
     return f"one host with {cores} cores" if len(hosts) == 1 else f"{len(hosts)} hosts with {cores} cores in all"
 
 
+def mixed_back_ends(result: Result) -> str:
+    """Empty unless only some nodes of a cluster got io_uring."""
+    counts = ((run["measurements"].get("idle", {}).get("figures", {}).get("uring_nodes", 0), run["nodes"])
+              for run in result["runs"])
+    mixed = dict.fromkeys(f"{uring} of {nodes}" for uring, nodes in counts if 0 < uring < nodes)
+    if not mixed:
+        return ""
+    return (f"The back ends were mixed: only {' and '.join(mixed)} nodes had io_uring, and the others epoll. "
+            "Check the limit of locked memory (`ulimit -l`).")
+
+
 def hosts_and_settings(result: Result) -> str:
     hosts = result["hosts"]
     text = f"The nodes share {hardware(result)}."
@@ -270,7 +281,7 @@ def hosts_and_settings(result: Result) -> str:
         text += f" The hosts' clocks add at most {figure(error, 2)} ms of error to a delay."
     if any(host["name"] != "localhost" for host in hosts):
         text += " Bytes and packets include the events sent to the driver, if those use the nodes' interface."
-    return "\n\n".join(filter(None, [text, _settings(result)]))
+    return "\n\n".join(filter(None, [text, mixed_back_ends(result), _settings(result)]))
 
 
 def circumstances(result: Result) -> str:

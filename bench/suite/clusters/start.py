@@ -110,7 +110,8 @@ def _idle_outcome(cluster: Cluster, first: Usage, last: Usage) -> Outcome:
     descriptors, resident = zip(*cluster.testbed.footprints())
     return measured({"cpu_ms_per_s": 1000 * used.cpu_seconds / node_seconds, "bytes_per_s": used.bytes / node_seconds,
                      "packets_per_s": used.packets / node_seconds, "descriptors": statistics.median_low(descriptors),
-                     "descriptors_max": max(descriptors), "memory_mb": statistics.median(resident) / 1e6},
+                     "descriptors_max": max(descriptors), "memory_mb": statistics.median(resident) / 1e6,
+                     "uring_nodes": sum(cluster.testbed.call_all("uring_nodes"))},
                     cluster.testbed.busiest(first.seconds, last.seconds))
 
 

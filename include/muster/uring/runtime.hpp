@@ -26,7 +26,11 @@ struct Options : net::RuntimeOptions {
     std::size_t receive_buffer_bytes = 0;
     std::size_t receive_buffer_count = 0;
     unsigned submission_entries = 256;
-    unsigned completion_entries = 16'384;
+    /// Each takes 16 bytes, which some kernels count as locked memory. The kernel queues further completions.
+    unsigned completion_entries = 2048;
+
+    /// An I/O loop that lacks the memory for a ring uses epoll, with a warning. Backend::Auto sets it.
+    bool io_loops_may_use_epoll = false;
 };
 
 /// Tests first whether the kernel delivers bytes in their order (one or two milliseconds), and goes without

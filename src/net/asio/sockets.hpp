@@ -118,8 +118,10 @@ private:
     ReusableTask* reader_ = nullptr; ///< waits in place of a receive()
     Buffer* buffer_ = nullptr;       ///< being filled; one reference is ours
     std::size_t buffer_used_ = 0;
-    std::optional<Error> end_; ///< why nothing more will be received
-    std::uint64_t turn_ = 0;   ///< in which received_ and sent_ were spent
+    std::vector<Slice> read_ahead_; ///< by a ring that had the socket before; the next bytes are at the back
+    int send_error_ = 0;            ///< the errno value of a send that failed on that ring
+    std::optional<Error> end_;      ///< why nothing more will be received
+    std::uint64_t turn_ = 0;        ///< in which received_ and sent_ were spent
     std::size_t received_ = 0;
     std::size_t sent_ = 0;
     bool may_read_ = false;

@@ -157,6 +157,11 @@ void Stream::release_buffer(bool only_if_unshared) noexcept {
 }
 
 Stream::Step Stream::read(Slice& out) {
+    if (!read_ahead_.empty()) [[unlikely]] {
+        out = std::move(read_ahead_.back());
+        read_ahead_.pop_back();
+        return Step::Done;
+    }
     if (end_) return Step::Failed;
     if (!may_read_ || !spend(received_)) return Step::Wait;
     if (buffer_ && buffer_->size() - buffer_used_ < receive_bytes_min) release_buffer(false);
@@ -212,7 +217,7 @@ bool Stream::try_receive(Slice& out) { return !made_.is_foreign() && read(out) =
 
 bool Stream::post_when_readable(ReusableTask& reader) noexcept {
     MUSTER_ENSURE(!readable_.waiting(), "a connection has one reader at a time");
-    if (may_read_ || end_) return false;
+    if (may_read_ || end_ || !read_ahead_.empty()) return false;
     release_buffer(true); // as in receive()
     reader_ = &reader;
     return true;
@@ -223,6 +228,10 @@ void Stream::post_reader() noexcept {
 }
 
 Stream::Step Stream::write(std::span<const Slice> parts, Cursor& cursor, Error& error) {
+    if (send_error_ != 0) [[unlikely]] {
+        error = failure(send_error_);
+        return Step::Failed;
+    }
     constexpr std::size_t gathered_max = 128;
     std::array<iovec, gathered_max> vectors;
     for (;;) {
@@ -323,6 +332,7 @@ void Stream::abandon() { shut(!send_closed_); }
 
 /// Closes the socket and ends the operations in flight.
 void Stream::shut(bool reset) noexcept {
+    read_ahead_.clear();
     if (std::exchange(shut_, true)) return;
     if (established_) shared_->open.add(-1);
     const bool is_ours = fd_ && !made_.is_foreign();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Moves a Stream between epoll loops. It reads nothing ahead, so all unread bytes stay in the socket.
+/// Moves a Stream to or from an epoll loop. It reads nothing ahead, but may get unread bytes from a ring.
 #include "sockets.hpp"
 #include <boost/asio/this_coro.hpp>
 #include <utility>
@@ -16,7 +16,9 @@ Task<result<std::unique_ptr<DetachedConnection>>> Stream::detach(std::shared_ptr
 
 std::unique_ptr<DetachedConnection> Stream::give_up_socket() {
     MUSTER_ENSURE(!sending_ && !readable_.waiting(), "a connection is detached without a receive or send");
-    DetachedSocket::State state{.local = local_, .remote = remote_, .is_send_closed = send_closed_};
+    DetachedSocket::State state{
+        .local = local_, .remote = remote_, .send_error = send_error_, .is_send_closed = send_closed_};
+    state.unread.assign(read_ahead_.rbegin(), read_ahead_.rend());
     if (end_) state.receive_end = end_->cause.value();
     auto socket = std::make_unique<DetachedSocket>(std::move(state));
 
@@ -27,7 +29,8 @@ std::unique_ptr<DetachedConnection> Stream::give_up_socket() {
 }
 
 result<void> Stream::resume(const DetachedSocket::State& state) {
-    MUSTER_ENSURE(state.unread.empty() && state.send_error == 0, "the connection comes from an epoll loop");
+    read_ahead_.assign(state.unread.rbegin(), state.unread.rend());
+    send_error_ = state.send_error;
     local_ = state.local;
     remote_ = state.remote;
     send_closed_ = state.is_send_closed;

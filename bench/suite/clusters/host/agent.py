@@ -72,6 +72,9 @@ class Agent:
     def usage(self) -> tuple[float, int, int]:
         return self._nodes.cpu_seconds(), *counters.sent(self._interfaces)
 
+    def uring_nodes(self) -> int:
+        return self._nodes.count_with_ring()
+
     def footprints(self) -> list[tuple[int, int]]:
         return self._nodes.footprints()
 

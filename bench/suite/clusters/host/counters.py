@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the kernel counts for this host and its processes."""
 
+import contextlib
 import fcntl
 import os
 import socket
@@ -71,6 +72,15 @@ def sent(interfaces: set[str]) -> tuple[int, int]:
 def cpu_seconds(pid: int) -> float:
     """The CPU time of all threads of a child that was not yet reaped. The clock is that of clock_getcpuclockid(3)."""
     return time.clock_gettime(~pid << 3 | _CPUCLOCK_SCHED)
+
+
+def has_ring(pid: int) -> bool:
+    """Whether a process uses io_uring."""
+    for descriptor in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # closed meanwhile
+            if os.readlink(descriptor) == "anon_inode:[io_uring]":
+                return True
+    return False
 
 
 def footprint(pid: int) -> tuple[int, int]:

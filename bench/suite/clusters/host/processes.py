@@ -72,6 +72,9 @@ class Processes:
         """Of all nodes, including those that have ended."""
         return self._reaped_cpu_seconds + sum(counters.cpu_seconds(one.pid) for one in self._running.values())
 
+    def count_with_ring(self) -> int:
+        return sum(counters.has_ring(process.pid) for process in self._running.values())
+
     def footprints(self) -> list[tuple[int, int]]:
         return [counters.footprint(process.pid) for process in self._running.values()]
 
