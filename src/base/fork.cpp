@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fork.hpp"
 
+#include "journal.hpp"
 #include "line_writer.hpp"
 #include "parent_descriptors.hpp"
 #include <cstdlib>
@@ -76,7 +77,8 @@ void report_orphaned_use() noexcept {
 
 void abort_after_fork(const Error& why) noexcept {
     constexpr std::chrono::milliseconds patience{500};
-    detail::write_last_words(STDERR_FILENO, "muster: " + why.message() + '\n', patience);
+    detail::write_last_words(STDERR_FILENO,
+                             journal_prefix(LogLevel::Error) + ("muster: " + why.message()) + '\n', patience);
     if (is_stderr_discarded()) ::syslog(LOG_ERR, "muster: %s", why.message().c_str());
     std::abort();
 }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "journal.hpp"
 #include "line_writer.hpp"
 #include <algorithm>
 #include <arpa/inet.h>
@@ -46,7 +47,7 @@ void append_value(std::string& line, std::string_view value) {
 class StderrLogSink final : public LogSink {
 public:
     void write(const LogRecord& record) noexcept override try {
-        stderr_lines().write(record.to_line());
+        stderr_lines().write(journal_prefix(record.level) + record.to_line());
     } catch (...) {
         // Out of memory while formatting: the record is lost, the node goes on.
     }
@@ -58,12 +59,12 @@ public:
 std::string dropped_lines(std::uint64_t count) {
     timespec now{};
     clock_gettime(CLOCK_REALTIME, &now);
-    return LogRecord{
+    const LogRecord record{
         .when = {static_cast<std::int64_t>(now.tv_sec) * 1000 + now.tv_nsec / 1'000'000},
         .level = LogLevel::Warning,
         .code = "base.log.dropped",
-        .fields = {{"lines", fmt::to_string(count)}, {"reason", "stderr was not read fast enough"}}}
-        .to_line();
+        .fields = {{"lines", fmt::to_string(count)}, {"reason", "stderr was not read fast enough"}}};
+    return journal_prefix(record.level) + record.to_line();
 }
 
 /// "[::1%eth0]:1" or "10.0.0.1:1" without its port.

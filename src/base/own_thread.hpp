@@ -3,6 +3,7 @@
 /// Starts the library's own threads.
 #include "fork.hpp"
 #include "thread_signals.hpp"
+#include "thread_starter.hpp"
 #include <muster/error.hpp>
 #include <pthread.h>
 #include <string>
@@ -18,7 +19,7 @@ namespace muster {
 template <class Body>
 std::thread expendable_thread(std::string name, Body body) {
     const AllSignalsBlocked blocked;
-    return std::thread(
+    return ThreadStarter::launch(
         [name = std::move(name), body = std::move(body), program_mask = blocked.program_mask()]() mutable {
             set_own_thread_mask(program_mask);
             pthread_setname_np(pthread_self(), name.substr(0, 15).c_str());

@@ -11,13 +11,13 @@ namespace muster::config {
 namespace {
 
 /// Static destructors do not run, because the stuck thread may still use their objects.
-[[noreturn]] void exit_after(std::packaged_task<void()> report) noexcept try {
+[[noreturn]] void exit_after(std::packaged_task<void()> report, int code) noexcept try {
     const std::future<void> reported = report.get_future();
     expendable_thread("muster-exit", std::move(report)).detach();
     reported.wait_for(ExitWatchdog::report_time_max);
-    std::_Exit(static_cast<int>(ExitCode::Deadline));
+    std::_Exit(code);
 } catch (const std::exception&) {
-    std::_Exit(static_cast<int>(ExitCode::Deadline));
+    std::_Exit(code);
 }
 
 } // namespace
@@ -63,6 +63,11 @@ void ExitWatchdog::limit_all(Limit limit) {
     if (!awaited_.empty()) tighten(limit);
 }
 
+void ExitWatchdog::set_exit_code(int code) {
+    const std::scoped_lock lock{mutex_};
+    exit_code_ = code;
+}
+
 void ExitWatchdog::tighten(Limit limit) {
     const Clock::time_point deadline = Clock::now() + limit.time + grace;
     if (limit.time.count() == 0 || (deadline_ && *deadline_ <= deadline)) return;
@@ -79,7 +84,8 @@ void ExitWatchdog::run(const Report& report) {
         else if (Clock::now() < *deadline)
             changed_.wait_until(lock, *deadline);
         else // The lock stays held, so the application does not go on if the wait ends now.
-            exit_after(std::packaged_task<void()>{[&] { report(awaited_, deadline_limit_); }});
+            exit_after(std::packaged_task<void()>{[&] { report(awaited_, deadline_limit_); }},
+                       exit_code_.value_or(static_cast<int>(ExitCode::Deadline)));
     }
 }
 

@@ -52,6 +52,8 @@ public:
     void proceed(std::string awaited, Limit limit);
     /// Applies to the current Wait from now on, and to each later one from its start.
     void limit_all(Limit limit);
+    /// Replaces ExitCode::Deadline.
+    void set_exit_code(int code);
 
 private:
     using Clock = std::chrono::steady_clock;
@@ -65,6 +67,7 @@ private:
     std::optional<Clock::time_point> deadline_;
     Limit deadline_limit_{}; ///< the one that has set deadline_
     Limit limit_of_all_{};
+    std::optional<int> exit_code_;
     bool is_stopped_ = false;
     std::thread thread_;
 };

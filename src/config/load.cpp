@@ -2,6 +2,7 @@
 #include <muster/config/config.hpp>
 
 #include "base/ascii.hpp"
+#include "base/journal.hpp"
 #include "base/problem_text.hpp"
 #include "base/utf8.hpp"
 #include "command_line.hpp"
@@ -357,13 +358,15 @@ Config load_or_exit(int argc, const char* const* argv, Program program) {
     Loaded loaded = load(argc, argv, std::move(program));
     auto* const config = std::get_if<Config>(&loaded);
     for (const std::string& warning : config ? config->warnings : std::get<EarlyExit>(loaded).warnings)
-        std::fprintf(stderr, "%s: warning: %s\n", name.c_str(), warning.c_str());
+        std::fprintf(stderr, "%s%s: warning: %s\n", journal_prefix(LogLevel::Warning), name.c_str(),
+                     warning.c_str());
     if (config != nullptr) return std::move(*config);
     const EarlyExit& early = std::get<EarlyExit>(loaded);
     if (early.code == ExitCode::Stopped)
         std::fputs(early.output.c_str(), stdout);
     else
-        std::fprintf(stderr, "%s: %s\n", name.c_str(), early.output.c_str());
+        std::fprintf(stderr, "%s%s: %s\n", journal_prefix(LogLevel::Error), name.c_str(),
+                     early.output.c_str());
     std::exit(static_cast<int>(early.code));
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "log_output.hpp"
 
+#include "base/journal.hpp"
 #include "base/line_writer.hpp"
 #include "base/uninterrupted.hpp"
 #include "base/utf8.hpp"
@@ -44,7 +45,8 @@ public:
     Output& operator=(const Output&) = delete;
 
     void write(const LogRecord& record) noexcept override try {
-        lines().write(options_.format == "json" ? json_line(record) : text_line(record));
+        const char* const prefix = own_lines_ ? "" : journal_prefix(record.level);
+        lines().write(prefix + (options_.format == "json" ? json_line(record) : text_line(record)));
     } catch (...) {
         // Out of memory while formatting: the record is lost, the node goes on.
     }

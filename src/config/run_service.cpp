@@ -35,6 +35,7 @@ class Service::Supervisor {
 public:
     Supervisor(Config config, ServiceOptions options)
         : service_(std::make_unique<Impl>(std::move(config), std::move(options))), impl_(*service_.impl_) {
+        impl_.rejoins = true;
         impl_.after_run = [this] { end_incarnation(); };
     }
 
@@ -44,6 +45,7 @@ public:
             started_at_ = impl_.runtime->monotonic_now();
             const int code = application(service_);
             if (!restart_ || code != static_cast<int>(ExitCode::Downed)) return code;
+            impl_.thread_starter->withhold_current_scheduling();
             finish_late_posts();
             const result<bool> has_restarted = restart(*restart_);
             if (!has_restarted) return fail(has_restarted.error());
@@ -67,6 +69,9 @@ private:
         const auto delay = impl_.options.rejoin_delay;
         if (delay.count() < 0 || delay > rejoin_delay_max)
             return Error{Errc::invalid_argument, "ServiceOptions::rejoin_delay", "use 0 to 1 hour"};
+        auto starter = ThreadStarter::create();
+        if (!starter) return starter.error();
+        impl_.thread_starter = std::move(*starter);
         if (auto ok = impl_.start(); !ok) return ok;
         return impl_.start_watchdog();
     }
@@ -102,6 +107,7 @@ private:
     result<void> serve_interim(Duration delay) {
         const Config& config = impl_.config;
         const Duration alive_for = delay + config.node.daemon.worker_timeout;
+        impl_.systemd.feed_for(alive_for);
         if (interim_) interim_->keep_alive_for(alive_for);
         if (interim_ || !config.management) return {};
 
@@ -151,6 +157,7 @@ private:
         ended_node_.reset();
         ended_runtime_.reset();
         impl_.watch_credentials();
+        impl_.watch_liveness();
         return {};
     }
 

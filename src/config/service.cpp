@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/config/service.hpp>
 
+#include "base/journal.hpp"
 #include "base/line_writer.hpp"
 #include "effective_settings.hpp"
 #include "net/haltable.hpp"
@@ -34,9 +35,11 @@ ExitCode exit_code_of(ShutdownReason reason) {
 } // namespace
 
 Service::Impl::~Impl() {
-    // Outside run_service(), the Service may end only a process that a signal was meant to end.
-    if (is_stop_signalled) static_cast<void>(start_watchdog());
+    // Outside run_service(), the Service may end only a process that a signal or an operator was meant to
+    // end.
+    if (is_stop_signalled || has_down_code) static_cast<void>(start_watchdog());
     const ExitWatchdog::Wait wait{watchdog, running_calls(), exit_limit()};
+    systemd.feed_for(config.exit_deadline);
     signals.stop(); // its thread posts to the Runtime
     credentials.reset();
     server.reset();
@@ -44,8 +47,8 @@ Service::Impl::~Impl() {
     runtime.reset();
 }
 
-void Service::Impl::say(const std::string& message) const {
-    stderr_lines().write(config.program + ": " + message);
+void Service::Impl::say(const std::string& message, LogLevel level) const {
+    stderr_lines().write(journal_prefix(level) + config.program + ": " + message);
 }
 
 result<void> Service::Impl::start_runtime() {
@@ -107,15 +110,27 @@ void Service::Impl::watch_credentials() {
     if (unfinished_reloads.exchange(0) != 0) signals.raise(SIGHUP);
 }
 
+void Service::Impl::watch_liveness() {
+    management::ManagementOptions probes = config.management.value_or(management::ManagementOptions{});
+    probes.alive_when_stopped = probes.alive_when_stopped || rejoins;
+    systemd.watch(*runtime, node, probes);
+}
+
 result<void> Service::Impl::start() {
     if (auto ok = start_node(); !ok) return ok;
     if (auto ok = start_management(); !ok) return ok;
     watch_credentials();
-    return signals.start(options.handles_signals, [this](int signal) {
+    auto handled = signals.start(options.handles_signals, [this](int signal) {
         if (signal == SIGHUP) return reload();
         is_stop_signalled = true;
         request_stop();
     });
+    if (!handled || !config.systemd_notify) return handled;
+
+    // Only now, because systemd holds a reload back until the start is reported.
+    if (auto ok = systemd.start(); !ok) return ok;
+    watch_liveness();
+    return {};
 }
 
 void Service::Impl::report_failed_start(const Error& why) const {
@@ -261,9 +276,17 @@ int Service::run() {
     if (impl->config.bootstraps_alone && daemon.cluster.seed_nodes.empty() && !daemon.discovery)
         impl->node->join(impl->node->address());
     const ExitWatchdog::Wait wait{impl->watchdog, "a call on the node's loop"};
+    if (impl->thread_starter) impl->thread_starter->withhold_current_scheduling();
     net::run_logging_exceptions(*impl->runtime);
+    impl->systemd.feed_for(impl->config.exit_deadline);
+
+    // Also if the exit is forced: operators down nodes that hang.
+    const int down_code = impl->config.down_exit_code;
+    impl->has_down_code =
+        down_code != static_cast<int>(ExitCode::Downed) && NodeServices{*impl->node}.is_downed_by_operator();
+    if (impl->has_down_code) impl->watchdog.set_exit_code(down_code);
     if (impl->after_run) impl->after_run();
-    return static_cast<int>(impl->exit_code);
+    return impl->has_down_code ? down_code : static_cast<int>(impl->exit_code);
 }
 
 void Service::stop() {

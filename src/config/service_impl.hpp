@@ -2,10 +2,12 @@
 #pragma once
 /// The state of a Service. Runtime's thread, unless a member says otherwise.
 #include "base/fork.hpp"
+#include "base/thread_starter.hpp"
 #include "credential_reloader.hpp"
 #include "exit_watchdog.hpp"
 #include "log_output.hpp"
 #include "signal_thread.hpp"
+#include "systemd_notifier.hpp"
 #include <atomic>
 #include <condition_variable>
 #include <muster/config/service.hpp>
@@ -27,6 +29,7 @@ struct Service::Impl {
     result<void> start_node();
     result<void> start_management();
     void watch_credentials();
+    void watch_liveness();
     void report_failed_start(const Error& why) const;
     /// Ends all threads and work of the Runtime, and closes management. `config` gets the ports and tokens in
     /// use, for the next start.
@@ -41,7 +44,7 @@ struct Service::Impl {
     void on_started(const result<void>& started) const;
     void stop_gracefully();
     /// Writes to stderr, in order with the log and without waiting for a reader. Any thread.
-    void say(const std::string& message) const;
+    void say(const std::string& message, LogLevel level = LogLevel::Error) const;
 
     void reload(); ///< signal thread; blocks
     void take_over(const Loaded& loaded);
@@ -59,8 +62,12 @@ struct Service::Impl {
     std::optional<CredentialReloader> credentials; ///< under reload_mutex; empty after halt()
     SignalThread signals;
     ExitWatchdog watchdog;
+    SystemdNotifier systemd;
+    std::unique_ptr<ThreadStarter> thread_starter; ///< null outside run_service()
     ExitCode exit_code = ExitCode::Stopped;
     bool stopping = false;
+    bool has_down_code = false;      ///< run() has returned a Config::down_exit_code that is not the default
+    bool rejoins = false;            ///< under run_service()
     std::function<void()> after_run; ///< the last step of Service::run(); may be empty
 
     std::mutex stop_mutex;

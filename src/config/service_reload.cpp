@@ -45,7 +45,7 @@ void Service::Impl::take_over(const Loaded& loaded) {
                          {{"signal", "SIGHUP"}, {"error", refused->output}});
     const auto& now = std::get<Config>(loaded);
     for (const std::string& warning : now.warnings)
-        if (std::ranges::count(config.warnings, warning) == 0) say("warning: " + warning);
+        if (std::ranges::count(config.warnings, warning) == 0) say("warning: " + warning, LogLevel::Warning);
     config.warnings = now.warnings;
     const auto changed = changed_settings(config.settings, now.settings);
     for (const std::string& name : changed) {

@@ -218,6 +218,10 @@ void add_process_settings(Settings& settings, Draft& draft) {
           "Fails /alive when a worker stays in one call, or an I/O loop stalls, for this long.");
     s.add("exit-deadline", duration(config.exit_deadline),
           "Exits with code 7 if a graceful stop takes longer; 0 allows the time that a leave may need.");
+    s.add("down-exit-code", integer(config.down_exit_code),
+          "Exit code after an operator has downed this node, so that a supervisor can leave it stopped.");
+    s.add("systemd-notify", boolean(config.systemd_notify),
+          "Reports the start to a unit of Type=notify, and feeds its watchdog while /alive would pass.");
 }
 
 } // namespace muster::config

@@ -133,6 +133,8 @@ void Probes::decide(std::vector<std::string> failing, const std::vector<HealthCh
     }
 }
 
+void Probes::check_alive(Responder answer) { decide(not_alive(), alive_checks_, true, std::move(answer)); }
+
 void Probes::add_to(Router& router, Shows shows_names) {
     const auto shows = std::make_shared<Shows>(std::move(shows_names));
     const auto probe = [&](std::string_view path, std::string_view about, auto judge,

@@ -18,6 +18,8 @@ public:
     void start();
     /// Adds the three routes. `shows_names` says who may see which checks fail.
     void add_to(Router& router, std::function<bool(const Request&)> shows_names);
+    /// Gives the response of /alive, with the names of the checks that fail.
+    void check_alive(Responder answer);
 
 private:
     class Quorum;

@@ -10,6 +10,7 @@ SOURCE = pathlib.Path(__file__).resolve().parents[2] / 'src'
 MANIFESTS = [SOURCE / 'deploy/kubernetes/deployment.yaml', SOURCE / 'examples/bank/deploy/kubernetes.yaml']
 FIXED_MACHINES = [SOURCE / 'deploy/debian/node.toml', SOURCE / 'examples/bank/deploy/bank.toml',
                   SOURCE / 'doc/guide/production.md', SOURCE / 'examples/bank/README.md']
+UNITS = [SOURCE / 'deploy/debian/muster-tools.muster-node.service', SOURCE / 'examples/bank/deploy/bank.service']
 
 
 def without_comments(path):
@@ -47,6 +48,25 @@ class Deployment(unittest.TestCase):
     def test_pods_keep_their_previous_secret_until_all_have_the_new_one(self):
         for path in MANIFESTS:
             self.assertIn('- --tls-reload-grace=2m\n', without_comments(path), path)
+
+    def test_units_wait_for_the_start_and_have_a_watchdog_that_is_fed(self):
+        for unit in map(without_comments, UNITS):
+            for line in 'Type=notify', 'Environment=MUSTER_SYSTEMD_NOTIFY=true', 'WatchdogSec=':
+                self.assertIn('\n' + line, unit)
+
+    def test_units_restart_after_the_resolver_but_not_after_an_operator_or_invalid_settings(self):
+        for unit in map(without_comments, UNITS):
+            final = re.search(r'RestartPreventExitStatus=(.*)', unit)[1].split()
+            self.assertIn(re.search(r'MUSTER_DOWN_EXIT_CODE=(\d+)', unit)[1], final)
+            self.assertIn('2', final)
+            self.assertNotIn('4', final)
+            self.assertNotIn('ExecStartPre', unit)  # RestartPreventExitStatus does not apply to it
+
+    def test_a_reload_signals_the_node_even_if_the_check_of_its_settings_fails(self):
+        for unit in map(without_comments, UNITS):
+            start = re.search(r'ExecStart=(.*)', unit)[1]
+            reload = re.findall(r'ExecReload=(.*)', unit)
+            self.assertEqual(reload, ['/bin/kill -HUP $MAINPID', start + ' --check-config'])
 
     def test_the_guide_has_an_action_for_each_alert(self):
         shipped = re.findall(r'alert: (\w+)', (SOURCE / 'doc/operations/alerts.yml').read_text())

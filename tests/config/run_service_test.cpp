@@ -4,6 +4,7 @@
 
 #include "../tls/pki.hpp"
 #include "node/common/restart_policy.hpp"
+#include "notify_socket.hpp"
 #include "scratch_file.hpp"
 #include <atomic>
 #include <boost/asio/co_spawn.hpp>
@@ -18,6 +19,7 @@
 #include <latch>
 #include <muster/sharding/actors.hpp>
 #include <set>
+#include <sys/resource.h>
 #include <thread>
 
 namespace muster::config {
@@ -153,6 +155,68 @@ TEST_F(RunService, GainsNoDescriptorOrThreadInAHundredIncarnations) {
     // The seed may still be closing a connection, so this compares the lowest of ten counts.
     for (const std::span counts : {std::span{descriptors}, std::span{threads}})
         EXPECT_LE(std::ranges::min(counts.last(10)), std::ranges::min(counts.subspan(1, 10)));
+}
+
+TEST_F(RunService, FeedsTheUnitsWatchdogBetweenTwoNodesUnlessTheApplicationDoesNotEnd) {
+    const NotifySocket systemd;
+    int starts = 0;
+    const auto application = [&](Service& service) {
+        EXPECT_TRUE(systemd.is_fed());
+        if (++starts == 2) return run_until_up(service);
+        const int code = run_until_downed(service);
+        EXPECT_TRUE(systemd.is_fed());
+        EXPECT_TRUE(systemd.expires());
+        return code;
+    };
+    EXPECT_EQ(run_service(joiner({"--systemd-notify", "--worker-timeout=4s"}), application), 0);
+    EXPECT_EQ(starts, 2);
+}
+
+TEST_F(RunService, HasTheDownExitCodeOnlyAfterAnOperatorsCommand) {
+    const auto downed_by_operator = [&](Service& service) {
+        service.node().on_member_up([&] { seed.node().down(service.node().address()); });
+        return service.run();
+    };
+    const Items arguments{"--down-exit-code=10"};
+    EXPECT_EQ(run_service(joiner(arguments), downed_by_operator), 10);
+    Service first = Service::start(joiner(arguments), {.handles_signals = false}).value();
+    EXPECT_EQ(downed_by_operator(first), 10);
+    Service second = Service::start(joiner(arguments), {.handles_signals = false}).value();
+    EXPECT_EQ(run_until_downed(second), downed);
+}
+
+/// The calling thread's number of CPUs, policy and nice value.
+std::array<int, 3> own_scheduling() {
+    cpu_set_t cpus{};
+    ::sched_getaffinity(0, sizeof cpus, &cpus);
+    return {CPU_COUNT(&cpus), ::sched_getscheduler(0), ::getpriority(PRIO_PROCESS, 0)};
+}
+
+void pin_and_demote_this_thread() {
+    cpu_set_t one{};
+    CPU_SET(::sched_getcpu(), &one);
+    const sched_param none{};
+    EXPECT_EQ(::sched_setaffinity(0, sizeof one, &one), 0);
+    EXPECT_EQ(::sched_setscheduler(0, SCHED_BATCH, &none), 0);
+    EXPECT_EQ(::setpriority(PRIO_PROCESS, 0, ::getpriority(PRIO_PROCESS, 0) + 1), 0);
+}
+
+TEST_F(RunService, LeavesTheSchedulingOfTheApplicationsThreadToThatThreadAlone) {
+    const auto original = own_scheduling();
+    std::optional<std::array<int, 3>> chosen;
+    const auto application = [&](Service& service) {
+        auto of_worker =
+            asio::post(service.node().workers()[0]->executor(), asio::use_future(&own_scheduling));
+        EXPECT_EQ(of_worker.get(), original);
+        if (chosen) {
+            EXPECT_EQ(own_scheduling(), *chosen);
+            return run_until_up(service);
+        }
+        pin_and_demote_this_thread();
+        chosen = own_scheduling();
+        return run_until_downed(service);
+    };
+    std::thread{[&] { EXPECT_EQ(run_service(joiner({"--workers=1"}), application), 0); }}.join();
 }
 
 TEST_F(RunService, EndsAllCoroutinesBeforeRunReturns) {

@@ -96,6 +96,11 @@ struct Config {
     std::vector<EffectiveSetting> settings;
     std::vector<std::string> warnings; ///< one line each
     std::shared_ptr<const Sources> sources;
+
+    /// The Service reports its start to systemd, and feeds the unit's watchdog (deployment.md, systemd).
+    bool systemd_notify = false;
+    /// Any other value than the default is the exit code of a node that an operator has downed.
+    std::uint8_t down_exit_code = static_cast<std::uint8_t>(ExitCode::Downed);
 };
 
 /// What to print instead of running a node: help, a report, or an error on one line.

@@ -96,7 +96,8 @@ public:
     /// Runtime's thread, or while it does not run.
     const Config& config() const noexcept;
 
-    /// Runs the event loop on this thread until the node has stopped, and returns an ExitCode. Call it once.
+    /// Runs the event loop on this thread until the node has stopped, and returns an ExitCode or
+    /// Config::down_exit_code. Call it once.
     /// What a handler throws is logged, as with Runtime::start_thread(). Outside run_service(), the
     /// workers go on until the Service is destroyed.
     int run();

@@ -85,6 +85,8 @@ public:
     executor_type get_executor() noexcept; ///< any thread
     /// Whether the caller is inside run(), run_until() or close() of this loop. Any thread.
     bool running_in_this_thread() const noexcept;
+    /// Whether any thread is inside one of those. Any thread.
+    bool running_in_any_thread() const noexcept { return running_.load(std::memory_order_relaxed); }
 
     /// Queues a task behind all ready work. Any thread; from other threads through the inbox, in order per
     /// thread, waking the loop when it may sleep. Never runs it inside the call.

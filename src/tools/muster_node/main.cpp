@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// muster-node: the ready-made node. `muster-node --help` and src/doc/muster.md describe it.
+#include "base/journal.hpp"
 #include "base/line_writer.hpp"
 #include "node_app.hpp"
 #include <exception>
@@ -12,6 +13,7 @@ int main(int argc, char** argv) try {
     return muster::tools::NodeApp{}.run(argc, argv);
 } catch (const std::exception& error) {
     // Out of descriptors, threads or memory in a function that reports no Error.
-    muster::stderr_lines().write(std::string("muster-node: ") + error.what());
+    muster::stderr_lines().write(muster::journal_prefix(muster::LogLevel::Error) +
+                                 std::string("muster-node: ") + error.what());
     return static_cast<int>(muster::config::ExitCode::CannotStart);
 }

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Reports a Service's start to systemd, and feeds the unit's watchdog (deployment.md, systemd). The protocol
+/// is that of sd_notify(3).
+///
+/// While the node's loop runs, each WATCHDOG=1 needs a new pass of the checks of /alive on that loop. While
+/// the application has yet to run it, none is needed. After the node's end, a deadline takes their place.
+#include <chrono>
+#include <condition_variable>
+#include <muster/config/config.hpp>
+#include <muster/net/loop_context.hpp>
+#include <mutex>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <thread>
+
+namespace muster::config {
+
+/// Does nothing until it is started. It must outlive the running of every loop that it has watched.
+class SystemdNotifier {
+public:
+    SystemdNotifier() = default;
+    ~SystemdNotifier();
+    SystemdNotifier(const SystemdNotifier&) = delete;
+    SystemdNotifier& operator=(const SystemdNotifier&) = delete;
+
+    /// Sends READY=1, unless NOTIFY_SOCKET is unset. Errors: invalid_argument for a malformed variable; a
+    /// lack of descriptors or threads.
+    result<void> start();
+    /// `runtime` comes from make_runtime(), does not run yet, and exists until the next feed_for().
+    void watch(net::Runtime& runtime, const std::shared_ptr<ClusterRemoteAdapter>& node,
+               const management::ManagementOptions& options);
+    /// Ends a watch, and feeds the watchdog for this long from now on. 0: no limit.
+    void feed_for(Duration time);
+
+private:
+    using Clock = std::chrono::steady_clock;
+    class AliveCheck;
+    enum class LastCheck : std::uint8_t { Passed, Reported, Failed };
+
+    result<void> read_environment(std::string_view socket_name);
+    void run();
+    bool should_feed();
+    bool send(std::string_view message);
+
+    int socket_ = -1;
+    sockaddr_un address_{};
+    socklen_t address_bytes_ = 0;
+    bool has_watchdog_ = false;
+    Duration interval_ = std::chrono::seconds{1};
+    bool is_send_failing_ = false;
+
+    std::mutex mutex_;
+    std::condition_variable stopped_;
+    const net::LoopContext* loop_ = nullptr; ///< null outside a watch
+    LastCheck last_check_ = LastCheck::Reported;
+    Clock::time_point feed_until_{};
+    bool is_stopped_ = false;
+    std::thread thread_;
+};
+
+} // namespace muster::config

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+/// What a Service tells systemd and its journal. run_service_test.cpp has the cases with a rejoin.
+#include <muster/config/service.hpp>
+
+#include "../support/forked.hpp"
+#include "notify_socket.hpp"
+#include <latch>
+#include <sys/stat.h>
+
+namespace muster::config {
+namespace {
+
+Config unit_config(Items arguments = {}) {
+    return std::get<Config>(load({}, std::move(arguments),
+                                 {"MUSTER_LOG_LEVEL=off", "MUSTER_MANAGEMENT_LISTEN=off",
+                                  "MUSTER_LISTEN=127.0.0.1:0", "MUSTER_SYSTEMD_NOTIFY=true"}));
+}
+
+TEST(Systemd, HearsNothingWithoutTheSetting) {
+    const NotifySocket systemd;
+    EXPECT_TRUE(Service::start(unit_config({"--systemd-notify=false"})));
+    EXPECT_EQ(systemd.next({}), "");
+}
+
+TEST(Systemd, HearsOfNoStartThatFails) {
+    const NotifySocket systemd;
+    const auto owner_of_signals = Service::start(unit_config({"--systemd-notify=false"}));
+    EXPECT_FALSE(Service::start(unit_config()));
+    EXPECT_EQ(systemd.next({}), "");
+}
+
+TEST(Systemd, GetsNoKeepAliveForTheWatchdogOfAnotherProcess) {
+    const NotifySocket systemd;
+    ::setenv("WATCHDOG_PID", "0", 1);
+    const auto service = Service::start(unit_config());
+    EXPECT_EQ(systemd.next(), "READY=1");
+    EXPECT_TRUE(systemd.expires());
+}
+
+TEST(Systemd, MalformedVariablesAreNamed) {
+    for (const char* const name : {"NOTIFY_SOCKET", "WATCHDOG_USEC"}) {
+        const NotifySocket systemd;
+        ::setenv(name, "x", 1);
+        const auto service = Service::start(unit_config());
+        ASSERT_FALSE(service);
+        EXPECT_EQ(service.error().subject, name);
+    }
+}
+
+TEST(Systemd, WatchdogIsFedBeforeTheLoopRunsAndWithoutAClusterButNotWhileALoopIsStuck) {
+    for (const bool on_worker : {false, true}) {
+        const NotifySocket systemd;
+        std::latch released{1};
+        const Service service = Service::start(unit_config({"--workers=1", "--worker-timeout=1s"})).value();
+        EXPECT_EQ(systemd.next(), "READY=1");
+        EXPECT_TRUE(systemd.is_fed());
+        const std::jthread loop{
+            [&] { service.runtime().run(); }}; // unlike Service::run(), it joins no cluster
+        EXPECT_TRUE(systemd.is_fed());
+
+        (on_worker ? *service.node().workers()[0] : service.runtime()).post([&] { released.wait(); });
+        EXPECT_TRUE(systemd.expires());
+        released.count_down();
+        EXPECT_TRUE(systemd.is_fed());
+        service.runtime().stop();
+    }
+}
+
+TEST(Systemd, WatchdogFollowsTheProgramsOwnCheck) {
+    const NotifySocket systemd;
+    std::atomic<bool> is_healthy{true};
+    Config config = unit_config({"--management-listen=127.0.0.1:0"});
+    config.management->alive_checks.push_back(
+        {"own", [&](UniqueFunction<void(bool)> done) { done(is_healthy.load()); }});
+    Service service = Service::start(std::move(config)).value();
+    const std::jthread loop{[&] { service.run(); }};
+    EXPECT_TRUE(systemd.is_fed());
+    is_healthy = false;
+    EXPECT_TRUE(systemd.expires());
+    service.stop();
+}
+
+void log_with_journal_stream(ino_t inode_offset) {
+    struct stat file {};
+    ::fstat(STDERR_FILENO, &file);
+    const std::string stream = std::to_string(file.st_dev) + ':' + std::to_string(file.st_ino + inode_offset);
+    ::setenv("JOURNAL_STREAM", stream.c_str(), 1);
+    const Service service =
+        Service::start(unit_config({"--log-level=warning", "--log-format=json", "--systemd-notify=false"}))
+            .value();
+    service.runtime().log().warning("test.first", {}, {});
+    stderr_log_sink()->write({.level = LogLevel::Error, .code = "test.second"});
+    stderr_log_sink()->flush(std::chrono::seconds{30});
+}
+
+TEST(Journal, GetsPrioritiesOnlyIfItIsStderr) {
+    muster::test::expect_in_new_process([] { log_with_journal_stream(0); },
+                                        "<4>[{][^\n]*test.first.*\n<3>1970");
+    muster::test::expect_in_new_process([] { log_with_journal_stream(1); },
+                                        "(^|\n)[{][^\n]*test.first.*\n1970");
+}
+
+} // namespace
+} // namespace muster::config
