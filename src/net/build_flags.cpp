@@ -5,14 +5,6 @@
 
 namespace muster::net::detail::build_flags {
 
-void build_program_and_muster_with_equal_GLIBCXX_DEBUG(Value<has_debug_containers>) noexcept {}
-void build_program_and_muster_with_equal_GLIBCXX_USE_CXX11_ABI(Value<has_cxx11_strings>) noexcept {}
-void build_program_and_muster_with_equal_BOOST_ASIO_DISABLE_THREADS(Value<has_threads>) noexcept {}
-void build_program_and_muster_with_equal_BOOST_ASIO_USE_TS_EXECUTOR_AS_DEFAULT(
-    Value<has_ts_executor>) noexcept {}
-void build_program_and_muster_with_equal_BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE(
-    Value<cache_size>) noexcept {}
-
 void allocate_large_chunks() noexcept { program_has_large_chunks = true; }
 
 result<void> check(OfIoContext program) {

@@ -32,7 +32,7 @@ SPDX = 'SPDX-License-Identifier: Apache-2.0'
 
 # Names that are called, specialised or required by somebody else's code, each with who that is.
 USED_ELSEWHERE = {
-    'compare_with_library': 'the loader calls it',
+    'report_large_chunks': 'the loader calls it',
     'push_macro': 'a pragma',
     'pop_macro': 'a pragma',
     'is_steady': 'a Clock of std::chrono has it',

@@ -159,6 +159,8 @@ stage_compat() {
     local -x CXXFLAGS=${CXXFLAGS:-}
     precompile_for_compat
     CXX=$clangxx counted compat tests/compat/run --prefix "$root/build-test/prefix" --out "$root/build-compat"
+    [ "$compat_tier" != default ] || return 0
+    CXX=$clangxx PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig counted compiler-flags tests/consumer/flags/run
 }
 
 # muster::Serializer, specialised for Protocol Buffers as guide/evolution.md shows.

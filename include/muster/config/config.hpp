@@ -114,10 +114,13 @@ using Loaded = std::variant<Config, EarlyExit>;
 /// A flag overrides the environment, which overrides the file named by --config or MUSTER_CONFIG. Reads that
 /// file and the credentials, so it blocks. Prints nothing. `arguments` excludes argv[0], and `environment`
 /// has entries "NAME=value".
+MUSTER_SAME_FLAGS
 Loaded load(Program program, std::vector<std::string> arguments, std::vector<std::string> environment);
 /// The same with this process's arguments and environment.
+MUSTER_SAME_FLAGS
 Loaded load(int argc, const char* const* argv, Program program = {});
 /// Prints the warnings. For an EarlyExit it also prints the output and calls std::exit().
+MUSTER_SAME_FLAGS
 Config load_or_exit(int argc, const char* const* argv, Program program = {});
 
 } // namespace muster::config

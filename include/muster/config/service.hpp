@@ -71,6 +71,7 @@ class Service;
 /// A signal, a leave, a down command and a refused join are final. SbrSettings::crash_after defaults to 4 s
 /// where the other settings allow it. Every call gets the same Service, whose stop() and reload() work until
 /// run_service() returns. Its node and Runtime last for one call, and its management() until run() returns.
+MUSTER_SAME_FLAGS
 int run_service(Config config, const std::function<int(Service&)>& application, ServiceOptions options = {});
 
 class Service {
@@ -79,8 +80,10 @@ public:
     /// previous process releases a port. Errors: those of the log file, make_runtime(),
     /// ClusterRemoteAdapter::start() and ManagementServer::start(); limit_reached if another Service handles
     /// signals.
+    MUSTER_SAME_FLAGS
     static result<Service> start(Config config, ServiceOptions options = {});
     /// On an error, prints it and calls std::exit() with ExitCode::CannotStart.
+    MUSTER_SAME_FLAGS
     static Service start_or_exit(Config config, ServiceOptions options = {});
     /// Not during run(). Does not leave the cluster. In a forked child it does nothing.
     /// After SIGTERM or SIGINT it waits for a stuck worker only for Config::exit_deadline, and then

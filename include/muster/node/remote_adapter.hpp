@@ -29,6 +29,7 @@ class ClusterRemoteAdapter : public ClusterDaemonHandle {
 public:
     /// Errors: settings, and the listener's (address_in_use, ..). Nothing is left behind on an error.
     /// It waits briefly for a port that is in use, as net::Runtime::listen does.
+    MUSTER_SAME_FLAGS
     static result<ClusterRemoteAdapter> start(net::Runtime& runtime, RemoteAdapterConfig config,
                                               std::shared_ptr<RemoteMessageSink> sink = nullptr);
 

@@ -181,6 +181,7 @@ struct TcpTransportOptions {
 /// Errors: setting errors, and net::Runtime::listen's (address_in_use names the endpoint).
 class TcpClusterTransport final : public ClusterTransport {
 public:
+    MUSTER_SAME_FLAGS
     static result<std::unique_ptr<TcpClusterTransport>> listen(net::Runtime& runtime,
                                                                TcpTransportOptions options);
     /// On the Runtime's thread, or after the Runtime stopped. Aborts the connections unless shutdown() ran.
