@@ -75,6 +75,7 @@ check_first_path() {
     block_of toml <$production >build-manual/quota.toml
     run_page ring $cluster 'Run three nodes' || return
     check_output ring $cluster 'Run three nodes'
+    counted quota-burst tests/consumer/client_burst.py build-manual/quota
     run_page secured $production 'Try them on one machine' && check_output secured $production 'Try them on one machine'
 }
 
