@@ -17,8 +17,13 @@ muster_exe = executable('muster', files('manual.cpp', 'muster/answers.cpp', 'mus
         'muster/bootstrap_command.cpp'),
   cpp_args: layer_args, dependencies: [pch['tools'], muster_config_text, muster_platform, boost_json, fmt, cli11, threads], override_options: tool_options, install: true)
 
-# Manual pages and completion, made by the programs themselves.
-foreach program : [muster_node_exe, muster_exe]
+# Manual pages and completion, made by the programs themselves. A cross build can run them only with an exe_wrapper.
+documented_programs = [muster_node_exe, muster_exe]
+if not meson.can_run_host_binaries()
+  message('Manual pages and bash completion are left out, because the cross file has no exe_wrapper')
+  documented_programs = []
+endif
+foreach program : documented_programs
   custom_target(program.name() + '.1', command: [program, '--manual'], capture: true, output: program.name() + '.1',
     install: true, install_dir: get_option('mandir') / 'man1')
   custom_target(program.name() + '-completion', command: [program, '--completion'], capture: true, output: program.name() + '.bash',
