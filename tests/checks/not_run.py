@@ -17,6 +17,7 @@ class Cause(enum.Enum):
     CLANG_FORMAT = 'use Debian 12, which has clang-format-16'
     DEBOOTSTRAP = 'run src/tools/setup roots, and run as root with a Debian mirror in apt or MUSTER_MIRROR'
     DESCRIPTORS = 'raise the hard limit of open files, ulimit -Hn'
+    EMULATION = 'use Debian on x86-64, with a Debian mirror in apt or MUSTER_MIRROR'
     HISTORY = 'use a full git clone'
     IDLE_PRIORITY = 'run where SCHED_IDLE is allowed'
     IPTABLES = 'install iptables and nftables, and run as root with CAP_NET_ADMIN'

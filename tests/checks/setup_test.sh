@@ -140,6 +140,7 @@ fresh_machine 'g++=4:11.2.0-1 meson=0.61.2-1 libboost-dev=1.74.0.3 libboost1.74-
 expect "it refuses a system that is too old" eval '! run_setup build && ! called " install "'
 expect "it names each package that is too old, and no other" \
     eval 'says "g++ 11.2.0-1, but muster needs 12.2" && says "meson 0.61" && says "libboost-dev 1.74" && ! says "offers libssl"'
+expect "it points to the way in for such a system" says "Older distributions.* src/doc/guide/install.md"
 expect "that system can still get Doxygen" run_setup docs
 
 fedora() { # VERSION of every package. apt is there too, but manages nothing.
