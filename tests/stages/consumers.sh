@@ -79,6 +79,27 @@ check_first_path() {
     run_page secured $production 'Try them on one machine' && check_output secured $production 'Try them on one machine'
 }
 
+check_echo_server() {
+    cat >build-manual/echo.cpp <<CPP
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
+#include <muster/config/service.hpp>
+boost::asio::awaitable<void> serve(muster::net::Runtime& runtime) {
+$(section_of src/doc/guide/configuration.md 'Your own sockets' | block_of cpp)
+}
+int main(int argc, char** argv) {
+    return muster::config::run_service(muster::config::load_or_exit(argc, argv), [](muster::config::Service& service) {
+        co_spawn(service.runtime().executor(), serve(service.runtime()), boost::asio::detached);
+        return service.run();
+    });
+}
+CPP
+    # shellcheck disable=SC2046,SC2086 # flags are words
+    check "the manual's echo server compiles" "$logs/echo.build" \
+        $gxx -std=c++20 build-manual/echo.cpp -o build-manual/echo $(pkg-config --cflags --libs muster-config) || return
+    counted echo-burst tests/consumer/client_burst.py build-manual/echo
+}
+
 check_bank() {
     local guide=src/doc/guide out=build-manual
     program_of $guide/durable.md >$out/bank.h
@@ -125,6 +146,7 @@ stage_manual() {
     check "the manual's C++ blocks compile" "$logs/snippets.build" \
         $clangxx -std=c++20 -fsyntax-only build-manual/snippets.cpp $(pkg-config --cflags muster)
     check_first_path
+    check_echo_server
     start_service_checks routing
     start_service_checks streaming
     start_service_checks actors
