@@ -225,3 +225,7 @@ auto initiate(boost::asio::any_io_executor fallback, Token&& token, Start start)
 }
 
 } // namespace muster::detail
+
+#ifdef BOOST_ASIO_USE_TS_EXECUTOR_AS_DEFAULT
+#error "muster needs Asio's standard executors: build without BOOST_ASIO_USE_TS_EXECUTOR_AS_DEFAULT"
+#endif
