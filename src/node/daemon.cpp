@@ -60,8 +60,8 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
       finished_(runtime), tasks_(runtime), main_(runtime),
       messaging_(runtime, std::move(workers), gate_, *transport_, config_, std::move(sink),
                  RandomSource(random_)()),
-      removal_margin_(removal_margin(config_)), lease_(make_lease_keeper()), leave_(make_leave()),
-      shutdown_(make_shutdown()) {
+      margin_(removal_margin(config_), resolver_settings(config_).value_or(SbrSettings{}).stable_after),
+      lease_(make_lease_keeper()), leave_(make_leave()), shutdown_(make_shutdown()) {
     if (transport_->proves_addresses()) {
         core_.expect_proofs();
         core_.expect_links(transport_->is_encrypted() ? LinkCost::Encrypted : LinkCost::Plain,
@@ -389,7 +389,7 @@ void Daemon::drain() {
 }
 
 void Daemon::carry_out(effect::Send& e) {
-    add_margin_for_joiner(e.message);
+    if (resolver_) margin_.add_to(e.message, resolver_->model(), runtime_.monotonic_now());
     if (vote_pacer_.defer(e, runtime_.monotonic_now())) return send_votes_when_due();
     transport_->send(e.to, e.message);
 }

@@ -7,6 +7,7 @@
 #include "cluster/core/operator_downs.hpp"
 #include "cluster/core/shortages.hpp"
 #include "cluster/protocol/electorate.hpp"
+#include "cluster/removal/removal_margin.hpp"
 #include "common/callbacks.hpp"
 #include "common/core_timers.hpp"
 #include "common/join_backoff.hpp"
@@ -288,9 +289,8 @@ private:
     bool pass_to_resolver(const ClusterMessage& message);
     void update_departed();
     void note_removals(effect::Publish& published);
-    void add_margin_for_joiner(ClusterMessage& message) const;
     void adopt_margin(const UniqueAddress& from, const SbrElectorateInfo* info);
-    void extend_margin(Instant until);
+    void copy_margin();
     void check_removals_settled();
 
     // --- daemon_life.cpp: the start and the end
@@ -374,8 +374,7 @@ private:
     std::vector<DaemonCmd::Any> held_back_; ///< until it has begun
     std::vector<UniqueFunction<void(result<void>)>> start_waiters_;
 
-    std::chrono::milliseconds removal_margin_;
-    Instant crash_margin_ends_ = Instant::min(); ///< of the removed members that had crash-after
+    removal::RemovalMargin margin_;
     std::vector<UniqueFunction<void()>> settle_waiters_;
     net::TimerSlot settle_timer_;
     JoinBackoff join_backoff_;

@@ -16,13 +16,14 @@ import tempfile
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]', re.MULTILINE)
 SOURCES = {'.hpp', '.cpp', '.h', '.ipp'}
 
-# The rooms of cluster, each with those it may include; core and sbr do not know each other, node drives both.
+# The rooms of cluster, each with those it may include; core and sbr do not know each other, removal connects them.
 ROOMS = {
     'cluster/state': set(),
     'cluster/protocol': {'cluster/state'},
     'cluster/failure': {'cluster/state', 'cluster/protocol'},
     'cluster/sbr': {'cluster/state', 'cluster/protocol', 'cluster/failure'},
     'cluster/core': {'cluster/state', 'cluster/protocol', 'cluster/failure'},
+    'cluster/removal': {'cluster/state', 'cluster/protocol', 'cluster/failure', 'cluster/sbr', 'cluster/core'},
     'cluster/compat': {'cluster/state', 'cluster/protocol', 'cluster/failure', 'cluster/sbr', 'cluster/core'},
 }
 CLUSTER = set(ROOMS)
