@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/byte_order.hpp"
 #include "base/split_mix64.hpp"
-#include "cluster/sbr/early_verdict.hpp"
 #include "daemon_impl.hpp"
 #include "metadata/service.hpp"
 #include "node/common/downing.hpp"
@@ -56,11 +55,10 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
       transport_(std::move(transport)), config_(std::move(config)), random_(make_random()),
       core_(transport_->self(), announced_settings(config_), random_,
             config_compat(config_, transport_->self().address().system)),
-      quorum_observers_(config_.quorum_observers), bus_(bus_options(gate_)), published_(runtime),
-      finished_(runtime), tasks_(runtime), main_(runtime),
+      resolver_(core_, resolver_options(), config_.quorum_observers), bus_(bus_options(gate_)),
+      published_(runtime), finished_(runtime), tasks_(runtime), main_(runtime),
       messaging_(runtime, std::move(workers), gate_, *transport_, config_, std::move(sink),
                  RandomSource(random_)()),
-      margin_(removal_margin(config_), resolver_settings(config_).value_or(SbrSettings{}).stable_after),
       lease_(make_lease_keeper()), leave_(make_leave()), shutdown_(make_shutdown()) {
     if (transport_->proves_addresses()) {
         core_.expect_proofs();
@@ -71,11 +69,10 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     if (config_.former_cluster) core_.expect_rejoin(*config_.former_cluster);
     if (config_.expect_app_version) core_.expect_app_version();
     if (config_.sbr && config_.sbr->fast_failover) core_.report_failures();
-    make_resolver();
-    if (resolver_) core_.set_non_voting_patience(resolver_->settings().stable_after);
+    const SbrSettings* const sbr = resolver_.settings();
+    if (sbr != nullptr) core_.set_non_voting_patience(sbr->stable_after);
     if (config_.cluster.patient_leave)
-        core_.expect_hand_overs(resolver_ ? Duration{resolver_->settings().stable_after}
-                                          : exiting_time_min(config_));
+        core_.expect_hand_overs(sbr != nullptr ? Duration{sbr->stable_after} : exiting_time_min(config_));
     ownership_ = std::make_shared<ownership::Service>(runtime_, gate_, *transport_, config_);
     metadata_ = std::make_shared<metadata::Service>(runtime_, gate_, *transport_,
                                                     config_.cluster.failure_detector, config_.metadata);
@@ -183,14 +180,7 @@ std::vector<PeerHealth> Daemon::peers() const {
 ConvergenceReport Daemon::report() const {
     if (ended_) return {};
     ConvergenceReport report = core_.not_converged_report();
-    if (resolver_ && !outage_wait_.is_waiting(*core_.state(), runtime_.monotonic_now()))
-        report.resolver_waits_for = resolver_->decision_wait(runtime_.now());
-    if (config_.sbr && config_.sbr->failover_after.count() > 0) {
-        const std::string why = EarlyVerdict::why_inactive(resolver_->model());
-        report.failover_after =
-            why.empty() ? "in effect, after " + std::to_string(config_.sbr->failover_after.count()) + " ms"
-                        : "not in effect: " + why;
-    }
+    resolver_.explain(report, runtime_.now());
     advise_on_terminating(report.bootstrap_holds);
     return report;
 }
@@ -250,7 +240,7 @@ void Daemon::execute(DaemonCmd::Any command) {
                                     &ClusterCore::tick_cross_dc_heartbeat, &ClusterCore::tick_reaper,
                                     &ClusterCore::tick_gossip, &ClusterCore::tick_leader_actions})
                 d.feed([&](const Now& now, Effects& out) { (d.core_.*tick)(now, out); });
-            if (d.resolver_) d.tick_resolver();
+            d.tick_resolver();
         }
         void operator()(DaemonCmd::Shutdown&) const { d.begin_shutdown(ShutdownReason::Requested); }
     };
@@ -271,7 +261,7 @@ void Daemon::on_link(const UniqueAddress& peer, LinkEvent event) {
     if (event == LinkEvent::Established && !core_.is_joined())
         join_backoff_.on_connected(runtime_.monotonic_now());
     feed([&](const Now& now, Effects& out) { core_.on_link(peer, event, now, out); });
-    update_departed();
+    resolver_.update_departed();
     if (event == LinkEvent::Accepted || event == LinkEvent::Established)
         messaging_.watches().on_connected(peer);
     const bool has_ended = event == LinkEvent::GoodbyeStopping || event == LinkEvent::ReconnectRefused ||
@@ -358,14 +348,10 @@ bool Daemon::run_due_timer(CoreTimer kind) {
     if (!due) return false;
     const TimerKey key = *due;
     feed([&](const Now& now, Effects& out) {
-        if (key.timer == CoreTimer::EarlyVerdict) {
-            tell_resolver_health(now);
-            resolver_->on_timer(key, now, out);
-        } else if (key.timer == CoreTimer::LeaseDelay || key.timer == CoreTimer::QuorumLoss) {
-            if (resolver_) resolver_->on_timer(key, now, out);
-        } else {
+        if (removal::Resolver::owns(key.timer))
+            resolver_.on_timer(key, now, out);
+        else
             core_.on_timer(key, now, out);
-        }
     });
     return true;
 }
@@ -389,7 +375,7 @@ void Daemon::drain() {
 }
 
 void Daemon::carry_out(effect::Send& e) {
-    if (resolver_) margin_.add_to(e.message, resolver_->model(), runtime_.monotonic_now());
+    resolver_.before_send(e.message, runtime_.monotonic_now());
     if (vote_pacer_.defer(e, runtime_.monotonic_now())) return send_votes_when_due();
     transport_->send(e.to, e.message);
 }
@@ -407,10 +393,9 @@ void Daemon::carry_out(effect::Publish& e) {
     measure_identity();
     measure_convergence(e.events);
     expect_newcomers(e.events);
-    update_departed();
     tell_resolver(e);
     send_down_notices(operator_downs_.on_published(*e.state));
-    if (!ownership_->on_published(e, snapshot_.converged, resolver_ ? &resolver_->model() : nullptr))
+    if (!ownership_->on_published(e, snapshot_.converged, resolver_.model()))
         feed([&](const Now& now, Effects& out) { core_.down(std::vector{core_.self()}, now, out); });
     // A core that stops withdraws all members, which says nothing of them.
     if (!core_.is_stopped()) messaging_.watches().on_published(*e.state, e.events);
@@ -512,7 +497,7 @@ void Daemon::carry_out(effect::NewIncarnation&) {
     while (uid == transport_->self().uid()) uid.value = static_cast<std::int64_t>(random_());
     transport_->renew_incarnation(uid);
     feed([&](const Now& now, Effects& out) { core_.on_new_incarnation(transport_->self(), now, out); });
-    make_resolver(); // the new resolver has seen no member yet
+    resolver_.on_new_incarnation();
     messaging_.set_state(core_.state());
     const std::lock_guard lock(snapshot_mutex_);
     snapshot_.state = core_.state();

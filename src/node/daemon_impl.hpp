@@ -3,11 +3,8 @@
 /// The running node: waits, feeds the pure values of cluster/, and carries out their effects
 /// (architecture.md, A node's tasks). Everything here belongs to the Runtime's thread except what says
 /// otherwise.
-#include "cluster/core/data_center_outage.hpp"
 #include "cluster/core/operator_downs.hpp"
-#include "cluster/core/shortages.hpp"
-#include "cluster/protocol/electorate.hpp"
-#include "cluster/removal/removal_margin.hpp"
+#include "cluster/removal/resolver.hpp"
 #include "common/callbacks.hpp"
 #include "common/core_timers.hpp"
 #include "common/join_backoff.hpp"
@@ -28,7 +25,6 @@
 #include <list>
 #include <memory>
 #include <muster/cluster/core/core.hpp>
-#include <muster/cluster/sbr/runtime.hpp>
 #include <muster/net/task_group.hpp>
 #include <muster/node/coordinated_shutdown.hpp>
 #include <muster/node/daemon.hpp>
@@ -273,23 +269,18 @@ private:
 
     // --- daemon_shortages.cpp: members without descriptors or memory
     void tick_shortages();
-    /// Call it before the reply to `request`, so that the resolver has both when it decides.
-    void pass_on_shortages(const VoteRequest& request);
     void send_shortage_notice(const ShortageNotice& notice);
 
     // --- daemon_resolver.cpp: the resolver
-    void make_resolver();
+    removal::Resolver::Options resolver_options();
     /// One step of the exchange between resolver, core and ownership lease. False: nothing was due.
     bool follow_electorate();
     void tell_resolver(const effect::Publish& published);
     void tick_resolver();
     void send_votes_when_due();
-    void tell_resolver_health(const Now& now);
     /// False if `message` is not the resolver's.
     bool pass_to_resolver(const ClusterMessage& message);
-    void update_departed();
     void note_removals(effect::Publish& published);
-    void adopt_margin(const UniqueAddress& from, const SbrElectorateInfo* info);
     void copy_margin();
     void check_removals_settled();
 
@@ -315,11 +306,8 @@ private:
     DaemonConfig config_;
     RandomSource random_;
     ClusterCore core_;
-    std::vector<std::shared_ptr<QuorumObserver>> quorum_observers_;
     std::shared_ptr<ProviderStrategy> provider_strategy_; ///< of DaemonConfig::downing_provider
-    bool keeps_electorate_ = false;
-    std::optional<LeaderMandate> mandate_; ///< as the core has it
-    std::optional<SbrRuntime> resolver_;
+    removal::Resolver resolver_;
     ClusterEventBus bus_;
 
     std::deque<Effect> effects_;
@@ -374,13 +362,11 @@ private:
     std::vector<DaemonCmd::Any> held_back_; ///< until it has begun
     std::vector<UniqueFunction<void(result<void>)>> start_waiters_;
 
-    removal::RemovalMargin margin_;
     std::vector<UniqueFunction<void()>> settle_waiters_;
     net::TimerSlot settle_timer_;
     JoinBackoff join_backoff_;
     VotePacer vote_pacer_;
     net::TimerSlot vote_timer_;
-    OutageWait outage_wait_;
     class DownNoticeReceiver final : public transport::FrameService {
     public:
         explicit DownNoticeReceiver(Daemon& daemon) noexcept : daemon_(daemon) {}
@@ -399,9 +385,7 @@ private:
     private:
         Daemon& daemon_;
     };
-    Shortages shortages_;
     ShortageNoticeReceiver shortage_notices_{*this};
-    std::vector<UniqueAddress> departed_; ///< as told to the resolver
 
     const std::shared_ptr<LeaseKeeper> lease_;
     const std::shared_ptr<GracefulLeave> leave_;

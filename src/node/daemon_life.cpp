@@ -34,7 +34,7 @@ std::shared_ptr<LeaseKeeper> Daemon::make_lease_keeper() {
         works ? begin() : cannot_start(std::move(works).error());
     };
     const auto on_answer = [this](std::uint64_t generation, const LeaseAnswer& answer) {
-        feed([&](const Now& now, Effects& out) { resolver_->on_lease(generation, answer, now, out); });
+        feed([&](const Now& now, Effects& out) { resolver_.on_lease(generation, answer, now, out); });
     };
     std::optional<std::chrono::milliseconds> timeout;
     if (config_.sbr && asks_lease(config_) && !config_.sbr->dry_run)

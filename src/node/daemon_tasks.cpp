@@ -27,8 +27,8 @@ void Daemon::start(std::unique_ptr<Stake> stake) {
 
 net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     const auto& settings = config_.cluster;
-    if (resolver_)
-        core_.expect_removal_margin(std::min(resolver_->settings().stable_after, removal_margin(config_)));
+    if (const SbrSettings* const sbr = resolver_.settings())
+        core_.expect_removal_margin(std::min(sbr->stable_after, removal_margin(config_)));
     transport_->start(*this, messaging_.dispatcher());
     loop_monitor_.start(transport_control_);
     tasks_.spawn(publisher());
@@ -147,8 +147,8 @@ TickSchedule Daemon::tick_schedule() {
     if (settings.failure_detector.monitoring == Monitoring::Ring)
         add_for_core(settings.failure_detector.heartbeat_interval, &ClusterCore::tick_heartbeat);
     add_for_core(settings.multi_dc.heartbeat_interval, &ClusterCore::tick_cross_dc_heartbeat);
-    if (resolver_) {
-        const Duration interval = resolver_->settings().scaled_tick_interval();
+    if (const SbrSettings* const sbr = resolver_.settings()) {
+        const Duration interval = sbr->scaled_tick_interval();
         schedule.add(start + interval, [this, interval] {
             lease_->tend();
             tick_resolver();

@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "resolver.hpp"
+
+#include "cluster/sbr/bystander.hpp"
+#include "cluster/sbr/early_verdict.hpp"
+#include "cluster/sbr/electorate.hpp"
+#include "cluster/sbr/electorate_sync.hpp"
+#include "cluster/sbr/poll_kind.hpp"
+#include <algorithm>
+#include <muster/cluster/failure/local_health.hpp>
+#include <muster/ensure.hpp>
+#include <utility>
+
+namespace muster::removal {
+
+Resolver::Resolver(const ClusterCore& core, Options options,
+                   std::vector<std::shared_ptr<QuorumObserver>> quorum_observers)
+    : core_(core), options_(std::move(options)),
+      margin_(options_.removal_margin, options_.settings.stable_after),
+      quorum_observers_(std::move(quorum_observers)) {
+    MUSTER_ENSURE(options_.strategy || !options_.keeps_electorate, "an electorate needs a strategy");
+    on_new_incarnation();
+}
+
+void Resolver::on_new_incarnation() {
+    margins_started_for_ = core_.state();
+    if (!options_.strategy) return;
+
+    const ClusterSettings& cluster = core_.settings();
+    sbr_.emplace(core_.self(), cluster.multi_dc.self_data_center, options_.strategy, options_.settings);
+    sbr_->consult_members();
+    if (cluster.failure_detector.monitoring == Monitoring::Mutual &&
+        options_.settings.stable_after >= bystander_gossip_rounds_min * cluster.gossip_interval)
+        sbr_->set_monitor_count(cluster.failure_detector.monitored_by_nr_of_members);
+    if (options_.keeps_electorate) {
+        const bool is_allowed = sbr_->keep_electorate();
+        MUSTER_ENSURE(is_allowed, "the settings of a node that keeps an electorate allow one");
+    }
+    sbr_->set_detection_max(options_.detection_max);
+    for (const auto& observer : quorum_observers_) sbr_->add_quorum_observer(observer);
+}
+
+// --- what the core publishes
+
+void Resolver::start_margins(effect::Publish& published, const Now& now) {
+    const auto extension = [&](const Member& member) {
+        return sbr_ ? sbr_->margin_extension(member, now.monotonic) : std::chrono::milliseconds{};
+    };
+    margin_.on_removed(published.events, core_.self(), extension, now.monotonic);
+
+    const bool is_first_gossip = std::exchange(margins_started_for_, published.state)->member_count() == 0;
+    if (is_first_gossip && sbr_ && !options_.keeps_electorate)
+        margin_.estimate_from(published.state->latest(), now);
+}
+
+void Resolver::on_published(const effect::Publish& published, const Now& now, Effects& out) {
+    MUSTER_ENSURE(published.state == margins_started_for_,
+                  "a margin starts before the resolver forgets the removed member");
+    update_departed();
+    if (sbr_) sbr_->on_events(published.events, now, out);
+}
+
+void Resolver::update_departed() {
+    if (!sbr_) return;
+    std::vector<UniqueAddress> departed = core_.departed();
+    if (departed == departed_) return;
+    departed_ = departed;
+    sbr_->set_departed(std::move(departed));
+}
+
+void Resolver::on_evidence(const effect::Evidence& evidence, const Now& now, Effects& out) {
+    if (sbr_) sbr_->on_evidence(evidence.against, now, out);
+}
+
+// --- time
+
+void Resolver::update_health(const Now& now) {
+    const LocalHealth& health = core_.local_health();
+    SbrHealth found{core_.confirmed_unreachable(now.monotonic),
+                    static_cast<double>(health.score()) / LocalHealth::score_max, health.stalled()};
+    for (const UniqueAddress& node : found.failed_probes) {
+        if (core_.seems_crashed(node, now.monotonic)) found.crashed.push_back(node);
+        // A crash-after is shorter than stable-after, so any present refusals will have lasted for it by
+        // then.
+        if (core_.seems_crashed(node, now.monotonic + options_.settings.stable_after))
+            found.refusing.push_back(node);
+    }
+    found.with_shortage = shortages_.members(core_.self(), now.monotonic);
+    sbr_->set_health(std::move(found), now);
+}
+
+bool Resolver::waits_out_outage(Instant now, Effects& out) {
+    const MultiDcSettings& multi_dc = core_.settings().multi_dc;
+    if (options_.asks_lease) return outage_wait_.tick_with_lease(*core_.state(), multi_dc, now, out);
+    return is_decided_by_vote(*options_.strategy) && outage_wait_.tick(*core_.state(), multi_dc, now, out);
+}
+
+void Resolver::tick(const Now& now, Effects& out) {
+    if (!decides()) return;
+    update_health(now);
+    if (waits_out_outage(now.monotonic, out))
+        sbr_->tick_electorate(now, out);
+    else
+        sbr_->tick(now, out);
+}
+
+bool Resolver::owns(CoreTimer timer) noexcept {
+    return timer == CoreTimer::EarlyVerdict || timer == CoreTimer::LeaseDelay ||
+           timer == CoreTimer::QuorumLoss;
+}
+
+void Resolver::on_timer(TimerKey key, const Now& now, Effects& out) {
+    if (!sbr_) return;
+    if (key.timer == CoreTimer::EarlyVerdict) update_health(now);
+    sbr_->on_timer(key, now, out);
+}
+
+// --- other nodes and the lease
+
+bool Resolver::owns(const ClusterMessage& message) noexcept {
+    return std::holds_alternative<VoteRequest>(message) || std::holds_alternative<VoteReply>(message);
+}
+
+void Resolver::on_message(const ClusterMessage& message, const Now& now, Effects& out) {
+    if (!sbr_) return reply_without_strategy(message, out);
+    if (const auto* const reply = std::get_if<VoteReply>(&message)) {
+        adopt_margin(reply->from, reply->electorate.get(), now.monotonic);
+        sbr_->on_message(*reply, now, out);
+        return;
+    }
+    const auto& request = std::get<VoteRequest>(message);
+    adopt_margin(request.from, request.electorate.get(), now.monotonic);
+    // The update takes O(links), and a leader gets a report of its version from every joiner.
+    if (request.phase == VotePhase::Poll && !ElectorateSync::is_poll(request)) update_health(now);
+    sbr_->on_message(request, out);
+}
+
+/// The leader waits to learn whether this node keeps an electorate.
+void Resolver::reply_without_strategy(const ClusterMessage& message, Effects& out) const {
+    const auto* const request = std::get_if<VoteRequest>(&message);
+    if (request != nullptr && is_member(request->from) && ElectorateSync::is_poll(*request))
+        out.emplace_back(effect::Send{
+            request->from, VoteReply{core_.self(), request->from, VotePhase::Poll, request->ballot}});
+    else
+        out.emplace_back(effect::Count{sbr_code::votes_ignored});
+}
+
+void Resolver::adopt_margin(const UniqueAddress& from, const SbrElectorateInfo* info, Instant now) {
+    if (info != nullptr && is_member(from)) margin_.adopt(info->margin_left_ms, now);
+}
+
+void Resolver::before_send(ClusterMessage& message, Instant now) const {
+    if (sbr_) margin_.add_to(message, sbr_->model(), now);
+}
+
+void Resolver::note_without_votes(const UniqueAddress& member) {
+    if (sbr_) sbr_->note_without_votes(member);
+}
+
+void Resolver::on_quarantined_by(const UniqueAddress& peer, const Now& now, Effects& out) {
+    if (decides()) sbr_->quarantined_by_remote(peer, now, out);
+}
+
+void Resolver::on_lease(std::uint64_t generation, const LeaseAnswer& answer, const Now& now, Effects& out) {
+    if (sbr_) sbr_->on_lease(generation, answer, now, out);
+}
+
+// --- the electorate
+
+bool Resolver::is_reconfiguration_due() const {
+    return follows_electorate() && sbr_->is_reconfiguration_due(core_.is_heard_by_monitors());
+}
+
+void Resolver::reconfigure(const Now& now, Effects& out) {
+    sbr_->reconfigure(*core_.state(), core_.is_heard_by_monitors(), now, out);
+}
+
+std::optional<LeaderMandate> Resolver::take_changed_mandate() {
+    if (!follows_electorate()) return std::nullopt;
+    LeaderMandate mandate = sbr_->mandate();
+    if (mandate_ == mandate) return std::nullopt;
+    mandate_ = std::move(mandate);
+    return mandate_;
+}
+
+// --- shortages
+
+std::optional<ShortageNotice> Resolver::shortage_notice_for(const ClusterMessage& message,
+                                                            Instant now) const {
+    const auto* const request = std::get_if<VoteRequest>(&message);
+    if (request == nullptr || request->phase != VotePhase::Poll ||
+        !has_poll_kind(request->ballot, SbrPollKind::Verdict) || !is_member(request->from))
+        return std::nullopt;
+    return ShortageNotice{request->from, shortages_.first_hand(core_.self(), now)};
+}
+
+std::optional<UniqueAddress> Resolver::leader_to_monitor() const {
+    return options_.keeps_electorate ? shortages_.leader_to_monitor(*core_.state()) : std::nullopt;
+}
+
+// --- observers and reports
+
+void Resolver::add_quorum_observer(std::shared_ptr<QuorumObserver> observer) {
+    if (std::ranges::count(quorum_observers_, observer) != 0) return;
+    quorum_observers_.push_back(observer);
+    if (sbr_) sbr_->add_quorum_observer(std::move(observer));
+}
+
+void Resolver::remove_quorum_observer(const std::shared_ptr<QuorumObserver>& observer) {
+    std::erase(quorum_observers_, observer);
+    if (sbr_) sbr_->remove_quorum_observer(observer);
+}
+
+void Resolver::explain(ConvergenceReport& report, const Now& now) const {
+    if (!sbr_) return;
+    if (!outage_wait_.is_waiting(*core_.state(), now.monotonic))
+        report.resolver_waits_for = sbr_->decision_wait(now);
+
+    const auto failover_ms = options_.settings.failover_after.count();
+    if (failover_ms == 0) return;
+    const std::string why = EarlyVerdict::why_inactive(sbr_->model());
+    report.failover_after =
+        why.empty() ? "in effect, after " + std::to_string(failover_ms) + " ms" : "not in effect: " + why;
+}
+
+} // namespace muster::removal
