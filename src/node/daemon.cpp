@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "base/byte_order.hpp"
 #include "base/split_mix64.hpp"
 #include "daemon_impl.hpp"
 #include "metadata/service.hpp"
@@ -11,6 +10,7 @@
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
 #include <muster/ensure.hpp>
 #include <muster/node/discovery.hpp>
+#include <muster/wire/handshake.hpp>
 
 namespace muster {
 
@@ -55,10 +55,9 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
       transport_(std::move(transport)), config_(std::move(config)), random_(make_random()),
       core_(transport_->self(), announced_settings(config_), random_,
             config_compat(config_, transport_->self().address().system)),
-      resolver_(core_, resolver_options(), config_.quorum_observers), bus_(bus_options(gate_)),
-      published_(runtime), finished_(runtime), tasks_(runtime), main_(runtime),
-      messaging_(runtime, std::move(workers), gate_, *transport_, config_, std::move(sink),
-                 RandomSource(random_)()),
+      removal_(make_removal()), bus_(bus_options(gate_)), published_(runtime), finished_(runtime),
+      tasks_(runtime), main_(runtime), messaging_(runtime, std::move(workers), gate_, *transport_, config_,
+                                                  std::move(sink), RandomSource(random_)()),
       lease_(make_lease_keeper()), leave_(make_leave()), shutdown_(make_shutdown()) {
     if (transport_->proves_addresses()) {
         core_.expect_proofs();
@@ -69,7 +68,7 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     if (config_.former_cluster) core_.expect_rejoin(*config_.former_cluster);
     if (config_.expect_app_version) core_.expect_app_version();
     if (config_.sbr && config_.sbr->fast_failover) core_.report_failures();
-    const SbrSettings* const sbr = resolver_.settings();
+    const SbrSettings* const sbr = removal_->resolver().settings();
     if (sbr != nullptr) core_.set_non_voting_patience(sbr->stable_after);
     if (config_.cluster.patient_leave)
         core_.expect_hand_overs(sbr != nullptr ? Duration{sbr->stable_after} : exiting_time_min(config_));
@@ -81,6 +80,19 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
 }
 
 Daemon::~Daemon() = default;
+
+std::shared_ptr<removal::Service> Daemon::make_removal() {
+    const auto on_margin = [this](Instant settled_at) {
+        const std::lock_guard lock(snapshot_mutex_);
+        snapshot_.removals_settled_at = settled_at;
+    };
+    removal::Service::Listener listener{
+        .on_effects = [this](Effects& effects) { drain(effects); },
+        .on_mandate = [this](const LeaderMandate& mandate) { ownership_->on_mandate(mandate); },
+        .on_margin = on_margin,
+        .on_monitoring = [this] { update_monitored(); }};
+    return std::make_shared<removal::Service>(runtime_, *transport_, core_, config_, std::move(listener));
+}
 
 bool Daemon::bind_dispatcher() {
     return messaging_.bind([this](const ReceivedTell& tell) {
@@ -97,6 +109,7 @@ bool Daemon::bind_dispatcher() {
 void Daemon::unbind_dispatcher() {
     ownership_->close();
     metadata_->close();
+    removal_->close();
     messaging_.unbind();
 }
 
@@ -104,26 +117,7 @@ void Daemon::attach(transport::TransportControl& control) {
     transport_control_ = &control;
     metadata_->attach(control);
     ownership_->attach(control);
-    control.add_service(wire::down_notice_frame, down_notices_);
-    control.add_service(wire::shortage_notice_frame, shortage_notices_);
-}
-
-void Daemon::send_down_notices(std::span<const DownNotice> notices) {
-    if (transport_control_ == nullptr) return;
-    for (const DownNotice& notice : notices) {
-        std::string fields;
-        append_little_endian<std::int64_t>(fields, notice.downed.value);
-        transport_control_->send_frame(wire::down_notice_frame, notice.to, std::as_bytes(std::span{fields}));
-    }
-}
-
-/// It counts also after the core has stopped, because the gossip that stops it may overtake the notice.
-void Daemon::DownNoticeReceiver::on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) {
-    if (fields.size() < sizeof(std::int64_t)) return;
-    const Uid downed{read_little_endian<std::int64_t>(fields)};
-    daemon_.feed([&](const Now&, Effects& out) {
-        daemon_.operator_downs_.on_notice(*daemon_.core_.state(), peer, downed, out);
-    });
+    removal_->attach(control);
 }
 
 void disable_metadata_gossip(const ClusterDaemonHandle& node) {
@@ -165,11 +159,6 @@ std::vector<UniqueAddress> Daemon::monitored() const {
     return monitored_;
 }
 
-std::vector<std::shared_ptr<const SbrDecisionRecord>> Daemon::decisions() const {
-    const std::lock_guard lock(snapshot_mutex_);
-    return {decisions_.begin(), decisions_.end()};
-}
-
 std::vector<PeerHealth> Daemon::peers() const {
     if (ended_) return {}; // and has no transport any more
     std::vector<PeerHealth> peers = core_.heartbeats().peers(runtime_.monotonic_now());
@@ -180,7 +169,7 @@ std::vector<PeerHealth> Daemon::peers() const {
 ConvergenceReport Daemon::report() const {
     if (ended_) return {};
     ConvergenceReport report = core_.not_converged_report();
-    resolver_.explain(report, runtime_.now());
+    removal_->resolver().explain(report, runtime_.now());
     advise_on_terminating(report.bootstrap_holds);
     return report;
 }
@@ -212,15 +201,7 @@ void Daemon::execute(DaemonCmd::Any command) {
             if (c.node == d.core_.self().address()) return d.begin_shutdown(ShutdownReason::Leaving);
             d.feed([&](const Now& now, Effects& out) { d.core_.leave(c.node, now, out); });
         }
-        void operator()(DaemonCmd::Down& c) const {
-            std::vector<DownNotice> notices;
-            d.feed([&](const Now&, Effects& out) {
-                if (!d.core_.is_stopped())
-                    notices = d.operator_downs_.on_command(*d.core_.state(), c.node, out);
-            });
-            d.send_down_notices(notices); // ahead of the gossip that stops the member
-            d.feed([&](const Now& now, Effects& out) { d.core_.down(c.node, now, out); });
-        }
+        void operator()(DaemonCmd::Down& c) const { d.removal_->down_by_operator(c.node); }
         void operator()(DaemonCmd::PrepareForShutdown&) const {
             d.feed([&](const Now& now, Effects& out) { d.core_.prepare_for_shutdown(now, out); });
         }
@@ -240,7 +221,7 @@ void Daemon::execute(DaemonCmd::Any command) {
                                     &ClusterCore::tick_cross_dc_heartbeat, &ClusterCore::tick_reaper,
                                     &ClusterCore::tick_gossip, &ClusterCore::tick_leader_actions})
                 d.feed([&](const Now& now, Effects& out) { (d.core_.*tick)(now, out); });
-            d.tick_resolver();
+            d.removal_->tick();
         }
         void operator()(DaemonCmd::Shutdown&) const { d.begin_shutdown(ShutdownReason::Requested); }
     };
@@ -248,7 +229,7 @@ void Daemon::execute(DaemonCmd::Any command) {
 }
 
 void Daemon::on_message(const UniqueAddress&, ClusterMessage message, Instant received) {
-    if (pass_to_resolver(message)) return;
+    if (removal::Resolver::owns(message)) return removal_->on_message(message);
     const auto* const info = std::get_if<ClusterInfo>(&message);
     if (std::holds_alternative<InitJoinAck>(message) && !core_.is_joined())
         join_backoff_.on_waiting(received);
@@ -261,7 +242,7 @@ void Daemon::on_link(const UniqueAddress& peer, LinkEvent event) {
     if (event == LinkEvent::Established && !core_.is_joined())
         join_backoff_.on_connected(runtime_.monotonic_now());
     feed([&](const Now& now, Effects& out) { core_.on_link(peer, event, now, out); });
-    resolver_.update_departed();
+    removal_->update_departed();
     if (event == LinkEvent::Accepted || event == LinkEvent::Established)
         messaging_.watches().on_connected(peer);
     const bool has_ended = event == LinkEvent::GoodbyeStopping || event == LinkEvent::ReconnectRefused ||
@@ -297,6 +278,26 @@ void Daemon::on_other_address(const Address& dialled, const Address& advertised)
 
 void Daemon::on_lookup_delayed(const Address& peer) {
     feed([&](const Now& now, Effects& out) { core_.on_lookup_delayed(peer, now, out); });
+}
+
+void Daemon::on_features_missing(const UniqueAddress& peer, std::uint64_t features) {
+    if ((features & wire::feature_release_0_9) != 0) core_.note_older_release(peer);
+    if ((features & wire::feature_votes) != 0) removal_->note_without_votes(peer);
+}
+
+void Daemon::on_quarantined_by(const UniqueAddress& peer) {
+    removal_->on_quarantined_by(peer);
+    // The resolver may be absent, a dry run or waiting for its lease, and it downs no Exiting member.
+    feed([&](const Now& now, Effects& out) { core_.on_quarantined_by(peer, now, out); });
+}
+
+void Daemon::on_quarantined_seen(const UniqueAddress& peer) {
+    feed([&](const Now& now, Effects& out) { core_.on_quarantined_seen(peer, now, out); });
+}
+
+void Daemon::on_dial_lacked_resources(const Address& peer, Errc lack) {
+    if (core_.is_joined()) return;
+    feed([&](const Now& now, Effects& out) { core_.on_dial_lacked_resources(peer, lack, now, out); });
 }
 
 void Daemon::on_stalled(const Address& peer) {
@@ -346,19 +347,17 @@ bool Daemon::run_due_timer(CoreTimer kind) {
     if (is_io_loop_stalled_) return false;
     const std::optional<TimerKey> due = timers_.take_due(kind);
     if (!due) return false;
-    const TimerKey key = *due;
-    feed([&](const Now& now, Effects& out) {
-        if (removal::Resolver::owns(key.timer))
-            resolver_.on_timer(key, now, out);
-        else
-            core_.on_timer(key, now, out);
-    });
+    if (removal::Resolver::owns(kind))
+        removal_->on_timer(*due);
+    else
+        feed([&](const Now& now, Effects& out) { core_.on_timer(*due, now, out); });
     return true;
 }
 
 // --- effects
 
-void Daemon::drain() {
+void Daemon::drain(Effects& added) {
+    for (Effect& effect : added) effects_.push_back(std::move(effect));
     if (draining_) return;
     draining_ = true;
     struct Drained { // also on bad_alloc: queued effects are carried out with the next input
@@ -366,7 +365,7 @@ void Daemon::drain() {
         ~Drained() { draining = false; }
     } const drained{draining_};
     // The electorate changes between effects, when the resolver has seen the core's latest state.
-    while (!effects_.empty() || follow_electorate()) {
+    while (!effects_.empty() || removal_->follow_electorate()) {
         if (effects_.empty()) continue;
         Effect effect = std::move(effects_.front());
         effects_.pop_front();
@@ -375,14 +374,13 @@ void Daemon::drain() {
 }
 
 void Daemon::carry_out(effect::Send& e) {
-    resolver_.before_send(e.message, runtime_.monotonic_now());
-    if (vote_pacer_.defer(e, runtime_.monotonic_now())) return send_votes_when_due();
+    if (removal::Resolver::owns(e.message)) return removal_->carry_out(e);
     transport_->send(e.to, e.message);
 }
 
 void Daemon::carry_out(effect::Publish& e) {
     if (config_.observer) config_.observer(e.state);
-    note_removals(e);
+    removal_->start_margins(e);
     if (core_.is_stopped() && !core_stopped_at_) core_stopped_at_ = runtime_.monotonic_now();
     // A core that stops withdraws all members, but the work that is left may forward or have been forwarded.
     const bool has_left = core_.is_stopped() && shutdown_->reason() && ends_gracefully();
@@ -393,9 +391,8 @@ void Daemon::carry_out(effect::Publish& e) {
     measure_identity();
     measure_convergence(e.events);
     expect_newcomers(e.events);
-    tell_resolver(e);
-    send_down_notices(operator_downs_.on_published(*e.state));
-    if (!ownership_->on_published(e, snapshot_.converged, resolver_.model()))
+    removal_->on_published(e);
+    if (!ownership_->on_published(e, snapshot_.converged, removal_->resolver().model()))
         feed([&](const Now& now, Effects& out) { core_.down(std::vector{core_.self()}, now, out); });
     // A core that stops withdraws all members, which says nothing of them.
     if (!core_.is_stopped()) messaging_.watches().on_published(*e.state, e.events);
@@ -497,7 +494,7 @@ void Daemon::carry_out(effect::NewIncarnation&) {
     while (uid == transport_->self().uid()) uid.value = static_cast<std::int64_t>(random_());
     transport_->renew_incarnation(uid);
     feed([&](const Now& now, Effects& out) { core_.on_new_incarnation(transport_->self(), now, out); });
-    resolver_.on_new_incarnation();
+    removal_->on_new_incarnation();
     messaging_.set_state(core_.state());
     const std::lock_guard lock(snapshot_mutex_);
     snapshot_.state = core_.state();
@@ -506,6 +503,18 @@ void Daemon::carry_out(effect::NewIncarnation&) {
 void Daemon::carry_out(effect::Log& e) { runtime_.log().write(e.level, e.code, e.peer, std::move(e.fields)); }
 
 void Daemon::carry_out(effect::Count& e) { runtime_.metrics().counter(e.id).add(e.n); }
+
+void Daemon::carry_out(effect::Down& e) { removal_->carry_out(e); }
+
+void Daemon::carry_out(effect::Evidence& e) { removal_->carry_out(e); }
+
+void Daemon::carry_out(effect::Record& e) { removal_->carry_out(e); }
+
+void Daemon::carry_out(effect::LeaseCheck& e) { lease_->check(e.generation); }
+
+void Daemon::carry_out(effect::LeaseAcquire& e) { lease_->acquire(e.generation); }
+
+void Daemon::carry_out(effect::LeaseRelease& e) { lease_->release(e.generation); }
 
 // --- callbacks
 

@@ -3,20 +3,18 @@
 /// The running node: waits, feeds the pure values of cluster/, and carries out their effects
 /// (architecture.md, A node's tasks). Everything here belongs to the Runtime's thread except what says
 /// otherwise.
-#include "cluster/core/operator_downs.hpp"
-#include "cluster/removal/resolver.hpp"
 #include "common/callbacks.hpp"
 #include "common/core_timers.hpp"
 #include "common/join_backoff.hpp"
 #include "common/tick_schedule.hpp"
 #include "common/trigger.hpp"
-#include "common/vote_pacer.hpp"
 #include "lease/lease_keeper.hpp"
 #include "loop_monitor.hpp"
 #include "messaging/drain.hpp"
 #include "messaging/member_drain.hpp"
 #include "messaging/messaging.hpp"
 #include "net/timer_slot.hpp"
+#include "removal/service.hpp"
 #include "service_state.hpp"
 #include "shutdown/graceful_leave.hpp"
 #include "transport/node_interface.hpp"
@@ -37,7 +35,6 @@
 
 namespace muster {
 
-class ProviderStrategy;
 namespace metadata {
 class Service;
 }
@@ -96,14 +93,13 @@ public:
     std::optional<ClusterId> cluster_id() const noexcept { return core_.cluster_id(); }
     /// As the functions of NodeServices.
     std::shared_ptr<const FormerCluster> former_cluster() const;
-    bool is_downed_by_operator() const noexcept { return operator_downs_.includes_self(); }
+    removal::Service& removals() const noexcept { return *removal_; }
     const std::shared_ptr<ownership::Service>& ownership() const noexcept { return ownership_; }
     metadata::Service& member_metadata() const noexcept { return *metadata_; }
     const std::shared_ptr<RuntimeGate>& gate() const noexcept { return gate_; }
     ServiceState& services() noexcept { return services_; }
     const LoopMonitor& loop_monitor() const noexcept { return loop_monitor_; }
     bool are_removals_settled();
-    std::vector<std::shared_ptr<const SbrDecisionRecord>> decisions() const;
     std::vector<UniqueAddress> monitored() const;
     const DaemonConfig& config() const noexcept { return config_; } ///< constant
 
@@ -129,10 +125,7 @@ public:
     void when_up(UpWaiter waiter);
     /// Calls `done` once the node has begun to join, or cannot start.
     void on_started(UniqueFunction<void(result<void>)> done);
-    void on_removals_settled(UniqueFunction<void()> callback);
     void app_version(AppVersion version);
-    void add_quorum_observer(std::shared_ptr<QuorumObserver> observer);
-    void remove_quorum_observer(const std::shared_ptr<QuorumObserver>& observer);
     ConvergenceReport report() const;
     /// Any thread.
     std::optional<JoinWait> join_wait() const;
@@ -189,17 +182,15 @@ private:
     }
 
     // --- daemon.cpp: inputs and effects
-    /// Feeds the core or the resolver, then carries out all effects in order. The effects of an input that an
+    /// Feeds the core, then carries out all effects in order. The effects of an input that an
     /// effect causes are queued behind those that wait already.
     template <class Input>
     void feed(Input input) {
         Effects out;
         input(runtime_.now(), out);
-        for (auto& effect : out) effects_.push_back(std::move(effect));
-        drain();
+        drain(out);
     }
-    void drain();
-    void send_down_notices(std::span<const DownNotice> notices);
+    void drain(Effects& added);
     void carry_out(effect::Send& e);
     void carry_out(effect::Publish& e);
     void carry_out(effect::SetTimer& e);
@@ -229,6 +220,7 @@ private:
     void expect_newcomers(const std::vector<ClusterEvent>& events);
     void end_asks_to(const UniqueAddress& node, Asks::End end);
     RandomSource make_random();
+    std::shared_ptr<removal::Service> make_removal();
 
     // --- daemon_io_loops.cpp
     /// As TransportControl::when_settled(); at once without I/O loops.
@@ -267,23 +259,6 @@ private:
     void on_discovered(const std::vector<Address>& nodes, const std::vector<Address>& terminating);
     Duration discovery_pause() const;
 
-    // --- daemon_shortages.cpp: members without descriptors or memory
-    void tick_shortages();
-    void send_shortage_notice(const ShortageNotice& notice);
-
-    // --- daemon_resolver.cpp: the resolver
-    removal::Resolver::Options resolver_options();
-    /// One step of the exchange between resolver, core and ownership lease. False: nothing was due.
-    bool follow_electorate();
-    void tell_resolver(const effect::Publish& published);
-    void tick_resolver();
-    void send_votes_when_due();
-    /// False if `message` is not the resolver's.
-    bool pass_to_resolver(const ClusterMessage& message);
-    void note_removals(effect::Publish& published);
-    void copy_margin();
-    void check_removals_settled();
-
     // --- daemon_life.cpp: the start and the end
     std::shared_ptr<LeaseKeeper> make_lease_keeper();
     void begin();
@@ -306,8 +281,7 @@ private:
     DaemonConfig config_;
     RandomSource random_;
     ClusterCore core_;
-    std::shared_ptr<ProviderStrategy> provider_strategy_; ///< of DaemonConfig::downing_provider
-    removal::Resolver resolver_;
+    const std::shared_ptr<removal::Service> removal_; ///< never null
     ClusterEventBus bus_;
 
     std::deque<Effect> effects_;
@@ -351,9 +325,7 @@ private:
     std::optional<JoinWait> join_wait_ = JoinWait{.reason = "this node is starting"};
     Instant next_join_wait_{};
     UniqueFunction<void(result<ForcedBootstrap>)> on_forced_bootstrap_; ///< set while an attempt runs
-    std::deque<std::shared_ptr<const SbrDecisionRecord>>
-        decisions_;                        ///< under snapshot_mutex_; the latest ones
-    std::vector<UniqueAddress> monitored_; ///< under snapshot_mutex_
+    std::vector<UniqueAddress> monitored_;                              ///< under snapshot_mutex_
 
     std::vector<Address> discovered_; ///< the last answer of discovery; sorted
 
@@ -362,30 +334,7 @@ private:
     std::vector<DaemonCmd::Any> held_back_; ///< until it has begun
     std::vector<UniqueFunction<void(result<void>)>> start_waiters_;
 
-    std::vector<UniqueFunction<void()>> settle_waiters_;
-    net::TimerSlot settle_timer_;
     JoinBackoff join_backoff_;
-    VotePacer vote_pacer_;
-    net::TimerSlot vote_timer_;
-    class DownNoticeReceiver final : public transport::FrameService {
-    public:
-        explicit DownNoticeReceiver(Daemon& daemon) noexcept : daemon_(daemon) {}
-        void on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
-
-    private:
-        Daemon& daemon_;
-    };
-    OperatorDowns operator_downs_{config_.former_cluster.get()};
-    DownNoticeReceiver down_notices_{*this};
-    class ShortageNoticeReceiver final : public transport::FrameService {
-    public:
-        explicit ShortageNoticeReceiver(Daemon& daemon) noexcept : daemon_(daemon) {}
-        void on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
-
-    private:
-        Daemon& daemon_;
-    };
-    ShortageNoticeReceiver shortage_notices_{*this};
 
     const std::shared_ptr<LeaseKeeper> lease_;
     const std::shared_ptr<GracefulLeave> leave_;

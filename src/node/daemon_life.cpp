@@ -34,7 +34,7 @@ std::shared_ptr<LeaseKeeper> Daemon::make_lease_keeper() {
         works ? begin() : cannot_start(std::move(works).error());
     };
     const auto on_answer = [this](std::uint64_t generation, const LeaseAnswer& answer) {
-        feed([&](const Now& now, Effects& out) { resolver_.on_lease(generation, answer, now, out); });
+        removal_->on_lease(generation, answer);
     };
     std::optional<std::chrono::milliseconds> timeout;
     if (config_.sbr && asks_lease(config_) && !config_.sbr->dry_run)
@@ -190,6 +190,7 @@ void Daemon::finish_accepted_work(UniqueFunction<void()> done) {
 
 void Daemon::close_transport(UniqueFunction<void()> done) {
     transport_closes_ = true;
+    removal_->on_transport_closing();
     if (ends_gracefully()) {
         stop_intake(); // the drain may not have begun
         drain_->stop();
@@ -230,7 +231,7 @@ void Daemon::end_early() {
 }
 
 std::shared_ptr<const FormerCluster> Daemon::former_cluster() const {
-    return may_rejoin_ && !is_downed_by_operator() ? core_.former_cluster() : nullptr;
+    return may_rejoin_ && !removal_->is_downed_by_operator() ? core_.former_cluster() : nullptr;
 }
 
 ShutdownReason Daemon::end_reason() const {

@@ -31,7 +31,8 @@ void Daemon::measure_identity() {
 void Daemon::report_failing_dials() {
     const std::vector<UniqueAddress>& members = core_.heartbeats().undialable();
     std::string text;
-    const auto with_shortage = resolver_.shortages().members(core_.self(), runtime_.monotonic_now());
+    const auto with_shortage =
+        removal_->resolver().shortages().members(core_.self(), runtime_.monotonic_now());
     if (!with_shortage.empty())
         text = fmt::format(
             "{} lacks descriptors or memory for new connections; raise its limits, or look for a leak",

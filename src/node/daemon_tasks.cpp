@@ -27,7 +27,7 @@ void Daemon::start(std::unique_ptr<Stake> stake) {
 
 net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     const auto& settings = config_.cluster;
-    if (const SbrSettings* const sbr = resolver_.settings())
+    if (const SbrSettings* const sbr = removal_->resolver().settings())
         core_.expect_removal_margin(std::min(sbr->stable_after, removal_margin(config_)));
     transport_->start(*this, messaging_.dispatcher());
     loop_monitor_.start(transport_control_);
@@ -51,13 +51,11 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     heartbeat_due_.fire();
     co_await tasks_.join();
     timers_.cancel_all();
-    settle_timer_.cancel(runtime_);
-    vote_timer_.cancel(runtime_);
     publication_timer_.cancel(runtime_);
     loop_monitor_.stop();
     leave_->stop();
     lease_->stop();
-    settle_waiters_.clear();
+    removal_->stop();
     ended_ = true;
     messaging_.stop();
     const ShutdownReason reason = end_reason();
@@ -131,7 +129,7 @@ TickSchedule Daemon::tick_schedule() {
         update_join_wait();
         finish_forced_bootstrap();
         measure_identity();
-        tick_shortages();
+        removal_->tick_shortages();
         report_failing_dials();
         loop_monitor_.sample_loads();
         return join_tick_interval();
@@ -147,11 +145,11 @@ TickSchedule Daemon::tick_schedule() {
     if (settings.failure_detector.monitoring == Monitoring::Ring)
         add_for_core(settings.failure_detector.heartbeat_interval, &ClusterCore::tick_heartbeat);
     add_for_core(settings.multi_dc.heartbeat_interval, &ClusterCore::tick_cross_dc_heartbeat);
-    if (const SbrSettings* const sbr = resolver_.settings()) {
+    if (const SbrSettings* const sbr = removal_->resolver().settings()) {
         const Duration interval = sbr->scaled_tick_interval();
         schedule.add(start + interval, [this, interval] {
             lease_->tend();
-            tick_resolver();
+            removal_->tick();
             return interval;
         });
     }

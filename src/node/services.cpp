@@ -94,7 +94,7 @@ std::shared_ptr<const FormerCluster> NodeServices::former_cluster() const {
     return daemon_->former_cluster();
 }
 
-bool NodeServices::is_downed_by_operator() const { return daemon_->is_downed_by_operator(); }
+bool NodeServices::is_downed_by_operator() const { return daemon_->removals().is_downed_by_operator(); }
 
 bool NodeServices::drains_as_member() const { return daemon_->drains_as_member(); }
 

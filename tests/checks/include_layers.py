@@ -45,6 +45,7 @@ NODE_PARTS = {
     'node/lease': {'node/common'},
     'node/metadata': {'node/common'},
     'node/ownership': {'node/common'},
+    'node/removal': {'node/common'},
     'node/shutdown': {'node/common'},
 }
 # The folders of the entity runtime from the bottom up (actors.md, Folders). The files beside them are on top.

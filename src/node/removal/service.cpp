@@ -1,0 +1,245 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "service.hpp"
+
+#include "base/byte_order.hpp"
+#include "wire/shortage_fields.hpp"
+#include <muster/cluster/failure/heartbeat_monitor.hpp>
+#include <string>
+#include <utility>
+
+namespace muster::removal {
+namespace {
+
+std::shared_ptr<ProviderStrategy> provider_strategy_of(const DaemonConfig& config) {
+    return config.downing_provider ? std::make_shared<ProviderStrategy>(config.downing_provider) : nullptr;
+}
+
+Resolver::Options resolver_options(const DaemonConfig& config,
+                                   std::shared_ptr<const DowningStrategy> of_provider) {
+    return {.strategy = config.sbr ? resolver_strategy(config) : std::move(of_provider),
+            .settings = resolver_settings(config).value_or(SbrSettings{}),
+            .removal_margin = removal_margin(config),
+            .detection_max = detection_max(config.cluster),
+            .keeps_electorate = keeps_electorate(config),
+            .asks_lease = asks_lease(config)};
+}
+
+} // namespace
+
+Service::Service(net::Runtime& runtime, ClusterTransport& transport, ClusterCore& core,
+                 const DaemonConfig& config, Listener listener)
+    : runtime_(runtime), transport_(transport), core_(core), listener_(std::move(listener)),
+      provider_strategy_(provider_strategy_of(config)),
+      resolver_(core, resolver_options(config, provider_strategy_), config.quorum_observers),
+      operator_downs_(config.former_cluster.get()) {}
+
+void Service::attach(transport::TransportControl& control) {
+    control_ = &control;
+    control.add_service(wire::down_notice_frame, down_notices_);
+    control.add_service(wire::shortage_notice_frame, shortage_notices_);
+}
+
+void Service::stop() {
+    is_stopped_ = true;
+    settle_timer_.cancel(runtime_);
+    vote_timer_.cancel(runtime_);
+    settle_waiters_.clear();
+}
+
+// --- inputs
+
+template <class Input>
+void Service::feed(const Input& input) {
+    Effects out;
+    input(runtime_.now(), out);
+    report_margin();
+    listener_.on_effects(out);
+}
+
+void Service::on_published(const effect::Publish& published) {
+    if (provider_strategy_) provider_strategy_->look_at(published.state);
+    feed([&](const Now& now, Effects& out) { resolver_.on_published(published, now, out); });
+    send_down_notices(operator_downs_.on_published(*published.state));
+}
+
+void Service::tick() {
+    feed([&](const Now& now, Effects& out) { resolver_.tick(now, out); });
+}
+
+void Service::on_timer(TimerKey key) {
+    feed([&](const Now& now, Effects& out) { resolver_.on_timer(key, now, out); });
+}
+
+void Service::on_message(const ClusterMessage& message) {
+    if (const auto notice = resolver_.shortage_notice_for(message, runtime_.monotonic_now()))
+        send_shortage_notice(*notice);
+    feed([&](const Now& now, Effects& out) { resolver_.on_message(message, now, out); });
+}
+
+void Service::note_without_votes(const UniqueAddress& member) {
+    feed([&](const Now&, Effects&) { resolver_.note_without_votes(member); });
+}
+
+void Service::on_quarantined_by(const UniqueAddress& peer) {
+    feed([&](const Now& now, Effects& out) { resolver_.on_quarantined_by(peer, now, out); });
+}
+
+void Service::on_lease(std::uint64_t generation, const LeaseAnswer& answer) {
+    feed([&](const Now& now, Effects& out) { resolver_.on_lease(generation, answer, now, out); });
+}
+
+bool Service::follow_electorate() {
+    bool has_effects = false;
+    if (resolver_.is_reconfiguration_due())
+        feed([&](const Now& now, Effects& out) {
+            resolver_.reconfigure(now, out);
+            has_effects = !out.empty();
+        });
+    const std::optional<LeaderMandate> mandate = resolver_.take_changed_mandate();
+    if (!mandate) return has_effects;
+
+    listener_.on_mandate(*mandate);
+    feed([&](const Now& now, Effects& out) { core_.follow_mandate(*mandate, now, out); });
+    return true;
+}
+
+void Service::add_quorum_observer(std::shared_ptr<QuorumObserver> observer) {
+    if (!is_stopped_) resolver_.add_quorum_observer(std::move(observer));
+}
+
+void Service::remove_quorum_observer(const std::shared_ptr<QuorumObserver>& observer) {
+    resolver_.remove_quorum_observer(observer);
+}
+
+// --- votes and decisions
+
+void Service::carry_out(effect::Send& send) {
+    const Instant now = runtime_.monotonic_now();
+    resolver_.before_send(send.message, now);
+    if (vote_pacer_.defer(send, now)) return send_votes_when_due();
+    transport_.send(send.to, send.message);
+}
+
+void Service::send_votes_when_due() {
+    if (vote_timer_.is_set()) return;
+    vote_timer_.set(runtime_, vote_pacer_.due(), weak_from_this(), [](Service& self) {
+        if (self.is_stopped_ || self.is_transport_closing_) return;
+        const Instant now = self.runtime_.monotonic_now();
+        while (const auto send = self.vote_pacer_.next(now)) self.transport_.send(send->to, send->message);
+        self.send_votes_when_due();
+    });
+}
+
+void Service::carry_out(const effect::Down& down) {
+    // Its Record came before.
+    const std::uint64_t number = decisions_.empty() ? 0 : decisions_.back()->number;
+    feed([&](const Now& now, Effects& out) {
+        core_.down(down.nodes, now, out);
+        for (Effect& effect : out)
+            if (auto* const log = std::get_if<effect::Log>(&effect))
+                log->fields.push_back({"decision_id", std::to_string(number)});
+    });
+}
+
+void Service::carry_out(const effect::Evidence& evidence) {
+    feed([&](const Now& now, Effects& out) { resolver_.on_evidence(evidence, now, out); });
+}
+
+void Service::carry_out(effect::Record& record) {
+    const std::scoped_lock lock{decisions_mutex_};
+    decisions_.push_back(std::move(record.decision));
+    if (decisions_.size() > decisions_max) decisions_.pop_front();
+}
+
+std::vector<std::shared_ptr<const SbrDecisionRecord>> Service::decisions() const {
+    const std::scoped_lock lock{decisions_mutex_};
+    return {decisions_.begin(), decisions_.end()};
+}
+
+// --- the margin (protocol.md §15.7)
+
+void Service::start_margins(effect::Publish& published) {
+    resolver_.start_margins(published, runtime_.now());
+    report_margin();
+}
+
+void Service::report_margin() {
+    const Instant at = resolver_.removals_settled_at().value_or(Instant::min());
+    if (std::exchange(settled_at_, at) != at) listener_.on_margin(at);
+}
+
+void Service::on_removals_settled(UniqueFunction<void()> callback) {
+    if (is_stopped_) return;
+    settle_waiters_.push_back(std::move(callback));
+    check_removals_settled();
+}
+
+void Service::check_removals_settled() {
+    if (settle_timer_.is_set()) return;
+    // A further removal meanwhile moves the time, which is checked again then.
+    if (runtime_.monotonic_now() < settled_at_)
+        return settle_timer_.set(runtime_, settled_at_, weak_from_this(), &Service::check_removals_settled);
+    for (auto& callback : std::exchange(settle_waiters_, {})) callback();
+}
+
+// --- an operator's Down (protocol.md §5.11)
+
+void Service::down_by_operator(const Address& node) {
+    std::vector<DownNotice> notices;
+    feed([&](const Now&, Effects& out) {
+        if (!core_.is_stopped()) notices = operator_downs_.on_command(*core_.state(), node, out);
+    });
+    send_down_notices(notices); // ahead of the gossip that stops the member
+    feed([&](const Now& now, Effects& out) { core_.down(node, now, out); });
+}
+
+void Service::send_down_notices(std::span<const DownNotice> notices) {
+    if (control_ == nullptr) return;
+    for (const DownNotice& notice : notices) {
+        std::string fields;
+        append_little_endian<std::int64_t>(fields, notice.downed.value);
+        control_->send_frame(wire::down_notice_frame, notice.to, std::as_bytes(std::span{fields}));
+    }
+}
+
+/// It counts also after the core has stopped, because the gossip that stops it may overtake the notice.
+void Service::on_down_notice(const UniqueAddress& peer, std::span<const std::byte> fields) {
+    if (fields.size() < sizeof(std::int64_t)) return;
+    const Uid downed{read_little_endian<std::int64_t>(fields)};
+    feed([&](const Now&, Effects& out) { operator_downs_.on_notice(*core_.state(), peer, downed, out); });
+}
+
+// --- members without descriptors or memory (protocol.md §15.4, Shortages)
+
+void Service::tick_shortages() {
+    if (control_ == nullptr || is_transport_closing_ || core_.is_stopped()) return;
+    Shortages& shortages = resolver_.shortages();
+    const auto state = core_.state();
+    const Instant now = runtime_.monotonic_now();
+    if (shortages.is_test_due(*state, now))
+        feed([&](const Now&, Effects& out) { shortages.on_test(control_->shortage(), now, out); });
+    for (const ShortageNotice& notice : shortages.tick(*state, core_.heartbeats().receivers(), now))
+        send_shortage_notice(notice);
+
+    const std::optional<UniqueAddress> leader = resolver_.leader_to_monitor();
+    if (!leader) return;
+    feed([&](const Now& at, Effects& out) {
+        core_.monitor_on_demand(leader->address(), "it leads, and lacks descriptors or memory", at, out);
+    });
+    listener_.on_monitoring();
+}
+
+void Service::send_shortage_notice(const ShortageNotice& notice) {
+    if (notice.members.empty() || control_ == nullptr || is_transport_closing_) return;
+    const std::string fields = wire::encode_shortage_fields(notice.members);
+    control_->send_frame(wire::shortage_notice_frame, notice.to, std::as_bytes(std::span{fields}));
+}
+
+void Service::on_shortage_notice(const UniqueAddress& peer, std::span<const std::byte> fields) {
+    const std::vector<UniqueAddress> members = wire::decode_shortage_fields(fields);
+    feed([&](const Now& now, Effects& out) {
+        resolver_.shortages().on_notice(*core_.state(), peer, members, now.monotonic, out);
+    });
+}
+
+} // namespace muster::removal

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Drives the Resolver of a node: its timers, its frames, and the decisions that other threads read. The
+/// rules are in cluster/removal.
+#include "cluster/core/operator_downs.hpp"
+#include "cluster/removal/resolver.hpp"
+#include "net/timer_slot.hpp"
+#include "node/common/downing.hpp"
+#include "transport/node_interface.hpp"
+#include "vote_pacer.hpp"
+#include <deque>
+#include <functional>
+#include <memory>
+#include <muster/node/daemon.hpp>
+#include <mutex>
+#include <vector>
+
+namespace muster::removal {
+
+/// For the Runtime's thread, except decisions(). Only the daemon owns it, and keeps the core alive.
+class Service : public std::enable_shared_from_this<Service> {
+public:
+    /// Beyond it the oldest decision is forgotten.
+    static constexpr std::size_t decisions_max = 100;
+
+    struct Listener {
+        /// Executes the effects of one input, behind those that wait already.
+        std::function<void(Effects&)> on_effects;
+        /// Called before the core follows the mandate.
+        std::function<void(const LeaderMandate&)> on_mandate;
+        /// Resolver::removals_settled_at() has moved.
+        std::function<void(Instant)> on_margin;
+        /// The core may monitor one more member.
+        std::function<void()> on_monitoring;
+    };
+
+    Service(net::Runtime& runtime, ClusterTransport& transport, ClusterCore& core, const DaemonConfig& config,
+            Listener listener);
+
+    void attach(transport::TransportControl& control);
+    /// Ends the shortage notices, and the requests that wait for their turn.
+    void on_transport_closing() noexcept { is_transport_closing_ = true; }
+    /// Cancels the timers, and drops the callbacks that wait.
+    void stop();
+    /// The transport is about to be destroyed.
+    void close() noexcept { control_ = nullptr; }
+
+    // --- inputs, as those of Resolver
+    void start_margins(effect::Publish& published);
+    void on_published(const effect::Publish& published);
+    void update_departed() { resolver_.update_departed(); }
+    void on_new_incarnation() { resolver_.on_new_incarnation(); }
+    void tick();
+    void on_timer(TimerKey key);
+    void on_message(const ClusterMessage& message);
+    void note_without_votes(const UniqueAddress& member);
+    void on_quarantined_by(const UniqueAddress& peer);
+    void on_lease(std::uint64_t generation, const LeaseAnswer& answer);
+    /// Once a second.
+    void tick_shortages();
+    /// One step of the exchange between resolver, core and ownership lease, for which no effect may be
+    /// waiting. False: nothing has changed.
+    bool follow_electorate();
+
+    // --- effects
+    /// Only for a message that the Resolver owns.
+    void carry_out(effect::Send& send);
+    void carry_out(const effect::Down& down);
+    void carry_out(const effect::Evidence& evidence);
+    void carry_out(effect::Record& record);
+
+    // --- for the application
+    void down_by_operator(const Address& node);
+    bool is_downed_by_operator() const noexcept { return operator_downs_.includes_self(); }
+    void on_removals_settled(UniqueFunction<void()> callback);
+    void add_quorum_observer(std::shared_ptr<QuorumObserver> observer);
+    void remove_quorum_observer(const std::shared_ptr<QuorumObserver>& observer);
+    /// Any thread. Oldest first.
+    std::vector<std::shared_ptr<const SbrDecisionRecord>> decisions() const;
+    const Resolver& resolver() const noexcept { return resolver_; }
+
+private:
+    class Receiver final : public transport::FrameService {
+    public:
+        using Handler = void (Service::*)(const UniqueAddress&, std::span<const std::byte>);
+
+        Receiver(Service& service, Handler handler) noexcept : service_(service), handler_(handler) {}
+        void on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override {
+            (service_.*handler_)(peer, fields);
+        }
+
+    private:
+        Service& service_;
+        Handler handler_;
+    };
+
+    template <class Input>
+    void feed(const Input& input);
+    void report_margin();
+    void check_removals_settled();
+    void send_votes_when_due();
+    void send_down_notices(std::span<const DownNotice> notices);
+    void on_down_notice(const UniqueAddress& peer, std::span<const std::byte> fields);
+    void send_shortage_notice(const ShortageNotice& notice);
+    void on_shortage_notice(const UniqueAddress& peer, std::span<const std::byte> fields);
+
+    net::Runtime& runtime_;
+    ClusterTransport& transport_;
+    transport::TransportControl* control_ = nullptr; ///< null if the transport has none
+    ClusterCore& core_;
+    const Listener listener_;
+    const std::shared_ptr<ProviderStrategy>
+        provider_strategy_; ///< of DaemonConfig::downing_provider, or null
+    Resolver resolver_;
+    OperatorDowns operator_downs_;
+    Receiver down_notices_{*this, &Service::on_down_notice};
+    Receiver shortage_notices_{*this, &Service::on_shortage_notice};
+    bool is_transport_closing_ = false;
+    bool is_stopped_ = false;
+
+    VotePacer vote_pacer_;
+    net::TimerSlot vote_timer_;
+
+    Instant settled_at_ = Instant::min(); ///< as the listener has it
+    std::vector<UniqueFunction<void()>> settle_waiters_;
+    net::TimerSlot settle_timer_;
+
+    mutable std::mutex decisions_mutex_;
+    std::deque<std::shared_ptr<const SbrDecisionRecord>> decisions_; ///< written under the mutex
+};
+
+} // namespace muster::removal
