@@ -4,6 +4,7 @@
 #include "base/crash_role.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 #include <vector>
 
 namespace muster::removal {
@@ -76,6 +77,15 @@ void RemovalMargin::estimate_from(const Gossip& gossip, const Now& now) {
     if (passed < longest_) extend_to(now.monotonic + longest_ - passed);
 }
 
-void RemovalMargin::extend_to(Instant until) { settled_at_ = std::max(settled_at_.value_or(until), until); }
+void RemovalMargin::extend_to(Instant until) {
+    const std::optional<Instant> before = settled_at_;
+    settled_at_ = std::max(before.value_or(until), until);
+    check(before);
+}
+
+void RemovalMargin::check(std::optional<Instant> settled_before) const {
+    MUSTER_ENSURE(settled_at_ >= settled_before, "the end of the margins never moves back");
+    MUSTER_ENSURE(settled_at_ >= crash_margin_ends_, "a node observes the margin that it tells joiners");
+}
 
 } // namespace muster::removal

@@ -40,6 +40,8 @@ public:
 
 private:
     void extend_to(Instant until);
+    /// Invariants (ENSURE).
+    void check(std::optional<Instant> settled_before) const;
 
     std::chrono::milliseconds configured_;
     std::chrono::milliseconds longest_;

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "electorate_sync.hpp"
 
+#include "base/invariants.hpp"
 #include "poll_kind.hpp"
 #include "repeat_pace.hpp"
 #include <algorithm>
+#include <functional>
 #include <muster/ensure.hpp>
 #include <string>
 #include <utility>
@@ -149,6 +151,7 @@ void ElectorateSync::take(const UniqueAddress& from, const SbrElectorateInfo& in
     } else if (info.id == previous_ && info.decree == last_decree_) {
         peer.id = std::max(*peer.id, electorate_->id); // another member has sent that decree first
     } else if (info.snapshot && info.snapshot->id > electorate_->id) {
+        const CheckOnReturn checked{[this] { check(); }};
         out.emplace_back(effect::Count{"cluster.sbr.electorate.snapshots"});
         adopt(*info.snapshot, false, out);
         previous_.reset();
@@ -157,6 +160,7 @@ void ElectorateSync::take(const UniqueAddress& from, const SbrElectorateInfo& in
 }
 
 void ElectorateSync::apply(const SbrDecree& decree, Effects& out) {
+    const CheckOnReturn checked{[this] { check(); }};
     const ElectorateId before = electorate_->id;
     adopt(electorate_->after(decree), decree.author == self_, out);
     last_decree_ = decree;
@@ -178,6 +182,19 @@ void ElectorateSync::adopt(SbrElectorate electorate, bool is_author, Effects& ou
     is_author_ = is_author;
     has_incompatible_entry_ = !electorate_->nodes_with(ElectorStatus::Incompatible).empty();
     for (auto& [node, peer] : peers_) peer.is_asked = false;
+}
+
+void ElectorateSync::check() const {
+    const std::vector<ElectorateEntry>& entries = electorate_->entries;
+    MUSTER_ENSURE(std::ranges::adjacent_find(entries, std::greater_equal{}, &ElectorateEntry::node) ==
+                      entries.end(),
+                  "the electors are sorted, and each is listed once");
+    MUSTER_ENSURE(previous_.has_value() == last_decree_.has_value(),
+                  "a decree is kept with the version that chose it");
+    MUSTER_ENSURE(!previous_ || previous_->version + 1 == electorate_->id.version,
+                  "the last decree leads to the present version");
+    MUSTER_ENSURE(is_author_ == (last_decree_ && last_decree_->author == self_),
+                  "only the author of the last decree owns the first ballot");
 }
 
 } // namespace muster

@@ -67,6 +67,8 @@ private:
     /// False if this version is most likely on its way to `node`. Otherwise the caller sends a snapshot.
     bool claim_snapshot_for(const UniqueAddress& node);
     void send_snapshot(const UniqueAddress& node, Effects& out) const;
+    /// Invariants (ENSURE). It reads all entries, so it runs only when the version changes.
+    void check() const;
 
     UniqueAddress self_;
     SbrElectoratePtr electorate_ = std::make_shared<const SbrElectorate>();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "vote.hpp"
 
+#include "base/checked_order.hpp"
 #include "base/sorted_vector.hpp"
 #include "decrees.hpp"
 #include "electorate.hpp"
@@ -8,6 +9,7 @@
 #include <algorithm>
 #include <iterator>
 #include <muster/cluster/sbr/runtime.hpp>
+#include <muster/ensure.hpp>
 #include <muster/hash.hpp>
 
 namespace muster {
@@ -68,9 +70,13 @@ bool Vote::is_of_this_instance(const SbrElectorateInfo* info) const noexcept {
 }
 
 void Vote::enter(SbrElectoratePtr electorate, bool is_author) {
+    const CheckOnReturn checked{[this] { check(); }};
     highest_round_ = std::max(highest_round_, acceptor_.promised.round);
     // From one suspended version to the next, the votes on Downs go on.
-    if (is_in_force() || electorate->is_in_force) acceptor_ = {};
+    if (is_in_force() || electorate->is_in_force) {
+        acceptor_ = {};
+        checked_promised_ = checked_accepted_ = {};
+    }
     acceptor_.decree.reset();
     electorate_ = std::move(electorate);
     owns_first_ballot_ = is_author && is_in_force();
@@ -83,6 +89,7 @@ void Vote::enter(SbrElectoratePtr electorate, bool is_author) {
 }
 
 void Vote::on_request(const VoteRequest& request, Effects& out) {
+    const CheckOnReturn checked{[this] { check(); }};
     std::shared_ptr<const SbrDecree> decree = decree_in(request.electorate);
     const bool lacks_value = request.phase == VotePhase::Accept && is_in_force() && !decree;
     if (!is_in_range(request.ballot) || !is_of_this_instance(request.electorate.get()) || lacks_value) {
@@ -134,10 +141,12 @@ void Vote::want_decree(std::optional<SbrDecree> decree, std::vector<UniqueAddres
 }
 
 Vote::Chosen Vote::hasten(const Electors& electors, WallTime now, Effects& out) {
+    const CheckOnReturn checked{[this] { check(); }};
     return wanted_decree_ && !proposal_ && ticks_to_skip_ == 0 ? begin(electors, now, out) : Chosen{};
 }
 
 Vote::Chosen Vote::tick(const Electors& electors, WallTime now, Effects& out) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (Chosen nodes = overdue_downs(electors.model); !nodes.empty()) return nodes;
     if (!must_complete(electors.model) && wanted_.empty() && !wanted_decree_) {
         proposal_.reset();
@@ -226,6 +235,7 @@ std::shared_ptr<const SbrDecree> Vote::proposed_decree() const {
 }
 
 Vote::Chosen Vote::on_reply(const VoteReply& reply, const Electors& electors, Effects& out) {
+    const CheckOnReturn checked{[this] { check(); }};
     const bool is_awaited = proposal_ && !proposal_->is_chosen && reply.ballot == proposal_->ballot &&
                             reply.phase == proposal_->phase && is_of_this_instance(reply.electorate.get()) &&
                             !sorted_contains(proposal_->voters, reply.from) && is_in_range(reply.promised) &&
@@ -333,6 +343,23 @@ void Vote::back_off(const Ballot& rival, Effects& out) {
     proposal_.reset();
     ticks_to_skip_ = (1U << std::min(preemptions_++, back_off_doublings_max)) - 1;
     out.emplace_back(effect::Count{sbr_code::votes_preempted});
+}
+
+void Vote::check() {
+    MUSTER_ENSURE(acceptor_.accepted <= acceptor_.promised, "an accepted ballot is also promised");
+    MUSTER_ENSURE(acceptor_.promised >= checked_promised_ && acceptor_.accepted >= checked_accepted_,
+                  "the ballots of an acceptor never fall within one instance");
+    checked_promised_ = acceptor_.promised;
+    checked_accepted_ = acceptor_.accepted;
+    MUSTER_ENSURE(starts_ascending(acceptor_.value), "an accepted value is sorted and unique");
+    if (!proposal_) return;
+
+    MUSTER_ENSURE(starts_ascending(proposal_->voters), "the voters are sorted, and each counts once");
+    // A proposer counts itself as a voter in both phases.
+    MUSTER_ENSURE(proposal_->ballot <= acceptor_.promised, "a proposer has promised its own ballot");
+    if (proposal_->phase != VotePhase::Accept) return;
+    MUSTER_ENSURE(proposal_->ballot <= acceptor_.accepted, "a proposer has accepted its own value");
+    MUSTER_ENSURE(proposal_->decree || !is_in_force(), "an electorate votes only on decrees");
 }
 
 } // namespace muster

@@ -90,9 +90,13 @@ private:
     Chosen begin_accept(const Electors& electors, Effects& out);
     Chosen conclude(const SbrModel& model);
     void back_off(const Ballot& rival, Effects& out);
+    /// Invariants (ENSURE). It remembers the ballots for the next check.
+    void check();
 
     std::uint64_t id_;
     Acceptor acceptor_;
+    Ballot checked_promised_; ///< of acceptor_, at the last check of this instance
+    Ballot checked_accepted_; ///< likewise
     std::vector<UniqueAddress> wanted_;
     std::optional<Proposal> proposal_;
     std::uint64_t highest_round_ = 0;  ///< of the rivals that preempted this node, and of earlier instances

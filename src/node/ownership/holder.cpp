@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "holder.hpp"
 
+#include "base/checked_order.hpp"
 #include "base/sorted_vector.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::ownership {
@@ -196,6 +198,14 @@ void Holder::on_relay_grant(const UniqueAddress& from, Instant asked_at, Duratio
     if (is_released_ || asked_at > now) return;
     relayed_until_ = std::max(relayed_until_, asked_at + length);
     if (view.is_relay(from)) fallback_.on_regular_lease(asked_at + length);
+}
+
+void Holder::check(Instant now) const {
+    MUSTER_ENSURE(valid_until() <= now + grant_length, "no lease outlasts the longest record of a grant");
+    MUSTER_ENSURE(!is_released_ || valid_until() == Instant::min(), "a released lease is never renewed");
+    MUSTER_ENSURE(fresh_grants_ <= grants_.size(), "each grantor counts once");
+    MUSTER_ENSURE(starts_ascending(asked_relays_) && starts_ascending(asked_members_),
+                  "the members that were asked are sorted and unique");
 }
 
 } // namespace muster::ownership

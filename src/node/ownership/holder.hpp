@@ -44,6 +44,8 @@ public:
     }
     /// When on_time() has work; Instant::max() if never.
     Instant due() const noexcept { return due_; }
+    /// Invariants (ENSURE).
+    void check(Instant now) const;
 
 private:
     struct Granted {

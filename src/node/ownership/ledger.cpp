@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ledger.hpp"
 
+#include "base/checked_order.hpp"
 #include "base/sorted_vector.hpp"
 #include <algorithm>
 #include <limits>
 #include <muster/cluster/state/questions.hpp>
+#include <muster/ensure.hpp>
 #include <ranges>
 
 namespace muster::ownership {
@@ -32,6 +34,8 @@ std::uint64_t youngest_up(const MembershipState& state, std::span<const ClusterE
 void Ledger::on_granted(const UniqueAddress& holder, Duration length, Instant now) {
     Instant& until = members_[holder].granted_until;
     until = std::max(until, now + grant_length_of(length));
+    if (checks_invariants && (!longest_grant_ || longest_grant_->second < now + length))
+        longest_grant_.emplace(holder, now + length);
 }
 
 bool Ledger::on_handed_over(const UniqueAddress& from, const Message& message, const View& view,
@@ -318,6 +322,20 @@ std::vector<FormerLease> Ledger::former_leases(const View& view, Instant now) {
     // An older member answers for the time before this node joined, as long as there is one.
     if (is_oldest && unknown_until_ > now) leases.push_back({{}, unknown_until_ - now});
     return leases;
+}
+
+void Ledger::check(Instant now) const {
+    MUSTER_ENSURE(changes_.size() <= changes_max, "the ledger keeps at most changes_max changes");
+    MUSTER_ENSURE(changes_.empty() || starts_ascending(changes_.back().removed),
+                  "the members that a change removes are sorted and unique");
+    if (!longest_grant_ || longest_grant_->second <= now) return;
+
+    const auto has_record = [this](const auto& accounts) {
+        const auto account = accounts.find(longest_grant_->first);
+        return account != accounts.end() && account->second.granted_until >= longest_grant_->second;
+    };
+    MUSTER_ENSURE(has_record(members_) || has_record(formers_),
+                  "a record lasts at least as long as its grant, also after the holder's removal");
 }
 
 } // namespace muster::ownership

@@ -43,6 +43,8 @@ public:
     /// Whether no member that was removed by `removed_by` can have a lease, whatever the others have
     /// recorded.
     bool have_leases_ended(Instant removed_by, const View& view, Instant now);
+    /// Invariants (ENSURE).
+    void check(Instant now) const;
 
 private:
     /// What is known of a member, before and after its removal.
@@ -86,6 +88,8 @@ private:
     Instant unrecorded_until(const View& view, bool is_oldest, Instant now);
 
     Duration removal_margin_;
+    /// For check(): the holder of the lease that ends last, and that end.
+    std::optional<std::pair<UniqueAddress, Instant>> longest_grant_;
     std::map<UniqueAddress, Account> members_;
     std::map<UniqueAddress, Former> formers_;
     std::vector<Change> changes_;        ///< oldest first
