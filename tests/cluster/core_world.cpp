@@ -48,6 +48,10 @@ CoreWorld::Node& CoreWorld::start(std::size_t index) {
     if (data_centers > 1) own.multi_dc.self_data_center = "dc" + std::to_string(index % data_centers);
     node.core = std::make_unique<ClusterCore>(UniqueAddress(address, next_uid()), own, random_source());
     node.core->check_invariants(true);
+    if (resolver) {
+        node.resolver = std::make_unique<removal::Resolver>(*node.core, *resolver);
+        schedule_tick(node, Tick::Resolver, random.between(milliseconds{1}, seconds{1}));
+    }
     if (ticks) {
         for (const Tick t : {Tick::Gossip, Tick::Leader, Tick::Reaper, Tick::Heartbeat})
             schedule_tick(node, t, random.between(milliseconds{1}, seconds{1}));
@@ -86,7 +90,8 @@ void CoreWorld::input(std::size_t index,
             check(node, published->state->gossip);
     }
     check(node, node.core->state()->gossip);
-    carry_out(node, effects);
+    node.resolver ? drain(node, effects) : carry_out(node, effects);
+    if (node.core->is_stopped() && node.alive && !node.is_draining) stopped(node);
 }
 
 void CoreWorld::join(std::size_t index, std::size_t to) {
@@ -208,6 +213,9 @@ void CoreWorld::tick(Node& node, Tick t) {
             if (n.monotonic.time_since_epoch() / seconds{1} % 3 == 0) c.tick_cross_dc_heartbeat(n, out);
         });
         break;
+    case Tick::Resolver:
+        input(i, [&](ClusterCore&, const Now& n, Effects& out) { node.resolver->tick(n, out); });
+        break;
     case Tick::Join: input(i, [](ClusterCore& c, const Now& n, Effects& out) { c.tick_join(n, out); }); break;
     }
     if (t == Tick::Join && node.core->is_joined()) return;
@@ -241,6 +249,44 @@ bool CoreWorld::run_until(const std::function<bool()>& condition, Duration limit
 
 // --- effects
 
+void CoreWorld::drain(Node& node, Effects& added) {
+    node.effects.insert(node.effects.end(), added.begin(), added.end());
+    if (std::exchange(node.is_draining, true)) return;
+    while (!node.effects.empty() || follow_electorate(node)) {
+        if (node.effects.empty()) continue;
+        Effects next{std::move(node.effects.front())};
+        node.effects.pop_front();
+        pass_to_resolver(node, next.front());
+        carry_out(node, next);
+    }
+    node.is_draining = false;
+}
+
+void CoreWorld::pass_to_resolver(Node& node, Effect& e) {
+    if (auto* const s = std::get_if<effect::Send>(&e)) {
+        node.resolver->before_send(s->message, now_);
+    } else if (auto* const published = std::get_if<effect::Publish>(&e)) {
+        node.resolver->start_margins(*published, now());
+        input(node.index, [&](ClusterCore&, const Now& t, Effects& out) {
+            node.resolver->on_published(*published, t, out);
+        });
+    } else if (const auto* const down = std::get_if<effect::Down>(&e)) {
+        input(node.index, [&](ClusterCore& c, const Now& t, Effects& out) { c.down(down->nodes, t, out); });
+    }
+}
+
+bool CoreWorld::follow_electorate(Node& node) {
+    node.resolver->update_departed();
+    if (node.resolver->is_reconfiguration_due())
+        input(node.index,
+              [&](ClusterCore&, const Now& t, Effects& out) { node.resolver->reconfigure(t, out); });
+    const std::optional<LeaderMandate> mandate = node.resolver->take_changed_mandate();
+    if (mandate)
+        input(node.index,
+              [&](ClusterCore& c, const Now& t, Effects& out) { c.follow_mandate(*mandate, t, out); });
+    return mandate || !node.effects.empty();
+}
+
 void CoreWorld::carry_out(Node& node, Effects& effects) {
     const std::size_t index = node.index;
     const std::uint64_t life = node.life;
@@ -257,8 +303,12 @@ void CoreWorld::carry_out(Node& node, Effects& effects) {
                     const auto pending = n.timers.find(key);
                     if (pending == n.timers.end() || pending->second != number) return;
                     n.timers.erase(pending);
-                    input(index,
-                          [&](ClusterCore& c, const Now& t, Effects& out) { c.on_timer(key, t, out); });
+                    input(index, [&](ClusterCore& c, const Now& t, Effects& out) {
+                        if (removal::Resolver::owns(key.timer))
+                            n.resolver->on_timer(key, t, out);
+                        else
+                            c.on_timer(key, t, out);
+                    });
                 });
             });
         } else if (const auto* cancel = std::get_if<effect::CancelTimer>(&e)) {
@@ -282,15 +332,15 @@ void CoreWorld::carry_out(Node& node, Effects& effects) {
         } else if (std::holds_alternative<effect::NewIncarnation>(e)) {
             const UniqueAddress fresh(node.address, next_uid());
             schedule(now_, [this, index, life, fresh] {
-                for_life(index, life, [this, index, fresh](Node&) {
+                for_life(index, life, [this, index, fresh](Node& n) {
                     input(index, [&](ClusterCore& c, const Now& t, Effects& out) {
                         c.on_new_incarnation(fresh, t, out);
+                        if (n.resolver) n.resolver->on_new_incarnation();
                     });
                 });
             });
         }
     }
-    if (node.core->is_stopped() && node.alive) stopped(node);
 }
 
 void CoreWorld::send(Node& from, const effect::Send& s) {
@@ -347,7 +397,10 @@ void CoreWorld::deliver(std::size_t from, const UniqueAddress& sender, std::size
         const auto before = receiver.core->state();
         // A process that was paused reads the waiting messages only now, so they count as received now.
         input(to, [&](ClusterCore& c, const Now& n, Effects& out) {
-            c.on_message(message, n.monotonic, n, out);
+            if (receiver.resolver && removal::Resolver::owns(message))
+                receiver.resolver->on_message(message, n, out);
+            else
+                c.on_message(message, n.monotonic, n, out);
         });
         if (wrong_uid && receiver.core->state() != before)
             broken(receiver,

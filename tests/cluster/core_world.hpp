@@ -4,9 +4,11 @@
 /// and node. Same seed, same run. Every input is followed by the invariants of protocol.md §19 that one step
 /// can break.
 #include "base/split_mix64.hpp"
+#include "cluster/removal/resolver.hpp"
 #include <array>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <muster/cluster/core/core.hpp>
@@ -58,6 +60,9 @@ public:
         Address address;
         std::uint64_t life = 0; ///< counts incarnations; events of earlier ones are void
         std::unique_ptr<ClusterCore> core;
+        std::unique_ptr<removal::Resolver> resolver; ///< null unless the world had `resolver` at the start
+        std::list<Effect> effects;                   ///< with a resolver: those that wait
+        bool is_draining = false;
         bool alive = false; ///< the process exists; it may be paused
         bool exits_when_done = false;
         Instant paused_until{};
@@ -108,6 +113,8 @@ public:
     Network network;
     Random random;
     ClusterSettings settings;
+    /// If set, each new node has a resolver beside its core.
+    std::optional<removal::Resolver::Options> resolver;
     /// Nodes alternate between this many data centers.
     std::size_t data_centers = 1;
     /// Periodic work of the nodes; off for tests of eager gossip alone.
@@ -132,7 +139,7 @@ private:
         std::function<void()> action;
         bool operator<(const Event& o) const { return time != o.time ? time > o.time : order > o.order; }
     };
-    enum class Tick : std::uint8_t { Gossip, Leader, Reaper, Heartbeat, Join };
+    enum class Tick : std::uint8_t { Gossip, Leader, Reaper, Heartbeat, Join, Resolver };
 
     void schedule(Instant time, std::function<void()> action);
     void schedule_tick(Node& node, Tick tick, Duration delay);
@@ -140,6 +147,10 @@ private:
     /// Runs `action` unless that process of the node has ended. If it is paused, `action` runs later.
     void for_life(std::size_t index, std::uint64_t life, std::function<void(Node&)> action);
     void carry_out(Node& node, Effects& effects);
+    /// For a node with a resolver: executes the effects in one queue, as a daemon does.
+    void drain(Node& node, Effects& added);
+    void pass_to_resolver(Node& node, Effect& effect);
+    bool follow_electorate(Node& node);
     void send(Node& from, const effect::Send& send);
     void deliver(std::size_t from, const UniqueAddress& sender, std::size_t to, const effect::Send& send);
     ClusterMessage as_it_travels(const ClusterMessage& message) const;
