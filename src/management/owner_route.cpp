@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// GET /cluster/owner: the shard of a key, and the member that runs it.
 #include "base/utf8.hpp"
+#include "cluster/state/credibility.hpp"
 #include "routes.hpp"
 #include "sharding/report.hpp"
 #include <fmt/format.h>
@@ -23,7 +24,7 @@ public:
         for (const Member& member : state->members()) {
             const UniqueAddress& its = member.unique_address();
             if (its == state->self || !state->is_own_dc(member)) continue;
-            if (state->latest().reachability().is_reachable(its))
+            if (!is_credibly_accused(*state, its))
                 candidates_.push_back(member.address());
             else
                 ++silent_;
@@ -64,8 +65,7 @@ private:
             body["owner"] = to_utf8(found.node->to_string());
             const DaemonSnapshot cluster = daemon_.snapshot();
             const auto member = cluster.find(*found.node);
-            body["reachable"] =
-                member && cluster.state->latest().reachability().is_reachable(member->unique_address());
+            body["reachable"] = member && !is_credibly_accused(*cluster.state, member->unique_address());
         }
         then_(std::move(body), std::move(responder_));
     }

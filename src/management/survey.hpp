@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Survey: a route whose reply is made of one report from each member.
+#include "cluster/state/credibility.hpp"
 #include "routes.hpp"
 #include <optional>
 
@@ -38,7 +39,7 @@ private:
         self_ = cluster.self().address();
         for (const Member& member : cluster.members()) {
             reports_.push_back({member, std::nullopt});
-            if (!cluster.state->latest().reachability().is_reachable(member.unique_address())) continue;
+            if (is_credibly_accused(*cluster.state, member.unique_address())) continue;
             ++missing_;
             daemon.async_ask(
                 member.address(), {.target_path = path_, .priority = true}, report_timeout,

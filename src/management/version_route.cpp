@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// GET /cluster/versions: each member's muster version and application version.
 #include "base/utf8.hpp"
+#include "cluster/state/credibility.hpp"
 #include "routes.hpp"
 #include "wire/service_path.hpp"
 #include <boost/json/array.hpp>
@@ -34,7 +35,7 @@ private:
         known_[state->self] = version();
         for (const Member& member : state->members()) {
             const UniqueAddress& node = member.unique_address();
-            if (known_.contains(node) || !state->latest().reachability().is_reachable(node)) continue;
+            if (known_.contains(node) || is_credibly_accused(*state, node)) continue;
             ++missing_;
             daemon_.async_ask(node.address(), {.target_path = version_path, .priority = true},
                               version_timeout, [weak = weak_from_this(), node](const result<Answer>& reply) {

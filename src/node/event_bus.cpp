@@ -2,6 +2,7 @@
 #include <muster/node/event_bus.hpp>
 
 #include "base/fork.hpp"
+#include "cluster/state/credibility.hpp"
 #include "net/application_calls.hpp"
 #include <algorithm>
 #include <array>
@@ -66,7 +67,8 @@ CurrentClusterState CurrentClusterState::of(std::shared_ptr<const MembershipStat
     CurrentClusterState current;
     const Gossip& gossip = state->latest();
     current.members.assign(gossip.members().begin(), gossip.members().end());
-    for (const auto& node : state->dc_reach_no_outside().all_unreachable_or_terminated()) {
+    const Reachability records = credible_records(*state, state->dc_reach_no_outside());
+    for (const auto& node : records.all_unreachable_or_terminated()) {
         const Member* member = gossip.find(node);
         if (member != nullptr && node != state->self) current.unreachable.push_back(*member);
     }
@@ -102,13 +104,16 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     }
 
     void publish(StatePtr next, std::vector<ClusterEvent> list) {
-        const auto events = std::make_shared<const std::vector<ClusterEvent>>(std::move(list));
-        const bool shutting_down = contains<ClusterShuttingDown>(*events);
+        const bool shutting_down = contains<ClusterShuttingDown>(list);
         std::vector<SubscriptionPtr> ready;
         Callbacks status_callbacks;
         {
             const std::lock_guard lock{mutex};
-            if (next != nullptr) state = next;
+            if (next != nullptr) {
+                list = credible_events(state.get(), *next, std::move(list));
+                state = next;
+            }
+            const auto events = std::make_shared<const std::vector<ClusterEvent>>(std::move(list));
             if (state != nullptr) status_callbacks = take_status_callbacks(state->self, *events);
             for (const auto& s : subscriptions) {
                 enqueue(*s, {Notice::Kind::Events, events, nullptr, next, shutting_down});
@@ -228,7 +233,8 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
             call(s, [&] { s.callbacks.on_snapshot(CurrentClusterState::of(next.state)); });
         if (next.shutting_down) deliver_events(s, std::array{ClusterEvent{ClusterShuttingDown{}}});
         if (next.kind == Notice::Kind::Diff && next.state != nullptr)
-            deliver_events(s, diff_events(next.from.get(), next.state.get()));
+            deliver_events(s, credible_events(next.from.get(), *next.state,
+                                              diff_events(next.from.get(), next.state.get())));
     }
 
     void deliver_events(Subscription& s, std::span<const ClusterEvent> events) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "publisher.hpp"
 
+#include "cluster/state/credibility.hpp"
 #include "mailbox/backlog_monitor.hpp"
 #include "net/loop_check.hpp"
 #include "paths.hpp"
@@ -50,8 +51,7 @@ bool is_link_unmonitored(const MembershipState& state, const UniqueAddress& node
 }
 
 bool is_out_of_reach(const MembershipState& state, const UniqueAddress& node, bool is_silent) {
-    return !state.latest().reachability().is_reachable(node) ||
-           (is_silent && is_link_unmonitored(state, node));
+    return is_credibly_accused(state, node) || (is_silent && is_link_unmonitored(state, node));
 }
 
 Error out_of_reach(const UniqueAddress& node) {
@@ -409,7 +409,8 @@ void Publisher::on_resume(const UniqueAddress& node) {
 
 void Publisher::on_reachability() {
     const auto state = services_.snapshot().state;
-    outcomes_.queue_waits->on_reachability(state->latest().reachability(), state->self);
+    outcomes_.queue_waits->on_reachability(credible_records(*state, state->latest().reachability()),
+                                           state->self);
     const std::scoped_lock lock{mutex_};
     for (auto& [node, peer] : peers_) {
         if (node == state->self || !is_out_of_reach(*state, node, peer.is_silent)) continue;

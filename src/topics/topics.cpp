@@ -5,6 +5,7 @@
 #include "base/incarnation_path.hpp"
 #include "base/setting_limits.hpp"
 #include "catch_up.hpp"
+#include "cluster/state/credibility.hpp"
 #include "confirmations.hpp"
 #include "directory.hpp"
 #include "inlet.hpp"
@@ -303,7 +304,7 @@ private:
         if (!now.state->latest().has_member(now.self())) return std::optional{now.self()};
         for (const Member& member : now.members()) {
             const UniqueAddress& node = member.unique_address();
-            const bool is_reachable = now.state->latest().reachability().is_reachable(node);
+            const bool is_reachable = !is_credibly_accused(*now.state, node);
             if (skips_unreachable && !is_reachable) continue;
             if (!member.is_voting() && (!is_reachable || is_silent(node, time))) continue;
             // An unreachable member that had no Topics is not waited for.
@@ -321,10 +322,22 @@ private:
     }
 
     void on_event(const ClusterEvent& event) {
-        const auto* const changed = std::get_if<ReachabilityChanged>(&event);
-        if (!changed) return on_member(event);
+        if (const auto* const changed = std::get_if<ReachabilityChanged>(&event))
+            return on_reachability(changed->reachability);
+        on_member(event);
+        const auto* const up = std::get_if<MemberUp>(&event);
+        if (up == nullptr) return;
+        // That may change which records this node believes (protocol.md §4.6).
+        const auto state = services_.snapshot().state;
+        const Reachability& records = state->latest().reachability();
+        const UniqueAddress& node = up->member.unique_address();
+        if (node == state->self ? !records.is_all_reachable() : records.accuses_anybody(node))
+            on_reachability(records);
+    }
+
+    void on_reachability(const Reachability& records) {
         publisher_->on_reachability();
-        for (const UniqueAddress& member : changed->reachability.all_unreachable_or_terminated())
+        for (const UniqueAddress& member : records.all_unreachable_or_terminated())
             confirmations_->on_progress(member);
     }
 

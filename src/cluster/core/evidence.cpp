@@ -2,6 +2,7 @@
 #include "evidence.hpp"
 
 #include "base/milliseconds.hpp"
+#include "cluster/state/credibility.hpp"
 #include "cluster/state/voters.hpp"
 #include "emit.hpp"
 #include <algorithm>
@@ -224,7 +225,7 @@ void Evidence::write(const UniqueAddress& node, Reachability& table, const Now& 
     const PeerLink* link = links_.find(node);
     // Another monitor was faster, so the own row is left to the reaper.
     if (link == nullptr || !is_complete(node, *link) || !heartbeats_.is_active(node) ||
-        !table.is_reachable(node))
+        is_credibly_accused(*core_.membership(), node))
         return;
     heartbeats_.mark_dead(node);
     table = table.unreachable(core_.self(), node);

@@ -2,7 +2,9 @@
 #include "second_opinion.hpp"
 
 #include "base/sorted_vector.hpp"
+#include "cluster/state/credibility.hpp"
 #include "emit.hpp"
+#include <algorithm>
 #include <utility>
 
 namespace muster {
@@ -30,6 +32,7 @@ void SecondOpinion::follow_records(Instant now) {
 void SecondOpinion::look(Instant now, Effects& out) {
     disputed_.clear();
     if (core_.link_cost() == LinkCost::None) return;
+    test_records_of_joiners(now, out);
     follow_records(now);
     for (const auto& [node, since] : accused_since_) {
         if (now - since < core_.settings().failure_detector.alone_after) continue;
@@ -37,6 +40,31 @@ void SecondOpinion::look(Instant now, Effects& out) {
         disputed_.push_back(node);
         if (links_.is_linked(node) || heartbeats_.is_watched(node) || !takes_part(node)) continue;
         if (heartbeats_.watch(node, now)) count(out, "cluster.monitor.second_opinions");
+    }
+}
+
+void SecondOpinion::test_records_of_joiners(Instant now, Effects& out) {
+    const MembershipState& state = *core_.membership();
+    const Reachability& table = state.latest().reachability();
+    const auto is_asked_earlier = [&](const Member& member) {
+        return member.unique_address() < state.self && member.is_voting() && state.is_own_dc(member) &&
+               member.up_number() != Member::never_up;
+    };
+    auto before = std::exchange(unconfirmed_rounds_, {});
+    const Reachability records = state.dc_reach_excl_downed();
+    const Reachability believed = credible_records(state, records);
+    for (const UniqueAddress& node : records.all_unreachable()) {
+        const bool is_alive =
+            node == state.self || state.latest().seen_by(node) || table.accuses_anybody(node);
+        if (is_alive || !believed.is_reachable(node)) continue;
+
+        // Its monitors have the first round. More members take part in each later one.
+        const std::size_t rounds = before[node];
+        unconfirmed_rounds_.emplace(node, rounds + 1);
+        const auto rank = std::ranges::count_if(state.latest().members(), is_asked_earlier);
+        if (std::cmp_less(rank, members_max * rounds * rounds) && !heartbeats_.is_watched(node) &&
+            heartbeats_.watch(node, now))
+            count(out, "cluster.monitor.second_opinions");
     }
 }
 

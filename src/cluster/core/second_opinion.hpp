@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Tests an accusation that only one member makes (protocol.md §12.12).
+/// Tests an accusation that only one member makes, or only joiners (protocol.md §12.12).
 ///
 /// A member that accepts no new connection looks healthy to its monitors, whose connections are open. A
 /// single record about it looks like one broken link, which may cost the healthy end. So a few other members
 /// dial it too, and their records put the blame on it.
+///
+/// No member believes a joiner's record (§4.6), so a dead member needs another. Its monitors write none if
+/// they are all joiners, or run a release that relies on the records of two joiners. Then other members test
+/// it.
 #include "core_state.hpp"
 #include "peer_links.hpp"
 #include <map>
@@ -30,6 +34,7 @@ public:
 private:
     void follow_records(Instant now);
     bool takes_part(const UniqueAddress& accused) const;
+    void test_records_of_joiners(Instant now, Effects& out);
 
     const CoreState& core_;
     const PeerLinks& links_;
@@ -37,6 +42,8 @@ private:
     std::map<UniqueAddress, Instant> accused_since_; ///< the members with exactly one accuser
     Hash128 version_;                                ///< of the gossip that shows them
     std::vector<UniqueAddress> disputed_;
+    /// For how many rounds only joiners have accused each member that gives no sign of life.
+    std::map<UniqueAddress, std::size_t> unconfirmed_rounds_;
 };
 
 } // namespace muster

@@ -2,6 +2,7 @@
 #include <muster/cluster/state/events.hpp>
 
 #include "base/sorted_vector.hpp"
+#include "credibility.hpp"
 #include "differences.hpp"
 #include <algorithm>
 #include <array>
@@ -59,6 +60,26 @@ ClusterEvent event_of_status(const Member& m) {
     return MemberRemoved{m, MemberStatus::Removed};
 }
 
+void add_reachability_events(const Reachability& old_reach, const Reachability& new_reach,
+                             const MembershipState& after, std::vector<ClusterEvent>& events) {
+    for (const UniqueAddress& node : new_reach.all_unreachable_or_terminated()) {
+        const Member* member = after.latest().find(node);
+        if (member != nullptr && node != after.self && old_reach.is_reachable(node))
+            events.emplace_back(UnreachableMember{*member});
+    }
+    for (const UniqueAddress& node : old_reach.all_unreachable()) {
+        const Member* member = after.latest().find(node);
+        if (member != nullptr && node != after.self && new_reach.is_reachable(node))
+            events.emplace_back(ReachableMember{*member});
+    }
+}
+
+bool believes_all_records(const MembershipState& state) {
+    return std::ranges::all_of(
+        state.latest().reachability().records(),
+        [&](const Reachability::Record& record) { return is_credible(record, state.latest(), state.self); });
+}
+
 /// One comparison of two states. Each step appends its group of events; the order of the calls in run() is
 /// the order of protocol.md §14.1.
 class Diff {
@@ -72,7 +93,8 @@ public:
         tombstones();
         if (!same_members) members();
         if (!same_members || !same_reachability) {
-            member_reachability();
+            add_reachability_events(before_.dc_reach_no_outside(), after_.dc_reach_no_outside(), after_,
+                                    events_);
             data_centers();
             leader();
             role_leaders();
@@ -108,21 +130,6 @@ private:
                             });
         events_.reserve(events_.size() + changes.size() + later_events_expected);
         for (const Member* const member : changes) events_.push_back(event_of_status(*member));
-    }
-
-    void member_reachability() {
-        const auto old_reach = before_.dc_reach_no_outside();
-        const auto new_reach = after_.dc_reach_no_outside();
-        for (const UniqueAddress& node : new_reach.all_unreachable_or_terminated()) {
-            const Member* member = now().find(node);
-            if (member != nullptr && node != after_.self && old_reach.is_reachable(node))
-                events_.emplace_back(UnreachableMember{*member});
-        }
-        for (const UniqueAddress& node : old_reach.all_unreachable()) {
-            const Member* member = now().find(node);
-            if (member != nullptr && node != after_.self && new_reach.is_reachable(node))
-                events_.emplace_back(ReachableMember{*member});
-        }
     }
 
     void data_centers() {
@@ -242,6 +249,31 @@ std::vector<ClusterEvent> diff_events(const MembershipState* before, const Membe
     if (before == nullptr) return Diff{empty_like(*after), *after}.run();
     if (after == nullptr) return Diff{*before, empty_like(*before)}.run();
     return Diff{*before, *after}.run();
+}
+
+std::vector<ClusterEvent> credible_events(const MembershipState* before, const MembershipState& after,
+                                          std::vector<ClusterEvent> events) {
+    const bool is_unchanged = before != nullptr && before->members().data() == after.members().data() &&
+                              before->latest().reachability() == after.latest().reachability();
+    if (is_unchanged || (believes_all_records(after) && (before == nullptr || believes_all_records(*before))))
+        return events;
+
+    const auto believed = [](const MembershipState& state) {
+        return credible_records(state, state.dc_reach_no_outside());
+    };
+    std::vector<ClusterEvent> changes;
+    add_reachability_events(before != nullptr ? believed(*before) : Reachability{}, believed(after), after,
+                            changes);
+
+    std::erase_if(events, [](const ClusterEvent& event) {
+        return std::holds_alternative<UnreachableMember>(event) ||
+               std::holds_alternative<ReachableMember>(event);
+    });
+    const auto place = std::ranges::find_if(events, [](const ClusterEvent& event) {
+        return member_of(event) == nullptr && !std::holds_alternative<MemberTombstonesChanged>(event);
+    });
+    events.insert(place, changes.begin(), changes.end());
+    return events;
 }
 
 } // namespace muster

@@ -3,6 +3,7 @@
 
 #include "base/mutants.hpp"
 #include "base/sorted_vector.hpp"
+#include "credibility.hpp"
 #include "seen_positions.hpp"
 #include "voters.hpp"
 #include <algorithm>
@@ -286,7 +287,7 @@ bool MembershipState::is_unreachable_for_enough(const UniqueAddress& node) const
     std::size_t observers = 0;
     for (const Reachability::Record& row : table.records())
         if (row.subject == node && row.status != ReachabilityStatus::Reachable && stays(row.observer) &&
-            ++observers == enough)
+            is_credible(row, latest(), self) && ++observers == enough)
             return true;
     return false;
 }

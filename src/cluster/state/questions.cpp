@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/state/questions.hpp>
 
+#include "credibility.hpp"
 #include <algorithm>
 #include <muster/hash.hpp>
 #include <utility>
@@ -23,7 +24,7 @@ std::vector<Member> up_by_age(const MembershipState& state, std::string_view rol
 }
 
 std::vector<Member> available_by_age(const MembershipState& state, std::string_view role) {
-    const Reachability reachability = state.dc_reach_excl_downed();
+    const Reachability reachability = credible_records(state, state.dc_reach_excl_downed());
     std::vector<Member> found;
     for (const Member& member : state.members()) {
         if (member.status() != MemberStatus::Up && member.status() != MemberStatus::WeaklyUp) continue;

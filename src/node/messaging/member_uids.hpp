@@ -3,6 +3,7 @@
 /// Which incarnation an ask is for, without a search among the members for each ask.
 #include "base/actor_access.hpp"
 #include "base/brief_mutex.hpp"
+#include "cluster/state/credibility.hpp"
 #include "published_state.hpp"
 #include <algorithm>
 #include <array>
@@ -23,11 +24,8 @@ inline bool is_unreachable_at(const MembershipState& state, const Address& addre
         return std::ranges::any_of(state.latest().tombstones(), [&](const Tombstone& removed) {
             return removed.node.address() == address;
         });
-    // The first query is quick, and settles it for most members.
-    const UniqueAddress& node = member->unique_address();
-    const bool is_reachable = state.latest().reachability().is_reachable(node) ||
-                              state.is_reachable_excluding_downed_observers(node);
-    return !is_reachable || member->status() == MemberStatus::Down;
+    return member->status() == MemberStatus::Down ||
+           is_credibly_accused_excluding_downed(state, member->unique_address());
 }
 
 /// A direct-mapped cache of member_at(), valid for one state. Thread-safe.

@@ -2,6 +2,7 @@
 #include "watch_service.hpp"
 
 #include "base/incarnation_path.hpp"
+#include "cluster/state/credibility.hpp"
 #include "node/common/callbacks.hpp"
 #include "outlet.hpp"
 
@@ -288,7 +289,7 @@ void WatchService::tend_actor_watches() {
         auto repeat = [this] {
             actor_watch_repeats_ = false;
             actor_watches_.repeat([this](const UniqueAddress& node) {
-                return port_->published.state()->latest().reachability().is_reachable(node);
+                return !is_credibly_accused(*port_->published.state(), node);
             });
             tend_actor_watches();
         };

@@ -1,20 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "watches.hpp"
 
+#include "cluster/state/credibility.hpp"
 #include <algorithm>
 #include <utility>
 #include <variant>
 
 namespace muster {
-namespace {
-
-/// Most have no row at all, which is quickly seen.
-bool is_unreachable(const MembershipState& state, const UniqueAddress& node) {
-    return !state.latest().reachability().is_reachable(node) &&
-           !state.is_reachable_excluding_downed_observers(node);
-}
-
-} // namespace
 
 void Watches::add(std::shared_ptr<Watch> watch, const MembershipState& state, Instant now,
                   std::vector<Told>& out) {
@@ -24,7 +16,8 @@ void Watches::add(std::shared_ptr<Watch> watch, const MembershipState& state, In
     }
     if (count_ >= look_at_) forget_ended();
     const auto [subject, is_new] = subjects_.try_emplace(watch->node);
-    if (is_new && is_unreachable(state, watch->node)) subject->second.unreachable_since = now;
+    if (is_new && is_credibly_accused_excluding_downed(state, watch->node))
+        subject->second.unreachable_since = now;
     subject->second.watches.push_back(std::move(watch));
     ++count_;
 }
@@ -49,9 +42,9 @@ void Watches::on_published(const MembershipState& state, std::span<const Cluster
                            std::vector<Told>& out) {
     bool may_differ = false; // who is unreachable
     for (const ClusterEvent& event : events) {
-        // The rows of a Down observer count no more.
+        // The rows of a Down observer count no more, and those of a joiner count once it is Up.
         may_differ = may_differ || std::holds_alternative<ReachabilityChanged>(event) ||
-                     std::holds_alternative<MemberDowned>(event);
+                     std::holds_alternative<MemberDowned>(event) || std::holds_alternative<MemberUp>(event);
         const auto* const removed = std::get_if<MemberRemoved>(&event);
         if (!removed) continue;
         const auto subject = subjects_.find(removed->member.unique_address());
@@ -63,7 +56,7 @@ void Watches::on_published(const MembershipState& state, std::span<const Cluster
 /// UnreachableMember tells of the own data center only (protocol.md §14.1), so the state is asked.
 void Watches::look_who_is_unreachable(const MembershipState& state, Instant now) {
     for (auto& [node, subject] : subjects_) {
-        if (!is_unreachable(state, node))
+        if (!is_credibly_accused_excluding_downed(state, node))
             subject.unreachable_since.reset();
         else if (!subject.unreachable_since)
             subject.unreachable_since = now;

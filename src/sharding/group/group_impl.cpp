@@ -2,6 +2,7 @@
 #include "group_impl.hpp"
 
 #include "base/failover_role.hpp"
+#include "cluster/state/credibility.hpp"
 #include "net/loop_check.hpp"
 #include "wire/service_path.hpp"
 #include <algorithm>
@@ -20,7 +21,8 @@ constexpr std::chrono::seconds unhosted_warning_after{5};
 /// An observer that a third member accuses is no witness. So the last words of a dead one do not count, and
 /// two members with a broken link between them are both accused.
 std::set<sharding::NodeId> accused_in(const MembershipState& state) {
-    const auto observers_of = state.latest().reachability().observers_by_unreachable();
+    const auto observers_of =
+        credible_records(state, state.latest().reachability()).observers_by_unreachable();
     std::set<sharding::NodeId> accused;
     for (const auto& one : observers_of) {
         const auto is_witness = [&](const UniqueAddress& observer) {
@@ -46,7 +48,8 @@ std::set<sharding::NodeId> presumed_dead_in(const MembershipState& state) {
             continue;
         const bool is_heard = !gossip.reachability().is_reachable(record.subject, record.observer) ||
                               gossip.seen_by(record.subject);
-        const bool is_witness = observer && observer->is_voting() && state.is_own_dc(*observer);
+        const bool is_witness = observer && observer->is_voting() && state.is_own_dc(*observer) &&
+                                is_credible(record, gossip, state.self);
         if (record.observer == state.self || (is_witness && !is_heard))
             dead.insert(sharding::id_of(record.subject));
     }
