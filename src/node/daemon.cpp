@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/split_mix64.hpp"
+#include "cluster/sbr/electorate.hpp"
+#include "credible_bus.hpp"
 #include "daemon_impl.hpp"
 #include "metadata/service.hpp"
 #include "node/common/downing.hpp"
@@ -72,6 +74,10 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     if (sbr != nullptr) core_.set_non_voting_patience(sbr->stable_after);
     if (config_.cluster.patient_leave)
         core_.expect_hand_overs(sbr != nullptr ? Duration{sbr->stable_after} : exiting_time_min(config_));
+    // With other settings no resolver blames a joiner, so the application may have to act on its records.
+    if (config_.sbr && !config_.downing_strategy &&
+        allows_electorate(*config_.sbr, *resolver_strategy(config_)))
+        follow_credible_records(bus_);
     ownership_ = std::make_shared<ownership::Service>(runtime_, gate_, *transport_, config_);
     metadata_ = std::make_shared<metadata::Service>(runtime_, gate_, *transport_,
                                                     config_.cluster.failure_detector, config_.metadata);

@@ -3,6 +3,7 @@
 
 #include "base/fork.hpp"
 #include "cluster/state/credibility.hpp"
+#include "credible_bus.hpp"
 #include "net/application_calls.hpp"
 #include <algorithm>
 #include <array>
@@ -67,8 +68,7 @@ CurrentClusterState CurrentClusterState::of(std::shared_ptr<const MembershipStat
     CurrentClusterState current;
     const Gossip& gossip = state->latest();
     current.members.assign(gossip.members().begin(), gossip.members().end());
-    const Reachability records = credible_records(*state, state->dc_reach_no_outside());
-    for (const auto& node : records.all_unreachable_or_terminated()) {
+    for (const auto& node : state->dc_reach_no_outside().all_unreachable_or_terminated()) {
         const Member* member = gossip.find(node);
         if (member != nullptr && node != state->self) current.unreachable.push_back(*member);
     }
@@ -95,12 +95,33 @@ struct SubscriptionHandle::Subscription {
     bool active() const noexcept { return categories.load() != EventCategory::None; }
 };
 
+/// A friend of the private Impl, which defines it.
+inline bool& credibility_option_of(ClusterEventBus& bus);
+
 struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     using Subscription = SubscriptionHandle::Subscription;
     using SubscriptionPtr = std::shared_ptr<Subscription>;
 
     explicit Impl(Options given) : options(std::move(given)) {
         MUSTER_ENSURE(options.queue_max > 0, "a queue holds at least one publication");
+    }
+
+    static Impl& of(ClusterEventBus& bus) { return *bus.impl_; }
+    friend bool& credibility_option_of(ClusterEventBus& bus) { return of(bus).follows_credible_records; }
+
+    std::vector<ClusterEvent> as_delivered(const StatePtr& before, const MembershipState& after,
+                                           std::vector<ClusterEvent> events) const {
+        if (!follows_credible_records) return events;
+        return credible_events(before.get(), after, std::move(events));
+    }
+
+    CurrentClusterState snapshot_of(StatePtr known) const {
+        CurrentClusterState current = CurrentClusterState::of(std::move(known));
+        if (!follows_credible_records) return current;
+        const Reachability records = credible_records(*current.state, current.state->dc_reach_no_outside());
+        std::erase_if(current.unreachable,
+                      [&](const Member& member) { return records.is_reachable(member.unique_address()); });
+        return current;
     }
 
     void publish(StatePtr next, std::vector<ClusterEvent> list) {
@@ -110,7 +131,7 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
         {
             const std::lock_guard lock{mutex};
             if (next != nullptr) {
-                list = credible_events(state.get(), *next, std::move(list));
+                list = as_delivered(state, *next, std::move(list));
                 state = next;
             }
             const auto events = std::make_shared<const std::vector<ClusterEvent>>(std::move(list));
@@ -230,11 +251,11 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     void deliver(Subscription& s, const Notice& next) {
         if (next.kind == Notice::Kind::Events) return deliver_events(s, *next.events);
         if (next.kind == Notice::Kind::Snapshot)
-            call(s, [&] { s.callbacks.on_snapshot(CurrentClusterState::of(next.state)); });
+            call(s, [&] { s.callbacks.on_snapshot(snapshot_of(next.state)); });
         if (next.shutting_down) deliver_events(s, std::array{ClusterEvent{ClusterShuttingDown{}}});
         if (next.kind == Notice::Kind::Diff && next.state != nullptr)
-            deliver_events(s, credible_events(next.from.get(), *next.state,
-                                              diff_events(next.from.get(), next.state.get())));
+            deliver_events(
+                s, as_delivered(next.from, *next.state, diff_events(next.from.get(), next.state.get())));
     }
 
     void deliver_events(Subscription& s, std::span<const ClusterEvent> events) {
@@ -270,6 +291,7 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     }
 
     const Options options;
+    bool follows_credible_records = false;
     mutable std::mutex mutex;
     std::vector<SubscriptionPtr> subscriptions; ///< in the order of subscribing
     StatePtr state;
@@ -283,6 +305,8 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
         std::atomic<std::uint64_t> dropped{};
     } counters;
 };
+
+void follow_credible_records(ClusterEventBus& bus) { credibility_option_of(bus) = true; }
 
 SubscriptionHandle& SubscriptionHandle::operator=(SubscriptionHandle&& other) noexcept {
     if (this != &other) {

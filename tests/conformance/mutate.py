@@ -138,8 +138,9 @@ MUTATIONS = [
      "    table = MUTATED ? table.terminated(core_.self(), node) : table.unreachable(core_.self(), node);"),
     ("12.7", "the k-th monitor waits for those before it", "core/evidence.cpp", "monitor_rank(node) * Duration", "(MUTATED ? 0 : monitor_rank(node)) * Duration"),
     ("12.7", "where another monitor has written its row, the own one is left to the reaper", "core/evidence.cpp",
-     "        !table.is_reachable(node))\n        return;\n    heartbeats_.mark_dead",
-     "        !(MUTATED ? table.is_reachable(core_.self(), node) : table.is_reachable(node)))\n        return;\n    heartbeats_.mark_dead"),
+     "        is_credibly_accused(*core_.membership(), node))\n        return;\n    heartbeats_.mark_dead",
+     "        (MUTATED ? !table.is_reachable(core_.self(), node) : is_credibly_accused(*core_.membership(), node)))\n"
+     "        return;\n    heartbeats_.mark_dead"),
     ("12.7", "the detector of who is dead says so, or the reaper would undo the row", "core/evidence.cpp", "    heartbeats_.mark_dead(node);\n",
      "    if (!MUTATED) heartbeats_.mark_dead(node);\n"),
     ("12.7", "a handshake with exactly this incarnation takes the accusation back", "core/evidence.cpp",

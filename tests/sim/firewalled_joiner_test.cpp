@@ -121,10 +121,35 @@ TEST_F(FirewalledJoiner, FailsNoAskOrWatchAndIsAloneUnreachableForALateSubscribe
     const auto note = [&](const ClusterEvent& event) { unreachable.push_back(member_of(event)->address()); };
     const auto subscription =
         node.events().subscribe(EventCategory::Reachability, note, ClusterEventBus::InitialState::Events);
+    std::size_t in_snapshot = 0;
+    const auto count = [&](const CurrentClusterState& current) { in_snapshot = current.unreachable.size(); };
+    const auto with_snapshot = node.events().subscribe(EventCategory::Reachability, count, note);
     world->run_for(2s);
     EXPECT_TRUE(is_answered);
     EXPECT_EQ(unreachable, std::vector{at(established).address});
-    EXPECT_EQ(CurrentClusterState::of(node.snapshot().state).unreachable.size(), 1U);
+    EXPECT_EQ(in_snapshot, 1U);
+}
+
+TEST_F(FirewalledJoiner, StillCausesEventsWhereNoResolverBlamesIt) {
+    settings.dry_run = true;
+    form();
+    join_without({1});
+    world->run_for(10s);
+    EXPECT_NE(event_about<UnreachableMember>(1, 0), nullptr);
+}
+
+TEST_F(FirewalledJoiner, IsNoWitnessThatAPausedMemberRefusesConnections) {
+    settings.crash_after = 2s;
+    form();
+    for (int i = 0; i < 2; ++i) {
+        const std::size_t joiner = world->add_node();
+        world->links().reject(std::vector{world->host(joiner)}, std::vector{world->host(2)});
+        world->start(joiner);
+    }
+    world->run_for(10s);
+    world->pause(2, 6s);
+    world->run_for(45s);
+    EXPECT_EQ(world->running(), (Nodes{0, 1, 2, 3}));
 }
 
 TEST_F(FirewalledJoiner, DoesNotDelayCrashAfter) {

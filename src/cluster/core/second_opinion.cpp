@@ -54,12 +54,12 @@ void SecondOpinion::test_records_of_joiners(Instant now, Effects& out) {
     const Reachability records = state.dc_reach_excl_downed();
     const Reachability believed = credible_records(state, records);
     for (const UniqueAddress& node : records.all_unreachable()) {
-        const bool is_alive =
-            node == state.self || state.latest().seen_by(node) || table.accuses_anybody(node);
-        if (is_alive || !believed.is_reachable(node)) continue;
+        if (node == state.self || !believed.is_reachable(node)) continue;
 
-        // Its monitors have the first round. More members take part in each later one.
-        const std::size_t rounds = before[node];
+        // Its monitors have the first round. More members take part in each later one, unless it seems alive.
+        // Those signs outlive its process, so the first members test it in any case.
+        const bool seems_alive = state.latest().seen_by(node) || table.accuses_anybody(node);
+        const std::size_t rounds = seems_alive ? std::min<std::size_t>(before[node], 1) : before[node];
         unconfirmed_rounds_.emplace(node, rounds + 1);
         const auto rank = std::ranges::count_if(state.latest().members(), is_asked_earlier);
         if (std::cmp_less(rank, members_max * rounds * rounds) && !heartbeats_.is_watched(node) &&

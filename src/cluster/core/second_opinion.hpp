@@ -42,7 +42,7 @@ private:
     std::map<UniqueAddress, Instant> accused_since_; ///< the members with exactly one accuser
     Hash128 version_;                                ///< of the gossip that shows them
     std::vector<UniqueAddress> disputed_;
-    /// For how many rounds only joiners have accused each member that gives no sign of life.
+    /// For how many rounds only joiners have accused each member.
     std::map<UniqueAddress, std::size_t> unconfirmed_rounds_;
 };
 

@@ -3,6 +3,7 @@
 
 #include "base/sorted_vector.hpp"
 #include "cluster/protocol/electorate.hpp"
+#include "credible_model.hpp"
 #include "electorate.hpp"
 #include "joiner_count.hpp"
 #include <algorithm>
@@ -35,8 +36,11 @@ void DowningGrounds::inform(SbrModel& model) const {
 void FailureHistory::observe(const SbrModel& model, Duration stable_after, Instant now) {
     std::erase_if(absences_,
                   [&](const auto& item) { return !sorted_contains(model.unreachable(), item.first); });
+    const std::vector<UniqueAddress> spared = accused_by_joiners_only(model);
     for (const UniqueAddress& node : model.unreachable()) {
-        absences_.try_emplace(node, Absence{now});
+        auto& credible_since = absences_.try_emplace(node, Absence{now}).first->second.credible_since;
+        credible_since =
+            sorted_contains(spared, node) ? std::nullopt : std::optional{credible_since.value_or(now)};
         if (sorted_contains(model.seen_by(), node)) on_heard(node, now);
     }
     std::erase_if(newcomers_,
@@ -56,7 +60,7 @@ void FailureHistory::on_heard(const UniqueAddress& member, Instant now) {
 
 std::optional<Instant> FailureHistory::unreachable_since(const UniqueAddress& member) const {
     const auto found = absences_.find(member);
-    return found == absences_.end() ? std::nullopt : std::optional(found->second.since);
+    return found == absences_.end() ? std::nullopt : found->second.credible_since;
 }
 
 void FailureHistory::on_up(const UniqueAddress& member, Instant now) {

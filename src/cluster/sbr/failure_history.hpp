@@ -57,7 +57,8 @@ public:
     void on_heard(const UniqueAddress& member, Instant now);
     void on_up(const UniqueAddress& member, Instant now);
 
-    /// Since when this node has seen `member` as unreachable; none if it is reachable.
+    /// Since when this node has seen `member` as unreachable; none if it is reachable, or only joiners accuse
+    /// it (protocol.md §4.6).
     std::optional<Instant> unreachable_since(const UniqueAddress& member) const;
     /// Whether this node would lead but for members that became Up during the present failures, less than
     /// `patience` ago. Their timers have started late, so in a crash loop they would never decide.
@@ -78,6 +79,7 @@ private:
         Instant since;
         std::optional<Instant> first_heard{};
         Instant last_heard{};
+        std::optional<Instant> credible_since{}; ///< nothing while only joiners accuse it
     };
     enum class Contact : std::uint8_t { Silent, Uncertain, Heard };
     struct RecordAge {

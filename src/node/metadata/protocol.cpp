@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "protocol.hpp"
 
+#include "cluster/state/credibility.hpp"
 #include "pairs.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
@@ -68,7 +69,7 @@ void Protocol::follow_tree() {
         const UniqueAddress& node = member.unique_address();
         if (!self_ || !is_direct(node)) continue;
         direct.push_back(node);
-        receivers.push_back({node, is_staying(member) && state_->latest().reachability().is_reachable(node)});
+        receivers.push_back({node, is_staying(member) && !is_credibly_accused(*state_, node)});
     }
     direct_.set_receivers(receivers, table_.size());
 
@@ -116,7 +117,7 @@ void Protocol::probe_releases() {
     for (std::size_t i = 0; i < members.size() && left > 0; ++i) {
         const UniqueAddress& node = members[(first + i) % members.size()].unique_address();
         if (node == *self_ || table_.version(id_of(node)) != 0 || links_.contains(node)) continue;
-        if (!state_->latest().reachability().is_reachable(node) || !probed_.insert(node).second) continue;
+        if (is_credibly_accused(*state_, node) || !probed_.insert(node).second) continue;
         link_to(node).send_summary();
         --left;
     }

@@ -109,12 +109,11 @@ TEST_F(Credibility, TwoJoinersHideNoDeadMemberWhoseMonitorsRelyOnThem) {
     EXPECT_FALSE(is_available(b));
 }
 
-TEST_F(Credibility, AMemberThatGivesASignOfLifeIsNotTested) {
+TEST_F(Credibility, SignsOfLifeFromBeforeItsDeathHideNoMember) {
     seen = {a, b};
-    EXPECT_EQ(records_after_second_opinion(), records);
-    seen = {a};
     records = records.unreachable(b, j);
-    EXPECT_EQ(records_after_second_opinion(), records);
+    records = records_after_second_opinion();
+    EXPECT_FALSE(is_available(b));
 }
 
 } // namespace
