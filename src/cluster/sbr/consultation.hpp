@@ -54,6 +54,10 @@ public:
     /// The trigger of the resolution that awaits its vote.
     std::optional<SbrTrigger> proposed() const noexcept;
 
+    /// The timeout of tick() then leaves out the waits for rival proposers, and starts anew with each decree.
+    /// It has no fixed bound any more, so only the roll call stops a minority within the removal margin.
+    void rely_on_roll_call() noexcept { relies_on_roll_call_ = true; }
+
     /// Each returns what is to be carried out now. That is this node's own Down if its resolution has found
     /// no quorum within `timeout`.
     std::optional<SbrResolution> tick(const DowningStrategy& strategy, const SbrModel& model,
@@ -105,8 +109,10 @@ private:
     std::vector<UniqueAddress> failed_probes_; ///< sorted
     std::vector<UniqueAddress> with_shortage_; ///< sorted
     std::optional<SbrResolution> proposed_;
-    Instant proposed_at_{}; ///< first
+    Instant proposed_at_{}; ///< first, or later: see rely_on_roll_call()
+    Instant ticked_at_ = Instant::min();
     Instant renewed_at_{};
+    bool relies_on_roll_call_ = false;
 };
 
 } // namespace muster

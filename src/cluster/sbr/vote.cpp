@@ -85,7 +85,8 @@ void Vote::enter(SbrElectoratePtr electorate, bool is_author) {
     proposal_.reset();
     wanted_decree_.reset();
     unanimous_.clear();
-    ticks_incomplete_ = preemptions_ = ticks_to_skip_ = 0;
+    latest_rival_ = {};
+    ticks_incomplete_ = rival_ballots_ = ticks_to_skip_ = 0;
 }
 
 void Vote::on_request(const VoteRequest& request, Effects& out) {
@@ -97,6 +98,7 @@ void Vote::on_request(const VoteRequest& request, Effects& out) {
         return;
     }
     VoteReply reply{request.to, request.from, request.phase, request.ballot, {}, {}, {}};
+    const bool is_new_proposer = request.ballot.proposer != acceptor_.promised.proposer;
     const bool is_granted =
         request.phase == VotePhase::Prepare
             ? acceptor_.prepare(request.ballot)
@@ -108,6 +110,13 @@ void Vote::on_request(const VoteRequest& request, Effects& out) {
     if (is_promise) {
         reply.accepted = acceptor_.accepted;
         reply.nodes = acceptor_.value;
+    }
+    // Only verdicts have many proposers at once. The leader's decrees and takeovers do not wait.
+    if (is_granted && !wanted_.empty()) {
+        // A single proposer that keeps beginning anew must not hold all others back.
+        if (is_promise && is_new_proposer) wait_for(request.ballot);
+        // The rival has had its turn. If it fails now, no lease is renewed until another member takes over.
+        if (!is_promise) ticks_to_skip_ = std::min(ticks_to_skip_, 1U);
     }
     if (request.electorate || (is_promise && acceptor_.decree))
         reply.electorate = info_with(electorate_->id, is_promise ? acceptor_.decree.get() : nullptr);
@@ -150,7 +159,7 @@ Vote::Chosen Vote::tick(const Electors& electors, WallTime now, Effects& out) {
     if (Chosen nodes = overdue_downs(electors.model); !nodes.empty()) return nodes;
     if (!must_complete(electors.model) && wanted_.empty() && !wanted_decree_) {
         proposal_.reset();
-        preemptions_ = ticks_to_skip_ = 0;
+        rival_ballots_ = ticks_to_skip_ = 0;
         return {};
     }
     if (ticks_to_skip_ > 0) {
@@ -333,16 +342,23 @@ Vote::Chosen Vote::conclude(const SbrModel& model) {
         return {};
     }
     proposal_.reset();
-    preemptions_ = 0;
+    rival_ballots_ = ticks_to_skip_ = 0;
     return not_yet_downed(model, nodes);
 }
 
-/// The preempted proposer waits ever longer, so that its rival can finish.
 void Vote::back_off(const Ballot& rival, Effects& out) {
     highest_round_ = std::max(highest_round_, rival.round);
     proposal_.reset();
-    ticks_to_skip_ = (1U << std::min(preemptions_++, back_off_doublings_max)) - 1;
+    wait_for(rival);
     out.emplace_back(effect::Count{sbr_code::votes_preempted});
+}
+
+/// The wait doubles with each rival ballot, so that the latest can finish. Ballots that have preempted others
+/// count too: a dozen proposers that each wait only after their own defeat leave no gap for a slow vote.
+void Vote::wait_for(const Ballot& rival) noexcept {
+    if (rival <= latest_rival_) return;
+    latest_rival_ = rival;
+    ticks_to_skip_ = (1U << std::min(rival_ballots_++, back_off_doublings_max)) - 1;
 }
 
 void Vote::check() {

@@ -41,6 +41,8 @@ public:
     Chosen tick(const Electors& electors, WallTime now, Effects& out);
     void on_request(const VoteRequest& request, Effects& out);
     Chosen on_reply(const VoteReply& reply, const Electors& electors, Effects& out);
+    /// Whether this node leaves the next tick to a rival's ballot.
+    bool is_backing_off() const noexcept { return ticks_to_skip_ > 0; }
 
     // --- with an electorate
     /// Begins the instance of this version. Its author owns the first ballot, which needs no phase 1.
@@ -90,6 +92,7 @@ private:
     Chosen begin_accept(const Electors& electors, Effects& out);
     Chosen conclude(const SbrModel& model);
     void back_off(const Ballot& rival, Effects& out);
+    void wait_for(const Ballot& rival) noexcept;
     /// Invariants (ENSURE). It remembers the ballots for the next check.
     void check();
 
@@ -101,7 +104,8 @@ private:
     std::optional<Proposal> proposal_;
     std::uint64_t highest_round_ = 0;  ///< of the rivals that preempted this node, and of earlier instances
     std::size_t ticks_incomplete_ = 0; ///< for which the accepted value has not been carried out
-    unsigned preemptions_ = 0;         ///< in a row
+    Ballot latest_rival_;              ///< the highest ballot that this node has waited for
+    unsigned rival_ballots_ = 0;       ///< in a row, without a decision
     unsigned ticks_to_skip_ = 0;
 
     SbrElectoratePtr electorate_; ///< null: this node keeps none

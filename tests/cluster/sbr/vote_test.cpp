@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The poll, the vote and early verdicts (protocol.md §15.1, §15.10, §15.11).
+#include "cluster/sbr/consultation.hpp"
 #include "voters.hpp"
 #include <gtest/gtest.h>
 
@@ -47,6 +48,102 @@ TEST(ResolverVote, StopsOnlyTheProposerThatFindsNoQuorum) {
     v.run_until(7300);
     EXPECT_EQ(v.downed_by('a'), "a");
     EXPECT_EQ(v.last_trigger('a'), SbrTrigger::NoQuorum);
+}
+
+/// 'a' begins a vote on 'e' at 2.1 s, whose first requests are lost. Then it reaches `side`.
+void begin_slow_vote(Voters& v, const std::string& side) {
+    v.split("a");
+    v.lose("abcd", "e");
+    v.run_until(2100);
+    v.split(side);
+}
+
+/// 'a' promises a ballot of each of `rivals` in turn.
+void promise_to(Voters& v, const std::string& rivals) {
+    auto round = (std::uint64_t{1} << 36U) + static_cast<std::uint64_t>(v.now());
+    for (const char rival : rivals) {
+        const VoteRequest request{member_at(rival).unique_address(),
+                                  member_at('a').unique_address(),
+                                  VotePhase::Prepare,
+                                  {++round, static_cast<std::uint64_t>(rival)},
+                                  {}};
+        v['a'].runtime.on_message(request, v['a'].effects);
+    }
+}
+
+TEST(ResolverVote, WaitsLongerWithEachRivalThatItHasPromisedButNotForOneThatKeepsBeginning) {
+    for (const auto& [rivals, ticks] :
+         {std::pair{"b", 1}, {"bc", 2}, {"bcd", 4}, {"bcdbcd", 8}, {"bbbb", 1}}) {
+        Voters v("abcde");
+        begin_slow_vote(v, "abcd");
+        promise_to(v, rivals);
+        v.run_until(v.now() + ticks * v.tick_ms);
+        EXPECT_EQ(v.count('a', sbr_code::votes_started), 1U) << rivals;
+        v.run_until(v.now() + v.tick_ms);
+        EXPECT_EQ(v.downed_by('a'), "e") << rivals;
+    }
+}
+
+TEST(ResolverVote, TakesOverAnAcceptedValueWithoutWaitingForEarlierRivals) {
+    Voters v("abcde");
+    begin_slow_vote(v, "abcd");
+    promise_to(v, "bcdb");
+    const VoteRequest request{member_at('b').unique_address(),
+                              member_at('a').unique_address(),
+                              VotePhase::Accept,
+                              {std::uint64_t{1} << 37U, 'b'},
+                              nodes("e")};
+    v['a'].runtime.on_message(request, v['a'].effects);
+    v.run_until(v.now() + 3 * v.tick_ms);
+    EXPECT_EQ(v.downed_by('a'), "e");
+}
+
+/// Whom 'a' downs if it reaches `side`, and rivals keep it waiting for longer than its timeout.
+std::string downed_beside_rivals(const std::string& side, SbrSettings::Unstable guard) {
+    SbrSettings settings = settings_of("keep-majority", 2000);
+    settings.down_all_when_unstable = guard;
+    Voters v("abcde", settings);
+    begin_slow_vote(v, side);
+    while (v.now() < 10'000) {
+        promise_to(v, "bcbc");
+        v.run_until(v.now() + 500);
+    }
+    v.run_until(11'000);
+    return v.downed_by('a');
+}
+
+TEST(ResolverVote, LeavesTheWaitForRivalsOutOfItsTimeoutOnlyWhereTheRollCallStopsAMinority) {
+    EXPECT_EQ(downed_beside_rivals("abcd", SbrSettings::Unstable::on()), "e");
+    EXPECT_EQ(downed_beside_rivals("ab", SbrSettings::Unstable::on()), "a");
+    EXPECT_EQ(downed_beside_rivals("ab", SbrSettings::Unstable::off()), "a");
+}
+
+TEST(ResolverVote, GivesAProposerItsWholeTimeAgainWhenAnotherDecreeHasBeenChosen) {
+    Voters v("abcde");
+    const SbrRuntime& view = v['a'].runtime;
+    const UniqueAddress self = member_at('a').unique_address();
+    const UniqueAddress rival = member_at('b').unique_address();
+    Consultation consultation(self);
+    consultation.keep_electorate(self);
+    consultation.rely_on_roll_call();
+    Effects out;
+    const auto stops_at = [&](std::int64_t ms) {
+        consultation.propose({{}, SbrTrigger::Unstable, nodes("e")}, at(ms).monotonic);
+        return consultation.tick(view.strategy(), view.model(), milliseconds{5000}, at(ms), out).has_value();
+    };
+    EXPECT_FALSE(stops_at(0));
+    EXPECT_FALSE(stops_at(4000));
+
+    SbrDecree decree{rival};
+    for (const UniqueAddress& node : nodes("abcde"))
+        decree.entries.push_back({node, ElectorStatus::Voting, 1});
+    const auto chosen =
+        std::make_shared<const SbrElectorateInfo>(SbrElectorateInfo{.id = {}, .decree = decree});
+    consultation.on_request(
+        {rival, self, VotePhase::Poll, poll_ballot(SbrPollKind::ElectorateSync, 1), {}, chosen}, view.model(),
+        out);
+    EXPECT_FALSE(stops_at(9000));
+    EXPECT_TRUE(stops_at(9100));
 }
 
 TEST(ResolverVote, ChoosesOneOfTwoConflictingDecisions) {
