@@ -2,12 +2,15 @@
 /// The scenario `combined`: what it draws, and that its checks can fail. The stage `seeds` runs it.
 #include "node/common/restart_policy.hpp"
 #include "sim/firewall.hpp"
+#include "sim/world/runner/bootstrap_command.hpp"
 #include "sim/world/runner/bootstrap_watch.hpp"
+#include "sim/world/service/availability_watch.hpp"
 #include "sim/world/service/excuses.hpp"
 #include "sim/world/service/healthy_majority.hpp"
 #include <gtest/gtest.h>
 #include <muster/config/service.hpp>
 #include <muster/sim/world/checker.hpp>
+#include <numeric>
 #include <set>
 
 namespace muster::sim::combined_test {
@@ -50,7 +53,7 @@ TEST(CombinedScenario, DrawsEveryMixOfWorkloadsWithEachKindOfSettingsAndComesBac
 TEST(CombinedScenario, DrawsEveryMixOfRejoiningSitesPodsAndTheLease) {
     std::set<std::tuple<bool, std::size_t, bool, bool>> mixes;
     std::set<Kind> direct_joins;
-    for (std::uint64_t seed = 1; seed <= 1000; ++seed) {
+    for (std::uint64_t seed = 1; seed <= 3000; ++seed) {
         const Scenario s = Scenario::named("combined", 30, seed).value();
         mixes.emplace(s.rejoin, s.data_centers, s.pods, s.strategy == "lease-majority");
         EXPECT_EQ(s.bootstrap_expect_all, s.pods) << seed;
@@ -59,6 +62,46 @@ TEST(CombinedScenario, DrawsEveryMixOfRejoiningSitesPodsAndTheLease) {
     }
     EXPECT_EQ(mixes.size(), 16U);
     EXPECT_TRUE(direct_joins.contains(Kind::Start) && direct_joins.contains(Kind::Rollout));
+}
+
+TEST(CombinedScenario, DrawsLargeClustersAndCutsBetweenZonesAlsoOnStallingMachines) {
+    std::size_t large = 0;
+    std::set<Kind> beside_cut;
+    for (std::uint64_t seed = 1; seed <= 1000; ++seed) {
+        const Scenario s = Scenario::named("combined", 30, seed).value();
+        EXPECT_TRUE(s.forced_bootstrap);
+        if (s.nodes <= 16) continue;
+        ++large;
+        const Fault& cut = s.faults.front();
+        if (cut.kind == Kind::Partition && cut.nodes.size() == s.nodes / 3 &&
+            cut.others.size() == s.nodes / 3 && s.faults.back().at == cut.at)
+            beside_cut.insert(s.faults.back().kind);
+    }
+    EXPECT_GE(large, 80U);
+    EXPECT_EQ(beside_cut, (std::set{Kind::Partition, Kind::Stutter, Kind::Overload}));
+}
+
+TEST(CombinedScenario, ReportsWhetherTheFaultsHaveExcusedAWholeSite) {
+    EXPECT_FALSE(run(orchestrated({{15s, Kind::Crash, {3, 4}, {}, 1s, 0}})).is_excused);
+    EXPECT_TRUE(run(orchestrated({{15s, Kind::Crash, {2, 3, 4}, {}, 1s, 0}})).is_excused);
+}
+
+std::vector<std::size_t> nodes_from(std::size_t first, std::size_t count) {
+    std::vector<std::size_t> nodes(count);
+    std::iota(nodes.begin(), nodes.end(), first);
+    return nodes;
+}
+
+TEST(CutBetweenZones, RivalProposersOnSlowMachinesReachADecision) {
+    Scenario s = orchestrated({{15s, Kind::Partition, nodes_from(0, 8), nodes_from(8, 8), 50s, 0},
+                               {15s, Kind::Overload, nodes_from(0, 24), {}, 50s, Duration{15ms}.count()}});
+    s.nodes = 24;
+    s.tells_per_second = 0;
+    s.fault_time = 66s;
+    s.rejoin = s.singleton = true;
+    const Outcome outcome = run(s);
+    EXPECT_EQ(outcome.broken, std::nullopt) << outcome.detail;
+    EXPECT_GE(outcome.restarts, 1U);
 }
 
 TEST(CombinedScenario, DrawsOnlyTheRequestedConditions) {
@@ -201,6 +244,42 @@ TEST(ManualBootstrap, AColdStartFollowsTheLossOfAllMembers) {
     EXPECT_EQ(outcome.broken, std::nullopt) << outcome.detail;
 }
 
+TEST(ManualBootstrap, RestartsNoProcessWhenItIsForcedButStillDoesInASavedScenario) {
+    Scenario s = orchestrated({{15s, Kind::Crash, {0, 1, 2, 3, 4}, {}, 1s, 0}});
+    s.manual_bootstrap = true;
+    s.bootstrap_expect = s.nodes;
+    s.fault_time = 80s;
+    s.bank = Scenario::Bank{.shards = 4, .store_loses_commits = true}; // only a failed run has a scene
+    ASSERT_EQ(s.to_json().find("forced_bootstrap"), std::string::npos);
+    EXPECT_NE(run(Scenario::from_json(s.to_json()).value()).scene.find("incarnation 3"), std::string::npos);
+
+    s.forced_bootstrap = true;
+    const Outcome outcome = run(s);
+    EXPECT_EQ(outcome.broken, "bank-payment");
+    EXPECT_EQ(outcome.scene.find("incarnation 3"), std::string::npos);
+}
+
+TEST(ManualBootstrap, TheOperatorConfirmsOnlyMachinesThatAreOff) {
+    WorldOptions options{.nodes = 3, .seed_nodes = 3};
+    options.config.daemon.cluster.bootstrap = false;
+    World world(options);
+    BootstrapCommand command(world, 1);
+    const auto forms_cluster = [&] {
+        for (int second = 0; second < 30; ++second) {
+            command.advance();
+            world.run_for(1s);
+            for (const std::size_t node : world.running())
+                if (world[node].snapshot().joined) return true;
+        }
+        return false;
+    };
+    world.start_all();
+    world.partition({2});
+    EXPECT_FALSE(forms_cluster());
+    world.power_off(2);
+    EXPECT_TRUE(forms_cluster());
+}
+
 TEST(SimulatedRejoin, ACutOffFirstSeedWaitsWhereANewProcessBootstrapsAndHasToYield) {
     Scenario s = orchestrated({{15s, Kind::Partition, {0}, {}, 70s, 0}});
     s.nodes = 3;
@@ -325,6 +404,60 @@ TEST(ServiceExcuses, CoverOnlyTheNodesOfAFaultWhileAMajorityIsLeftAndExpire) {
     world.run_for(1s + recovery_time(s));
     EXPECT_TRUE(excuses.must_serve(0) && excuses.must_serve(4));
     EXPECT_EQ(excuses.ownerless_max(world.now()), 5s);
+}
+
+TEST(ServiceExcuses, ADegradedLinkExcusesItsNodeAndOneOtherEndButNoSite) {
+    const Scenario s = orchestrated();
+    World world({.nodes = s.nodes});
+    world.start_all();
+    const Replicas replicas(s.nodes);
+    for (const Fault& fault : {Fault{0s, Kind::Lossy, {4}, {}, 1min, 400},
+                               Fault{0s, Kind::Slow, {4}, {}, 1min, Duration{700ms}.count()}}) {
+        Excuses excuses(world, s, replicas);
+        EXPECT_FALSE(excuses.excuse_as_other_end(0));
+        excuses.meet(fault);
+        EXPECT_TRUE(excuses.may_be_downed(4));
+        EXPECT_FALSE(excuses.is_at_risk(0));
+        EXPECT_TRUE(excuses.excuse_as_other_end(0));
+        EXPECT_FALSE(excuses.excuse_as_other_end(1));
+        EXPECT_FALSE(excuses.has_excused_center());
+    }
+}
+
+TEST(ServiceExcuses, ACutBetweenTwoZonesDoesNotExcuseTheThird) {
+    Scenario s = orchestrated();
+    s.nodes = 6;
+    World world({.nodes = s.nodes});
+    world.start_all();
+    const Replicas replicas(s.nodes);
+    Excuses excuses(world, s, replicas);
+
+    excuses.meet({0s, Kind::Partition, {0, 1}, {2, 3}, 1min, 0});
+    EXPECT_TRUE(excuses.may_be_downed(0) && excuses.may_be_downed(3));
+    EXPECT_FALSE(excuses.is_at_risk(4) || excuses.has_excused_center());
+}
+
+/// Node 2 is cut off for 16 s, but the watch learns only of `known`. Node 3 is no member.
+void watch_cut(const Fault& known) {
+    WorldOptions options{.nodes = 4};
+    options.config.daemon.sbr = SbrSettings{};
+    World world(options);
+    for (std::size_t node = 0; node < 3; ++node) world.start(node);
+    ASSERT_TRUE(world.run_until_agreed(30s));
+
+    AvailabilityWatch watch(world);
+    watch.meet(known);
+    world.partition({2});
+    for (int second = 0; second < 16; ++second) {
+        watch.check();
+        world.run_for(1s);
+    }
+}
+
+TEST(MemberAvailability, IsDemandedOnceAFaultHasEndedOrTouchesNoLinkBetweenMembers) {
+    EXPECT_NO_THROW(watch_cut({0s, Kind::Partition, {2}, {}, 1min, 0}));
+    EXPECT_THROW(watch_cut({0s, Kind::Partition, {2}, {}, 1s, 0}), Violation);
+    EXPECT_THROW(watch_cut({0s, Kind::Partition, {3}, {2}, 1min, 0}), Violation);
 }
 
 TEST(ServiceExcuses, OnlyASiteThatHasLostItsMajorityToNewAddressesAwaitsTheOperator) {

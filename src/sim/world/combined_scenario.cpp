@@ -4,12 +4,14 @@
 #include "node/common/restart_policy.hpp"
 #include "promises.hpp"
 #include "service/excuses.hpp"
+#include "service/healthy_majority.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
 #include <muster/cluster/sbr/settings.hpp>
 #include <muster/sim/random.hpp>
 #include <numeric>
+#include <span>
 
 namespace muster::sim {
 namespace {
@@ -22,6 +24,11 @@ constexpr std::size_t conditions_max = 3;
 constexpr std::size_t newcomers_max = 4;
 constexpr std::size_t storm_faults_max = 6; ///< each may add a node, and no other condition adds as many
 constexpr std::size_t two_sites_nodes_min = 6;
+constexpr std::size_t small_nodes_max = 6;
+/// From this size on, the roll call has shared answers and bystanders (protocol.md §15.5).
+constexpr std::size_t large_nodes_min = 17;
+
+bool is_large(const Scenario& s) { return s.nodes >= large_nodes_min; }
 
 /// Adds the faults of one condition, from the present end of the scenario's faults on.
 class ConditionDrawing {
@@ -52,6 +59,39 @@ public:
     void broken_link() {
         const Nodes ends = pick(2);
         add_lasting(Kind::Partition, {ends[0]}).others = {ends[1]};
+    }
+    /// A firewall keeps one member from several others. It is downed, and keeps joining through the rest.
+    void firewalled_member() {
+        Nodes others = pick(3 + random_.below(s_.nodes - 3));
+        const std::size_t member = others.back();
+        others.pop_back();
+        add(Kind::Partition, {member}, until_after_rejoin()).others = others;
+    }
+    /// Of three zones, two cannot reach each other. The third reaches both.
+    void zone_cut() {
+        Nodes nodes = pick(s_.nodes);
+        // With a subnet per zone, each accused member may precede all others, and so lead in its own view.
+        if (random_.chance(1, 2)) std::ranges::sort(nodes);
+        const auto size = std::ssize(nodes) / 3;
+        const auto second = nodes.begin() + size;
+        add(Kind::Partition, {nodes.begin(), second}, until_after_rejoin()).others = {second, second + size};
+    }
+    /// The same on an overloaded host, so that a vote takes seconds.
+    void zone_cut_stalling() {
+        s_.failover_after = 0s; // it would rightly down a node for one stall
+        zone_cut();
+        const Times length{s_.faults.back().length, s_.faults.back().length};
+        if (random_.chance(1, 3)) {
+            for (const std::size_t node : pick(s_.nodes)) {
+                const Duration stall = time({100ms, tolerated_stutter});
+                add(Kind::Stutter, {node}, length).amount = stall.count();
+            }
+            return;
+        }
+        keep_only_singleton();
+        const Duration broadcast = time({tolerated_broadcast_time / 2, tolerated_broadcast_time});
+        add(Kind::Overload, pick(s_.nodes), length).amount =
+            broadcast.count() / static_cast<std::int64_t>(s_.nodes);
     }
     void degraded_link() {
         const bool is_lossy = random_.chance(1, 2);
@@ -284,7 +324,17 @@ private:
     /// Seeds keep their addresses.
     std::size_t first_movable() const { return s_.discovery ? 0 : s_.seed_nodes; }
     std::size_t minority_size() { return 1 + random_.below((s_.nodes - 1) / 2); }
-    Nodes minority(std::size_t first) { return pick(minority_size(), first); }
+    Times until_after_rejoin() const { return {s_.stable_after + 20s, s_.stable_after + 50s}; }
+
+    /// Of each site.
+    Nodes minority(std::size_t first) {
+        const std::size_t per_site_max = (s_.nodes / s_.data_centers - 1) / 2;
+        std::vector<std::size_t> picked(s_.data_centers);
+        Nodes nodes;
+        for (const std::size_t node : pick(minority_size(), first))
+            if (++picked[node % s_.data_centers] <= per_site_max) nodes.push_back(node);
+        return nodes;
+    }
 
     /// Up to `count` nodes from `first` on, in random order.
     Nodes pick(std::size_t count, std::size_t first = 0) {
@@ -311,6 +361,15 @@ private:
         return nodes;
     }
 
+    void keep_only_singleton() {
+        s_.singleton = true;
+        s_.feed = false;
+        s_.shards = s_.tells_per_second = 0;
+        s_.bank.reset();
+        s_.actors.reset();
+        s_.metadata_updates.reset();
+    }
+
     /// For the new processes of the latest fault.
     void sometimes_join_anywhere() { s_.faults.back().joins_directly = random_.chance(1, 3); }
 
@@ -328,9 +387,9 @@ private:
 
     Fault& add_lasting(Kind kind, Nodes nodes) {
         const std::uint64_t percent = random_.below(100);
-        const Times length = percent < 1    ? Times{10min, 10min}
-                             : percent < 30 ? Times{1min, 2min}
-                                            : Times{1s, 1min};
+        const Times length = percent < 1 && !is_large(s_) ? Times{10min, 10min}
+                             : percent < 30               ? Times{1min, 2min}
+                                                          : Times{1s, 1min};
         return add(kind, std::move(nodes), length);
     }
 
@@ -359,9 +418,15 @@ private:
 
 enum class Sites : std::uint8_t { Any, One, Two };
 
+/// Weights. A condition is rare if it often leaves no majority, which excuses its whole site from service, or
+/// if it needs many nodes.
+constexpr std::size_t rare = 1;
+constexpr std::size_t frequent = 3;
+
 struct Condition {
     std::string_view name;
     void (ConditionDrawing::*draw)();
+    std::size_t weight = frequent;
     std::size_t nodes_min = 3;
     Sites sites = Sites::Any;
     bool is_last = false;        ///< it takes nodes or seeds away, so no other condition follows
@@ -385,8 +450,8 @@ constexpr std::array all_conditions{
               .nodes_min = 4,
               .sites = Sites::One,
               .is_last = true},
-    Condition{.name = "majority-restart", .draw = &ConditionDrawing::majority_restart},
-    Condition{.name = "storm", .draw = &ConditionDrawing::storm},
+    Condition{.name = "majority-restart", .draw = &ConditionDrawing::majority_restart, .weight = rare},
+    Condition{.name = "storm", .draw = &ConditionDrawing::storm, .weight = rare},
     Condition{
         .name = "crash-loop-new-address", .draw = &ConditionDrawing::crash_loop_new_address, .nodes_min = 4},
     Condition{.name = "two-crash-loops",
@@ -402,10 +467,14 @@ constexpr std::array all_conditions{
               .nodes_min = 9,
               .sites = Sites::One,
               .is_last = true},
-    Condition{
-        .name = "dns-outage", .draw = &ConditionDrawing::dns_outage, .nodes_min = 16, .sites = Sites::One},
+    Condition{.name = "dns-outage",
+              .draw = &ConditionDrawing::dns_outage,
+              .weight = rare,
+              .nodes_min = 16,
+              .sites = Sites::One},
     Condition{.name = "no-new-connections",
               .draw = &ConditionDrawing::no_new_connections,
+              .weight = rare,
               .nodes_min = 16,
               .sites = Sites::One},
     Condition{.name = "firewalled-joiners",
@@ -414,72 +483,88 @@ constexpr std::array all_conditions{
               .sites = Sites::One},
     Condition{.name = "site-rebuilt",
               .draw = &ConditionDrawing::site_rebuilt,
+              .weight = rare,
               .sites = Sites::Two,
               .is_last = true},
     Condition{.name = "crash-loop", .draw = &ConditionDrawing::crash_loop},
-    Condition{.name = "restart-in-gap", .draw = &ConditionDrawing::restart_in_gap, .sites = Sites::One},
+    Condition{.name = "restart-in-gap",
+              .draw = &ConditionDrawing::restart_in_gap,
+              .weight = rare,
+              .sites = Sites::One},
     Condition{.name = "watcher-restart", .draw = &ConditionDrawing::watcher_restart},
     Condition{.name = "reboot", .draw = &ConditionDrawing::reboot},
     Condition{.name = "dead-accuser", .draw = &ConditionDrawing::dead_accuser, .nodes_min = 5},
-    Condition{.name = "site-split", .draw = &ConditionDrawing::site_split, .sites = Sites::Two},
     Condition{
-        .name = "restarts-across-cut", .draw = &ConditionDrawing::restarts_across_cut, .sites = Sites::Two},
-    Condition{
-        .name = "crashes-around-cut", .draw = &ConditionDrawing::crashes_around_cut, .sites = Sites::Two},
+        .name = "site-split", .draw = &ConditionDrawing::site_split, .weight = rare, .sites = Sites::Two},
+    Condition{.name = "restarts-across-cut",
+              .draw = &ConditionDrawing::restarts_across_cut,
+              .weight = rare,
+              .sites = Sites::Two},
+    Condition{.name = "crashes-around-cut",
+              .draw = &ConditionDrawing::crashes_around_cut,
+              .weight = rare,
+              .sites = Sites::Two},
     Condition{.name = "join-through-removed",
               .draw = &ConditionDrawing::join_through_removed,
+              .weight = rare,
               .nodes_min = 5,
               .sites = Sites::One,
               .needs_pods = true},
     Condition{.name = "losses-during-pause",
               .draw = &ConditionDrawing::losses_during_pause,
+              .weight = rare,
               .sites = Sites::One,
               .prefers_fewest = true},
     Condition{.name = "joiners-crash",
               .draw = &ConditionDrawing::joiners_crash,
+              .weight = rare,
               .sites = Sites::One,
               .is_last = true,
               .prefers_fewest = true},
     Condition{.name = "scale-out-between-cuts",
               .draw = &ConditionDrawing::scale_out_between_cuts,
+              .weight = rare,
               .sites = Sites::One,
               .prefers_fewest = true},
     Condition{.name = "deaths-after-replacement",
               .draw = &ConditionDrawing::deaths_after_replacement,
+              .weight = rare,
               .nodes_min = 5,
               .sites = Sites::One,
               .prefers_fewest = true},
-    Condition{.name = "network-outage", .draw = &ConditionDrawing::network_outage},
-    Condition{.name = "power-cut", .draw = &ConditionDrawing::power_cut},
+    Condition{.name = "network-outage", .draw = &ConditionDrawing::network_outage, .weight = rare},
+    Condition{.name = "power-cut", .draw = &ConditionDrawing::power_cut, .weight = rare},
     Condition{.name = "all-pods-deleted",
               .draw = &ConditionDrawing::all_pods_deleted,
+              .weight = rare,
               .sites = Sites::One,
               .needs_pods = true},
     Condition{.name = "new-pods-beside-partition",
               .draw = &ConditionDrawing::new_pods_beside_partition,
+              .weight = rare,
               .sites = Sites::One,
               .is_last = true,
               .needs_pods = true},
+    Condition{.name = "no-descriptors",
+              .draw = &ConditionDrawing::no_descriptors,
+              .weight = rare,
+              .sites = Sites::One},
+    Condition{.name = "firewalled-member",
+              .draw = &ConditionDrawing::firewalled_member,
+              .nodes_min = 4,
+              .sites = Sites::One},
+    Condition{.name = "zone-cut", .draw = &ConditionDrawing::zone_cut, .nodes_min = 6, .sites = Sites::One},
+    Condition{.name = "zone-cut-stalling",
+              .draw = &ConditionDrawing::zone_cut_stalling,
+              .weight = rare,
+              .nodes_min = 21,
+              .sites = Sites::One},
 };
-
-/// A further row in that table would change what every seed draws. So this one follows the only condition of
-/// some runs, with random numbers of its own.
-constexpr Condition appended_condition{
-    .name = "no-descriptors", .draw = &ConditionDrawing::no_descriptors, .sites = Sites::One};
-
-void sometimes_append_condition(Scenario& s, const std::vector<Condition>& sequence) {
-    Random random(s.seed ^ ~combined_salt);
-    if (sequence.size() > 1 || sequence.front().is_last || s.data_centers > 1 || !random.chance(1, 16))
-        return;
-    s.fault_time += recovery_time(s);
-    ConditionDrawing drawing(s, random);
-    (drawing.*appended_condition.draw)();
-}
 
 bool follows_guide(const Scenario& s) { return s.seed % 3 == 1; }
 
 void use_default_settings(Scenario& s) {
-    s.orchestrated = true;
+    s.orchestrated = s.forced_bootstrap = true;
     s.supervisor = 2s;
     s.seed_nodes = 3;
     s.stable_after = SbrSettings{}.stable_after;
@@ -552,8 +637,8 @@ void draw_combined_workloads(Scenario& s, Random& random) {
         s.bank = Scenario::Bank{.store_delay_max = 1ms * random.between(0, 15)};
         if (random.chance(1, 4)) s.bank->store_failed_permille = 30;
     }
-    s.singleton = s.data_centers > 1; // the bank runs only in the first
-    s.feed = random.chance(1, 2);
+    s.singleton = s.data_centers > 1;               // the bank runs only in the first
+    s.feed = random.chance(1, is_large(s) ? 6 : 2); // its traffic grows with the square of the size
     s.tells_per_second = random.chance(1, 2) ? 1 : 0;
     if (random.chance(1, 4)) s.metadata_updates = Scenario::MetadataUpdates{.per_second = 1};
     // These send ten messages per node and second, so they are rarer.
@@ -565,7 +650,10 @@ void draw_combined_workloads(Scenario& s, Random& random) {
 
 /// One condition in three of four runs. A further one begins when the cluster must have recovered. The first
 /// one decides on the number of sites.
-std::vector<Condition> draw_sequence(Scenario& s, std::vector<Condition> allowed, Random& random) {
+std::vector<Condition> draw_sequence(Scenario& s, std::span<const Condition> conditions, Random& random) {
+    std::vector<Condition> allowed;
+    for (const Condition& condition : conditions) allowed.insert(allowed.end(), condition.weight, condition);
+
     std::vector<Condition> sequence{allowed[random.below(allowed.size())]};
     const Sites needed = sequence.front().sites;
     const bool has_two = needed == Sites::Two || (needed == Sites::Any && random.chance(1, 6));
@@ -580,9 +668,15 @@ std::vector<Condition> draw_sequence(Scenario& s, std::vector<Condition> allowed
 
 /// Small clusters have the least to spare, and cost the least.
 void draw_size(Scenario& s, const std::vector<Condition>& sequence, Random& random) {
-    const std::size_t most =
-        random.chance(1, 30) ? Scenario::nodes_max - conditions_max * storm_faults_max : 6;
-    s.nodes = 3 + random.below(std::min(s.nodes, most) - 2);
+    const std::size_t most = std::min(s.nodes, Scenario::nodes_max - conditions_max * storm_faults_max);
+    if (most >= large_nodes_min && sequence.size() == 1 && random.chance(1, 8)) {
+        // Two steps favour the lower sizes.
+        const std::size_t excess_max = random.below(most - large_nodes_min + 1);
+        s.nodes = large_nodes_min + random.below(excess_max + 1);
+    } else {
+        const std::size_t limit = random.chance(1, 30) ? most : std::min(most, small_nodes_max);
+        s.nodes = 3 + random.below(limit - 2);
+    }
     if (sequence.front().prefers_fewest && random.chance(3, 4)) s.nodes = 3;
     if (s.data_centers > 1) s.nodes = std::max(s.nodes, two_sites_nodes_min);
     for (const Condition& condition : sequence) s.nodes = std::max(s.nodes, condition.nodes_min);
@@ -595,7 +689,7 @@ void reverse_addresses(Scenario& s) {
             for (std::size_t& node : *nodes) node = s.nodes - 1 - node;
 }
 
-void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed, bool may_append) {
+void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
     Random random(s.seed ^ combined_salt);
     Random for_settings = random.fork();
     Random for_workloads = random.fork();
@@ -603,8 +697,8 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed, bool
     const std::vector<Condition> sequence = draw_sequence(s, allowed, random);
     draw_combined_settings(s, for_settings);
     if (!s.pods && std::ranges::any_of(sequence, &Condition::needs_pods)) use_pods(s);
-    draw_combined_workloads(s, for_workloads);
     draw_size(s, sequence, random);
+    draw_combined_workloads(s, for_workloads);
     const std::size_t first_nodes = s.nodes;
 
     s.fault_time = formed_by + 1ms * random.between(0, 2000);
@@ -613,7 +707,6 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed, bool
         ConditionDrawing drawing(s, random);
         (drawing.*condition.draw)();
     }
-    if (may_append) sometimes_append_condition(s, sequence);
     s.fault_time += 3s;
     s.quiet = 1s;
 
@@ -627,27 +720,23 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed, bool
 
 } // namespace
 
-void draw_combined(Scenario& scenario) {
-    draw_combined_from(scenario, std::vector(all_conditions.begin(), all_conditions.end()), true);
-}
+void draw_combined(Scenario& scenario) { draw_combined_from(scenario, all_conditions); }
 
 result<Scenario> with_combined_conditions(Scenario scenario, std::string_view list) {
-    std::vector known(all_conditions.begin(), all_conditions.end());
-    known.push_back(appended_condition);
     std::vector<Condition> allowed;
     for (std::size_t from = 0; from <= list.size();) {
         const std::string_view name = list.substr(from, list.find(',', from) - from);
         from += name.size() + 1;
         const std::size_t before = allowed.size();
-        for (const Condition& condition : known)
+        for (const Condition& condition : all_conditions)
             if (name == condition.name) allowed.push_back(condition);
         if (allowed.size() != before) continue;
 
         std::string advice = "valid names:";
-        for (const Condition& condition : known) advice += fmt::format(" {}", condition.name);
+        for (const Condition& condition : all_conditions) advice += fmt::format(" {}", condition.name);
         return Error{Errc::not_found, fmt::format("condition '{}'", name), std::move(advice)};
     }
-    draw_combined_from(scenario, allowed, false);
+    draw_combined_from(scenario, allowed);
     return scenario;
 }
 

@@ -124,6 +124,7 @@ public:
 
     /// Until the end of the rest, without the clearing up.
     Duration lasted() const { return lasted_ > 0s ? lasted_ : world_.elapsed(); }
+    const Workloads& workloads() const noexcept { return workloads_; }
     World& world() { return world_; }
     std::uint64_t restarts() const noexcept { return supervisor_.restarts(); }
 
@@ -250,6 +251,7 @@ Outcome run(const Scenario& scenario, std::shared_ptr<Recorder> recorder) {
         outcome.checks = runner.world().checker().checks();
         outcome.tells = runner.world().checker().tells_delivered();
         outcome.restarts = runner.restarts();
+        for (const auto& workload : runner.workloads()) workload->report_to(outcome);
     }
     return outcome;
 }

@@ -33,6 +33,8 @@ public:
     virtual void finish() = 0;
     /// After the checks at rest. It may stop nodes. Throws Violation.
     virtual void run_drills() {}
+    /// After the run, also a failed one.
+    virtual void report_to(Outcome& /*outcome*/) const {}
 };
 using Workloads = std::vector<std::unique_ptr<Workload>>;
 

@@ -17,7 +17,8 @@ std::string outcome_to_json(const sim::Outcome& o, bool with_scene) {
                       {"events", o.events},
                       {"checks", o.checks},
                       {"tells", o.tells},
-                      {"restarts", o.restarts}};
+                      {"restarts", o.restarts},
+                      {"excused", o.is_excused}};
     if (o.broken) {
         line["broken"] = *o.broken;
         line["detail"] = o.detail;
@@ -40,6 +41,7 @@ std::optional<sim::Outcome> outcome_from_json(const std::string& text) {
     o.checks = number("checks");
     o.tells = number("tells");
     o.restarts = number("restarts");
+    o.is_excused = line.at("excused").as_bool();
     if (const auto* broken = line.if_contains("broken")) {
         o.broken = std::string(broken->as_string());
         o.detail = std::string(line.at("detail").as_string());
@@ -67,6 +69,8 @@ void Sum::add(const sim::Scenario& scenario, const sim::Outcome& outcome) {
     broken += outcome.ok() ? 0 : 1;
     checks += outcome.checks;
     tells += outcome.tells;
+    orchestrated += scenario.orchestrated ? 1 : 0;
+    excused += outcome.is_excused ? 1 : 0;
     const double hours = static_cast<double>(outcome.virtual_time.count()) / 3.6e12;
     virtual_hours += hours;
     node_hours += hours * static_cast<double>(scenario.nodes);
@@ -75,6 +79,7 @@ void Sum::add(const sim::Scenario& scenario, const sim::Outcome& outcome) {
 std::string to_json(const Sum& s) {
     return json::serialize(json::object{{"runs", s.runs},
                                         {"broken", s.broken},
+                                        {"excused", s.excused},
                                         {"checks", s.checks},
                                         {"tells", s.tells},
                                         {"virtual_hours", s.virtual_hours},
@@ -83,9 +88,14 @@ std::string to_json(const Sum& s) {
 }
 
 std::string to_text(const Sum& s) {
+    std::string excused;
+    if (s.orchestrated != 0)
+        excused =
+            fmt::format("{} of {} runs ({} %) excused a whole data center from service for some time\n",
+                        s.excused, s.orchestrated, (100 * s.excused + s.orchestrated / 2) / s.orchestrated);
     return fmt::format("{} runs, {:.1f} virtual hours, {:.0f} node-hours, {} checks, {} tells, {:.1f} s of "
-                       "real time\n{} passed, {} failed",
-                       s.runs, s.virtual_hours, s.node_hours, s.checks, s.tells, s.real_seconds,
+                       "real time\n{}{} passed, {} failed",
+                       s.runs, s.virtual_hours, s.node_hours, s.checks, s.tells, s.real_seconds, excused,
                        s.runs - s.broken, s.broken);
 }
 

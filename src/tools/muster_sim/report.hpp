@@ -21,6 +21,8 @@ struct Sum {
     std::uint64_t broken = 0;
     std::uint64_t checks = 0;
     std::uint64_t tells = 0;
+    std::uint64_t orchestrated = 0; ///< runs whose service is judged
+    std::uint64_t excused = 0;      ///< those of them with Outcome::is_excused
     double virtual_hours = 0;
     double node_hours = 0;
     double real_seconds = 0;

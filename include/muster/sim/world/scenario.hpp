@@ -269,6 +269,9 @@ struct Scenario {
     /// ClusterSettings::bootstrap_expect_all, in place of bootstrap_expect. No operator then helps with a
     /// bootstrap. Needs `pods`, and a discovery that is neither stale nor partial.
     bool bootstrap_expect_all = false;
+    /// The operator makes a cold start with ClusterDaemonHandle::force_bootstrap(), instead of restarting all
+    /// voters. It matters only with `manual_bootstrap` or `rejoin`.
+    bool forced_bootstrap = false;
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
@@ -320,6 +323,8 @@ struct Outcome {
     std::uint64_t checks = 0;   ///< states and tells checked
     std::uint64_t tells = 0;    ///< delivered
     std::uint64_t restarts = 0; ///< of processes that had been downed
+    /// With Scenario::orchestrated: for some time the faults excused a whole data center from service.
+    bool is_excused = false;
     bool ok() const noexcept { return !broken; }
 };
 

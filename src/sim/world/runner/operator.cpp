@@ -39,6 +39,7 @@ void Operator::control_bootstrap() {
     if (!world_.links().is_healthy() || std::ranges::any_of(voters, is_frozen)) return;
     if (supervisor_.is_leave_under_way()) return;
 
+    if (s_.forced_bootstrap) return bootstrap_.advance();
     cold_start_at_ = world_.now();
     settings_.allow_bootstrap(voters.size());
     supervisor_.restart_voters();
@@ -52,6 +53,7 @@ void Operator::end_wait_for_the_gone() {
     }
     if (!no_member_since_) no_member_since_ = world_.now();
     if (!is_any_gone || world_.now() < *no_member_since_ + foundless_max) return;
+    if (s_.forced_bootstrap) return bootstrap_.advance();
     no_member_since_.reset();
     supervisor_.restart_voters();
 }

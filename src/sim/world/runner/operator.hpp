@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The person who repairs, after the faults, what the cluster does not promise to repair itself.
+#include "bootstrap_command.hpp"
 #include "supervisor.hpp"
 
 namespace muster::sim {
@@ -19,8 +20,8 @@ public:
     void control_bootstrap();
 
 private:
-    /// Rejoining nodes wait for ever for a voter whose machine is gone (configuration.md). They are
-    /// restarted.
+    /// Rejoining nodes wait for ever for a voter whose machine is gone (configuration.md). They get a cold
+    /// start.
     void end_wait_for_the_gone();
     /// Whether `muster down --data-center` is needed for this member: its machine is gone, and no node of its
     /// data center is Up.
@@ -46,6 +47,7 @@ private:
     NodeSettings& settings_;
     Supervisor& supervisor_;
     const PodList& pods_;
+    BootstrapCommand bootstrap_{world_, s_.seed};
     std::optional<Instant> no_member_since_;
     std::optional<Instant> cold_start_at_ = world_.now(); ///< absent once it has formed a cluster
     bool can_split_;

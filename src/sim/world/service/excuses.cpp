@@ -85,10 +85,29 @@ void Excuses::meet(const Fault& fault) {
     case Reject:
     case ProxyRestart:
     case Blackout: return meet_outage(fault);
-    default:
-        // Either end of a degraded link may be downed (guarantees.md, Partitions).
-        for (std::size_t center = 0; center < s_.data_centers; ++center) lose_quorum(center, fault.length);
+    case Lossy:
+    case Slow: return meet_degraded_links(fault);
+    default: return lose_all_quorums(fault.length);
     }
+}
+
+void Excuses::meet_degraded_links(const Fault& fault) {
+    allow_takeover(fault.length, slow_takeover());
+    extend(at_risk_, fault.nodes, fault.length);
+    if (is_harmless_) return extend(absent_, fault.nodes, fault.length);
+    extend(degraded_, fault.nodes, fault.length);
+    lose(fault.nodes, fault.length);
+}
+
+bool Excuses::excuse_as_other_end(std::size_t node) {
+    for (std::size_t end = 0; end < world_.size(); ++end) {
+        if (!holds(degraded_, end) || center_of(end) != center_of(node) || holds(other_end_downed_, end))
+            continue;
+        extend(other_end_downed_, {end}, 0s);
+        meet_outage({.kind = Fault::Kind::Partition, .nodes = {node}, .others = {}});
+        return true;
+    }
+    return false;
 }
 
 void Excuses::meet_outage(const Fault& fault) {
@@ -97,10 +116,11 @@ void Excuses::meet_outage(const Fault& fault) {
     // Newcomers that start behind a firewall are the ones to blame, and never count.
     if (std::ranges::all_of(fault.nodes, [this](std::size_t node) { return world_[node].lives == 0; }))
         return;
+    // The loss of one side resolves the cut, so `others` still count for this majority.
+    lose(fault.nodes, fault.length);
     extend(at_risk_, fault.others, fault.length);
     // One broken link costs only one of its ends.
     if (fault.others.size() > 1) extend(absent_, fault.others, fault.length);
-    lose(fault.nodes, fault.length);
 }
 
 void Excuses::lose(const std::vector<std::size_t>& nodes, Duration fault_length) {
@@ -127,6 +147,10 @@ void Excuses::lose_quorum(std::size_t center, Duration fault_length) {
     extend(without_quorum_, {center}, fault_length);
     for (std::size_t node = 0; node < world_.size(); ++node)
         if (center_of(node) == center) extend(at_risk_, {node}, fault_length);
+}
+
+void Excuses::lose_all_quorums(Duration fault_length) {
+    for (std::size_t center = 0; center < s_.data_centers; ++center) lose_quorum(center, fault_length);
 }
 
 void Excuses::note_rebuilt_sites(const std::vector<std::size_t>& replaced) {

@@ -25,6 +25,11 @@ public:
     bool is_at_risk(std::size_t node) const;
     /// The same, unless the only recent fault is one that costs no member.
     bool may_be_downed(std::size_t node) const { return !is_harmless_ && is_at_risk(node); }
+    /// A healthy node has been downed. Returns whether it may be the other end of a degraded node's link
+    /// (guarantees.md, Partitions), and then puts it at risk. That excuses one node at a time.
+    bool excuse_as_other_end(std::size_t node);
+    /// Whether may_lack_quorum() has ever held.
+    bool has_excused_center() const noexcept { return !without_quorum_.empty(); }
     /// Whether the data center may be unable to decide now.
     bool may_lack_quorum(std::size_t center) const;
     /// Whether the data center has lost half of its nodes or more to new addresses at once, beside another
@@ -48,6 +53,8 @@ private:
     Duration tolerated_refusals(const Fault& fault) const;
     bool costs_no_member(const Fault& fault) const;
     void meet_outage(const Fault& fault);
+    void meet_degraded_links(const Fault& fault);
+    void lose_all_quorums(Duration fault_length);
     void lose(const std::vector<std::size_t>& nodes, Duration fault_length);
     void lose_quorum(std::size_t center, Duration fault_length);
     void note_rebuilt_sites(const std::vector<std::size_t>& replaced);
@@ -62,6 +69,8 @@ private:
     Expiries at_risk_;                ///< by machine
     Expiries absent_;                 ///< by machine: it may count against a quorum
     Expiries undialable_;             ///< by machine
+    Expiries degraded_;               ///< by machine: its links are lossy or slow
+    Expiries other_end_downed_;       ///< by degraded machine
     Expiries without_quorum_;         ///< by data center
     Expiries rebuilt_;                ///< by data center
     std::vector<Takeover> takeovers_; ///< a few per fault

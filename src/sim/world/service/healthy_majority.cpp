@@ -4,6 +4,7 @@
 #include "../promises.hpp"
 #include "excuses.hpp"
 #include <algorithm>
+#include <muster/cluster/sbr/settings.hpp>
 
 namespace muster::sim {
 namespace {
@@ -16,6 +17,16 @@ bool counts_by_electorate(const Scenario& s) {
            s.unstable_guard;
 }
 
+bool is_tolerated_stall(const Scenario& s, const Fault& fault) {
+    if (s.failover_after != Duration{} || s.stable_after < SbrSettings{}.stable_after) return false;
+    if (fault.kind == Fault::Kind::Stutter) return Duration{fault.amount} <= tolerated_stutter;
+    // An Overload also charges for the messages of workloads, which can fill the thread.
+    const bool is_idle =
+        !s.bank && !s.feed && s.shards == 0 && !s.metadata_updates && s.tells_per_second == 0;
+    return fault.kind == Fault::Kind::Overload && is_idle &&
+           Duration{fault.amount} <= tolerated_broadcast_time / static_cast<std::int64_t>(s.nodes);
+}
+
 } // namespace
 
 void HealthyMajority::meet(const Fault& fault) {
@@ -26,8 +37,15 @@ void HealthyMajority::meet(const Fault& fault) {
         fault.kind == Rollout ? (fault.length + s_.stable_after) * std::ssize(fault.nodes) : fault.length;
     calm_from_ = std::max(calm_from_, world_.now() + lasts + recovery_time(s_));
 
-    if (fault.kind == Start || fault.kind == Reset) return;
-    if (ends_process(fault)) {
+    if (fault.kind == Start || fault.kind == Reset || is_tolerated_stall(s_, fault)) return;
+    // Such a cut may cost members of both groups, so nobody knows what a further fault leaves.
+    if (unrest_.has_bridged_cut) unrest_.is_majority_left = false;
+
+    if (std::exchange(unrest_.has_only_stalls, false) && is_bridged_cut(fault)) {
+        unrest_.has_bridged_cut = true;
+        unrest_.interrupted.insert(fault.nodes.begin(), fault.nodes.end());
+        unrest_.interrupted.insert(fault.others.begin(), fault.others.end());
+    } else if (ends_process(fault)) {
         for (const std::size_t node : fault.nodes) unrest_.ended.insert(incarnation_on(node));
     } else if ((fault.kind == Pause || fault.kind == Partition) && fault.others.empty()) {
         (is_brief(fault) ? unrest_.interrupted : unrest_.impaired)
@@ -44,6 +62,17 @@ void HealthyMajority::meet(const Fault& fault) {
 bool HealthyMajority::spares(std::size_t node) const {
     return unrest_.is_majority_left && unrest_.healthy.contains(incarnation_on(node)) &&
            !unrest_.interrupted.contains(node);
+}
+
+bool HealthyMajority::reaches_quorum(std::size_t node) const {
+    return unrest_.is_majority_left && unrest_.has_bridged_cut &&
+           unrest_.healthy.contains(incarnation_on(node));
+}
+
+bool HealthyMajority::is_bridged_cut(const Fault& fault) const {
+    if (fault.kind != Fault::Kind::Partition || fault.others.empty() || s_.data_centers > 1) return false;
+    const std::size_t larger = std::max(fault.nodes.size(), fault.others.size());
+    return fault.nodes.size() + fault.others.size() + larger <= world_.running().size();
 }
 
 bool HealthyMajority::is_brief(const Fault& outage) const {

@@ -11,6 +11,11 @@
 
 namespace muster::sim {
 
+/// Stalls that cost no member: each pause of a Stutter, and the time that an Overload takes for one message
+/// to every node.
+inline constexpr Duration tolerated_stutter = std::chrono::milliseconds(900);
+inline constexpr Duration tolerated_broadcast_time = std::chrono::milliseconds(360);
+
 class HealthyMajority {
 public:
     HealthyMajority(World& world, const Scenario& scenario, const Replicas& replicas)
@@ -20,6 +25,9 @@ public:
     void meet(const Fault& fault);
     /// Whether the node's latest incarnation belongs to that majority, and no fault has touched its machine.
     bool spares(std::size_t node) const;
+    /// Whether it belongs to that majority, and the only fault besides stalls is a cut that a third group
+    /// bridges. The node may then be downed for its links, but it must not stop for want of a quorum.
+    bool reaches_quorum(std::size_t node) const;
 
 private:
     using Incarnation = std::pair<std::size_t, std::uint64_t>; ///< machine and life
@@ -28,13 +36,17 @@ private:
     struct Unrest {
         Instant began{};
         bool is_majority_left = true;
+        bool has_only_stalls = true;
+        bool has_bridged_cut = false;
         std::set<Incarnation> ended{};
-        std::set<std::size_t> interrupted{}; ///< machines with a brief outage
+        std::set<std::size_t> interrupted{}; ///< machines with a brief outage, or beside a bridged cut
         std::set<std::size_t> impaired{};    ///< machines with a longer one
         std::set<Incarnation> healthy{};     ///< at the latest fault
     };
 
     bool is_brief(const Fault& outage) const;
+    /// Whether the fault separates two groups that both reach a third, which is at least as large as each.
+    bool is_bridged_cut(const Fault& fault) const;
     bool is_healthy(std::size_t node) const;
     bool count_majority(std::size_t center);
     std::size_t center_of(std::size_t node) const { return replicas_.replica_on(node) % s_.data_centers; }

@@ -2,6 +2,7 @@
 #include "member_workload.hpp"
 
 #include <fmt/format.h>
+#include <muster/cluster/sbr/record.hpp>
 #include <muster/sim/world/checker.hpp>
 
 namespace muster::sim {
@@ -10,8 +11,8 @@ using namespace std::chrono_literals;
 
 MemberWorkload::MemberWorkload(World& world, const Scenario& scenario, const Replicas& replicas)
     : world_(world), removed_within_(recovery_time(scenario)), excuses_(world, scenario, replicas),
-      majority_(world, scenario, replicas) {
-    check_removals();
+      majority_(world, scenario, replicas), availability_(world) {
+    tick();
 }
 
 std::shared_ptr<void> MemberWorkload::start(std::size_t node) {
@@ -22,19 +23,33 @@ std::shared_ptr<void> MemberWorkload::start(std::size_t node) {
 void MemberWorkload::meet(const Fault& fault) {
     excuses_.meet(fault);
     majority_.meet(fault);
+    availability_.meet(fault);
 }
 
 void MemberWorkload::check_end(std::size_t node) {
     if (is_finished_ || world_[node].end != End::Stopped || leavers_.contains(node)) return;
-    const bool is_excused = excuses_.may_be_downed(node);
+    const auto decisions = world_[node].daemon().decisions();
+    if (!decisions.empty() && decisions.back()->trigger == SbrTrigger::NoQuorum &&
+        majority_.reaches_quorum(node))
+        world_.checker().report("quorum-missed",
+                                fmt::format("node {} reaches a majority, but has decided: {}", node,
+                                            decisions.back()->verdict.rule));
+
+    const bool is_excused = excuses_.may_be_downed(node) || excuses_.excuse_as_other_end(node);
     if (is_excused && !majority_.spares(node)) return;
     world_.checker().report(
         is_excused ? "majority-stops" : "healthy-downed",
         fmt::format("node {} stopped ({})", node, to_string(world_[node].reason.value())));
 }
 
-void MemberWorkload::check_removals() {
+void MemberWorkload::tick() {
     if (is_finished_) return;
+    check_removals();
+    availability_.check();
+    world_.after(2s, [this] { tick(); });
+}
+
+void MemberWorkload::check_removals() {
     std::map<UniqueAddress, Instant> dead;
     for (const std::size_t node : world_.running()) {
         if (!excuses_.must_serve(node)) continue;
@@ -55,7 +70,6 @@ void MemberWorkload::check_removals() {
         }
     }
     dead_since_ = std::move(dead);
-    world_.after(2s, [this] { check_removals(); });
 }
 
 } // namespace muster::sim
