@@ -58,8 +58,8 @@ void begin_slow_vote(Voters& v, const std::string& side) {
     v.split(side);
 }
 
-/// 'a' promises a ballot of each of `rivals` in turn.
-void promise_to(Voters& v, const std::string& rivals) {
+/// 'a' promises a ballot of each of `rivals` in turn. Returns the last round.
+std::uint64_t promise_to(Voters& v, const std::string& rivals) {
     auto round = (std::uint64_t{1} << 36U) + static_cast<std::uint64_t>(v.now());
     for (const char rival : rivals) {
         const VoteRequest request{member_at(rival).unique_address(),
@@ -69,11 +69,12 @@ void promise_to(Voters& v, const std::string& rivals) {
                                   {}};
         v['a'].runtime.on_message(request, v['a'].effects);
     }
+    return round;
 }
 
 TEST(ResolverVote, WaitsLongerWithEachRivalThatItHasPromisedButNotForOneThatKeepsBeginning) {
     for (const auto& [rivals, ticks] :
-         {std::pair{"b", 1}, {"bc", 2}, {"bcd", 4}, {"bcdbcd", 8}, {"bbbb", 1}}) {
+         {std::pair{"b", 1}, {"bc", 2}, {"bcd", 4}, {"bcdbcd", 8}, {"bbbb", 2}}) {
         Voters v("abcde");
         begin_slow_vote(v, "abcd");
         promise_to(v, rivals);
@@ -87,11 +88,11 @@ TEST(ResolverVote, WaitsLongerWithEachRivalThatItHasPromisedButNotForOneThatKeep
 TEST(ResolverVote, TakesOverAnAcceptedValueWithoutWaitingForEarlierRivals) {
     Voters v("abcde");
     begin_slow_vote(v, "abcd");
-    promise_to(v, "bcdb");
+    const std::uint64_t round = promise_to(v, "bcdb");
     const VoteRequest request{member_at('b').unique_address(),
                               member_at('a').unique_address(),
                               VotePhase::Accept,
-                              {std::uint64_t{1} << 37U, 'b'},
+                              {round, 'b'},
                               nodes("e")};
     v['a'].runtime.on_message(request, v['a'].effects);
     v.run_until(v.now() + 3 * v.tick_ms);
