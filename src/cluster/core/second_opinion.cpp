@@ -8,6 +8,17 @@
 #include <utility>
 
 namespace muster {
+namespace {
+
+/// How many members test one that only joiners have accused for `waited`. Its monitors have the first
+/// `period`. Few begin, because on overloaded machines such accusations are false, and each test adds load.
+std::size_t testers_after(Duration waited, Duration period) noexcept {
+    constexpr Duration::rep periods_max = 1000;
+    const auto periods = std::min(waited / std::max(period, Duration{1}), periods_max);
+    return static_cast<std::size_t>(2 * periods * periods);
+}
+
+} // namespace
 
 void SecondOpinion::follow_records(Instant now) {
     const Hash128 version = core_.gossip().version_id();
@@ -50,20 +61,20 @@ void SecondOpinion::test_records_of_joiners(Instant now, Effects& out) {
         return member.unique_address() < state.self && member.is_voting() && state.is_own_dc(member) &&
                member.up_number() != Member::never_up;
     };
-    auto before = std::exchange(unconfirmed_rounds_, {});
+    auto before = std::exchange(unconfirmed_since_, {});
     const Reachability records = state.dc_reach_excl_downed();
     const Reachability believed = credible_records(state, records);
     for (const UniqueAddress& node : records.all_unreachable()) {
         if (node == state.self || !believed.is_reachable(node)) continue;
 
-        // Its monitors have the first round. More members take part in each later one, unless it seems alive.
-        // Those signs outlive its process, so the first members test it in any case.
-        const bool seems_alive = state.latest().seen_by(node) || table.accuses_anybody(node);
-        const std::size_t rounds = seems_alive ? std::min<std::size_t>(before[node], 1) : before[node];
-        unconfirmed_rounds_.emplace(node, rounds + 1);
+        const Instant since = before.try_emplace(node, now).first->second;
+        unconfirmed_since_.emplace(node, since);
+        std::size_t testers = testers_after(now - since, core_.settings().failure_detector.alone_after);
+        // These signs of life outlive its process, so the first members test it in any case.
+        if (state.latest().seen_by(node) || table.accuses_anybody(node))
+            testers = std::min(testers, members_max);
         const auto rank = std::ranges::count_if(state.latest().members(), is_asked_earlier);
-        if (std::cmp_less(rank, members_max * rounds * rounds) && !heartbeats_.is_watched(node) &&
-            heartbeats_.watch(node, now))
+        if (std::cmp_less(rank, testers) && !heartbeats_.is_watched(node) && heartbeats_.watch(node, now))
             count(out, "cluster.monitor.second_opinions");
     }
 }

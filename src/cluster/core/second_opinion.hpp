@@ -42,8 +42,8 @@ private:
     std::map<UniqueAddress, Instant> accused_since_; ///< the members with exactly one accuser
     Hash128 version_;                                ///< of the gossip that shows them
     std::vector<UniqueAddress> disputed_;
-    /// For how many rounds only joiners have accused each member.
-    std::map<UniqueAddress, std::size_t> unconfirmed_rounds_;
+    /// Since when only joiners have accused each member.
+    std::map<UniqueAddress, Instant> unconfirmed_since_;
 };
 
 } // namespace muster
