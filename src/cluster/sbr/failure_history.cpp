@@ -82,12 +82,15 @@ std::vector<UniqueAddress> FailureHistory::new_members(Instant now) const {
 
 bool FailureHistory::is_first_witness(const SbrModel& model, Duration patience, Instant now) const {
     if (newcomers_.empty()) return false;
+    const auto own = newcomers_.find(model.self());
+    const Instant self_up_at = own == newcomers_.end() ? Instant::min() : own->second;
     for (const Member& member : model.all_members()) {
         const UniqueAddress& node = member.unique_address();
         if (!leader_status.contains(member.status()) || model.is_unreachable(node)) continue;
         if (node == model.self()) return true;
         const auto newcomer = newcomers_.find(node);
-        if (newcomer == newcomers_.end() || now - newcomer->second > patience) return false;
+        const bool is_newer = newcomer != newcomers_.end() && newcomer->second > self_up_at;
+        if (!is_newer || now - newcomer->second > patience) return false;
     }
     return false;
 }

@@ -60,8 +60,8 @@ public:
     /// Since when this node has seen `member` as unreachable; none if it is reachable, or only joiners accuse
     /// it (protocol.md §4.6).
     std::optional<Instant> unreachable_since(const UniqueAddress& member) const;
-    /// Whether this node would lead but for members that became Up during the present failures, less than
-    /// `patience` ago. Their timers have started late, so in a crash loop they would never decide.
+    /// Whether this node would lead but for members that became Up after it, during the present failures and
+    /// less than `patience` ago. Their timers have started late, so in a crash loop they would never decide.
     bool is_first_witness(const SbrModel& model, Duration patience, Instant now) const;
     DowningGrounds grounds(const SbrModel& model, const Times& times) const;
     /// The records that are not taken for a pause, sorted. They have stood for `pause`, or their subject

@@ -33,5 +33,24 @@ TEST(SignsOfACrashLoop, AMemberThatFailsWithinThreeSecondsStaysNew) {
     EXPECT_EQ(hosts(history_with_c_up_at(16'999).new_members(ms(22'000))), "");
 }
 
+/// d fails at 10 s. a, b and c become Up afterwards, and e has been Up before.
+bool decides_beside_the_leader(const char* self, std::int64_t a_up_ms) {
+    FailureHistory history;
+    SbrModel model = split(self, {member("a"), member("b"), member("c"), member("e")}, {member("d")});
+    model.set_reachability(rows({{"e", "d"}}));
+    history.observe(model, SbrSettings{}.stable_after, ms(10'000));
+    history.on_up(node("b"), ms(12'000));
+    history.on_up(node("c"), ms(12'000));
+    history.on_up(node("a"), ms(a_up_ms));
+    return history.is_first_witness(model, SbrSettings{}.stable_after, ms(20'000));
+}
+
+TEST(FirstWitness, ANewcomerDecidesOnlyInPlaceOfLaterOnes) {
+    EXPECT_TRUE(decides_beside_the_leader("e", 12'000));
+    EXPECT_FALSE(decides_beside_the_leader("b", 12'000));
+    EXPECT_TRUE(decides_beside_the_leader("b", 15'000));
+    EXPECT_FALSE(decides_beside_the_leader("c", 15'000));
+}
+
 } // namespace
 } // namespace muster::test::failure_history
