@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/split_mix64.hpp"
 #include "cluster/sbr/electorate.hpp"
-#include "credible_bus.hpp"
 #include "daemon_impl.hpp"
 #include "metadata/service.hpp"
 #include "node/common/downing.hpp"
@@ -77,7 +76,7 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     // With other settings no resolver blames a joiner, so the application may have to act on its records.
     if (config_.sbr && !config_.downing_strategy &&
         allows_electorate(*config_.sbr, *resolver_strategy(config_)))
-        follow_credible_records(bus_);
+        bus_.follow_credible_records();
     ownership_ = std::make_shared<ownership::Service>(runtime_, gate_, *transport_, config_);
     metadata_ = std::make_shared<metadata::Service>(runtime_, gate_, *transport_,
                                                     config_.cluster.failure_detector, config_.metadata);

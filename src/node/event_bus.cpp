@@ -3,7 +3,6 @@
 
 #include "base/fork.hpp"
 #include "cluster/state/credibility.hpp"
-#include "credible_bus.hpp"
 #include "net/application_calls.hpp"
 #include <algorithm>
 #include <array>
@@ -95,9 +94,6 @@ struct SubscriptionHandle::Subscription {
     bool active() const noexcept { return categories.load() != EventCategory::None; }
 };
 
-/// A friend of the private Impl, which defines it.
-inline bool& credibility_option_of(ClusterEventBus& bus);
-
 struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     using Subscription = SubscriptionHandle::Subscription;
     using SubscriptionPtr = std::shared_ptr<Subscription>;
@@ -105,9 +101,6 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     explicit Impl(Options given) : options(std::move(given)) {
         MUSTER_ENSURE(options.queue_max > 0, "a queue holds at least one publication");
     }
-
-    static Impl& of(ClusterEventBus& bus) { return *bus.impl_; }
-    friend bool& credibility_option_of(ClusterEventBus& bus) { return of(bus).follows_credible_records; }
 
     std::vector<ClusterEvent> as_delivered(const StatePtr& before, const MembershipState& after,
                                            std::vector<ClusterEvent> events) const {
@@ -306,7 +299,7 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     } counters;
 };
 
-void follow_credible_records(ClusterEventBus& bus) { credibility_option_of(bus) = true; }
+void ClusterEventBus::follow_credible_records() { impl_->follows_credible_records = true; }
 
 SubscriptionHandle& SubscriptionHandle::operator=(SubscriptionHandle&& other) noexcept {
     if (this != &other) {

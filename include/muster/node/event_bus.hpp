@@ -47,7 +47,9 @@ EventCategory category_of(const ClusterEvent& event) noexcept;
 struct CurrentClusterState {
     std::shared_ptr<const MembershipState> state; ///< the source of everything below; never null
     std::vector<Member> members;
-    std::vector<Member> unreachable; ///< own data center's, without self
+    /// Of the own data center, without self. With an electorate, an Up member leaves out the established
+    /// members that only joiners accuse, as it does in events.
+    std::vector<Member> unreachable;
     std::vector<UniqueAddress> seen_by;
     std::optional<UniqueAddress> leader;
     std::map<std::string, std::optional<UniqueAddress>, std::less<>> role_leaders;
@@ -160,7 +162,12 @@ public:
     Counters counters() const;
 
 private:
+    friend class ClusterDaemonHandle;
     friend class SubscriptionHandle;
+    /// Makes the unreachable members in events and snapshots follow the credible records (protocol.md §4.6).
+    /// To be called before the bus is used.
+    void follow_credible_records();
+
     struct Impl;
     std::shared_ptr<Impl> impl_;
 };
