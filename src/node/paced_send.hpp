@@ -49,6 +49,8 @@ inline bool may_block_loop(const SendCaller& caller) noexcept {
 inline void pace(SendCaller& caller, PacedTarget& target, std::string_view recipient, const Tell& tell,
                  Duration timeout = Duration::max()) {
     if (may_block_loop(caller)) return;
+    // `send || timer` discards the outcome of a cancelled send, so its caller would repeat a queued tell.
+    if (caller->is_cancellable() && !target.paces_bursts()) return;
     if (!caller->is_paced()) caller = std::make_shared<PacedSend>(std::move(caller));
     target.hold(caller, recipient, tell.payload.size(), timeout);
 }

@@ -287,6 +287,7 @@ void Publisher::send_waiting(const UniqueAddress& node, Peer& peer) {
         }
 
         charge(peer, copy.message.key, cost_of(copy.message.topic(), copy.message.tell->view()));
+        if (copy.publication && peer.paced) peer.paced->note_waited();
         auto send_copy = [outcomes = outcomes_, copy, node] {
             send(outcomes, copy.message.topic(), copy.message.tell->view(), node, copy.publication);
         };

@@ -14,6 +14,11 @@ public:
     /// Null if the route has another kind of target. Valid as long as the route.
     static PacedTarget* of(const TellRoute& route) noexcept;
 
+    /// TcpTransportOptions::pace_bursts.
+    virtual bool paces_bursts() const noexcept = 0;
+    /// A call that has waited for a window outside the transport is about to succeed. That starts the pacing
+    /// of its stream if the lane is ahead of its link, and not if only the recipient is slow.
+    virtual void note_waited() = 0;
     /// False if hold() would keep no call. It takes no lock.
     virtual bool may_hold() const noexcept = 0;
     /// Keeps `call` until the link can take the tells that would now precede one to `recipient`, but no

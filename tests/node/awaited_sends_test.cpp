@@ -21,7 +21,7 @@ protected:
 
     /// Tells the numbers from 0 to count - 1.
     boost::asio::awaitable<void> send(Progress& progress, std::size_t count, std::size_t padding = 0) {
-        const ActorAddress to = worker(recipient);
+        const ActorAddress to = worker(1);
         while (progress.sent < count && !progress.error) {
             const std::string payload = std::to_string(progress.sent) + std::string(padding, ' ');
             const Tell tell = text(payload);
@@ -49,7 +49,6 @@ protected:
         return node(1).receive(path, handler).value();
     }
 
-    std::size_t recipient = 1;
     Progress first;
     Progress second;
     std::size_t arrived = 0;
@@ -70,7 +69,6 @@ TEST_P(AwaitedSends, DoNotSuspendWhileThereIsRoom) {
 
 TEST_P(AwaitedSends, LetTimersAndOtherSendersRun) {
     start();
-    recipient = 0; // `look` keeps virtual time from advancing, so a link would never take the tells
     constexpr std::size_t budget = net::SendBudget::sends_max;
     std::size_t sent_before_timer = 0;
     std::size_t lead_max = 0;
@@ -106,7 +104,7 @@ TEST_P(AwaitedSends, WaitForRoomInOrderAndCountNoRefusal) {
     const Registration handler = count_in_order();
     cut(0, 1);
     spawn(send(first, 1000, kib));
-    world.network.run_for(600ms); // until the lane counts as stalled, and its queue fills
+    world.network.run_for(100ms);
     EXPECT_LT(first.sent, 1000U);
     world.heal();
     EXPECT_TRUE(world.run_until([&] { return arrived == 1000; }));
@@ -119,7 +117,7 @@ TEST_P(AwaitedSends, CanBeCancelledWhileTheyWait) {
     boost::asio::cancellation_signal signal;
     boost::asio::co_spawn(loop().executor(), send(first, 1000, kib),
                           boost::asio::bind_cancellation_slot(signal.slot(), boost::asio::detached));
-    world.network.run_for(600ms); // until the lane counts as stalled, and its queue fills
+    world.network.run_for(100ms);
     ASSERT_FALSE(first.error);
     signal.emit(boost::asio::cancellation_type::terminal);
     world.network.run_for(10ms);

@@ -42,6 +42,7 @@ protected:
         options.config.daemon.workers = 1;
         options.config.daemon.sbr->stable_after = 20s;
         options.config.transport.io_loops = setup.io_loops;
+        if (paces_bursts) options.config.transport.pace_bursts = true;
         options.links.delay.min = options.links.delay.max = setup.round_trip / 2;
         options.links.bytes_per_second = setup.bytes_per_second;
         options.network.window_bytes = setup.socket_bytes;
@@ -128,6 +129,7 @@ protected:
         EXPECT_TRUE(world->run_until([this] { return arrived == started && succeeded == started; }, 30s));
     }
 
+    bool paces_bursts = true;
     StreamSetup setup;
     std::string payload;
     std::chrono::milliseconds timeout = 30s;
@@ -324,11 +326,104 @@ TEST_P(PacedStreams, ReportAQueuedTellAsSentWhenTheirNodeStops) {
     EXPECT_EQ(succeeded, 1U);
 }
 
+/// Without pace_bursts.
+class DefaultStreams : public PacedStreams {
+protected:
+    DefaultStreams() { paces_bursts = false; }
+
+    void expect_burst_not_to_wait() {
+        tells_max = started + 3'000'000 / setup.tell_bytes;
+        spawn();
+        world->run_for(1ms);
+        EXPECT_EQ(succeeded, tells_max);
+    }
+    void expect_backlog_to_drain_at_full_rate() {
+        world->run_for(500ms);
+        EXPECT_GT(share_of_link(4s), 0.95);
+        EXPECT_LT((started - arrived) * setup.tell_bytes, 1'500'000U);
+        expect_quick_asks_on_a_full_link();
+    }
+};
+
+TEST_P(DefaultStreams, DoNotHoldABurstThatFits) {
+    start({});
+    expect_burst_not_to_wait();
+    world->leave(1);
+    finish();
+}
+
+TEST_P(DefaultStreams, DoNotHoldABurstOfLargeTellsThatFits) {
+    start({.tell_bytes = 400'000});
+    expect_burst_not_to_wait();
+}
+
+TEST_P(DefaultStreams, ArePacedFromAFullQueueUntilTheyEnd) {
+    start({});
+    spawn();
+    expect_backlog_to_drain_at_full_rate();
+    world->run_for(110ms);
+    expect_burst_not_to_wait();
+}
+
+TEST_P(DefaultStreams, ArePacedOnceLargeTellsHaveFilledTheirQueue) {
+    start({.tell_bytes = 400'000});
+    spawn();
+    expect_backlog_to_drain_at_full_rate();
+}
+
+TEST_P(DefaultStreams, ArePacedFromAWorkerWithIoLoops) {
+    start({.tell_bytes = 2000, .io_loops = 2});
+    boost::asio::co_spawn(node(1).workers()[0]->executor(), stream(), boost::asio::detached);
+    expect_backlog_to_drain_at_full_rate();
+}
+
+TEST_P(DefaultStreams, ArePacedAgainAfterThePeerHasPaused) {
+    start({});
+    spawn();
+    world->run_for(4s);
+    world->pause(0, 1s);
+    world->run_for(1s);
+    expect_backlog_to_drain_at_full_rate();
+}
+
+TEST_P(DefaultStreams, AreNotPacedAfterOneThatEndedWithItsFirstWait) {
+    start({});
+    spawn();
+    world->run_for(1ms);
+    finish();
+    world->run_for(110ms);
+    expect_burst_not_to_wait();
+}
+
+TEST_P(DefaultStreams, HoldNoCallThatCanBeCancelled) {
+    start({});
+    spawn();
+    world->run_for(5s);
+    tells_max = 0;
+    ASSERT_TRUE(world->run_until([this] { return succeeded == started; }, 1s));
+
+    tells_max = started + 100;
+    boost::asio::co_spawn((*world)[1].runtime->executor(), stream(),
+                          boost::asio::bind_cancellation_slot(cancellation.slot(), boost::asio::detached));
+    world->run_for(1ms);
+    EXPECT_EQ(succeeded, tells_max);
+    for (int i = 0; i < 50; ++i) send([](const result<void>&) {});
+    send(count_success());
+    world->run_for(1ms);
+    EXPECT_EQ(succeeded, tells_max) << "the lane is paced";
+    send(boost::asio::bind_cancellation_slot(cancellation.slot(), count_success()));
+    world->run_for(1ms);
+    EXPECT_EQ(succeeded, tells_max + 1);
+}
+
 std::string name_of_stream(const testing::TestParamInfo<StreamTo>& test) {
     return std::array{"Handler", "Topic", "Entity"}.at(static_cast<std::size_t>(test.param));
 }
 
 INSTANTIATE_TEST_SUITE_P(To, PacedStreams,
+                         testing::Values(StreamTo::Handler, StreamTo::Topic, StreamTo::Entity),
+                         name_of_stream);
+INSTANTIATE_TEST_SUITE_P(To, DefaultStreams,
                          testing::Values(StreamTo::Handler, StreamTo::Topic, StreamTo::Entity),
                          name_of_stream);
 

@@ -24,10 +24,10 @@ protected:
         topics[0]->async_publish("feed", text(next_text()), options, record(outcome));
         return outcome;
     }
-    /// Returns the first call that waits for the window.
+    /// Returns the first call that waits.
     Outcome fill_window(Topics::WaitOptions options) {
         while (sent * 20'000 < Topics::window_bytes * 9 / 10) publish(options);
-        world.network.run_for(520ms); // until the lane counts as stalled, and is no longer paced
+        world.network.run_for(50ms);
         for (;;) {
             Outcome outcome = publish(options);
             world.network.run_for(2ms);

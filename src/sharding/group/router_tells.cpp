@@ -141,6 +141,7 @@ bool Router::admit(Shard shard, Instant now, std::size_t budget) {
                     if (placed.told == TellResult::Queued) flushing_.insert(shard);
                 }
                 if (placed.told == TellResult::Full) break;
+                if (path.owner && path.owner->paced) path.owner->paced->note_waited();
             }
             outcomes.push_back(placed);
             traffic.tells_by_key.remove(party_named(next.message.key));

@@ -42,6 +42,7 @@ struct Pacer::Calls {
     std::shared_ptr<void> owner;
     net::Runtime* loop = nullptr;
     net::TimerId timer{};
+    int quiet_checks = 0;
     PacedCalls small;
     PacedCalls large;
 };
@@ -50,6 +51,17 @@ std::optional<Pacer::Position> Pacer::backlog_before(std::string_view recipient)
     if (const auto end = large_.backlog_before(recipient)) return Position{*end, true};
     if (outbox().is_beyond_pace_limit()) return Position{outbox().progress().accepted, false};
     return std::nullopt;
+}
+
+void Pacer::watch_stream(net::Runtime& loop, std::shared_ptr<void> owner) {
+    if (!calls_.expired()) return;
+    if (outbox().probe(0) == Outbox::Put::Closed) return end_stream();
+
+    const auto calls = std::make_shared<Calls>();
+    calls->owner = std::move(owner);
+    calls->loop = &loop;
+    calls_ = calls;
+    check_later(calls);
 }
 
 void Pacer::hold(Call call, net::Runtime& loop, std::shared_ptr<void> owner) {
@@ -61,15 +73,10 @@ void Pacer::hold(Call call, net::Runtime& loop, std::shared_ptr<void> owner) {
     if (position.bytes <= limit) return;
     if (stalls_at_ == Instant::max()) stalls_at_ = now + opening_max;
 
-    std::shared_ptr<Calls> calls = calls_.lock();
-    if (!calls) {
-        if (outbox().probe(0) == Outbox::Put::Closed) return;
-        calls_ = calls = std::make_shared<Calls>();
-        calls->owner = std::move(owner);
-        calls->loop = &loop;
-        check_later(calls);
-    }
-    if (calls->size() >= outbox().limits().waiting_max) return;
+    watch_stream(loop, std::move(owner));
+    const std::shared_ptr<Calls> calls = calls_.lock();
+    if (!calls || calls->size() >= outbox().limits().waiting_max) return;
+    calls->quiet_checks = 0;
     (position.is_in_large_queue ? calls->large : calls->small).add(std::move(call), position.bytes - limit);
 }
 
@@ -83,8 +90,14 @@ void Pacer::lift() {
     outbox().set_pace_limit(std::nullopt);
     large_.set_pace_limit(std::nullopt);
     release_allowed();
-    if (const std::shared_ptr<Calls> calls = std::exchange(calls_, {}).lock())
-        calls->loop->cancel(calls->timer);
+    const std::shared_ptr<Calls> calls = calls_.lock();
+    end_stream();
+    if (calls) calls->loop->cancel(calls->timer);
+}
+
+void Pacer::end_stream() {
+    is_on_.store(mode_ == Mode::Always, std::memory_order_relaxed);
+    calls_.reset();
 }
 
 void Pacer::release_allowed() {
@@ -101,7 +114,7 @@ void Pacer::check_later(const std::shared_ptr<Calls>& calls) {
         if (now >= stalls_at_) return lift();
         calls->small.release_due(now + check_interval);
         calls->large.release_due(now + check_interval);
-        if (calls->size() == 0) return calls_.reset();
+        if (calls->size() == 0 && ++calls->quiet_checks == quiet_checks_max) return end_stream();
         check_later(calls);
     });
 }

@@ -25,9 +25,14 @@ public:
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
         queue_for(tell).tell_when_room(tell, std::move(done));
     }
+    bool paces_bursts() const noexcept override { return pace_mode_ == Pacer::Mode::Always; }
+    void note_waited() override {
+        LaneQueue* const queue = find(wire::Lane::Ordinary);
+        if (queue != nullptr && queue->may_be_ahead_of_link()) queue->start_pacing();
+    }
     bool may_hold() const noexcept override {
         const LaneQueue* const queue = find(wire::Lane::Ordinary);
-        return queue != nullptr && queue->may_hold() && has_link_;
+        return queue != nullptr && queue->may_hold();
     }
     void hold(HeldCall call, std::string_view recipient, std::size_t payload_bytes,
               Duration timeout) override {
@@ -71,7 +76,7 @@ public:
     std::size_t begin(const wire::Agreement& agreement);
     /// In place of begin(), before the first tell, if the queues lead to this node itself.
     void begin_locally() {
-        has_link_ = false;
+        pace_mode_ = Pacer::Mode::Never;
         begin(wire::agreed_by_all);
     }
     void suspend(bool resumable);
@@ -111,7 +116,7 @@ private:
     const std::shared_ptr<ChunkPool> chunks_;
     const Outbox::Limits limits_;
     wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owned
-    bool has_link_ = true;
+    Pacer::Mode pace_mode_;                        ///< of the ordinary lane
 
     BriefMutex mutex_; ///< for the state that a new lane has to catch up with, below
     std::uint64_t peer_tell_bytes_max_ = UINT64_MAX;
