@@ -29,14 +29,12 @@ bool ThreadStarter::Scheduling::operator==(const Scheduling& other) const noexce
 result<std::unique_ptr<ThreadStarter>> ThreadStarter::create() try {
     std::unique_ptr<ThreadStarter> starter{new ThreadStarter};
     starter->spare_ = own_thread("muster-starter", [self = starter.get()] { self->serve(); });
-    starter_of_this_thread = starter.get();
     return starter;
 } catch (const std::system_error& why) {
     return no_thread(why, "muster-starter");
 }
 
 ThreadStarter::~ThreadStarter() {
-    if (starter_of_this_thread == this) starter_of_this_thread = nullptr;
     {
         const std::scoped_lock lock{mutex_};
         is_stopped_ = true;
@@ -45,15 +43,14 @@ ThreadStarter::~ThreadStarter() {
     if (spare_.joinable()) spare_.join();
 }
 
-void ThreadStarter::withhold_current_scheduling() noexcept {
-    if (starter_of_this_thread != this) return;
-    withheld_ = Scheduling::current();
-    if (*withheld_ == original_) withheld_.reset();
-}
+ThreadStarter::Scope::Scope(ThreadStarter& starter) noexcept
+    : outer_(std::exchange(starter_of_this_thread, &starter)) {}
+
+ThreadStarter::Scope::~Scope() { starter_of_this_thread = outer_; }
 
 std::thread ThreadStarter::launch(UniqueFunction<void()> body) {
     ThreadStarter* const starter = starter_of_this_thread;
-    if (starter == nullptr || starter->made_.is_inherited() || starter->withheld_ != Scheduling::current())
+    if (starter == nullptr || starter->made_.is_inherited() || starter->original_ == Scheduling::current())
         return std::thread{std::move(body)};
 
     std::packaged_task<std::thread()> request{[&body] {

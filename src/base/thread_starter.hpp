@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Keeps muster's threads from inheriting the CPUs, policy and priority that an application has chosen for
-/// its own thread.
+/// Keeps the threads of a rejoin from inheriting the CPUs, policy and priority that an application has chosen
+/// for its own thread.
 ///
 /// An unprivileged thread cannot undo a higher nice value or SCHED_IDLE, neither for a moment nor in a thread
 /// that it starts. So a spare thread, which is older than the change, starts the new threads.
@@ -11,13 +11,12 @@
 #include <future>
 #include <muster/unique_function.hpp>
 #include <mutex>
-#include <optional>
 #include <sched.h>
 #include <thread>
 
 namespace muster {
 
-/// Serves the thread that creates it, which also destroys it.
+/// Serves one thread at a time.
 class ThreadStarter {
 public:
     /// Errors: a lack of threads.
@@ -26,11 +25,20 @@ public:
     ThreadStarter(const ThreadStarter&) = delete;
     ThreadStarter& operator=(const ThreadStarter&) = delete;
 
-    /// New threads do not inherit the caller's present scheduling. They do inherit a later change, which the
-    /// application may have made for them. On any other thread than the served one it does nothing.
-    void withhold_current_scheduling() noexcept;
+    /// While it lives, the threads that muster starts from this thread get the scheduling that the creator of
+    /// `starter` had at that time.
+    class Scope {
+    public:
+        explicit Scope(ThreadStarter& starter) noexcept;
+        ~Scope();
+        Scope(const Scope&) = delete;
+        Scope& operator=(const Scope&) = delete;
 
-    /// As the constructor of std::thread, but through the caller's ThreadStarter if that applies. The caller
+    private:
+        ThreadStarter* const outer_;
+    };
+
+    /// As the constructor of std::thread, but through the ThreadStarter of the caller's Scope. The caller
     /// has blocked all signals. Any thread.
     static std::thread launch(UniqueFunction<void()> body);
 
@@ -50,7 +58,6 @@ private:
 
     const ForkStamp made_{};
     const Scheduling original_ = Scheduling::current();
-    std::optional<Scheduling> withheld_; ///< never equal to original_
 
     std::mutex mutex_;
     std::condition_variable changed_;

@@ -45,7 +45,7 @@ public:
             started_at_ = impl_.runtime->monotonic_now();
             const int code = application(service_);
             if (!restart_ || code != static_cast<int>(ExitCode::Downed)) return code;
-            impl_.thread_starter->withhold_current_scheduling();
+            const ThreadStarter::Scope rejoining{*impl_.thread_starter};
             finish_late_posts();
             const result<bool> has_restarted = restart(*restart_);
             if (!has_restarted) return fail(has_restarted.error());
@@ -89,6 +89,7 @@ private:
         loops().discard_late_posts();
         if (!restart_) return;
 
+        const ThreadStarter::Scope rejoining{*impl_.thread_starter};
         ended_runtime_ = impl_.runtime;
         ended_node_ = impl_.node;
         if (auto served = serve_interim(restart_->delay); !served)

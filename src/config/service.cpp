@@ -276,7 +276,6 @@ int Service::run() {
     if (impl->config.bootstraps_alone && daemon.cluster.seed_nodes.empty() && !daemon.discovery)
         impl->node->join(impl->node->address());
     const ExitWatchdog::Wait wait{impl->watchdog, "a call on the node's loop"};
-    if (impl->thread_starter) impl->thread_starter->withhold_current_scheduling();
     net::run_logging_exceptions(*impl->runtime);
     impl->systemd.feed_for(impl->config.exit_deadline);
 

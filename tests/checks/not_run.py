@@ -27,6 +27,7 @@ class Cause(enum.Enum):
     PEER = 'run src/tools/setup peers'
     PIDFD = 'use Linux 6.5 or later'
     PROMTOOL = 'install promtool, or set MUSTER_PROMTOOL to its path'
+    SCHEDULING = 'run where SCHED_BATCH and CPU affinity are allowed'
     SECCOMP = 'run outside a container, on a kernel with seccomp'
     TSAN = 'run sysctl vm.mmap_rnd_bits=28'
     URING = 'use a recent kernel that allows io_uring'

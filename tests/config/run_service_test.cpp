@@ -2,6 +2,7 @@
 /// run_service() inside the test's process, beside a seed that stays.
 #include <muster/config/service.hpp>
 
+#include "../support/not_run.hpp"
 #include "../tls/pki.hpp"
 #include "node/common/restart_policy.hpp"
 #include "notify_socket.hpp"
@@ -192,31 +193,42 @@ std::array<int, 3> own_scheduling() {
     return {CPU_COUNT(&cpus), ::sched_getscheduler(0), ::getpriority(PRIO_PROCESS, 0)};
 }
 
-void pin_and_demote_this_thread() {
+bool pin_and_demote_this_thread() {
     cpu_set_t one{};
     CPU_SET(::sched_getcpu(), &one);
     const sched_param none{};
-    EXPECT_EQ(::sched_setaffinity(0, sizeof one, &one), 0);
-    EXPECT_EQ(::sched_setscheduler(0, SCHED_BATCH, &none), 0);
-    EXPECT_EQ(::setpriority(PRIO_PROCESS, 0, ::getpriority(PRIO_PROCESS, 0) + 1), 0);
+    return ::sched_setaffinity(0, sizeof one, &one) == 0 &&
+           ::sched_setscheduler(0, SCHED_BATCH, &none) == 0 &&
+           ::setpriority(PRIO_PROCESS, 0, ::getpriority(PRIO_PROCESS, 0) + 1) == 0;
 }
 
-TEST_F(RunService, LeavesTheSchedulingOfTheApplicationsThreadToThatThreadAlone) {
+std::array<int, 3> scheduling_of(net::Runtime& loop) {
+    return asio::post(loop.executor(), asio::use_future(&own_scheduling)).get();
+}
+
+TEST_F(RunService, WithholdsTheApplicationsSchedulingOnlyFromTheThreadsOfARejoin) {
+    if (!std::async(std::launch::async, &pin_and_demote_this_thread).get())
+        return muster::test::NotRun::scheduling().report("a thread cannot pin or demote itself");
+
     const auto original = own_scheduling();
     std::optional<std::array<int, 3>> chosen;
+    int inherited = 0;
+    const auto start_own_loop = [&] {
+        const auto loop = make_runtime().value();
+        loop->start_thread();
+        if (scheduling_of(*loop) == chosen) ++inherited;
+    };
     const auto application = [&](Service& service) {
-        auto of_worker =
-            asio::post(service.node().workers()[0]->executor(), asio::use_future(&own_scheduling));
-        EXPECT_EQ(of_worker.get(), original);
-        if (chosen) {
-            EXPECT_EQ(own_scheduling(), *chosen);
-            return run_until_up(service);
-        }
-        pin_and_demote_this_thread();
-        chosen = own_scheduling();
-        return run_until_downed(service);
+        EXPECT_EQ(scheduling_of(*service.node().workers()[0]), original);
+        const bool is_first = !chosen;
+        if (is_first && pin_and_demote_this_thread()) chosen = own_scheduling();
+        EXPECT_EQ(own_scheduling(), chosen);
+        start_own_loop();
+        service.runtime().post(start_own_loop);
+        return is_first ? run_until_downed(service) : run_until_up(service);
     };
     std::thread{[&] { EXPECT_EQ(run_service(joiner({"--workers=1"}), application), 0); }}.join();
+    EXPECT_EQ(inherited, 4);
 }
 
 TEST_F(RunService, EndsAllCoroutinesBeforeRunReturns) {

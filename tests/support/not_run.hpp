@@ -16,6 +16,9 @@ public:
     static NotRun ipv6() { return {"ipv6", "enable IPv6 on the loopback interface"}; }
     static NotRun netns() { return {"netns", "run as root, outside a container or in a privileged one"}; }
     static NotRun pidfd() { return {"pidfd", "use Linux 6.5 or later"}; }
+    static NotRun scheduling() {
+        return {"scheduling", "run where SCHED_BATCH and CPU affinity are allowed"};
+    }
     static NotRun seccomp() { return {"seccomp", "run outside a container, on a kernel with seccomp"}; }
     static NotRun uring() { return {"uring", "use a recent kernel that allows io_uring"}; }
 
