@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "journal.hpp"
 
+#include <atomic>
 #include <cstdlib>
 #include <optional>
 #include <sys/stat.h>
@@ -8,6 +9,8 @@
 
 namespace muster {
 namespace {
+
+std::atomic<bool> has_journal_priorities{false};
 
 struct JournalStream {
     dev_t device;
@@ -35,8 +38,10 @@ bool is_stderr_the_journal() noexcept {
 
 } // namespace
 
+void enable_journal_priorities() noexcept { has_journal_priorities = true; }
+
 const char* journal_prefix(LogLevel level) noexcept {
-    if (!is_stderr_the_journal()) return "";
+    if (!has_journal_priorities || !is_stderr_the_journal()) return "";
     switch (level) {
     case LogLevel::Debug: return "<7>";
     case LogLevel::Info: return "<6>";

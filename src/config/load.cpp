@@ -324,6 +324,14 @@ std::string program_name(int argc, const char* const* argv, const Program& progr
     return path.substr(path.rfind('/') + 1);
 }
 
+/// Stands in for the setting when the settings cannot be loaded.
+bool has_systemd_notify_variable() {
+    const char* const text = std::getenv("MUSTER_SYSTEMD_NOTIFY");
+    if (text == nullptr) return false;
+    const result<bool> is_set = parse_boolean(text);
+    return is_set && *is_set;
+}
+
 } // namespace
 
 Loaded load_again(const std::shared_ptr<const Sources>& sources) { return Loader{sources, false}.load(); }
@@ -357,6 +365,7 @@ Config load_or_exit(int argc, const char* const* argv, Program program) {
     const std::string name = program_name(argc, argv, program);
     Loaded loaded = load(argc, argv, std::move(program));
     auto* const config = std::get_if<Config>(&loaded);
+    if (config ? config->systemd_notify : has_systemd_notify_variable()) enable_journal_priorities();
     for (const std::string& warning : config ? config->warnings : std::get<EarlyExit>(loaded).warnings)
         std::fprintf(stderr, "%s%s: warning: %s\n", journal_prefix(LogLevel::Warning), name.c_str(),
                      warning.c_str());

@@ -117,6 +117,7 @@ void Service::Impl::watch_liveness() {
 }
 
 result<void> Service::Impl::start() {
+    if (config.systemd_notify) enable_journal_priorities();
     if (auto ok = start_node(); !ok) return ok;
     if (auto ok = start_management(); !ok) return ok;
     watch_credentials();

@@ -223,7 +223,7 @@ void add_process_settings(Settings& settings, Draft& draft) {
     s.add("down-exit-code", integer(config.down_exit_code),
           "Exit code after an operator has downed this node, so that a supervisor can leave it stopped.");
     s.add("systemd-notify", boolean(config.systemd_notify),
-          "Reports the start to a unit of Type=notify, and feeds its watchdog while /alive would pass.");
+          "Reports the start to systemd, feeds its watchdog while /alive would pass, and logs priorities.");
 }
 
 } // namespace muster::config

@@ -80,14 +80,18 @@ TEST(Systemd, WatchdogFollowsTheProgramsOwnCheck) {
     service.stop();
 }
 
-void log_with_journal_stream(ino_t inode_offset) {
+void set_journal_stream(ino_t inode_offset) {
     struct stat file {};
     ::fstat(STDERR_FILENO, &file);
     const std::string stream = std::to_string(file.st_dev) + ':' + std::to_string(file.st_ino + inode_offset);
     ::setenv("JOURNAL_STREAM", stream.c_str(), 1);
+}
+
+void log_with_journal_stream(ino_t inode_offset, const char* flag = "--systemd-notify=true") {
+    const NotifySocket systemd;
+    set_journal_stream(inode_offset);
     const Service service =
-        Service::start(unit_config({"--log-level=warning", "--log-format=json", "--systemd-notify=false"}))
-            .value();
+        Service::start(unit_config({"--log-level=warning", "--log-format=json", flag})).value();
     service.runtime().log().warning("test.first", {}, {});
     stderr_log_sink()->write({.level = LogLevel::Error, .code = "test.second"});
     stderr_log_sink()->flush(std::chrono::seconds{30});
@@ -97,6 +101,11 @@ TEST(Journal, GetsPrioritiesOnlyIfItIsStderr) {
     muster::test::expect_in_new_process([] { log_with_journal_stream(0); },
                                         "<4>[{][^\n]*test.first.*\n<3>1970");
     muster::test::expect_in_new_process([] { log_with_journal_stream(1); },
+                                        "(^|\n)[{][^\n]*test.first.*\n1970");
+}
+
+TEST(Journal, GetsNoPrioritiesWithoutTheSetting) {
+    muster::test::expect_in_new_process([] { log_with_journal_stream(0, "--systemd-notify=false"); },
                                         "(^|\n)[{][^\n]*test.first.*\n1970");
 }
 

@@ -97,7 +97,8 @@ struct Config {
     std::vector<std::string> warnings; ///< one line each
     std::shared_ptr<const Sources> sources;
 
-    /// The Service reports its start to systemd, and feeds the unit's watchdog (deployment.md, systemd).
+    /// The Service reports its start to systemd, feeds the unit's watchdog, and writes priorities to the
+    /// journal (deployment.md, systemd).
     bool systemd_notify = false;
     /// Any other value than the default is the exit code of a node that an operator has downed.
     std::uint8_t down_exit_code = static_cast<std::uint8_t>(ExitCode::Downed);
