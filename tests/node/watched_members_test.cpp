@@ -189,16 +189,16 @@ TEST_P(WatchedMembers, EachWatchOfANodeThatNeverJoinsEndsAfterFiveSeconds) {
     EXPECT_EQ(watches(0), 0);
 }
 
-TEST_P(WatchedMembers, AProgramThatRetriesItsWatchWaitsOnlyOnce) {
+TEST_P(WatchedMembers, AProgramThatRetriesItsWatchWaitsAgainOnlyAfterThirtySeconds) {
     start_without_joining(world.add_node());
     watch(incarnation(3));
     for (std::size_t attempts = 2; attempts <= 4; ++attempts) {
-        world.run_for(20s);
+        world.run_for(10s);
         watch(incarnation(3));
         EXPECT_EQ(fates, Fates(attempts, ActorFate::NodeRemoved));
     }
 
-    world.run_for(31s);
+    world.run_for(4s);
     fates.clear();
     expect_watches_to_begin_at_join(3);
 }

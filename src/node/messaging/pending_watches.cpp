@@ -45,13 +45,6 @@ void PendingWatches::on_connected(const MembershipState& state, const UniqueAddr
     overdue_.erase({peer.address(), std::nullopt});
 }
 
-bool PendingWatches::renew_overdue(const ActorAddress& actor) {
-    const auto found = overdue_.find({actor.node(), actor.uid()});
-    if (found == overdue_.end()) return false;
-    found->second = ticks_ + overdue_ticks;
-    return true;
-}
-
 bool PendingWatches::add(std::shared_ptr<ActorWatch> watch) {
     if (size_ >= max_) return false;
     std::list<Pending>& waiting = by_node_[{watch->actor.node(), watch->actor.uid()}];

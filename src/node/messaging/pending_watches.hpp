@@ -21,7 +21,7 @@ class PendingWatches {
 public:
     static constexpr std::chrono::milliseconds tick_interval{500};
     static constexpr std::uint64_t ticks_max = 10;
-    /// A node stays overdue for so long after its last watch, or until it connects.
+    /// A node stays overdue for so long after a wait in vain, or until it connects.
     static constexpr std::uint64_t overdue_ticks = 60;
     using Released = std::vector<std::shared_ptr<ActorWatch>>;
 
@@ -32,8 +32,9 @@ public:
     bool is_unknown(const MembershipState& state, const ActorAddress& actor) const;
     void on_connected(const MembershipState& state, const UniqueAddress& peer);
 
-    /// Whether the node of `actor` is overdue. If so, its `overdue_ticks` begin anew.
-    bool renew_overdue(const ActorAddress& actor);
+    bool is_overdue(const ActorAddress& actor) const {
+        return overdue_.contains({actor.node(), actor.uid()});
+    }
     /// False if too many wait. A cancelled watch counts until it is released.
     bool add(std::shared_ptr<ActorWatch> watch);
     /// Releases the watches whose node is no longer unknown.

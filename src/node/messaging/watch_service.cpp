@@ -135,7 +135,7 @@ Registration WatchService::watch_actor(const ActorAddress& actor, ActorWatch::Ca
 void WatchService::add(const std::shared_ptr<ActorWatch>& watch) {
     if (is_stopped_ || watch->is_over) return;
     const auto state = port_->published.state();
-    if (!pending_.is_unknown(*state, watch->actor) || pending_.renew_overdue(watch->actor))
+    if (!pending_.is_unknown(*state, watch->actor) || pending_.is_overdue(watch->actor))
         begin(watch, *state);
     else if (!pending_.add(watch))
         notify(watch, ActorFate::Refused);
