@@ -15,13 +15,8 @@
 #define MUSTER_SAME_FLAGS [[gnu::abi_tag("build_muster_with_the_same_GLIBCXX_DEBUG")]]
 #elif defined(_GLIBCXX_USE_CXX11_ABI) && !_GLIBCXX_USE_CXX11_ABI
 #define MUSTER_SAME_FLAGS [[gnu::abi_tag("build_muster_with_the_same_GLIBCXX_USE_CXX11_ABI")]]
-#elif defined(BOOST_ASIO_DISABLE_THREADS)
-#define MUSTER_SAME_FLAGS [[gnu::abi_tag("build_without_BOOST_ASIO_DISABLE_THREADS")]]
 #elif defined(BOOST_ASIO_USE_TS_EXECUTOR_AS_DEFAULT)
 #define MUSTER_SAME_FLAGS [[gnu::abi_tag("build_without_BOOST_ASIO_USE_TS_EXECUTOR_AS_DEFAULT")]]
-#elif defined(BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE) && BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE > 2
-#define MUSTER_SAME_FLAGS                                                                                    \
-    [[gnu::abi_tag("build_muster_with_the_same_BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE")]]
 #else
 #define MUSTER_SAME_FLAGS
 #endif

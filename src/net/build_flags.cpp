@@ -1,9 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/net/build_flags.hpp>
 
+#include <atomic>
 #include <string>
 
 namespace muster::net::detail::build_flags {
+namespace {
+
+std::atomic<bool> program_has_no_threads{false};
+std::atomic<bool> program_has_other_cache_size{false};
+
+} // namespace
+
+void note_disabled_threads() noexcept { program_has_no_threads = true; }
+
+void note_cache_size(int blocks) noexcept {
+    if (blocks != BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE) program_has_other_cache_size = true;
+}
+
+void warn_of_unsafe(Logger& log) {
+    const auto warn = [&log](const char* flag, const char* advice) {
+        log.warning("node.build_flag.unsafe", {}, {{"flag", flag}, {"advice", advice}});
+    };
+    if (program_has_no_threads)
+        warn("BOOST_ASIO_DISABLE_THREADS",
+             "build without it: Asio's timers and sockets crash on muster's loops");
+    if (program_has_other_cache_size)
+        warn("BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE",
+             "build the program and muster with the same value: asynchronous calls can corrupt memory");
+}
 
 void allocate_large_chunks() noexcept { program_has_large_chunks = true; }
 

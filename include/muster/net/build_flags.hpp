@@ -4,6 +4,7 @@
 /// (shared-library.md, Compiler flags). Programs need not include it.
 #include <boost/asio/detail/thread_info_base.hpp>
 #include <muster/error.hpp>
+#include <muster/log.hpp>
 
 namespace muster::net::detail::build_flags {
 
@@ -39,6 +40,26 @@ result<void> check(OfIoContext program);
 #if defined(BOOST_ASIO_HAS_IO_URING) && !defined(MUSTER_WRAPS_ASIO_CACHE) // not in muster's own build
 /// Runs before the program's static objects, which may start a Runtime.
 [[gnu::constructor(101)]] static void report_large_chunks() noexcept { allocate_large_chunks(); }
+#endif
+
+// Some programs work with the following two flags, so they are not refused. A message, unlike #warning,
+// passes -Werror.
+void note_disabled_threads() noexcept;
+void note_cache_size(int blocks) noexcept;
+/// Logs node.build_flag.unsafe for each noted flag that the library lacks.
+void warn_of_unsafe(Logger& log);
+
+#if defined(BOOST_ASIO_DISABLE_THREADS) && !defined(MUSTER_WRAPS_ASIO_CACHE)
+#pragma message("muster: build without BOOST_ASIO_DISABLE_THREADS, or Asio's timers and sockets crash")
+[[gnu::constructor(101)]] static void report_disabled_threads() noexcept { note_disabled_threads(); }
+#endif
+#if defined(BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE) && BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE != 2 &&  \
+    !defined(MUSTER_WRAPS_ASIO_CACHE)
+#pragma message(                                                                                             \
+        "muster: unless libmuster has the same BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE, it can crash")
+[[gnu::constructor(101)]] static void report_cache_size() noexcept {
+    note_cache_size(BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE);
+}
 #endif
 
 } // namespace muster::net::detail::build_flags

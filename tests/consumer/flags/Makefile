@@ -6,5 +6,6 @@ $(OUT)/program $(OUT)/node:
 	$(CXX) $< $(shell pkg-config --libs muster) -luring \
 		-Wl,--gc-sections,-rpath,$(shell pkg-config --variable=libraries_at muster) -o $@
 
+$(OUT)/node.o: WARNINGS = -Werror
 $(OUT)/%.o: %.cpp
-	$(CXX) -std=c++20 $(MACROS) $(shell pkg-config --cflags muster) -c $< -o $@
+	$(CXX) -std=c++20 $(WARNINGS) $(MACROS) $(shell pkg-config --cflags muster) -c $< -o $@
