@@ -115,7 +115,8 @@ class Tables(unittest.TestCase):
 
     def test_a_result_is_published_on_three_pages_with_a_chart(self):
         self.assertEqual(self.publish(result()), '')
-        for page, text in (('README.md', '| Ask beside a stream, 30 ms link, `pace-bursts` | 7.1.0 | 30.0 ms | plain TCP: 60.0 ms |'),
+        for page, text in (('README.md', '| Ask beside a stream, 30 ms link, `pace-bursts` | 7.1.0 | '
+                                         '30.0 ms | plain TCP: 60.0 ms |'),
                            ('src/doc/performance.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
                            ('src/doc/performance.md', 'This host emulates 500 Mbit/s'),
                            ('bench/README.md', '| `leave` | 100 ms | 100 MB/s (100 to 100) | 200 MB/s ('),

@@ -33,6 +33,8 @@ SPDX = 'SPDX-License-Identifier: Apache-2.0'
 # Names that are called, specialised or required by somebody else's code, each with who that is.
 USED_ELSEWHERE = {
     'report_large_chunks': 'the loader calls it',
+    'report_cache_size': 'the loader calls it',
+    'report_disabled_threads': 'the loader calls it',
     'push_macro': 'a pragma',
     'pop_macro': 'a pragma',
     'is_steady': 'a Clock of std::chrono has it',
