@@ -54,15 +54,24 @@ void add_bootstrap_route(Router& router, ClusterDaemonHandle& daemon) {
                 Permission::Write,
                 "Forms a cluster on this waiting node; a 409 lists the `silent` nodes that `off` lacks",
                 "Message",
-                {{"off", Parameter::In::Form, false, "the comma-separated nodes that are certainly off", {}}},
+                {{"off", Parameter::In::Form, false, "the comma-separated nodes that are certainly off", {}},
+                 {"closedIsOff",
+                  Parameter::In::Form,
+                  false,
+                  "a connection that is closed during the handshake counts as silence",
+                  {"true", "false"}}},
                 [&daemon](const Request& request, const std::string&, Responder answer) {
                     auto off = confirmed_nodes(request.form, daemon.address());
                     if (!off) return answer(message(400, problem_text(off.error())));
-                    daemon.force_bootstrap(*std::move(off),
-                                           [self = daemon.address(), answer = std::move(answer)](
-                                               const result<ForcedBootstrap>& outcome) mutable {
-                                               answer(bootstrap_response(outcome, self));
-                                           });
+                    const std::string* const given = find(request.form, "closedIsOff");
+                    const std::string closed_is_off = given != nullptr ? *given : "false";
+                    if (closed_is_off != "true" && closed_is_off != "false")
+                        return answer(message(400, "closedIsOff must be true or false"));
+                    daemon.force_bootstrap_with({*std::move(off), closed_is_off == "true"},
+                                                [self = daemon.address(), answer = std::move(answer)](
+                                                    const result<ForcedBootstrap>& outcome) mutable {
+                                                    answer(bootstrap_response(outcome, self));
+                                                });
                 }});
 }
 

@@ -27,6 +27,9 @@ void Daemon::update_join_wait() {
 
     std::optional<JoinWait> wait = core_.join_wait(now);
     if (wait) advise_on_terminating(wait->nodes);
+    if (wait && wait->cause == JoinWaitCause::Nodes)
+        if (std::string advice = advice_of_discovery(wait->nodes); !advice.empty())
+            wait->advice = std::move(advice);
     const std::lock_guard lock(snapshot_mutex_);
     join_wait_.swap(wait);
 }
@@ -38,7 +41,12 @@ void Daemon::advise_on_terminating(std::vector<BootstrapHold>& holds) const {
                           (hold.advice.empty() ? "" : "; ") + hold.advice;
 }
 
-void Daemon::force_bootstrap(std::vector<Address> confirmed_off,
+std::string Daemon::advice_of_discovery(const std::vector<BootstrapHold>& awaited) const {
+    if (!config_.discovery || !core_.settings().bootstrap_expect_all || awaited.empty()) return {};
+    return config_.discovery->advice_on_awaited_nodes(awaited);
+}
+
+void Daemon::force_bootstrap(ForcedBootstrapOptions options,
                              UniqueFunction<void(result<ForcedBootstrap>)> done) {
     if (ended_ || shutdown_->reason())
         return done(Error{Errc::closed, core_.self().to_string(), "the node has stopped or is stopping", {}});
@@ -47,7 +55,7 @@ void Daemon::force_bootstrap(std::vector<Address> confirmed_off,
 
     result<void> begun;
     feed([&](const Now& now, Effects& out) {
-        begun = core_.force_bootstrap(std::move(confirmed_off), now, out);
+        begun = core_.force_bootstrap_with(std::move(options), now, out);
     });
     if (!begun) return done(begun.error());
     on_forced_bootstrap_ = std::move(done);

@@ -25,7 +25,8 @@ struct DiscoveredAddresses {
     std::vector<Address> terminating;
 };
 
-result<DiscoveredAddresses> addresses_of(const Discovery::Nodes& answer, const Address& self) {
+result<DiscoveredAddresses> addresses_of(const Discovery::Nodes& answer, const Address& self,
+                                         bool expects_all) {
     if (!answer) return answer.error();
     if (answer->size() > Discovery::nodes_max)
         return Error{Errc::too_large,
@@ -38,6 +39,7 @@ result<DiscoveredAddresses> addresses_of(const Discovery::Nodes& answer, const A
             Address::parse(Address::remote(self.protocol, self.system, node.host, node.port).to_string());
         if (!address) return address.error();
         if (node.port == 0) return Error{Errc::malformed, address->host_port(), "use a port above 0", {}};
+        if (expects_all && node.has_never_started) continue;
         if (node.is_terminating) found.terminating.push_back(*address);
         found.all.push_back(std::move(*address));
     }
@@ -115,7 +117,8 @@ net::Task<void> Daemon::discovery_ticks() {
                                     runtime_.monotonic_now() + config_.discovery_timeout);
         const Discovery::Nodes answer = co_await std::move(lookup);
         if (tasks_.stopping()) co_return;
-        const auto found = addresses_of(answer, core_.self().address());
+        const auto found =
+            addresses_of(answer, core_.self().address(), core_.settings().bootstrap_expect_all);
         lookups.add();
         failing.set(found ? 0 : 1);
         if (found) {
@@ -132,7 +135,12 @@ net::Task<void> Daemon::discovery_ticks() {
         }
         if (!core_.is_joined() && runtime_.monotonic_now() >= next_report) {
             next_report = runtime_.monotonic_now() + config_.cluster.seed_node_timeout;
-            log_terminating(report(), runtime_.log());
+            const ConvergenceReport waiting = report();
+            log_terminating(waiting, runtime_.log());
+            if (const std::string advice = advice_of_discovery(waiting.bootstrap_holds); !advice.empty())
+                runtime_.log().warning(
+                    "node.discovery.awaited", {},
+                    {{"reason", "listed nodes hold back the bootstrap"}, {"advice", advice}});
         }
         const Instant next_lookup = runtime_.monotonic_now() + discovery_pause();
         do {

@@ -129,8 +129,7 @@ public:
     ConvergenceReport report() const;
     /// Any thread.
     std::optional<JoinWait> join_wait() const;
-    void force_bootstrap(std::vector<Address> confirmed_off,
-                         UniqueFunction<void(result<ForcedBootstrap>)> done);
+    void force_bootstrap(ForcedBootstrapOptions options, UniqueFunction<void(result<ForcedBootstrap>)> done);
     std::vector<PeerHealth> peers() const;
     result<void> forget_data_center(std::string_view name);
     /// Called when the handle is destroyed: no graceful end can be requested any more.
@@ -239,6 +238,8 @@ private:
     void finish_forced_bootstrap();
     /// Only the source knows what a terminating node is called.
     void advise_on_terminating(std::vector<BootstrapHold>& holds) const;
+    /// Empty if the source knows no more than the core.
+    std::string advice_of_discovery(const std::vector<BootstrapHold>& awaited) const;
     void measure_convergence(const std::vector<ClusterEvent>& events);
 
     // --- daemon_tasks.cpp: the coroutines that wait

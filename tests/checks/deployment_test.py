@@ -40,6 +40,15 @@ class Deployment(unittest.TestCase):
             self.assertRegex(objects, r'resources: \[pods\]\s+verbs: \[list\]', path)
             self.assertNotRegex(objects, '(?i)configmap', path)
 
+    def test_pods_that_cannot_start_block_neither_a_bootstrap_nor_a_drain(self):
+        for path in MANIFESTS:
+            self.assertRegex(without_comments(path), r'template:\s+metadata:\s+labels: .*\s+'
+                                                     r'annotations:\s+muster/unlisted-until-started: "true"')
+        for path in SOURCE.rglob('*.yaml'):
+            objects = without_comments(path)
+            self.assertEqual(objects.count('unhealthyPodEvictionPolicy: AlwaysAllow'),
+                             objects.count('kind: PodDisruptionBudget'), path)
+
     def test_no_probe_kills_a_pod_that_waits_for_its_cluster(self):
         for path in MANIFESTS:
             probes = re.findall(r'(?:startup|liveness)Probe:\s+httpGet: {path: (\S+),', without_comments(path))

@@ -13,7 +13,9 @@ struct ListOfPods final : Discovery {
     std::string name() const override { return "pods"; }
     net::Task<Nodes> lookup(net::Runtime&, Address, Instant) override { co_return answer; }
     DiscoveryCoverage node_coverage() const noexcept override { return coverage; }
+    std::string advice_on_awaited_nodes(const std::vector<BootstrapHold>&) const override { return advice; }
 
+    std::string advice;
     Nodes answer = std::vector<DiscoveredNode>{};
     DiscoveryCoverage coverage = DiscoveryCoverage::CompleteAndCurrent;
 };
@@ -61,6 +63,38 @@ TEST_F(ColdStart, PodsWaitForEveryListedOneAndSayWhich) {
     list({0, 1, 2});
     EXPECT_TRUE(agree(nodes, 2s));
     EXPECT_FALSE(nodes[0]->daemon().join_wait());
+}
+
+TEST_F(ColdStart, TheAdviceOfTheSourceReplacesTheGeneralOne) {
+    list({0, 1});
+    SimNode& node = start_pod(0);
+    run_for(5s);
+    EXPECT_TRUE(node.daemon().join_wait().value().advice.starts_with("repair the network"));
+    pods->advice = "delete it";
+    run_for(2s);
+    EXPECT_EQ(node.daemon().join_wait().value().advice, "delete it");
+}
+
+TEST_F(ColdStart, APodThatHasNeverStartedHoldsNothingBackAndDoesNotJoin) {
+    list({0, 1});
+    pods->answer->front().has_never_started = true;
+    SimNode& member = start_pod(1);
+    ASSERT_TRUE(agree({&member}, 2s));
+    SimNode& late = start_pod(0);
+    run_for(10s);
+    EXPECT_EQ(late.daemon().join_wait().value().cause, JoinWaitCause::NotListed);
+    list({0, 1});
+    EXPECT_TRUE(agree({&member, &late}, 2s));
+}
+
+TEST_F(ColdStart, WithoutAllAPodThatHasNeverStartedIsListed) {
+    list({0, 1});
+    pods->answer->front().has_never_started = true;
+    const auto expect_two = [](RemoteAdapterConfig& config) {
+        config.daemon.cluster.bootstrap_expect_all = false;
+        config.daemon.cluster.bootstrap_expect = 2;
+    };
+    EXPECT_TRUE(agree({&start_pod(0, expect_two), &start_pod(1, expect_two)}, 5s));
 }
 
 TEST_F(ColdStart, AnOutageDuringAJoinStopsTheJoinerTooSoThatAllReturn) {

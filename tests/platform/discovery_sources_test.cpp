@@ -123,6 +123,26 @@ TEST_F(DiscoverySource, PodsCountFromTheirAddressUntilTheyHaveEnded) {
     EXPECT_EQ(pods(reply, 7).value().front().port, 7);
 }
 
+TEST_F(DiscoverySource, APodThatHasStartedStaysSoButAnotherAtItsAddressDoesNot) {
+    const auto pod = [](const std::string& uid, const std::string& phase) {
+        return pod_list(
+            R"({"metadata": {"annotations": {"muster/unlisted-until-started": "true"}, "uid": ")" + uid +
+            R"("}, "status": {"podIP": "127.0.0.2", "phase": ")" + phase + "\"}}");
+    };
+    const std::vector replies{pod("a", "Pending"), pod("a", "Running"), pod("a", "Pending"),
+                              pod("a", "Pending"), pod("b", "Pending")};
+    std::size_t served = 0;
+    const test::ScriptedServer server{[&](const std::string&) { return replies.at(served++); }};
+    const auto source =
+        make_discovery("kubernetes:app=a", {.kubernetes = {server.url(), file, "unused", "ns"}}).value();
+
+    net::Runtime& runtime = loop->runtime();
+    const Address self = Address::remote("akka.tcp", "test", own_host, 2551);
+    for (const bool has_never_started : {true, false, false, false, true})
+        EXPECT_EQ(loop->run(source->lookup(runtime, self, runtime.monotonic_now() + timeout)).value(),
+                  (Listed{{"127.0.0.2", 2551, false, has_never_started}}));
+}
+
 TEST_F(DiscoverySource, TheAdviceOnATerminatingPodNamesItAndTheCommandThatRemovesIt) {
     const test::ScriptedServer server{pod_list(R"(
         {"status": {"podIP": "127.0.0.2"}, "metadata": {"name": "shop-a", "deletionTimestamp": "t"}},

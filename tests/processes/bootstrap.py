@@ -2,18 +2,23 @@
 """Real nodes that are in no cluster: what they say, `muster bootstrap`, and `bootstrap-expect=all`."""
 
 import concurrent.futures
+import contextlib
 import json
 import os
 import pathlib
 import pty
+import re
 import signal
+import socketserver
 import subprocess
+import threading
 
 import files
 import muster_process as mp
 from management import TOKEN, ask, jsonschema, muster, prometheus, url_of, wait_until, with_writes
 
 TESTS = []
+PRODUCTION_GUIDE = pathlib.Path(__file__).resolve().parents[2] / "src/doc/guide/production.md"
 
 
 def test(function):
@@ -128,6 +133,59 @@ def bootstrap_forms_a_cluster_only_once_every_silent_node_is_confirmed_off(c):
         c.start(address, machines, *flags)
     c.agree(machines)
     assert wait_until("the cached metrics expire", lambda: bootstraps(c, machines)) == 1
+
+
+def start_two_machines_of_the_guide(c, machines):
+    """Returns the flags of the guide's `muster bootstrap`."""
+    guide = PRODUCTION_GUIDE.read_text().replace("/etc/quota", str(c.log_dir))
+    for name, text in (("quota.toml", re.search(r"```toml\n(.*?)```", guide, re.S)[1]),
+                       ("secret", f"1 {os.urandom(32).hex()}"), ("write-token", TOKEN)):
+        file = pathlib.Path(c.log_dir, name)
+        file.touch(0o600)
+        file.write_text(text)
+    for address in machines[:2]:
+        c.start(address, machines, "--config", f"{c.log_dir}/quota.toml", "--management-listen", "127.0.0.1:0")
+    return re.search(r"`sudo muster bootstrap (.*?)`", guide)[1].split()
+
+
+@contextlib.contextmanager
+def proxy_without_a_node(address):
+    """Accepts each connection, and closes it."""
+    host, port = address.split(":")
+    with socketserver.TCPServer((host, int(port)), socketserver.BaseRequestHandler) as proxy:
+        threading.Thread(target=proxy.serve_forever).start()
+        try:
+            yield
+        finally:
+            proxy.shutdown()
+
+
+@test
+def the_settings_of_the_production_guide_allow_its_bootstrap_only_with_the_token(c):
+    machines = first, second, off = free_addresses(3)
+    flags = start_two_machines_of_the_guide(c, machines)
+    wait_until_silent(c, first, [off])
+    code, _, err = bootstrap(c, first, "--confirm-off", off, token="")
+    assert code == 4 and "--token-file" in err, err
+    assert bootstrap(c, first, *flags, "--confirm-off", off, token="")[0] == 0
+    c.agree([first, second])
+
+
+@test
+def behind_a_proxy_bootstrap_names_the_option_that_counts_a_close_as_off(c):
+    machines = first, second, off = free_addresses(3)
+    with proxy_without_a_node(off):
+        start_two_machines_of_the_guide(c, machines)
+        wait_until("it names the cause", lambda: "proxy" in join_wait(c, first).get("advice", ""))
+        code, _, err = bootstrap(c, first, "--confirm-off", off)
+        assert code == 1 and "proxy" in err and "--closed-is-off" in err and "another operator" not in err, err
+        code, _, err = bootstrap(c, first, "--closed-is-off")
+        assert code == 1 and f"--confirm-off {off}" in err, err
+        assert ask(url_of(c, first) + "/cluster/bootstrap", "PUT", {"off": off, "closedIsOff": "yes"}, TOKEN)[0] == 400
+        assert bootstraps(c, [first, second]) == 0
+
+        assert bootstrap(c, first, "--confirm-off", off, "--closed-is-off")[0] == 0
+        c.agree([first, second])
 
 
 @test

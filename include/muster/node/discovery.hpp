@@ -18,6 +18,10 @@ struct DiscoveredNode {
     std::uint16_t port = 0;
     /// The node is being shut down and may still be a member. No cluster is bootstrapped unless it answers.
     bool is_terminating = false;
+    /// Voters with ClusterSettings::bootstrap_expect_all treat the node as not listed: it does not join, and
+    /// no bootstrap waits for it. Set this only if the node's own lookups do too, and never again once any
+    /// lookup has returned false. Otherwise a second cluster can form (protocol.md §5.12).
+    bool has_never_started = false;
     bool operator==(const DiscoveredNode&) const = default;
 };
 
@@ -45,6 +49,11 @@ public:
     /// What this source promises about its answers; always the same. ClusterSettings::bootstrap_expect_all
     /// needs more than Partial, and a broken promise can then form a second cluster.
     virtual DiscoveryCoverage node_coverage() const noexcept { return DiscoveryCoverage::Partial; }
+    /// Tells an operator how to end the wait for these nodes under ClusterSettings::bootstrap_expect_all. It
+    /// replaces JoinWait::advice, unless it is empty. Called as advice_on_terminating() is.
+    virtual std::string advice_on_awaited_nodes(const std::vector<BootstrapHold>& /*nodes*/) const {
+        return {};
+    }
 };
 
 } // namespace muster

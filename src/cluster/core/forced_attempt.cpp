@@ -33,6 +33,17 @@ Error voter_supports_other_bootstrap(const Address& voter) {
             {}};
 }
 
+const char* advice_on_unconfirmed(const Unanimity& unanimity) {
+    if (unanimity.is_held_by(Unanimity::Answer::Closed))
+        return "a proxy, such as the sidecar of a service mesh, closes the connections to a node that is "
+               "off, "
+               "but so does a running node with other credentials or at its limit of connections; if you are "
+               "sure that those nodes are off, repeat the command with --closed-is-off";
+    if (unanimity.is_held_by(Unanimity::Answer::Handshake))
+        return "check the credentials and releases of those nodes, or stop those that hang";
+    return "another operator may be at work, so try again in 15 s; if that fails too, ask those nodes why";
+}
+
 } // namespace
 
 Error member_forbids_bootstrap(const Address& member) {
@@ -82,6 +93,15 @@ void ForcedAttempt::on_info(const ClusterInfo& m, Effects& out) {
     update_nodes();
 }
 
+/// Only a process can send a refusal or a wrong proof. A close may also come from a proxy.
+void ForcedAttempt::on_handshake_refused(const Address& peer, const Error& why) {
+    const bool is_closed = why == Errc::end_of_stream || why == Errc::reset;
+    if (!is_closed)
+        unanimity_.on_contact(peer);
+    else if (!options_.closed_is_off)
+        unanimity_.on_closed(peer);
+}
+
 std::optional<result<ForcedBootstrap>> ForcedAttempt::advance(Instant now, Effects& out) {
     if (now >= next_commit_) {
         next_commit_ = now + own_commit_interval;
@@ -119,9 +139,7 @@ Error ForcedAttempt::overdue(const std::vector<BootstrapHold>& missing) const {
     };
     std::string advice = "the list of nodes keeps changing, or its lookup is slow; try again";
     if (!missing.empty())
-        advice =
-            "no confirmation from " + listed(missing, text) +
-            "; another operator may be at work, so try again in 15 s; if that fails too, ask those nodes why";
+        advice = "no confirmation from " + listed(missing, text) + "; " + advice_on_unconfirmed(unanimity_);
     else if (const Address* const proposer = quorum_.proposer())
         advice = proposer->host_port() + " does not give up its own attempt; stop it and confirm it as off";
     return {Errc::timed_out, "bootstrap", std::move(advice), {}};

@@ -24,8 +24,9 @@ class ForcedAttempt {
 public:
     struct Options {
         bool has_discovery = false;
-        bool takes_voters = true; ///< the former voters that replies name must confirm too
-        Duration listen_min{};    ///< it succeeds no sooner, so that members can contact this node (§5.7)
+        bool takes_voters = true;   ///< the former voters that replies name must confirm too
+        Duration listen_min{};      ///< it succeeds no sooner, so that members can contact this node (§5.7)
+        bool closed_is_off = false; ///< as in ForcedBootstrapOptions
     };
 
     /// `quorum` must just have begun a forced attempt with `confirmed_off`, which is sorted.
@@ -35,6 +36,7 @@ public:
     /// Sets the nodes that this one knows by itself, in any order.
     void require(std::vector<Address> known);
     void on_info(const ClusterInfo& m, Effects& out);
+    void on_handshake_refused(const Address& peer, const Error& why);
     /// Asks the nodes that are due. Absent while the attempt goes on; `is_formed` permits the bootstrap.
     std::optional<result<ForcedBootstrap>> advance(Instant now, Effects& out);
 

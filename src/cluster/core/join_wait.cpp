@@ -14,8 +14,10 @@ namespace muster {
 namespace {
 
 constexpr const char* terminating_advice = "discovery-terminating-timeout limits this wait";
-constexpr const char* objection_advice = "if this lasts, check the credentials, cluster name, release and "
-                                         "host name of the awaited nodes, or stop those that hang";
+constexpr const char* objection_advice =
+    "if this lasts, check the credentials, cluster name, release and host name of the awaited nodes, or "
+    "stop those that hang; behind a proxy, a node that is off looks the same: see \"Beside a service mesh\" "
+    "in deployment.md";
 constexpr const char* mixed_settings_advice =
     "if this lasts, run all nodes with this release and bootstrap-expect all; on Kubernetes, scale the "
     "Deployment to 0, and up again once its pods are gone";
@@ -26,8 +28,8 @@ constexpr const char* no_member_advice = "if no cluster runs anywhere, run `must
 std::string advice_on_silent_nodes(bool trusts_list, bool may_force) {
     if (trusts_list)
         return "repair the network, or remove the silent nodes from discovery; on Kubernetes, find them with "
-               "`kubectl get pods -o wide`, then undo a rollout whose pods cannot start, or run `kubectl "
-               "delete node NAME` for a machine that is off";
+               "`kubectl get pods -o wide`, and run `kubectl delete node NAME` for a machine that is off; "
+               "for pods that fail, the warning node.discovery.awaited has the command";
     return std::string{"start the silent nodes, or repair the network"} +
            (may_force ? "; if they are off and stay off, run `muster bootstrap`" : "");
 }
@@ -125,7 +127,8 @@ JoinWait Joining::wait_in_seed_process(Instant now) const {
                 "repair discovery; node.discovery.failed in the log has the cause"};
     if (expects_all() && !may_join())
         return {JoinWaitCause::NotListed, "discovery does not list this node, so it may not join",
-                "add its advertised address to the file, or give its pod the labels of the selector"};
+                "add its advertised address to the file, or give its pod the labels of the selector; a pod "
+                "may also be unlisted until all its containers have started"};
     if (quorum_.supports(BootstrapRule::Forced))
         return {JoinWaitCause::Bootstrapping,
                 "an operator's bootstrap is under way on " + quorum_.proposer()->host_port()};

@@ -334,7 +334,8 @@ result<void> Joining::may_force() const {
     return {};
 }
 
-result<void> Joining::force_bootstrap(std::vector<Address> confirmed_off, const Now& now) {
+result<void> Joining::force_bootstrap(ForcedBootstrapOptions request, const Now& now) {
+    std::vector<Address> confirmed_off = std::move(request.confirmed_off);
     quorum_.expire(now.monotonic);
     if (auto allowed = may_force(); !allowed) return allowed;
     if (confirmed_off.size() > Rejoin::voters_max)
@@ -359,7 +360,8 @@ result<void> Joining::force_bootstrap(std::vector<Address> confirmed_off, const 
     held_request_.reset();
     forced_outcome_.reset();
     quorum_.force(confirmed_off);
-    const ForcedAttempt::Options options{discovered_.has_value(), !trusts_list(), listen_min_};
+    const ForcedAttempt::Options options{discovered_.has_value(), !trusts_list(), listen_min_,
+                                         request.closed_is_off};
     forced_.emplace(core_, quorum_, std::move(confirmed_off), options, now.monotonic);
     update_listed_nodes(now.monotonic);
     return {};
@@ -566,7 +568,7 @@ bool Joining::on_connect_refused(const Address& peer, const Now& now, Effects& o
 
 void Joining::on_handshake_refused(const Address& peer, const Error& why, const Now& now) {
     if (process_) process_->on_handshake_refused(peer, why.message(), now.monotonic);
-    if (forced_) forced_->unanimity().on_contact(peer);
+    if (forced_) forced_->on_handshake_refused(peer, why);
 }
 
 void Joining::on_dial_lacked_resources(const Address& peer, Errc lack, const Now& now) {

@@ -37,7 +37,7 @@ public:
     bool join_by_discovery(std::string_view source, const Now& now, Effects& out);
     void set_discovery_coverage(DiscoveryCoverage coverage) noexcept { coverage_ = coverage; }
     /// §5.13. The attempt sends its first messages with the next tick().
-    result<void> force_bootstrap(std::vector<Address> confirmed_off, const Now& now);
+    result<void> force_bootstrap(ForcedBootstrapOptions request, const Now& now);
     std::optional<result<ForcedBootstrap>> take_forced_outcome() {
         return std::exchange(forced_outcome_, std::nullopt);
     }

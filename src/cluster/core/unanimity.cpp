@@ -100,8 +100,14 @@ bool Unanimity::on_info(const ClusterInfo& m) {
 }
 
 void Unanimity::on_contact(const Address& node) {
-    if (Node* const found = find(node); found != nullptr && found->answer == Answer::None)
+    Node* const found = find(node);
+    if (found != nullptr && (found->answer == Answer::None || found->answer == Answer::Closed))
         note(*found, Answer::Handshake);
+}
+
+void Unanimity::on_closed(const Address& node) {
+    if (Node* const found = find(node); found != nullptr && found->answer == Answer::None)
+        note(*found, Answer::Closed);
 }
 
 // --- rounds
@@ -192,6 +198,7 @@ const Address* Unanimity::withholding_lowest_voter() const {
 const char* Unanimity::describe(Answer answer) noexcept {
     switch (answer) {
     case Answer::None: break;
+    case Answer::Closed: return "connections to it are accepted, and closed during the handshake";
     case Answer::Handshake: return "a process accepts connections there, but does not reply";
     case Answer::InCluster: return "it is in a cluster";
     case Answer::SentJoin: return "it is joining a cluster";
@@ -208,6 +215,12 @@ std::vector<BootstrapHold> Unanimity::missing() const {
         if (!node.is_excused && !has_confirmed(node))
             all.push_back({node.address, describe(node.answer), {}, false, node.answer == Answer::None});
     return all;
+}
+
+bool Unanimity::is_held_by(Answer answer) const {
+    return std::ranges::any_of(nodes_, [&](const Node& node) {
+        return !node.is_excused && !has_confirmed(node) && node.answer == answer;
+    });
 }
 
 void Unanimity::check() const {

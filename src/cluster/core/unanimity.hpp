@@ -21,6 +21,18 @@ namespace muster {
 
 class Unanimity {
 public:
+    /// What came from a node in place of a confirmation.
+    enum class Answer : std::uint8_t {
+        None,
+        Closed,
+        Handshake,
+        InCluster,
+        SentJoin,
+        JoinsOnly,
+        OlderRelease,
+        Uncommitted
+    };
+
     /// For the attempt that `quorum` runs. `has_discovery`: whether there is a lookup to wait for.
     Unanimity(const CoreState& core, BootstrapQuorum& quorum, bool has_discovery);
 
@@ -38,6 +50,8 @@ public:
     bool on_info(const ClusterInfo& m);
     /// A process has completed or refused a handshake at `node`.
     void on_contact(const Address& node);
+    /// A process or a proxy has accepted a connection to `node`, and closed it during the handshake.
+    void on_closed(const Address& node);
     /// Call it after require() with the result of that lookup.
     void on_lookup_ended() noexcept;
 
@@ -52,20 +66,13 @@ public:
     const Address* withholding_lowest_voter() const;
     /// The nodes that have not confirmed in this round and are not excused, sorted.
     std::vector<BootstrapHold> missing() const;
+    /// Whether this is the last answer of one of missing().
+    bool is_held_by(Answer answer) const;
     /// Invariants (ENSURE).
     void check() const;
 
 private:
     enum class Round : std::uint8_t { First, Lookup, Second };
-    enum class Answer : std::uint8_t {
-        None,
-        Handshake,
-        InCluster,
-        SentJoin,
-        JoinsOnly,
-        OlderRelease,
-        Uncommitted
-    };
     struct Node {
         Address address;
         std::optional<Uid> uid{};     ///< of the process that has confirmed

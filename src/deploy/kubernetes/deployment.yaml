@@ -15,6 +15,9 @@ spec:
   template:
     metadata:
       labels: {app: muster}
+      annotations:
+        # No bootstrap waits for a pod that has never started. Only with --bootstrap-expect=all and muster 0.10.0 or later.
+        muster/unlisted-until-started: "true"
     spec:
       serviceAccountName: muster
       enableServiceLinks: false

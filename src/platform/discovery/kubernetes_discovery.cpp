@@ -4,16 +4,16 @@
 #include "platform/kubernetes/api_client.hpp"
 #include "platform/support/json.hpp"
 #include "platform/support/text.hpp"
+#include "pod.hpp"
 #include "sources.hpp"
+#include <algorithm>
 #include <fmt/format.h>
-#include <map>
 #include <mutex>
+#include <set>
 #include <utility>
 
 namespace muster::platform {
 namespace {
-
-constexpr std::size_t pod_name_bytes_max = 253;
 
 /// A dual-stack pod has two addresses, and its node advertises the same kind as this one.
 std::string ip_of_pod(const boost::json::value& pod, const Address& self) {
@@ -26,8 +26,7 @@ std::string ip_of_pod(const boost::json::value& pod, const Address& self) {
 }
 
 /// Readiness is ignored: a node becomes ready by joining.
-result<void> add_pod(const boost::json::value& pod, const Address& self, std::uint16_t port,
-                     std::vector<DiscoveredNode>& nodes) {
+result<void> add_pod(const boost::json::value& pod, const Address& self, std::vector<Pod>& pods) {
     if (!pod.is_object()) return Error{Errc::malformed, {}, "an item of the list is not an object", {}};
     const std::string phase = string_at(pod, "/status/phase");
     std::string ip = ip_of_pod(pod, self);
@@ -39,9 +38,9 @@ result<void> add_pod(const boost::json::value& pod, const Address& self, std::ui
                      fmt::format("pod \"{}\" has the podIP \"{}\"",
                                  printable(string_at(pod, "/metadata/name"), 80), printable(ip, 80)),
                      {}};
-    if (nodes.size() == Discovery::nodes_max)
+    if (pods.size() == Discovery::nodes_max)
         return Error{Errc::too_large, {}, fmt::format("select at most {} pods", Discovery::nodes_max), {}};
-    nodes.push_back({std::move(ip), port, !value_at(pod, "/metadata/deletionTimestamp").is_null()});
+    pods.push_back(read_pod(pod, std::move(ip)));
     return {};
 }
 
@@ -62,15 +61,10 @@ public:
     net::Task<Nodes> lookup(net::Runtime& runtime, Address self, Instant deadline) override {
         kubernetes::ApiClient& client = clients_.of(runtime, self, access_);
         const std::uint16_t port = port_ != 0 ? port_ : self.port.value_or(0);
-        std::vector<DiscoveredNode> nodes;
-        std::map<std::string, std::string> terminating;
+        std::vector<Pod> pods;
         result<void> added;
         kubernetes::ApiClient::OnItem on_pod = [&](const boost::json::value& pod) {
-            const std::size_t count = nodes.size();
-            if (added) added = add_pod(pod, self, port, nodes);
-            if (nodes.size() > count && nodes.back().is_terminating)
-                terminating[nodes.back().host] =
-                    printable(string_at(pod, "/metadata/name"), pod_name_bytes_max);
+            if (added) added = add_pod(pod, self, pods);
         };
         auto listing = client.list(kubernetes::pods, selector_, std::move(on_pod), deadline);
         const auto listed = co_await std::move(listing);
@@ -78,31 +72,50 @@ public:
         if (!added)
             co_return Error{
                 added.error().code, client.describe("list", kubernetes::pods), added.error().advice, {}};
-        remember(std::move(terminating));
-        co_return nodes;
+        co_return remember(std::move(pods), port);
     }
 
     std::string advice_on_terminating(const Address& node) const override {
         const std::lock_guard lock{mutex_};
-        const auto pod = terminating_.find(node.host.value_or(""));
-        if (pod == terminating_.end()) return Discovery::advice_on_terminating(node);
+        const auto pod = std::ranges::find_if(
+            pods_, [&](const Pod& one) { return one.is_terminating && one.ip == node.host; });
+        if (pod == pods_.end()) return Discovery::advice_on_terminating(node);
         return fmt::format("pod {0} is Terminating; if its machine is down, run `kubectl delete pod {0} "
                            "--namespace {1} --force --grace-period=0`",
-                           pod->second, access_.namespace_name);
+                           pod->name, access_.namespace_name);
+    }
+
+    std::string advice_on_awaited_nodes(const std::vector<BootstrapHold>& nodes) const override {
+        std::set<std::string> ips;
+        for (const BootstrapHold& hold : nodes) ips.insert(hold.node.host.value_or(""));
+        const std::lock_guard lock{mutex_};
+        return advice_on_failing_pods(pods_, ips, access_.namespace_name);
     }
 
 private:
-    void remember(std::map<std::string, std::string> terminating) {
+    /// A pod that had started in the last answer stays so, whatever is written to its status.
+    std::vector<DiscoveredNode> remember(std::vector<Pod> pods, std::uint16_t port) {
         const std::lock_guard lock{mutex_};
-        terminating_ = std::move(terminating);
+        std::set<std::string> started;
+        for (const Pod& pod : pods_)
+            if (!pod.has_never_started) started.insert(pod.uid);
+
+        std::vector<DiscoveredNode> nodes;
+        nodes.reserve(pods.size());
+        for (Pod& pod : pods) {
+            if (started.contains(pod.uid)) pod.has_never_started = false;
+            nodes.push_back({pod.ip, port, pod.is_terminating, pod.has_never_started});
+        }
+        pods_ = std::move(pods);
+        return nodes;
     }
 
     const kubernetes::Access access_;
     const std::string selector_;
     const std::uint16_t port_;
     PerNode<kubernetes::ApiClient> clients_;
-    mutable std::mutex mutex_;                       ///< nodes on several threads may share this source
-    std::map<std::string, std::string> terminating_; ///< the last answer's pod names, by IP address
+    mutable std::mutex mutex_; ///< nodes on several threads may share this source
+    std::vector<Pod> pods_;    ///< of the last answer
 };
 
 } // namespace

@@ -35,10 +35,12 @@ Confirmation terminal_confirmation() {
     };
 }
 
-result<Answer> request_bootstrap(Client& client, std::vector<std::string> off, const Confirmation& confirm) {
+result<Answer> request_bootstrap(Client& client, const MusterOptions& options, const Confirmation& confirm) {
+    std::vector<std::string> off = options.confirmed_off;
+    const char* const closed_is_off = options.closed_is_off ? "&closedIsOff=true" : "";
     for (;;) {
         const std::string nodes = fmt::format("{}", fmt::join(off, ","));
-        auto answer = client.put("/cluster/bootstrap", "off=" + percent_encoded(nodes));
+        auto answer = client.put("/cluster/bootstrap", "off=" + percent_encoded(nodes) + closed_is_off);
         if (!answer || !confirm) return answer;
         const boost::json::value reply = parsed(answer->body);
         const boost::json::array& silent = list_at(reply, "silent");
@@ -50,6 +52,8 @@ result<Answer> request_bootstrap(Client& client, std::vector<std::string> off, c
 
 std::string bootstrap_advice(const Answer& refusal, std::vector<std::string> off) {
     if (refusal.status == 404) return "Check the URL. Releases before 0.9.0 lack this command.\n";
+    if (refusal.status == 401)
+        return "Repeat the command with --token-file and the node's management-write-token-file.\n";
     if (refusal.status == 405)
         return "Restart one waiting node with management-writes and management-write-token-file, and ask "
                "that node.\n";

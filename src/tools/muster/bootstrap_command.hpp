@@ -13,7 +13,7 @@ Confirmation terminal_confirmation();
 
 /// Repeats the request while the node names further silent nodes and `confirm`, which may be empty, accepts
 /// them. Returns the node's last answer.
-result<Answer> request_bootstrap(Client& client, std::vector<std::string> off, const Confirmation& confirm);
+result<Answer> request_bootstrap(Client& client, const MusterOptions& options, const Confirmation& confirm);
 /// What to do after a refusal, in whole lines. Empty if the node's message says it all.
 std::string bootstrap_advice(const Answer& refusal, std::vector<std::string> off);
 

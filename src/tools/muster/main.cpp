@@ -200,7 +200,7 @@ MusterExit down_data_center(Client& client, const MusterOptions& options) {
 MusterExit bootstrap(Client& client, const MusterOptions& options) {
     const bool is_scripted = options.json || !options.confirmed_off.empty();
     const Confirmation confirm = is_scripted ? Confirmation{} : terminal_confirmation();
-    const auto answer = request_bootstrap(client, options.confirmed_off, confirm);
+    const auto answer = request_bootstrap(client, options, confirm);
     if (!answer || answer->status == 200) return show(answer, options, message_view);
 
     const bool is_unconfirmed = !list_at(parsed(answer->body), "silent").empty();

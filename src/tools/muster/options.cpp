@@ -197,6 +197,10 @@ void add_commands(CLI::App& app, MusterOptions& options) {
                    "confirm that these silent nodes are off, and ask nothing; comma-separated or repeated")
         ->delimiter(',')
         ->type_name("ADDRESS");
+    app.get_subcommand("bootstrap")
+        ->add_flag("--closed-is-off", options.closed_is_off,
+                   "behind a proxy: let a node be confirmed as off although connections to it are accepted "
+                   "and then closed");
     for (const char* const name : {"down", "leave"})
         app.get_subcommand(name)->add_flag("--wait", options.wait,
                                            "wait until the member is removed, up to --timeout");

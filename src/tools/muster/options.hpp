@@ -44,6 +44,7 @@ struct MusterOptions {
     } entity;
     std::vector<std::string> types;
     std::vector<std::string> confirmed_off; ///< bootstrap
+    bool closed_is_off = false;             ///< bootstrap
     bool json = false;
     bool coloured = false;
     bool wait = false; ///< down, leave: until the member is gone

@@ -227,7 +227,7 @@ TEST_F(OwnNameTest, MayBeAFourthNodeIfTheOthersHaveOtherSeeds) { EXPECT_FALSE(pr
 
 TEST_F(JoiningTest, AForcedBootstrapDoesNotPassOverAProcessThatRefusesTheHandshake) {
     joining.join_seed_nodes({b.address()}, at(), out);
-    ASSERT_TRUE(joining.force_bootstrap({b.address()}, at()));
+    ASSERT_TRUE(joining.force_bootstrap({.confirmed_off = {b.address()}}, at()));
     joining.on_handshake_refused(b.address(), {Errc::mismatch, "TLS", "another secret", {}}, at());
     EXPECT_FALSE(joining.tick(at(seconds{5}), out));
     EXPECT_FALSE(joining.tick(at(seconds{10}), out));
@@ -236,7 +236,7 @@ TEST_F(JoiningTest, AForcedBootstrapDoesNotPassOverAProcessThatRefusesTheHandsha
 
 TEST_F(JoiningTest, ADialThatLackedResourcesDoesNotContradictTheOperator) {
     joining.join_seed_nodes({b.address()}, at(), out);
-    ASSERT_TRUE(joining.force_bootstrap({b.address()}, at()));
+    ASSERT_TRUE(joining.force_bootstrap({.confirmed_off = {b.address()}}, at()));
     joining.on_dial_lacked_resources(b.address(), Errc::no_descriptors, at());
     bool has_founded = false;
     for (seconds time{0}; time <= seconds{10} && !has_founded; ++time)

@@ -45,6 +45,15 @@ struct JoinWait {
     bool can_force_bootstrap = false;   ///< ClusterDaemonHandle::force_bootstrap() would begin an attempt
 };
 
+/// What an operator confirms to ClusterDaemonHandle::force_bootstrap_with().
+struct ForcedBootstrapOptions {
+    std::vector<Address> confirmed_off{}; ///< the nodes that do not run
+    /// A connection that is accepted and then closed during the handshake counts as silence, so its node can
+    /// be confirmed as off. A proxy closes like that for a dead machine. **So does a running member that has
+    /// other credentials, or is at its limit of connections.**
+    bool closed_is_off = false;
+};
+
 /// The outcome of ClusterDaemonHandle::force_bootstrap(), if no node has objected.
 struct ForcedBootstrap {
     bool is_formed = false; ///< this node has formed a cluster; otherwise nothing has changed

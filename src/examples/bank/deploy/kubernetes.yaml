@@ -45,6 +45,9 @@ spec:
   template:
     metadata:
       labels: {app: bank}
+      annotations:
+        # No bootstrap waits for a pod that has never started. Only with --bootstrap-expect=all and muster 0.10.0 or later.
+        muster/unlisted-until-started: "true"
     spec:
       serviceAccountName: bank
       enableServiceLinks: false
@@ -115,12 +118,14 @@ spec:
   selector: {app: bank}
   ports: [{name: http, port: 8480}]
 ---
-# Node drains evict one member at a time, which keeps the majority.
+# Node drains evict one ready member at a time, which keeps the majority.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: bank
 spec:
   maxUnavailable: 1
+  # Otherwise no machine can be drained while there is no cluster. Needs Kubernetes 1.27.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app: bank}

@@ -100,7 +100,7 @@ void Model::down(std::size_t index) {
 void Model::force(std::size_t index, const std::vector<std::size_t>& confirmed_off) {
     machines_[index]->outcome.reset();
     feed(index, [&](Joining& joining, const Now& now, Effects& out) {
-        const auto begun = joining.force_bootstrap(addresses_of(confirmed_off), now);
+        const auto begun = joining.force_bootstrap({addresses_of(confirmed_off), closed_is_off}, now);
         if (!begun) machines_[index]->outcome.emplace(begun.error());
         return begun && joining.tick(now, out);
     });
@@ -124,7 +124,11 @@ void Model::look_up(std::size_t index) {
     in_process(index, random.between({}, lookup_max / 2), [this, index] {
         std::vector<Address> nodes;
         std::vector<Address> terminating;
+        const Machine& reader = *machines_[index];
+        const bool omits_unstarted =
+            reader.process->core.settings().bootstrap_expect_all && !reader.lists_unstarted;
         for (const auto& machine : machines_) {
+            if (omits_unstarted && machine->has_never_started) continue;
             if (machine->is_listed) nodes.push_back(machine->address);
             if (machine->is_listed && machine->is_terminating) terminating.push_back(machine->address);
         }
@@ -189,6 +193,13 @@ void Model::send(std::size_t from, const Destination& to, ClusterMessage message
 
     Duration delay = random.between(network.delay_min, network.delay_max);
     const bool is_cut = cuts_.contains(std::minmax(from, index));
+    if (has_proxies && (is_cut || !receiver.process))
+        return in_process(from, delay, [this, from, index] {
+            feed(from, [&](Joining& joining, const Now& now, Effects&) {
+                joining.on_handshake_refused(address_of(index), {Errc::end_of_stream, "TLS", {}, {}}, now);
+                return false;
+            });
+        });
     if (is_cut ? cuts_refuse : !receiver.process && receiver.refuses)
         return in_process(from, delay, [this, from, index] {
             feed(from, [&](Joining& joining, const Now& now, Effects& out) {

@@ -3,8 +3,8 @@
 /// The model of the bootstrap (protocol.md §19.2): the production class Joining on machines in virtual time.
 ///
 /// Membership is abstract. A member knows its cluster's number, admits every joiner, and stays until its
-/// process ends or the schedule downs it. There are no connections, so no handshake holds a bootstrap back,
-/// and members contact nobody. Both omissions only make a second cluster easier.
+/// process ends or the schedule downs it. There are no connections, so only a proxy's close holds a bootstrap
+/// back as a handshake does, and members contact nobody. Both omissions only make a second cluster easier.
 #include "../../core_world.hpp"
 #include "cluster/core/joining.hpp"
 #include <cstddef>
@@ -34,7 +34,9 @@ struct Machine {
     ClusterSettings settings;
     bool is_listed = false;
     bool is_terminating = false;
-    bool refuses = true;                                  ///< without a process; otherwise it is silent
+    bool has_never_started = false; ///< as in DiscoveredNode
+    bool lists_unstarted = false;   ///< its lookups ignore that field, as those of 0.9.0 do
+    bool refuses = true;            ///< without a process; otherwise it is silent
     std::optional<std::vector<std::size_t>> stale_list{}; ///< what its lookups return in place of the list
     std::unique_ptr<Process> process{};
     std::uint64_t life = 0; ///< counts processes
@@ -79,7 +81,9 @@ public:
     Random random;
     Network network;
     Duration lookup_max = std::chrono::milliseconds{2};
-    bool cuts_refuse = false; ///< as a firewall that rejects does
+    bool cuts_refuse = false;   ///< as a firewall that rejects does
+    bool has_proxies = false;   ///< a connection that reaches no process is accepted, and then closed
+    bool closed_is_off = false; ///< for force()
     /// Sees every message and may change it; false drops it. A Welcome has no gossip.
     std::function<bool(std::size_t from, std::size_t to, ClusterMessage&)> filter;
     /// Called when a lookup of this machine has read the list.

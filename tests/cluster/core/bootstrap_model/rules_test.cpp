@@ -268,7 +268,7 @@ TEST_F(ExpectAll, SupportersFollowALowerAddressThatStartsLastWithoutARelease) {
     EXPECT_TRUE(becomes_whole(2s));
 }
 
-/// Why `kubernetes:` lists a pod whatever the status of its container says: that status may be stale, and a
+/// Why `kubernetes:` lists a started pod whatever its status says: that status may be stale, and a
 /// network policy may refuse connections to a member.
 TEST_F(ExpectAll, LeavingOutAPodThatRefusesAndIsReportedAsNotRunningWouldFormASecondCluster) {
     form(3);
@@ -317,6 +317,35 @@ TEST_F(Forcing, NamesTheSilentNodesAndNeedsEachConfirmed) {
     EXPECT_EQ(model.bootstraps, 0U);
     EXPECT_TRUE(force(1, {0, 2}).value().is_formed);
     EXPECT_EQ(force(1, {0, 2}).error(), Errc::illegal_transition);
+}
+
+TEST_F(Forcing, BehindProxiesNeedsTheOptionAndEachNodeConfirmed) {
+    model.has_proxies = true;
+    launch_waiting(3);
+    model.power_off(0);
+    model.crash(2);
+    const Error refusal = force(1, {0, 2}).error();
+    EXPECT_EQ(refusal, Errc::timed_out);
+    EXPECT_NE(refusal.advice.find("--closed-is-off"), std::string::npos) << refusal.advice;
+
+    model.closed_is_off = true;
+    EXPECT_EQ(nodes_of(force(1, {0}).value().silent), Model::addresses_of({2}));
+    EXPECT_EQ(model.bootstraps, 0U);
+    EXPECT_TRUE(force(1, {0, 2}).value().is_formed);
+}
+
+TEST_F(Forcing, ThatCountsACloseAsOffStillStopsAtARefusalOrAHandshake) {
+    model.has_proxies = model.closed_is_off = true;
+    launch_waiting(3);
+    model.cut({2});
+    Joining& joining = model[0].process->joining;
+
+    model.force(0, {2});
+    joining.on_handshake_refused(Model::address_of(2), {Errc::mismatch, "TLS", {}, {}}, Now{model.now(), {}});
+    EXPECT_EQ(outcome_of(0).error(), Errc::timed_out);
+    model.force(0, {2});
+    joining.on_connected(Model::address_of(2));
+    EXPECT_EQ(outcome_of(0).error(), Errc::timed_out);
 }
 
 TEST_F(Forcing, IsRefusedIfANodeThatWasConfirmedAsOffRepliesAsAMember) {

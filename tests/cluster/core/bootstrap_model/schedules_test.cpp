@@ -1,22 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Random schedules of the model of the bootstrap (protocol.md §19.2).
-// MUSTER_BOOTSTRAP_SCHEDULES sets their number for each test, and MUSTER_BOOTSTRAP_SEED the first seed.
+#include "seeds.hpp"
 #include "settings.hpp"
 
 #include <algorithm>
-#include <cstdlib>
 #include <gtest/gtest.h>
-#include <string>
 
 namespace muster::testing::bootstrap_model {
 namespace {
 
 using namespace std::chrono_literals;
-
-std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
-    const char* const text = std::getenv(name);
-    return text == nullptr ? otherwise : std::stoull(text);
-}
 
 /// What a family of schedules may do.
 struct Family {
@@ -28,6 +21,7 @@ struct Family {
     /// No member ends while a reply that a node has sent before it joined may still count.
     bool ends_slowly = false;
     bool needs_operator_at_end = false;
+    bool has_proxies = false;
 };
 
 class Schedule {
@@ -36,6 +30,7 @@ public:
         model_.network = {.loss = random_.chance(0.3) ? 0.05 : 0.0,
                           .straggler = random_.chance(0.5) ? 0.05 : 0.0};
         model_.lookup_max = random_.chance(0.5) ? Duration{2ms} : Duration{1500ms};
+        model_.has_proxies = model_.closed_is_off = family.has_proxies;
         model_.cuts_refuse = random_.chance(0.3);
         for (std::size_t i = 0; i < size_; ++i) wanted_.push_back(family_.add(model_, size_));
         for (const std::size_t index : wanted_) start_after(random_.between({}, 1s), index);
@@ -154,8 +149,8 @@ private:
 };
 
 void expect_one_cluster(const Family& family) {
-    const std::uint64_t first = from_environment("MUSTER_BOOTSTRAP_SEED", 1);
-    const std::uint64_t count = from_environment("MUSTER_BOOTSTRAP_SCHEDULES", 500);
+    const std::uint64_t first = first_seed();
+    const std::uint64_t count = schedule_count();
     std::uint64_t bootstraps = 0;
     for (std::uint64_t seed = first; seed < first + count; ++seed) {
         Schedule schedule(family, seed);
@@ -210,6 +205,14 @@ TEST(BootstrapSchedules, OperatorsOfNodesThatOnlyJoinFormOneCluster) {
         return model.add(only_joining(random_seeds(model, size)));
     };
     expect_one_cluster({.add = add, .has_operators = true, .needs_operator_at_end = true});
+}
+
+TEST(BootstrapSchedules, OperatorsBehindProxiesFormOneCluster) {
+    const auto add = [](Model& model, std::size_t size) {
+        return model.add(only_joining(random_seeds(model, size)));
+    };
+    expect_one_cluster(
+        {.add = add, .has_operators = true, .needs_operator_at_end = true, .has_proxies = true});
 }
 
 TEST(BootstrapSchedules, MachinesWithSeedsInAnyOrderReturnByThemselvesAsOneCluster) {
