@@ -45,7 +45,7 @@ def main(description):
     options = parser.parse_args()
     try:
         if options.group == "kubernetes":
-            servers.apiserver_program()
+            servers.kubernetes_program("kubectl")
         servers.enter_namespace()
     except servers.NotRun as cause:
         cause.report(f"{parser.prog} {options.group}")

@@ -1,142 +1,199 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Installs the shipped manifests on a real kube-apiserver, and runs their containers as muster-node processes."""
+"""Operates the shipped manifests with kubectl, on a real kube-apiserver with the real controllers."""
 
-import base64
+import collections
+import contextlib
+import json
 import os
+import re
+import subprocess
 import sys
 
 import cases
 import servers
 from cases import case
+from machines import MISSING_IMAGE, Machines
 from registries import PORT
 from servers import Kubernetes, wait_until
 
 import muster_process as mp
 
-BANK = servers.ROOT / "src/examples/bank/deploy/kubernetes.yaml"
-FLAGS_OF_THE_BANK = ("--http=", "--provider=")
+MANIFESTS = {"muster": sorted(servers.MANIFESTS.glob("*.yaml")),
+             "bank": [servers.ROOT / "src/examples/bank/deploy/kubernetes.yaml"]}
 
 
-class Deployment:
-    """Plays the controllers and the kubelet. All that a pod gets comes from the objects on the server."""
+class Operator:
+    """Uses only kubectl and muster. The machines run while it waits."""
 
-    def __init__(self, options, folder, server, name):
-        self.program = options.build.resolve() / "src/tools/muster-node"
-        self.folder, self.server = folder, server
-        self.spec = server.call("GET", server.path("deployments", name, "apps/v1"))["spec"]
-        self.pod = self.spec["template"]["spec"]
-        self.token_file = folder / "pod-token"
-        self.token_file.write_text(server.token_of(self.pod["serviceAccountName"]))
-        self.created = 0
-        self.running = {}
+    def __init__(self, tools, server, machines, name):
+        self.tools, self.server, self.machines, self.name = tools, server, machines, name
+        self.manifest = "---\n".join(file.read_text() for file in MANIFESTS[name])
+        self.replicas = int(re.search(r"replicas: (\d+)", self.manifest)[1])
 
-    def __enter__(self):
-        return self
+    def wait_until(self, what, condition):
+        def holds():
+            self.machines.sync()
+            return condition()
+        return wait_until(what, holds, timeout=180, pause=0.25)
 
-    def __exit__(self, failure, *_):
-        for address, node in self.running.items():
-            node.close()
-            if failure:
-                print(f"-- {address}\n{self.log(address)[-2000:]}")
+    def run(self, command):
+        program, *arguments = command.split()
+        assert program == "kubectl", command
+        with subprocess.Popen([*self.server.kubectl, *arguments], stdout=subprocess.DEVNULL) as process:
+            try:
+                self.wait_until(command, lambda: process.poll() is not None)
+            finally:
+                process.kill()
+        assert process.returncode == 0, command
 
-    def log(self, address):
-        return (self.folder / f"{address}.log").read_text()
+    def apply(self, image, is_annotated=True):
+        text = self.manifest.replace(f"localhost/{self.name}", image)
+        file = self.machines.folder / "manifest.yaml"
+        file.write_text(text if is_annotated else re.sub(r".*unlisted-until-started.*\n", "", text))
+        self.run(f"kubectl apply -f {file}")
 
-    def pod_path(self, address):
-        return self.server.path("pods", f"pod-{address.replace('.', '-')}")
+    def pods(self, state):
+        return [pod for pod in self.machines.pods.values() if pod.state == state]
 
-    def mounted(self, argument):
-        """The argument, with the path of a Secret's volume replaced by a folder that has its files."""
-        for mount in self.pod["containers"][0]["volumeMounts"]:
-            [volume] = [one for one in self.pod["volumes"] if one["name"] == mount["name"]]
-            if mount["mountPath"] not in argument:
-                continue
-            secret = self.server.call("GET", self.server.path("secrets", volume["secret"]["secretName"]))
-            for key, value in secret["data"].items():
-                if not (file := self.folder / key).exists():
-                    file.touch(0o600)
-                    file.write_bytes(base64.b64decode(value))
-            argument = argument.replace(mount["mountPath"], str(self.folder))
-        return argument
+    def ask(self, pod, *command):
+        """Empty until the node listens."""
+        return subprocess.run([self.tools / "muster", "--url", f"http://{pod.address}:8558", *command],
+                              capture_output=True, text=True, check=False).stdout
 
-    def create_pod(self):
-        self.created += 1
-        address = f"127.1.0.{self.created}"
-        collection, name = self.pod_path(address).rsplit("/", 1)
-        self.server.call("POST", collection, {"metadata": {**self.spec["template"]["metadata"], "name": name},
-                                              "spec": {**self.pod, "nodeName": "machine"}})
-        status = {"phase": "Running", "podIP": address, "podIPs": [{"ip": address}]}
-        self.server.call("PATCH", f"{self.pod_path(address)}/status", {"status": status},
-                         "application/merge-patch+json")
-        return address
+    def expect(self, counts):
+        """`counts` has the number of pods for each "IMAGE STATE"."""
+        self.wait_until(f"the pods are {counts}", lambda: counts == collections.Counter(
+            f"{pod.image} {pod.state}" for pod in self.machines.pods.values()))
 
-    def start_container(self, address):
-        [container] = self.pod["containers"]
-        assert "envFrom" not in container
-        arguments = [self.mounted(argument.replace("$(POD_IP)", address)) for argument in container["args"]
-                     if not argument.startswith(FLAGS_OF_THE_BANK)]
-        command = [str(self.program), *arguments, *self.server.node_flags(self.token_file), "--management-listen=off"]
-        self.running[address] = mp.Node(command, name=address, log_path=self.folder / f"{address}.log")
+    def expect_one_cluster(self, image):
+        self.expect({f"{image} Ready": self.replicas})
+        wanted = {f"{pod.address}:{PORT}": "Up" for pod in self.pods("Ready")}
 
-    def add_pods(self, count):
-        for _ in range(count):
-            self.start_container(self.create_pod())
+        def sees_all(pod):
+            members = json.loads(self.ask(pod, "--json", "members"))["members"]
+            return {member["node"].split("@")[1]: member["status"] for member in members} == wanted
+        self.wait_until("all are Up", lambda: all(map(sees_all, self.pods("Ready"))))
 
-    def kill(self, address):
-        self.running.pop(address).close()
+    def roll_out(self, image, **options):
+        self.apply(image, **options)
+        self.expect_one_cluster(image)
 
-    def delete_pod(self, address):
-        self.server.call("DELETE", f"{self.pod_path(address)}?gracePeriodSeconds=0")
-
-    def expect_one_cluster(self):
-        for node in self.running.values():
-            node.wait_status("all are Up", mp.everybody_up([f"{address}:{PORT}" for address in self.running]), 90)
+    def advised_commands(self, part):
+        """Waits until the log and `muster why` of every waiting pod have the same advice, which contains `part`."""
+        waiting = self.pods("NotReady")
+        self.wait_until(f"the logs advise {part}", lambda: all(part in self.machines.log(pod) for pod in waiting))
+        [advice] = {re.search(r"advice: (.*)", self.ask(pod, "why"))[1] for pod in waiting}
+        assert part in advice and all(advice in self.machines.log(pod) for pod in waiting), advice
+        assert not self.pods("Ready")
+        return re.findall(r"`(.*?)`", advice)
 
 
-def create_secret(server, name):
-    server.call("POST", server.path("secrets"),
-                {"metadata": {"name": name}, "stringData": {"secret": f"1 {os.urandom(32).hex()}"}})
+@contextlib.contextmanager
+def operator_of(name, options, folder):
+    tools = options.build.resolve() / "src/tools"
+    with Kubernetes(folder / "server") as server, Machines(tools / "muster-node", folder, server, 6) as machines:
+        operator = Operator(tools, server, machines, name)
+        operator.run(f"kubectl delete -f {servers.MANIFESTS}")  # the server has installed them
+        server.start_controllers()
+        server.call("POST", server.path("secrets"),
+                    {"metadata": {"name": name}, "stringData": {"secret": f"1 {os.urandom(32).hex()}"}})
+        yield operator
 
 
-def forms_and_returns(deployment):
-    replicas = deployment.spec["replicas"]
-    deployment.add_pods(replicas)
-    deployment.expect_one_cluster()
-
-    # All machines lose power. One stays off, and its pod stays listed until its Node is deleted.
-    off, *others = deployment.running
-    for address in (off, *others):
-        deployment.kill(address)
-    for address in others:
-        deployment.start_container(address)
-
-    def names_the_cure(address):
-        return any(f"{off}:{PORT}" in line and "kubectl delete node" in line
-                   for line in deployment.log(address).splitlines())
-
-    wait_until("every pod names the silent one", lambda: all(map(names_the_cure, others)), 60)
-    assert not any(node.status()["members"] for node in deployment.running.values())
-    deployment.delete_pod(off)
-    deployment.add_pods(1)
-    deployment.expect_one_cluster()
+def have_outage_that_breaks_a_machine(operator):
+    """Installs v1, and ends all its processes. Returns the machine whose pod then keeps crashing."""
+    operator.roll_out("v1")
+    operator.machines.crashing = {"v1"}
+    operator.expect({"v1 CrashLoopBackOff": operator.replicas})
+    machine = operator.pods("CrashLoopBackOff")[0].machine
+    operator.machines.crashing = {machine}
+    operator.expect({"v1 CrashLoopBackOff": 1, "v1 NotReady": operator.replicas - 1})
+    return machine
 
 
 @case("kubernetes")
-def one_apply_installs_muster_node_and_its_cluster_returns_after_a_power_cut(options, folder):
-    with Kubernetes(folder / "server") as server:  # applies src/deploy/kubernetes
-        create_secret(server, "muster")
-        with Deployment(options, folder, server, "muster") as deployment:
-            forms_and_returns(deployment)
+def a_rollout_that_adds_the_annotation_and_its_undo_keep_the_cluster(options, folder):
+    with operator_of("muster", options, folder) as operator:
+        operator.roll_out("v1", is_annotated=False)
+        operator.roll_out("v2")
+        operator.run("kubectl rollout undo deploy/muster")
+        operator.expect_one_cluster("v1")
+        assert sum(log.read_text().count('"cluster.join.self"') for log in folder.glob("*.log")) == 1
 
 
 @case("kubernetes")
-def one_apply_installs_the_bank_and_its_cluster_returns_after_a_power_cut(options, folder):
-    with Kubernetes(folder / "server") as server:
-        create_secret(server, "bank")
-        server.apply(BANK)
-        with Deployment(options, folder, server, "bank") as deployment:
-            forms_and_returns(deployment)
+def a_first_install_with_a_wrong_image_needs_only_the_correction(options, folder):
+    for name in MANIFESTS:
+        with operator_of(name, options, folder / name) as operator:
+            operator.apply(MISSING_IMAGE)
+            operator.expect({f"{MISSING_IMAGE} ImagePullBackOff": operator.replicas})
+            operator.roll_out("v1")
+
+
+@case("kubernetes")
+def pods_with_a_wrong_image_and_without_the_annotation_need_the_advised_command(options, folder):
+    with operator_of("muster", options, folder) as operator:
+        operator.apply(MISSING_IMAGE, is_annotated=False)
+        operator.expect({f"{MISSING_IMAGE} ImagePullBackOff": operator.replicas})
+        operator.apply("v1")
+        operator.expect({f"{MISSING_IMAGE} ImagePullBackOff": operator.replicas, "v1 NotReady": 1})
+        [command] = operator.advised_commands("kubectl scale")
+        operator.run(command)
+        operator.expect_one_cluster("v1")
+
+
+@case("kubernetes")
+def a_release_that_crashes_after_its_rollout_is_undone_with_the_advised_command(options, folder):
+    with operator_of("muster", options, folder) as operator:
+        operator.roll_out("v1")
+        operator.roll_out("v2")
+        operator.machines.crashing = {"v2"}
+        operator.expect({"v2 CrashLoopBackOff": operator.replicas})
+        operator.run("kubectl rollout undo deploy/muster")
+        operator.expect({"v2 CrashLoopBackOff": operator.replicas, "v1 NotReady": 1})
+        [command] = operator.advised_commands("kubectl scale")
+        operator.run(command)
+        operator.expect_one_cluster("v1")
+
+
+@case("kubernetes")
+def a_bad_machine_can_be_drained_while_there_is_no_cluster(options, folder):
+    for name in MANIFESTS:
+        with operator_of(name, options, folder / name) as operator:
+            machine = have_outage_that_breaks_a_machine(operator)
+            budget = operator.server.path("poddisruptionbudgets", name, "policy/v1")
+            operator.wait_until("the budget counts no healthy pod",
+                                lambda: operator.server.call("GET", budget)["status"]["currentHealthy"] == 0)
+            operator.run(f"kubectl drain {machine}")
+            operator.expect_one_cluster("v1")
+
+
+@case("kubernetes")
+def the_pod_of_a_bad_machine_is_replaced_with_the_advised_commands(options, folder):
+    with operator_of("muster", options, folder) as operator:
+        have_outage_that_breaks_a_machine(operator)
+        for command in operator.advised_commands("kubectl delete pod"):
+            operator.run(command)
+        operator.expect_one_cluster("v1")
+
+
+@case("kubernetes")
+def the_cluster_returns_after_a_power_cut_once_the_node_of_a_dead_machine_is_deleted(options, folder):
+    for name in MANIFESTS:
+        with operator_of(name, options, folder / name) as operator:
+            operator.roll_out("v1")
+            pods = operator.pods("Ready")
+            for pod in pods:
+                pod.kill()
+            operator.machines.off = {pods[0].machine}
+            operator.expect({"v1 Off": 1, "v1 NotReady": operator.replicas - 1})
+
+            commands = operator.advised_commands("kubectl delete node")
+            assert all(f"waits for {pods[0].address}:{PORT}" in operator.ask(pod, "why") for pod in pods[1:])
+            for command in commands:
+                operator.run(command.replace("NAME", pods[0].machine))
+            operator.expect_one_cluster("v1")
 
 
 if __name__ == "__main__":

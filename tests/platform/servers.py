@@ -45,13 +45,13 @@ def enter_namespace():
     os.execvpe("unshare", ["unshare", "--net", sys.executable, *sys.argv], {**os.environ, INSIDE: "1"})
 
 
-def wait_until(what, condition, timeout=30.0):
+def wait_until(what, condition, timeout=30.0, pause=0.05):
     """Returns the first true value of `condition`."""
     deadline = time.monotonic() + timeout
     while not (value := condition()):
         if time.monotonic() > deadline:
             raise Timeout(f"not within {timeout:.0f} s: {what}")
-        time.sleep(0.05)
+        time.sleep(pause)
     return value
 
 
@@ -61,15 +61,15 @@ def etcd_program():
     return program
 
 
-def apiserver_program():
-    """Downloads kube-apiserver on first use, so call it once before enter_namespace()."""
+def kubernetes_program(name):
+    """Downloads Kubernetes on first use, so call it once before enter_namespace()."""
     prefix = PROGRAMS / "kubernetes"
-    program = prefix / "bin/kube-apiserver"
+    program = prefix / "bin" / name
     if not program.exists():
         if not shutil.which("micromamba"):
             raise NotRun(Cause.MICROMAMBA, "kube-apiserver comes from conda-forge")
         run("micromamba", "create", "-q", "-y", "-p", prefix, "--override-channels", "-c", "conda-forge",
-            "kubernetes-server", env=standard_environment.for_downloads())
+            "kubernetes-server", "kubernetes-client", env=standard_environment.for_downloads())
     return str(program)
 
 
@@ -131,11 +131,14 @@ class Server:
         assert status < 300, f"{method} {path}: {status} {reply}"
         return reply
 
-    def launch(self):
+    def spawn(self, command):
         with open(self.folder / "log", "ab") as log:
             # The server must not outlive a test program that is killed.
-            self.process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *map(str, self.command)],
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            return subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *map(str, command)],
+                                    stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def launch(self):
+        self.process = self.spawn(self.command)
 
     def is_ready(self):
         assert self.process.poll() is None, f"{self.command[0]} ended: {(self.folder / 'log').read_text()[-2000:]}"
@@ -218,7 +221,7 @@ class Etcd(Server):
 
 
 class Kubernetes(Server):
-    """kube-apiserver with RBAC, on an etcd of its own. There is no kubelet and no controller.
+    """kube-apiserver with RBAC, on an etcd of its own. There is no kubelet, and at first no controller.
 
     All manifests in src/deploy/kubernetes are applied to `namespace`. `token_file` holds a token of the
     ServiceAccount `muster`, and `ca_file` the server's CA.
@@ -239,13 +242,23 @@ class Kubernetes(Server):
         signing_key = pki / "service-accounts.key"
         run("openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", signing_key)
         self.command = [
-            apiserver_program(), f"--etcd-servers={self.etcd.url}", f"--bind-address={host}",
+            kubernetes_program("kube-apiserver"), f"--etcd-servers={self.etcd.url}", f"--bind-address={host}",
             f"--secure-port={self.port}", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
             "--disable-admission-plugins=ServiceAccount", "--authorization-mode=RBAC",
             f"--token-auth-file={self.folder}/users.csv", f"--tls-cert-file={pki}/{host}.pem",
             f"--tls-private-key-file={pki}/{host}.key", f"--service-account-key-file={signing_key}",
             f"--service-account-signing-key-file={signing_key}", f"--service-account-issuer={self.url}",
             "--service-cluster-ip-range=10.98.0.0/24"]
+        self.controllers = None
+        self.kubeconfig = self.folder / "kubeconfig"
+        self.kubeconfig.write_text(json.dumps({
+            "apiVersion": "v1", "kind": "Config", "current-context": "test",
+            "clusters": [{"name": "test", "cluster": {"server": self.url, "certificate-authority": str(self.ca_file)}}],
+            "users": [{"name": "admin", "user": {"token": administrator}}],
+            "contexts": [{"name": "test",
+                          "context": {"cluster": "test", "user": "admin", "namespace": self.namespace}}]}))
+        self.kubectl = [kubernetes_program("kubectl"), f"--kubeconfig={self.kubeconfig}",
+                        f"--cache-dir={self.folder}/cache"]
 
     def __enter__(self):
         try:
@@ -261,7 +274,16 @@ class Kubernetes(Server):
             raise
         return self
 
+    def start_controllers(self):
+        """Those that roll out a Deployment, keep its disruption budget, and remove the pods of a deleted Node."""
+        self.controllers = self.spawn([
+            kubernetes_program("kube-controller-manager"), f"--kubeconfig={self.kubeconfig}", "--secure-port=0",
+            "--leader-elect=false", "--controllers=deployment,replicaset,disruption,podgc"])
+
     def close(self):
+        if self.controllers:
+            self.controllers.kill()
+            self.controllers.wait()
         super().close()
         self.etcd.close()
 
