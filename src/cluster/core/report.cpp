@@ -102,7 +102,7 @@ void Leadership::explain_waiting(ConvergenceReport& r, std::vector<UniqueAddress
     if (joins != 0 && core_.is_preparing_for_shutdown()) {
         say(numbered(joins, "joining member") + " cannot be admitted: the cluster is preparing for shutdown");
     } else if (joins != 0 && !would_admit) {
-        say(numbered(joins, "joining member") + " waiting for min-nr-of-members " +
+        say(numbered(joins, "joining member") + " waiting for min-members " +
             std::to_string(settings.min_nr_of_members) +
             (settings.role_min_nr_of_members.empty() ? "" : " and the minimum of each role"));
     } else if (joins != 0 && !r.converged) {

@@ -871,7 +871,7 @@ TEST(Report, NamesTheMinimumThatKeepsJoinersOut) {
     const ConvergenceReport report = core.not_converged_report();
     EXPECT_TRUE(report.converged);
     ASSERT_EQ(report.leader_waits_for.size(), 1U);
-    EXPECT_NE(report.leader_waits_for.front().find("min-nr-of-members 3"), std::string::npos);
+    EXPECT_NE(report.leader_waits_for.front().find("min-members 3"), std::string::npos);
 }
 
 } // namespace

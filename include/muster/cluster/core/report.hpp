@@ -42,7 +42,7 @@ struct ConvergenceReport {
     /// Everybody with a negative row, blocking or not, in member order.
     std::vector<UnreachableReport> unreachable;
     /// What the leader would do next and what that waits for, one sentence each: "3 joining members wait for
-    /// min-nr-of-members 5".
+    /// min-members 5".
     std::vector<std::string> leader_waits_for;
     /// What this node's resolver waits for before it decides: a lease. Empty: nothing.
     std::string resolver_waits_for;
