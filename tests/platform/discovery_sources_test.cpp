@@ -143,6 +143,16 @@ TEST_F(DiscoverySource, APodThatHasStartedStaysSoButAnotherAtItsAddressDoesNot) 
                   (Listed{{"127.0.0.2", 2551, false, has_never_started}}));
 }
 
+TEST_F(DiscoverySource, ANodeIsUnlistedForItselfWhileAnyAnnotatedPodAtItsAddressIsPending) {
+    const auto reply = pod_list(R"(
+        {"status": {"phase": "Running", "podIP": "127.0.0.2"}},
+        {"status": {"phase": "Pending", "podIP": "127.0.0.2", "containerStatuses": [{"containerID": "c"}]},
+         "metadata": {"annotations": {"muster/unlisted-until-started": "true"}}})");
+    EXPECT_EQ(pods(reply).value(), Listed(2, {"127.0.0.2", 2551, false, false}));
+    own_host = "127.0.0.2";
+    EXPECT_EQ(pods(reply).value(), Listed(2, {"127.0.0.2", 2551, false, true}));
+}
+
 TEST_F(DiscoverySource, TheAdviceOnATerminatingPodNamesItAndTheCommandThatRemovesIt) {
     const test::ScriptedServer server{pod_list(R"(
         {"status": {"podIP": "127.0.0.2"}, "metadata": {"name": "shop-a", "deletionTimestamp": "t"}},

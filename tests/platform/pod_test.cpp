@@ -59,9 +59,10 @@ struct PodAdvice : testing::Test {
     std::string advice() const { return advice_on_failing_pods(pods, awaited, "ns"); }
 
     /// Pod b is between two crashes.
-    std::vector<Pod> pods{{.ip = "1", .name = "a", .machine = "m", .replica_set = "bad", .failure = "Error"},
-                          {.ip = "2", .name = "b", .machine = "n", .replica_set = "bad"},
-                          {.ip = "3", .name = "self", .machine = "o", .replica_set = "good"}};
+    std::vector<Pod> pods{
+        {.ip = "1", .name = "a", .machine = "m", .replica_set = "bad", .failure = "Error"},
+        {.ip = "2", .name = "b", .machine = "n", .replica_set = "bad", .has_restarted = true},
+        {.ip = "3", .name = "self", .machine = "o", .replica_set = "good"}};
     std::set<std::string> awaited{"1", "2"};
 };
 
@@ -69,14 +70,24 @@ TEST_F(PodAdvice, ScalesDownAReplicaSetOfWhichNoPodWorks) {
     EXPECT_THAT(advice(), testing::EndsWith("`kubectl scale replicaset bad --namespace ns --replicas=0`"));
 }
 
-TEST_F(PodAdvice, ReplacesOnlyTheFailingPodIfAnotherOfItsReplicaSetRepliesOrIsReady) {
+TEST_F(PodAdvice, ReplacesOnlyTheFailingPodIfAnotherOfItsReplicaSetMayWork) {
     const auto replaces = testing::AllOf(testing::HasSubstr("`kubectl cordon m`"),
                                          testing::EndsWith("`kubectl delete pod a --namespace ns`"));
     pods[1].is_ready = true;
     EXPECT_THAT(advice(), replaces);
     pods[1].is_ready = false;
+    pods[1].has_restarted = false;
+    EXPECT_THAT(advice(), replaces);
+    pods[1].has_restarted = true;
     awaited = {"1"};
     EXPECT_THAT(advice(), replaces);
+}
+
+TEST_F(PodAdvice, NamesNoMachineToCordonIfPodsFailOnSeveral) {
+    pods[1].failure = "Error";
+    pods[2].replica_set = "bad";
+    EXPECT_THAT(advice(), testing::AllOf(testing::Not(testing::HasSubstr("kubectl cordon")),
+                                         testing::EndsWith("`kubectl delete pod a b --namespace ns`")));
 }
 
 TEST_F(PodAdvice, ReplacesAPodWithoutAReplicaSet) {

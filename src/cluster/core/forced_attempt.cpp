@@ -36,9 +36,8 @@ Error voter_supports_other_bootstrap(const Address& voter) {
 const char* advice_on_unconfirmed(const Unanimity& unanimity) {
     if (unanimity.is_held_by(Unanimity::Answer::Closed))
         return "a proxy, such as the sidecar of a service mesh, closes the connections to a node that is "
-               "off, "
-               "but so does a running node with other credentials or at its limit of connections; if you are "
-               "sure that those nodes are off, repeat the command with --closed-is-off";
+               "off, but so does a running node with other credentials or at its limit of connections; if "
+               "you are sure that those nodes are off, repeat the command with --closed-is-off";
     if (unanimity.is_held_by(Unanimity::Answer::Handshake))
         return "check the credentials and releases of those nodes, or stop those that hang";
     return "another operator may be at work, so try again in 15 s; if that fails too, ask those nodes why";

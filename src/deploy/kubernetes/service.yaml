@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # DNS records of the pods, for --discovery=dns:muster:2551, which needs no access to the Kubernetes API.
 # DNS may omit pods, so those nodes need --no-bootstrap, and `muster bootstrap` whenever no member is left.
-# That command needs write access, which deployment.yaml leaves off.
+# That command needs write access, which deployment.yaml leaves off. Also remove the annotation there.
 apiVersion: v1
 kind: Service
 metadata:

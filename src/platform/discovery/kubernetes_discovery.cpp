@@ -72,7 +72,7 @@ public:
         if (!added)
             co_return Error{
                 added.error().code, client.describe("list", kubernetes::pods), added.error().advice, {}};
-        co_return remember(std::move(pods), port);
+        co_return remember(std::move(pods), self, port);
     }
 
     std::string advice_on_terminating(const Address& node) const override {
@@ -94,17 +94,21 @@ public:
 
 private:
     /// A pod that had started in the last answer stays so, whatever is written to its status.
-    std::vector<DiscoveredNode> remember(std::vector<Pod> pods, std::uint16_t port) {
+    std::vector<DiscoveredNode> remember(std::vector<Pod> pods, const Address& self, std::uint16_t port) {
         const std::lock_guard lock{mutex_};
         std::set<std::string> started;
         for (const Pod& pod : pods_)
             if (!pod.has_never_started) started.insert(pod.uid);
 
+        // An earlier pod may still be listed at this node's address, and must not let it join.
+        const bool is_self_unlisted = std::ranges::any_of(
+            pods, [&](const Pod& pod) { return pod.ip == self.host && pod.is_unlisted_for_itself; });
         std::vector<DiscoveredNode> nodes;
         nodes.reserve(pods.size());
         for (Pod& pod : pods) {
             if (started.contains(pod.uid)) pod.has_never_started = false;
-            nodes.push_back({pod.ip, port, pod.is_terminating, pod.has_never_started});
+            const bool is_unlisted = pod.ip == self.host ? is_self_unlisted : pod.has_never_started;
+            nodes.push_back({pod.ip, port, pod.is_terminating, is_unlisted});
         }
         pods_ = std::move(pods);
         return nodes;

@@ -53,6 +53,28 @@ std::string distinct_values(const std::vector<const Pod*>& pods, std::string Pod
     return fmt::format("{}", fmt::join(values, " "));
 }
 
+bool are_on_one_machine(const std::vector<const Pod*>& pods) {
+    return std::ranges::all_of(pods, [&](const Pod* pod) { return pod->machine == pods.front()->machine; });
+}
+
+std::string advice_to_scale_down(const std::vector<const Pod*>& pods, std::string_view namespace_name) {
+    // The first pod of a good release may have met a bad machine.
+    const std::string doubt =
+        pods.size() == 1 ? "if " + pods.front()->machine + " is at fault, drain it; otherwise, " : "";
+    return fmt::format(
+        "the pods of another ReplicaSet fail ({}); {}once their rollout is undone or corrected, "
+        "run `kubectl scale replicaset {} --namespace {} --replicas=0`",
+        pods.front()->failure, doubt, distinct_values(pods, &Pod::replica_set), namespace_name);
+}
+
+std::string advice_to_replace(const std::vector<const Pod*>& pods, std::string_view namespace_name) {
+    const std::string cordon =
+        are_on_one_machine(pods) ? "run `kubectl cordon " + pods.front()->machine + '`' : "cordon it";
+    return fmt::format("pods fail ({}); if a machine is off, delete its Node; if it is faulty, {}; if the "
+                       "release is, undo its rollout; then run `kubectl delete pod {} --namespace {}`",
+                       pods.front()->failure, cordon, distinct_values(pods, &Pod::name), namespace_name);
+}
+
 } // namespace
 
 Pod read_pod(const boost::json::value& item, std::string ip) {
@@ -78,7 +100,9 @@ Pod read_pod(const boost::json::value& item, std::string ip) {
             status.containers.push_back(read_container(container, is_init));
             if (pod.failure.empty()) pod.failure = failure_of_container(container, is_init);
         }
+    pod.has_restarted = std::ranges::any_of(status.containers, &ContainerStatus::has_restarted);
     pod.has_never_started = has_never_started(status);
+    pod.is_unlisted_for_itself = is_unlisted_for_itself(status);
     return pod;
 }
 
@@ -88,7 +112,8 @@ std::string advice_on_failing_pods(std::span<const Pod> pods, const std::set<std
     std::set<std::string_view> working_sets;
     for (const Pod& pod : pods) {
         if (pod.is_terminating || pod.has_never_started) continue;
-        if (pod.is_ready || !awaited_ips.contains(pod.ip))
+        const bool has_failed = pod.has_restarted || !pod.failure.empty();
+        if (pod.is_ready || !has_failed || !awaited_ips.contains(pod.ip))
             working_sets.insert(pod.replica_set);
         else if (!pod.failure.empty())
             failing.push_back(&pod);
@@ -100,17 +125,8 @@ std::string advice_on_failing_pods(std::span<const Pod> pods, const std::set<std
     std::erase_if(of_bad_release, [&](const Pod* pod) {
         return pod->replica_set.empty() || working_sets.contains(pod->replica_set);
     });
-    if (!of_bad_release.empty())
-        return fmt::format("the pods of another release fail ({}); once its rollout is undone or corrected, "
-                           "run `kubectl scale replicaset {} --namespace {} --replicas=0`",
-                           of_bad_release.front()->failure,
-                           distinct_values(of_bad_release, &Pod::replica_set), namespace_name);
-
-    failing.resize(std::min(failing.size(), advised_names_max));
-    return fmt::format("a pod fails ({}); if its release is at fault, undo the rollout; if its machine is, "
-                       "run `kubectl cordon {}` and then `kubectl delete pod {} --namespace {}`",
-                       failing.front()->failure, distinct_values(failing, &Pod::machine),
-                       distinct_values(failing, &Pod::name), namespace_name);
+    return of_bad_release.empty() ? advice_to_replace(failing, namespace_name)
+                                  : advice_to_scale_down(of_bad_release, namespace_name);
 }
 
 } // namespace muster::platform

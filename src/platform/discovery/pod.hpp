@@ -19,7 +19,9 @@ struct Pod {
     std::string failure;     ///< why a container does not run, such as CrashLoopBackOff; empty if none fails
     bool is_ready = false;
     bool is_terminating = false;
+    bool has_restarted = false;
     bool has_never_started = false;
+    bool is_unlisted_for_itself = false;
 };
 
 Pod read_pod(const boost::json::value& item, std::string ip);

@@ -3,7 +3,8 @@
 /// Which pods a list may leave out (protocol.md §5.12). The model of the bootstrap runs this rule too.
 ///
 /// A status may be late by any time, and a node joins as soon as one status lists its pod. So the rule must
-/// hold for no later status of that pod. That excludes every rule about what runs at present.
+/// hold for no later status of that pod. A crashed pod stays listed, because a process cannot tell whether
+/// a status is about its own container or about its predecessor's.
 #include <algorithm>
 #include <vector>
 
@@ -33,5 +34,9 @@ inline bool has_never_started(const PodStatus& pod) {
     };
     return pod.containers.empty() || std::ranges::any_of(pod.containers, is_not_created);
 }
+
+/// A node lists its own pod later than the others do. A container that was only created can be removed, and
+/// its pod has then never started again.
+inline bool is_unlisted_for_itself(const PodStatus& pod) { return pod.is_annotated && pod.is_pending; }
 
 } // namespace muster::platform

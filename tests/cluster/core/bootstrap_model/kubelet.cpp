@@ -11,7 +11,14 @@ Kubelet::Kubelet(Model& model, std::size_t machine, platform::PodStatus status, 
     write_status();
 }
 
+void Kubelet::set_created(std::size_t container, bool is_created) {
+    if (started_.contains(container)) return;
+    status_.containers.at(container).has_id = is_created;
+    write_status();
+}
+
 void Kubelet::start(std::size_t container) {
+    started_.insert(container);
     status_.containers.at(container).is_waiting = false;
     status_.containers.at(container).has_id = true;
     if (container == 0 && !model_[machine_].process) model_.start(machine_);
@@ -19,7 +26,7 @@ void Kubelet::start(std::size_t container) {
 }
 
 void Kubelet::crash(std::size_t container) {
-    if (!status_.containers.at(container).has_id) return;
+    if (!started_.contains(container)) return;
     status_.containers.at(container).is_waiting = true;
     status_.containers.at(container).has_restarted = true;
     if (container == 0) model_.crash(machine_);
@@ -53,9 +60,10 @@ void Kubelet::write_status() {
     const Duration delay_max = model_.random.chance(0.6) ? Duration{100ms} : Duration{5s};
     last_write_ = std::max(last_write_, model_.now() + model_.random.between({}, delay_max));
     model_.after(last_write_ - model_.now(),
-                 [&pod = model_[machine_], is_listed = !is_deleted_, is_omitted = rule_(status_)] {
+                 [&pod = model_[machine_], is_listed = !is_deleted_, rule = rule_, status = status_] {
                      pod.is_listed = is_listed;
-                     pod.has_never_started = is_omitted;
+                     pod.has_never_started = rule(status);
+                     pod.is_unlisted_for_itself = platform::is_unlisted_for_itself(status);
                  });
 }
 

@@ -128,7 +128,8 @@ void Model::look_up(std::size_t index) {
         const bool omits_unstarted =
             reader.process->core.settings().bootstrap_expect_all && !reader.lists_unstarted;
         for (const auto& machine : machines_) {
-            if (omits_unstarted && machine->has_never_started) continue;
+            const bool omits_self = machine.get() == &reader && reader.is_unlisted_for_itself;
+            if (omits_unstarted && (machine->has_never_started || omits_self)) continue;
             if (machine->is_listed) nodes.push_back(machine->address);
             if (machine->is_listed && machine->is_terminating) terminating.push_back(machine->address);
         }

@@ -69,7 +69,7 @@ private:
 
     void fault(Kubelet*& pod) {
         const std::size_t container = random_.below(pod->status().containers.size());
-        const std::uint64_t kind = random_.below(14);
+        const std::uint64_t kind = random_.below(17);
         if (kind == 0) model_.cut({pod->machine()});
         if (kind == 1) model_.heal();
         if (kind == 2 || kind == 3) pod->set_cut_off(kind == 2);
@@ -77,7 +77,8 @@ private:
         if (kind == 6 && family_.loses_states) pod->lose_state_of(container);
         if (kind == 7) std::exchange(pod, &create_pod())->delete_pod();
         if (kind == 8) down_all_but(pod->machine());
-        if (kind == 5 || kind >= 9) pod->start(container);
+        if (kind == 9 || kind == 10) pod->set_created(container, kind == 9);
+        if (kind == 5 || kind >= 11) pod->start(container);
     }
 
     void down_all_but(std::size_t survivor) {
@@ -123,6 +124,26 @@ TEST(BootstrapSchedules, PodsFormOneClusterWithoutThoseThatHaveNeverStarted) {
 
 TEST(BootstrapSchedules, PodsWithAndWithoutTheAnnotationFormOneCluster) {
     expect_one_cluster_of_pods({.is_upgrading = true});
+}
+
+TEST(PendingPod, DoesNotJoinBecauseARemovedSidecarWouldUnlistIt) {
+    Model model(1, DiscoveryCoverage::CompleteAndCurrent);
+    const PodStatus status{.is_annotated = true, .containers = std::vector<ContainerStatus>(2)};
+    Kubelet running(model, model.add(expecting_all()), status, platform::has_never_started);
+    Kubelet pending(model, model.add(expecting_all()), status, platform::has_never_started);
+    running.start(0);
+    running.start(1);
+    pending.start(0);
+    pending.set_created(1, true);
+    model.run_for(15s);
+    ASSERT_TRUE(model.is_member(0));
+
+    pending.set_created(1, false);
+    model.cut({1});
+    model.down(0);
+    model.run_for(15s);
+    EXPECT_EQ(model.bootstraps, 2U);
+    EXPECT_FALSE(model.has_two_clusters);
 }
 
 /// A pod of 0.9.0 joins as soon as its status has an address.
