@@ -316,6 +316,17 @@ TEST_F(OwnershipProtocol, CountsTheLeaseFromTheRequestAndNotFromTheGrant) {
     EXPECT_EQ(grant->message.length, lease_length - 3s) << "a relay passes on only what it has";
 }
 
+TEST_F(OwnershipProtocol, AReleaseEndsTheLeaseAndLateGrantsDoNotRenewIt) {
+    protocol.set_wanted(true, now);
+    for (const std::size_t grantor : {1U, 2U}) receive(grantor, {.kind = Kind::Grant, .asked_at = now});
+    ASSERT_EQ(protocol.valid_until(), now + lease_length);
+
+    protocol.release();
+    EXPECT_EQ(protocol.valid_until(), Instant::min());
+    for (const std::size_t grantor : {1U, 3U, 4U}) receive(grantor, {.kind = Kind::Grant, .asked_at = now});
+    EXPECT_EQ(protocol.valid_until(), Instant::min());
+}
+
 TEST_F(OwnershipProtocol, WaitsForTheLastGrantUnlessTheDeathIsProven) {
     receive(3, {.kind = Kind::Renew});
     receive(4, {.kind = Kind::Renew});
