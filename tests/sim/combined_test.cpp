@@ -259,6 +259,21 @@ TEST(ManualBootstrap, RestartsNoProcessWhenItIsForcedButStillDoesInASavedScenari
     EXPECT_EQ(outcome.scene.find("incarnation 3"), std::string::npos);
 }
 
+TEST(ManualBootstrap, TheOperatorEndsTheWaitForALostMachineBeforeTheFaultsEnd) {
+    Scenario s = orchestrated({{17s, Kind::Crash, {2}, {}, 1s, 0}, {30s, Kind::Crash, {1}, {}, 23s, 0}});
+    s.faults.front().new_address = true;
+    s.nodes = 3;
+    s.strategy = "lease-majority";
+    s.stable_after = 14s;
+    s.fault_time = 140s;
+    s.bank = Scenario::Bank{.shards = 4};
+    s.rejoin = true;
+    EXPECT_EQ(run(s).broken, "shard-ownerless") << "the cluster needs its operator";
+
+    s.forced_bootstrap = true;
+    EXPECT_EQ(run(s).broken, std::nullopt);
+}
+
 TEST(ManualBootstrap, TheOperatorConfirmsOnlyMachinesThatAreOff) {
     WorldOptions options{.nodes = 3, .seed_nodes = 3};
     options.config.daemon.cluster.bootstrap = false;

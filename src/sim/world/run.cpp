@@ -173,6 +173,8 @@ private:
         if (s_.manual_bootstrap) operator_.control_bootstrap();
         supervisor_.plan_restarts();
         supervisor_.start_planned();
+        // Unlike a restart of all voters, a forced bootstrap is safe during the faults.
+        if (faults_.is_calm() || s_.forced_bootstrap) operator_.end_wait_for_the_gone();
         if (faults_.is_calm()) operator_.repair();
     }
 

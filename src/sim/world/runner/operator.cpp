@@ -14,7 +14,6 @@ constexpr Duration foundless_max = 30s;
 } // namespace
 
 void Operator::repair() {
-    if (s_.rejoin && !s_.manual_bootstrap && !s_.bootstrap_expect_all) end_wait_for_the_gone();
     // Otherwise an orchestrated cluster needs a person only for a data center that is lost.
     if (s_.orchestrated && s_.data_centers == 1) return;
     down_the_dead();
@@ -46,6 +45,7 @@ void Operator::control_bootstrap() {
 }
 
 void Operator::end_wait_for_the_gone() {
+    if (!s_.rejoin || s_.manual_bootstrap || s_.bootstrap_expect_all) return;
     bool is_any_gone = false;
     for (std::size_t node = 0; node < world_.size(); ++node) {
         if (supervisor_.has_joined(node)) return no_member_since_.reset();

@@ -18,11 +18,11 @@ public:
     /// For Scenario::manual_bootstrap, also during the faults: forbids a bootstrap while a member runs, and
     /// otherwise makes a cold start.
     void control_bootstrap();
-
-private:
     /// Rejoining nodes wait for ever for a voter whose machine is gone (configuration.md). They get a cold
     /// start.
     void end_wait_for_the_gone();
+
+private:
     /// Whether `muster down --data-center` is needed for this member: its machine is gone, and no node of its
     /// data center is Up.
     bool is_of_lost_site(const Member& member);
