@@ -43,6 +43,7 @@ public:
     void listen_until(Instant time) noexcept { listens_until_ = std::max(listens_until_, time); }
     bool is_listening(Instant now) const noexcept { return now < listens_until_; }
     void cancel_poll() noexcept { poll_.cancel(); }
+    bool has_answered_poll(const UniqueAddress& node) const { return poll_.has_answered(node); }
     /// How long the poll has run.
     Duration polled_for(Instant now) const noexcept { return now - poll_.started().value_or(now); }
 

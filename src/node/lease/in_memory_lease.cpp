@@ -58,7 +58,11 @@ void InMemoryLease::check(Done done) {
     done(store_->held_by(name_, owner_) ? LeaseOutcome::Held : LeaseOutcome::NotHeld);
 }
 void InMemoryLease::acquire(Done done) {
-    done(store_->acquire(name_, owner_, time_to_live_) ? LeaseOutcome::Held : LeaseOutcome::NotHeld);
+    if (store_->acquire(name_, owner_, time_to_live_)) return done(LeaseOutcome::Held);
+    LeaseAnswer denied{LeaseOutcome::NotHeld};
+    if (std::optional<std::string> holder = store_->owner_of(name_))
+        denied.watch = LeaseAnswer::Watch{.owner = *std::move(holder), .time_to_live = time_to_live_};
+    done(std::move(denied));
 }
 void InMemoryLease::release(Done done) {
     store_->release(name_, owner_);
