@@ -26,9 +26,10 @@ public:
         queue_for(tell).tell_when_room(tell, std::move(done));
     }
     bool paces_bursts() const noexcept override { return pace_mode_ == Pacer::Mode::Always; }
-    void note_waited() override {
-        LaneQueue* const queue = find(wire::Lane::Ordinary);
-        if (queue != nullptr && queue->may_be_ahead_of_link()) queue->start_pacing();
+    void start_pacing() override { get(wire::Lane::Ordinary).start_pacing(); }
+    bool may_be_ahead_of_link() const noexcept override {
+        const LaneQueue* const queue = find(wire::Lane::Ordinary);
+        return queue != nullptr && queue->may_be_ahead_of_link();
     }
     bool may_hold() const noexcept override {
         const LaneQueue* const queue = find(wire::Lane::Ordinary);
