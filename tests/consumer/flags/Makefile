@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # make OUT=FOLDER MACROS=-D.. FOLDER/program: builds against the libmuster that pkg-config finds.
+PACKAGE = muster
+$(OUT)/node: PACKAGE = muster-config
 $(OUT)/program: $(OUT)/program.o
 $(OUT)/node: $(OUT)/node.o
 $(OUT)/program $(OUT)/node:
-	$(CXX) $< $(shell pkg-config --libs muster) -luring \
+	$(CXX) $< $(shell pkg-config --libs $(PACKAGE)) -luring \
 		-Wl,--gc-sections,-rpath,$(shell pkg-config --variable=libraries_at muster) -o $@
 
 $(OUT)/node.o: WARNINGS = -Werror
