@@ -147,6 +147,13 @@ LineWriter::LineWriter(int descriptor, Options options)
 
 LineWriter::~LineWriter() { end(); }
 
+void LineWriter::start_thread() noexcept {
+    State& s = *state_;
+    if (::getpid() != s.process) return;
+    const std::unique_lock lock{s.mutex};
+    if (!s.running && !s.ended) State::start(state_);
+}
+
 bool LineWriter::write(std::string_view line, std::size_t queue_bytes_max) noexcept try {
     State& s = *state_;
     // A forked child has a copy of the queue, and neither its thread nor a lock that can be trusted.

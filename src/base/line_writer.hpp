@@ -33,6 +33,8 @@ public:
     LineWriter(const LineWriter&) = delete;
     LineWriter& operator=(const LineWriter&) = delete;
 
+    /// Starts the thread ahead of the first line, so that it gets the caller's present CPUs and priority.
+    void start_thread() noexcept;
     /// Queues `line` and a line break. False when it was dropped. Never blocks.
     bool write(std::string_view line) noexcept { return write(line, options_->queue_bytes_max); }
     /// The same for lines that may fill only `queue_bytes_max` bytes of the queue: the rest stays free for

@@ -6,6 +6,7 @@
 /// application, the Runtime.
 #include <muster/config/service.hpp>
 
+#include "base/line_writer.hpp"
 #include "interim_management.hpp"
 #include "net/haltable.hpp"
 #include "node/common/restart_policy.hpp"
@@ -72,6 +73,7 @@ private:
         auto starter = ThreadStarter::create();
         if (!starter) return starter.error();
         impl_.thread_starter = std::move(*starter);
+        stderr_lines().start_thread(); // its first line may be about a rejoin
         if (auto ok = impl_.start(); !ok) return ok;
         return impl_.start_watchdog();
     }
