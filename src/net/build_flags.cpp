@@ -9,6 +9,7 @@ namespace {
 
 std::atomic<bool> program_has_no_threads{false};
 std::atomic<bool> program_has_other_cache_size{false};
+std::atomic<bool> host_has_other_type_ids{false};
 
 } // namespace
 
@@ -28,6 +29,9 @@ void warn_of_unsafe(Logger& log) {
     if (program_has_other_cache_size)
         warn("BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE",
              "build the program and muster with the same value: asynchronous calls can corrupt memory");
+    if (host_has_other_type_ids)
+        warn("BOOST_ASIO_NO_TYPEID", "build both with the same flags, or call make_runtime() without an "
+                                     "io_context: the node can hang");
 }
 
 void allocate_large_chunks() noexcept { program_has_large_chunks = true; }
@@ -40,7 +44,7 @@ result<void> check(OfIoContext program) {
     if (program.epoll != has_epoll) return refusal("BOOST_ASIO_DISABLE_EPOLL");
     if (program.handler_tracking != has_handler_tracking)
         return refusal("BOOST_ASIO_ENABLE_HANDLER_TRACKING");
-    if (program.type_ids != has_typeid) return refusal("BOOST_ASIO_NO_TYPEID (-fno-rtti)");
+    if (program.type_ids != has_typeid) host_has_other_type_ids = true; // some such programs work
     return {};
 }
 

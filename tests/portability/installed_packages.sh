@@ -83,6 +83,11 @@ check_drop_ins() {
     dpkg --install /packages/muster-tools_*.deb
     [ "$(count_in_unit "$new")" = 5 ]
 
+    printf '[Service]\nWatchdogSec=60\n' >"$unit.d/watchdog.conf"
+    upgrade_from 0.9.0+1
+    [ ! -e "$kept" ]
+    rm "$unit.d/watchdog.conf"
+
     printf '[Service]\nExecStart=/usr/bin/muster-node\n' >"$unit"
     upgrade_from 0.9.0+1
     [ ! -e "$kept" ]

@@ -65,6 +65,7 @@ void Pacer::watch_stream(net::Runtime& loop, std::shared_ptr<void> owner) {
 }
 
 void Pacer::hold(Call call, net::Runtime& loop, std::shared_ptr<void> owner) {
+    if (!is_on()) return; // the stream has ended while the call came from another thread
     const Instant now = loop.monotonic_now();
     if (now >= stalls_at_) return lift();
     const Position position = call.position;
