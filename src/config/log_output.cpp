@@ -36,6 +36,7 @@ public:
         if (descriptor_ >= 0)
             own_lines_.emplace(descriptor_,
                                LineWriter::Options{.thread_name = "muster-logfile", .dropped_line = {}});
+        if (own_lines_) own_lines_->start_thread();
     }
     ~Output() override {
         if (own_lines_) own_lines_->end();
