@@ -12,7 +12,7 @@ class IdlePort final : public Port {
 public:
     unsigned patience() override { return 1; }
     bool send(const UniqueAddress&, const std::string&) override { return true; }
-    void greet(const UniqueAddress&, const Profile&) override {}
+    void greet(const UniqueAddress&, const Profile&, const SentGreeting&) override {}
     void add_peer(const UniqueAddress&) override {}
     void remove_peer(NodeId) override {}
     void redirect(Shard, const Redirection&) override {}

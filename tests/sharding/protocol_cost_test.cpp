@@ -319,5 +319,62 @@ TEST_F(CrossingGreetings, OneThatHasBeenSentMustGetItsReply) {
     EXPECT_FALSE(is_ready_after_greeting(id_of(world.nodes[0]->address)));
 }
 
+class LateReplies : public CrossingGreetings {
+protected:
+    const Roster::Entry& entry() { return roster.value().entries().at(id_of(other())); }
+    SentGreeting greet() {
+        world.now = std::max(world.now, roster.value().next_due());
+        roster.value().flush(world.now);
+        EXPECT_TRUE(entry().awaits_outcome);
+        return entry().greeting;
+    }
+    SentGreeting greet_in_vain() {
+        const SentGreeting greeting = greet();
+        world.now += greeting.timeout;
+        roster.value().on_greeted(other(), {}, world.now);
+        return greeting;
+    }
+    bool is_ready_after(const SentGreeting& greeting, const Greeted& reply) {
+        roster.value().on_late_reply(other(), greeting, reply, world.now);
+        return roster.value().is_ready();
+    }
+
+    const Greeted as_host{true, Profile{.instance = 1, .count = 2, .is_host = true}};
+    const Greeted without_group{true};
+};
+
+TEST_F(LateReplies, OneMakesTheRepetitionNeedless) {
+    EXPECT_TRUE(is_ready_after(greet_in_vain(), without_group));
+    EXPECT_FALSE(roster.value().is_greeting(entry()));
+}
+
+TEST_F(LateReplies, ThatOfAParticipantCountsAlsoAfterARepetition) {
+    const SentGreeting first = greet_in_vain();
+    greet();
+    EXPECT_TRUE(is_ready_after(first, as_host));
+    EXPECT_TRUE(entry().is_host());
+}
+
+TEST_F(LateReplies, ThatOfAMemberWithoutTheGroupIsOutdatedByARepetition) {
+    const SentGreeting first = greet_in_vain();
+    greet();
+    EXPECT_FALSE(is_ready_after(first, without_group));
+}
+
+TEST_F(LateReplies, WithoutOneTheGreetingIsRepeatedWithAGrowingTimeout) {
+    for (const auto timeout : {2s, 4s, 8s, 8s}) EXPECT_EQ(greet_in_vain().timeout, timeout);
+}
+
+TEST(GreetingPace, SlowsDownWhileSeveralRepliesAreLate) {
+    GreetingQueue queue{NodeId{1}};
+    const Instant now{1h};
+    queue.on_reply(now - 15s, now);
+    EXPECT_EQ(queue.extra_wait(now), 0s) << "that member may have been paused";
+    for (int i = 0; i < 20; ++i) queue.on_reply(now - 15s, now);
+    EXPECT_GT(queue.extra_wait(now), 3s);
+    EXPECT_LE(queue.extra_wait(now), 4s);
+    EXPECT_EQ(queue.extra_wait(now + 11s), 0s);
+}
+
 } // namespace
 } // namespace muster::sharding::test

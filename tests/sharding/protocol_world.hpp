@@ -88,18 +88,27 @@ public:
                 post(other, [this, &other, segment] { other.core.on_segment(address, segment, world_.now); });
             return true;
         }
-        void greet(const UniqueAddress& to, const Profile& own) override {
+        void greet(const UniqueAddress& to, const Profile& own, const SentGreeting& greeting) override {
             if (is_displaced) return;
             ++world_.greetings;
-            later([this, &other = world_.node(id_of(to)), own] {
+            later([this, &other = world_.node(id_of(to)), own, greeting] {
                 Greeted outcome{.has_replied = other.core.has_ended() || other.is_displaced};
                 if (!other.is_stopped && !other.is_displaced && world_.now >= other.frozen_until)
                     outcome = other.core.on_greeting(address, own);
                 if (world_.chance(world_.loss_percent)) outcome = {}; // the reply is lost
                 other.later([] {});
+                if (world_.loss_percent != 0 && world_.chance(world_.loss_percent))
+                    return reply_late(other.address, greeting, outcome);
                 other.post(*this,
                            [this, &other, outcome] { core.on_greeted(other.address, outcome, world_.now); });
             });
+        }
+        /// Before or after the repeated greeting.
+        void reply_late(const UniqueAddress& by, const SentGreeting& greeting, const Greeted& outcome) {
+            const Instant timeout = world_.now + greeting.timeout;
+            at(timeout, [=, this] { core.on_greeted(by, {}, world_.now); });
+            at(timeout + 90ms + world_.delay(),
+               [=, this] { core.on_late_reply(by, greeting, outcome, world_.now); });
         }
         std::unique_ptr<HandoverWindow::Sender> open_handover(NodeId target) override {
             return HandoverWindows{1U << 20U}.open(target, [] {}); // the node has no other group

@@ -149,7 +149,8 @@ private:
     // group_port.cpp: sharding::Port
     unsigned patience() override { return node_.patience(); }
     bool send(const UniqueAddress& to, const std::string& segment) override;
-    void greet(const UniqueAddress& to, const sharding::Profile& own) override;
+    void greet(const UniqueAddress& to, const sharding::Profile& own,
+               const sharding::SentGreeting& greeting) override;
     void add_peer(const UniqueAddress& peer) override;
     void remove_peer(NodeId peer) override;
     void redirect(Shard shard, const sharding::Redirection& to) override;

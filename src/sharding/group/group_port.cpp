@@ -7,7 +7,8 @@
 namespace muster {
 namespace {
 
-constexpr std::chrono::seconds greeting_timeout{2};
+/// After the timeout of a greeting. It limits the pending asks to a silent member to about ten.
+constexpr std::chrono::seconds late_reply_wait{60};
 
 struct IncidentNames {
     LogLevel level{};
@@ -66,14 +67,22 @@ IncidentNames names_of(sharding::Outage::Kind kind) noexcept {
 
 } // namespace
 
-/// Takes the outcome of a greeting to the protocol.
-class ShardGroup::Impl::Greeting final : public detail::Completable<result<Answer>> {
+/// Takes the outcome of a greeting to the protocol. Its ask outlasts the timeout, to receive a late reply.
+class ShardGroup::Impl::Greeting final : public detail::Completable<result<Answer>>,
+                                         public std::enable_shared_from_this<Greeting> {
 public:
-    Greeting(std::weak_ptr<Impl> group, UniqueAddress to) : group_(std::move(group)), to_(std::move(to)) {}
+    Greeting(std::weak_ptr<Impl> group, UniqueAddress to, const sharding::SentGreeting& sent)
+        : group_(std::move(group)), to_(std::move(to)), sent_(sent) {}
 
+    void start_timer(const NodeServices& node) {
+        timer_ = node.call_after(sent_.timeout, [weak = weak_from_this()] {
+            if (const auto self = weak.lock()) self->report({});
+        });
+    }
     /// A failure on this node. Even not_found says nothing about the member then.
     void complete(result<Answer>) override {
-        if (const auto group = group_.lock()) group->node_.post(step(*group, {}));
+        if (const auto group = group_.lock())
+            group->node_.post([self = shared_from_this()] { self->report({}); });
     }
     /// The member has replied. Segments that follow the reply must find their sender admitted.
     void complete_at_once(result<Answer> answer) override {
@@ -82,18 +91,28 @@ public:
             outcome.profile = sharding::decode_profile(answer->payload.text());
             outcome.has_replied = outcome.profile || answer->payload.empty();
         }
-        if (const auto group = group_.lock()) step(*group, outcome)();
+        report(outcome);
     }
     bool is_over() const noexcept override { return group_.expired(); }
 
 private:
-    UniqueFunction<void()> step(Impl& group, const sharding::Greeted& outcome) const {
-        return group.input(
-            [to = to_, outcome](Impl& self) { self.core_->on_greeted(to, outcome, self.now()); });
+    /// On the node's loop.
+    void report(const sharding::Greeted& outcome) {
+        const auto group = group_.lock();
+        if (!group) return;
+        group->input([&](Impl& self) {
+            if (std::exchange(has_reported_, true))
+                self.core_->on_late_reply(to_, sent_, outcome, self.now());
+            else
+                self.core_->on_greeted(to_, outcome, self.now());
+        })();
     }
 
     const std::weak_ptr<Impl> group_;
     const UniqueAddress to_;
+    const sharding::SentGreeting sent_;
+    Registration timer_;
+    bool has_reported_ = false;
 };
 
 bool ShardGroup::Impl::send(const UniqueAddress& to, const std::string& segment) {
@@ -110,13 +129,16 @@ void ShardGroup::Impl::remove_peer(NodeId peer) {
     router_->remove_host(peer);
 }
 
-void ShardGroup::Impl::greet(const UniqueAddress& to, const sharding::Profile& own) {
+void ShardGroup::Impl::greet(const UniqueAddress& to, const sharding::Profile& own,
+                             const sharding::SentGreeting& greeting) {
+    auto asker = std::make_shared<Greeting>(weak_from_this(), to, greeting);
+    asker->start_timer(node_);
     const std::string profile = sharding::encode(own);
     node_.ask(ActorAddress::of(to.address(), control_path_).value(),
               {.manifest = own.is_early ? sharding::early_greeting_manifest : sharding::greeting_manifest,
                .payload = payload_of(profile),
                .priority = true},
-              patience() * greeting_timeout, std::make_shared<Greeting>(weak_from_this(), to));
+              greeting.timeout + late_reply_wait, std::move(asker));
 }
 
 sharding::HostQueue* ShardGroup::Impl::local_queue(Shard shard, NodeId host) {

@@ -43,13 +43,13 @@ public:
     /// unless their acknowledgement follows at once. Only then are they sent again: a peer that is merely
     /// slow gets nothing twice.
     void on_greeted(Instant now) noexcept;
+    /// Whether it has stalled since the last acknowledgement.
+    bool has_stalled() const noexcept { return stalls_ != 0; }
     Instant next_due() const noexcept;
 
 private:
     static constexpr Instant never = Instant::max();
 
-    /// Whether it has stalled since the last acknowledgement.
-    bool has_stalled() const noexcept { return stalls_ != 0; }
     std::uint64_t window_end() const noexcept {
         return (batch_ends_.empty() ? acknowledged_ : batch_ends_.back()) + limits::channel_window_bytes;
     }

@@ -10,6 +10,10 @@ namespace {
 /// Longer than a handshake and a reply take within a data center. After it a greeting gives up its slot, so
 /// that dead members do not keep the living ones waiting.
 constexpr std::chrono::milliseconds greeting_slot_time{250};
+/// A slower reply counts as this, so that one member that was paused does not look like an overload.
+constexpr Duration reply_time_max = std::chrono::seconds{2};
+constexpr int replies_smoothed = 8;
+constexpr Duration reply_time_lasts = std::chrono::seconds{10};
 
 } // namespace
 
@@ -33,8 +37,19 @@ std::optional<NodeId> GreetingQueue::take(unsigned patience, Instant now) {
 
     const NodeId member = waiting_.begin()->member;
     cancel(member);
-    busy_until_[member] = now + patience * greeting_slot_time;
+    busy_until_[member] = now + patience * greeting_slot_time + extra_wait(now);
     return member;
+}
+
+void GreetingQueue::on_reply(Instant sent_at, Instant now) noexcept {
+    if (now - replied_at_ > reply_time_lasts) reply_time_ = {};
+    reply_time_ += (std::min(now - sent_at, reply_time_max) - reply_time_) / replies_smoothed;
+    replied_at_ = now;
+}
+
+Duration GreetingQueue::extra_wait(Instant now) const noexcept {
+    return reply_time_ > greeting_slot_time && now - replied_at_ <= reply_time_lasts ? 2 * reply_time_
+                                                                                     : Duration{};
 }
 
 Instant GreetingQueue::next_due() const {

@@ -30,6 +30,11 @@ public:
     void on_completed(NodeId member) { busy_until_.erase(member); }
     Instant next_due() const;
 
+    void on_reply(Instant sent_at, Instant now) noexcept;
+    /// How much longer to wait for a member before it is greeted again, or loses its slot. It is zero unless
+    /// the recent replies were slow. Local health does not show that, because the delay is in the peers.
+    Duration extra_wait(Instant now) const noexcept;
+
 private:
     struct Place {
         Instant due;
@@ -43,6 +48,8 @@ private:
     std::set<Place> waiting_;
     std::map<NodeId, Place> places_;       ///< the same, by member
     std::map<NodeId, Instant> busy_until_; ///< the slots in use
+    Duration reply_time_{};
+    Instant replied_at_{};
 };
 
 } // namespace muster::sharding

@@ -29,6 +29,10 @@ public:
     void on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now) {
         roster_.on_greeted(by, outcome, now);
     }
+    void on_late_reply(const UniqueAddress& by, const SentGreeting& greeting, const Greeted& outcome,
+                       Instant now) {
+        roster_.on_late_reply(by, greeting, outcome, now);
+    }
     void on_segment(const UniqueAddress& from, std::string_view bytes, Instant now) {
         roster_.on_segment(from, bytes, now);
     }

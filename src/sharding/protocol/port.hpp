@@ -69,6 +69,15 @@ struct Redirection {
     bool is_lost = false;      ///< nobody knows which were handled, so none is sent again
 };
 
+/// One greeting to a member, and what this node knew when it sent it.
+struct SentGreeting {
+    Instant sent_at{};
+    std::chrono::milliseconds timeout{};
+    std::uint64_t instance = 0; ///< of the participant, or 0
+    bool is_early = false;
+    bool operator==(const SentGreeting&) const = default;
+};
+
 /// No function calls back into the protocol before it has returned.
 class Port {
 public:
@@ -78,8 +87,9 @@ public:
     virtual unsigned patience() = 0;
     /// False if the transport has no room. The bytes may be lost.
     virtual bool send(const UniqueAddress& to, const std::string& segment) = 0;
-    /// Must lead to exactly one GroupCore::on_greeted().
-    virtual void greet(const UniqueAddress& to, const Profile& own) = 0;
+    /// Must lead to exactly one GroupCore::on_greeted(), by the timeout. A reply after that leads to
+    /// GroupCore::on_late_reply().
+    virtual void greet(const UniqueAddress& to, const Profile& own, const SentGreeting& greeting) = 0;
     virtual void add_peer(const UniqueAddress& peer) = 0;
     /// Also pauses the shards that are routed to the peer.
     virtual void remove_peer(NodeId peer) = 0;

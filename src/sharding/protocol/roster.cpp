@@ -10,6 +10,8 @@
 namespace muster::sharding {
 namespace {
 
+/// A late reply still counts, but a greeting or its reply can also be lost with its session.
+constexpr BackOff greeting_timeout{std::chrono::seconds{2}, std::chrono::seconds{8}};
 /// After a greeting without a reply. It doubles with each further one, up to 0.8 s.
 constexpr std::chrono::milliseconds greet_again_after{100};
 constexpr BackOff greeting_back_off{greet_again_after, 8 * greet_again_after};
@@ -261,8 +263,8 @@ void Roster::greet_at(const Entry& entry, Instant due) {
 }
 
 void Roster::greet_again(Entry& entry, Instant now) {
-    greet_at(entry,
-             on_timer_grid(now + port_.patience() * greeting_back_off.after(entry.failed_greetings++)));
+    const Duration pause = port_.patience() * greeting_back_off.after(entry.failed_greetings++);
+    greet_at(entry, on_timer_grid(now + pause + greetings_.extra_wait(now)));
 }
 
 void Roster::note_reply(Entry& entry) {
@@ -367,40 +369,66 @@ Greeted Roster::on_greeting(const UniqueAddress& from, const Profile& theirs) {
 void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now) {
     Entry* const entry = find(by);
     if (!entry || has_ended()) return;
-    const auto greeted_instance = std::exchange(entry->greeted_instance, std::nullopt);
+    const SentGreeting& greeting = entry->greeting;
+    entry->awaits_outcome = false;
     greetings_.on_completed(entry->id);
-    if (entry->profile && outcome.has_replied) {
-        entry->channel->on_greeted(now);
-        flush_at(*entry, Instant::min());
+    if (outcome.has_replied) {
+        entry->timeouts = 0;
+        greetings_.on_reply(greeting.sent_at, now);
+    } else if (now - greeting.sent_at >= greeting.timeout) {
+        ++entry->timeouts;
+    }
+    take_outcome(*entry, greeting, outcome, now);
+}
+
+void Roster::on_late_reply(const UniqueAddress& by, const SentGreeting& greeting, const Greeted& outcome,
+                           Instant now) {
+    Entry* const entry = find(by);
+    if (!entry || has_ended() || !outcome.has_replied) return;
+    greetings_.on_reply(greeting.sent_at, now);
+
+    // A member that took no part may have begun to since, and then relies on its reply to the later greeting.
+    const std::optional<Profile>& theirs = outcome.profile;
+    const bool takes_part = theirs && !theirs->is_early && matches(*theirs) && !conflict_with(*theirs);
+    if (greeting != entry->greeting && !takes_part) return;
+    if (phase_ == Phase::Early) greetings_.cancel(entry->id);
+    take_outcome(*entry, greeting, outcome, now);
+}
+
+void Roster::take_outcome(Entry& entry, const SentGreeting& greeting, const Greeted& outcome, Instant now) {
+    const UniqueAddress& by = entry.member.unique_address();
+    if (entry.profile && outcome.has_replied && greeting == entry.greeting) {
+        entry.channel->on_greeted(now);
+        flush_at(entry, Instant::min());
     }
     // While two incarnations are members, the reply may be the other one's.
-    const bool counts = outcome.has_replied && !entry->shares_address;
-    entry->has_replied = entry->has_replied || counts;
+    const bool counts = outcome.has_replied && !entry.shares_address;
+    entry.has_replied = entry.has_replied || counts;
     if (counts && outcome.profile && outcome.profile->sees_crash_loop) note_crash_loop();
-    if (entry->is_greeted_early && phase_ != Phase::Early) {
-        if (entry->must_reply) greet_at(*entry, now);
-        if (counts && outcome.profile && matches(*outcome.profile)) admit(*entry, *outcome.profile);
+    if (greeting.is_early && phase_ != Phase::Early) {
+        if (entry.must_reply) greet_at(entry, now);
+        if (counts && outcome.profile && matches(*outcome.profile)) admit(entry, *outcome.profile);
         return;
     }
     if (!counts) {
-        if (entry->must_reply || (phase_ == Phase::Early && !entry->profile)) greet_again(*entry, now);
+        if (entry.must_reply || (phase_ == Phase::Early && !entry.profile)) greet_again(entry, now);
         return;
     }
     if (const auto conflict = outcome.profile ? conflict_with(*outcome.profile) : std::nullopt) {
-        if (is_ready()) return note_reply(*entry);
+        if (is_ready()) return note_reply(entry);
         if (outcome.profile->is_ready || (by < self_ && now >= phase_since_ + rival_wait))
             return refuse(by.address().to_string() + ' ' + *conflict);
-        greet_at(*entry, now + greet_again_after);
+        greet_at(entry, now + greet_again_after);
         return;
     }
     if (outcome.profile && matches(*outcome.profile))
-        admit(*entry, *outcome.profile);
+        admit(entry, *outcome.profile);
     else if (outcome.profile && !outcome.profile->is_early && phase_ == Phase::Greeting &&
-             entry->member.is_voting())
+             entry.member.is_voting())
         return refuse(by, *outcome.profile);
-    else if (entry->profile && greeted_instance == entry->profile->instance)
-        dismiss(*entry); // an instance that has appeared since the greeting stays
-    note_reply(*entry);
+    else if (entry.profile && greeting.instance == entry.profile->instance)
+        dismiss(entry); // an instance that has appeared since the greeting stays
+    note_reply(entry);
 }
 
 void Roster::on_segment(const UniqueAddress& from, std::string_view bytes, Instant now) {
@@ -427,6 +455,9 @@ void Roster::on_segment(const UniqueAddress& from, std::string_view bytes, Insta
         else
             receive(id_of(from), *std::move(message));
     }
+    // Any greeting that still waits is about a stall that has ended.
+    if (phase_ != Phase::Early && !entry->must_reply && !entry->channel->has_stalled())
+        greetings_.cancel(entry->id);
 }
 
 void Roster::receive(NodeId from, Message message) {
@@ -489,7 +520,7 @@ void Roster::flush_channels(Instant now) {
         };
         const auto [is_stalled, due] = entry.channel->flush(patience, now, send);
         flush_at(entry, due);
-        if (is_stalled && !is_greeting(entry)) greet_at(entry, now);
+        if (is_stalled && !is_greeting(entry)) greet_at(entry, now + greetings_.extra_wait(now));
     }
 }
 
@@ -499,15 +530,24 @@ void Roster::flush(Instant now) {
     start_early_greeting_if_due(now);
     while (const auto member = greetings_.take(port_.patience(), now)) {
         Entry& entry = entries_.at(*member);
-        if (entry.greeted_instance) continue; // on_greeted() decides whether another one is needed
-        entry.greeted_instance = entry.profile ? entry.profile->instance : 0;
-        entry.is_greeted_early = phase_ == Phase::Early;
-        entry.is_greeting_sent = entry.is_greeting_sent || entry.must_reply;
-        Profile own = own_profile();
-        if (awaited_voters_.contains(entry.id)) own.awaited = entry.id;
-        own.sees_crash_loop = sees_crash_loop(entry);
-        port_.greet(entry.member.unique_address(), own);
+        // Otherwise on_greeted() decides whether another one is needed.
+        if (!entry.awaits_outcome) send_greeting(entry, now);
     }
+}
+
+void Roster::send_greeting(Entry& entry, Instant now) {
+    entry.greeting = {.sent_at = now,
+                      .timeout = port_.patience() * greeting_timeout.after(entry.timeouts),
+                      .instance = entry.profile ? entry.profile->instance : 0,
+                      .is_early = phase_ == Phase::Early};
+    entry.awaits_outcome = true;
+    entry.is_greeting_sent = entry.is_greeting_sent || entry.must_reply;
+
+    Profile own = own_profile();
+    // After a timeout, the late reply may make this node ready without the reply to this greeting.
+    if (awaited_voters_.contains(entry.id) && entry.timeouts == 0) own.awaited = entry.id;
+    own.sees_crash_loop = sees_crash_loop(entry);
+    port_.greet(entry.member.unique_address(), own, entry.greeting);
 }
 
 Instant Roster::next_due() const {
@@ -522,7 +562,7 @@ void Roster::say_goodbye() {
     const std::string goodbye = encode(Segment{.from_instance = instance(), .is_goodbye = true});
     // A member whose reply is under way may have admitted this node already.
     for (const auto& [id, entry] : entries_)
-        if (id != self() && (entry.profile || entry.must_reply || entry.greeted_instance))
+        if (id != self() && (entry.profile || entry.must_reply || entry.awaits_outcome))
             port_.send(entry.member.unique_address(), goodbye);
     for (auto& [id, entry] : entries_) dismiss(entry);
     events_.clear();

@@ -52,10 +52,10 @@ public:
         bool must_reply = false;           ///< it is greeted until it does
         bool is_greeting_sent = false;     ///< the one that must_reply is about, at least once
         unsigned failed_greetings = 0;     ///< in a row
-        /// While a greeting is under way: the participant's instance at its start, or 0.
-        std::optional<std::uint64_t> greeted_instance;
-        bool is_greeted_early = false; ///< by that greeting
-        bool has_replied = false;      ///< to any greeting
+        unsigned timeouts = 0;             ///< of greetings, since the last reply in time
+        SentGreeting greeting;             ///< the latest
+        bool awaits_outcome = false;       ///< of that greeting
+        bool has_replied = false;          ///< to any greeting
     };
     struct Admitted {};
     struct Dismissed {
@@ -88,6 +88,8 @@ public:
     /// The reply to a greeting.
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs);
     void on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now);
+    void on_late_reply(const UniqueAddress& by, const SentGreeting& greeting, const Greeted& outcome,
+                       Instant now);
     void on_segment(const UniqueAddress& from, std::string_view bytes, Instant now);
     /// In order, except that a Survey waits until this node is ready.
     std::optional<Event> take_event();
@@ -122,7 +124,7 @@ public:
     std::span<const Entry* const> by_age() const noexcept { return by_age_; }
     /// Whether a greeting to that member is due or under way.
     bool is_greeting(const Entry& entry) const {
-        return entry.greeted_instance || greetings_.is_scheduled(entry.id);
+        return entry.awaits_outcome || greetings_.is_scheduled(entry.id);
     }
     /// Null for a node that is no participant.
     const Entry* participant(NodeId node) const noexcept;
@@ -157,6 +159,8 @@ private:
     void plan_meeting(Entry& entry, std::size_t members, Instant now);
     void greet_at(const Entry& entry, Instant due);
     void greet_again(Entry& entry, Instant now);
+    void send_greeting(Entry& entry, Instant now);
+    void take_outcome(Entry& entry, const SentGreeting& greeting, const Greeted& outcome, Instant now);
     void note_reply(Entry& entry);
     void check_ready();
     void index_members();

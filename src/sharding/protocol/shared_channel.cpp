@@ -71,6 +71,11 @@ bool SharedChannel::is_idle() const {
     return channel_.is_idle();
 }
 
+bool SharedChannel::has_stalled() const {
+    const std::scoped_lock lock{mutex_};
+    return channel_.has_stalled();
+}
+
 std::uint64_t SharedChannel::written() const {
     const std::scoped_lock lock{mutex_};
     return channel_.written();

@@ -41,6 +41,7 @@ public:
     Flushed flush(unsigned patience, Instant now, const Send& send);
     bool has_room() const;
     bool is_idle() const;
+    bool has_stalled() const;
     std::uint64_t written() const;
     std::uint64_t acknowledged() const;
     /// Refuses guests from now on.
