@@ -19,7 +19,7 @@ namespace muster {
 namespace {
 
 constexpr unsigned repairs_max = 3;
-/// The last repair of an author goes to the member at this place in the line of leaders.
+/// In a small cluster, the last repair of an author goes to the member at this place in the line of leaders.
 constexpr std::size_t successors_repaired = 4U << (repairs_max - 1);
 /// Installing acks costs O(members), so the leader gathers them for this long per member.
 constexpr Duration acks_gathered_per_member = std::chrono::microseconds{50};
@@ -116,6 +116,7 @@ void EagerGossip::follow_version(std::span<const UniqueAddress> excused, Instant
     version_ = id;
     const bool is_own_change = core_.held().is_made_here() && !core_.held().is_merged();
     is_author_ = (is_author_ || is_own_change) && leader() && !gossip().seen_by(*leader());
+    has_unshared_news_ = is_author_ && (has_unshared_news_ || (is_own_change && has_news_));
     books_.begin_term();
     repairs_ = 0;
     last_awaited_ack_.reset();
@@ -123,11 +124,25 @@ void EagerGossip::follow_version(std::span<const UniqueAddress> excused, Instant
     hurries_ = is_urgent(excused) || (forward_due_ && hurries_);
     // The authors have sent their changes to the leader. In a large cluster hundreds of members may merge
     // them, and each result would cost it a whole state.
-    const bool forwards_merge = core_.held().is_merged() && (forward_due_ || !is_large());
+    // After a mass failure, only the member on which the repairs meet may know who leads now.
+    const bool forwards_merge = core_.held().is_merged() &&
+                                (forward_due_ || !is_large() ||
+                                 (may_have_lost_leaders(state()) && common_repair_target() == core_.self()));
     forward_due_ = is_own_change || forwards_merge || is_leader();
     if (!forward_due_) change_kind_ = ChangeKind::Records;
     books_.await(is_leader() ? state().convergence_unseen(excused) : std::vector<UniqueAddress>{});
     if (is_repair_needed()) set_timer(out, CoreTimer::EagerRepair, repair_timer, repair_patience(now));
+    share_news_after_mass_failure(now);
+}
+
+/// No repair follows then, and the leader that gets the news may be the next one to be accused.
+void EagerGossip::share_news_after_mass_failure(Instant now) {
+    if (!has_unshared_news_ || !is_large() || leader_counts_as_busy_until(now) ||
+        !may_have_lost_leaders(state()))
+        return;
+    has_unshared_news_ = false;
+    if (const auto target = common_repair_target(); target && sender_.is_valid_target(*target))
+        books_.owe(*target);
 }
 
 // --- acks
@@ -382,6 +397,19 @@ std::optional<UniqueAddress> EagerGossip::leader_after(std::size_t failures) con
     return std::move(line.back());
 }
 
+std::optional<UniqueAddress> EagerGossip::common_repair_target() const {
+    if (!is_large()) return leader_after((4U << repairs_) - 1);
+
+    // A rack or a zone is a range of addresses, so the repairs go to the far half of the line. Unreachable
+    // members keep their places, because the authors do not agree on them yet.
+    std::vector<const Member*> line;
+    for (const Member& member : gossip().members())
+        if (member.is_voting() && state().is_own_dc(member) && leader_status.contains(member.status()))
+            line.push_back(&member);
+    if (line.empty()) return std::nullopt;
+    return line[line.size() * (repairs_max + 1 + repairs_) / (2 * repairs_max + 1)]->unique_address();
+}
+
 bool EagerGossip::is_stand_in_due() const {
     return repairs_ + 1 == repairs_max && successor() == core_.self();
 }
@@ -426,6 +454,7 @@ void EagerGossip::repair(Instant now, Effects& out) {
     if (now < due) return set_timer(out, CoreTimer::EagerRepair, repair_timer, due - now);
     const std::vector<UniqueAddress> targets = repair_targets(now, out);
     ++repairs_;
+    has_unshared_news_ = false;
     count(out, "cluster.eager.repaired", targets.size());
     for (const UniqueAddress& node : targets) sender_.send_gossip(node, out);
     if (repairs_ < repairs_max) set_timer(out, CoreTimer::EagerRepair, repair_timer, repair_patience(now));
@@ -451,9 +480,8 @@ std::vector<UniqueAddress> EagerGossip::repair_targets(Instant now, Effects& out
     } else if (is_author_) {
         std::erase(unseen, *leader());
         if (const auto next = successor(); next && std::erase(unseen, *next) != 0) targets.push_back(*next);
-        // The first few in line may have failed together. Then the accusations must meet on a later one.
         std::size_t others = core_.settings().eager.fanout - 1;
-        if (const auto later = leader_after((4U << repairs_) - 1);
+        if (const auto later = common_repair_target();
             later && others > 0 && std::erase(unseen, *later) != 0) {
             targets.push_back(*later);
             --others;

@@ -135,6 +135,9 @@ private:
     /// Who would lead if so many leaders failed in turn.
     std::optional<UniqueAddress> leader_after(std::size_t failures) const;
     std::optional<UniqueAddress> successor() const { return leader_after(1); }
+    /// The member on which the accusations of all authors meet if the first in line have failed together.
+    std::optional<UniqueAddress> common_repair_target() const;
+    void share_news_after_mass_failure(Instant now);
     /// Whether the next repair is the successor's broadcast in place of a leader that hangs.
     bool is_stand_in_due() const;
     std::vector<UniqueAddress> repair_targets(Instant now, Effects& out);
@@ -176,6 +179,8 @@ private:
     std::optional<Instant> last_forward_;
     ChangeKind change_kind_ = ChangeKind::Records; ///< of what has not been forwarded
     bool is_author_ = false;                       ///< of a change that the leader is not known to have
+    /// An own change, such as the first record about a member, has been sent only to the leader.
+    bool has_unshared_news_ = false;
     unsigned repairs_ = 0;
     std::optional<Instant> last_awaited_ack_; ///< of this version
 };
