@@ -334,7 +334,10 @@ bool GossipExchange::is_beyond_its_counters() const {
 }
 
 bool GossipExchange::retires(Effects& out) {
-    if (is_spent_ || !core_.is_initialized() || !is_beyond_its_counters()) return false;
+    if (is_spent_ || !core_.is_initialized()) return false;
+    // Every input ends here, but only a new version can change the counters.
+    const Hash128 version = core_.gossip().version_id();
+    if (std::exchange(counters_read_at_, version) == version || !is_beyond_its_counters()) return false;
     is_spent_ = true;
     count(out, "cluster.incarnation.spent");
     log(out, LogLevel::Error, "cluster.incarnation.spent", {},

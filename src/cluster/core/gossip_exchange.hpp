@@ -78,7 +78,8 @@ private:
     LeaderLinks leader_links_;
     GossipSender& sender_;
     RoundPace pace_{core_.settings(), static_cast<std::uint32_t>(core_.self().key().low)};
-    bool is_spent_ = false; ///< coordinated shutdown runs
+    Hash128 counters_read_at_; ///< a version of the gossip
+    bool is_spent_ = false;    ///< coordinated shutdown runs
 };
 
 } // namespace muster

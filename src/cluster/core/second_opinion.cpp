@@ -21,8 +21,6 @@ std::size_t testers_after(Duration waited, Duration period) noexcept {
 } // namespace
 
 void SecondOpinion::follow_records(Instant now) {
-    const Hash128 version = core_.gossip().version_id();
-    if (std::exchange(version_, version) == version) return;
     const auto before = std::exchange(accused_since_, {});
     const Reachability& table = core_.gossip().reachability();
     for (const auto& [node, accusers] : table.observers_by_unreachable()) {
@@ -40,11 +38,24 @@ void SecondOpinion::follow_records(Instant now) {
     }
 }
 
+void SecondOpinion::follow_records_of_joiners(Instant now) {
+    const MembershipState& state = *core_.membership();
+    auto before = std::exchange(unconfirmed_since_, {});
+    const Reachability records = state.dc_reach_excl_downed();
+    const Reachability believed = credible_records(state, records);
+    for (const UniqueAddress& node : records.all_unreachable())
+        if (node != state.self && believed.is_reachable(node))
+            unconfirmed_since_.emplace(node, before.try_emplace(node, now).first->second);
+}
+
 void SecondOpinion::look(Instant now, Effects& out) {
     disputed_.clear();
     if (core_.link_cost() == LinkCost::None) return;
+    if (const Hash128 version = core_.gossip().version_id(); std::exchange(version_, version) != version) {
+        follow_records(now);
+        follow_records_of_joiners(now);
+    }
     test_records_of_joiners(now, out);
-    follow_records(now);
     for (const auto& [node, since] : accused_since_) {
         if (now - since < core_.settings().failure_detector.alone_after) continue;
 
@@ -61,14 +72,7 @@ void SecondOpinion::test_records_of_joiners(Instant now, Effects& out) {
         return member.unique_address() < state.self && member.is_voting() && state.is_own_dc(member) &&
                member.up_number() != Member::never_up;
     };
-    auto before = std::exchange(unconfirmed_since_, {});
-    const Reachability records = state.dc_reach_excl_downed();
-    const Reachability believed = credible_records(state, records);
-    for (const UniqueAddress& node : records.all_unreachable()) {
-        if (node == state.self || !believed.is_reachable(node)) continue;
-
-        const Instant since = before.try_emplace(node, now).first->second;
-        unconfirmed_since_.emplace(node, since);
+    for (const auto& [node, since] : unconfirmed_since_) {
         std::size_t testers = testers_after(now - since, core_.settings().failure_detector.alone_after);
         // These signs of life outlive its process, so the first members test it in any case.
         if (state.latest().seen_by(node) || table.accuses_anybody(node))

@@ -33,6 +33,7 @@ public:
 
 private:
     void follow_records(Instant now);
+    void follow_records_of_joiners(Instant now);
     bool takes_part(const UniqueAddress& accused) const;
     void test_records_of_joiners(Instant now, Effects& out);
 

@@ -210,10 +210,11 @@ std::vector<Suspicion> WithdrawnSuspicions::since(Instant when) const {
 std::vector<UniqueAddress> unheard(const SbrModel& model) {
     std::vector<UniqueAddress> nodes;
     if (model.seen_by().empty()) return nodes; // nobody was asked yet
-    const std::vector<UniqueAddress> downable = model.downable();
     const std::vector<UniqueAddress> informed = model.informed();
     std::ranges::copy_if(model.unreachable(), std::back_inserter(nodes), [&](const UniqueAddress& node) {
-        return sorted_contains(downable, node) && !sorted_contains(informed, node);
+        const Member* const member = model.find(node);
+        return member != nullptr && !remove_unreachable.contains(member->status()) &&
+               !sorted_contains(informed, node);
     });
     return nodes;
 }

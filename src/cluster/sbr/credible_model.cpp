@@ -17,6 +17,7 @@ Reachability believed_records(const SbrModel& model) {
 
 std::vector<UniqueAddress> accused_by_joiners_only(const SbrModel& model) {
     if (!model.electorate() || model.unreachable().empty()) return {};
+    if (!may_have_joiners_record(model.reachability(), model.all_members())) return {};
     const Reachability believed = believed_records(model);
     std::vector<UniqueAddress> nodes;
     for (const UniqueAddress& node : model.unreachable()) {

@@ -137,6 +137,13 @@ std::size_t quorum_size_min(const DowningStrategy& strategy, const SbrModel& mod
     return count->quorum_size != 0 ? count->quorum_size : std::max<std::size_t>(elector_count(model) / 2, 1);
 }
 
+bool is_clear_majority(const DowningStrategy& strategy, const SbrElectorate& electorate,
+                       std::size_t electors) {
+    const auto all = std::ranges::count(electorate.entries, ElectorStatus::Voting, &ElectorateEntry::status);
+    return electorate.is_in_force && is_plain_majority(strategy) &&
+           2 * electors > static_cast<std::size_t>(all);
+}
+
 bool is_in_clear_majority(const DowningStrategy& strategy, const SbrModel& model) {
     if (!is_plain_majority(strategy) || is_self_in_a_record(model)) return false;
     if (model.electorate()) return 2 * model.unreachable_members().size() < elector_count(model);

@@ -41,4 +41,8 @@ bool keeps_this_side(const SbrModel& model, std::span<const UniqueAddress> nodes
 /// (§15.11).
 bool leaves_majority(const SbrModel& model, std::span<const UniqueAddress> nodes, std::uint64_t unreplaced);
 
+/// A quick test that needs no model. If it is true, any so many of the electors are a quorum.
+bool is_clear_majority(const DowningStrategy& strategy, const SbrElectorate& electorate,
+                       std::size_t electors);
+
 } // namespace muster

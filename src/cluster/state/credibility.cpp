@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "credibility.hpp"
 
+#include "observers.hpp"
 #include <algorithm>
 
 namespace muster {
 
+bool may_have_joiners_record(const Reachability& table, std::span<const Member> members) {
+    return may_have_observer(table, members,
+                             [](const Member& member) { return member.up_number() == Member::never_up; });
+}
+
 Reachability credible_records(const MembershipState& state, const Reachability& view) {
-    if (view.is_all_reachable()) return view;
+    if (view.is_all_reachable() || !may_have_joiners_record(view, state.members())) return view;
     return view.filter(
         [&](const Reachability::Record& record) { return is_credible(record, state.latest(), state.self); });
 }

@@ -22,6 +22,9 @@ bool is_credible(const Reachability::Record& record, const Members& members, con
            !has_been_up(record.subject) || !has_been_up(self);
 }
 
+/// A quick test. If it is false, all records of `table` are credible.
+bool may_have_joiners_record(const Reachability& table, std::span<const Member> members);
+
 /// `view` is the table of `state`, or one of its views.
 Reachability credible_records(const MembershipState& state, const Reachability& view);
 

@@ -75,6 +75,7 @@ void add_reachability_events(const Reachability& old_reach, const Reachability& 
 }
 
 bool believes_all_records(const MembershipState& state) {
+    if (!may_have_joiners_record(state.latest().reachability(), state.members())) return true;
     return std::ranges::all_of(
         state.latest().reachability().records(),
         [&](const Reachability::Record& record) { return is_credible(record, state.latest(), state.self); });

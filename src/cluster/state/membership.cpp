@@ -4,6 +4,7 @@
 #include "base/mutants.hpp"
 #include "base/sorted_vector.hpp"
 #include "credibility.hpp"
+#include "observers.hpp"
 #include "seen_positions.hpp"
 #include "voters.hpp"
 #include <algorithm>
@@ -203,6 +204,9 @@ Reachability MembershipState::dc_reach() const {
 Reachability MembershipState::dc_reach_excl_downed() const {
     const Lookup lookup{*this};
     const bool all_own = is_all_own_dc();
+    const auto is_down = [](const Member& member) { return member.status() == MemberStatus::Down; };
+    if (all_own && !may_have_observer(latest().reachability(), members(), is_down))
+        return latest().reachability();
     return rows_where(
         latest().reachability(),
         [&](const auto& observer) {

@@ -128,16 +128,23 @@ bool View::keeps_quorum_without(const MembershipState& state, std::span<const Un
 
 bool View::keeps_quorum_without(const SbrElectoratePtr& electorate,
                                 std::span<const UniqueAddress> absent) const {
+    if (!strategy_) return false;
+    const auto stays = [&](const ElectorateEntry& entry) {
+        return entry.status == ElectorStatus::Voting && !sorted_contains(absent, entry.node);
+    };
+    const auto count = static_cast<std::size_t>(std::ranges::count_if(electorate->entries, stays));
+    if (is_clear_majority(*strategy_, *electorate, count)) return true;
+
     std::vector<Member> staying;
     std::vector<UniqueAddress> voters;
     for (const ElectorateEntry& entry : electorate->entries) {
-        if (entry.status != ElectorStatus::Voting || sorted_contains(absent, entry.node)) continue;
+        if (!stays(entry)) continue;
         std::vector<std::string> roles = entry.roles;
         roles.push_back(dc_role(state_->self_data_center));
         staying.emplace_back(entry.node, MemberStatus::Up, std::move(roles));
         voters.push_back(entry.node);
     }
-    if (!strategy_ || voters.empty()) return false;
+    if (voters.empty()) return false;
     SbrModel model{voters.front(), state_->self_data_center};
     model.add_new(staying);
     model.set_electorate(electorate);
