@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/metrics.hpp>
+#include <muster/sharding/shard_group.hpp>
 #include <muster/sim/world.hpp>
 
 namespace muster::sim::large_cluster_test {
@@ -71,6 +72,73 @@ TEST(LargeCluster, SpreadsTheLossOfItsLeaderAndFortySuccessors) {
     world.partition(zone);
     EXPECT_TRUE(settles(world, size - zone.size(), 40s)) << world.disagreement();
     for (const std::size_t i : zone) EXPECT_FALSE(world[i].running());
+}
+
+WorldOptions options_with_crash_after(std::size_t nodes) {
+    WorldOptions options = options_for(nodes);
+    options.config.daemon.sbr.emplace().crash_after = 4s;
+    return options;
+}
+
+TEST(LargeCluster, RemovesTheKilledRackOfItsLeaderSoonAfterCrashAfter) {
+    constexpr std::size_t size = 300;
+    constexpr std::size_t rack = 18;
+    WorldOptions options = options_with_crash_after(size);
+    FailureDetectorSettings& detector = options.config.daemon.cluster.failure_detector;
+    detector = FailureDetectorSettings::wan();
+    detector.fast_heartbeat_interval = 2s;
+    World world{options};
+    world.start_all();
+    ASSERT_TRUE(settles(world, size, 10s));
+    world.run_for(12s);
+
+    for (const std::size_t i : first_in_line(world, rack)) world.crash(i);
+    EXPECT_TRUE(settles(world, size - rack, 6500ms)) << world.disagreement();
+}
+
+/// Some members of the zone lose all their fast monitors, and are accused when most others are unreachable.
+TEST(LargeCluster, HasANewLeaderSoonAfterTheZoneOfTheOldOneLosesPower) {
+    constexpr std::size_t size = 300;
+    World world{options_with_crash_after(size)};
+    world.start_all();
+    ASSERT_TRUE(settles(world, size, 10s));
+    world.run_for(12s);
+
+    for (const std::size_t i : first_in_line(world, size / 3)) world.power_off(i);
+    world.run_for(2500ms);
+    const auto leader = world[first_in_line(world, 1).front()].identity;
+    for (const std::size_t i : world.running()) ASSERT_EQ(world[i].snapshot().state->leader(), leader) << i;
+}
+
+TEST(LargeCluster, FindsTheCrashOfOneMemberOfAFrozenRack) {
+    constexpr std::size_t size = 60;
+    constexpr std::size_t rack = 6;
+    World world{options_with_crash_after(size)};
+    world.start_all();
+    ASSERT_TRUE(settles(world, size, 10s));
+    world.run_for(2s);
+
+    const std::vector<std::size_t> line = first_in_line(world, size);
+    for (const std::size_t i : std::span{line}.last(rack)) world.pause(i, 1h);
+    world.run_for(5s);
+    world.crash(line.back());
+    world.run_for(7s);
+    EXPECT_EQ(world[line.front()].snapshot().state->members().size(), size - 1);
+}
+
+TEST(LargeCluster, AShardGroupReceivesTheReplyToAGreetingThatHasTimedOut) {
+    World world{options_for(3)};
+    world.start_all();
+    ASSERT_TRUE(settles(world, 3, 10s));
+
+    world.pause(2, 5s);
+    ShardHost host{.begin = [](const ShardStart&) {}, .end = [](std::size_t) { return std::string{}; }};
+    const auto group =
+        ShardGroup::start(world[0].daemon(), {.name = "keys", .count = 1}, std::move(host)).value();
+    world.run_for(15s);
+    EXPECT_TRUE(group.runs(0));
+    EXPECT_EQ(sum_of(world, "node.asks"), 3) << "one greeting each, and one more after 2 s";
+    EXPECT_EQ(sum_of(world, "node.asks.answers.unexpected"), 0);
 }
 
 TEST(LargeCluster, RemovesAFrozenMemberWithoutARollCall) {
