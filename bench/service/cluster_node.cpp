@@ -274,12 +274,15 @@ int main(int argc, char** argv) {
     report(arguments.id, "loaded");
     if (std::string start; !std::getline(std::cin, start)) return EXIT_FAILURE;
 
-    auto service = config::Service::start_or_exit(std::move(loaded));
-    Application application{service.node(), service.runtime(), arguments};
-    std::thread{[&service, &application] {
-        for (std::string line; std::getline(std::cin, line);)
-            service.runtime().post([&application, line] { application.obey(line); });
-        std::_Exit(EXIT_FAILURE); // the driver is gone
-    }}.detach();
-    std::_Exit(service.run()); // without destructors, because the thread above still reads
+    return config::run_service(std::move(loaded), [&arguments](config::Service& service) -> int {
+        Application application{service.node(), service.runtime(), arguments};
+        std::thread{[&runtime = service.runtime(), &application] {
+            for (std::string line; std::getline(std::cin, line);)
+                runtime.post([&application, line] { application.obey(line); });
+            std::_Exit(EXIT_FAILURE); // the driver is gone
+        }}.detach();
+        // A downed node must not rejoin, because the driver counts exits. No destructor may run either,
+        // because the thread above still reads.
+        std::_Exit(service.run());
+    });
 }

@@ -22,7 +22,7 @@ sys.dont_write_bytecode = True
 from suite import builds, headline, markdown, removal  # noqa: E402
 from suite.clusters import delays, detection, driver, launcher, outcomes, parts, report, start, updates  # noqa: E402
 from suite.clusters import charts, churn, cluster, freezes, measurements, plans, rates, results, systems  # noqa: E402
-from suite.clusters import google_benchmark, overview  # noqa: E402
+from suite.clusters import google_benchmark, overview, racks  # noqa: E402
 from suite.clusters.clocks import DRIFT_MAX, HostClock  # noqa: E402
 from suite.clusters.costs import Cost  # noqa: E402
 from suite.clusters.delays import NEVER  # noqa: E402
@@ -205,6 +205,33 @@ def history(*busy_shares, throttled_share=0):
         idle += 1 - busy
         cpus.add(CpuSample(i / 4, idle, throttled_share * i / 4))
     return cpus
+
+
+class Racks(unittest.TestCase):
+    @staticmethod
+    def measure(last_removal):
+        """100 nodes. The victims freeze at 5 s, and all removals but one come at 25 s."""
+        one = cluster.Cluster(mock.Mock(**{'busiest.return_value': 0}), systems.Muster(), ROOT, 100, plans.HEADLINE, 0)
+        one.members = list(range(100))
+
+        def act(steps):
+            for victim in (step.node for step in steps):
+                for member in one.members:
+                    one.seen.add(last_removal if (victim, member) == (96, 7) else 25, member, 'removed', victim, 0)
+            return [5] * len(steps)
+
+        with mock.patch.multiple(one, act=act, wait=lambda is_done, _: is_done()):
+            return racks.measure(one)[racks.NAME]
+
+    def test_the_row_has_the_time_until_the_last_member_has_removed_the_last_victim(self):
+        told = Headline.result()
+        told['runs'][3]['measurements'][racks.NAME] = outcome = self.measure(28)
+        self.assertEqual(outcome['figures']['victims'], 6)
+        self.assertIn('| 6 % frozen, all removed | muster | | 23.0 s | |', overview.by_size(told))
+        self.assertIn('rack_removal/muster/nodes:100', [one['name'] for one in google_benchmark.entries(told)])
+
+    def test_one_missing_removal_is_a_failure(self):
+        self.assertRaisesRegex(cluster.Broken, '6 frozen nodes were not removed', self.measure, NEVER)
 
 
 class Saturation(unittest.TestCase):
@@ -446,7 +473,7 @@ class Driver(unittest.TestCase):
         self.assertEqual(flags[0], ('--failover-after=1500ms',))
         self.assertEqual([flags[1][-1], flags[3][-1]], ['-suspicion-mult=40', '-suspicion-mult=20'])  # 10 and 100 nodes
 
-    def test_the_headline_starts_each_cluster_once_and_a_failing_size_costs_no_other(self):
+    def test_the_headline_starts_a_second_cluster_only_for_the_rack_and_a_failing_size_costs_no_other(self):
         def start_cluster(one, *rest):
             if one.size == 100:
                 raise cluster.Broken('late')
@@ -454,7 +481,7 @@ class Driver(unittest.TestCase):
 
         used = set()
         self.run_all(start_cluster, lambda _, one: used.add(one), plans.HEADLINE)
-        self.assertEqual(sorted(one.size for one in used), [10] * 4 + [1000] * 2)
+        self.assertEqual(sorted(one.size for one in used), [10] * 6 + [1000] * 4)
         self.assertEqual({case.split()[0] for case, _ in self.marks()}, {'100'})
 
     def test_the_short_form_measures_everything_at_one_count_whichever_are_given(self):

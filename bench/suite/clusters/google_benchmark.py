@@ -11,7 +11,7 @@ import re
 from pathlib import Path
 from typing import Any, Iterator
 
-from . import freezes, updates
+from . import freezes, racks, updates
 from .outcomes import Outcome, was_saturated
 
 SUFFIX = ".benchmark.json"
@@ -20,7 +20,7 @@ Result = dict[str, Any]
 Entry = dict[str, Any]
 
 _FAMILIES = {updates.NAME: "gossip_update", freezes.SUSPICION: "first_suspicion", freezes.REMOVAL: "removal",
-             "idle": "idle_cpu_per_second"}
+             "idle": "idle_cpu_per_second", racks.NAME: "rack_removal"}
 
 
 def _times(measurement: str, figures: dict[str, Any]) -> Entry:

@@ -3,7 +3,7 @@
 
 from typing import Callable, NamedTuple, Optional
 
-from . import batches, churn, detection, freezes, plans, rates, updates
+from . import batches, churn, detection, freezes, plans, racks, rates, updates
 from .cluster import Cluster
 from .outcomes import Outcome
 from .plans import Plan
@@ -42,18 +42,20 @@ _ALL = (
                 {DEFAULTS: 25, DETECTION: 10}),
     Measurement(plans.CHURN, (churn.NAME,), churn.measure, {DEFAULTS: 22, THROUGHPUT: 22}, overloads=True),
 )
-# The search comes last, so that its overload costs no second start.
+# Only the headline has the rack, which costs a second start.
 _BRIEF = (
     Measurement(plans.FREEZES, (freezes.SUSPICION, freezes.REMOVAL), lambda cluster, _: freezes.measure_wave(cluster),
                 {DEFAULTS: 25, DETECTION: 12, SLOWED: 40}),
     Measurement(plans.UPDATES, (updates.NAME,), updates.measure_rate, {DEFAULTS: 22, THROUGHPUT: 22, SLOWED: 40},
+                overloads=True),
+    Measurement(plans.RACK, (racks.NAME,), lambda cluster, _: racks.measure(cluster), {DEFAULTS: 30, SLOWED: 50},
                 overloads=True),
 )
 
 
 def planned(plan: Plan, tuning: str, size: int) -> list[Measurement]:
     if plan.is_brief(tuning):
-        return [one for one in _BRIEF if tuning in one.seconds]
+        return [one for one in _BRIEF if tuning in one.seconds and (plan.all_brief or one.title != plans.RACK)]
     searches = plan.searches if size == (plan.main_count or size) else 1
     return [one for one in _ALL if tuning in one.seconds and not plan.omits(tuning, one.title, size)
             for _ in range(searches if one.repeated else 1)]

@@ -4,7 +4,7 @@
 from typing import Any, NamedTuple, Optional
 
 from ..markdown import figure, table
-from . import freezes, report, updates
+from . import freezes, racks, report, updates
 from .outcomes import SATURATED, Outcome, was_saturated
 from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, RECOMMENDED, SLOWED, THROUGHPUT, Setup
 
@@ -24,13 +24,15 @@ class Figure(NamedTuple):
 
 _MUSTER = Setup(MUSTER, DEFAULTS)
 _MEMBERLIST = Setup(MEMBERLIST, DEFAULTS)
+_RACK_TITLE = f"{racks.PERCENT} % frozen, all removed"
 _FIGURES = (Figure("Updates seen by all", updates.NAME, "per_s", (_MUSTER, _MEMBERLIST, Setup(MEMBERLIST, THROUGHPUT))),
             Figure("Frozen node suspected", freezes.SUSPICION, "p50_ms", (_MUSTER, _MEMBERLIST)),
             Figure("Frozen node removed", freezes.REMOVAL, "p50_ms", (_MUSTER, Setup(MUSTER, DETECTION), _MEMBERLIST)),
+            Figure(_RACK_TITLE, racks.NAME, "p50_ms", (_MUSTER, _MEMBERLIST)),
             Figure("Idle packets per node", "idle", "packets_per_s", (_MUSTER, _MEMBERLIST)))
 _SUFFIXES = {DEFAULTS: "", DETECTION: f" `{RECOMMENDED}`", THROUGHPUT: ", tuned"}
 _IN_A_SENTENCE = {updates.NAME: "updates", freezes.SUSPICION: "suspicion", freezes.REMOVAL: "removal",
-                  "idle": "idle nodes"}
+                  racks.NAME: "mass removal", "idle": "idle nodes"}
 
 
 def _count(nodes: int) -> str:
@@ -91,12 +93,13 @@ def points(result: Result) -> str:
         idle = found["idle"].get("figures")
         return [_count(run["nodes"]), run["system"], _text(found.get(updates.NAME), "per_s"),
                 trials(found.get(freezes.SUSPICION)), trials(found.get(freezes.REMOVAL)),
-                _text(found.get(freezes.REMOVAL), "pause_ms"), _text(found["idle"], "packets_per_s"),
+                _text(found.get(freezes.REMOVAL), "pause_ms"), _text(found.get(racks.NAME), "p50_ms"),
+                _text(found["idle"], "packets_per_s"),
                 f"{figure(idle['cpu_ms_per_s'])} ms/s" if idle else "",
                 ", ".join(name for key, name in _IN_A_SENTENCE.items() if was_saturated(found.get(key, {})))]
 
-    head = ["Nodes", "System", "Updates", "First suspicion", "Removed by all", "Earliest removal", "Idle packets",
-            "Idle CPU", "Full cores limited"]
+    head = ["Nodes", "System", "Updates", "First suspicion", "Removed by all", "Earliest removal", _RACK_TITLE,
+            "Idle packets", "Idle CPU", "Full cores limited"]
     started = (run for run in result["runs"] if "settings" in run)
     return f"{table(head, map(cells, started))}\n\n{report.hosts_and_settings(result)}"
 

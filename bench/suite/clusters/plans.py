@@ -13,6 +13,7 @@ SUSPICION = "first suspicion, idle"
 SUSPICION_LOADED = "first suspicion, under load"
 REMOVAL = "final removal"
 FREEZES = "frozen nodes"
+RACK = "a frozen rack"
 PAUSES = "longest pauses"
 BATCHES = "joins and leaves"
 CHURN = "churn"
@@ -58,7 +59,7 @@ class Plan:
         return max((count for count in self.counts if count <= self.main_count_max), default=min(self.counts))
 
     def is_brief(self, tuning: str) -> bool:
-        """Whether one cluster is started, for frozen nodes and the rate of updates alone."""
+        """Whether only frozen nodes and the rate of updates are measured."""
         return self.all_brief or tuning == SLOWED
 
     def omits(self, tuning: str, measurement: str, size: int) -> bool:
@@ -92,7 +93,7 @@ SHORT = replace(PUBLISHED, name="short", counts=(10, 100), seconds_max=585, tria
                 search_seconds=20, search_precision=1.35, trial_seconds=0,
                 simulated_counts=(1000,), simulated_seconds_max=60, omitted=frozenset({(THROUGHPUT, CHURN)}),
                 slow=_WAITS_OF_DEFAULTS | _UNDER_LOAD | {(DETECTION, PAUSES), (DEFAULTS, CHURN), (THROUGHPUT, UPDATES)})
-HEADLINE = replace(SHORT, name="headline", counts=(10, 100, 1000), seconds_max=1200, search_precision=1.2,
+HEADLINE = replace(SHORT, name="headline", counts=(10, 100, 1000), seconds_max=1680, search_precision=1.2,
                    search_seconds=25, trial_seconds=10, simulated_counts=(), all_brief=True,
                    setups=(*(Setup(MUSTER, tuning) for tuning in (DEFAULTS, DETECTION, SLOWED)),
                            *(Setup(MEMBERLIST, tuning) for tuning in (DEFAULTS, THROUGHPUT, SLOWED))))
