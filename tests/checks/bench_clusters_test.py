@@ -227,7 +227,7 @@ class Racks(unittest.TestCase):
         told = Headline.result()
         told['runs'][3]['measurements'][racks.NAME] = outcome = self.measure(28)
         self.assertEqual(outcome['figures']['victims'], 6)
-        self.assertIn('| 6 % frozen, all removed | muster | | 23.0 s | |', overview.by_size(told))
+        self.assertIn('| 6 % frozen, removed | muster | | 23.0 s | |', overview.by_size(told))
         self.assertIn('rack_removal/muster/nodes:100', [one['name'] for one in google_benchmark.entries(told)])
 
     def test_one_missing_removal_is_a_failure(self):

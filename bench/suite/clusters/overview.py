@@ -24,7 +24,7 @@ class Figure(NamedTuple):
 
 _MUSTER = Setup(MUSTER, DEFAULTS)
 _MEMBERLIST = Setup(MEMBERLIST, DEFAULTS)
-_RACK_TITLE = f"{racks.PERCENT} % frozen, all removed"
+_RACK_TITLE = f"{racks.PERCENT} % frozen, removed"
 _FIGURES = (Figure("Updates seen by all", updates.NAME, "per_s", (_MUSTER, _MEMBERLIST, Setup(MEMBERLIST, THROUGHPUT))),
             Figure("Frozen node suspected", freezes.SUSPICION, "p50_ms", (_MUSTER, _MEMBERLIST)),
             Figure("Frozen node removed", freezes.REMOVAL, "p50_ms", (_MUSTER, Setup(MUSTER, DETECTION), _MEMBERLIST)),

@@ -5,7 +5,7 @@ import time
 
 from . import delays
 from .cluster import Broken, Cluster, Step
-from .outcomes import Outcome, measured
+from .outcomes import Figures, Outcome, measured
 
 NAME = "rack removal"
 PERCENT = 6
@@ -24,5 +24,5 @@ def measure(cluster: Cluster) -> dict[str, Outcome]:
     if not cluster.wait(lambda: cluster.all_reported("removed", victims, cluster.members), seconds_max):
         raise Broken(f"{len(victims)} frozen nodes were not removed within {seconds_max:.0f} s")
     removed_at = max(max(cluster.seen.times("removed", victim, cluster.members)) for victim in victims)
-    figures = {**delays.summary([removed_at - frozen_at]), "victims": len(victims)}
+    figures: Figures = {**delays.summary([removed_at - frozen_at]), "victims": len(victims)}
     return {NAME: measured(figures, cluster.testbed.busiest(frozen_at, time.monotonic()))}

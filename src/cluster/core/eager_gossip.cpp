@@ -140,9 +140,10 @@ void EagerGossip::share_news_after_mass_failure(Instant now) {
     if (!has_unshared_news_ || !is_large() || leader_counts_as_busy_until(now) ||
         !may_have_lost_leaders(state()))
         return;
+    const auto target = common_repair_target();
+    if (!target || !sender_.is_valid_target(*target)) return;
+    books_.owe(*target);
     has_unshared_news_ = false;
-    if (const auto target = common_repair_target(); target && sender_.is_valid_target(*target))
-        books_.owe(*target);
 }
 
 // --- acks
@@ -407,7 +408,11 @@ std::optional<UniqueAddress> EagerGossip::common_repair_target() const {
         if (member.is_voting() && state().is_own_dc(member) && leader_status.contains(member.status()))
             line.push_back(&member);
     if (line.empty()) return std::nullopt;
-    return line[line.size() * (repairs_max + 1 + repairs_) / (2 * repairs_max + 1)]->unique_address();
+    for (unsigned repair = repairs_; repair < repairs_max; ++repair) {
+        const Member& member = *line[line.size() * (repairs_max + 1 + repair) / (2 * repairs_max + 1)];
+        if (gossip().reachability().is_reachable(member.unique_address())) return member.unique_address();
+    }
+    return std::nullopt;
 }
 
 bool EagerGossip::is_stand_in_due() const {

@@ -75,6 +75,7 @@ struct SentGreeting {
     std::chrono::milliseconds timeout{};
     std::uint64_t instance = 0; ///< of the participant, or 0
     bool is_early = false;
+    bool shares_address = false; ///< so the reply may be that of another incarnation
     bool operator==(const SentGreeting&) const = default;
 };
 

@@ -384,7 +384,7 @@ void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant
 void Roster::on_late_reply(const UniqueAddress& by, const SentGreeting& greeting, const Greeted& outcome,
                            Instant now) {
     Entry* const entry = find(by);
-    if (!entry || has_ended() || !outcome.has_replied) return;
+    if (!entry || has_ended() || !outcome.has_replied || greeting.shares_address) return;
     greetings_.on_reply(greeting.sent_at, now);
 
     // A member that took no part may have begun to since, and then relies on its reply to the later greeting.
@@ -456,8 +456,10 @@ void Roster::on_segment(const UniqueAddress& from, std::string_view bytes, Insta
             receive(id_of(from), *std::move(message));
     }
     // Any greeting that still waits is about a stall that has ended.
-    if (phase_ != Phase::Early && !entry->must_reply && !entry->channel->has_stalled())
+    if (phase_ != Phase::Early && !entry->must_reply && !entry->channel->has_stalled()) {
         greetings_.cancel(entry->id);
+        entry->timeouts = 0;
+    }
 }
 
 void Roster::receive(NodeId from, Message message) {
@@ -539,7 +541,8 @@ void Roster::send_greeting(Entry& entry, Instant now) {
     entry.greeting = {.sent_at = now,
                       .timeout = port_.patience() * greeting_timeout.after(entry.timeouts),
                       .instance = entry.profile ? entry.profile->instance : 0,
-                      .is_early = phase_ == Phase::Early};
+                      .is_early = phase_ == Phase::Early,
+                      .shares_address = entry.shares_address};
     entry.awaits_outcome = true;
     entry.is_greeting_sent = entry.is_greeting_sent || entry.must_reply;
 

@@ -52,7 +52,7 @@ public:
         bool must_reply = false;           ///< it is greeted until it does
         bool is_greeting_sent = false;     ///< the one that must_reply is about, at least once
         unsigned failed_greetings = 0;     ///< in a row
-        unsigned timeouts = 0;             ///< of greetings, since the last reply in time
+        unsigned timeouts = 0;             ///< of greetings, in a row
         SentGreeting greeting;             ///< the latest
         bool awaits_outcome = false;       ///< of that greeting
         bool has_replied = false;          ///< to any greeting

@@ -18,9 +18,16 @@ protected:
     static constexpr std::size_t size = 100;
     static std::string host(std::size_t i) { return "m" + std::to_string(100 + i); }
 
-    SampledPoll() {
+    static SbrSettings settings_with(std::chrono::milliseconds failover_after) {
+        SbrSettings settings = settings_of("keep-majority", 20'000);
+        settings.failover_after = failover_after;
+        return settings;
+    }
+
+    explicit SampledPoll(std::chrono::milliseconds failover_after = {})
+        : leader{host(0), settings_with(failover_after)} {
         const auto member_at = [](std::size_t i) {
-            return member(host(i), MemberStatus::Up, {detail::crash_role(4s)});
+            return member(host(i), MemberStatus::Up, {detail::crash_role(4s), "muster:failover"});
         };
         SbrElectorate electorate{.is_in_force = true};
         for (std::size_t i = 0; i < size; ++i) {
@@ -55,6 +62,7 @@ protected:
 
     void reply_to(const VoteRequest& request) {
         VoteReply reply{request.to, request.from, VotePhase::Poll, request.ballot};
+        if (unanswered.contains(request.to)) reply.nodes = {victim};
         if (refused.contains(request.to)) {
             reply.nodes = {victim};
             reply.electorate =
@@ -66,11 +74,12 @@ protected:
     }
 
     const UniqueAddress victim = node(host(size - 1));
-    Resolver leader{host(0), settings_of("keep-majority", 20'000)};
+    Resolver leader;
     FailureHistory history;
     EarlyVerdict early;
     Instant now{4s};
-    std::set<UniqueAddress> refused; ///< the members whose connections the victim refuses
+    std::set<UniqueAddress> refused;    ///< the members whose connections the victim refuses
+    std::set<UniqueAddress> unanswered; ///< those whose probes only time out
     bool others_reply = true;
     Effects after_replies;
 };
@@ -108,6 +117,23 @@ TEST_F(SampledPoll, EarlierRepliesMakeNoMajorityForAVerdict) {
     others_reply = true;
     for (int i = 0; i < 2; ++i) poll();
     EXPECT_EQ(early.wanted(), std::vector{victim});
+}
+
+class PollWithFailoverAfter : public SampledPoll {
+protected:
+    PollWithFailoverAfter() : SampledPoll{1500ms} {}
+};
+
+TEST_F(PollWithFailoverAfter, AsksAllDuringAHoldAndRenewsItWithoutAQuorum) {
+    early.on_stall(Instant{-10s});
+    others_reply = false;
+    while (now < Instant{9900ms}) ASSERT_EQ(poll(), size - 1);
+
+    others_reply = true;
+    unanswered = {node(host(70)), node(host(80))};
+    for (int i = 0; i < 10; ++i) poll();
+    EXPECT_TRUE(early.wanted().empty());
+    EXPECT_EQ(early.obstacle(), "no quorum has answered this node");
 }
 
 } // namespace
