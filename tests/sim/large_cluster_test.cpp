@@ -105,7 +105,7 @@ TEST(LargeCluster, HasANewLeaderSoonAfterTheZoneOfTheOldOneLosesPower) {
     world.run_for(12s);
 
     for (const std::size_t i : first_in_line(world, size / 3)) world.power_off(i);
-    world.run_for(2500ms);
+    world.run_for(2s);
     const auto leader = world[first_in_line(world, 1).front()].identity;
     for (const std::size_t i : world.running()) ASSERT_EQ(world[i].snapshot().state->leader(), leader) << i;
 }

@@ -425,8 +425,10 @@ Duration EagerGossip::repair_patience(Instant now) const {
     const auto links = static_cast<Duration::rep>(1 + members / members_per_repair_after);
     const Duration answer = health_.stretch(core_.settings().eager.repair_after) + 4 * health_.lag(now);
     // The only answer to a follower is the broadcast, which the leader may be holding back.
-    const Duration held_back =
-        !hurries_ || is_stand_in_due() ? pace_.hold_max(members) : pace_.batch_window(members);
+    // It does so only after another broadcast. In a large cluster, that one delays the repair when it
+    // arrives, so the first repair only has to allow for its way.
+    const Duration window = pace_.batch_window(members) / (is_large() && repairs_ == 0 ? 2 : 1);
+    const Duration held_back = !hurries_ || is_stand_in_due() ? pace_.hold_max(members) : window;
     return links * answer + (is_leader() ? Duration{} : held_back) +
            (is_link_missing() ? links * link_time : Duration{}) +
            (hurries_ ? Duration{} : 2 * unhurried_interval);
