@@ -13,7 +13,7 @@ namespace {
 using namespace std::chrono_literals;
 
 /// Member 0 leads. Members 70 and 80 accuse the last one, whose crash-after is over.
-class SampledPoll : public testing::Test {
+class SampledPoll : public ::testing::Test {
 protected:
     static constexpr std::size_t size = 100;
     static std::string host(std::size_t i) { return "m" + std::to_string(100 + i); }
