@@ -319,7 +319,7 @@ TEST_F(CrossingGreetings, OneThatHasBeenSentMustGetItsReply) {
     EXPECT_FALSE(is_ready_after_greeting(id_of(world.nodes[0]->address)));
 }
 
-class LateReplies : public CrossingGreetings {
+class LateGreetingReplies : public CrossingGreetings {
 protected:
     const Roster::Entry& entry() { return roster.value().entries().at(id_of(other())); }
     SentGreeting greet() {
@@ -343,25 +343,25 @@ protected:
     const Greeted without_group{true};
 };
 
-TEST_F(LateReplies, OneMakesTheRepetitionNeedless) {
+TEST_F(LateGreetingReplies, OneMakesTheRepetitionNeedless) {
     EXPECT_TRUE(is_ready_after(greet_in_vain(), without_group));
     EXPECT_FALSE(roster.value().is_greeting(entry()));
 }
 
-TEST_F(LateReplies, ThatOfAParticipantCountsAlsoAfterARepetition) {
+TEST_F(LateGreetingReplies, ThatOfAParticipantCountsAlsoAfterARepetition) {
     const SentGreeting first = greet_in_vain();
     greet();
     EXPECT_TRUE(is_ready_after(first, as_host));
     EXPECT_TRUE(entry().is_host());
 }
 
-TEST_F(LateReplies, ThatOfAMemberWithoutTheGroupIsOutdatedByARepetition) {
+TEST_F(LateGreetingReplies, ThatOfAMemberWithoutTheGroupIsOutdatedByARepetition) {
     const SentGreeting first = greet_in_vain();
     greet();
     EXPECT_FALSE(is_ready_after(first, without_group));
 }
 
-TEST_F(LateReplies, WithoutOneTheGreetingIsRepeatedWithAGrowingTimeout) {
+TEST_F(LateGreetingReplies, WithoutOneTheGreetingIsRepeatedWithAGrowingTimeout) {
     for (const auto timeout : {2s, 4s, 8s, 8s}) EXPECT_EQ(greet_in_vain().timeout, timeout);
 }
 
