@@ -50,7 +50,7 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     overview.NAME: [(PERFORMANCE, "headline", overview.points)],
     clusters.NAME: [(CLUSTERS, "clusters", report.circumstances), (CLUSTERS, "start", report.start),
                     (CLUSTERS, "idle", partial(report.idle, cites_headline=True)),
-                    (CLUSTERS, "detection", report.detection),
+                    (CLUSTERS, "detection", partial(report.detection, cites_headline=True)),
                     (CLUSTERS, "updates", partial(report.gossip, cites_headline=True)),
                     (CLUSTERS, "largest", report.largest),
                     (CLUSTERS, "faults", report.kinds_of_fault), (CLUSTERS, "changes", report.other_changes)],

@@ -663,6 +663,14 @@ class Headline(unittest.TestCase):
         told['runs'].append(run_of('muster', systems.SLOWED, 2000, idle=IDLE) | {'fitting_nodes': 1000})
         self.assertRegex(overview.by_size(told), r'(?s)by all \| muster \| overloaded .* 2 000 nodes were too many')
 
+    def test_a_removal_that_did_not_end_is_overloaded_only_on_full_cores(self):
+        told = self.result()
+        for busy, text in ((1, 'overloaded'), (0.5, 'missed')):
+            figures = {**delays.summary([NEVER, NEVER]), 'pause_ms': 30_000}
+            told['runs'][-1]['measurements']['removal'] = outcomes.measured(figures, busy)
+            self.assertIn(f'| | memberlist | 6.00 s | 10.0 s | {text} |', overview.by_size(told))
+            self.assertIn(f'| 0.700 s | {text} | 30.0 s |', overview.points(told))
+
     def test_hosts_with_cpu_to_spare_are_not_called_a_limit(self):
         told = self.result()
         told |= {'runs': told['runs'][:3], 'hosts': [{'name': name, 'cores': 8} for name in 'ab']}
@@ -686,6 +694,17 @@ class Headline(unittest.TestCase):
         self.assertIn('555/s', page)
         self.assertRegex(page, r'\| 100 \| muster \| \[headline\S+ \| 1.00 B/s \| \[headline')
         self.assertIn('| 300 | muster | 1.00 ms/s | 1.00 B/s | 40.0/s |', page)
+
+    def test_the_other_forms_publish_no_second_time_of_its_removals(self):
+        def run(nodes, removed):
+            return run_of(nodes=nodes, idle=IDLE, removal=outcomes.measured(delays.summary([removed]), 0),
+                          **{'SIGSTOP, idle': outcomes.measured(delays.summary([0.7]), 0)})
+
+        told = result() | {'runs': [run(100, 27.7), run(300, 25.5)]}
+        page = self.published(told)['clusters.md']
+        self.assertIn('27 700 ms', report.details(told))
+        self.assertIn('| 100 | muster | [headline] | | [headline] | |', page)
+        self.assertIn('| 300 | muster | 700 ms | 1 | 25 500 ms | 1 |', page)
 
     def test_every_point_of_the_chart_is_in_the_table(self):
         told = self.result()

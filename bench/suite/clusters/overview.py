@@ -54,7 +54,7 @@ def _text(outcome: Optional[Outcome], key: str) -> str:
     if key == "per_s":
         return report.sustained_rate(outcome)
     if (value := outcome["figures"][key]) is None:
-        return "missed"
+        return "overloaded" if was_saturated(outcome) else "missed"
     return f"{figure(value / 1000)} s" if key.endswith("_ms") else f"{figure(value)}/s"
 
 
@@ -84,7 +84,7 @@ def by_size(result: Result) -> str:
 def points(result: Result) -> str:
     """Every point of the chart, with its settings."""
     def trials(outcome: Optional[Outcome]) -> str:
-        if outcome and "figures" in outcome:
+        if outcome and outcome.get("figures", {}).get("p50_ms") is not None:
             return report.median_and_range(outcome["figures"], " s", 1e-3)
         return _text(outcome, "p50_ms")
 

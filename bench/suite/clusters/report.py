@@ -121,12 +121,18 @@ def idle(result: Result, cites_headline: bool = False) -> str:
     return _joined(_table(result, "idle", [*_COST_HEAD, "Memory", "Descriptors", "Most descriptors"], cells))
 
 
-def _freezes(result: Result) -> str:
+def _freezes(result: Result, cites_headline: bool) -> str:
+    def reaction(run: Run, outcome: Optional[Outcome]) -> list[str]:
+        if not outcome or "mark" in outcome:
+            return [_trials_cell(outcome), ""]
+        if cites_headline and _is_in_headline(run):
+            return [_HEADLINE_LINK, ""]
+        return [_trials_cell(outcome), str(outcome["figures"]["samples"])]
+
     def cells(run: Run) -> list[str]:
         found = run["measurements"]
         pauses = (_cells(found.get(name), _time("tolerated_ms"), Column("trials")) for name in freezes.PAUSES.values())
-        reactions = ([_trials_cell(outcome), str((outcome or {}).get("figures", {}).get("samples", ""))]
-                     for outcome in (found["SIGSTOP, idle"], found.get(freezes.REMOVAL)))
+        reactions = (reaction(run, outcome) for outcome in (found["SIGSTOP, idle"], found.get(freezes.REMOVAL)))
         return [cell for pair in (*reactions, *pauses) for cell in pair]
 
     titles = ("First suspicion", "Removed by all", *(f"Longest {name}" for name in freezes.PAUSES.values()))
@@ -145,8 +151,9 @@ def _suspicions(result: Result, condition: str) -> str:
     return _table(result, f"suspicions, {condition}", head + ["Replies"] * (condition == "loaded"), cells)
 
 
-def detection(result: Result) -> str:
-    return _joined("A frozen node in an idle cluster:", _freezes(result))
+def detection(result: Result, cites_headline: bool = False) -> str:
+    """`cites_headline` is as for idle()."""
+    return _joined("A frozen node in an idle cluster:", _freezes(result, cites_headline))
 
 
 def kinds_of_fault(result: Result) -> str:
