@@ -86,7 +86,9 @@ check_drop_ins() {
     printf '[Service]\nWatchdogSec=60\n' >"$unit.d/watchdog.conf"
     upgrade_from 0.9.0+1
     [ ! -e "$kept" ]
-    rm "$unit.d/watchdog.conf"
+    printf '[Service]\nExecStart=\nExecStart=/usr/local/bin/wrapper\n' >"$unit.d/wrapper.conf"
+    upgrade_from 0.9.0+1
+    rm "$kept" "$unit.d/wrapper.conf" "$unit.d/watchdog.conf" # the wrapper may feed that watchdog itself
 
     printf '[Service]\nExecStart=/usr/bin/muster-node\n' >"$unit"
     upgrade_from 0.9.0+1
