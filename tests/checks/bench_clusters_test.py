@@ -731,6 +731,14 @@ class Headline(unittest.TestCase):
         self.assertEqual(found['gossip_update/muster_slower_heartbeats/nodes:1000'], (10_000, 'us'))
         self.assertEqual(found['removal/memberlist/nodes:10'], (6000, 'ms'))
 
+    def test_an_error_for_google_benchmark_has_all_fields_of_its_family(self):
+        told = self.result()
+        measured = {one['name']: set(one) - {'label'} for one in google_benchmark.entries(told)}
+        for run in told['runs']:
+            run['measurements'] = dict.fromkeys(run['measurements'], outcomes.failed('late', 0))
+        self.assertEqual({one['name']: set(one) - {'error_occurred', 'error_message'}
+                          for one in google_benchmark.entries(told)}, measured)
+
     def published(self, told):
         """The files that publishing changes."""
         root = pathlib.Path(tempfile.mkdtemp())

@@ -21,6 +21,8 @@ Entry = dict[str, Any]
 
 _FAMILIES = {updates.NAME: "gossip_update", freezes.SUSPICION: "first_suspicion", freezes.REMOVAL: "removal",
              "idle": "idle_cpu_per_second", racks.NAME: "rack_removal"}
+_COUNTERS = {updates.NAME: ("items_per_second",), freezes.REMOVAL: ("tolerated_pause_ms",),
+             "idle": ("packets_per_second",)}
 
 
 def _times(measurement: str, figures: dict[str, Any]) -> Entry:
@@ -41,14 +43,14 @@ def _times(measurement: str, figures: dict[str, Any]) -> Entry:
 
 
 def _error(measurement: str, outcome: Outcome) -> Entry:
-    """It keeps the unit of its family, because compare.py pairs only entries with equal units."""
+    """It has the fields of its family for scripts that read them, and the unit by which compare.py pairs entries."""
     is_rate = measurement == updates.NAME
     if "mark" in outcome:
         message = f"{outcome['mark']}: {outcome['reason']}"
     else:
         message = "no rate was sustained" if is_rate else "too few trials finished for a median"
     return {"error_occurred": True, "error_message": message, "iterations": 0, "real_time": 0, "cpu_time": 0,
-            "time_unit": "us" if is_rate else "ms"}
+            "time_unit": "us" if is_rate else "ms", **dict.fromkeys(_COUNTERS.get(measurement, ()), 0)}
 
 
 def entries(result: Result) -> Iterator[Entry]:
