@@ -115,7 +115,7 @@ void add_limits(Settings& s, Config& config) {
     s.add("association-bytes-max", size(t.association_bytes_max, 1),
           "Maximum bytes of unacknowledged tells per peer.");
     s.add("pace-bursts", boolean(t.pace_bursts),
-          "Keeps awaited tells at the pace of the link even while their queue has room.");
+          "Keeps streams of async_tell and async_publish at the pace of the link.");
     s.add("priority-bytes-max", size(t.priority_bytes_max, 1),
           "Maximum bytes of unacknowledged priority tells per peer.");
     s.add("tell-window-bytes", size(t.tell_window_bytes, 64 * 1024, 1024 * 1024 * 1024),

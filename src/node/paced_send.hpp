@@ -2,7 +2,8 @@
 #pragma once
 /// Keeps the callers of async_tell and async_publish at the pace of their link (transport.md, Pacing).
 ///
-/// Pacing changes neither whether nor when a tell is queued. It only delays the report of success.
+/// Pacing changes neither whether nor when a tell is queued. It only delays the report of success. That still
+/// delays the caller's next tell, which a leave may then cut off. So only pace_bursts turns pacing on.
 #include "net/send_budget.hpp"
 #include "transport/paced_target.hpp"
 #include <muster/node/awaited_send.hpp>
@@ -49,8 +50,6 @@ inline bool may_block_loop(const SendCaller& caller) noexcept {
 inline void pace(SendCaller& caller, PacedTarget& target, std::string_view recipient, const Tell& tell,
                  Duration timeout = Duration::max()) {
     if (may_block_loop(caller)) return;
-    // `send || timer` discards the outcome of a cancelled send, so its caller would repeat a queued tell.
-    if (caller->is_cancellable() && !target.paces_bursts()) return;
     if (!caller->is_paced()) caller = std::make_shared<PacedSend>(std::move(caller));
     target.hold(caller, recipient, tell.payload.size(), timeout);
 }

@@ -267,7 +267,7 @@ result<void> Publisher::check_wait(const UniqueAddress& node, const Peer& peer, 
 /// A replay does not use the window's reserve, because a quiet topic would overtake the others there.
 void Publisher::send_waiting(const UniqueAddress& node, Peer& peer) {
     const bool was_replaying = std::exchange(peer.is_replaying, false);
-    const bool was_window_full = std::exchange(peer.waits_for_window, false);
+    peer.waits_for_window = false;
     const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
     if (!waiting) return;
     drop_cancelled(peer, *waiting);
@@ -287,8 +287,6 @@ void Publisher::send_waiting(const UniqueAddress& node, Peer& peer) {
         }
 
         charge(peer, copy.message.key, cost_of(copy.message.topic(), copy.message.tell->view()));
-        // The lane may be empty by now, because a burst can fill the whole window before its first mark.
-        if (was_window_full && copy.publication && peer.paced) peer.paced->start_pacing();
         auto send_copy = [outcomes = outcomes_, copy, node] {
             send(outcomes, copy.message.topic(), copy.message.tell->view(), node, copy.publication);
         };

@@ -14,12 +14,6 @@ public:
     /// Null if the route has another kind of target. Valid as long as the route.
     static PacedTarget* of(const TellRoute& route) noexcept;
 
-    /// TcpTransportOptions::pace_bursts.
-    virtual bool paces_bursts() const noexcept = 0;
-    /// Paces the calls from now on, until their stream ends. For a full window outside the transport.
-    virtual void start_pacing() = 0;
-    /// False if the link can take all queued tells now. It takes no lock.
-    virtual bool may_be_ahead_of_link() const noexcept = 0;
     /// False if hold() would keep no call. It takes no lock.
     virtual bool may_hold() const noexcept = 0;
     /// Keeps `call` until the link can take the tells that would now precede one to `recipient`, but no

@@ -107,9 +107,6 @@ protected:
             lane = world.config(1).transport.association_bytes_max / chunk_bytes;
         }
         world[0].runtime->pause();
-        // The stream reaches the end of its lane only once the transport has stopped pacing it.
-        world[1].daemon().tell(world[0].address(), {.target_path = "/user/other"});
-        run_for(400ms);
         accepted = 0;
         stream(timeout);
     }

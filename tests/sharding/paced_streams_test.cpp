@@ -30,6 +30,7 @@ struct StreamSetup {
     Duration round_trip = 30ms;
     std::size_t io_loops = 0;
     std::size_t socket_bytes = std::size_t{64} << 20;
+    std::size_t keys = 1; ///< of entities; tells to several may overtake each other
 };
 
 /// Node 1 streams to node 0. At the default rate, a full queue would delay an ask by 1.7 s.
@@ -56,7 +57,9 @@ protected:
     void start_recipients() {
         const auto handler = [this](const Delivery& tell) {
             if (tell.is_question()) return static_cast<void>(tell.reply({}));
-            EXPECT_EQ(std::stoul(std::string{tell.text().substr(0, 10)}), arrived++);
+            const std::size_t number = std::stoul(std::string{tell.text().substr(0, 10)});
+            EXPECT_TRUE(number == arrived || setup.keys > 1) << number << " in place of " << arrived;
+            ++arrived;
         };
         for (const char* const path : {"/user/sink", "/user/other"})
             kept.push_back(node(0).receive(path, handler).value());
@@ -74,7 +77,8 @@ protected:
         const Tell tell{.target_path = "/user/sink", .payload = payload_of(payload)};
         if (GetParam() == StreamTo::Topic) return topics[1].async_publish("news", tell, std::move(token));
         if (GetParam() == StreamTo::Entity)
-            return entities[1].async_tell("key", tell, timeout, std::move(token));
+            return entities[1].async_tell(std::to_string(started % setup.keys), tell, timeout,
+                                          std::move(token));
         return node(1).async_tell((*world)[0].address, tell, std::move(token));
     }
     auto count_success() {
@@ -331,17 +335,11 @@ class DefaultStreams : public PacedStreams {
 protected:
     DefaultStreams() { paces_bursts = false; }
 
-    void expect_burst_not_to_wait() {
-        tells_max = started + 3'000'000 / setup.tell_bytes;
+    void expect_burst_not_to_wait(std::size_t bytes = 3'000'000) {
+        tells_max = started + bytes / setup.tell_bytes;
         spawn();
         world->run_for(1ms);
         EXPECT_EQ(succeeded, tells_max);
-    }
-    void expect_backlog_to_drain_at_full_rate() {
-        world->run_for(500ms);
-        EXPECT_GT(share_of_link(4s), 0.95);
-        EXPECT_LT((started - arrived) * setup.tell_bytes, 1'500'000U);
-        expect_quick_asks_on_a_full_link();
     }
 };
 
@@ -357,63 +355,30 @@ TEST_P(DefaultStreams, DoNotHoldABurstOfLargeTellsThatFits) {
     expect_burst_not_to_wait();
 }
 
-TEST_P(DefaultStreams, ArePacedFromAFullQueueUntilTheyEnd) {
-    start({});
-    spawn();
-    expect_backlog_to_drain_at_full_rate();
-    world->run_for(110ms);
-    expect_burst_not_to_wait();
-}
-
-TEST_P(DefaultStreams, ArePacedOnceLargeTellsHaveFilledTheirQueue) {
-    start({.tell_bytes = 400'000});
-    spawn();
-    expect_backlog_to_drain_at_full_rate();
-}
-
-TEST_P(DefaultStreams, ArePacedFromAWorkerWithIoLoops) {
-    start({.tell_bytes = 2000, .io_loops = 2});
-    boost::asio::co_spawn(node(1).workers()[0]->executor(), stream(), boost::asio::detached);
-    expect_backlog_to_drain_at_full_rate();
-}
-
-TEST_P(DefaultStreams, ArePacedAgainAfterThePeerHasPaused) {
+TEST_P(DefaultStreams, FillTheirQueueAgainAndAgain) {
     start({});
     spawn();
     world->run_for(4s);
-    world->pause(0, 1s);
-    world->run_for(1s);
-    expect_backlog_to_drain_at_full_rate();
+    const auto is_far_ahead = [this] { return succeeded > arrived + 3'000'000 / setup.tell_bytes; };
+    EXPECT_TRUE(world->run_until(is_far_ahead, 2s));
 }
 
-TEST_P(DefaultStreams, AreNotPacedAfterOneThatEndedWithItsFirstWait) {
+TEST_P(DefaultStreams, DoNotHoldABurstRightAfterOneThatFilledItsQueue) {
     start({});
+    tells_max = 12'000'000 / setup.tell_bytes;
     spawn();
-    world->run_for(1ms);
+    ASSERT_TRUE(world->run_until([this] { return arrived == tells_max; }, 10s));
+    world->run_for(2 * setup.round_trip);
+    expect_burst_not_to_wait(1'000'000);
+}
+
+class DefaultEntityStreams : public DefaultStreams {};
+
+TEST_P(DefaultEntityStreams, FillTheBufferOfTheirTypeBehindAFullLane) {
+    start({.tell_bytes = 1000, .bytes_per_second = 12'500'000, .round_trip = 2ms, .keys = 1000});
+    expect_burst_not_to_wait(20'000'000);
+    world->leave(1);
     finish();
-    world->run_for(110ms);
-    expect_burst_not_to_wait();
-}
-
-TEST_P(DefaultStreams, HoldNoCallThatCanBeCancelled) {
-    start({});
-    spawn();
-    world->run_for(5s);
-    tells_max = 0;
-    ASSERT_TRUE(world->run_until([this] { return succeeded == started; }, 1s));
-
-    tells_max = started + 100;
-    boost::asio::co_spawn((*world)[1].runtime->executor(), stream(),
-                          boost::asio::bind_cancellation_slot(cancellation.slot(), boost::asio::detached));
-    world->run_for(1ms);
-    EXPECT_EQ(succeeded, tells_max);
-    for (int i = 0; i < 50; ++i) send([](const result<void>&) {});
-    send(count_success());
-    world->run_for(1ms);
-    EXPECT_EQ(succeeded, tells_max) << "the lane is paced";
-    send(boost::asio::bind_cancellation_slot(cancellation.slot(), count_success()));
-    world->run_for(1ms);
-    EXPECT_EQ(succeeded, tells_max + 1);
 }
 
 std::string name_of_stream(const testing::TestParamInfo<StreamTo>& test) {
@@ -426,6 +391,7 @@ INSTANTIATE_TEST_SUITE_P(To, PacedStreams,
 INSTANTIATE_TEST_SUITE_P(To, DefaultStreams,
                          testing::Values(StreamTo::Handler, StreamTo::Topic, StreamTo::Entity),
                          name_of_stream);
+INSTANTIATE_TEST_SUITE_P(To, DefaultEntityStreams, testing::Values(StreamTo::Entity), name_of_stream);
 
 } // namespace
 } // namespace muster::test

@@ -8,7 +8,6 @@
 #include <array>
 #include <atomic>
 #include <boost/asio/awaitable.hpp>
-#include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <cstdint>
 #include <memory>
@@ -29,9 +28,6 @@ public:
     void complete(result<void> outcome) final;
     bool is_over() const noexcept final;
     void note_queued() noexcept final;
-    bool is_cancellable() const noexcept final { return is_cancellable_; }
-    /// Before the send is started.
-    void set_cancellable(bool has_slot) noexcept { is_cancellable_ = has_slot; }
 
     // For the coroutine, after the send was started.
     bool has_outcome() const noexcept { return (state_.load(std::memory_order_acquire) & is_stored) != 0; }
@@ -48,7 +44,6 @@ private:
     static constexpr unsigned is_queued = 8;
 
     std::atomic<unsigned> state_{0};
-    bool is_cancellable_ = false;
     result<void> outcome_;
     SendCaller waiter_;
 };
@@ -138,7 +133,6 @@ template <class Handler, class Start>
 void start_send(Handler handler, const boost::asio::any_io_executor& fallback, const Start& start) {
     if constexpr (decltype(detail::is_coroutine_handler(&handler))::value) {
         auto send = std::make_shared<AwaitedSend>();
-        send->set_cancellable(boost::asio::get_associated_cancellation_slot(handler).is_connected());
         {
             const CoroutineSends scope;
             start(SendCaller{send});
@@ -164,8 +158,6 @@ concept UseAwaitable = is_use_awaitable<std::remove_cvref_t<Token>>;
 template <class Executor>
 boost::asio::awaitable<result<void>, Executor> await_send(boost::asio::use_awaitable_t<Executor> token,
                                                           std::shared_ptr<PreparedSend> send) {
-    const boost::asio::cancellation_state cancellation = co_await boost::asio::this_coro::cancellation_state;
-    send->set_cancellable(cancellation.slot().is_connected());
     {
         const CoroutineSends scope;
         send->start(send);

@@ -46,8 +46,6 @@ public:
     virtual void note_queued() noexcept {}
     /// Whether the caller's token is use_future.
     virtual bool is_future() const noexcept { return false; }
-    /// Whether the caller has a cancellation slot.
-    virtual bool is_cancellable() const noexcept { return false; }
     /// Whether this is a PacedSend.
     virtual bool is_paced() const noexcept { return false; }
 };
@@ -88,14 +86,12 @@ public:
     /// Called once, right after construction, on the initiating thread.
     void watch_cancellation() {
         auto slot = boost::asio::get_associated_cancellation_slot(*handler_);
-        is_cancellable_ = slot.is_connected();
-        if (is_cancellable_)
+        if (slot.is_connected())
             slot.assign([weak = this->weak_from_this()](boost::asio::cancellation_type) {
                 if (auto self = weak.lock()) self->complete(self->outcome_of_cancellation());
             });
     }
     void note_queued() noexcept override { is_queued_.store(true, std::memory_order_release); }
-    bool is_cancellable() const noexcept override { return is_cancellable_; }
     bool is_future() const noexcept override {
         return is_future_executor<boost::asio::associated_executor_t<Handler>>;
     }
@@ -160,7 +156,6 @@ private:
     const void* context_ = nullptr;
     std::atomic<bool> claimed_{false};
     std::atomic<bool> is_queued_{false};
-    bool is_cancellable_ = false;
 };
 
 /// Calls complete() once; destroyed uncalled (the daemon or its Runtime is gone) it completes with

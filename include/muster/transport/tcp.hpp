@@ -172,8 +172,8 @@ struct TcpTransportOptions {
     /// all loops together. It needs a Runtime from make_runtime() or the simulator, and no
     /// decorate_connection.
     std::size_t io_loops = 0;
-    /// async_tell and async_publish keep the pace of the link from the first message, and not only once they
-    /// have filled a queue (guide/tells.md, Streams beside other messages). For slow or lossy links.
+    /// async_tell and async_publish keep the pace of the link, so that a stream delays no other message. Read
+    /// what your code must then allow for in guide/tells.md, Streams beside other messages.
     bool pace_bursts = false;
 
     /// Errors: Errc::invalid_argument with subject "setting <name>".

@@ -20,11 +20,6 @@ constexpr std::chrono::milliseconds lane_wait_max{50};
 
 bool has_time_for_lane(Duration timeout) noexcept { return timeout >= 2 * lane_wait_max; }
 
-/// A slow entity alone is no reason to pace the other senders of its lane.
-void pace_after_wait(detail::PacedTarget* lane) {
-    if (lane != nullptr && lane->may_be_ahead_of_link()) lane->start_pacing();
-}
-
 } // namespace
 
 void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
@@ -146,7 +141,6 @@ bool Router::admit(Shard shard, Instant now, std::size_t budget) {
                     if (placed.told == TellResult::Queued) flushing_.insert(shard);
                 }
                 if (placed.told == TellResult::Full) break;
-                pace_after_wait(path.owner ? path.owner->paced : nullptr);
             }
             outcomes.push_back(placed);
             traffic.tells_by_key.remove(party_named(next.message.key));

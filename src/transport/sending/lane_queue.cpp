@@ -197,15 +197,6 @@ void LaneQueue::end_holds() {
     });
 }
 
-void LaneQueue::start_pacing() {
-    if (!pacer_.turn_on()) return;
-    lifeline_.use([&](net::Runtime& loop, Counters&) {
-        loop.post([this, &loop, weak = owner_.weak_from_this()] {
-            if (auto owner = weak.lock()) pacer_.watch_stream(loop, std::move(owner));
-        });
-    });
-}
-
 void LaneQueue::wake_runner() {
     if (lifeline_.loan().borrow([this]() noexcept { return owner_.send_directly(); })) return;
     bool here = false;
@@ -361,7 +352,6 @@ std::size_t LaneQueue::drop_waiting(TellResult result) {
 
 /// Through the Runtime, since a callback may call anything.
 void LaneQueue::complete(std::vector<Outbox::Done> calls, TellResult result) {
-    if (result == TellResult::Queued && !calls.empty()) start_pacing();
     for (auto& done : calls)
         lifeline_.post_callback([done = std::move(done), result]() mutable { done(result); });
 }

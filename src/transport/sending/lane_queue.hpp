@@ -42,9 +42,9 @@ struct LaneTerms {
 class LaneQueue {
 public:
     LaneQueue(QueueOwner& owner, Lifeline& lifeline, std::shared_ptr<ChunkPool> chunks,
-              const Outbox::Limits& limits, std::size_t tell_bytes_max, Pacer::Mode pace_mode)
+              const Outbox::Limits& limits, std::size_t tell_bytes_max)
         : owner_(owner), lifeline_(lifeline), outbox_(std::move(chunks), limits),
-          large_(outbox_, tell_bytes_max), pacer_(large_, pace_mode) {}
+          large_(outbox_, tell_bytes_max) {}
 
     TellResult tell(const Tell& tell) {
         if (takes_small_at_once()) [[likely]] {
@@ -61,12 +61,9 @@ public:
     /// As TellRoute::when_room.
     result<void> when_room(RoomWaiter waiter);
     /// As those of PacedTarget.
-    bool may_hold() const noexcept { return pacer_.is_on() && may_be_ahead_of_link(); }
+    bool may_hold() const noexcept { return outbox_.is_beyond_pace_limit() || large_.any(); }
     void hold(HeldCall call, std::string_view recipient, std::size_t payload_bytes, Duration timeout);
     void end_holds();
-    bool may_be_ahead_of_link() const noexcept { return outbox_.is_beyond_pace_limit() || large_.any(); }
-    /// Paces the calls from now on, until their stream ends. Any thread.
-    void start_pacing();
 
     /// What take() gave. It counts against the limits until release().
     struct Taken {
@@ -139,7 +136,7 @@ private:
     Lifeline& lifeline_;
     Outbox outbox_;
     LargeTells large_;
-    Pacer pacer_;
+    Pacer pacer_{large_};
     Slice definitions_; ///< of the texts in what was queued before begin()
     std::uint64_t mark_ = 0;
     bool interns_ = false;

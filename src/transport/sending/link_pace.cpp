@@ -26,8 +26,7 @@ void LinkPace::acknowledged(const wire::LanePosition& position, LaneQueue* queue
     // The reply to a keepalive is no progress.
     if (!queue || (position.received == before.received && position.limit == before.limit)) return;
 
-    const bool is_idle =
-        position.received == frames().end() && (!queue->may_be_ahead_of_link() || queue->empty());
+    const bool is_idle = position.received == frames().end() && (!queue->may_hold() || queue->empty());
     queue->pacer().set_stalls_at(is_idle ? Instant::max() : now + stall_time());
     queue->pacer().allow(std::max(allowed_bytes(now), is_idle ? Outbox::unpaced_bytes : 0));
 }

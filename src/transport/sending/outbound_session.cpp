@@ -135,7 +135,8 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
     // A fragmented tell holds all its room until its end is confirmed.
     if (taken.of_large.large != 0) stream_->sender.request_ack(lane);
     stream_->parts.clear();
-    if (lane == wire::Lane::Ordinary) stream_->pace.refilled(queue.pacer(), context_.now());
+    if (lane == wire::Lane::Ordinary && queues_.is_paced())
+        stream_->pace.refilled(queue.pacer(), context_.now());
     context_.counters.tells_sent.add(taken.tells);
     return taken.tells;
 }
@@ -205,7 +206,7 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
         checked_at_.reset();
     }
     for (const wire::Lane lane : wire::all_lanes) release(lane, stream_->sender.consumed(lane));
-    pace(frame);
+    if (queues_.is_paced()) pace(frame);
     if (!ack) return std::nullopt;
     settle(ack->lane);
     stream_->note_ack(context_.now());

@@ -42,7 +42,6 @@ struct Pacer::Calls {
     std::shared_ptr<void> owner;
     net::Runtime* loop = nullptr;
     net::TimerId timer{};
-    int quiet_checks = 0;
     PacedCalls small;
     PacedCalls large;
 };
@@ -53,19 +52,7 @@ std::optional<Pacer::Position> Pacer::backlog_before(std::string_view recipient)
     return std::nullopt;
 }
 
-void Pacer::watch_stream(net::Runtime& loop, std::shared_ptr<void> owner) {
-    if (!calls_.expired()) return;
-    if (outbox().probe(0) == Outbox::Put::Closed) return end_stream();
-
-    const auto calls = std::make_shared<Calls>();
-    calls->owner = std::move(owner);
-    calls->loop = &loop;
-    calls_ = calls;
-    check_later(calls);
-}
-
 void Pacer::hold(Call call, net::Runtime& loop, std::shared_ptr<void> owner) {
-    if (!is_on()) return; // the stream has ended while the call came from another thread
     const Instant now = loop.monotonic_now();
     if (now >= stalls_at_) return lift();
     const Position position = call.position;
@@ -74,10 +61,15 @@ void Pacer::hold(Call call, net::Runtime& loop, std::shared_ptr<void> owner) {
     if (position.bytes <= limit) return;
     if (stalls_at_ == Instant::max()) stalls_at_ = now + opening_max;
 
-    watch_stream(loop, std::move(owner));
-    const std::shared_ptr<Calls> calls = calls_.lock();
-    if (!calls || calls->size() >= outbox().limits().waiting_max) return;
-    calls->quiet_checks = 0;
+    std::shared_ptr<Calls> calls = calls_.lock();
+    if (!calls) {
+        if (outbox().probe(0) == Outbox::Put::Closed) return;
+        calls_ = calls = std::make_shared<Calls>();
+        calls->owner = std::move(owner);
+        calls->loop = &loop;
+        check_later(calls);
+    }
+    if (calls->size() >= outbox().limits().waiting_max) return;
     (position.is_in_large_queue ? calls->large : calls->small).add(std::move(call), position.bytes - limit);
 }
 
@@ -91,14 +83,8 @@ void Pacer::lift() {
     outbox().set_pace_limit(std::nullopt);
     large_.set_pace_limit(std::nullopt);
     release_allowed();
-    const std::shared_ptr<Calls> calls = calls_.lock();
-    end_stream();
-    if (calls) calls->loop->cancel(calls->timer);
-}
-
-void Pacer::end_stream() {
-    is_on_.store(mode_ == Mode::Always, std::memory_order_relaxed);
-    calls_.reset();
+    if (const std::shared_ptr<Calls> calls = std::exchange(calls_, {}).lock())
+        calls->loop->cancel(calls->timer);
 }
 
 void Pacer::release_allowed() {
@@ -115,7 +101,7 @@ void Pacer::check_later(const std::shared_ptr<Calls>& calls) {
         if (now >= stalls_at_) return lift();
         calls->small.release_due(now + check_interval);
         calls->large.release_due(now + check_interval);
-        if (calls->size() == 0 && ++calls->quiet_checks == quiet_checks_max) return end_stream();
+        if (calls->size() == 0) return calls_.reset();
         check_later(calls);
     });
 }

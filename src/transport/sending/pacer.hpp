@@ -11,9 +11,6 @@
 /// quarter of the backlog or more.
 ///
 /// A lane that stalls has no limit until it moves again, so that its queue still buffers a burst.
-///
-/// Programs rely on a burst that fits its queue not to wait. So by default the Pacer is on only from the end
-/// of a wait for room until that stream ends or stalls. The limits follow the link also while it is off.
 #include "large_tells.hpp"
 #include "outbox.hpp"
 #include "transport/paced_target.hpp"
@@ -32,10 +29,6 @@ public:
     static constexpr Duration check_interval = std::chrono::milliseconds{10};
     /// A lane whose connection or session takes longer to open counts as stalled.
     static constexpr Duration opening_max = std::chrono::milliseconds{500};
-    /// A stream has ended when the timer has found no call beyond the limits so many times in a row.
-    static constexpr int quiet_checks_max = 10;
-
-    enum class Mode : std::uint8_t { Never, AfterFullQueue, Always };
 
     /// The end of the tells that a call waits for.
     struct Position {
@@ -49,16 +42,7 @@ public:
         Instant deadline;
     };
 
-    Pacer(LargeTells& large, Mode mode) noexcept : large_(large), mode_(mode), is_on_(mode == Mode::Always) {}
-
-    /// Any thread.
-    bool is_on() const noexcept { return is_on_.load(std::memory_order_relaxed); }
-    /// A stream has filled its queue. True if watch_stream() must follow. Any thread.
-    bool turn_on() noexcept {
-        return mode_ == Mode::AfterFullQueue && !is_on_.exchange(true, std::memory_order_relaxed);
-    }
-    /// Starts the timer that notices the end of the stream. `owner` keeps this object.
-    void watch_stream(net::Runtime& loop, std::shared_ptr<void> owner);
+    explicit Pacer(LargeTells& large) noexcept : large_(large) {}
 
     /// Nothing if a tell to `recipient` need not wait. Any thread.
     std::optional<Position> backlog_before(std::string_view recipient) const;
@@ -67,7 +51,7 @@ public:
 
     /// The link can take `bytes` more than the writer has taken.
     void allow(std::size_t bytes);
-    /// Removes the limits until the next allow(), ends the stream, and leaves no timer behind.
+    /// Removes the limits until the next allow(), and leaves no timer behind.
     void lift();
     /// When the lane counts as stalled, unless it moves before. Instant::max() while it is idle.
     Instant stalls_at() const noexcept { return stalls_at_; }
@@ -77,13 +61,10 @@ private:
     struct Calls;
 
     Outbox& outbox() const noexcept { return large_.outbox(); }
-    void end_stream();
     void release_allowed();
     void check_later(const std::shared_ptr<Calls>& calls);
 
     LargeTells& large_;
-    const Mode mode_;
-    std::atomic<bool> is_on_;
     Instant stalls_at_ = Instant::max();
     std::weak_ptr<Calls> calls_; ///< their timer owns them, so that they do not outlive the Runtime
 };

@@ -26,7 +26,7 @@ TellQueues::TellQueues(QueueOwner& owner, Context& context, std::size_t frame_by
       tell_bytes_max_(context.options.tell_bytes_max), chunks_(context.runtime.chunks()),
       limits_{context.options.association_bytes_max, context.options.waiting_tells_max,
               context.options.waiting_bytes_max, frame_bytes_max},
-      pace_mode_(context.options.pace_bursts ? Pacer::Mode::Always : Pacer::Mode::AfterFullQueue) {}
+      is_paced_(context.options.pace_bursts) {}
 
 TellQueues::~TellQueues() {
     for (const wire::Lane lane : wire::all_lanes) delete find(lane);
@@ -37,8 +37,7 @@ LaneQueue& TellQueues::make(wire::Lane lane) {
     if (LaneQueue* const known = find(lane)) return *known;
     Outbox::Limits limits = limits_;
     if (lane == wire::Lane::Priority) limits.bytes_max = priority_bytes_max_;
-    const Pacer::Mode mode = lane == wire::Lane::Ordinary ? pace_mode_ : Pacer::Mode::Never;
-    auto queue = std::make_unique<LaneQueue>(owner_, *lifeline_, chunks_, limits, tell_bytes_max_, mode);
+    auto queue = std::make_unique<LaneQueue>(owner_, *lifeline_, chunks_, limits, tell_bytes_max_);
     if (terms_) queue->begin(*terms_);
     queue->large().limit(peer_tell_bytes_max_);
     if (suspended_) queue->suspend(false);

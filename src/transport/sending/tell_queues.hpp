@@ -25,13 +25,8 @@ public:
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
         queue_for(tell).tell_when_room(tell, std::move(done));
     }
-    bool paces_bursts() const noexcept override { return pace_mode_ == Pacer::Mode::Always; }
-    void start_pacing() override { get(wire::Lane::Ordinary).start_pacing(); }
-    bool may_be_ahead_of_link() const noexcept override {
-        const LaneQueue* const queue = find(wire::Lane::Ordinary);
-        return queue != nullptr && queue->may_be_ahead_of_link();
-    }
     bool may_hold() const noexcept override {
+        if (!is_paced_) return false;
         const LaneQueue* const queue = find(wire::Lane::Ordinary);
         return queue != nullptr && queue->may_hold();
     }
@@ -43,6 +38,7 @@ public:
     void end_holds() override {
         if (may_hold()) get(wire::Lane::Ordinary).end_holds();
     }
+    bool is_paced() const noexcept { return is_paced_; }
     wire::Lane lane_for(const Tell& tell) const noexcept {
         if (tell.priority) [[unlikely]]
             return wire::Lane::Priority;
@@ -77,7 +73,7 @@ public:
     std::size_t begin(const wire::Agreement& agreement);
     /// In place of begin(), before the first tell, if the queues lead to this node itself.
     void begin_locally() {
-        pace_mode_ = Pacer::Mode::Never;
+        is_paced_ = false;
         begin(wire::agreed_by_all);
     }
     void suspend(bool resumable);
@@ -117,7 +113,7 @@ private:
     const std::shared_ptr<ChunkPool> chunks_;
     const Outbox::Limits limits_;
     wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owned
-    Pacer::Mode pace_mode_;                        ///< of the ordinary lane
+    bool is_paced_;                                ///< with pace_bursts, if the queues lead to a link
 
     BriefMutex mutex_; ///< for the state that a new lane has to catch up with, below
     std::uint64_t peer_tell_bytes_max_ = UINT64_MAX;
