@@ -31,11 +31,6 @@ void check(const auto& outcome) {
     if (!outcome) fail(outcome.error().message());
 }
 
-/// The library of a baseline may lack the setting.
-void pace_bursts(auto& transport) {
-    if constexpr (requires { transport.pace_bursts; }) transport.pace_bursts = true;
-}
-
 class MusterEnd {
 public:
     explicit MusterEnd(config::Service& service) : node_(service.node()), runtime_(service.runtime()) {
@@ -196,7 +191,5 @@ int serve(config::Service& service) {
 } // namespace muster::bench::links
 
 int main(int argc, char** argv) {
-    muster::config::Config config = muster::config::load_or_exit(argc, argv);
-    muster::bench::links::pace_bursts(config.node.transport);
-    return muster::config::run_service(std::move(config), muster::bench::links::serve);
+    return muster::config::run_service(muster::config::load_or_exit(argc, argv), muster::bench::links::serve);
 }

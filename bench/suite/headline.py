@@ -50,8 +50,8 @@ def _of_links(result: Result) -> dict[str, Row]:
         return _median(link_report.values(result, name, 30, side), SITUATIONS[name].unit)
 
     return {workload: [cell(name, links.MUSTER), f"plain TCP: {cell(name, links.TCP)}"]
-            for workload, name in (("Stream, 30 ms link", "stream"),
-                                   ("Ask beside a stream, 30 ms link, `pace-bursts`", "beside"))}
+            for workload, name in (("Ask beside a stream, 30 ms link", "beside"),
+                                   ("The same with `--pace-bursts`", "paced"))}
 
 
 # Each gives the cells of muster and of the peer, by workload.

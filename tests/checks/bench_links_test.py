@@ -108,15 +108,16 @@ class Tables(unittest.TestCase):
         for folder in ('src/doc/charts', 'bench'):
             (self.root / folder).mkdir(parents=True)
         shutil.copy(ROOT / 'bench/README.md', self.root / 'bench')
-        (self.root / 'README.md').write_text('<!-- bench: messages -->\n| Stream, 30 ms link |\n<!-- bench: end -->')
+        (self.root / 'README.md').write_text('<!-- bench: messages -->\n| Ask beside a stream, 30 ms link |\n'
+                                             '<!-- bench: end -->')
         (self.root / 'src/doc/performance.md').write_text('<!-- bench: links -->\n<!-- bench: end -->')
         (self.root / 'links.json').write_text(json.dumps(found))
         return tool('publish.py', '--root', self.root, self.root / 'links.json').stderr
 
     def test_a_result_is_published_on_three_pages_with_a_chart(self):
         self.assertEqual(self.publish(result()), '')
-        for page, text in (('README.md', '| Ask beside a stream, 30 ms link, `pace-bursts` | 7.1.0 | '
-                                         '30.0 ms | plain TCP: 60.0 ms |'),
+        for page, text in (('README.md', '| Ask beside a stream, 30 ms link | 7.1.0 | 30.0 ms | plain TCP: 60.0 ms |'),
+                           ('README.md', '| The same with `--pace-bursts` | 7.1.0 |'),
                            ('src/doc/performance.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
                            ('src/doc/performance.md', 'This host emulates 500 Mbit/s'),
                            ('bench/README.md', '| `leave` | 100 ms | 100 MB/s (100 to 100) | 200 MB/s ('),
@@ -164,6 +165,14 @@ class Programs(unittest.TestCase):
                 sender.call('stream', 'handler', workloads.MESSAGE_BYTES)
             with self.assertRaisesRegex(Failed, 'message 0 arrived in place of'):
                 receiver.await_status('its end', lambda _: False)
+
+    def test_only_a_paced_situation_changes_the_settings_of_the_nodes(self):
+        for pace_bursts in (False, True):
+            with open_network(BUILD, Link(2, 100)) as network:
+                sender = Ends(network, BUILD, Libraries(BUILD, BUILD), pace_bursts=pace_bursts).pair().sender
+                variables = pathlib.Path(f'/proc/{sender.process.pid}/environ').read_bytes().split(b'\0')
+            self.assertEqual([one for one in variables if one.startswith(b'MUSTER_')],
+                             [b'MUSTER_PACE_BURSTS=true'] * pace_bursts)
 
     def test_a_connection_counts_only_for_the_program_that_has_it(self):
         with open_network(BUILD, Link(2, 100)) as network:

@@ -99,7 +99,8 @@ def measure(build: Path, plan: Plan, say: Callable[[str], None], baseline: Optio
     def run(job: Job, number: int) -> Run:
         situation, began = SITUATIONS[job.situation], time.monotonic()
         with open_network(build, situation.link(job.round_trip_ms, emulated["mbit"])) as network:
-            ends = Ends(network, build, sides[job.side], number, _QUICK_TIME_SCALE if plan.quick else 1)
+            ends = Ends(network, build, sides[job.side], number, _QUICK_TIME_SCALE if plan.quick else 1,
+                        situation.pace_bursts)
             return {**situation.workload(ends), "line": network.line.call("status"),
                     "seconds": time.monotonic() - began}
 

@@ -12,7 +12,7 @@ from .situations import RATE, SITUATIONS, TIME, case_of
 _LATE = "†"
 _TROUBLES = {"failed_asks": "Failed asks", "lost_states": "Lost states", "false_alarms": "False alarms"}
 _BETTER = {RATE: "more is better", TIME: "less is better"}
-_CHARTED = ("stream", "beside", "leave")
+_CHARTED = ("stream", "beside", "paced", "leave")
 
 
 def values(result: Result, name: str, round_trip_ms: float, side: str) -> list[float]:
