@@ -84,11 +84,12 @@ check_drop_ins() {
     [ "$(count_in_unit "$new")" = 5 ]
 
     printf '[Service]\nWatchdogSec=60\n' >"$unit.d/watchdog.conf"
+    printf '[Service]\nExecStart=\nExecStart=/usr/bin/muster-node --config /etc/other.toml\n' >"$unit.d/start.conf"
     upgrade_from 0.9.0+1
     [ ! -e "$kept" ]
-    printf '[Service]\nExecStart=\nExecStart=/usr/local/bin/wrapper\n' >"$unit.d/wrapper.conf"
+    printf '[Service]\nExecStart=\nExecStart=/usr/local/bin/wrapper\n' >"$unit.d/start.conf"
     upgrade_from 0.9.0+1
-    rm "$kept" "$unit.d/wrapper.conf" "$unit.d/watchdog.conf" # the wrapper may feed that watchdog itself
+    rm "$kept" "$unit.d/start.conf" "$unit.d/watchdog.conf" # the wrapper may feed that watchdog itself
 
     printf '[Service]\nExecStart=/usr/bin/muster-node\n' >"$unit"
     upgrade_from 0.9.0+1
