@@ -94,13 +94,11 @@ TEST_F(WatchedActors, ASuccessorAtThePathIsAnotherActor) {
     EXPECT_EQ(fates_after(1s), (ActorFates{ActorFate::Ended, ActorFate::Ended}));
 }
 
-TEST_F(WatchedActors, AMissingHandlerIsReportedAtOnceAndAMissingMemberAfterAWait) {
+TEST_F(WatchedActors, AMissingHandlerOrMemberIsReportedAtOnce) {
     start();
     world.add_host();
     const std::array watches{watch(1), watch(0), watch(2)};
-    EXPECT_EQ(fates, (ActorFates{ActorFate::NoHandler, ActorFate::NoHandler}));
-    EXPECT_EQ(fates_after(5s),
-              (ActorFates{ActorFate::NoHandler, ActorFate::NoHandler, ActorFate::NodeRemoved}));
+    EXPECT_EQ(fates, (ActorFates{ActorFate::NoHandler, ActorFate::NoHandler, ActorFate::NodeRemoved}));
 }
 
 TEST_F(WatchedActors, TheRemovalOfANodeEndsTheWatchesInBothDirections) {

@@ -100,6 +100,10 @@ protected:
         joins = false;
         world.start(at);
     }
+    void connect_to_watcher(std::size_t at) {
+        ASSERT_EQ(node(at).tell(plain(0), text("hello")), TellResult::Queued);
+        ASSERT_TRUE(world.run_until([this, before = handled] { return handled > before; }, 5s));
+    }
     void expect_watches_to_begin_at_join(std::size_t at) {
         watch(plain(at));
         watch(incarnation(at));
@@ -165,20 +169,38 @@ TEST_P(WatchedMembers, ANodeThatStopsWithoutLeavingIsReportedAtItsRemoval) {
 
 TEST_P(WatchedMembers, AWatchWaitsForItsNodeToBecomeAMember) {
     start_without_joining(world.add_node());
+    connect_to_watcher(3);
     expect_watches_to_begin_at_join(3);
+}
+
+TEST_P(WatchedMembers, OnlyAWatchOfAnIncarnationWaitsForANodeThatHasNotConnected) {
+    start_without_joining(world.add_node());
+    watch(plain(3));
+    watch(incarnation(3));
+    EXPECT_EQ(fates, Fates{ActorFate::NodeRemoved});
+
+    node(3).join(world[1].address);
+    EXPECT_EQ(fates_after(10s), Fates{ActorFate::NodeRemoved});
+    EXPECT_EQ(watches(0), 1);
+}
+
+TEST_P(WatchedMembers, AWatchOfAnotherIncarnationAtAMembersAddressEndsAtOnce) {
+    const UniqueAddress earlier{world[2].address, Uid{node(2).unique_address().uid().value ^ 1}};
+    watch(ActorAddress::of_incarnation(earlier, child).value());
+    EXPECT_EQ(fates, Fates{ActorFate::NodeRemoved});
 }
 
 TEST_P(WatchedMembers, AWatchWaitsForTheSuccessorOfARemovedNodeOnceThatHasConnected) {
     leave();
     world.run_for(10s);
     start_without_joining(2);
-    ASSERT_EQ(node(2).tell(plain(0), text("hello")), TellResult::Queued);
-    ASSERT_TRUE(world.run_until([&] { return handled == 1; }, 5s));
+    connect_to_watcher(2);
     expect_watches_to_begin_at_join(2);
 }
 
 TEST_P(WatchedMembers, EachWatchOfANodeThatNeverJoinsEndsAfterFiveSeconds) {
     start_without_joining(world.add_node());
+    connect_to_watcher(3);
     watch(incarnation(3));
     watch(plain(3));
     world.run_for(2s);
@@ -191,6 +213,7 @@ TEST_P(WatchedMembers, EachWatchOfANodeThatNeverJoinsEndsAfterFiveSeconds) {
 
 TEST_P(WatchedMembers, AProgramThatRetriesItsWatchWaitsAgainOnlyAfterThirtySeconds) {
     start_without_joining(world.add_node());
+    connect_to_watcher(3);
     watch(incarnation(3));
     for (std::size_t attempts = 2; attempts <= 4; ++attempts) {
         world.run_for(10s);
@@ -210,8 +233,7 @@ TEST_P(WatchedMembers, WatchesWaitAgainForAnOverdueNodeOnceItHasConnected) {
     EXPECT_EQ(fates_after(6s), Fates(2, ActorFate::NodeRemoved));
 
     fates.clear();
-    ASSERT_EQ(node(3).tell(plain(0), text("hello")), TellResult::Queued);
-    ASSERT_TRUE(world.run_until([&] { return handled == 1; }, 5s));
+    connect_to_watcher(3);
     expect_watches_to_begin_at_join(3);
 }
 
@@ -256,6 +278,24 @@ TEST(PendingWatchTable, RefusesWatchesBeyondItsLimitUntilSomeAreReleased) {
     EXPECT_FALSE(pending.add(watch));
     for (std::uint64_t tick = 0; tick < PendingWatches::ticks_max; ++tick) pending.tick();
     EXPECT_TRUE(pending.add(watch));
+}
+
+TEST(PendingWatchTable, RemembersALimitedNumberOfConnectedNodes) {
+    const auto address = [](std::size_t port) {
+        return Address::remote("akka.tcp", "test", "host", static_cast<std::uint16_t>(port));
+    };
+    sim::World world{{.nodes = 1}};
+    world.start_all();
+    MembershipState state = *world[0].daemon().snapshot().state;
+    state.self = {address(1), Uid{1}};
+
+    PendingWatches pending;
+    constexpr std::size_t count = PendingWatches::connected_max + 10;
+    for (std::size_t i = 0; i < count; ++i) pending.on_connected(state, {address(2 + i), Uid{1}});
+    std::size_t remembered = 0;
+    for (std::size_t i = 0; i < count; ++i)
+        if (pending.is_unknown(state, ActorAddress::of(address(2 + i), "/user/a").value())) ++remembered;
+    EXPECT_EQ(remembered, PendingWatches::connected_max);
 }
 
 } // namespace

@@ -9,8 +9,8 @@ namespace caf_bridge {
 
 /// Keeps a proxy until its actor exits, and a Peer until it is removed. Thread-safe.
 ///
-/// A message can be faster than the gossip about its node. muster ends a watch at once unless both nodes know
-/// each other as members, so such a watch is repeated.
+/// A message can be faster than the gossip about its node. muster waits at most 5 s for an unknown node, so
+/// a watch that ends for that reason is repeated.
 class RemoteActors final : public caf::proxy_registry::backend,
                            public std::enable_shared_from_this<RemoteActors> {
 public:

@@ -1,20 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "pending_watches.hpp"
 
-#include <algorithm>
 #include <muster/cluster/state/questions.hpp>
 
 namespace muster {
 namespace {
 
-bool has_tombstone_at(const Gossip& gossip, const Address& address) {
-    const auto address_of = [](const Tombstone& one) -> const Address& { return one.node.address(); };
-    return std::ranges::binary_search(gossip.tombstones(), address, {}, address_of);
-}
-
-bool is_unknown_successor(const Gossip& gossip, const UniqueAddress& node) {
-    return !gossip.has_member(node) && !gossip.is_tombstoned(node) &&
-           (has_tombstone_at(gossip, node.address()) || !gossip.find_all(node.address()).empty());
+bool is_known(const Gossip& gossip, const UniqueAddress& node) {
+    return gossip.has_member(node) || gossip.is_tombstoned(node);
 }
 
 /// False for nobody, and for an address of another cluster.
@@ -35,12 +28,20 @@ std::optional<UniqueAddress> member_hosting(const MembershipState& state, const 
 
 bool PendingWatches::is_unknown(const MembershipState& state, const ActorAddress& actor) const {
     if (member_hosting(state, actor) || !could_join(actor.node(), state.self.address())) return false;
-    if (const auto uid = actor.uid()) return !state.latest().is_tombstoned({actor.node(), *uid});
-    return !has_tombstone_at(state.latest(), actor.node()) || successors_.contains(actor.node());
+    const auto connected = connected_.find(actor.node());
+    const auto uid = actor.uid();
+    if (!uid) return connected != connected_.end();
+    if (connected != connected_.end() && connected->second == *uid) return true;
+    return !state.latest().is_tombstoned({actor.node(), *uid}) &&
+           state.latest().find_all(actor.node()).empty();
 }
 
 void PendingWatches::on_connected(const MembershipState& state, const UniqueAddress& peer) {
-    if (is_unknown_successor(state.latest(), peer)) successors_[peer.address()] = peer.uid();
+    if (!is_known(state.latest(), peer)) {
+        if (connected_.size() == connected_max && !connected_.contains(peer.address()))
+            connected_.erase(connected_.begin());
+        connected_[peer.address()] = peer.uid();
+    }
     overdue_.erase({peer.address(), peer.uid()});
     overdue_.erase({peer.address(), std::nullopt});
 }
@@ -54,8 +55,8 @@ bool PendingWatches::add(std::shared_ptr<ActorWatch> watch) {
 }
 
 PendingWatches::Released PendingWatches::on_published(const MembershipState& state) {
-    std::erase_if(successors_, [&state](const auto& successor) {
-        return !is_unknown_successor(state.latest(), {successor.first, successor.second});
+    std::erase_if(connected_, [&state](const auto& node) {
+        return is_known(state.latest(), {node.first, node.second});
     });
 
     Released released;

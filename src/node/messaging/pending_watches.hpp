@@ -23,12 +23,13 @@ public:
     static constexpr std::uint64_t ticks_max = 10;
     /// A node stays overdue for so long after a wait in vain, or until it connects.
     static constexpr std::uint64_t overdue_ticks = 60;
+    static constexpr std::size_t connected_max = 4096;
     using Released = std::vector<std::shared_ptr<ActorWatch>>;
 
     explicit PendingWatches(std::size_t max = ActorWatches::watches_max) noexcept : max_(max) {}
 
-    /// Whether the node of `actor` is no member, but could become one. An address without a uid
-    /// means the removed incarnation there, unless another one has connected since.
+    /// Whether the node of `actor` is no member, but may have just joined. That needs a sign of it: it has
+    /// connected, or `actor` names an incarnation at an address that no member has.
     bool is_unknown(const MembershipState& state, const ActorAddress& actor) const;
     void on_connected(const MembershipState& state, const UniqueAddress& peer);
 
@@ -57,8 +58,9 @@ private:
     std::map<NodeName, std::list<Pending>> by_node_; ///< none is empty
     /// With the last tick of each. Beyond `max_` nodes, every watch of a further one waits.
     std::map<NodeName, std::uint64_t> overdue_;
-    /// Non-members that have connected from the address of a member or a tombstone, which limits them.
-    std::map<Address, Uid> successors_;
+    /// Nodes that have connected, and are neither members nor tombstoned. At `connected_max`, a new one
+    /// replaces another.
+    std::map<Address, Uid> connected_;
 };
 
 } // namespace muster
