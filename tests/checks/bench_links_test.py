@@ -5,6 +5,7 @@
     bench_links_test.py [BUILD]
 
 No bound here is a speed: a busy host can only make a link slower than it was asked to be."""
+import dataclasses
 import json
 import pathlib
 import shutil
@@ -167,12 +168,15 @@ class Programs(unittest.TestCase):
                 receiver.await_status('its end', lambda _: False)
 
     def test_only_a_paced_situation_changes_the_settings_of_the_nodes(self):
-        for pace_bursts in (False, True):
-            with open_network(BUILD, Link(2, 100)) as network:
-                sender = Ends(network, BUILD, Libraries(BUILD, BUILD), pace_bursts=pace_bursts).pair().sender
-                variables = pathlib.Path(f'/proc/{sender.process.pid}/environ').read_bytes().split(b'\0')
-            self.assertEqual([one for one in variables if one.startswith(b'MUSTER_')],
-                             [b'MUSTER_PACE_BURSTS=true'] * pace_bursts)
+        def settings(ends):
+            variables = pathlib.Path(f'/proc/{ends.pair().sender.process.pid}/environ').read_text().split('\0')
+            return {'settings': [one for one in variables if one.startswith('MUSTER_')]}
+
+        probes = {name: dataclasses.replace(SITUATIONS[name], workload=settings) for name in ('beside', 'paced')}
+        with mock.patch.dict(SITUATIONS, probes):
+            found = driver.measure(BUILD, driver.Plan(list(probes), [2], [100], 1, quick=True), lambda _: None, None)
+        self.assertEqual([found['runs'][f'{name}, 2 ms'][MUSTER][0]['settings'] for name in probes],
+                         [[], ['MUSTER_PACE_BURSTS=true']])
 
     def test_a_connection_counts_only_for_the_program_that_has_it(self):
         with open_network(BUILD, Link(2, 100)) as network:

@@ -268,7 +268,9 @@ TEST_P(PacedStreams, AreNotSlowedByABacklogOfPlainTells) {
 
 TEST(PacedFutures, CompleteBeforeTheLoopHasRun) {
     std::thread{[] { // the thread of the other tests has run a loop
-        sim::World world{{.nodes = 2}};
+        sim::WorldOptions options{.nodes = 2};
+        options.config.transport.pace_bursts = true;
+        sim::World world{options};
         world.start_all();
         const std::string chunk(100'000, 'x');
         const Tell tell{.target_path = "/user/sink", .payload = payload_of(chunk)};

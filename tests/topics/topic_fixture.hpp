@@ -11,12 +11,14 @@ class TopicFlow : public testing::Test {
 protected:
     using Outcome = std::shared_ptr<std::optional<result<void>>>;
 
+    virtual bool paces_bursts() const { return false; }
     void SetUp() override {
         for (std::size_t i = 0; i < 3; ++i) world.add_host();
         for (std::size_t i = 0; i < 3; ++i) {
             auto config = world.config(i);
             config.daemon.workers = 1;
             config.daemon.sbr->stable_after = 15s;
+            config.transport.pace_bursts = paces_bursts();
             world.start(i, config);
         }
         ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
