@@ -172,7 +172,7 @@ struct TcpTransportOptions {
     /// all loops together. It needs a Runtime from make_runtime() or the simulator, and no
     /// decorate_connection.
     std::size_t io_loops = 0;
-    /// async_tell and async_publish keep the pace of the link, so that a stream delays no other message. Read
+    /// async_tell and async_publish keep the pace of the link, so that a stream does not fill its queue. Read
     /// what your code must then allow for in guide/tells.md, Streams beside other messages.
     bool pace_bursts = false;
 
