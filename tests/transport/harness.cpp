@@ -6,6 +6,7 @@
 #include "net/sockaddr.hpp"
 #include <algorithm>
 #include <atomic>
+#include <future>
 #include <muster/ensure.hpp>
 #include <muster/net/asio_runtime.hpp>
 #include <muster/uring/runtime.hpp>
@@ -90,6 +91,19 @@ std::uint16_t reserve_port() {
     return net::to_endpoint(bound.get()).port;
 }
 
+/// Blocks until each I/O loop has returned from the handler that it is running. One handler counts, logs and
+/// sends, and the test's thread could otherwise see the first of these effects without the others.
+void await_running_handlers(net::Runtime& runtime, std::size_t io_loops) {
+    std::vector<std::future<void>> returns;
+    for (std::size_t loop = 0; loop < io_loops; ++loop) {
+        const auto returned = std::make_shared<std::promise<void>>();
+        returns.push_back(returned->get_future());
+        net::io_loop_of(runtime, loop).value()->post([returned] { returned->set_value(); });
+    }
+    for (const std::future<void>& returned : returns)
+        EXPECT_EQ(returned.wait_for(20s), std::future_status::ready) << "an I/O loop is blocked";
+}
+
 } // namespace
 
 std::vector<BackendParam> simulated_backend() { return {{"sim", make_sim, true}}; }
@@ -152,6 +166,7 @@ bool TransportTest::run_until(const std::function<bool()>& condition, std::chron
         if (runtime_->monotonic_now() >= deadline) return false;
         runtime_->run_until(runtime_->monotonic_now() + 1ms);
     }
+    if (!GetParam().simulated) await_running_handlers(*runtime_, awaited_io_loops_);
     return true;
 }
 

@@ -137,6 +137,7 @@ protected:
     std::unique_ptr<Node> node(TcpTransportOptions options);
     std::unique_ptr<Node> node() { return node(options()); }
     /// Runs the Runtime until `condition` holds or `limit` (real or virtual time) is over. True: it holds.
+    /// If a handler on an I/O loop has made it true, that handler has also returned.
     bool run_until(const std::function<bool()>& condition,
                    std::chrono::milliseconds limit = std::chrono::seconds{20});
     void run_for(std::chrono::milliseconds duration);
@@ -155,6 +156,8 @@ protected:
     std::shared_ptr<MemoryLogSink> log_ = std::make_shared<MemoryLogSink>();
     Backend backend_;
     net::Runtime* const runtime_;
+    /// The number of I/O loops whose running handlers run_until() waits for.
+    std::size_t awaited_io_loops_ = forced_io_loops();
 };
 
 /// The texts behind a Tell, which only refers to them.

@@ -302,6 +302,7 @@ TEST_P(IoLoopThreads, LeaveTheSinkBeforeTheTransportsDestructorReturns) {
         while (route.tell(Told{}.tell()) != TellResult::NoRoute) std::this_thread::sleep_for(5ms);
         ++returned;
     };
+    awaited_io_loops_ = 0; // this test goes on while the sink runs
     peer.tell(centre);
     EXPECT_TRUE(run_until([&] { return begun == 1; }));
     centre.transport.reset();

@@ -118,6 +118,7 @@ protected:
         std::vector<net::Runtime*> loops;
         for (std::size_t i = 0; i < loop_count; ++i) loops.push_back(net::io_loop_of(*runtime_, i).value());
         loops.push_back(runtime_);
+        awaited_io_loops_ = loop_count;
         centre.sink = std::make_shared<NumberedSink>(std::move(loops), sink == SinkOn::IoLoops);
         start(centre, *runtime_, std::move(with));
     }
