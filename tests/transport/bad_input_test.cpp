@@ -347,7 +347,8 @@ TEST_P(BadInput, AnAcceptorThatSendsAHelloIsLeft) {
 }
 
 TEST_P(BadInput, ATellToAnUnknownHostIsLoggedAndDropped) {
-    const Address nowhere = Address::remote("akka.tcp", "test", "no-such-host.invalid", 2551);
+    // A label of 64 characters fits no DNS query, so the lookup fails without the host's name server.
+    const Address nowhere = Address::remote("akka.tcp", "test", std::string(64, 'x') + ".invalid", 2551);
     EXPECT_EQ(victim_->transport->tell(nowhere, Told{}.tell()), TellResult::Queued);
     ASSERT_TRUE(run_until([&] { return metric("transport.resolves.failed") >= 1; }));
     EXPECT_TRUE(logged_about("transport.resolve.failed", nowhere.to_string()));
