@@ -253,6 +253,7 @@ void Daemon::on_link(const UniqueAddress& peer, LinkEvent event) {
     const bool has_ended = event == LinkEvent::GoodbyeStopping || event == LinkEvent::ReconnectRefused ||
                            event == LinkEvent::OtherIncarnation || event == LinkEvent::ProcessEnded;
     if (!has_ended) return;
+    messaging_.watches().on_ended(peer);
     const Asks::End end = kind_of_end(core_.state()->latest(), peer, event);
     after_replies(peer.address(), [this, peer, end] { end_asks_to(peer, end); });
 }

@@ -198,6 +198,31 @@ TEST_P(WatchedMembers, AWatchWaitsForTheSuccessorOfARemovedNodeOnceThatHasConnec
     expect_watches_to_begin_at_join(2);
 }
 
+TEST_P(WatchedMembers, AWatchOfAnAddressEndsAtOnceIfTheNodeThereHasStoppedWithoutJoining) {
+    start_without_joining(world.add_node());
+    connect_to_watcher(3);
+    const ActorAddress actor = plain(3);
+    world.leave(3);
+    ASSERT_TRUE(world.run_until([&] { return !world[3].running(); }, 30s));
+    world.run_for(1s);
+    watch(actor);
+    EXPECT_EQ(fates, Fates{ActorFate::NodeRemoved});
+}
+
+TEST_P(WatchedMembers, AnUnknownIncarnationIsForgottenWhenAKnownOneConnectsFromItsAddress) {
+    const UniqueAddress member = node(2).unique_address();
+    const UniqueAddress unknown{member.address(), Uid{member.uid().value ^ 1}};
+    const ActorAddress actor = ActorAddress::of_incarnation(unknown, child).value();
+    const auto state = node(0).snapshot().state;
+
+    PendingWatches pending;
+    pending.on_connected(*state, unknown);
+    pending.on_ended(member);
+    EXPECT_TRUE(pending.is_unknown(*state, actor));
+    pending.on_connected(*state, member);
+    EXPECT_FALSE(pending.is_unknown(*state, actor));
+}
+
 TEST_P(WatchedMembers, EachWatchOfANodeThatNeverJoinsEndsAfterFiveSeconds) {
     start_without_joining(world.add_node());
     connect_to_watcher(3);
@@ -280,7 +305,7 @@ TEST(PendingWatchTable, RefusesWatchesBeyondItsLimitUntilSomeAreReleased) {
     EXPECT_TRUE(pending.add(watch));
 }
 
-TEST(PendingWatchTable, RemembersALimitedNumberOfConnectedNodes) {
+TEST(PendingWatchTable, RemembersOnlyTheNodesThatHaveConnectedLast) {
     const auto address = [](std::size_t port) {
         return Address::remote("akka.tcp", "test", "host", static_cast<std::uint16_t>(port));
     };
@@ -291,11 +316,11 @@ TEST(PendingWatchTable, RemembersALimitedNumberOfConnectedNodes) {
 
     PendingWatches pending;
     constexpr std::size_t count = PendingWatches::connected_max + 10;
-    for (std::size_t i = 0; i < count; ++i) pending.on_connected(state, {address(2 + i), Uid{1}});
-    std::size_t remembered = 0;
-    for (std::size_t i = 0; i < count; ++i)
-        if (pending.is_unknown(state, ActorAddress::of(address(2 + i), "/user/a").value())) ++remembered;
-    EXPECT_EQ(remembered, PendingWatches::connected_max);
+    for (std::size_t i = count; i-- > 0;) pending.on_connected(state, {address(2 + i), Uid{1}});
+    for (std::size_t i = 0; i < count; ++i) {
+        const ActorAddress actor = ActorAddress::of(address(2 + i), "/user/a").value();
+        ASSERT_EQ(pending.is_unknown(state, actor), i < PendingWatches::connected_max) << i;
+    }
 }
 
 } // namespace

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "pending_watches.hpp"
 
+#include <algorithm>
 #include <muster/cluster/state/questions.hpp>
 
 namespace muster {
@@ -31,19 +32,26 @@ bool PendingWatches::is_unknown(const MembershipState& state, const ActorAddress
     const auto connected = connected_.find(actor.node());
     const auto uid = actor.uid();
     if (!uid) return connected != connected_.end();
-    if (connected != connected_.end() && connected->second == *uid) return true;
+    if (connected != connected_.end() && connected->second.uid == *uid) return true;
     return !state.latest().is_tombstoned({actor.node(), *uid}) &&
            state.latest().find_all(actor.node()).empty();
 }
 
 void PendingWatches::on_connected(const MembershipState& state, const UniqueAddress& peer) {
+    connected_.erase(peer.address());
     if (!is_known(state.latest(), peer)) {
-        if (connected_.size() == connected_max && !connected_.contains(peer.address()))
-            connected_.erase(connected_.begin());
-        connected_[peer.address()] = peer.uid();
+        const auto order_of = [](const auto& node) { return node.second.order; };
+        if (connected_.size() == connected_max)
+            connected_.erase(std::ranges::min_element(connected_, {}, order_of));
+        connected_[peer.address()] = {.uid = peer.uid(), .order = ++connections_};
     }
     overdue_.erase({peer.address(), peer.uid()});
     overdue_.erase({peer.address(), std::nullopt});
+}
+
+void PendingWatches::on_ended(const UniqueAddress& peer) {
+    const auto connected = connected_.find(peer.address());
+    if (connected != connected_.end() && connected->second.uid == peer.uid()) connected_.erase(connected);
 }
 
 bool PendingWatches::add(std::shared_ptr<ActorWatch> watch) {
@@ -56,7 +64,7 @@ bool PendingWatches::add(std::shared_ptr<ActorWatch> watch) {
 
 PendingWatches::Released PendingWatches::on_published(const MembershipState& state) {
     std::erase_if(connected_, [&state](const auto& node) {
-        return is_known(state.latest(), {node.first, node.second});
+        return is_known(state.latest(), {node.first, node.second.uid});
     });
 
     Released released;

@@ -2,9 +2,9 @@
 #pragma once
 /// PendingWatches: the watches of actors whose node this node has not heard of. No I/O and no clock.
 ///
-/// The address of an actor can arrive before the gossip that its node has joined. So such a watch waits
-/// until the node is a member or has a tombstone, and for at most `ticks_max` ticks. A stall of this process
-/// counts as one tick, and so leaves time to read the gossip.
+/// The address of an actor can arrive before the gossip that its node has joined. So if the node may have
+/// just joined, its watch waits until the node is a member or has a tombstone, and for at most `ticks_max`
+/// ticks. A stall of this process counts as one tick, and so leaves time to read the gossip.
 ///
 /// A node for which a watch has waited in vain is overdue, and further watches do not wait for it. Otherwise
 /// a program that retries its watch would wait again at every attempt.
@@ -32,6 +32,8 @@ public:
     /// connected, or `actor` names an incarnation at an address that no member has.
     bool is_unknown(const MembershipState& state, const ActorAddress& actor) const;
     void on_connected(const MembershipState& state, const UniqueAddress& peer);
+    /// The process of `peer` has ended, so its connection is no longer a sign of a join.
+    void on_ended(const UniqueAddress& peer);
 
     bool is_overdue(const ActorAddress& actor) const {
         return overdue_.contains({actor.node(), actor.uid()});
@@ -51,6 +53,10 @@ private:
         std::shared_ptr<ActorWatch> watch;
         std::uint64_t last_tick = 0;
     };
+    struct Connected {
+        Uid uid;
+        std::uint64_t order = 0;
+    };
 
     std::size_t max_;
     std::size_t size_ = 0;
@@ -58,9 +64,10 @@ private:
     std::map<NodeName, std::list<Pending>> by_node_; ///< none is empty
     /// With the last tick of each. Beyond `max_` nodes, every watch of a further one waits.
     std::map<NodeName, std::uint64_t> overdue_;
-    /// Nodes that have connected, and are neither members nor tombstoned. At `connected_max`, a new one
-    /// replaces another.
-    std::map<Address, Uid> connected_;
+    /// The last node that has connected from each address, if it is neither a member nor tombstoned. At
+    /// `connected_max`, a new one replaces the oldest.
+    std::map<Address, Connected> connected_;
+    std::uint64_t connections_ = 0;
 };
 
 } // namespace muster

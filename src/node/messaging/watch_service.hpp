@@ -29,6 +29,7 @@ public:
     void on_published(const MembershipState& state, std::span<const ClusterEvent> events);
     /// A handshake has named `peer`.
     void on_connected(const UniqueAddress& peer);
+    void on_ended(const UniqueAddress& peer) { pending_.on_ended(peer); }
     /// As transport::NodeHooks::on_last_tell_delivered(). The watches end once `node` is removed as well.
     void on_last_tell_delivered(const UniqueAddress& node);
     /// No further tell of this incarnation will be delivered.
