@@ -126,6 +126,7 @@ json::object to_object(const Scenario& s) {
     if (s.pods) o["pods"] = true;
     if (s.bootstrap_expect_all) o["bootstrap_expect_all"] = true;
     if (s.forced_bootstrap) o["forced_bootstrap"] = true;
+    if (s.pace_bursts) o["pace_bursts"] = true;
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -397,6 +398,7 @@ Scenario scenario_from(const json::value& value) {
     fields.boolean("pods", s.pods);
     fields.boolean("bootstrap_expect_all", s.bootstrap_expect_all);
     fields.boolean("forced_bootstrap", s.forced_bootstrap);
+    fields.boolean("pace_bursts", s.pace_bursts);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =

@@ -133,6 +133,7 @@ private:
             for (Fault& fault : s.faults) fault.io_loop.reset();
         });
         with([](Scenario& s) { s.large_tells = false; });
+        with([](Scenario& s) { s.pace_bursts = false; });
         with([](Scenario& s) { s.certificates = false; });
         with([](Scenario& s) { s.tls = false; });
         with([](Scenario& s) { s.distance = Scenario::Distance::Lan; });

@@ -272,6 +272,7 @@ struct Scenario {
     /// The operator makes a cold start with ClusterDaemonHandle::force_bootstrap(), instead of restarting all
     /// voters. It matters only with `manual_bootstrap` or `rejoin`.
     bool forced_bootstrap = false;
+    bool pace_bursts = false; ///< TcpTransportOptions::pace_bursts of every node
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
