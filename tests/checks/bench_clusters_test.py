@@ -653,7 +653,7 @@ class Headline(unittest.TestCase):
                      '| | muster `--failover-after=1500ms` | 2.00 s | 3.00 s | |\n'
                      '| | memberlist | 6.00 s | 10.0 s | 30.0 s |',
                      'muster 7.1.0 and memberlist 0.4.1 ran on one host with 2 cores, '
-                     'which limit clusters of 100 or more.'):
+                     'which limit some figures from 100 nodes on.'):
             self.assertIn(line, text)
         self.assertNotIn(report.SATURATION_SIGN, text)
 

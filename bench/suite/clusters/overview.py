@@ -63,7 +63,7 @@ def _conditions(result: Result, too_large: set[int]) -> str:
     text = f"{MUSTER} {result['build']['version']} and {peer} ran on {report.hardware(result)}"
     if limited := [run["nodes"] for run in result["runs"] if run["nodes"] not in too_large
                    and any(was_saturated(run["measurements"].get(name, {})) for name in _IN_A_SENTENCE)]:
-        text += f", which limit clusters of {_count(min(limited))} or more"
+        text += f", which limit some figures from {_count(min(limited))} nodes on"
     if too_large:
         text += f". {_count(min(too_large))} nodes were too many for these machines"
     return f"{text}. {report.mixed_back_ends(result)}".rstrip()
