@@ -137,7 +137,7 @@ protected:
     std::unique_ptr<Node> node(TcpTransportOptions options);
     std::unique_ptr<Node> node() { return node(options()); }
     /// Runs the Runtime until `condition` holds or `limit` (real or virtual time) is over. True: it holds.
-    /// If a handler on an I/O loop has made it true, that handler has also returned.
+    /// If a handler on one of the awaited_io_loops_ has made it true, that handler has also returned.
     bool run_until(const std::function<bool()>& condition,
                    std::chrono::milliseconds limit = std::chrono::seconds{20});
     void run_for(std::chrono::milliseconds duration);
