@@ -117,7 +117,7 @@ check_bank() {
 }
 
 check_atomr_api() {
-    local page=src/doc/guide/actor-systems.md
+    local page=src/doc/reference/atomr-cluster.md
     section_of $page 'Two daemons' | block_of cpp >build-manual/daemons.cpp
     run_page daemons $page 'Two daemons' && check_output daemons $page 'Two daemons'
 }
