@@ -85,7 +85,7 @@ check_echo_server() {
 #include <boost/asio/detached.hpp>
 #include <muster/config/service.hpp>
 boost::asio::awaitable<void> serve(muster::net::Runtime& runtime) {
-$(section_of src/doc/guide/configuration.md 'Your own sockets' | block_of cpp)
+$(section_of src/doc/reference/alternatives.md 'Sockets of the Runtime' | block_of cpp)
 }
 int main(int argc, char** argv) {
     return muster::config::run_service(muster::config::load_or_exit(argc, argv), [](muster::config::Service& service) {
