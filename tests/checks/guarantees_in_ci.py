@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that each row of tests/guarantees.md cites a test that CI runs, or one that needs a server of SERVER_STAGES.
+"""Checks that each row of all-guarantees.md cites a test that CI runs, or one that needs a server of SERVER_STAGES.
 
     guarantees_in_ci.py BUILD
 
@@ -129,7 +129,7 @@ def tests_that_count(build, edit=lambda text: text):
 
 
 def untested_rows(table, tests):
-    rows = re.findall(r'(?m)^\| (.*) \| (`.*`) \|$', table)
+    rows = re.findall(r'(?m)^\| ([^|]*) \|(?:[^|\n]*\|)? (`\w[^|]*`) \|$', table)
     if not rows:
         sys.exit('the table cites no test')
     return [start for start, cited in rows
@@ -140,9 +140,9 @@ def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     tests = tests_that_count(pathlib.Path(sys.argv[1]).resolve())
-    untested = untested_rows((ROOT / 'tests/guarantees.md').read_text('utf-8'), tests)
+    untested = untested_rows((ROOT / 'src/doc/reference/all-guarantees.md').read_text('utf-8'), tests)
     for start in untested:
-        print(f'FAILED: CI runs none of the tests that tests/guarantees.md cites for "{start}"')
+        print(f'FAILED: CI runs none of the tests that all-guarantees.md cites for "{start}"')
     print(f'{0 if untested else 1} passed, {len(untested)} failed')
     return 1 if untested else 0
 

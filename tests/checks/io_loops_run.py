@@ -3,7 +3,7 @@
 """Selects the tests that run a second time with I/O loops, and checks that this run covered the guarantees.
 
     io_loops_run.py filter            prints the value for GTEST_FILTER
-    io_loops_run.py cited RECORD      every test that tests/guarantees.md cites in SECTIONS has had loops
+    io_loops_run.py cited RECORD      every test that all-guarantees.md cites in SECTIONS has had loops
     io_loops_run.py threads RECORD    the same for the tests with real threads in THREAD_TESTS
 
 tests/support/io_loops_switch.cpp writes RECORD.
@@ -13,7 +13,7 @@ import pathlib
 import re
 import sys
 
-GUARANTEES = pathlib.Path(__file__).resolve().parents[1] / 'guarantees.md'
+GUARANTEES = pathlib.Path(__file__).resolve().parents[2] / 'src/doc/reference/all-guarantees.md'
 SECTIONS = ('Tells and asks', 'Shards', 'Entities', 'Topics')
 
 # Tests that cannot apply to a transport with I/O loops. Any other failure is a defect, and does not belong here.

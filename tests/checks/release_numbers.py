@@ -17,6 +17,10 @@ import tempfile
 COMPATIBILITY = 'src/doc/compatibility.md'
 GUARANTEES = 'src/doc/guarantees.md'
 GUIDE = 'src/doc/guide'
+REFERENCE = 'src/doc/reference'
+# These pages of the reference have the details of the guide and of the guarantees.
+DETAILS = ('all-guarantees', 'alternatives', 'atomr-cluster', 'behaviour', 'limits', 'platforms', 'serialization',
+           'simulator')
 VERSION_ROW = re.compile(r'^\| Version \|.*', re.MULTILINE)
 NUMBER = re.compile(r'(?P<word>(?<!find_package\()\b(?:muster|release|version)\s+)?'
                     r'(?<![\d.])(?<!atomr-cluster )(?P<series>\d+\.\d+)(?P<patch>\.(?:\d+|x))?(?!\.?\d)',
@@ -37,8 +41,9 @@ def problems_of(root: pathlib.Path) -> list[str]:
     if not guide:
         return [f'{GUIDE} has no pages']
 
+    details = sorted(page for page in (root / REFERENCE).glob('*.md') if page.stem in DETAILS)
     problems = []
-    for page in [root / GUARANTEES, *guide]:
+    for page in [root / GUARANTEES, *guide, *details]:
         text = page.read_text('utf-8')
         for number in NUMBER.finditer(text):
             if number['series'] in series and (number['word'] or number['patch']):
@@ -57,11 +62,13 @@ def report(root: pathlib.Path) -> int:
 
 
 PAGE = 'src/doc/guide/topics.md'
+DETAIL = 'src/doc/reference/limits.md'
 SELF_TEST_TREE = {COMPATIBILITY: '| Version | 0.1.0 | 0.5.0 | 0.9.0 | 0.10.0 | 1.0.0 |\n', GUARANTEES: '', PAGE: ''}
 # A file, its content (None: it is missing), and the start of the one problem (None: there is none).
 SELF_TEST: list[tuple[str, str | None, str | None]] = [
     (PAGE, 'Topics\n\nA node of 0.5.0 drops it.', f'{PAGE}:3: names 0.5.0;'),
     (GUARANTEES, '| The leaver runs 1.0.0. |', f'{GUARANTEES}:1: names 1.0.0;'),
+    (DETAIL, 'since 0.5.0', f'{DETAIL}:1: names 0.5.0;'),
     (PAGE, 'since v0.5.2', f'{PAGE}:1: names 0.5.2;'),
     (PAGE, 'in 0.5.x', f'{PAGE}:1: names 0.5.x;'),
     (PAGE, 'Release 0.5 drops it.', f'{PAGE}:1: names Release 0.5;'),
@@ -83,6 +90,7 @@ def self_test() -> int:
         with tempfile.TemporaryDirectory() as directory:
             root = pathlib.Path(directory)
             (root / GUIDE).mkdir(parents=True)
+            (root / REFERENCE).mkdir()
             for file, text in {**SELF_TEST_TREE, name: content}.items():
                 if text is not None:
                     (root / file).write_text(text, 'utf-8')
