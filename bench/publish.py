@@ -33,19 +33,20 @@ Result = dict[str, Any]
 README = "README.md"
 PERFORMANCE = "src/doc/performance.md"
 CHARTS = "src/doc/charts"
+RESULTS = "bench/results.md"
 COMPONENTS = "bench/README.md"
 CLUSTERS = "bench/clusters.md"
 # For each benchmark: the page, the name of the block there, and the function that renders it.
 BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
-    round_trips.NAME: [(PERFORMANCE, "round-trips", round_trips.details)],
+    round_trips.NAME: [(RESULTS, "round-trips", round_trips.details)],
     patterns.NAME: [(PERFORMANCE, "patterns", patterns.details)],
-    durable.NAME: [(PERFORMANCE, "durable", durable.details)],
-    io_loops.NAME: [(PERFORMANCE, "io-loops", io_loops.relative), (COMPONENTS, "io-loops", io_loops.absolute)],
-    actors.NAME: [(PERFORMANCE, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],
-    bulk.NAME: [(PERFORMANCE, "bulk", bulk.details)],
+    durable.NAME: [(RESULTS, "durable", durable.details)],
+    io_loops.NAME: [(RESULTS, "io-loops", io_loops.relative), (COMPONENTS, "io-loops", io_loops.absolute)],
+    actors.NAME: [(RESULTS, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],
+    bulk.NAME: [(RESULTS, "bulk", bulk.details)],
     links.NAME: [(PERFORMANCE, "links", link_report.relative), (COMPONENTS, "link-figures", link_report.absolute)],
-    entities.NAME: [(PERFORMANCE, "entities", entities.details)],
-    removal.NAME: [(PERFORMANCE, "removal", removal.details)],
+    entities.NAME: [(RESULTS, "entities", entities.details)],
+    removal.NAME: [(RESULTS, "removal", removal.details)],
     instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],
     overview.NAME: [(PERFORMANCE, "headline", overview.points)],
     clusters.NAME: [(CLUSTERS, "clusters", report.circumstances), (CLUSTERS, "start", report.start),
@@ -57,7 +58,7 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
 }
 # bench/run has drawn the charts of these beside their JSON.
 DRAWN = {overview.NAME: "clusters.svg", removal.NAME: "removal.svg"}
-# The first block of each of these begins with a chart.
+# The charts of these are drawn here. performance.md shows all charts, outside its blocks.
 PANELS: dict[str, Callable[[Result], list[bars.Panel]]] = {
     round_trips.NAME: round_trips.panels, patterns.NAME: patterns.panels, durable.NAME: durable.panels,
     io_loops.NAME: io_loops.panels, links.NAME: link_report.panels}
@@ -78,18 +79,13 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
     def read(page: str) -> str:
         return pages.get(root / page) or (root / page).read_text(encoding="utf-8")
 
-    chart = ""
     if question in PANELS:
         pages[root / CHARTS / f"{question}.svg"] = bars.svg(result["title"], PANELS[question](result))
-    if question in PANELS or question == removal.NAME:
-        chart = f"![{result['title']}](charts/{question}.svg)\n\n"
     unsteady = 0
     for page, name, content_of in BLOCKS[question]:
         content = content_of(result)
         unsteady += content.count(spread.UNSTEADY)
-        pages[root / page] = markdown.replace_measured_block(read(page), name, chart + content,
-                                                             builds.provenance(result))
-        chart = ""
+        pages[root / page] = markdown.replace_measured_block(read(page), name, content, builds.provenance(result))
     if question in headline.QUESTIONS:
         pages[root / README] = headline.updated(read(README), result)
     return unsteady

@@ -19,7 +19,7 @@ from suite import actor_report, actors, callgrind, io_loops, markdown, patterns,
 from suite import baselines, bulk, floods, paired, round_trips, series, spread, workers  # noqa: E402
 from suite.rounds import Failed  # noqa: E402
 
-PAGES = ('README.md', 'src/doc/performance.md', 'bench/README.md', 'bench/clusters.md')
+PAGES = ('README.md', 'src/doc/performance.md', 'bench/results.md', 'bench/README.md', 'bench/clusters.md')
 # Prints a program's line, with the rate in $rate.
 REPORT = ('printf \'{"msgs_per_s":%s,"cpu_ns_per_msg":250,"receiver_cpu_ns":%s,"loop_cpu_ns":40,"words":"%s"}\' '
           '"$rate" "${cpu:-100}" "$*"')

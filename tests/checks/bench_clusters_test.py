@@ -760,7 +760,7 @@ class Headline(unittest.TestCase):
         pages = self.published(self.result())
         self.assertEqual(list(pages), ['README.md', 'performance.md', 'clusters.svg'])
         self.assertIn(overview.by_size(self.result()), pages['README.md'])
-        self.assertRegex(pages['performance.md'], r'(?s)Measured on 7\.1\.0.*bench: removal.*Measured on ')
+        self.assertRegex(pages['performance.md'], r'(?s)Measured on 7\.1\.0.*bench: patterns.*Measured on ')
 
     def test_the_other_forms_leave_its_table_and_its_chart_alone(self):
         pages = self.published(result() | {'runs': [run_of(idle=IDLE)]})
@@ -789,7 +789,8 @@ class RemovalAgainstPause(unittest.TestCase):
         root = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)
         (root / 'src/doc/charts').mkdir(parents=True)
-        for page in ('README.md', 'src/doc/performance.md'):
+        (root / 'bench').mkdir()
+        for page in ('bench/results.md', 'src/doc/performance.md'):
             shutil.copy(ROOT / page, root / page)
         (root / 'removal.json').write_text(json.dumps(result() | self.result()))
         (root / 'removal.svg').write_text(
@@ -802,6 +803,7 @@ class RemovalAgainstPause(unittest.TestCase):
                          '<svg>\n<g>\n<use xlink:href="#m1" id="m2"/>\n'
                          '<text style="font: 8px \'DejaVu Sans\', sans-serif"> a</text>\n'
                          '<text transform="rotate(-90 1 2)">b</text></g></svg>')
+        self.assertIn('`-suspicion-mult=4`', (root / 'bench/results.md').read_text(encoding='utf-8'))
         self.assertIn('(charts/removal.svg)', (root / 'src/doc/performance.md').read_text(encoding='utf-8'))
 
 
