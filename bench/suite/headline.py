@@ -15,6 +15,8 @@ from .markdown import figure, replace_block, replace_rows
 Result = dict[str, Any]
 Row = list[str]
 
+_LAN_ROUND_TRIP_MS = 0.2
+
 
 def _release(result: Result) -> str:
     return str(result["build"]["version"])
@@ -41,16 +43,16 @@ def _of_round_trips(result: Result) -> dict[str, Row]:
 
 def _of_durable(result: Result) -> dict[str, Row]:
     rates = result["rates"]
-    return {f"Stored {what}, 1 000 clients": [_median(rates[own]), f"plain SQL: {_median(rates[plain])}"]
-            for what, own, plain in (("updates", "durable", "plain"), ("payments", "payment", "plain-payment"))}
+    own, plain = _median(rates["payment"]), _median(rates["plain-payment"])
+    return {"Stored payments, 1 000 clients": [own, f"plain SQL: {plain}"]}
 
 
 def _of_links(result: Result) -> dict[str, Row]:
     def cell(name: str, side: str) -> str:
-        return _median(link_report.values(result, name, 30, side), SITUATIONS[name].unit)
+        return _median(link_report.values(result, name, _LAN_ROUND_TRIP_MS, side), SITUATIONS[name].unit)
 
     return {workload: [cell(name, links.MUSTER), f"plain TCP: {cell(name, links.TCP)}"]
-            for workload, name in (("Ask beside a stream, 30 ms link", "beside"),
+            for workload, name in (("Ask beside a stream, 100 Mbit/s LAN", "beside"),
                                    ("The same with `--pace-bursts`", "paced"))}
 
 

@@ -347,11 +347,10 @@ class Suite(unittest.TestCase):
         self.assertIn(re.findall('Measured on .*', ''.join(before[:following + 1]))[-1], after[following])
         self.assertIn('Measured on 7.1.0 (commit abc1234): c++ 12, -O3, 2 cores (a CPU), Linux 6.1.', changed[0])
 
-    def test_the_readme_has_the_payment_beside_the_update(self):
+    def test_the_readme_has_the_payment_beside_plain_sql(self):
         self.write_durable()
         self.assertEqual(self.publish().returncode, 0)
-        self.assertRegex(self.pages(self.root)[0], r'\| Stored updates.* 400/s .* 100/s .*\n'
-                                                   r'\| Stored payments.* 200/s .* 300/s ')
+        self.assertRegex(self.pages(self.root)[0], r'\| Stored payments.* 200/s .* 300/s ')
 
     def test_the_page_has_a_block_for_each_published_benchmark(self):
         for name in published.NAMES:

@@ -227,7 +227,7 @@ class Racks(unittest.TestCase):
         told = Headline.result()
         told['runs'][3]['measurements'][racks.NAME] = outcome = self.measure(28)
         self.assertEqual(outcome['figures']['victims'], 6)
-        self.assertIn('| 6 % frozen, removed | muster | | 23.0 s | |', overview.by_size(told))
+        self.assertIn('| 19.8 s | 23.0 s |', overview.points(told))
         self.assertIn('rack_removal/muster/nodes:100', [one['name'] for one in google_benchmark.entries(told)])
 
     def test_one_missing_removal_is_a_failure(self):
@@ -616,11 +616,10 @@ class Tables(unittest.TestCase):
 
     def test_new_rows_of_the_readme_name_their_release_and_the_others_keep_theirs(self):
         readme = (ROOT / 'README.md').read_text(encoding='utf-8')
-        found = {'durable': [100, 200, 900], 'plain': [300], 'payment': [400], 'plain-payment': [500]}
+        found = {'payment': [100, 400, 900], 'plain-payment': [500]}
         updated = headline.updated(readme, result() | {'question': 'durable', 'rates': found})
         self.assertEqual([new for old, new in zip(readme.splitlines(), updated.splitlines()) if old != new],
-                         ['| Stored updates, 1 000 clients | 7.1.0 | 200/s | plain SQL: 300/s |',
-                          '| Stored payments, 1 000 clients | 7.1.0 | 400/s | plain SQL: 500/s |'])
+                         ['| Stored payments, 1 000 clients | 7.1.0 | 400/s | plain SQL: 500/s |'])
 
 
 class Headline(unittest.TestCase):

@@ -109,7 +109,7 @@ class Tables(unittest.TestCase):
         for folder in ('src/doc/charts', 'bench'):
             (self.root / folder).mkdir(parents=True)
         shutil.copy(ROOT / 'bench/README.md', self.root / 'bench')
-        (self.root / 'README.md').write_text('<!-- bench: messages -->\n| Ask beside a stream, 30 ms link |\n'
+        (self.root / 'README.md').write_text('<!-- bench: messages -->\n| Ask beside a stream, 100 Mbit/s LAN |\n'
                                              '<!-- bench: end -->')
         (self.root / 'src/doc/performance.md').write_text('<!-- bench: links -->\n<!-- bench: end -->')
         (self.root / 'links.json').write_text(json.dumps(found))
@@ -117,7 +117,8 @@ class Tables(unittest.TestCase):
 
     def test_a_result_is_published_on_three_pages_with_a_chart(self):
         self.assertEqual(self.publish(result()), '')
-        for page, text in (('README.md', '| Ask beside a stream, 30 ms link | 7.1.0 | 30.0 ms | plain TCP: 60.0 ms |'),
+        for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN | 7.1.0 | 0.200 ms '
+                                         '| plain TCP: 0.400 ms |'),
                            ('README.md', '| The same with `--pace-bursts` | 7.1.0 |'),
                            ('src/doc/performance.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
                            ('src/doc/performance.md', 'This host emulates 500 Mbit/s'),

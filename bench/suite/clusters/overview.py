@@ -27,9 +27,7 @@ _MEMBERLIST = Setup(MEMBERLIST, DEFAULTS)
 _RACK_TITLE = f"{racks.PERCENT} % frozen, removed"
 _FIGURES = (Figure("Updates seen by all", updates.NAME, "per_s", (_MUSTER, _MEMBERLIST, Setup(MEMBERLIST, THROUGHPUT))),
             Figure("Frozen node suspected", freezes.SUSPICION, "p50_ms", (_MUSTER, _MEMBERLIST)),
-            Figure("Frozen node removed", freezes.REMOVAL, "p50_ms", (_MUSTER, Setup(MUSTER, DETECTION), _MEMBERLIST)),
-            Figure(_RACK_TITLE, racks.NAME, "p50_ms", (_MUSTER, _MEMBERLIST)),
-            Figure("Idle packets per node", "idle", "packets_per_s", (_MUSTER, _MEMBERLIST)))
+            Figure("Frozen node removed", freezes.REMOVAL, "p50_ms", (_MUSTER, Setup(MUSTER, DETECTION), _MEMBERLIST)))
 _SUFFIXES = {DEFAULTS: "", DETECTION: f" `{RECOMMENDED}`", THROUGHPUT: ", tuned"}
 _IN_A_SENTENCE = {updates.NAME: "updates", freezes.SUSPICION: "suspicion", freezes.REMOVAL: "removal",
                   racks.NAME: "mass removal", "idle": "idle nodes"}
