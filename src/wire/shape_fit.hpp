@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Whether a state of one shape may be decoded as another (guide/evolution.md, What is checked).
+/// Whether a state of one shape may be decoded as another (serialization.md, What is checked).
 #include "shape.hpp"
 
 namespace muster::wire {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Which payloads muster's queues share, and which they copy (guide/tells.md, Copies).
+/// Which payloads muster's queues share, and which they copy (limits.md, Copies).
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>

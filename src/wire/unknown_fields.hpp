@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// UnknownFields: what a newer program has appended to a state, kept while an older one changes the rest
-/// (guide/evolution.md, What an older program keeps).
+/// (serialization.md, What an older program keeps).
 #include "shape.hpp"
 #include <optional>
 

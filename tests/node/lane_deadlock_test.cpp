@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Two nodes that hold each other's lanes (operations.md, Deadlocks).
+/// Two nodes that hold each other's lanes (management.md, Deadlocks).
 #include "../support/io_loops_switch.hpp"
 #include "node_pair.hpp"
 #include "wire/service_path.hpp"

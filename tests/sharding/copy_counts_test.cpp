@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Counts the copies of large payloads between two nodes on real sockets (guide/tells.md, Copies). Under a
+/// Counts the copies of large payloads between two nodes on real sockets (limits.md, Copies). Under a
 /// sanitizer nothing is counted, and the tests check only that the payloads arrive unchanged.
 #include "../support/copy_counter.hpp"
 #include <boost/asio/co_spawn.hpp>

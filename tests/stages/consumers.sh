@@ -186,7 +186,7 @@ stage_compat() {
     CXX=$clangxx PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig counted compiler-flags tests/consumer/flags/run
 }
 
-# muster::Serializer, specialised for Protocol Buffers as guide/evolution.md shows.
+# muster::Serializer, specialised for Protocol Buffers as serialization.md shows.
 stage_protobuf() {
     need default || return
     local installed=$root/build-test/prefix out=$root/build-protobuf

@@ -63,7 +63,7 @@ def _await_steady(cluster: Cluster, seconds_max: float) -> tuple[Usage, Usage]:
 
 
 def _start_in_groups(cluster: Cluster, nodes: list[int]) -> float:
-    """As sizing.md advises for shared cores, each group starts when the one before is Up and the CPUs have time."""
+    """As limits.md advises for shared cores, each group starts when the one before is Up and the CPUs have time."""
     began = time.monotonic()
     for first in range(0, len(nodes), _STARTS_PER_GROUP):
         cluster.join(nodes[first:first + _STARTS_PER_GROUP], cluster.system.start_gap_seconds)

@@ -60,7 +60,7 @@ SETUPS = (*(Setup(library, tuning) for tuning in (DEFAULTS, DETECTION, THROUGHPU
           Setup(MUSTER, WITH_TYPES), Setup(MUSTER, SLOWED), Setup(MEMBERLIST, SLOWED))
 
 TYPES = 5
-SHARDS_PER_NODE = 10  # as sizing.md advises
+SHARDS_PER_NODE = 10  # as limits.md advises
 RECOMMENDED = "--failover-after=1500ms"  # by the manual, for a faster removal
 _MUSTER_FLAGS = {
     # The heartbeats stay as they are, and so do the packets.

@@ -128,7 +128,7 @@ enum class TimerId : std::uint64_t { None = 0 };
 /// Create it after daemon() or fork(). A child takes over an earlier Runtime only if muster had no thread and
 /// no running loop at the fork, and the parent has ended without using it again. Otherwise listen() and
 /// worker() fail with not_supported, and running the loop aborts with a message. A child may destroy its
-/// copy, which releases nothing (configuration.md, Forks and daemons).
+/// copy, which releases nothing (behaviour.md, Forks and daemons).
 class Runtime {
 public:
     virtual ~Runtime() = default;

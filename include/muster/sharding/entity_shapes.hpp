@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Checks for a test or a CI job: whether this build of an entity reads what is stored (evolution.md,
+/// Checks for a test or a CI job: whether this build of an entity reads what is stored (serialization.md,
 /// Check a release before it rolls out). They need no node.
 #include <muster/sharding/actors.hpp>
 

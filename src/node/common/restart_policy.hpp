@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Decides whether and when a process starts a new incarnation of its downed node (configuration.md).
+/// Decides whether and when a process starts a new incarnation of its downed node (behaviour.md).
 /// run_service and the simulator both follow it.
 #include "base/back_off.hpp"
 #include <algorithm>

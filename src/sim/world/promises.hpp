@@ -52,7 +52,7 @@ Scenario voters_only(Scenario scenario);
 
 /// The time after the last fault of such a scenario, by which the dead members have been removed.
 inline constexpr Duration dead_removed_within = std::chrono::seconds(40);
-/// Whether the scenario meets the assumptions under which guarantees.md promises that a healthy majority
+/// Whether the scenario meets the assumptions under which all-guarantees.md promises that a healthy majority
 /// never stops. Then only the processes that are killed or told to leave may end.
 bool is_survivable_unrest(const Scenario& scenario);
 /// The machines whose first process is neither killed nor told to leave, in index order.

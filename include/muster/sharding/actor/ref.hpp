@@ -189,7 +189,7 @@ inline constexpr bool is_awaited =
 
 /// Sends to the entities of the type `Self`. Copyable; any thread. Once the Actors are destroyed, all
 /// functions fail with Errc::closed. Errors name the type and the key. It may outlive the Runtime
-/// (guide/threads.md, Lifetimes).
+/// (behaviour.md, Lifetimes of handles and workers).
 ///
 /// The messages of one node to one key keep their order, the interleaving ones and the others each among
 /// themselves.

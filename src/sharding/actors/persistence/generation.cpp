@@ -14,7 +14,7 @@ constexpr std::chrono::seconds outranked_watch_interval{1};
 constexpr std::chrono::seconds rival_silence_max{33};
 static_assert(life_beat_interval + rival_silence_max + 2 * outranked_watch_interval <=
                   std::chrono::seconds{40},
-              "the time in guide/persistence.md");
+              "the time in reference/behaviour.md");
 
 KeyClaim life_row_of(const StoreScope& scope) {
     return {std::make_shared<const StoreScope>(StoreScope{scope.cluster, scope.data_center, "muster.lives"}),

@@ -8,7 +8,7 @@
 namespace muster::sharding {
 namespace {
 
-/// From here on the bytes of a state cost more than the rest of its commit (operations/sizing.md).
+/// From here on the bytes of a state cost more than the rest of its commit (limits.md).
 constexpr std::size_t oversized_state_bytes = 100'000;
 
 [[noreturn]] void refuse_state(const ActorContext& context, const std::string& why) {

@@ -17,7 +17,7 @@ namespace {
 /// one transaction, and more turns in one commit would gain little.
 constexpr std::size_t open_items_max = 1024;
 constexpr std::size_t open_bytes_max = std::size_t{1} << 20;
-// The limits of guide/persistence.md.
+// The limits of reference/limits.md.
 constexpr std::size_t turn_rows_max = 4096;
 constexpr std::size_t turn_bytes_max = std::size_t{16} << 20;
 constexpr std::size_t send_bytes_max = std::size_t{1} << 20;

@@ -63,7 +63,7 @@ void Excuses::meet(const Fault& fault) {
         return lose(fault.nodes, fault.length);
     case Rollout:
         if (fault.amount == 0) return;
-        // The deaths overlap, and a shard waits while any host is unreachable (guarantees.md).
+        // The deaths overlap, and a shard waits while any host is unreachable (all-guarantees.md).
         allow_takeover((fault.length + s_.stable_after) * std::ssize(fault.nodes),
                        fault.length * (std::ssize(fault.nodes) - 1) + slow_takeover());
         // Readiness sets the pace, so only one node at a time counts as lost.

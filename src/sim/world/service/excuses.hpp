@@ -26,7 +26,7 @@ public:
     /// The same, unless the only recent fault is one that costs no member.
     bool may_be_downed(std::size_t node) const { return !is_harmless_ && is_at_risk(node); }
     /// A healthy node has been downed. Returns whether it may be the other end of a degraded node's link
-    /// (guarantees.md, Partitions), and then puts it at risk. That excuses one node at a time.
+    /// (all-guarantees.md, Partitions), and then puts it at risk. That excuses one node at a time.
     bool excuse_as_other_end(std::size_t node);
     /// Whether may_lack_quorum() has ever held.
     bool has_excused_center() const noexcept { return !without_quorum_.empty(); }
