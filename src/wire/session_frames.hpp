@@ -69,7 +69,6 @@ struct Ack {
     std::uint64_t microseconds = 0;
     bool operator==(const Ack&) const = default;
 };
-inline constexpr Needs ack_time_needs{.features = feature_release_0_10};
 /// 71 years, so that sums of such times do not overflow.
 inline constexpr std::uint64_t ack_microseconds_max = std::uint64_t{1} << 51U;
 
@@ -91,7 +90,6 @@ struct SessionTicket {
     ClockSample clock;        ///< for the early data of the opposite direction
     bool operator==(const SessionTicket&) const = default;
 };
-inline constexpr Needs session_ticket_needs{.features = feature_release_0_10};
 
 /// In the order of their numbers on the wire.
 using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed, ClockSample, SessionTicket>;

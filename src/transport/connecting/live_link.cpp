@@ -414,8 +414,7 @@ void LiveLink::carry_out(LinkActions&& actions) {
         }
         void operator()(action::Grant& a) const {
             self.credit_ = std::move(a.credit);
-            if (self.link_.has_sessions() && self.link_.about().agreement.meets(wire::session_ticket_needs))
-                self.session_.issue_ticket();
+            if (self.link_.has_sessions()) self.session_.issue_ticket();
             self.write_soon();
         }
         void operator()(action::Assembled&) const {} // only a lane's decoder has it

@@ -105,7 +105,7 @@ void InboundSession::collect_acks(SendBatch& batch, AckPacing pacing) {
 
     paced_until_ = now + ack_interval_min;
     ack_deadline_.reset();
-    const std::uint64_t time = origin_.agreement.meets(wire::ack_time_needs) ? ack_time_of(now) : 0;
+    const std::uint64_t time = ack_time_of(now);
     for (const wire::Lane lane : wire::all_lanes) {
         UndeliveredBytes& undelivered = receiver_.undelivered(lane);
         if (undelivered.ack_due() == AckDue::No) continue;
