@@ -7,6 +7,7 @@
 #include "base/own_thread.hpp"
 #include "management/probes.hpp"
 #include <algorithm>
+#include <atomic>
 #include <boost/asio/query.hpp>
 #include <cerrno>
 #include <cstddef>
@@ -15,6 +16,12 @@
 #include <unistd.h>
 
 namespace muster::config {
+namespace {
+
+/// systemd keeps a raised limit until the process ends, so a further Service has to restore the unit's.
+std::atomic<bool> is_watchdog_limit_raised{false};
+
+} // namespace
 
 /// Repeats the checks of /alive on the node's loop, whose timers own it.
 class SystemdNotifier::AliveCheck : public std::enable_shared_from_this<AliveCheck> {
@@ -80,7 +87,7 @@ result<void> SystemdNotifier::read_environment(std::string_view socket_name) {
     const auto timeout_us = parse_integer(timeout);
     if (!timeout_us || *timeout_us == 0)
         return Error{Errc::invalid_argument, "WATCHDOG_USEC", "use a positive number of microseconds"};
-    has_watchdog_ = true;
+    limit_us_ = *timeout_us;
     // Checks and messages have a timer each, so two intervals may lie between two messages.
     interval_ = std::chrono::microseconds{std::clamp<std::uint64_t>(*timeout_us / 4, 1000, 1'000'000)};
     return {};
@@ -100,7 +107,7 @@ result<void> SystemdNotifier::start() try {
 
 void SystemdNotifier::watch(net::Runtime& runtime, const std::shared_ptr<ClusterRemoteAdapter>& node,
                             const management::ManagementOptions& options) {
-    if (!has_watchdog_) return;
+    if (limit_us_ == 0) return;
     std::make_shared<AliveCheck>(*this, runtime, node, options)->schedule();
     const std::scoped_lock lock{mutex_};
     loop_ = &static_cast<net::LoopContext&>(
@@ -119,8 +126,28 @@ void SystemdNotifier::run() {
     bool is_ready_sent = false;
     do {
         is_ready_sent = is_ready_sent || send("READY=1");
-        if (has_watchdog_ && should_feed()) send("WATCHDOG=1");
+        if (limit_us_ != 0 && should_feed()) feed();
     } while (!stopped_.wait_for(lock, interval_, [this] { return is_stopped_; }));
+    if (limit_us_ != 0) raise_limit();
+}
+
+void SystemdNotifier::feed() {
+    if (is_watchdog_limit_raised.exchange(false) && !send_limit(limit_us_)) is_watchdog_limit_raised = true;
+    send("WATCHDOG=1");
+}
+
+/// EXTEND_TIMEOUT_USEC would also override the operator's TimeoutStopSec.
+void SystemdNotifier::raise_limit() {
+    const auto left = std::chrono::duration_cast<std::chrono::microseconds>(feed_until_ - Clock::now());
+    if (left.count() <= 0) return;
+    const bool is_unlimited = feed_until_ == Clock::time_point::max();
+    if (send_limit(is_unlimited ? 0 : limit_us_ + static_cast<std::uint64_t>(left.count())))
+        is_watchdog_limit_raised = true;
+}
+
+/// It also restarts the watchdog's timer. 0 turns the watchdog off.
+bool SystemdNotifier::send_limit(std::uint64_t limit_us) {
+    return send("WATCHDOG_USEC=" + std::to_string(limit_us));
 }
 
 bool SystemdNotifier::should_feed() {

@@ -5,6 +5,8 @@
 ///
 /// While the node's loop runs, each WATCHDOG=1 needs a new pass of the checks of /alive on that loop. While
 /// the application has yet to run it, none is needed. After the node's end, a deadline takes their place.
+/// The program may outlive its Service, so the last message adds the time until that deadline to the
+/// watchdog's limit.
 #include <chrono>
 #include <condition_variable>
 #include <muster/config/config.hpp>
@@ -41,12 +43,15 @@ private:
     result<void> read_environment(std::string_view socket_name);
     void run();
     bool should_feed();
+    void feed();
+    void raise_limit();
+    bool send_limit(std::uint64_t limit_us);
     bool send(std::string_view message);
 
     int socket_ = -1;
     sockaddr_un address_{};
     socklen_t address_bytes_ = 0;
-    bool has_watchdog_ = false;
+    std::uint64_t limit_us_ = 0; ///< the unit's WatchdogSec; 0: it has no watchdog for this process
     Duration interval_ = std::chrono::seconds{1};
     bool is_send_failing_ = false;
 

@@ -6,6 +6,7 @@
 #include "notify_socket.hpp"
 #include <latch>
 #include <sys/stat.h>
+#include <vector>
 
 namespace muster::config {
 namespace {
@@ -78,6 +79,41 @@ TEST(Systemd, WatchdogFollowsTheProgramsOwnCheck) {
     is_healthy = false;
     EXPECT_TRUE(systemd.expires());
     service.stop();
+}
+
+/// The limits that a Service sets from its start to its destruction, under WatchdogSec=300.
+std::vector<std::chrono::microseconds> watchdog_limits_with(std::chrono::seconds exit_deadline) {
+    const NotifySocket systemd;
+    ::setenv("WATCHDOG_USEC", "300000000", 1);
+    std::vector<std::chrono::microseconds> limits;
+    const auto note = [&](const std::string& message) {
+        constexpr std::string_view key = "WATCHDOG_USEC=";
+        if (message.starts_with(key)) limits.emplace_back(std::stoll(message.substr(key.size())));
+    };
+    {
+        Config config = unit_config();
+        config.exit_deadline = exit_deadline;
+        const Service service = Service::start(std::move(config)).value();
+        for (auto message = systemd.next(); !message.empty() && message != "WATCHDOG=1";
+             message = systemd.next())
+            note(message);
+    }
+    for (auto message = systemd.next({}); !message.empty(); message = systemd.next({})) note(message);
+    return limits;
+}
+
+TEST(Systemd, WatchdogLeavesTheExitDeadlineToAProgramThatOutlivesItsService) {
+    const auto limits = watchdog_limits_with(std::chrono::seconds{200});
+    ASSERT_FALSE(limits.empty());
+    EXPECT_GT(limits.back(), std::chrono::seconds{400});
+    EXPECT_LE(limits.back(), std::chrono::seconds{500});
+}
+
+TEST(Systemd, WatchdogIsOffAfterAServiceWithoutAnExitDeadlineUntilTheNextOneStarts) {
+    watchdog_limits_with({});
+    const std::vector<std::chrono::microseconds> restored_then_off{std::chrono::seconds{300},
+                                                                   std::chrono::seconds{0}};
+    EXPECT_EQ(watchdog_limits_with({}), restored_then_off);
 }
 
 void set_journal_stream(ino_t inode_offset) {
