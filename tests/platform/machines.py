@@ -6,6 +6,7 @@ import subprocess
 import urllib.request
 
 MISSING_IMAGE = "missing"
+SILENT_IMAGE = "silent"  # it is reported as running, but opens no port
 FLAGS_OF_THE_BANK = ("--http=", "--provider=")
 
 
@@ -112,6 +113,8 @@ class Machines:
         [container] = spec["containers"]
         if pod.image == MISSING_IMAGE:
             pod.state = "ImagePullBackOff"
+        elif pod.image == SILENT_IMAGE:
+            pod.state = "Silent"
         elif {pod.image, pod.machine} & self.crashing:
             pod.kill()
             pod.state, pod.restarts = "CrashLoopBackOff", max(pod.restarts, 1)

@@ -13,7 +13,7 @@ import sys
 import cases
 import servers
 from cases import case
-from machines import MISSING_IMAGE, Machines
+from machines import MISSING_IMAGE, SILENT_IMAGE, Machines
 from registries import PORT
 from servers import Kubernetes, wait_until
 
@@ -140,6 +140,17 @@ def pods_with_a_wrong_image_and_without_the_annotation_need_the_advised_command(
         operator.expect({f"{MISSING_IMAGE} ImagePullBackOff": operator.replicas, "v1 NotReady": 1})
         [command] = operator.advised_commands("kubectl scale")
         operator.run(command)
+        operator.expect_one_cluster("v1")
+
+
+@case("kubernetes")
+def pods_that_never_listen_are_removed_with_the_advised_command(options, folder):
+    with operator_of("muster", options, folder) as operator:
+        operator.apply(SILENT_IMAGE)
+        operator.expect({f"{SILENT_IMAGE} Silent": operator.replicas})
+        operator.apply("v1")
+        operator.expect({f"{SILENT_IMAGE} Silent": operator.replicas, "v1 NotReady": 1})
+        operator.run(operator.advised_commands("kubectl scale")[-1])
         operator.expect_one_cluster("v1")
 
 

@@ -100,5 +100,32 @@ TEST_F(PodAdvice, IsEmptyIfTheAwaitedPodsAreTerminatingOrReportedAsRunning) {
     EXPECT_EQ(advice(), "");
 }
 
+struct SilentPodAdvice : testing::Test {
+    std::string advice() const { return advice_on_silent_pods(pods, silent, "ns"); }
+
+    std::vector<Pod> pods{{.ip = "1", .name = "a", .replica_set = "bad"},
+                          {.ip = "2", .name = "b", .replica_set = "bad"},
+                          {.ip = "3", .name = "c", .replica_set = "good"},
+                          {.ip = "4", .name = "self", .replica_set = "good"}};
+    std::set<std::string> silent{"1", "2", "3"};
+};
+
+TEST_F(SilentPodAdvice, ScalesDownOnlyAReplicaSetOfWhichNoPodReplies) {
+    EXPECT_THAT(advice(), testing::EndsWith("`kubectl scale replicaset bad --namespace ns --replicas=0`"));
+    silent.erase("2");
+    EXPECT_EQ(advice(), "");
+}
+
+TEST_F(SilentPodAdvice, SparesAReplicaSetWithAReadyPod) {
+    pods[1].is_ready = true;
+    EXPECT_EQ(advice(), "");
+}
+
+TEST_F(SilentPodAdvice, DeletesAPodWithoutAReplicaSetAndIgnoresTerminatingOnes) {
+    pods[0].is_terminating = true;
+    pods[1].replica_set.clear();
+    EXPECT_THAT(advice(), testing::EndsWith("`kubectl delete pod b --namespace ns`"));
+}
+
 } // namespace
 } // namespace muster::platform

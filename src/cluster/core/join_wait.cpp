@@ -29,7 +29,7 @@ std::string advice_on_silent_nodes(bool trusts_list, bool may_force) {
     if (trusts_list)
         return "repair the network, or remove the silent nodes from discovery; on Kubernetes, find them with "
                "`kubectl get pods -o wide`, and run `kubectl delete node NAME` for a machine that is off; "
-               "for pods that fail, the warning node.discovery.awaited has the command";
+               "if a pod runs but does not listen, correct its release and delete the pod";
     return std::string{"start the silent nodes, or repair the network"} +
            (may_force ? "; if they are off and stay off, run `muster bootstrap`" : "");
 }

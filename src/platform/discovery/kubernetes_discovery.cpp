@@ -87,9 +87,14 @@ public:
 
     std::string advice_on_awaited_nodes(const std::vector<BootstrapHold>& nodes) const override {
         std::set<std::string> ips;
-        for (const BootstrapHold& hold : nodes) ips.insert(hold.node.host.value_or(""));
+        std::set<std::string> silent_ips;
+        for (const BootstrapHold& hold : nodes) {
+            ips.insert(hold.node.host.value_or(""));
+            if (hold.is_silent) silent_ips.insert(hold.node.host.value_or(""));
+        }
         const std::lock_guard lock{mutex_};
-        return advice_on_failing_pods(pods_, ips, access_.namespace_name);
+        const std::string advice = advice_on_failing_pods(pods_, ips, access_.namespace_name);
+        return advice.empty() ? advice_on_silent_pods(pods_, silent_ips, access_.namespace_name) : advice;
     }
 
 private:

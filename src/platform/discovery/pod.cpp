@@ -57,14 +57,18 @@ bool are_on_one_machine(const std::vector<const Pod*>& pods) {
     return std::ranges::all_of(pods, [&](const Pod* pod) { return pod->machine == pods.front()->machine; });
 }
 
+std::string step_to_scale_down(const std::vector<const Pod*>& pods, std::string_view namespace_name) {
+    return fmt::format("once their rollout is undone or corrected, "
+                       "run `kubectl scale replicaset {} --namespace {} --replicas=0`",
+                       distinct_values(pods, &Pod::replica_set), namespace_name);
+}
+
 std::string advice_to_scale_down(const std::vector<const Pod*>& pods, std::string_view namespace_name) {
     // The first pod of a good release may have met a bad machine.
     const std::string doubt =
         pods.size() == 1 ? "if " + pods.front()->machine + " is at fault, drain it; otherwise, " : "";
-    return fmt::format(
-        "the pods of another ReplicaSet fail ({}); {}once their rollout is undone or corrected, "
-        "run `kubectl scale replicaset {} --namespace {} --replicas=0`",
-        pods.front()->failure, doubt, distinct_values(pods, &Pod::replica_set), namespace_name);
+    return fmt::format("the pods of another ReplicaSet fail ({}); {}{}", pods.front()->failure, doubt,
+                       step_to_scale_down(pods, namespace_name));
 }
 
 std::string advice_to_replace(const std::vector<const Pod*>& pods, std::string_view namespace_name) {
@@ -127,6 +131,36 @@ std::string advice_on_failing_pods(std::span<const Pod> pods, const std::set<std
     });
     return of_bad_release.empty() ? advice_to_replace(failing, namespace_name)
                                   : advice_to_scale_down(of_bad_release, namespace_name);
+}
+
+std::string advice_on_silent_pods(std::span<const Pod> pods, const std::set<std::string>& silent_ips,
+                                  std::string_view namespace_name) {
+    std::vector<const Pod*> silent;
+    std::set<std::string_view> working_sets;
+    for (const Pod& pod : pods) {
+        if (pod.is_terminating || pod.has_never_started) continue;
+        if (pod.is_ready || !silent_ips.contains(pod.ip))
+            working_sets.insert(pod.replica_set);
+        else
+            silent.push_back(&pod);
+    }
+    std::vector<const Pod*> without_set;
+    std::vector<const Pod*> of_silent_set;
+    for (const Pod* const pod : silent) {
+        if (pod->replica_set.empty())
+            without_set.push_back(pod);
+        else if (!working_sets.contains(pod->replica_set))
+            of_silent_set.push_back(pod);
+    }
+
+    // Members whose machines are cut off have the same status.
+    const std::string causes =
+        "pods neither reply nor are ready; if they are cut off, repair the network; "
+        "if a machine is off, run `kubectl delete node NAME`; if they run but never listen, then ";
+    if (!of_silent_set.empty()) return causes + step_to_scale_down(of_silent_set, namespace_name);
+    if (without_set.empty()) return {};
+    return fmt::format("{}correct their release, and run `kubectl delete pod {} --namespace {}`", causes,
+                       distinct_values(without_set, &Pod::name), namespace_name);
 }
 
 } // namespace muster::platform

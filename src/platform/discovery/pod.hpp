@@ -31,4 +31,9 @@ Pod read_pod(const boost::json::value& item, std::string ip);
 std::string advice_on_failing_pods(std::span<const Pod> pods, const std::set<std::string>& awaited_ips,
                                    std::string_view namespace_name);
 
+/// The same for silent, unready pods whose status shows no failure, as those of a release that never listens.
+/// It leaves out a ReplicaSet of which any pod replies or is ready.
+std::string advice_on_silent_pods(std::span<const Pod> pods, const std::set<std::string>& silent_ips,
+                                  std::string_view namespace_name);
+
 } // namespace muster::platform
