@@ -92,7 +92,7 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
 
 
 def publish(path: Path, root: Path, pages: dict[Path, str]) -> None:
-    if path.name.endswith(google_benchmark.SUFFIX):
+    if path.name.endswith(google_benchmark.SUFFIXES):
         return
     result = {**json.loads(path.read_text(encoding="utf-8")), "baseline": None}
     if result["question"] not in BLOCKS:

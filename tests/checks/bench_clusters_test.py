@@ -738,6 +738,24 @@ class Headline(unittest.TestCase):
         self.assertEqual({one['name']: set(one) - {'error_occurred', 'error_message'}
                           for one in google_benchmark.entries(told)}, measured)
 
+    def test_a_failure_is_a_loss_for_compare_py_and_a_zero_for_scripts(self):
+        def written(suffix):
+            with tempfile.TemporaryDirectory() as folder:
+                path = pathlib.Path(folder, f'it{suffix}')
+                google_benchmark.write(told, path)
+                return json.loads(path.read_text())['benchmarks']
+
+        told = self.result()
+        measured = written('.compare.json')
+        self.assertEqual(measured, written('.benchmark.json'))
+        for run in told['runs']:
+            run['measurements'] = dict.fromkeys(run['measurements'], outcomes.failed('late', 0))
+        rows = zip(measured, written('.compare.json'), written('.benchmark.json'), strict=True)
+        for before, after, for_scripts in rows:
+            self.assertGreater(after['real_time'], before['real_time'])
+            self.assertGreater(after['cpu_time'], before['cpu_time'])
+            self.assertEqual(after | {'real_time': 0, 'cpu_time': 0}, for_scripts)
+
     def published(self, told):
         """The files that publishing changes."""
         root = pathlib.Path(tempfile.mkdtemp())
@@ -749,7 +767,8 @@ class Headline(unittest.TestCase):
             shutil.copy(ROOT / page, root / page)
         (root / 'it.json').write_text(json.dumps(told))
         (root / 'it.svg').write_text('<svg/>')
-        google_benchmark.write(told, root / f'it{google_benchmark.SUFFIX}')
+        for suffix in google_benchmark.SUFFIXES:
+            google_benchmark.write(told, root / f'it{suffix}')
         subprocess.run([sys.executable, '-S', ROOT / 'bench/publish.py', '--root', root, *root.glob('*.json')],
                        check=True, stdout=subprocess.DEVNULL)
         return {(root / page).name: text for page in pages

@@ -2,7 +2,10 @@
 """A result in the JSON format of Google Benchmark, for its compare.py and for dashboards.
 
 Those compare times, and take less for better. So a rate is the time per update, with "items_per_second" beside it.
-A planned measurement without a figure has "error_occurred" and times of zero, as after SkipWithError()."""
+A planned measurement without a figure has "error_occurred" and times of zero, as after SkipWithError().
+
+compare.py ignores that field, and takes a zero for a gain. Leaving the entry out can look like a gain too, because
+its overall mean covers all entries of each file. So compare.py gets a file of its own, with a penalty as the time."""
 
 import datetime
 import json
@@ -15,6 +18,11 @@ from . import freezes, racks, updates
 from .outcomes import Outcome, was_saturated
 
 SUFFIX = ".benchmark.json"
+COMPARE_SUFFIX = ".compare.json"
+SUFFIXES = (SUFFIX, COMPARE_SUFFIX)
+
+# One hour is worse than any measured time. It is finite, so that an error in both files leaves an overall mean.
+_PENALTY = {"ms": 3_600_000, "us": 3_600_000_000}
 
 Result = dict[str, Any]
 Entry = dict[str, Any]
@@ -65,10 +73,18 @@ def entries(result: Result) -> Iterator[Entry]:
                        **({"label": "full cores"} if was_saturated(outcome) else {})}
 
 
+def _with_penalty(entry: Entry) -> Entry:
+    if not entry.get("error_occurred"):
+        return entry
+    penalty = _PENALTY[entry["time_unit"]]
+    return {**entry, "real_time": penalty, "cpu_time": penalty}
+
+
 def write(result: Result, path: Path) -> None:
+    """Only a file that ends in SUFFIX has times of zero, on which scripts rely."""
+    rows = [entry if path.name.endswith(SUFFIX) else _with_penalty(entry) for entry in entries(result)]
     context = {"date": datetime.datetime.now().astimezone().isoformat(timespec="seconds"),
                "host_name": platform.node(), "executable": "bench/run",
                "num_cpus": sum(host["cores"] for host in result["hosts"]), "caches": [], "json_schema_version": 1,
                **{f"muster_{key}": value for key, value in result["build"].items()}}
-    path.write_text(json.dumps({"context": context, "benchmarks": list(entries(result))}, indent=1) + "\n",
-                    encoding="utf-8")
+    path.write_text(json.dumps({"context": context, "benchmarks": rows}, indent=1) + "\n", encoding="utf-8")
