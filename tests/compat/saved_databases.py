@@ -2,26 +2,37 @@
 """Restores the dumps of the entity stores that a release wrote. Each function yields the store's location."""
 import contextlib
 import importlib
+import re
 import sqlite3
 import sys
 
 from harness import HERE
+from releases import COMMITS
 
 sys.path.append(str(HERE.parent / 'store'))
 pg = importlib.import_module('postgres_server')
 
 
+def dump(folder, name):
+    """A release with an unchanged schema saves only rows. Its schema.txt names the release whose dump has the rest."""
+    saved = (folder / name).read_text()
+    if not (folder / 'schema.txt').exists():
+        return saved
+    earlier = HERE / COMMITS[(folder / 'schema.txt').read_text().strip()] / name
+    return re.sub(r'(?m)^INSERT INTO .*;\n', '', earlier.read_text()) + saved
+
+
 @contextlib.contextmanager
 def sqlite(folder, name='saved.db'):
     with contextlib.closing(sqlite3.connect(folder / name)) as database:
-        database.executescript((folder / 'sqlite.sql').read_text())
+        database.executescript(dump(folder, 'sqlite.sql'))
     yield f'sqlite:{folder}/{name}'
 
 
 @contextlib.contextmanager
 def postgres(folder):
     with pg.Postgres() as server:
-        server.sql(f'SET ROLE {pg.USER};\n' + (folder / 'postgres.sql').read_text())
+        server.sql(f'SET ROLE {pg.USER};\n' + dump(folder, 'postgres.sql'))
         yield server.url
 
 
@@ -29,7 +40,7 @@ def postgres(folder):
 def postgres_with_least_privileges(folder):
     """The user has only what the manual of the release asks for once the tables exist."""
     with pg.Postgres() as server:
-        server.sql((folder / 'postgres.sql').read_text())
+        server.sql(dump(folder, 'postgres.sql'))
         server.sql(f'ALTER DATABASE {pg.DATABASE} OWNER TO postgres; REVOKE CREATE ON SCHEMA public FROM PUBLIC;'
                    f'GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO {pg.USER}')
         yield server.url

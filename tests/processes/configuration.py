@@ -55,7 +55,7 @@ def released_flags_keep_their_meaning(c):
                 continue
             assert same_meaning(value, now[name]), (flags, name, value, now[name])
     listed = set(re.findall(r"--[\w-]+", node_output(c, "--help-all").stdout))
-    assert set(re.findall(r"(?m)^muster-node (--\S+)", (RELEASED / "flags.txt").read_text())) <= listed
+    assert set(re.findall(r"(?m)^muster-node (--\S+)", (RELEASED.parent / "names/flags.txt").read_text())) <= listed
 
 
 def released_keys_and_variables_mean_what_the_flags_mean(c):

@@ -230,7 +230,7 @@ def metrics_are_read_by_strict_parsers(c):
     # What the alerts and the dashboard ask for is there.
     samples = {sample.name for family in families.values() for sample in family.samples}
     # Of a node with a lease and discovery; tests/compat/run checks that it still has them.
-    samples |= set(re.findall(r"muster_node_(?:lease|discovery)\w+", (ROOT / "tests/compat/fafd130/replies.txt").read_text()))
+    samples |= set(re.findall(r"muster_node_(?:lease|discovery)\w+", (ROOT / "tests/compat/names/replies.txt").read_text()))
     samples.add("muster_sharding_shards_lost_total")  # appears with the first loss; the status page's test sees it
     samples.add("muster_node_backlog_queues")  # appears with the first full queue
     samples.add("muster_node_io_loops_stalled")  # appears on a node with I/O loops
