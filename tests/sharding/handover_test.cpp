@@ -101,6 +101,16 @@ protected:
         return longest;
     }
 
+    /// Sends priority tells to the heir until one is refused, and returns how many were accepted.
+    std::size_t fill_priority_lane() {
+        std::size_t tells = 0;
+        while (giver().daemon().tell(heir().address, urgent) == TellResult::Queued) ++tells;
+        return tells;
+    }
+
+    const std::string urgent_payload = std::string(3000, 'u');
+    const Tell urgent{.target_path = "/user/urgent", .payload = payload_of(urgent_payload), .priority = true};
+
     Duration round_trip = 30ms;
     std::uint64_t link_rate = 125'000'000;
     std::size_t lane_bytes = TcpTransportOptions{}.priority_bytes_max;
@@ -239,6 +249,38 @@ TEST_P(HandoverOfSeveralTypes, LeavesAnEighthOfTheLaneToLeasesAndOtherTells) {
     const std::size_t header_bytes = 128;
     longest_wait_beside_leave(lane_bytes / 8 - header_bytes);
     time_until([this] { return is_complete(); });
+}
+
+TEST_P(HandoverOfSeveralTypes, PriorityTellsGetFullAtTheSameLimitAsWithoutIt) {
+    form();
+    const Registration handler = heir().daemon().receive("/user/urgent", [](const Delivery&) {}).value();
+    const std::size_t alone = fill_priority_lane();
+    EXPECT_LE(alone, lane_bytes / urgent_payload.size());
+    EXPECT_GE(alone, lane_bytes / (urgent_payload.size() + 64));
+    world->run_for(2s);
+
+    giver().daemon().leave();
+    time_until([this] { return arrived[0] >= shards / 2; });
+    const std::size_t beside = fill_priority_lane();
+    EXPECT_LE(beside, alone + 1); // a lease renewal may be under way either time
+    EXPECT_GE(beside, alone - 1);
+    time_until([this] { return is_complete(); });
+}
+
+TEST_F(HandoverOnALink, GoesOnWhilePriorityTellsKeepTheirQueueFull) {
+    lane_bytes = std::size_t{128} << 10;
+    shards = 8;
+    state_bytes = 200'000;
+    form();
+    const Registration handler = heir().daemon().receive("/user/urgent", [](const Delivery&) {}).value();
+    giver().daemon().leave();
+    world->run_until([this] { return running_on_giver() < shards; }, 10s);
+    const Instant deadline = world->now() + 50 * round_trip;
+    time_until([&] {
+        fill_priority_lane();
+        return is_nearly_complete() || world->now() > deadline;
+    });
+    EXPECT_TRUE(is_nearly_complete());
 }
 
 TEST_P(HandoverOfSeveralTypes, StarvesNoType) {

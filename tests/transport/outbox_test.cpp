@@ -41,6 +41,33 @@ TEST_F(OutboxTest, GivesFramesBackToBackInTheOrderTheyCame) {
     EXPECT_EQ(take(outbox), "oneTWOthree");
 }
 
+TEST_F(OutboxTest, ShardSegmentsAndTellsEachHaveTheWholeLimitAndNoMore) {
+    const std::string state(400, 's');
+    const Tell segment{.target_path = "/group", .payload = std::as_bytes(std::span{state})};
+    const std::size_t size = wire::tell_frame_bytes(segment);
+    Outbox outbox{chunks, {.bytes_max = 2 * size, .waiting_max = 1, .waiting_bytes_max = size}};
+    for (int i = 0; i < 2; ++i) {
+        EXPECT_NE(outbox.put_shard_segment(segment, size), Outbox::Put::Full);
+        EXPECT_EQ(outbox.put(frame(size)), Outbox::Put::Queued);
+    }
+    EXPECT_EQ(outbox.put_shard_segment(segment, size), Outbox::Put::Full);
+    EXPECT_EQ(outbox.put(frame(1)), Outbox::Put::Full);
+    Outbox::Done done = [](TellResult) {};
+    outbox.put_when_room(frame(size), done);
+    take(outbox);
+
+    EXPECT_FALSE(outbox.sent(size)) << "a segment makes no room for the waiting tell";
+    EXPECT_EQ(outbox.put_shard_segment(segment, size), Outbox::Put::Queued);
+    EXPECT_TRUE(outbox.sent(size));
+    EXPECT_EQ(outbox.put_shard_segment(segment, size), Outbox::Put::Full);
+
+    outbox.drop_before(outbox.mark());
+    outbox.sent(2 * size);
+    outbox.check();
+    for (int i = 0; i < 2; ++i) EXPECT_EQ(outbox.put_shard_segment(segment, size), Outbox::Put::Queued);
+    EXPECT_TRUE(outbox.is_worth_retrying(2 * size));
+}
+
 TEST_F(OutboxTest, PacksSmallFramesIntoOnePiece) {
     Outbox outbox{chunks, roomy};
     for (int i = 0; i < 600; ++i) put(outbox, std::string(100, 'a'));

@@ -5,6 +5,7 @@
 #include "cluster/state/credibility.hpp"
 #include "net/loop_check.hpp"
 #include "wire/service_path.hpp"
+#include "wire/shard_segment.hpp"
 #include <algorithm>
 #include <iterator>
 #include <muster/net/runtime.hpp>
@@ -60,7 +61,7 @@ std::set<sharding::NodeId> presumed_dead_in(const MembershipState& state) {
 
 ShardGroup::Impl::Impl(ClusterDaemonHandle& node, ShardGroupOptions options, Extras extras)
     : node_(node), options_(std::move(options)), extras_(std::move(extras)),
-      control_path_(std::string{service_path_front} + "shards/" + options_.name),
+      control_path_(std::string{wire::shard_control_path_front} + options_.name),
       message_path_(std::string{shard_path_front} + options_.name), instance_(node_.next_number()) {}
 
 bool ShardGroup::Impl::has_role(const NodeServices& node, const std::string& role) {
@@ -322,7 +323,7 @@ void ShardGroup::Impl::on_control(const Delivery& delivery) {
     ensure_on_loop();
     if (is_stopped_ || !delivery.from()) return delivery.fail("the group is stopping");
     wake();
-    if (delivery.manifest() == sharding::segment_manifest) {
+    if (delivery.manifest() == wire::shard_segment_manifest) {
         if (core_) core_->on_segment(*delivery.from(), delivery.text(), now());
         return;
     }

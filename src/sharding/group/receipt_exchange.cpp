@@ -2,6 +2,7 @@
 #include "receipt_exchange.hpp"
 
 #include "base/incarnation_path.hpp"
+#include "wire/shard_segment.hpp"
 #include <muster/net/runtime.hpp>
 
 namespace muster::sharding {
@@ -26,7 +27,7 @@ bool ReceiptExchange::send_segment(const UniqueAddress& to, const std::string& s
     // Instances and offsets start again in each process, so a successor could take the segment for its own.
     const std::string path = incarnation_path(to.uid(), control_path_);
     return node_.tell(to.address(), {.target_path = path,
-                                     .manifest = segment_manifest,
+                                     .manifest = wire::shard_segment_manifest,
                                      .payload = payload_of(segment),
                                      .priority = true}) != TellResult::Full;
 }
@@ -60,7 +61,7 @@ void ReceiptExchange::send(NodeId sender, Receipts receipts) const {
 /// No fence is needed: a channel gives a guest no segment before the owner has had the earlier ones.
 mail::DirectRecipient::Way ReceiptExchange::take(const ReceivedTell& tell, const mail::Origin& /*origin*/,
                                                  const mail::InboxBatches& /*batches*/) {
-    if (tell.manifest != segment_manifest) return Way::Detour;
+    if (tell.manifest != wire::shard_segment_manifest) return Way::Detour;
     const std::optional<Segment> segment = decode_segment(Slice{tell.payload}.text());
     if (!segment) return Way::Detour;
 

@@ -11,8 +11,6 @@
 
 namespace muster::sharding {
 
-inline constexpr std::string_view segment_manifest = "segment";
-
 /// Thread-safe.
 class ReceiptExchange final : public mail::DirectRecipient {
 public:

@@ -3,9 +3,10 @@
 /// HandoverWindow: limits the unacknowledged bytes of states that all groups of a node send to one peer.
 ///
 /// States share the priority lane with lease renewals and the groups' other messages. The window is what the
-/// peer acknowledges in one round trip plus `queueing_max`, so those messages wait about that long. It
-/// leaves an eighth of the lane free, so they are not refused. Each group has a Sender, which writes its
-/// states in batches. Senders that wait for the window get one batch each, in the order of their requests.
+/// peer acknowledges in one round trip plus `queueing_max`, so those messages wait about that long. The
+/// groups have an account of their own in the lane's queue, and the window leaves an eighth of that to their
+/// other messages. Each group has a Sender, which writes its states in batches. Senders that wait for the
+/// window get one batch each, in the order of their requests.
 #include "ids.hpp"
 #include "sharding/limits.hpp"
 #include <deque>

@@ -216,7 +216,7 @@ void Association::report_full_lanes() {
     for (const wire::Lane lane : wire::all_lanes) {
         LaneQueue* const queue = tells().find(lane);
         if (!queue) continue;
-        const std::size_t bytes = queue->outbox().bytes() + queue->large().bytes();
+        const std::size_t bytes = queue->outbox().bytes_of_tells() + queue->large().bytes();
         const std::size_t bytes_max = queue->outbox().limits().bytes_max;
         const std::uint64_t refused = queue->take_refusals();
         // Tells that wait for room are admitted once a quarter of the queue is free.

@@ -5,6 +5,7 @@
 #include "base/incarnation_path.hpp"
 #include "base/invariants.hpp"
 #include "wire/ask_path.hpp"
+#include "wire/shard_segment.hpp"
 #include "wire/shared_payloads.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
@@ -58,6 +59,14 @@ TellBatchResult LaneQueue::tell_batch(std::span<const Tell> tells) {
         if (done.last == TellResult::Queued) ++done.queued;
     }
     return done;
+}
+
+TellResult LaneQueue::tell_with_priority(const Tell& tell) {
+    if (!wire::is_shard_segment(tell)) return this->tell(tell);
+    const std::size_t bytes = wire::tell_frame_bytes(tell);
+    if (!wire::tell_is_sendable(tell, large_.tell_bytes_max()) || large_.takes(tell.target_path, bytes))
+        return tell_plain(tell);
+    return answer(outbox_.put_shard_segment(tell, bytes));
 }
 
 /// A tell that Outbox::put_interned() does not take.

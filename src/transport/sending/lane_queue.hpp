@@ -55,6 +55,8 @@ public:
         }
         return tell_plain(tell);
     }
+    /// As tell(), for the priority lane, where the segments of shard groups have their own account.
+    TellResult tell_with_priority(const Tell& tell);
     TellBatchResult tell_batch(std::span<const Tell> tells);
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets);
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done);

@@ -53,7 +53,7 @@ Outbox::Put Outbox::probe(std::size_t size) const {
 
 bool Outbox::is_worth_retrying(std::size_t size) const {
     const std::scoped_lock lock{mutex_};
-    return closed_ || (takes(size) && is_quarter_free(queued_bytes()));
+    return closed_ || (takes(size) && is_quarter_free(queued_tell_bytes()));
 }
 
 Outbox::Put Outbox::put(Slice frame) {
@@ -265,9 +265,14 @@ Outbox::Batch Outbox::take(std::vector<Slice>& out, std::size_t bytes_max) {
 bool Outbox::sent(std::size_t bytes) {
     const std::scoped_lock lock{mutex_};
     MUSTER_ENSURE(bytes <= bytes_, "no more is sent than was taken");
-    bytes_ -= bytes;
+    free_room(bytes);
     admit_waiting();
     return has_granted();
+}
+
+void Outbox::free_room(std::size_t bytes) noexcept {
+    bytes_ -= bytes;
+    if (shares_) shares_->shard_segments.release(sealed_bytes_ - bytes_);
 }
 
 /// Waiting tells come in when a quarter of the room is free: whoever waits then wakes once for many frames.
@@ -276,7 +281,9 @@ void Outbox::admit_waiting() {
     end_idleness(); // also without waiting tells, so that the next sleep() reuses the chunk
     if (first_waiting_ == waiting_.size()) return;
     Shares& held = shares();
-    const auto queued = [&] { return queued_bytes() - std::min(queued_bytes(), held.asks.bytes()); };
+    const auto queued = [&] {
+        return queued_tell_bytes() - std::min(queued_tell_bytes(), held.asks.bytes());
+    };
     if (!is_quarter_free(queued())) return;
     while (first_waiting_ < waiting_.size() &&
            has_room_beside(queued(), waiting_[first_waiting_].frame.size())) {
@@ -354,7 +361,7 @@ Outbox::Batch Outbox::drop_pieces(std::uint64_t before) {
         taken_bytes_ += piece.bytes.size();
         piece.bytes = Slice{};
     }
-    bytes_ -= dropped.bytes;
+    free_room(dropped.bytes);
     return dropped;
 }
 
@@ -418,6 +425,11 @@ std::size_t Outbox::bytes() const {
     return queued_bytes();
 }
 
+std::size_t Outbox::bytes_of_tells() const {
+    const std::scoped_lock lock{mutex_};
+    return queued_tell_bytes();
+}
+
 Outbox::Progress Outbox::progress() const {
     const std::scoped_lock lock{mutex_};
     return {accepted_bytes(), taken_bytes_, waited_, waited_ - (waiting_.size() - first_waiting_)};
@@ -439,6 +451,8 @@ void Outbox::check() const {
     MUSTER_ENSURE(first_waiting_ == waiting_.size() ||
                       shares_->waiting_tells.total() == waiting_.size() - first_waiting_,
                   "each waiting tell counts for its recipient");
+    MUSTER_ENSURE(!shares_ || shares_->shard_segments.bytes() <= queued_bytes(),
+                  "a shard segment counts only while it is queued");
     if (pieces_.size() - first_piece_ > checked_items_max) return;
     std::size_t bytes = 0;
     for (const Piece& piece : std::span{pieces_}.subspan(first_piece_)) bytes += piece.bytes.size();

@@ -5,6 +5,7 @@
 #include "base/brief_mutex.hpp"
 #include "base/mutants.hpp"
 #include "base/prefetch.hpp"
+#include "range_account.hpp"
 #include "transport/link/intern_table.hpp"
 #include "wire/deadline_frame.hpp"
 #include <atomic>
@@ -91,6 +92,9 @@ public:
     /// Limits::bytes_max. It passes the tells that wait for room, so it is refused if one of them is for
     /// `recipient`.
     Put put_in_reserve(const Tell& ask, std::size_t plain_bytes, NamedParty recipient);
+    /// Puts a sendable segment of a shard group. These have another Limits::bytes_max to themselves, and pass
+    /// the tells that wait for room.
+    Put put_shard_segment(const Tell& segment, std::size_t plain_bytes);
     /// Whether put() of `size` bytes would be accepted now: before the work of encoding a large frame.
     Put probe(std::size_t size) const;
     /// Whether it is closed, or takes `size` bytes and has a quarter of its room free.
@@ -182,6 +186,8 @@ public:
 
     bool empty() const;
     std::size_t bytes() const;
+    /// Of bytes(), those that are not on the account of put_shard_segment().
+    std::size_t bytes_of_tells() const;
     /// Of bytes(), those that take() has given and sent() has not freed.
     std::size_t unreleased_bytes() const;
     /// Invariants (ENSURE).
@@ -212,12 +218,14 @@ private:
         Done done;
         NamedParty recipient = 0;
     };
-    /// What each recipient holds of a full outbox. An outbox that was never full needs none of this.
+    /// What each recipient holds of a full outbox. It is made when the outbox is full or gets a shard
+    /// segment.
     struct Shares {
         PartyHoldings<NamedParty> waiting_tells;
         PartyHoldings<NamedParty> waiting_bytes;
         AskReserve asks;           ///< its positions are those of accepted_bytes()
         std::vector<Done> granted; ///< of the tells that have waited, for take_granted()
+        RangeAccount shard_segments;
     };
 
     struct Text;
@@ -225,7 +233,9 @@ private:
 
     // Under mutex_:
     bool takes(std::size_t size) const noexcept {
-        return !closed_ && first_waiting_ == waiting_.size() && has_room(size);
+        // A shard segment has found room in its own account before it is encoded.
+        return !closed_ && ((first_waiting_ == waiting_.size() && has_room(size)) ||
+                            (shares_ && shares_->shard_segments.is_charging()));
     }
     /// In one piece.
     std::byte* room_for(std::size_t size) {
@@ -241,6 +251,9 @@ private:
     }
     std::size_t tail_bytes() const noexcept { return tail_end_ - tail_begin_; }
     std::size_t queued_bytes() const noexcept { return bytes_ + tail_bytes(); }
+    std::size_t queued_tell_bytes() const noexcept {
+        return queued_bytes() - (shares_ ? shares_->shard_segments.bytes() : 0);
+    }
     std::uint64_t accepted_bytes() const noexcept { return sealed_bytes_ + tail_bytes(); }
     bool is_small(const Tell& tell) const noexcept;
     std::optional<Put> encode(const Tell& tell);
@@ -253,7 +266,10 @@ private:
     std::byte* write_compact(const wire::CompactTell& frame, std::size_t bytes);
     Put put_compact(const wire::CompactTell& frame, const muster::detail::AskTime& time, bool has_room);
     void forget_unused_texts();
-    bool has_room(std::size_t size) const noexcept { return has_room_beside(queued_bytes(), size); }
+    bool has_room(std::size_t size) const noexcept {
+        // The first test spares most tells the look at shares_.
+        return has_room_beside(queued_bytes(), size) || has_room_beside(queued_tell_bytes(), size);
+    }
     bool has_room_beside(std::size_t queued, std::size_t size) const noexcept {
         return MUSTER_MUTANT(queue_limit_ignored) || queued == 0 ||
                (size <= limits_.bytes_max && queued <= limits_.bytes_max - size);
@@ -281,6 +297,7 @@ private:
     void push(const Frame& frame);
     void push(std::span<const std::byte> head, Slice payload, std::span<const std::byte> tail,
               std::uint32_t tells);
+    void free_room(std::size_t bytes) noexcept;
     void admit_waiting();
     Batch drop_pieces(std::uint64_t before);
     void release_memory() noexcept;
@@ -319,7 +336,7 @@ private:
     std::uint64_t pace_limit_ = unpaced_bytes;
 
     std::uint64_t waited_ = 0;       // tells, ever
-    std::unique_ptr<Shares> shares_; // made when the outbox is full
+    std::unique_ptr<Shares> shares_; // null until it is needed
     std::vector<Waiting> waiting_;   // from first_waiting_ on
     std::size_t first_waiting_ = 0;
 };

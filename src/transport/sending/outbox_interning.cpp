@@ -187,6 +187,21 @@ Outbox::Put Outbox::put(const Tell& tell, std::size_t plain_bytes) {
     return accepted();
 }
 
+Outbox::Put Outbox::put_shard_segment(const Tell& segment, std::size_t plain_bytes) {
+    const std::scoped_lock lock{mutex_};
+    if (closed_) return Put::Closed;
+    RangeAccount& account = shares().shard_segments;
+    if (!has_room_beside(account.bytes(), plain_bytes)) return Put::Full;
+
+    const auto position = [this] { return accepted_bytes(); };
+    const RangeAccount::Charge<decltype(position)> charge{account, position};
+    if (const std::optional<Put> put = encode(segment)) return *put;
+    Buffer* const frame = Buffer::allocate(plain_bytes);
+    wire::write_tell(frame->data(), segment, plain_bytes);
+    push(Slice::adopt(frame, {frame->data(), plain_bytes}), 1);
+    return accepted();
+}
+
 /// How a text of `tell` travels in the next frame, for which use_known() has answered `known`. Sets
 /// `has_free_number` if it travels inline, but is due for a number.
 [[gnu::always_inline]] inline wire::CompactText

@@ -15,7 +15,11 @@ public:
     TellQueues(QueueOwner& owner, Context& context, std::size_t frame_bytes_max);
     ~TellQueues() override;
 
-    TellResult tell(const Tell& tell) override { return queue_for(tell).tell(tell); }
+    TellResult tell(const Tell& tell) override {
+        if (tell.priority) [[unlikely]]
+            return get(wire::Lane::Priority).tell_with_priority(tell);
+        return queue_for(tell).tell(tell);
+    }
     TellBatchResult tell_batch(std::span<const Tell> tells) override;
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets) override;
     std::unique_ptr<Teller> teller() override;
