@@ -48,17 +48,20 @@ std::optional<Letter::AskPlace> ask_place_of(const ReceivedTell& tell) noexcept 
 
 std::shared_ptr<const Origin> make_origin(std::optional<UniqueAddress> from,
                                           std::shared_ptr<DeliveryGate> gate,
-                                          std::shared_ptr<Delivery::Port> port) {
+                                          std::shared_ptr<Delivery::Port> port,
+                                          std::shared_ptr<RunCount> runs) {
     auto origin = std::make_shared<Origin>();
     origin->from = std::move(from);
     origin->gate = std::move(gate);
     origin->port = std::move(port);
+    origin->runs = std::move(runs);
     return origin;
 }
 
-std::shared_ptr<const Origin> origin_of(const ReceivedTell& tell, std::shared_ptr<Delivery::Port> port) {
+std::shared_ptr<const Origin> origin_of(const ReceivedTell& tell, std::shared_ptr<Delivery::Port> port,
+                                        std::shared_ptr<RunCount> runs) {
     return make_origin(tell.from ? std::optional{*tell.from} : std::nullopt, tell.gate ? *tell.gate : nullptr,
-                       std::move(port));
+                       std::move(port), std::move(runs));
 }
 
 void Letter::release() noexcept {
@@ -70,12 +73,29 @@ void Letter::release() noexcept {
 Block::Block(std::size_t capacity)
     : bytes_(std::make_unique_for_overwrite<std::byte[]>(capacity)), capacity_(capacity) {}
 
-void Block::keep(const Origin& origin) {
-    if (origins_.empty() || origins_.back().get() != &origin) origins_.push_back(origin.shared_from_this());
+[[gnu::always_inline]] inline void Block::keep(const Origin& origin, std::size_t offset) {
+    if (!runs_.empty() && runs_.back().origin.get() == &origin) return;
+    runs_.push_back({origin.shared_from_this(), offset});
+    if (origin.runs) origin.runs->fetch_add(1, std::memory_order_relaxed);
+    next_run_at_ = end_of_run(first_run_);
+}
+
+std::size_t Block::end_of_run(std::size_t run) const noexcept {
+    return run + 1 < runs_.size() ? runs_[run + 1].begin : SIZE_MAX;
+}
+
+void Block::end_first_run() noexcept {
+    const Origin& origin = *runs_[first_run_++].origin;
+    if (origin.runs) origin.runs->fetch_sub(1, std::memory_order_release);
+    next_run_at_ = end_of_run(first_run_);
+}
+
+void Block::end_passed_runs() noexcept {
+    while (begin_ >= next_run_at_) end_first_run();
 }
 
 void Block::add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin) {
-    keep(origin);
+    keep(origin, end_);
     std::byte* const start = bytes_.get() + end_;
     auto* const letter = new (start) Letter;
     std::byte* out = start + sizeof(Letter);
@@ -129,14 +149,16 @@ void Block::add(Mailbox* mailbox, Token token) {
 }
 
 void Block::adopt(Letter& letter) {
-    if (letter.origin) keep(*letter.origin);
+    if (letter.origin) keep(*letter.origin, end_);
     std::memcpy(bytes_.get() + end_, static_cast<const void*>(&letter), letter.size);
     end_ += letter.size;
     letter.kind = Letter::Kind::Inline;
 }
 
 void Block::adopt(Block& other, std::size_t first) {
-    for (const auto& origin : other.origins_) keep(*origin);
+    for (std::size_t run = other.first_run_; run < other.runs_.size(); ++run)
+        if (other.end_of_run(run) > first)
+            keep(*other.runs_[run].origin, end_ + std::max(other.runs_[run].begin, first) - first);
     std::memcpy(bytes_.get() + end_, other.bytes_.get() + first, other.end_ - first);
     end_ += other.end_ - first;
     other.end_ = first;
@@ -145,8 +167,9 @@ void Block::adopt(Block& other, std::size_t first) {
 
 void Block::clear() noexcept {
     while (!is_empty()) pop();
-    begin_ = end_ = shared_bytes_ = 0;
-    origins_.clear();
+    while (first_run_ < runs_.size()) end_first_run();
+    begin_ = end_ = shared_bytes_ = first_run_ = 0;
+    runs_.clear();
 }
 
 Block& LetterQueue::back(std::size_t size) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Letters: tells that are copied one behind the other into blocks, without an allocation for each.
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -14,6 +15,9 @@ namespace muster::detail::mail {
 
 class Mailbox;
 
+/// The runs of one sender's letters that are not handled yet (unhandled_tells.hpp).
+using RunCount = std::atomic<std::size_t>;
+
 /// What many tells have in common. Made by make_shared, and constant from then on.
 struct Origin : std::enable_shared_from_this<Origin> {
     bool is_of(const ReceivedTell& tell) const noexcept {
@@ -24,12 +28,15 @@ struct Origin : std::enable_shared_from_this<Origin> {
     std::optional<UniqueAddress> from;
     std::shared_ptr<DeliveryGate> gate;
     std::shared_ptr<Delivery::Port> port; ///< null without a node
+    std::shared_ptr<RunCount> runs;       ///< null if they are not counted
 };
 
 std::shared_ptr<const Origin> make_origin(std::optional<UniqueAddress> from,
                                           std::shared_ptr<DeliveryGate> gate,
-                                          std::shared_ptr<Delivery::Port> port);
-std::shared_ptr<const Origin> origin_of(const ReceivedTell& tell, std::shared_ptr<Delivery::Port> port);
+                                          std::shared_ptr<Delivery::Port> port,
+                                          std::shared_ptr<RunCount> runs = nullptr);
+std::shared_ptr<const Origin> origin_of(const ReceivedTell& tell, std::shared_ptr<Delivery::Port> port,
+                                        std::shared_ptr<RunCount> runs);
 
 /// Travels behind the tells that were queued before it, and is released when they have been handled or
 /// dropped. Its deleter must not throw.
@@ -165,6 +172,7 @@ public:
         Letter& letter = front();
         begin_ += letter.size;
         if (letter.kind != Letter::Kind::Inline) letter.release();
+        if (begin_ >= next_run_at_) end_passed_runs();
     }
     /// For reading ahead: the offset of front(), and the letter at an offset below used().
     std::size_t begin() const noexcept { return begin_; }
@@ -172,14 +180,28 @@ public:
     void clear() noexcept;
 
 private:
-    void keep(const Origin& origin);
+    /// Consecutive letters from one Origin. It counts in Origin::runs until front() is in a later run, or
+    /// until clear().
+    struct Run {
+        std::shared_ptr<const Origin> origin;
+        std::size_t begin = 0;
+    };
+
+    /// The letters from `offset` on come from `origin`.
+    void keep(const Origin& origin, std::size_t offset);
+    /// SIZE_MAX for the last run.
+    std::size_t end_of_run(std::size_t run) const noexcept;
+    void end_first_run() noexcept;
+    void end_passed_runs() noexcept;
 
     std::unique_ptr<std::byte[]> bytes_; // NOLINT(*-avoid-c-arrays): uninitialised storage
     std::size_t capacity_;
     std::size_t begin_ = 0;
     std::size_t end_ = 0;
     std::size_t shared_bytes_ = 0;
-    std::vector<std::shared_ptr<const Origin>> origins_;
+    std::vector<Run> runs_;
+    std::size_t first_run_ = 0;          ///< those before it have ended
+    std::size_t next_run_at_ = SIZE_MAX; ///< end_of_run(first_run_)
 };
 
 using Blocks = std::list<Block>;

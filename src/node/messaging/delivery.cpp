@@ -72,10 +72,21 @@ std::string_view Delivery::Port::parse_own_path(std::string_view path) const noe
     return named && named->uid == prefix().uid() ? named->path : path;
 }
 
+std::shared_ptr<const mail::Origin> Delivery::Port::make_origin(const ReceivedTell& tell, Port* port) {
+    if (!port) return mail::origin_of(tell, nullptr, nullptr);
+    return mail::origin_of(tell, port->shared_from_this(),
+                           tell.from ? port->unhandled_tells_.count_of(*tell.from) : nullptr);
+}
+
 void Delivery::Port::find_origin(const ReceivedTell& tell) {
     const auto gate = reinterpret_cast<std::uintptr_t>(tell.gate ? tell.gate->get() : nullptr);
     auto& origin = origins_[SplitMix64(gate)() % origins_.size()];
-    if (!origin || !origin->is_of(tell)) origin = mail::origin_of(tell, shared_from_this());
+    if (!origin || !origin->is_of(tell)) {
+        // A topic gives each message to many gates, which need not all look up its sender.
+        const bool is_same_sender = last_origin_ && tell.from && last_origin_->from == *tell.from;
+        origin = is_same_sender ? mail::origin_of(tell, shared_from_this(), last_origin_->runs)
+                                : make_origin(tell, this);
+    }
     last_origin_ = origin.get();
 }
 

@@ -5,6 +5,7 @@
 #include "base/incarnation_path.hpp"
 #include "loop_messaging.hpp"
 #include "mailbox/backlog_monitor.hpp"
+#include "mailbox/unhandled_tells.hpp"
 #include "mailbox_list.hpp"
 #include "node_access.hpp"
 #include "open_count.hpp"
@@ -117,6 +118,10 @@ public:
             find_origin(tell);
         return *last_origin_;
     }
+    /// A new Origin, for any thread. `port` is null without a node.
+    static std::shared_ptr<const mail::Origin> make_origin(const ReceivedTell& tell, Port* port);
+    /// Whether a tell of `peer` waits in a mailbox, or its call is running. Any thread.
+    bool has_unhandled_tells(const UniqueAddress& peer) const { return unhandled_tells_.has_any_from(peer); }
     /// The origins refer to this object.
     void forget_origins() noexcept;
 
@@ -166,6 +171,7 @@ private:
     std::atomic<const IncarnationPrefix*> prefix_{&prefixes_.front()};
     alignas(64) std::array<std::shared_ptr<const mail::Origin>, 64> origins_; ///< by a hash of the gate
     const mail::Origin* last_origin_ = nullptr;
+    mail::UnhandledTells unhandled_tells_;
 };
 
 /// Where an async_reply goes, and what it pauses while it waits.

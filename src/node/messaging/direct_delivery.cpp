@@ -53,7 +53,8 @@ private:
 
     void deliver(std::span<const ReceivedTell> tells, transport::Detour& detour, BatchFailures& failures) {
         const DispatcherParts& parts = loop_.parts;
-        if (!origin_ || !origin_->is_of(tells.front())) origin_ = mail::origin_of(tells.front(), loop_.port);
+        if (!origin_ || !origin_->is_of(tells.front()))
+            origin_ = Delivery::Port::make_origin(tells.front(), loop_.port.get());
         if ((detoured_since_ || has_detoured_watch_) && detour.is_empty()) {
             detoured_since_.reset();
             has_detoured_watch_ = false;

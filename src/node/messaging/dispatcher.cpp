@@ -307,11 +307,10 @@ void SinkMailbox::put(const Delivery& tell) const {
         if (!lane) return mailbox_->put_delivered(tell.raw(), tell.port_);
         if (lane->origin->is_of(tell.raw())) [[likely]]
             return mailbox_->put_from_io_loop(tell.raw(), *lane->origin, *lane->batches);
-        const auto origin = mail::origin_of(tell.raw(), lane->origin->port);
+        const auto origin = Delivery::Port::make_origin(tell.raw(), lane->origin->port.get());
         return mailbox_->put_from_io_loop(tell.raw(), *origin, *lane->batches);
     }
-    mailbox_->put(tell.raw(),
-                  *mail::origin_of(tell.raw(), tell.port_ ? tell.port_->shared_from_this() : nullptr));
+    mailbox_->put(tell.raw(), *Delivery::Port::make_origin(tell.raw(), tell.port_));
 }
 
 void Dispatcher::on_dead_letter(Handler hook) {

@@ -34,7 +34,7 @@ public:
     void put_delivered(const ReceivedTell& tell, Delivery::Port* port) {
         if (port && (!inbox() || inbox()->is_fed_by(*port->node.gate))) [[likely]]
             return put_from_loop(tell, port->origin_of(tell));
-        put(tell, *mail::origin_of(tell, port ? port->shared_from_this() : nullptr));
+        put(tell, *Delivery::Port::make_origin(tell, port));
     }
     /// For a tell that an I/O loop of the node of `origin` is delivering on this thread.
     void put_from_io_loop(const ReceivedTell& tell, const mail::Origin& origin,

@@ -13,6 +13,8 @@ namespace {
 constexpr std::chrono::seconds watch_repeat_interval{5};
 /// Until the next attempt to send what had to wait.
 constexpr std::chrono::milliseconds watch_retry_interval{10};
+/// Mailboxes finish a node's tells on any thread and without notice, which keeps a tell cheap.
+constexpr std::chrono::milliseconds last_tells_poll_interval{5};
 
 /// Takes the notice to a worker, behind the tells that the node's loop has delivered.
 class WatchOnWorker final : public Registration::Entry, public std::enable_shared_from_this<WatchOnWorker> {
@@ -29,8 +31,12 @@ public:
         const auto call = [self = shared_from_this(), fate, kept = std::string{reason}] {
             if (!self->is_over_ && !self->worker_->is_stopped()) self->callback_(fate, kept);
         };
-        worker_->inbox()->from_loop().add(nullptr,
-                                          mail::make_token([worker = worker_, call] { worker->post(call); }));
+        mail::Token notice = mail::make_token([worker = worker_, call] { worker->post(call); });
+        // What slow mailboxes still hold is then from other nodes, so only the failures of asks go first.
+        if (const auto watch = watch_.lock(); watch && watch->are_tells_handled)
+            worker_->answers()->put_token(std::move(notice));
+        else
+            worker_->inbox()->from_loop().add(nullptr, std::move(notice));
     }
 
 private:
@@ -172,7 +178,7 @@ void WatchService::follow_leaves(std::span<const ClusterEvent> events) {
             if (actor_watches_.has_unsent()) tend_actor_watches();
         } else if (const auto* const removed = std::get_if<MemberRemoved>(&event)) {
             const UniqueAddress& node = removed->member.unique_address();
-            if (stopped_members_.erase(node) != 0) on_removed(node);
+            if (stopped_members_.erase(node) != 0) end_watches_once_handled(node);
         }
     }
 }
@@ -181,7 +187,23 @@ void WatchService::on_last_tell_delivered(const UniqueAddress& node) {
     if (port_->published.state()->latest().has_member(node))
         stopped_members_.insert(node);
     else
-        on_removed(node);
+        end_watches_once_handled(node);
+}
+
+/// The quarantine of `node` limits the wait, because it leads to on_removed().
+void WatchService::end_watches_once_handled(const UniqueAddress& node) {
+    if (!actor_watches_.knows(node)) return;
+    if (port_->has_unhandled_tells(node)) {
+        port_->node.call_after(last_tells_poll_interval, [this, node] { end_watches_once_handled(node); })
+            .detach();
+        return;
+    }
+    actor_watches_.on_removed(node);
+    for (auto& [watch, fate] : actor_watches_.take_notices()) {
+        watch->are_tells_handled = watch->node == node;
+        notify(std::move(watch), fate);
+    }
+    tend_actor_watches();
 }
 
 void WatchService::on_removed(const UniqueAddress& node) {

@@ -30,9 +30,10 @@ public:
     /// A handshake has named `peer`.
     void on_connected(const UniqueAddress& peer);
     void on_ended(const UniqueAddress& peer) { pending_.on_ended(peer); }
-    /// As transport::NodeHooks::on_last_tell_delivered(). The watches end once `node` is removed as well.
+    /// As transport::NodeHooks::on_last_tell_delivered(). The watches end once `node` is removed as well,
+    /// and the mailboxes have handled its tells.
     void on_last_tell_delivered(const UniqueAddress& node);
-    /// No further tell of this incarnation will be delivered.
+    /// No further tell of this incarnation will be delivered. Its watches end, whatever mailboxes hold.
     void on_removed(const UniqueAddress& node);
     /// False if the tell is malformed or not from a member.
     bool on_watch_tell(const ReceivedTell& tell);
@@ -47,6 +48,7 @@ private:
     void begin(const std::shared_ptr<ActorWatch>& watch, const MembershipState& state);
     void begin_all(const PendingWatches::Released& watches, const MembershipState& state);
     void follow_leaves(std::span<const ClusterEvent> events);
+    void end_watches_once_handled(const UniqueAddress& node);
     void notify(std::shared_ptr<ActorWatch> watch, ActorFate fate);
     std::optional<std::uint64_t> watched_handler(std::string_view path);
     std::uint64_t id_of(ActorLife& life);

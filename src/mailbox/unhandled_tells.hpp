@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// UnhandledTells: knows from which incarnations the mailboxes of a node still have tells.
+///
+/// All Origins of an incarnation share one count. A Block raises it for each run of consecutive letters from
+/// one Origin, and lowers it once the last of them is handled or dropped. A letter that moves to another
+/// Block or mailbox counts there first, so the count is never 0 in between.
+#include "letters.hpp"
+#include <map>
+#include <memory>
+#include <mutex>
+
+namespace muster::detail::mail {
+
+/// It forgets the incarnations without an Origin whenever it has doubled. Thread-safe.
+class UnhandledTells {
+public:
+    /// For Origin::runs.
+    std::shared_ptr<RunCount> count_of(const UniqueAddress& sender) {
+        const std::scoped_lock lock{mutex_};
+        if (const auto known = counts_.find(sender); known != counts_.end()) return known->second;
+        if (counts_.size() >= 2 * size_after_forgetting_) {
+            std::erase_if(
+                counts_, [](const auto& one) { return one.second.use_count() == 1 && is_zero(*one.second); });
+            size_after_forgetting_ = counts_.size();
+        }
+        return counts_.emplace(sender, std::make_shared<RunCount>(0)).first->second;
+    }
+
+    /// Whether a tell of `sender` waits in a mailbox, or its call is running.
+    bool has_any_from(const UniqueAddress& sender) const {
+        const std::scoped_lock lock{mutex_};
+        const auto known = counts_.find(sender);
+        return known != counts_.end() && !is_zero(*known->second);
+    }
+
+private:
+    /// If so, the effects of the handlers are visible to this thread.
+    static bool is_zero(const RunCount& runs) noexcept { return runs.load(std::memory_order_acquire) == 0; }
+
+    mutable std::mutex mutex_;
+    std::map<UniqueAddress, std::shared_ptr<RunCount>> counts_;
+    std::size_t size_after_forgetting_ = 0;
+};
+
+} // namespace muster::detail::mail
