@@ -37,7 +37,7 @@ Duration FlightWindow::margin() const noexcept {
 
 void FlightWindow::measured(std::size_t flight, Duration took, Instant now,
                             std::optional<Instant> peer_time) noexcept {
-    Sample sample{flight, took, now - peer_time.value_or(now), peer_time.has_value()};
+    Sample sample{flight, took, now - peer_time.value_or(now)};
     round_trip_min_ = std::min(round_trip_min_, took);
     lower_base_delay(sample);
 
@@ -99,8 +99,7 @@ void FlightWindow::drain(const Sample& loaded) noexcept {
 }
 
 void FlightWindow::end_probe(const Sample& unloaded) noexcept {
-    // Without the time of a peer of 0.9.0, only this limit ends the outbidding of opposite floods.
-    base_delay_ = unloaded.has_back ? unloaded.took : std::min(unloaded.took, round_trip_min_ + margin_max);
+    base_delay_ = unloaded.took;
     forward_min_ = Duration::max();
     back_min_ = probe_->loaded.back;
     lower_base_delay(unloaded);

@@ -50,7 +50,6 @@ private:
         std::size_t flight = 0;
         Duration took{};
         Duration back{}; ///< the acknowledgement's part of `took`, plus the offset between the clocks
-        bool has_back = false;
     };
     struct Probe {
         Instant began_at;

@@ -181,13 +181,11 @@ TEST(SessionFlightWindow, ManyFloodsOnAFastLinkDelayNoHeartbeatByASecond) {
     EXPECT_LT(link.run_for(1min).longest_queue, 600ms);
 }
 
-TEST(SessionFlightWindow, ShrinksBehindALongQueueOnlyWithoutThePeersTime) {
-    for (const bool has_time : {false, true}) {
-        FlightWindow window{30ms};
-        for (Instant now{1h}; now < Instant{1h + 10s}; now += 900ms)
-            window.measured(window.bytes(), 900ms, now, has_time ? std::optional{now - 1h} : std::nullopt);
-        EXPECT_EQ(window.bytes() >= FlightWindow::bytes_initial, has_time);
-    }
+TEST(SessionFlightWindow, DoesNotShrinkBehindAQueueThatIsLongerThanAnyMargin) {
+    FlightWindow window{30ms};
+    for (Instant now{1h}; now < Instant{1h + 10s}; now += 900ms)
+        window.measured(window.bytes(), 900ms, now, now - 1h);
+    EXPECT_GE(window.bytes(), FlightWindow::bytes_initial);
 }
 
 // A token bucket passes the first flight at once, however low its rate is.
