@@ -2,6 +2,7 @@
 #pragma once
 /// Limits the unacknowledged bytes of one link, because a heartbeat has to wait for all bytes in flight.
 #include "base/back_off.hpp"
+#include "base/delay_budgets.hpp"
 #include <chrono>
 #include <cstdint>
 #include <muster/time.hpp>
@@ -17,8 +18,8 @@ public:
     static constexpr std::uint64_t bytes_min = std::uint64_t{4} * 1024;
     static constexpr std::uint64_t bytes_max = std::uint64_t{32} * 1024;
     /// The window grows below the first delay beyond the shortest round trip, and shrinks above the second.
-    static constexpr Duration queueing_min = std::chrono::milliseconds{40};
-    static constexpr Duration queueing_max = std::chrono::milliseconds{100};
+    static constexpr Duration queueing_min = delay_budgets::metadata_queueing_min;
+    static constexpr Duration queueing_max = delay_budgets::metadata_queueing_max;
 
     bool has_room() const noexcept { return in_flight() < bytes_; }
     std::uint64_t in_flight() const noexcept { return sent_ - acknowledged_; }

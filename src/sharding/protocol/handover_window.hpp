@@ -7,6 +7,7 @@
 /// groups have an account of their own in the lane's queue, and the window leaves an eighth of that to their
 /// other messages. Each group has a Sender, which writes its states in batches. Senders that wait for the
 /// window get one batch each, in the order of their requests.
+#include "base/delay_budgets.hpp"
 #include "ids.hpp"
 #include "sharding/limits.hpp"
 #include <deque>
@@ -27,8 +28,7 @@ public:
     /// Also in a lane that is too small for it.
     static constexpr std::size_t bytes_min = std::size_t{8} << 10;
     static constexpr std::size_t bytes_initial = std::size_t{32} << 10;
-    /// Well above the delay that the transport allows a flood on another lane to cause.
-    static constexpr std::chrono::milliseconds queueing_max{200};
+    static constexpr std::chrono::milliseconds queueing_max = delay_budgets::handover_queueing_max;
     static_assert(2 * queueing_max < limits::hail_timeout, "one group's states abort no move of another");
 
     /// `lane_bytes`: TcpTransportOptions::priority_bytes_max.

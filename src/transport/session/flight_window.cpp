@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "flight_window.hpp"
 
+#include "base/invariants.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 
 namespace muster::transport {
 namespace {
@@ -37,6 +39,7 @@ Duration FlightWindow::margin() const noexcept {
 
 void FlightWindow::measured(std::size_t flight, Duration took, Instant now,
                             std::optional<Instant> peer_time) noexcept {
+    const CheckOnReturn checked{[this] { check(); }};
     Sample sample{flight, took, now - peer_time.value_or(now)};
     round_trip_min_ = std::min(round_trip_min_, took);
     lower_base_delay(sample);
@@ -112,6 +115,13 @@ void FlightWindow::end_probe(const Sample& unloaded) noexcept {
     probe_.reset();
     above_target_since_.reset();
     above_margin_since_.reset();
+}
+
+void FlightWindow::check() const noexcept {
+    MUSTER_ENSURE(bytes() >= bytes_min, "a window always lets a segment pass");
+    MUSTER_ENSURE(bytes() <= bytes_, "a probe does not widen the window");
+    MUSTER_ENSURE(round_trip_min_ <= base_delay_, "the base delay includes the shortest round trip");
+    MUSTER_ENSURE(margin() <= margin_max, "the margin stays within its budget");
 }
 
 } // namespace muster::transport

@@ -13,6 +13,7 @@
 /// without end. So the base delay is the sum of two one-way delays, each with a minimum of its own.
 ///
 /// Nothing but a probe lowers the window, so a pause costs nothing. Sharing the link is left to TCP.
+#include "base/delay_budgets.hpp"
 #include <cstddef>
 #include <muster/time.hpp>
 #include <optional>
@@ -25,8 +26,8 @@ public:
     static constexpr std::size_t bytes_min = 512;
     /// What a link of 1 Mbit/s carries in half of the smallest margin.
     static constexpr std::size_t bytes_initial = 4 * 1024;
-    static constexpr Duration margin_min = std::chrono::milliseconds{60};
-    static constexpr Duration margin_max = std::chrono::milliseconds{400};
+    static constexpr Duration margin_min = delay_budgets::flight_margin_min;
+    static constexpr Duration margin_max = delay_budgets::flight_margin_max;
     /// The time between two probes while the delay keeps the window from growing, but is within the margin.
     static constexpr Duration probe_interval = std::chrono::seconds{2};
 
@@ -66,6 +67,8 @@ private:
     bool is_probe_due(const Sample& sample, Instant now) noexcept;
     void drain(const Sample& loaded) noexcept;
     void end_probe(const Sample& unloaded) noexcept;
+    /// Invariants (ENSURE), at the end of an input.
+    void check() const noexcept;
 
     std::size_t bytes_ = bytes_initial;
     bool has_filled_path_ = false; ///< a probe has found that the session's own bytes caused the delay
