@@ -81,6 +81,10 @@ Limit tighter(Limit a, Limit b) noexcept {
     return a == Limit{} || b == Limit{} ? std::max(a, b) : std::min(a, b);
 }
 
+Duration transmission_time(std::size_t bytes, std::uint64_t bytes_per_second) noexcept {
+    return Duration(static_cast<Duration::rep>(static_cast<Wide>(bytes) * 1'000'000'000 / bytes_per_second));
+}
+
 /// The queue that a competing flow keeps. As with CUBIC, it grows until it overflows, and then falls to 70 %.
 Duration competing_queue(Duration queue_max, Instant now) noexcept {
     constexpr std::chrono::milliseconds step{10};
@@ -153,6 +157,10 @@ LinkFaults FaultyLinks::get(HostId from, HostId to) const {
         if (const auto found = egress_.find(from); found != egress_.end())
             faults = LinkFaults::worse(faults, found->second);
     }
+    if (const auto found = uplinks_.find(from); found != uplinks_.end())
+        faults.bytes_per_second = tighter(faults.bytes_per_second, found->second.bytes_per_second);
+    if (const auto found = downlinks_.find(to); found != downlinks_.end())
+        faults.bytes_per_second = tighter(faults.bytes_per_second, found->second.bytes_per_second);
     if (!cuts_.empty() && cuts_.contains({from, to})) faults.cut = true;
     if (!rejected_.empty() && rejected_.contains({from, to})) faults.rejected = true;
     return faults;
@@ -221,6 +229,19 @@ void FaultyLinks::set_egress(HostId host, std::optional<LinkFaults> faults) {
     egress_.insert_or_assign(host, *faults);
 }
 
+void FaultyLinks::set_bandwidth(HostId host, std::uint64_t bytes_per_second, Duration queue_max) {
+    if (bytes_per_second == 0) {
+        uplinks_.erase(host);
+        downlinks_.erase(host);
+        return;
+    }
+    tell(host);
+    for (HostLink* const link : {&uplinks_[host], &downlinks_[host]}) {
+        link->bytes_per_second = bytes_per_second;
+        link->queue_max = queue_max;
+    }
+}
+
 void FaultyLinks::heal() {
     pairs_.clear();
     cuts_.clear();
@@ -229,15 +250,35 @@ void FaultyLinks::heal() {
     ingress_.clear();
     egress_.clear();
     busy_until_.clear();
+    uplinks_.clear();
+    downlinks_.clear();
 }
 
 bool FaultyLinks::is_healthy() const noexcept {
-    return pairs_.empty() && cuts_.empty() && rejected_.empty() && ingress_.empty() && egress_.empty();
+    return pairs_.empty() && cuts_.empty() && rejected_.empty() && ingress_.empty() && egress_.empty() &&
+           uplinks_.empty();
 }
 
 bool FaultyLinks::is_open(HostId from, HostId to) const {
     const LinkFaults faults = get(from, to);
     return !faults.cut && !faults.rejected && faults.loss < 1.0;
+}
+
+/// A segment stands for many packets, which pass all links at the same time. So the slowest link decides.
+std::optional<Duration> FaultyLinks::pass_hosts(const Segment& segment, Instant now) {
+    Duration longest{};
+    const auto passes = [&](std::map<HostId, HostLink>& links, HostId host) {
+        const auto found = links.find(host);
+        if (found == links.end()) return true;
+        HostLink& link = found->second;
+        if (link.queue_max != Duration::zero() && link.busy_until > now + link.queue_max) return false;
+        link.busy_until =
+            std::max(link.busy_until, now) + transmission_time(segment.bytes, link.bytes_per_second);
+        longest = std::max(longest, link.busy_until - now);
+        return true;
+    };
+    if (!passes(uplinks_, segment.from) || !passes(downlinks_, segment.to)) return std::nullopt;
+    return longest;
 }
 
 Fate FaultyLinks::decide(const Segment& segment, Instant now, Random& random) {
@@ -249,14 +290,16 @@ Fate FaultyLinks::decide(const Segment& segment, Instant now, Random& random) {
         fate.refused = true;
         return fate;
     }
+    std::optional<Duration> queued = pass_hosts(segment, now);
+    if (!queued) return {.lost = true};
     if (faults.bytes_per_second != 0) {
         Instant& busy = busy_until_[{segment.from, segment.to}];
         if (faults.queue_max != Duration::zero() && busy - now > faults.queue_max) return {.lost = true};
         const unsigned flows = faults.competing_flow ? 2 : 1;
-        const Wide ns = static_cast<Wide>(segment.bytes) * flows * 1'000'000'000 / faults.bytes_per_second;
-        busy = std::max(busy, now) + Duration(static_cast<Duration::rep>(ns));
-        fate.delay += busy - now;
+        busy = std::max(busy, now) + transmission_time(segment.bytes * flows, faults.bytes_per_second);
+        queued = std::max(*queued, busy - now);
     }
+    fate.delay += *queued;
     if (faults.competing_flow) fate.delay += competing_queue(faults.queue_max, now);
     if (segment.kind == Segment::Kind::Data && happens(faults.reset, random)) {
         fate.reset = true;

@@ -222,6 +222,27 @@ TEST(FaultyLinks, ANarrowLinkSendsOneSegmentAfterTheOther) {
     EXPECT_EQ(links.decide(data(a, b, 10'000), now + 1s, random).delay, 100us + 10ms);
 }
 
+TEST(FaultyLinks, AllPeersOfAHostShareItsBandwidthInEachDirection) {
+    FaultyLinks links;
+    links.set_bandwidth(a, 1'000'000, 15ms);
+    EXPECT_FALSE(links.is_healthy());
+    EXPECT_EQ(links.get(b, a).bytes_per_second, 1'000'000U);
+    Random random(1);
+    const Instant now(1s);
+    EXPECT_EQ(links.decide(data(a, b, 10'000), now, random).delay, 100us + 10ms);
+    EXPECT_EQ(links.decide(data(a, c, 10'000), now, random).delay, 100us + 20ms);
+    EXPECT_TRUE(links.decide(data(a, b, 10), now, random).lost);
+    EXPECT_EQ(links.decide(data(b, a, 10'000), now, random).delay, 100us + 10ms);
+    EXPECT_EQ(links.decide(data(c, a, 10'000), now, random).delay, 100us + 20ms);
+    EXPECT_EQ(links.decide(data(b, c, 10'000), now, random).delay, 100us);
+
+    links.set_bandwidth(a, 0);
+    EXPECT_TRUE(links.is_healthy());
+    links.set_bandwidth(a, 1000);
+    links.heal();
+    EXPECT_EQ(links.decide(data(a, b, 10'000), now, random).delay, 100us);
+}
+
 TEST(FaultyLinks, AFullQueueLosesSegmentsUntilItHasRoom) {
     FaultyLinks links({.bytes_per_second = 1'000'000, .queue_max = 15ms});
     Random random(1);

@@ -38,6 +38,21 @@ TEST(SimLoad, BandwidthLimitsTheRateOfASaturatingSender) {
     EXPECT_NEAR(static_cast<double>(outcome.tells), 1000, 100);
 }
 
+TEST(SimLoad, TheReceiversOfASaturatingSenderShareTheBandwidthOfItsHost) {
+    Scenario scenario = saturated_through(Fault::Kind::NarrowHost, 500'000);
+    scenario.faults[0].nodes = {0};
+    scenario.faults[1].others = {1, 2};
+    EXPECT_TRUE(scenario.has_only_load());
+    const Outcome outcome = run(Scenario::from_json(scenario.to_json()).value());
+    EXPECT_TRUE(outcome.ok()) << outcome.detail;
+    EXPECT_NEAR(static_cast<double>(outcome.tells), 2000, 200);
+}
+
+TEST(SimLoad, RecordedSeedsWithLoadDrawNoBandwidthPerHost) {
+    for (const std::uint64_t seed : {8U, 112U, 113U, 139U, 151U, 448U})
+        EXPECT_EQ(std::ranges::count(Scenario::draw(seed).faults, Fault::Kind::NarrowHost, &Fault::kind), 0);
+}
+
 /// Round trips take 40 to 120 ms. A window at its minimum would carry a tenth of the link's rate.
 TEST(SimLoad, JitterDoesNotCollapseTheRateOfASaturatingSender) {
     Scenario scenario = saturated_through(Fault::Kind::Narrow, 250'000);

@@ -67,6 +67,7 @@ TEST(DrawnScenario, HasEveryKindOfFaultAndEveryStrategy) {
         decided += s.protected_nodes().empty() ? 0 : 1;
     }
     EXPECT_EQ(kinds.erase(Kind::CompetingFlow), 1U);
+    EXPECT_EQ(kinds.erase(Kind::NarrowHost), 1U);
     EXPECT_EQ(kinds.size(), static_cast<std::size_t>(Kind::WorkerStall) + 1);
     EXPECT_EQ(strategies.size(), 7U);
     EXPECT_GT(decided, 700) << "a world that promises nobody anything shows little";

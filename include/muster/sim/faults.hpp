@@ -85,6 +85,10 @@ public:
     /// experiments of Rapid (ATC'18, §7). nullopt undoes it.
     void set_ingress(HostId host, std::optional<LinkFaults> faults);
     void set_egress(HostId host, std::optional<LinkFaults> faults);
+    /// Limits the bandwidth that all connections of `host` share, in each direction; 0 undoes it. In
+    /// contrast, LinkFaults::bytes_per_second applies to each pair of machines by itself. `queue_max` is as
+    /// in LinkFaults.
+    void set_bandwidth(HostId host, std::uint64_t bytes_per_second, Duration queue_max = {});
     /// A bit changes in the length of the next frame from one machine to the other: whatever follows on its
     /// connection seems to belong to that frame, while all others are well. Over TLS nothing happens.
     void lengthen_next(HostId from, HostId to);
@@ -103,6 +107,14 @@ public:
 
 private:
     using Pair = std::pair<HostId, HostId>;
+    /// One direction of a machine's link.
+    struct HostLink {
+        std::uint64_t bytes_per_second = 0;
+        Duration queue_max{};
+        Instant busy_until = Instant::min();
+    };
+    /// How long the segment takes through the links of its two machines. Empty: a queue is full.
+    std::optional<Duration> pass_hosts(const Segment& segment, Instant now);
     void tell(HostId host) const {
         if (told_) told_(host);
     }
@@ -119,6 +131,8 @@ private:
     std::map<HostId, LinkFaults> egress_;
     std::map<Pair, Instant> busy_until_;
     SyncFunction<void(HostId)> told_;
+    std::map<HostId, HostLink> uplinks_;
+    std::map<HostId, HostLink> downlinks_;
 };
 
 } // namespace muster::sim

@@ -19,6 +19,8 @@ constexpr std::uint64_t load_salt = 0x6c6f6164007c0000ULL;
 
 /// The deepest queue of a competing flow beside which load must raise no alarm.
 constexpr Duration tolerated_competing_queue = 200ms;
+/// A broadcast needs many peers to fill a queue.
+constexpr std::size_t broadcast_nodes_min = 7;
 
 class LoadDrawing {
 public:
@@ -37,7 +39,10 @@ public:
         const auto plan = random_.below(100);
         if (plan >= 35) draw_resets();
         if (plan >= 70) draw_outage();
-        if (plan < 35 && random_.chance(1, 2)) draw_competing_flow();
+        if (plan < 35 && random_.chance(1, 2))
+            draw_competing_flow();
+        else if (plan < 35 && s_.nodes >= broadcast_nodes_min && random_.chance(1, 2))
+            draw_broadcast();
         std::ranges::stable_sort(s_.faults, {}, &Fault::at);
         return std::move(s_);
     }
@@ -70,6 +75,32 @@ private:
         const Duration at = at_ + between(-2s, 2s);
         const Duration queue = between(100ms, tolerated_competing_queue);
         s_.faults.push_back({at, Kind::CompetingFlow, {loaded_[0]}, {}, length_, queue.count()});
+    }
+
+    /// Replaces the traffic. One node saturates its uplink towards each peer in turn, and after a pause
+    /// towards all of them at once.
+    void draw_broadcast() {
+        const std::size_t sender = loaded_[0];
+        s_.faults.clear();
+        s_.socket_buffer_bytes = 1024 * kibibyte;
+        s_.association_bytes_max = 256 * kibibyte;
+        const std::int64_t tell_bytes = random_.between(4'000, 30'000);
+        const auto rate = random_.between(4 * tolerated_bytes_per_second, 10 * tolerated_bytes_per_second);
+
+        std::vector<std::size_t> peers;
+        Duration at = at_;
+        for (std::size_t peer = 0; peer < s_.nodes; ++peer) {
+            if (peer == sender) continue;
+            peers.push_back(peer);
+            s_.faults.push_back({at, Kind::Saturate, {sender}, {peer}, 1s, tell_bytes});
+            at += 2s;
+        }
+        at += between(0s, 6s);
+        s_.faults.push_back({at, Kind::Saturate, {sender}, peers, length_, tell_bytes});
+
+        const Duration end = at + length_ + 2s;
+        s_.faults.push_back({at_ - 1s, Kind::NarrowHost, {sender}, {}, end - at_ + 1s, rate});
+        s_.fault_time = std::max(s_.fault_time, end);
     }
 
     void draw_resets() {
@@ -137,6 +168,9 @@ bool Scenario::has_only_load() const {
         case Kind::Busy: return handler_cost <= tolerated_handler_cost;
         // A link that narrows under load is a network fault: bytes in flight cannot be recalled.
         case Kind::Narrow: return fault.amount >= tolerated_bytes_per_second && fault.at < saturated_from;
+        case Kind::NarrowHost:
+            return detection_suits_resets(*this) && fault.amount >= 4 * tolerated_bytes_per_second &&
+                   fault.at < saturated_from;
         case Kind::CompetingFlow:
             return detection_suits_resets(*this) && Duration(fault.amount) <= tolerated_competing_queue;
         case Kind::Reset: return detection_suits_resets(*this);

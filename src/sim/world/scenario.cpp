@@ -62,6 +62,7 @@ constexpr std::array kind_names = {
     std::pair{Kind::NoNewConnections, std::string_view("no-new-connections")},
     std::pair{Kind::NoDescriptors, std::string_view("no-descriptors")},
     std::pair{Kind::CompetingFlow, std::string_view("competing-flow")},
+    std::pair{Kind::NarrowHost, std::string_view("narrow-host")},
     std::pair{Kind::CrashLoop, std::string_view("crash-loop")},
     std::pair{Kind::Rollout, std::string_view("rollout")},
     std::pair{Kind::ScaleIn, std::string_view("scale-in")},
@@ -120,6 +121,7 @@ bool is_harmless(const Scenario& s, const Fault& m) {
     case Kind::Overload: return m.amount * static_cast<std::int64_t>(s.nodes) <= Duration(busy_max).count();
     case Kind::Busy: return Duration(m.amount) <= tolerated_handler_cost;
     case Kind::Narrow: return m.amount >= 1'000'000;
+    case Kind::NarrowHost: return m.amount >= 1'000'000 * static_cast<std::int64_t>(s.nodes);
     case Kind::Lossy: return m.amount <= 20;
     case Kind::Stutter: return Duration(m.amount) <= harmless_max(s) / 2;
     case Kind::Pause:

@@ -219,6 +219,7 @@ std::string describe(const Fault& m) {
         return fmt::format("packet loss: {}; {} of inbound packets", who, percent(m.amount, 1e3));
     case Kind::Slow: return fmt::format("slow: {}; {}", who, short_time(amount));
     case Kind::Narrow: return fmt::format("bandwidth limit: {}; {}", who, byte_rate(m.amount));
+    case Kind::NarrowHost: return fmt::format("bandwidth limit per host: {}; {}", who, byte_rate(m.amount));
     case Kind::Corrupt:
         return fmt::format("corruption: {}; {} of inbound packets", who, percent(m.amount, 1e6));
     case Kind::Break:

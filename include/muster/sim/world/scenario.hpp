@@ -79,6 +79,7 @@ struct Fault {
         // Any scenario may have these.
         NoDescriptors, ///< each dial and accept on nodes fails with Errc::no_descriptors, for `length`
         CompetingFlow, ///< another program fills a queue of `amount` ns on the way to nodes, for `length`
+        NarrowHost,    ///< as Narrow, but all connections of a node share the `amount`, in each direction
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};

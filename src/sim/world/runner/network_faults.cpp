@@ -97,7 +97,7 @@ void NetworkFaults::apply_links() {
     apply_firewalls();
     auto& links = world_.links();
     links.heal();
-    std::map<HostId, LinkFaults> in, out;
+    std::map<HostId, LinkFaults> in, out, shared;
     const auto worsen = [](std::map<HostId, LinkFaults>& at, HostId host, const LinkFaults& faults) {
         const auto [found, fresh] = at.try_emplace(host, faults);
         if (!fresh) found->second = LinkFaults::worse(found->second, faults);
@@ -112,12 +112,13 @@ void NetworkFaults::apply_links() {
         if (!faults) continue;
         const bool both = m->kind == Kind::Slow || m->kind == Kind::Narrow;
         for (const HostId host : hosts(m->nodes)) {
-            worsen(in, host, *faults);
+            worsen(m->kind == Kind::NarrowHost ? shared : in, host, *faults);
             if (both) worsen(out, host, *faults);
         }
     }
     for (const auto& [host, faults] : in) links.set_ingress(host, faults);
     for (const auto& [host, faults] : out) links.set_egress(host, faults);
+    for (const auto& [host, faults] : shared) links.set_bandwidth(host, faults.bytes_per_second);
 }
 
 Duration NetworkFaults::split_max() const {
@@ -169,6 +170,7 @@ std::optional<LinkFaults> NetworkFaults::host_faults(const Fault& m) const {
         faults.delay = {DelayDistribution::Shape::Constant, Duration(m.amount), Duration(m.amount), {}};
         return faults;
     case Kind::Narrow:
+    case Kind::NarrowHost:
         faults.bytes_per_second = static_cast<std::uint64_t>(std::max<std::int64_t>(m.amount, 1));
         return faults;
     case Kind::CompetingFlow:
