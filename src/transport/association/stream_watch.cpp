@@ -5,7 +5,7 @@
 
 namespace muster::transport {
 
-StreamWatch::StreamWatch(Context& context, LiveLink& link, const OutboundSession& session,
+StreamWatch::StreamWatch(Context& context, LiveLink& link, OutboundSession& session,
                          HeartbeatPath& heartbeats, net::Notifier& writer)
     : context_(context), link_(link), session_(session), heartbeats_(heartbeats), writer_(writer),
       timer_(context.runtime, [this] { check(); }) {}
@@ -42,6 +42,7 @@ void StreamWatch::check() {
         heartbeats_.side = SideChannel::open(context_, link_.peer());
 
     if (const std::optional<Duration> stalled = sender->stalled(now)) {
+        if (*stalled >= release_uplink_after) session_.release_uplink();
         if (*stalled >= context_.options.half_open_timeout || is_stuck(*stalled, side.get(), now))
             return replace(*stalled);
     }

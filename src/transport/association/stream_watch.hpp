@@ -20,12 +20,14 @@ public:
     static constexpr std::chrono::milliseconds side_channel_after{150};
     /// Without heartbeats to carry, a side channel only has to show by replace_after that the peer lives.
     static constexpr std::chrono::milliseconds side_channel_without_heartbeats_after{2000};
+    /// A silent peer must not keep the windows of the other sessions divided.
+    static constexpr std::chrono::milliseconds release_uplink_after{1000};
     static constexpr std::chrono::milliseconds replace_after{3000};
     /// A peer that wakes up may answer the side channel's Hello before it reads the stream.
     static constexpr std::chrono::milliseconds replace_grace{250};
 
     /// `writer` is notified when a keepalive is due.
-    StreamWatch(Context& context, LiveLink& link, const OutboundSession& session, HeartbeatPath& heartbeats,
+    StreamWatch(Context& context, LiveLink& link, OutboundSession& session, HeartbeatPath& heartbeats,
                 net::Notifier& writer);
 
     /// To be called whenever the session may have taken or sent something.
@@ -45,7 +47,7 @@ private:
 
     Context& context_;
     LiveLink& link_;
-    const OutboundSession& session_;
+    OutboundSession& session_;
     HeartbeatPath& heartbeats_;
     net::Notifier& writer_;
     DeadlineTimer timer_;

@@ -4,6 +4,7 @@
 #include "retained.hpp"
 #include "transport/link/block_pool.hpp"
 #include "transport/link/memory_budget.hpp"
+#include "transport/session/uplink.hpp"
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -39,6 +40,8 @@ struct NodeBudgets {
     std::atomic<std::size_t> stranger_links{0};
     std::atomic<std::size_t> inbound_sessions{0};
     std::atomic<std::size_t> associations{0};
+
+    const std::shared_ptr<Uplink> uplink = std::make_shared<Uplink>();
 };
 
 /// One owner's part of a sum in NodeBudgets, which it gives back at its end. Loops check a sum and then add

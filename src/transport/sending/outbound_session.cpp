@@ -25,8 +25,8 @@ struct OutboundSession::Stream {
         std::uint64_t end = 0;
         LaneQueue::Taken taken;
     };
-    explicit Stream(const TcpTransportOptions& options)
-        : sender(options.priority_bytes_max, options.association_bytes_max) {}
+    Stream(const TcpTransportOptions& options, std::shared_ptr<Uplink> uplink)
+        : sender(options.priority_bytes_max, options.association_bytes_max, std::move(uplink)) {}
 
     void sample_clock(Instant now, SendBatch& batch) {
         batch.add_frame(wire::ClockSample{wire::nanoseconds_of(now)});
@@ -72,6 +72,10 @@ void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& a
     attached_ = true;
 }
 
+void OutboundSession::release_uplink() noexcept {
+    if (stream_) stream_->sender.release_uplink();
+}
+
 void OutboundSession::detach() {
     const CheckOnReturn checked{[this] { check(); }};
     attached_ = false;
@@ -98,6 +102,7 @@ std::size_t OutboundSession::collect(SendBatch& batch, std::uint64_t ticket) {
     SessionSender& sender = stream_->sender;
     // A fragment of a tell that is too large for the peer would end the session.
     if (!sender.is_established() && ticket != 0 && queues_.knows_limit()) sender.allow_early_data(ticket);
+    sender.share_uplink(context_.now());
     std::size_t tells = 0;
     const std::size_t first = stream_->first_lane;
     for (std::size_t turn = first; turn < first + wire::all_lanes.size(); ++turn) {
@@ -114,7 +119,7 @@ std::size_t OutboundSession::collect(SendBatch& batch, std::uint64_t ticket) {
 }
 
 void OutboundSession::connect(SendBatch& batch) {
-    if (!stream_) stream_ = std::make_unique<Stream>(context_.options);
+    if (!stream_) stream_ = std::make_unique<Stream>(context_.options, context_.budgets->uplink);
     if (attempts_ == 0) context_.runtime.fill_entropy(token_);
     const wire::Resume resume = stream_->sender.connect(token_, ++attempts_, context_.now());
     account_->set_name({resume.token, resume.session, resume.attempt + 1});

@@ -36,6 +36,8 @@ public:
     bool sleep();
     /// Until when a Goodbye has to wait for tells. Empty: it need not.
     std::optional<Instant> flush_deadline(wire::GoodbyeReason reason) const;
+    /// See SessionSender::release_uplink().
+    void release_uplink() noexcept;
     /// The connection is over.
     void detach();
 

@@ -10,6 +10,14 @@ namespace {
 
 /// About TCP's initial window of ten packets.
 constexpr std::size_t large_window_bytes = 16 * 1024;
+/// On a shorter path, the time that the two loops need counts for more than the round trip.
+constexpr Duration path_time_min = std::chrono::milliseconds{1};
+/// While a window doubles, the largest flight of a message is at least a third of that message.
+constexpr std::size_t carried_factor = 3;
+/// Sessions that have just woken are likely to send more, so their bytes count several times.
+constexpr std::size_t waking_weight = 4;
+
+std::size_t rest_of(std::size_t bytes, std::size_t taken) noexcept { return bytes - std::min(bytes, taken); }
 
 /// For how long a condition has held at every call. `since` is its state.
 Duration time_held(bool holds, std::optional<Instant>& since, Instant now) noexcept {
@@ -37,20 +45,88 @@ Duration FlightWindow::margin() const noexcept {
     return std::min(margin_min + delay, margin_max);
 }
 
-void FlightWindow::measured(std::size_t flight, Duration took, Instant now,
-                            std::optional<Instant> peer_time) noexcept {
+void FlightWindow::measured(std::size_t flight, Duration took, Instant now, std::optional<Instant> peer_time,
+                            const UplinkLoad& others) noexcept {
     const CheckOnReturn checked{[this] { check(); }};
     Sample sample{flight, took, now - peer_time.value_or(now)};
     round_trip_min_ = std::min(round_trip_min_, took);
     lower_base_delay(sample);
+    note_path(sample, others);
+    note_use(sample, others, now);
+    note_carried(sample, others);
 
     if (probe_) return now - took < probe_->began_at ? drain(sample) : end_probe(sample);
 
     sample.took -= excused_delay(sample);
-    if (sample.took <= target()) grow(sample);
+    if (sample.took <= target()) grow(sample, others);
     if (!is_probe_due(sample, now)) return;
     probe_ = Probe{.began_at = now, .bytes = bytes_};
     drain(sample);
+}
+
+void FlightWindow::share(std::size_t flight, const UplinkLoad& others, Instant now) noexcept {
+    const CheckOnReturn checked{[this] { check(); }};
+    if (!is_idle_ && flight < bytes() / 4 && now - used_at_ > 2 * drain_time()) {
+        // A steady flow that has outgrown the idle window loses only the room that it does not use.
+        if (4 * flight > std::max(path_bytes_, bytes_initial)) {
+            bytes_ = 4 * flight;
+            used_at_ = now;
+            if (probe_) probe_->bytes = bytes_;
+            return;
+        }
+        is_idle_ = true;
+        was_late_ = false;
+        above_target_since_.reset();
+        above_margin_since_.reset();
+    }
+    // A window that was divided gets its bytes back as the other sessions finish.
+    if (!was_late_) bytes_ = std::max(is_idle_ ? 0 : bytes_, share_beside(others));
+    if (probe_) probe_->bytes = std::min(probe_->bytes, bytes_);
+}
+
+/// A lone burst needs the bytes of two round trips. Sessions that take turns fill the path with half of that.
+std::size_t FlightWindow::share_beside(const UplinkLoad& others) const noexcept {
+    const std::size_t whole = std::min(path_bytes_, measured_bytes_);
+    std::size_t bytes = whole / (1 + 2 * others.full_windows);
+    if (is_idle_) {
+        // The first session to wake cannot know of the others, so they get only what it has left.
+        bytes = std::min(bytes, rest_of(whole, waking_weight * others.waking_bytes));
+        bytes = std::max(bytes, std::min(carried_.own, rest_of(carried_.total, others.bytes)));
+    }
+    return std::min(std::max(bytes, bytes_initial), measured_bytes_);
+}
+
+/// A burst that just fills the path takes two round trips until its end is acknowledged. A probe can take a
+/// queue for base delay, so the round trip is the shortest since the window woke.
+void FlightWindow::note_path(const Sample& sample, const UplinkLoad& others) noexcept {
+    took_min_ = is_idle_ ? sample.took : std::min(took_min_, sample.took);
+    const std::size_t bytes =
+        sample.bytes_within(std::max(2 * std::min(base_delay_, took_min_), path_time_min));
+    // Acks that wait in a queue arrive together and overstate the rate, so their samples are averaged.
+    const bool has_queue = was_late_ || bytes < sample.flight;
+    if (bytes >= path_bytes_)
+        path_bytes_ += (bytes - path_bytes_) / (has_queue ? 8 : 1);
+    else if (sample.flight >= path_bytes_ && others.bytes == 0)
+        path_bytes_ -= (path_bytes_ - bytes) / 8;
+}
+
+void FlightWindow::note_use(const Sample& sample, const UplinkLoad& others, Instant now) noexcept {
+    if (is_idle_ && !probe_) bytes_ = std::min(bytes_, share_beside(others));
+    const bool is_late = sample.took > target() && can_be_cause(sample);
+    if (sample.flight < bytes() / 4 && !is_late) return;
+    used_at_ = now;
+    is_idle_ = false;
+    was_late_ = was_late_ || is_late;
+}
+
+/// The beginning and the end of a flood are in time too, so one late sample counts until the next pause.
+void FlightWindow::note_carried(const Sample& sample, const UplinkLoad& others) noexcept {
+    if (was_late_) carried_ = {};
+    if (was_late_ || sample.took > target() || others.bytes == 0) return;
+    const std::size_t own =
+        2 * sample.took <= drain_time() ? carried_factor * sample.flight : sample.bytes_within(drain_time());
+    carried_.own = std::max(carried_.own, own);
+    carried_.total = std::max(carried_.total, carried_factor * (sample.flight + others.bytes));
 }
 
 /// The offset between the clocks cancels in the sum. Their drift can only lower it, until the next probe.
@@ -76,11 +152,23 @@ bool FlightWindow::can_be_cause(const Sample& sample) const noexcept {
 /// Until it has filled the path once, the window doubles with each round trip, as in TCP's slow start.
 /// The last step stays within the margin, unless the base delay is longer than that. Later steps are
 /// small, because all sessions on a link grow into the room that the probe of one of them leaves.
-void FlightWindow::grow(const Sample& sample) noexcept {
+void FlightWindow::grow(const Sample& sample, const UplinkLoad& others) noexcept {
+    const bool is_divided = bytes_ < measured_bytes_ && others.full_windows != 0;
+    // These bytes left before the window was divided, ahead of those of the other sessions.
+    if (is_divided && sample.flight > bytes_) return;
     const Duration step = (margin_min + round_trip_min_) / 4;
     const Duration time = has_filled_path_ ? std::min(target(), sample.took + step)
                                            : std::max(drain_time() - margin() / 8, 2 * base_delay_);
-    bytes_ = std::max(bytes_, sample.bytes_within(time));
+    std::size_t bytes = sample.bytes_within(time);
+    // Behind a queue that may be the node's own, its sessions divide one step beyond their part of the path.
+    if ((is_divided || has_filled_path_) && sample.took > round_trip_min_ + 2 * step) {
+        const std::size_t sessions = 1 + others.full_windows;
+        const Duration own_step = step / static_cast<Duration::rep>(sessions);
+        bytes = std::min(bytes, std::max({sample.bytes_within(sample.took + own_step), share_beside(others),
+                                          large_window_bytes - 1}));
+    }
+    bytes_ = std::max(bytes_, bytes);
+    measured_bytes_ = std::max(measured_bytes_, bytes_);
 }
 
 /// The delay has to last, as in CoDel. The queue of a burst is gone after a round trip, and the late
@@ -90,7 +178,10 @@ bool FlightWindow::is_probe_due(const Sample& sample, Instant now) noexcept {
     const bool is_late = sample.took > drain_time() && can_be_cause(sample);
     const Duration above_target = time_held(is_held_back, above_target_since_, now);
     const Duration above_margin = time_held(is_late, above_margin_since_, now);
-    return above_margin >= std::max(margin() / 2, round_trip_min_) || above_target >= probe_interval;
+    const Duration lasting = std::max(margin() / 2, round_trip_min_);
+    // A window that has never met a queue is more likely held back by a path that has become longer.
+    const bool is_starting = !has_filled_path_ && base_delay_ == round_trip_min_;
+    return above_margin >= lasting || above_target >= (is_starting ? lasting : probe_interval);
 }
 
 /// The bytes that pass in the shortest round trip need no queue. The probe allows fewer, because the
@@ -109,6 +200,8 @@ void FlightWindow::end_probe(const Sample& unloaded) noexcept {
 
     if (probe_->loaded.took > target() && can_be_cause(probe_->loaded)) {
         bytes_ = std::clamp(probe_->loaded.bytes_within(target()), bytes_min, bytes_);
+        measured_bytes_ = bytes_;
+        path_bytes_ = std::min(path_bytes_, bytes_);
         has_filled_path_ = true;
     }
 
@@ -120,6 +213,8 @@ void FlightWindow::end_probe(const Sample& unloaded) noexcept {
 void FlightWindow::check() const noexcept {
     MUSTER_ENSURE(bytes() >= bytes_min, "a window always lets a segment pass");
     MUSTER_ENSURE(bytes() <= bytes_, "a probe does not widen the window");
+    MUSTER_ENSURE(bytes_ <= measured_bytes_, "sharing the uplink allows no more than was measured");
+    MUSTER_ENSURE(!is_idle_ || !was_late_, "a late sample ends a pause");
     MUSTER_ENSURE(round_trip_min_ <= base_delay_, "the base delay includes the shortest round trip");
     MUSTER_ENSURE(margin() <= margin_max, "the margin stays within its budget");
 }

@@ -12,8 +12,11 @@
 /// Two floods in opposite directions would each take the other's queue for base delay, and outbid each other
 /// without end. So the base delay is the sum of two one-way delays, each with a minimum of its own.
 ///
-/// Nothing but a probe lowers the window, so a pause costs nothing. Sharing the link is left to TCP.
+/// A window that is not in use becomes *idle*. What it has measured may no longer hold, so it keeps only what
+/// fills the path. It may have measured that with the node's uplink to itself, so sessions that wake together
+/// divide it, unless the uplink has carried as much of theirs before (sessions.md, Idle windows).
 #include "base/delay_budgets.hpp"
+#include "uplink.hpp"
 #include <cstddef>
 #include <muster/time.hpp>
 #include <optional>
@@ -38,10 +41,13 @@ public:
     std::size_t bytes() const noexcept { return probe_ ? probe_->bytes : bytes_; }
     /// The longest that a full window should take until it is acknowledged.
     Duration drain_time() const noexcept { return base_delay_ + margin(); }
+    bool is_idle() const noexcept { return is_idle_; }
+    /// Before a send, with `flight` bytes in flight. `others`: the node's other sessions.
+    void share(std::size_t flight, const UplinkLoad& others, Instant now) noexcept;
     /// `flight` bytes were in flight, and the last of them was acknowledged after `took`. The peer sent that
     /// acknowledgement at `peer_time`, by its own clock.
-    void measured(std::size_t flight, Duration took, Instant now,
-                  std::optional<Instant> peer_time = {}) noexcept;
+    void measured(std::size_t flight, Duration took, Instant now, std::optional<Instant> peer_time = {},
+                  const UplinkLoad& others = {}) noexcept;
 
 private:
     struct Sample {
@@ -57,13 +63,22 @@ private:
         std::size_t bytes = 0; ///< the window meanwhile
         Sample loaded;         ///< the newest sample of bytes that were sent before the probe
     };
+    /// What the uplink can take at once, judging by what it has carried in time for several sessions.
+    struct Carried {
+        std::size_t own = 0;
+        std::size_t total = 0;
+    };
 
     Duration margin() const noexcept;
     Duration target() const noexcept { return base_delay_ + margin() / 2; }
     Duration excused_delay(const Sample& sample) const noexcept;
     bool can_be_cause(const Sample& sample) const noexcept;
     void lower_base_delay(const Sample& sample) noexcept;
-    void grow(const Sample& sample) noexcept;
+    std::size_t share_beside(const UplinkLoad& others) const noexcept;
+    void note_path(const Sample& sample, const UplinkLoad& others) noexcept;
+    void note_use(const Sample& sample, const UplinkLoad& others, Instant now) noexcept;
+    void note_carried(const Sample& sample, const UplinkLoad& others) noexcept;
+    void grow(const Sample& sample, const UplinkLoad& others) noexcept;
     bool is_probe_due(const Sample& sample, Instant now) noexcept;
     void drain(const Sample& loaded) noexcept;
     void end_probe(const Sample& unloaded) noexcept;
@@ -79,6 +94,14 @@ private:
     std::optional<Instant> above_target_since_; ///< while the window is in use
     std::optional<Instant> above_margin_since_;
     std::optional<Probe> probe_;
+
+    std::size_t measured_bytes_ = bytes_initial; ///< the largest window since a probe has lowered it
+    std::size_t path_bytes_ = 0;                 ///< what fills the path
+    Duration took_min_{};                        ///< since the window was last idle
+    Carried carried_;
+    Instant used_at_{};
+    bool is_idle_ = true;
+    bool was_late_ = false; ///< since the window was last idle
 };
 
 } // namespace muster::transport

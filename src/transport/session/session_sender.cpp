@@ -14,6 +14,8 @@ constexpr std::size_t unrequested_bytes_max = 1024 * 1024;
 constexpr std::size_t awaited_room_max = 64 * 1024;
 /// A window is not divided into smaller segments, which would fill hardly more than one packet.
 constexpr std::size_t divided_bytes_min = 2 * 1024;
+/// Fewer bytes in flight do not count as load, so that small messages write no memory that loops share.
+constexpr std::size_t load_bytes_min = FlightWindow::bytes_initial / 2;
 
 std::optional<Instant> time_of(const wire::Ack& ack) noexcept {
     if (ack.microseconds == 0) return std::nullopt;
@@ -45,6 +47,7 @@ void SessionSender::disconnect() noexcept {
     const CheckOnReturn checked{[this, before = acked_positions()] { check(before); }};
     state_ = State::Detached;
     for (LaneState& lane : lanes_.items) lane.segments.clear();
+    release_uplink();
 }
 
 Violation SessionSender::validate(const LaneState& lane, const wire::LanePosition& position) noexcept {
@@ -79,6 +82,7 @@ Violation SessionSender::resumed(const wire::Resumed& reply, Instant now) {
     window_ = FlightWindow{now - progress_at_};
     state_ = State::Attached;
     established_ = true;
+    publish_load(false);
     return std::nullopt;
 }
 
@@ -93,6 +97,7 @@ Violation SessionSender::acknowledged(const wire::Ack& ack, Instant now) {
     }
     measure(lane, ack, now);
     lane.acked = ack.position;
+    publish_load(uplink_.own().full_windows != 0);
     return std::nullopt;
 }
 
@@ -104,9 +109,22 @@ void SessionSender::measure(LaneState& lane, const wire::Ack& ack, Instant now) 
     if (received > lane.acked.received) {
         while (segments.front().end < received) segments.pop_front();
         const InFlight& newest = segments.front();
-        window_.measured(newest.flight - (newest.end - received), now - newest.sent_at, now, time_of(ack));
+        UplinkLoad others = uplink_.of_others();
+        others.bytes = std::max(others.bytes, newest.flight_of_others);
+        window_.measured(newest.flight - (newest.end - received), now - newest.sent_at, now, time_of(ack),
+                         others);
     }
     while (!segments.empty() && segments.front().end <= received) segments.pop_front();
+}
+
+void SessionSender::share_uplink(Instant now) noexcept { window_.share(flight(), uplink_.of_others(), now); }
+
+/// `is_full`: the last send has nearly filled the window.
+void SessionSender::publish_load(bool is_full) noexcept {
+    const std::size_t bytes = flight();
+    if (bytes < load_bytes_min) return release_uplink();
+    uplink_.set(
+        {.bytes = bytes, .waking_bytes = window_.is_idle() ? bytes : 0, .full_windows = is_full ? 1U : 0U});
 }
 
 std::uint64_t SessionSender::append(wire::Lane id, std::span<Slice> frames, std::uint64_t tells) {
@@ -149,7 +167,8 @@ wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant
     const bool ack_now = bytes == 0 || room(id) == 0 || queue_fills || lane.bytes.sent() == lane.ack_at ||
                          lane.unrequested >= std::min(window_.bytes() / 4, unrequested_bytes_max);
     if (ack_now) lane.unrequested = 0;
-    lane.segments.push_back({lane.bytes.sent(), now, flight()});
+    lane.segments.push_back({lane.bytes.sent(), now, flight(), uplink_.of_others().bytes});
+    publish_load(flight() >= window_.bytes() / 4 * 3);
     return {id, ack_now, lane.bytes.sent() == lane.acked.limit, static_cast<std::uint32_t>(bytes)};
 }
 
@@ -186,6 +205,8 @@ wire::PerLane<wire::LanePosition> SessionSender::acked_positions() const noexcep
 
 void SessionSender::check(const wire::PerLane<wire::LanePosition>& before) const noexcept {
     MUSTER_ENSURE(established_ || state_ != State::Attached, "an attached session was accepted by the peer");
+    MUSTER_ENSURE(uplink_.own().bytes <= (is_connected() ? flight() : 0),
+                  "only bytes in flight load the uplink");
     for (const wire::Lane id : wire::all_lanes) {
         const LaneState& lane = lanes_[id];
         const wire::LanePosition& acked = lane.acked;

@@ -26,7 +26,10 @@ using Violation = std::optional<std::string_view>;
 class SessionSender {
 public:
     /// The limits of the lanes' queues: acknowledgements are requested before they fill.
-    SessionSender(std::size_t priority_bytes_max, std::size_t other_bytes_max) {
+    /// `uplink`: the same for all sessions of a node.
+    SessionSender(std::size_t priority_bytes_max, std::size_t other_bytes_max,
+                  std::shared_ptr<Uplink> uplink = std::make_shared<Uplink>())
+        : uplink_(std::move(uplink)) {
         for (LaneState& lane : lanes_.items) lane.queue_bytes_max = other_bytes_max;
         lanes_[wire::Lane::Priority].queue_bytes_max = priority_bytes_max;
     }
@@ -39,6 +42,10 @@ public:
     Violation resumed(const wire::Resumed& reply, Instant now);
     Violation acknowledged(const wire::Ack& ack, Instant now);
 
+    /// Adapts the window to what the node's other sessions send. To be called before each round of sends.
+    void share_uplink(Instant now) noexcept;
+    /// The other sessions disregard this one's bytes in flight, until its next send or Ack.
+    void release_uplink() noexcept { uplink_.set({}); }
     /// Takes `frames`, which complete `tells` tells. Returns the position of their end.
     std::uint64_t append(wire::Lane lane, std::span<Slice> frames, std::uint64_t tells);
     /// Frees the frames up to `end`, which append() has returned and the peer has consumed.
@@ -90,7 +97,8 @@ private:
     struct InFlight {
         std::uint64_t end = 0;
         Instant sent_at;
-        std::size_t flight = 0; ///< of all lanes, including this segment
+        std::size_t flight = 0;           ///< of all lanes, including this segment
+        std::size_t flight_of_others = 0; ///< of the node's other sessions
     };
     struct LaneState {
         ReplayBuffer bytes;
@@ -107,6 +115,7 @@ private:
     bool awaits_reply() const noexcept { return state_ == State::Resuming || state_ == State::SendingEarly; }
     static Violation validate(const LaneState& lane, const wire::LanePosition& position) noexcept;
     void measure(LaneState& lane, const wire::Ack& ack, Instant now);
+    void publish_load(bool is_full) noexcept;
     wire::PerLane<wire::LanePosition> acked_positions() const noexcept;
     /// Invariants (ENSURE), at the end of an input. `before`: acked_positions() at its start.
     void check(const wire::PerLane<wire::LanePosition>& before) const noexcept;
@@ -121,6 +130,7 @@ private:
     Instant progress_at_{}; ///< or the time of the Resume
     FlightWindow window_;
     wire::PerLane<LaneState> lanes_;
+    UplinkShare uplink_;
 };
 
 } // namespace muster::transport

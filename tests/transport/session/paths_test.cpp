@@ -58,6 +58,17 @@ TEST_F(SessionPaths, APathThatWasFilledKeepsItsWindowOverAPauseToo) {
     EXPECT_LT(time_to_deliver(100'000), 15ms + 40ms + 1ms);
 }
 
+TEST_F(SessionPaths, AWindowGrowsPromptlyAfterTheRoundTripHasGrown) {
+    set_path(200us, {.bytes_per_second = 125'000'000});
+    time_to_deliver(16);
+    set_path(40ms, {.bytes_per_second = 125'000'000});
+    tell_steadily(16, 1s);
+    EXPECT_LT(time_to_deliver(200'000), 600ms);
+    for (int warm = 0; warm < 3; ++warm) time_to_deliver(200'000);
+    network.run_for(10s);
+    EXPECT_LT(time_to_deliver(200'000), 40ms) << "an idle window fills the longer path";
+}
+
 TEST_F(SessionPaths, SmallTellsBesideACompetingFlowWaitOnlyForItsQueue) {
     set_path(30ms, {.bytes_per_second = 1'250'000});
     tell_steadily(1024, 1s);

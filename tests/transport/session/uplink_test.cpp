@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+// The sessions from one node to eleven peers, which share that node's uplink. `b` gets only heartbeats.
+#include "sessions.hpp"
+#include <deque>
+
+namespace muster::test {
+namespace {
+
+class SessionUplink : public Sessions {
+protected:
+    static constexpr std::size_t tell_bytes = 10'000;
+
+    SessionUplink() : Sessions(false, 64 << 20) {
+        for (int number = 4; number < 15; ++number) {
+            Host& peer = peers.emplace_back();
+            peer.ip = "10.0.0." + std::to_string(number);
+            peer.id = network.add_host({});
+            peer.runtime = network.make_runtime(peer.id, {.log_sink = log});
+            peer.handler.acquainted.insert(a.address());
+            peer.handler.members.insert(a.transport->self());
+            start(peer);
+        }
+    }
+    ~SessionUplink() override {
+        for (Host& peer : peers) peer.transport.reset();
+        network.run_for(10ms);
+    }
+
+    void set_uplink(Duration round_trip, std::uint64_t bytes_per_second) {
+        links->set_usual({.delay = {.min = round_trip / 2}});
+        links->set_bandwidth(a.id, bytes_per_second);
+    }
+    void send(Host& peer, std::size_t bytes) {
+        for (std::size_t sent = 0; sent < bytes; sent += tell_bytes) {
+            std::string text = std::to_string(told[peer.ip]++);
+            text.resize(tell_bytes, ' ');
+            const Tell message{.target_path = "/x", .payload = std::as_bytes(std::span{text})};
+            ASSERT_EQ(a.transport->tell(peer.address(), message), TellResult::Queued);
+        }
+    }
+    void broadcast(std::size_t bytes) {
+        for (Host& peer : peers) send(peer, bytes);
+    }
+    /// A pause follows.
+    double delivery_ms() {
+        const Instant began_at = network.now();
+        const auto has_all = [&](Host& peer) { return peer.sink->next["/x"] == told[peer.ip]; };
+        EXPECT_TRUE(within(30s, [&] { return std::ranges::all_of(peers, has_all); }));
+        const Duration took = network.now() - began_at;
+        network.run_for(2s);
+        return std::chrono::duration<double, std::milli>{took}.count();
+    }
+    void send_in_turn(std::size_t bytes) {
+        for (Host& peer : peers) {
+            send(peer, bytes);
+            delivery_ms();
+        }
+        longest_silence(1s); // opens the connection to `b`
+    }
+
+    std::deque<Host> peers;
+};
+
+TEST_F(SessionUplink, SessionsThatWakeTogetherDivideOneWindow) {
+    set_uplink(100ms, 1'250'000);
+    send_in_turn(1'000'000);
+    broadcast(500'000);
+    EXPECT_LT(longest_silence(4s) / 1ms, 500);
+    EXPECT_LT(delivery_ms(), 2300) << "the broadcast gets 70 % of the uplink";
+}
+
+TEST_F(SessionUplink, SmallBroadcastsDoNotVouchForALargeOne) {
+    set_uplink(100ms, 1'250'000);
+    send_in_turn(1'000'000);
+    for (int round = 0; round < 3; ++round) {
+        broadcast(10'000);
+        delivery_ms();
+    }
+    broadcast(500'000);
+    EXPECT_LT(longest_silence(4s) / 1ms, 600);
+}
+
+TEST_F(SessionUplink, AnUplinkThatSlowsDownInAPauseGetsOnlyWhatFilledIt) {
+    set_uplink(2ms, 12'500'000);
+    send_in_turn(2'000'000);
+    broadcast(1'000'000);
+    delivery_ms();
+    set_uplink(2ms, 250'000);
+    broadcast(500'000);
+    EXPECT_LT(longest_silence(5s) / 1ms, 600);
+}
+
+TEST_F(SessionUplink, ARepeatedBroadcastThatWasCarriedEasilyWaitsForNoAcknowledgement) {
+    set_uplink(30ms, 125'000'000);
+    for (int round = 0; round < 6; ++round) {
+        broadcast(200'000);
+        const double took = delivery_ms();
+        EXPECT_TRUE(round < 2 || took < 15 + 18 + 1) << took << " ms in round " << round;
+    }
+}
+
+TEST_F(SessionUplink, ASessionThatWakesAloneGetsItsWindowBackAfterABroadcast) {
+    set_uplink(30ms, 12'500'000);
+    send_in_turn(1'000'000);
+    broadcast(20'000);
+    delivery_ms();
+    send(peers.back(), 200'000);
+    EXPECT_LT(delivery_ms(), 15 + 16 + 1);
+}
+
+TEST_F(SessionUplink, SessionsToSilentPeersTakeNoPartOfTheWindow) {
+    set_uplink(30ms, 12'500'000);
+    send_in_turn(1'000'000);
+    for (Host& peer : peers) {
+        if (&peer == &peers.back()) continue;
+        links->cut({&a.id, 1}, {&peer.id, 1});
+        send(peer, 1'000'000);
+        told[peer.ip] = peer.sink->next["/x"];
+    }
+    network.run_for(1500ms);
+    send(peers.back(), 200'000);
+    EXPECT_LT(delivery_ms(), 15 + 16 + 1);
+}
+
+} // namespace
+} // namespace muster::test
