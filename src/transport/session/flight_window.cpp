@@ -14,6 +14,8 @@ constexpr std::size_t large_window_bytes = 16 * 1024;
 constexpr Duration path_time_min = std::chrono::milliseconds{1};
 /// While a window doubles, the largest flight of a message is at least a third of that message.
 constexpr std::size_t carried_factor = 3;
+/// A sample counts for at most this many round trips, which keep the uplink busy while other windows grow.
+constexpr int carried_round_trips = 6;
 /// Sessions that have just woken are likely to send more, so their bytes count several times.
 constexpr std::size_t waking_weight = 4;
 
@@ -66,7 +68,8 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now, std:
 
 void FlightWindow::share(std::size_t flight, const UplinkLoad& others, Instant now) noexcept {
     const CheckOnReturn checked{[this] { check(); }};
-    if (!is_idle_ && flight < bytes() / 4 && now - used_at_ > 2 * drain_time()) {
+    const bool has_paused = now - used_at_ > 2 * drain_time();
+    if (!is_idle_ && flight < bytes() / 4 && has_paused) {
         // A steady flow that has outgrown the idle window loses only the room that it does not use.
         if (4 * flight > std::max(path_bytes_, bytes_initial)) {
             bytes_ = 4 * flight;
@@ -75,23 +78,31 @@ void FlightWindow::share(std::size_t flight, const UplinkLoad& others, Instant n
             return;
         }
         is_idle_ = true;
-        was_late_ = false;
+        late_at_.reset();
         above_target_since_.reset();
         above_margin_since_.reset();
     }
+    if (is_idle_ && has_paused) grown_bytes_ = 0;
+    // A session that has used little of the path must divide it again when it sends more.
+    if (!late_at_ && grown_bytes_ < whole_bytes() / 2 && flight < std::max(bytes_, share_beside(others)) / 4)
+        is_idle_ = true;
     // A window that was divided gets its bytes back as the other sessions finish.
-    if (!was_late_) bytes_ = std::max(is_idle_ ? 0 : bytes_, share_beside(others));
+    if (!late_at_) bytes_ = std::max(is_idle_ ? 0 : bytes_, share_beside(others));
     if (probe_) probe_->bytes = std::min(probe_->bytes, bytes_);
 }
 
+std::size_t FlightWindow::whole_bytes() const noexcept { return std::min(path_bytes_, measured_bytes_); }
+
 /// A lone burst needs the bytes of two round trips. Sessions that take turns fill the path with half of that.
 std::size_t FlightWindow::share_beside(const UplinkLoad& others) const noexcept {
-    const std::size_t whole = std::min(path_bytes_, measured_bytes_);
+    const std::size_t whole = whole_bytes();
     std::size_t bytes = whole / (1 + 2 * others.full_windows);
     if (is_idle_) {
         // The first session to wake cannot know of the others, so they get only what it has left.
         bytes = std::min(bytes, rest_of(whole, waking_weight * others.waking_bytes));
-        bytes = std::max(bytes, std::min(carried_.own, rest_of(carried_.total, others.bytes)));
+        bytes = std::max(bytes, grown_bytes_);
+        if (others.bytes != 0)
+            bytes = std::max(bytes, std::min(carried_.own, rest_of(carried_.total, others.bytes)));
     }
     return std::min(std::max(bytes, bytes_initial), measured_bytes_);
 }
@@ -103,7 +114,7 @@ void FlightWindow::note_path(const Sample& sample, const UplinkLoad& others) noe
     const std::size_t bytes =
         sample.bytes_within(std::max(2 * std::min(base_delay_, took_min_), path_time_min));
     // Acks that wait in a queue arrive together and overstate the rate, so their samples are averaged.
-    const bool has_queue = was_late_ || bytes < sample.flight;
+    const bool has_queue = late_at_ || bytes < sample.flight;
     if (bytes >= path_bytes_)
         path_bytes_ += (bytes - path_bytes_) / (has_queue ? 8 : 1);
     else if (sample.flight >= path_bytes_ && others.bytes == 0)
@@ -116,17 +127,26 @@ void FlightWindow::note_use(const Sample& sample, const UplinkLoad& others, Inst
     if (sample.flight < bytes() / 4 && !is_late) return;
     used_at_ = now;
     is_idle_ = false;
-    was_late_ = was_late_ || is_late;
+    if (is_late && !late_at_) late_at_ = now;
 }
 
-/// The beginning and the end of a flood are in time too, so one late sample counts until the next pause.
+/// The queue of a burst is gone within the drain time. A load that lasts longer is a flood, of which nothing
+/// counts until the next pause, although its beginning and its end are in time.
 void FlightWindow::note_carried(const Sample& sample, const UplinkLoad& others) noexcept {
-    if (was_late_) carried_ = {};
-    if (was_late_ || sample.took > target() || others.bytes == 0) return;
-    const std::size_t own =
-        2 * sample.took <= drain_time() ? carried_factor * sample.flight : sample.bytes_within(drain_time());
+    if (late_at_ && used_at_ - *late_at_ > drain_time()) {
+        carried_ = {};
+        return;
+    }
+    const Sample all{sample.flight + others.bytes, sample.took};
+    const Duration time =
+        std::min(drain_time() * 3 / 2, carried_round_trips * std::max(base_delay_, path_time_min));
+    const std::size_t total = all.bytes_within(time);
+    if (sample.took > drain_time() && can_be_cause(sample)) carried_.total = std::min(carried_.total, total);
+    if (2 * others.bytes < sample.flight) return;
+    const std::size_t own = 2 * sample.took <= drain_time() ? carried_factor * sample.flight
+                                                            : sample.bytes_within(drain_time() * 3 / 2);
     carried_.own = std::max(carried_.own, own);
-    carried_.total = std::max(carried_.total, carried_factor * (sample.flight + others.bytes));
+    carried_.total = std::max(carried_.total, total);
 }
 
 /// The offset between the clocks cancels in the sum. Their drift can only lower it, until the next probe.
@@ -167,6 +187,7 @@ void FlightWindow::grow(const Sample& sample, const UplinkLoad& others) noexcept
         bytes = std::min(bytes, std::max({sample.bytes_within(sample.took + own_step), share_beside(others),
                                           large_window_bytes - 1}));
     }
+    grown_bytes_ = std::max(grown_bytes_, bytes);
     bytes_ = std::max(bytes_, bytes);
     measured_bytes_ = std::max(measured_bytes_, bytes_);
 }
@@ -202,6 +223,7 @@ void FlightWindow::end_probe(const Sample& unloaded) noexcept {
         bytes_ = std::clamp(probe_->loaded.bytes_within(target()), bytes_min, bytes_);
         measured_bytes_ = bytes_;
         path_bytes_ = std::min(path_bytes_, bytes_);
+        carried_ = {};
         has_filled_path_ = true;
     }
 
@@ -214,7 +236,7 @@ void FlightWindow::check() const noexcept {
     MUSTER_ENSURE(bytes() >= bytes_min, "a window always lets a segment pass");
     MUSTER_ENSURE(bytes() <= bytes_, "a probe does not widen the window");
     MUSTER_ENSURE(bytes_ <= measured_bytes_, "sharing the uplink allows no more than was measured");
-    MUSTER_ENSURE(!is_idle_ || !was_late_, "a late sample ends a pause");
+    MUSTER_ENSURE(!is_idle_ || !late_at_, "a late sample ends a pause");
     MUSTER_ENSURE(round_trip_min_ <= base_delay_, "the base delay includes the shortest round trip");
     MUSTER_ENSURE(margin() <= margin_max, "the margin stays within its budget");
 }

@@ -74,6 +74,7 @@ private:
     Duration excused_delay(const Sample& sample) const noexcept;
     bool can_be_cause(const Sample& sample) const noexcept;
     void lower_base_delay(const Sample& sample) noexcept;
+    std::size_t whole_bytes() const noexcept;
     std::size_t share_beside(const UplinkLoad& others) const noexcept;
     void note_path(const Sample& sample, const UplinkLoad& others) noexcept;
     void note_use(const Sample& sample, const UplinkLoad& others, Instant now) noexcept;
@@ -97,11 +98,12 @@ private:
 
     std::size_t measured_bytes_ = bytes_initial; ///< the largest window since a probe has lowered it
     std::size_t path_bytes_ = 0;                 ///< what fills the path
+    std::size_t grown_bytes_ = 0;                ///< what the samples since the last pause allow
     Duration took_min_{};                        ///< since the window was last idle
     Carried carried_;
     Instant used_at_{};
     bool is_idle_ = true;
-    bool was_late_ = false; ///< since the window was last idle
+    std::optional<Instant> late_at_; ///< the first late sample since the last pause
 };
 
 } // namespace muster::transport

@@ -33,7 +33,7 @@ protected:
     void send(Host& peer, std::size_t bytes) {
         for (std::size_t sent = 0; sent < bytes; sent += tell_bytes) {
             std::string text = std::to_string(told[peer.ip]++);
-            text.resize(tell_bytes, ' ');
+            text.resize(std::min(tell_bytes, bytes - sent), ' ');
             const Tell message{.target_path = "/x", .payload = std::as_bytes(std::span{text})};
             ASSERT_EQ(a.transport->tell(peer.address(), message), TellResult::Queued);
         }
@@ -96,6 +96,57 @@ TEST_F(SessionUplink, ARepeatedBroadcastThatWasCarriedEasilyWaitsForNoAcknowledg
         broadcast(200'000);
         const double took = delivery_ms();
         EXPECT_TRUE(round < 2 || took < 15 + 18 + 1) << took << " ms in round " << round;
+    }
+}
+
+TEST_F(SessionUplink, AnAnnouncementJustBeforeABroadcastLeavesTheWindowDivided) {
+    set_uplink(30ms, 1'250'000);
+    send_in_turn(1'000'000);
+    broadcast(6000);
+    network.run_for(200ms);
+    broadcast(100); // finds no full window
+    network.run_for(10ms);
+    broadcast(300'000);
+    EXPECT_LT(longest_silence(3s) / 1ms, 300);
+}
+
+TEST_F(SessionUplink, ABurstBesideABystanderDoesNotCountAsABroadcast) {
+    set_uplink(2ms, 12'500'000);
+    longest_silence(1s);
+    for (int round = 0; round < 4; ++round) {
+        send(peers.back(), 260'000);
+        for (int i = 0; i < 20; ++i) {
+            network.run_for(1ms);
+            send(peers.front(), 3000);
+        }
+        delivery_ms();
+    }
+    set_uplink(2ms, 250'000);
+    send(peers.front(), 3000);
+    network.run_for(1ms);
+    send(peers.back(), 1'000'000);
+    EXPECT_LT(longest_silence(4s) / 1ms, 800);
+}
+
+TEST_F(SessionUplink, ACarriedBroadcastGivesNothingToASessionThatWakesAlone) {
+    set_uplink(2ms, 12'500'000);
+    longest_silence(1s);
+    for (int round = 0; round < 4; ++round) {
+        send(peers.front(), 150'000);
+        send(peers.back(), 150'000);
+        delivery_ms();
+    }
+    set_uplink(2ms, 250'000);
+    send(peers.back(), 1'000'000);
+    EXPECT_LT(longest_silence(4s) / 1ms, 600);
+}
+
+TEST_F(SessionUplink, ARepeatedBroadcastWithAShortQueueKeepsTheUplinkBusy) {
+    set_uplink(30ms, 125'000'000);
+    for (int round = 0; round < 5; ++round) {
+        broadcast(1'050'000);
+        const double took = delivery_ms();
+        EXPECT_TRUE(round < 2 || took < 15 + 93 + 20) << took << " ms in round " << round;
     }
 }
 
