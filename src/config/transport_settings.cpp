@@ -117,7 +117,7 @@ void add_limits(Settings& s, Config& config) {
     s.add("pace-bursts", boolean(t.pace_bursts),
           "Keeps streams of async_tell and async_publish at the pace of the link.");
     s.add("priority-bytes-max", size(t.priority_bytes_max, 1),
-          "Maximum bytes of unacknowledged priority tells per peer.");
+          "Maximum bytes of unacknowledged priority tells per peer. Shard groups may queue as much again.");
     s.add("tell-window-bytes", size(t.tell_window_bytes, 64 * 1024, 1024 * 1024 * 1024),
           "Bytes by which a peer's tells may be ahead of a slow handler.");
     s.add("waiting-tells-max", integer(t.waiting_tells_max), "Maximum number of waiting tells per peer.");
