@@ -72,21 +72,43 @@ std::string_view Delivery::Port::parse_own_path(std::string_view path) const noe
     return named && named->uid == prefix().uid() ? named->path : path;
 }
 
+namespace {
+
+/// A shard's host or a topic makes an Origin for each tell that it puts into a mailbox. Tells come in runs,
+/// so each thread remembers its last sender, and takes the lock of `tells` only for another one.
+std::shared_ptr<mail::RunCount> count_of_sender(const std::shared_ptr<Delivery::Port>& node,
+                                                mail::UnhandledTells& tells, const UniqueAddress& sender) {
+    thread_local bool is_thread_ending = false; // a node may still run in the destructor of a static object
+    struct LastSender {                        
+        ~LastSender() { is_thread_ending = true; }
+
+        std::weak_ptr<Delivery::Port> port;
+        UniqueAddress address;
+        std::shared_ptr<mail::RunCount> runs;
+    };
+    if (is_thread_ending) return tells.count_of(sender);
+    thread_local LastSender last;
+    if (last.port.owner_before(node) || node.owner_before(last.port) || last.address != sender) {
+        last.runs = tells.count_of(sender);
+        last.address = sender;
+        last.port = node;
+    }
+    return last.runs;
+}
+
+} // namespace
+
 std::shared_ptr<const mail::Origin> Delivery::Port::make_origin(const ReceivedTell& tell, Port* port) {
     if (!port) return mail::origin_of(tell, nullptr, nullptr);
-    return mail::origin_of(tell, port->shared_from_this(),
-                           tell.from ? port->unhandled_tells_.count_of(*tell.from) : nullptr);
+    auto node = port->shared_from_this();
+    auto runs = tell.from ? count_of_sender(node, port->unhandled_tells_, *tell.from) : nullptr;
+    return mail::origin_of(tell, std::move(node), std::move(runs));
 }
 
 void Delivery::Port::find_origin(const ReceivedTell& tell) {
     const auto gate = reinterpret_cast<std::uintptr_t>(tell.gate ? tell.gate->get() : nullptr);
     auto& origin = origins_[SplitMix64(gate)() % origins_.size()];
-    if (!origin || !origin->is_of(tell)) {
-        // A topic gives each message to many gates, which need not all look up its sender.
-        const bool is_same_sender = last_origin_ && tell.from && last_origin_->from == *tell.from;
-        origin = is_same_sender ? mail::origin_of(tell, shared_from_this(), last_origin_->runs)
-                                : make_origin(tell, this);
-    }
+    if (!origin || !origin->is_of(tell)) origin = make_origin(tell, this);
     last_origin_ = origin.get();
 }
 
