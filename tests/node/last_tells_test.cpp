@@ -2,6 +2,7 @@
 /// After a leave, a watch ends behind the leaver's tells that wait in mailboxes.
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
+#include <muster/node/services.hpp>
 #include <muster/sim/world.hpp>
 
 namespace muster::test {
@@ -98,6 +99,26 @@ TEST_P(LastTellsInMailboxes, TheNoticeWaitsForThemButNotForTheTellsOfOthersBehin
     }
     tell(bystander, 1000);
     leave();
+    if (!GetParam().watches_on_worker) return expect_notice_right_after_last_tell();
+    // A watch on a worker also waits for that worker's mailboxes.
+    ASSERT_TRUE(world.run_until([this] { return handled_before_notice.has_value(); }, 7s));
+    EXPECT_EQ(handled_before_notice, jobs);
+}
+
+using LastTellsOnAWorker = LastTellsInMailboxes;
+
+TEST_P(LastTellsOnAWorker, TheNoticeFollowsTheTellsThatAHandlerHasSentOnToThatWorker) {
+    const auto store = [this](const Delivery&) {
+        worker().spend(10ms);
+        ++handled;
+    };
+    const auto send_on = [this](const Delivery&) {
+        EXPECT_EQ(node(0).tell(world[0].node->actor("/user/store"), text("done")), TellResult::Queued);
+    };
+    kept.push_back(node(0).receive("/user/store", store, on_worker()).value());
+    kept.push_back(node(0).receive(results, send_on).value());
+    tell(leaver, jobs);
+    leave();
     expect_notice_right_after_last_tell();
 }
 
@@ -122,6 +143,28 @@ TEST_P(LastTellsInMailboxes, TheNoticeWaitsForTheMailboxesOfASinkThatPassThemOn)
     leave();
     world.run_for(2s);
     executor.poll();
+    expect_notice_right_after_last_tell();
+}
+
+TEST_P(LastTellsInMailboxes, TellsThatAServicePassesOnCountForTheirOwnSenderAndNode) {
+    const SinkMailbox own = node(0).dispatcher().make_mailbox("own", counter(), on_executor()).value();
+    const SinkMailbox other = node(bystander)
+                                  .dispatcher()
+                                  .make_mailbox(
+                                      "other", [](const Delivery&) {}, on_executor())
+                                  .value();
+    const auto put = [this](const SinkMailbox& mailbox, std::size_t at, std::size_t from) {
+        const UniqueAddress sender = node(from).unique_address();
+        const ReceivedTell result{.target_path = results, .from = &sender};
+        mailbox.put(NodeServices{node(at)}.delivery(result, results));
+    };
+    put(own, 0, bystander);
+    put(other, bystander, leaver);
+    for (int i = 0; i < jobs; ++i) put(own, 0, leaver);
+    for (int i = 0; i < 1000; ++i) put(own, 0, bystander);
+    leave();
+    world.run_for(1s);
+    while (handled < jobs) ASSERT_EQ(executor.poll_one(), 1U);
     expect_notice_right_after_last_tell();
 }
 
@@ -168,6 +211,10 @@ INSTANTIATE_TEST_SUITE_P(
                     LastTellsSetup{.name = "IoLoops", .io_loops = 2, .workers = 1},
                     LastTellsSetup{.name = "WatchOnWorker", .workers = 1, .watches_on_worker = true}),
     [](const auto& setup) { return setup.param.name; });
+INSTANTIATE_TEST_SUITE_P(Setups, LastTellsOnAWorker,
+                         testing::Values(LastTellsSetup{
+                             .name = "WatchOnWorker", .workers = 1, .watches_on_worker = true}),
+                         [](const auto& setup) { return setup.param.name; });
 
 } // namespace
 } // namespace muster::test

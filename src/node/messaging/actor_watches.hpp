@@ -53,8 +53,6 @@ struct ActorWatch final : Registration::Entry, std::enable_shared_from_this<Acto
     UniqueAddress node; ///< the watched incarnation
     std::uint64_t id = 0;
     std::string reason; ///< set with its notice
-    /// Set with its notice, if no mailbox has a tell of `node` any more.
-    bool are_tells_handled = false;
 };
 
 /// All peers are members, and are forgotten by on_removed().

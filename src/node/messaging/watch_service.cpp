@@ -31,12 +31,8 @@ public:
         const auto call = [self = shared_from_this(), fate, kept = std::string{reason}] {
             if (!self->is_over_ && !self->worker_->is_stopped()) self->callback_(fate, kept);
         };
-        mail::Token notice = mail::make_token([worker = worker_, call] { worker->post(call); });
-        // What slow mailboxes still hold is then from other nodes, so only the failures of asks go first.
-        if (const auto watch = watch_.lock(); watch && watch->are_tells_handled)
-            worker_->answers()->put_token(std::move(notice));
-        else
-            worker_->inbox()->from_loop().add(nullptr, std::move(notice));
+        worker_->inbox()->from_loop().add(nullptr,
+                                          mail::make_token([worker = worker_, call] { worker->post(call); }));
     }
 
 private:
@@ -198,12 +194,7 @@ void WatchService::end_watches_once_handled(const UniqueAddress& node) {
             .detach();
         return;
     }
-    actor_watches_.on_removed(node);
-    for (auto& [watch, fate] : actor_watches_.take_notices()) {
-        watch->are_tells_handled = watch->node == node;
-        notify(std::move(watch), fate);
-    }
-    tend_actor_watches();
+    on_removed(node);
 }
 
 void WatchService::on_removed(const UniqueAddress& node) {
