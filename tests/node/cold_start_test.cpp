@@ -70,6 +70,7 @@ TEST_F(ColdStart, TheAdviceOfTheSourceReplacesTheGeneralOne) {
     SimNode& node = start_pod(0);
     run_for(5s);
     EXPECT_TRUE(node.daemon().join_wait().value().advice.starts_with("repair the network"));
+    EXPECT_TRUE(node.daemon().join_wait().value().advice.ends_with("with kubectl delete pod NAME"));
     pods->advice = "delete it";
     run_for(2s);
     EXPECT_EQ(node.daemon().join_wait().value().advice, "delete it");

@@ -184,7 +184,7 @@ def a_bad_machine_can_be_drained_while_there_is_no_cluster(options, folder):
 def the_pod_of_a_bad_machine_is_replaced_with_the_advised_commands(options, folder):
     with operator_of("muster", options, folder) as operator:
         have_outage_that_breaks_a_machine(operator)
-        for command in operator.advised_commands("kubectl delete pod"):
+        for command in operator.advised_commands("`kubectl delete pod"):
             operator.run(command)
         operator.expect_one_cluster("v1")
 

@@ -116,6 +116,11 @@ TEST_F(SilentPodAdvice, ScalesDownOnlyAReplicaSetOfWhichNoPodReplies) {
     EXPECT_EQ(advice(), "");
 }
 
+TEST_F(SilentPodAdvice, NamesASlowStartBeforeAnyCommand) {
+    for (Pod& pod : pods) pod.replica_set.clear();
+    EXPECT_LT(advice().find("if they are still starting, wait"), advice().find("kubectl"));
+}
+
 TEST_F(SilentPodAdvice, SparesAReplicaSetWithAReadyPod) {
     pods[1].is_ready = true;
     EXPECT_EQ(advice(), "");

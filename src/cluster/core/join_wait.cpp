@@ -29,7 +29,8 @@ std::string advice_on_silent_nodes(bool trusts_list, bool may_force) {
     if (trusts_list)
         return "repair the network, or remove the silent nodes from discovery; on Kubernetes, find them with "
                "`kubectl get pods -o wide`, and run `kubectl delete node NAME` for a machine that is off; "
-               "if a pod runs but does not listen, correct its release and delete the pod";
+               "if a pod runs but does not listen, correct its release and delete the pod with "
+               "kubectl delete pod NAME";
     return std::string{"start the silent nodes, or repair the network"} +
            (may_force ? "; if they are off and stay off, run `muster bootstrap`" : "");
 }

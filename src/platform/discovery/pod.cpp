@@ -153,9 +153,10 @@ std::string advice_on_silent_pods(std::span<const Pod> pods, const std::set<std:
             of_silent_set.push_back(pod);
     }
 
-    // Members whose machines are cut off have the same status.
+    // Pods that start slowly, and members whose machines are cut off, have the same status.
     const std::string causes =
-        "pods neither reply nor are ready; if they are cut off, repair the network; "
+        "pods neither reply nor are ready; if they are still starting, wait; "
+        "if they are cut off, repair the network; "
         "if a machine is off, run `kubectl delete node NAME`; if they run but never listen, then ";
     if (!of_silent_set.empty()) return causes + step_to_scale_down(of_silent_set, namespace_name);
     if (without_set.empty()) return {};
