@@ -176,6 +176,9 @@ struct TcpTransportOptions {
     /// async_tell and async_publish keep the pace of the link, so that a stream does not fill its queue. Read
     /// what your code must then allow for in guide/tells.md, Streams beside other messages.
     bool pace_bursts = false;
+    /// A backlog delays only its own recipient: messages to other recipients may overtake it. The order per
+    /// sender, recipient and lane stays. It acts only between two nodes that both have it.
+    bool fair_queues = false;
 
     /// Errors: Errc::invalid_argument with subject "setting <name>".
     result<void> validate() const;
