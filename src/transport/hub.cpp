@@ -101,6 +101,7 @@ HandlerAdapter& Hub::attach(TransportHandler& handler, TransportControl& control
 
     wire::Offer offer = identity.offer();
     for (const ServiceTable::Entry& entry : service_table.entries()) offer.features |= entry.frame.feature;
+    if (options.fair_queues) offer.features |= wire::feature_fair_queues;
     identity.set_offer(offer);
     return adapter;
 }

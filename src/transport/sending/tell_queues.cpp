@@ -2,6 +2,7 @@
 #include "tell_queues.hpp"
 
 #include "association_teller.hpp"
+#include "transport/route_queues.hpp"
 #include <typeinfo>
 
 /// Each awaited tell to a handler calls it, and a dynamic_cast costs far more.
@@ -19,7 +20,16 @@ bool accepts_frame(const wire::Agreement& agreement) noexcept {
     return agreement.meets(wire::Frames::needs_of(wire::Frames::number_of<Frame>));
 }
 
+const TellQueues* queues_of(const TellRoute& route) noexcept {
+    return static_cast<const TellQueues*>(muster::detail::PacedTarget::of(route));
+}
+
 } // namespace
+
+bool has_fair_queues(const TellRoute& route) noexcept {
+    const TellQueues* const queues = queues_of(route);
+    return queues != nullptr && queues->is_fair();
+}
 
 TellQueues::TellQueues(QueueOwner& owner, Context& context, std::size_t frame_bytes_max)
     : owner_(owner), lifeline_(context.lifeline), priority_bytes_max_(context.options.priority_bytes_max),
@@ -73,6 +83,7 @@ std::size_t TellQueues::begin(const wire::Agreement& agreement) {
                           .fragments = accepts_frame<wire::TellPart>(agreement)};
     const std::scoped_lock lock{mutex_};
     terms_ = terms;
+    is_fair_ = agreement.meets({.features = wire::feature_fair_queues});
     peer_tell_bytes_max_ = UINT64_MAX;
     suspended_ = false;
     std::size_t dropped = 0;

@@ -43,6 +43,7 @@ public:
         if (may_hold()) get(wire::Lane::Ordinary).end_holds();
     }
     bool is_paced() const noexcept { return is_paced_; }
+    bool is_fair() const noexcept { return is_fair_.load(std::memory_order_relaxed); }
     wire::Lane lane_for(const Tell& tell) const noexcept {
         if (tell.priority) [[unlikely]]
             return wire::Lane::Priority;
@@ -118,6 +119,7 @@ private:
     const Outbox::Limits limits_;
     wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owned
     bool is_paced_;                                ///< with pace_bursts, if the queues lead to a link
+    std::atomic<bool> is_fair_{false};
 
     BriefMutex mutex_; ///< for the state that a new lane has to catch up with, below
     std::uint64_t peer_tell_bytes_max_ = UINT64_MAX;
