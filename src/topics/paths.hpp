@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Where the messages of topics go (wire.md, Topics).
+#include "wire/service_path.hpp"
 #include <algorithm>
 #include <array>
 #include <muster/sharding/topics.hpp>
@@ -15,6 +16,9 @@ inline constexpr std::string_view shared_mailbox_front = "/system/topic-mailbox/
 /// With the recipient's uid and the plain path: a message for one incarnation.
 inline constexpr std::string_view addressed_front = "/temp/ask/muster/topic/";
 inline constexpr std::string_view flow_path = "/temp/ask/muster/topic-flow";
+static_assert(addressed_front.starts_with(topic_service_path_front) &&
+                  flow_path.starts_with(topic_service_path_front),
+              "the transport keeps a mark behind the messages that it stands for");
 
 inline constexpr std::string_view mark_manifest = "muster.topics.mark";
 /// The payload of a mark whose sender reads the long form of a receipt.

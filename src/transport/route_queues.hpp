@@ -6,7 +6,13 @@
 
 namespace muster::transport {
 
-/// Whether both nodes had fair-queues at their last handshake. False for a node's route to itself.
-bool has_fair_queues(const TellRoute& route) noexcept;
+/// Whether this node has fair-queues, and no handshake has shown that the peer lacks it. So it is also true
+/// before the first handshake, and for a node's route to itself.
+bool may_have_fair_queues(const TellRoute& route) noexcept;
+
+/// Whether the transport's tell() keeps a watch's notice behind all tells that are queued or wait for room.
+bool orders_watch_messages(const TellRoute& route) noexcept;
+/// Whether it has accepted messages about watches that still wait behind a full queue or fragmented tells.
+bool has_waiting_watch_messages(const TellRoute& route) noexcept;
 
 } // namespace muster::transport

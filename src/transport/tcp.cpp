@@ -140,7 +140,8 @@ TellResult tell_as_own(transport::Hub& hub, const std::shared_ptr<transport::Ass
     const wire::Lane lane = association->tells().lane_for(tell);
     transport::LaneQueue& queue = association->tells().get(lane);
     const std::uint32_t period = queue.account_period().get();
-    const TellResult result = association->tells().tell(tell);
+    const TellResult result =
+        is_watch_message(tell) ? queue.tell_watch_message(tell) : association->tells().tell(tell);
     if (result != TellResult::Queued) return result;
 
     auto count = [weak = hub.weak_from_this(), association, &queue, lane, period] {
@@ -248,7 +249,7 @@ result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Ru
     if (auto ok = validate_directory(options); !ok) return ok.error();
     auto guard = transport::Guard::make(runtime, options);
     if (!guard) return guard.error();
-    const net::ListenOptions listening{.notsent_lowat = transport::notsent_lowat,
+    const net::ListenOptions listening{.notsent_lowat = transport::notsent_lowat_for(options),
                                        .silence_max = options.half_open_timeout,
                                        .congestion_control = options.congestion_control,
                                        .uses_descriptor_reserve = true};

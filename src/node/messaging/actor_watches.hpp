@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Both sides of ClusterDaemonHandle::watch, without I/O (wire.md, Watching actors).
+#include "wire/watch_path.hpp"
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -19,18 +20,8 @@
 
 namespace muster {
 
-/// The target of all WatchMessages. It is below wire::ask_path_front, and travels on the ordinary lane.
-inline constexpr std::string_view watch_path = "/temp/ask/watch";
-
 struct WatchMessage {
-    enum class Kind : std::uint8_t {
-        Watch,     ///< repeated until it is answered
-        Unwatch,   ///< also acknowledges Ended
-        Watching,  ///< accepts a Watch
-        NoHandler, ///< refuses a Watch
-        Full,      ///< refuses a Watch
-        Ended,     ///< repeated until Unwatch
-    };
+    using Kind = WatchMessageKind;
     Kind kind{};
     std::uint64_t id = 0; ///< chosen by the watcher
     std::string text{};   ///< the path of Watch, or the exit reason of Ended

@@ -5,6 +5,7 @@
 #include "cluster/state/credibility.hpp"
 #include "node/common/callbacks.hpp"
 #include "outlet.hpp"
+#include "transport/route_queues.hpp"
 
 namespace muster {
 
@@ -262,7 +263,8 @@ bool WatchService::send_watch_message(const UniqueAddress& to, const WatchMessag
     // A small tell may overtake a fragmented one to another path, but Ended must follow the actor's last
     // tell.
     if (message.kind == WatchMessage::Kind::Ended &&
-        port_->node.transport->traffic(to.address()).has_large_tells)
+        port_->node.transport->traffic(to.address()).has_large_tells &&
+        !transport::orders_watch_messages(port_->node.transport->route(to.address())))
         return false;
     const std::string payload = message.encode();
     const std::string path = incarnation_path(to.uid(), watch_path);
@@ -302,7 +304,8 @@ void WatchService::tend_actor_watches() {
         auto repeat = [this] {
             actor_watch_repeats_ = false;
             actor_watches_.repeat([this](const UniqueAddress& node) {
-                return !is_credibly_accused(*port_->published.state(), node);
+                return !is_credibly_accused(*port_->published.state(), node) &&
+                       !transport::has_waiting_watch_messages(port_->node.transport->route(node.address()));
             });
             tend_actor_watches();
         };

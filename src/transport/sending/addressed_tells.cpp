@@ -54,17 +54,10 @@ AddressedTells::HandedOver AddressedTells::hand_over() {
     const Outbox::Puts puts = is_empty() ? Outbox::Puts{} : outbox_.put_interned(tells_);
     done.wakes = puts.wake;
     // Those that have found no room, or a peer that takes no numbers, go as plain frames.
-    if (const auto rest = std::span{tells_}.subspan(puts.tells); !rest.empty()) {
-        std::size_t size = 0;
-        for (const Tell& tell : rest) size += wire::deadline_bytes(tell.time) + wire::tell_frame_bytes(tell);
-        Buffer* const buffer = Buffer::allocate(size);
-        const Slice frames = Slice::adopt(buffer, {buffer->data(), size});
-        std::byte* out = buffer->data();
-        for (const Tell& tell : rest)
-            out = wire::write_tell(wire::write_deadline(out, tell.time), tell, wire::tell_frame_bytes(tell));
-        const auto put = outbox_.put_gathered(frames, static_cast<std::uint32_t>(rest.size()), {});
+    for (const Tell& tell : std::span{tells_}.subspan(puts.tells)) {
+        const Outbox::Put put = outbox_.put_beyond_limit(tell);
         done.wakes = done.wakes || put == Outbox::Put::Wake;
-        if (put == Outbox::Put::Closed) done.lost = rest.size();
+        if (put == Outbox::Put::Closed) ++done.lost;
     }
     tells_.clear();
     held_.clear();

@@ -29,6 +29,11 @@ inline bool AssociationTeller::goes_alone(const Tell& tell) const noexcept {
            queues_->lane_for(tell) != wire::Lane::Ordinary;
 }
 
+/// Nothing is gathered.
+TellResult AssociationTeller::tell_without_room(Outbox::Put refusal, const Tell& tell) {
+    return lane_.outbox_.is_fair() ? lane_.tell(tell) : lane_.answer(refusal, tell);
+}
+
 /// Nothing if the tell has to go another way. Then no addressed tell is left.
 std::optional<TellResult> AssociationTeller::tell_addressed(const Tell& tell) {
     const std::size_t bytes = wire::tell_frame_bytes(tell);
@@ -45,7 +50,7 @@ std::optional<TellResult> AssociationTeller::tell_addressed(const Tell& tell) {
         }
         hand_over();
         if (const Outbox::Put room = lane_.outbox_.probe(bytes); room != Outbox::Put::Queued)
-            return lane_.answer(room, tell);
+            return tell_without_room(room, tell);
     }
     if (addressed_.add(tell)) return TellResult::Queued;
     hand_over_addressed();
@@ -54,18 +59,22 @@ std::optional<TellResult> AssociationTeller::tell_addressed(const Tell& tell) {
 
 TellResult AssociationTeller::tell(const Tell& tell) {
     if (fork_stamp_.refuses_use()) return TellResult::NoRoute;
-    if (goes_alone(tell)) [[unlikely]] {
-        hand_over();
-        return queues_->tell(tell);
-    }
+    if (goes_alone(tell)) [[unlikely]]
+        return tell_alone(tell);
     if (tell.target_path.data() != plain_target_ || !addressed_.is_empty())
         if (const auto told = tell_addressed(tell)) return *told;
     if (!gathering_.has_room(tell.payload.size())) [[unlikely]] {
+        // Only the outbox knows which tells may pass its backlog.
+        if (lane_.outbox_.has_backlog()) return tell_alone(tell);
         if (const Outbox::Put room = make_room(tell.payload.size()); room != Outbox::Put::Queued)
-            return lane_.answer(room, tell);
+            return tell_without_room(room, tell);
     }
     if (tell.payload.size() <= Gathering::payload_bytes_max && !tell.time && gathering_.add(tell)) [[likely]]
         return TellResult::Queued;
+    return tell_alone(tell);
+}
+
+TellResult AssociationTeller::tell_alone(const Tell& tell) {
     hand_over();
     return queues_->tell(tell);
 }
@@ -73,16 +82,16 @@ TellResult AssociationTeller::tell(const Tell& tell) {
 TellResult AssociationTeller::tell_in_place(const Tell& tell, std::size_t payload_bytes,
                                             PayloadWriter write) {
     if (fork_stamp_.refuses_use()) return TellResult::NoRoute;
-    const bool gathers = payload_bytes <= Gathering::payload_bytes_max && !goes_alone(tell);
+    bool gathers = payload_bytes <= Gathering::payload_bytes_max && !goes_alone(tell);
     if (gathers && !gathering_.has_room(payload_bytes)) [[unlikely]] {
-        if (const Outbox::Put room = make_room(payload_bytes); room != Outbox::Put::Queued)
-            return lane_.answer(room);
+        const Outbox::Put room = make_room(payload_bytes);
+        if (room != Outbox::Put::Queued && !lane_.outbox_.is_fair()) return lane_.answer(room);
+        gathers = room == Outbox::Put::Queued && !lane_.outbox_.has_backlog();
     }
     if (gathers && gathering_.add(tell, payload_bytes, write)) [[likely]]
         return TellResult::Queued;
     const WrittenTell written{tell, payload_bytes, write};
-    hand_over();
-    return queues_->tell(written.tell());
+    return tell_alone(written.tell());
 }
 
 void AssociationTeller::flush() {

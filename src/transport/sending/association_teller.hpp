@@ -30,6 +30,8 @@ public:
 private:
     bool goes_alone(const Tell& tell) const noexcept;
     std::optional<TellResult> tell_addressed(const Tell& tell);
+    TellResult tell_alone(const Tell& tell);
+    TellResult tell_without_room(Outbox::Put refusal, const Tell& tell);
     Outbox::Put make_room(std::size_t payload_bytes);
     void hand_over();
     void hand_over_addressed();

@@ -17,29 +17,6 @@ NamedParty recipient_party(const Tell& tell) noexcept {
     return party_named(without_incarnation(wire::path_of(tell.target_path)));
 }
 
-/// What comes before a payload, and what comes after it, is written into a chunk up to this size each.
-constexpr std::size_t around_payload_bytes_max = 1024;
-
-/// With its deadline, in a buffer of its own.
-Slice whole_frame_of(const Tell& tell, std::size_t bytes) {
-    const std::size_t total = wire::deadline_bytes(tell.time) + bytes;
-    Buffer* const buffer = Buffer::allocate(total);
-    wire::write_tell(wire::write_deadline(buffer->data(), tell.time), tell, bytes);
-    return Slice::adopt(buffer, {buffer->data(), total});
-}
-
-Outbox::Frame frame_for_waiting(const Tell& tell, std::size_t bytes) {
-    Slice referred = wire::referred_payload(tell);
-    if (referred.empty() ||
-        std::max(wire::tell_head_bytes(tell), wire::tell_tail_bytes(tell)) > around_payload_bytes_max)
-        return whole_frame_of(tell, bytes);
-    Buffer* const around = Buffer::allocate(wire::deadline_bytes(tell.time) + bytes - referred.size());
-    std::byte* const tail =
-        wire::write_tell_head(wire::write_deadline(around->data(), tell.time), tell, bytes);
-    return {Slice::adopt(around, {around->data(), tail}), std::move(referred),
-            Slice{{tail, wire::write_tell_tail(tail, tell)}, around}};
-}
-
 } // namespace
 
 // --- any thread
@@ -69,6 +46,16 @@ TellResult LaneQueue::tell_with_priority(const Tell& tell) {
     return answer(outbox_.put_shard_segment(tell, bytes));
 }
 
+TellResult LaneQueue::tell_watch_message(const Tell& message) {
+    if (!wire::tell_is_sendable(message, outbox_.limits().body_bytes_max)) return tell_plain(message);
+    if (!has_watch_messages() && !(is_watch_notice(message) && large_.any())) {
+        const FirstAttempt attempt;
+        if (const TellResult told = tell(message); told != TellResult::Full) return told;
+    }
+    if (watch_messages_.load() == nullptr) watch_messages_ = new WatchMessages{outbox_, large_};
+    return answer(watch_messages_.load()->put(message));
+}
+
 /// A tell that Outbox::put_interned() does not take.
 TellResult LaneQueue::tell_plain(const Tell& tell) {
     const std::size_t bytes = wire::tell_frame_bytes(tell);
@@ -78,11 +65,13 @@ TellResult LaneQueue::tell_plain(const Tell& tell) {
     }
     if (large_.takes(tell.target_path, bytes)) [[unlikely]]
         return answer(large_.put(tell, bytes));
+    const Flow flow = outbox_.flow_for(tell);
+    if (const std::optional<Outbox::Put> put = outbox_.put_express(tell, flow)) return answer(*put);
     if (!tell.trace_context.empty() && wire::referred_payload(tell).empty()) [[unlikely]]
-        return answer(tell_whole(tell, bytes), tell);
+        return answer(tell_whole(tell, bytes, flow), tell);
     if (wire::deadline_bytes(tell.time) + bytes <= Outbox::whole_bytes_max) [[likely]]
         return answer(outbox_.put(tell, bytes), tell);
-    return answer(tell_large(tell, bytes));
+    return answer(tell_large(tell, bytes, flow));
 }
 
 TellResult LaneQueue::refuse_unsendable(const Tell& tell, std::size_t bytes, std::size_t tell_bytes_max) {
@@ -94,7 +83,7 @@ TellResult LaneQueue::refuse_unsendable(const Tell& tell, std::size_t bytes, std
     return large ? TellResult::TooLarge : TellResult::NoRoute;
 }
 
-Outbox::Put LaneQueue::tell_large(const Tell& tell, std::size_t bytes) {
+Outbox::Put LaneQueue::tell_large(const Tell& tell, std::size_t bytes, Flow flow) {
     std::array<std::byte, around_payload_bytes_max> head;
     std::array<std::byte, around_payload_bytes_max> tail;
     const std::size_t head_bytes = wire::deadline_bytes(tell.time) + wire::tell_head_bytes(tell);
@@ -107,18 +96,18 @@ Outbox::Put LaneQueue::tell_large(const Tell& tell, std::size_t bytes) {
         wire::write_tell_tail(tail.data(), tell);
         if (refers)
             return outbox_.put(std::span{head}.first(head_bytes), std::move(referred),
-                               std::span{tail}.first(tail_bytes));
+                               std::span{tail}.first(tail_bytes), flow);
         const std::array<std::span<const std::byte>, 3> parts{std::span{head}.first(head_bytes), tell.payload,
                                                               std::span{tail}.first(tail_bytes)};
-        return outbox_.put(parts);
+        return outbox_.put(parts, flow);
     }
-    return tell_whole(tell, bytes);
+    return tell_whole(tell, bytes, flow);
 }
 
 /// In a buffer of its own.
-Outbox::Put LaneQueue::tell_whole(const Tell& tell, std::size_t bytes) {
+Outbox::Put LaneQueue::tell_whole(const Tell& tell, std::size_t bytes, Flow flow) {
     if (const Outbox::Put room = outbox_.probe(bytes); room != Outbox::Put::Queued) return room;
-    return outbox_.put(whole_frame_of(tell, bytes));
+    return outbox_.put(whole_frame_of(tell, bytes), flow);
 }
 
 TellResult LaneQueue::answer(Outbox::Put put) {
@@ -153,8 +142,12 @@ void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)
         result = refuse_unsendable(tell, bytes, tell_bytes_max);
     } else if (large_.takes(tell.target_path, bytes)) {
         result = answer(large_.put_when_room(tell, bytes, done));
+    } else if (const std::optional<Outbox::Put> put = outbox_.put_express(tell, outbox_.flow_for(tell))) {
+        result = answer(*put);
     } else {
-        result = answer(outbox_.put_when_room(frame_for_waiting(tell, bytes), done, recipient_party(tell)));
+        // The lane may become fair while the tell waits.
+        result = answer(outbox_.put_when_room(encoded_tell_of(tell, bytes), done, recipient_party(tell),
+                                              flow_of(tell.target_path)));
     }
     if (!done) return; // the tell waits, and complete_granted() answers
     lifeline_.post_callback([done = std::move(done), result]() mutable { done(result); });
@@ -228,14 +221,19 @@ TellBatchResult LaneQueue::tell_all(const Tell& tell, std::span<const std::strin
     TellBatchResult done{0, TellResult::Queued};
     while (done.last == TellResult::Queued && done.queued < targets.size()) {
         Outbox::Puts puts;
-        if (!large_.any()) [[likely]]
-            puts = outbox_.put_to_all(one, targets.subspan(done.queued));
+        one.target_path = targets[done.queued];
+        if (!large_.any()) [[likely]] {
+            const Flow flow = one.payload.size() <= Outbox::whole_bytes_max ? outbox_.flow_for(one) : Flow{};
+            if (const std::optional<Outbox::Put> put = outbox_.put_express(one, flow))
+                puts = {.tells = 1, .wake = put == Outbox::Put::Wake};
+            else
+                puts = outbox_.put_to_all(one, targets.subspan(done.queued));
+        }
         done.queued += puts.tells;
         if (puts.wake) wake_runner();
         if (puts.refused != Outbox::Put::Queued) {
             done.last = answer(puts.refused);
         } else if (puts.tells == 0) { // which gives its recipient a number
-            one.target_path = targets[done.queued];
             done.last = this->tell(one);
             if (done.last == TellResult::Queued) ++done.queued;
         }
@@ -259,6 +257,7 @@ void LaneQueue::suspend(bool resumable) {
     const CheckOnReturn checked{[this] { check(); }};
     mark_ = outbox_.mark(resumable);
     large_.mark();
+    if (WatchMessages* const messages = waiting_watch_messages()) messages->mark();
 }
 
 void LaneQueue::resume() {
@@ -277,6 +276,11 @@ LaneQueue::Taken LaneQueue::take(std::vector<Slice>& out, std::size_t bytes_max)
     taken.tells += small.frames;
     const std::size_t rest = bytes_max - std::min(bytes_max, taken.bytes);
     if (large_.any()) take_large(out, std::max({rest, for_large, std::size_t{1}}), taken);
+    if (WatchMessages* const messages = waiting_watch_messages()) {
+        const Outbox::Batch due = messages->take(out);
+        taken.bytes += due.bytes;
+        taken.tells += due.frames;
+    }
     return taken;
 }
 
@@ -294,6 +298,7 @@ void LaneQueue::take_large(std::vector<Slice>& out, std::size_t bytes_max, Taken
 void LaneQueue::release(const Taken& taken) {
     const CheckOnReturn checked{[this] { check(); }};
     const bool granted = taken.of_outbox != 0 && outbox_.sent(taken.of_outbox);
+    if (WatchMessages* const messages = granted ? waiting_watch_messages() : nullptr) messages->find_places();
     if (large_.sent(taken.of_large) || granted) complete_granted();
     report_room();
 }
@@ -306,7 +311,8 @@ void LaneQueue::set_closed(bool closed) {
 }
 
 bool LaneQueue::sleep() {
-    if (large_.sleep() && outbox_.sleep()) return true;
+    WatchMessages* const messages = waiting_watch_messages();
+    if (!(messages && messages->has_due()) && large_.sleep() && outbox_.sleep()) return true;
     complete_granted();
     return false;
 }
@@ -328,7 +334,8 @@ std::size_t LaneQueue::drop_marked() {
     const std::size_t small = outbox_.drop_before(mark_).frames;
     const std::size_t large = large_.drop_marked();
     complete_granted();
-    return small + large;
+    WatchMessages* const messages = waiting_watch_messages();
+    return small + large + (messages ? messages->drop_marked() : 0);
 }
 
 std::size_t LaneQueue::drop_and_report(DroppedAsks::Reason reason, std::vector<Slice> frames) {
@@ -345,7 +352,9 @@ std::size_t LaneQueue::drop_all(std::vector<Slice>* frames) {
     pacer_.allow(Outbox::unpaced_bytes);
     complete(std::move(failed), TellResult::NoRoute);
     complete_granted();
-    return small + large;
+    WatchMessages* const messages = waiting_watch_messages();
+    if (messages) messages->mark();
+    return small + large + (messages ? messages->drop_marked() : 0);
 }
 
 std::size_t LaneQueue::drop_waiting(TellResult result) {

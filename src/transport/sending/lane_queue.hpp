@@ -14,6 +14,7 @@
 #include "pacer.hpp"
 #include "transport/common/lifeline.hpp"
 #include "transport/link/room_waiters.hpp"
+#include "watch_messages.hpp"
 
 namespace muster::transport {
 
@@ -45,6 +46,7 @@ public:
               const Outbox::Limits& limits, std::size_t tell_bytes_max)
         : owner_(owner), lifeline_(lifeline), outbox_(std::move(chunks), limits),
           large_(outbox_, tell_bytes_max) {}
+    ~LaneQueue() { delete watch_messages_.load(); }
 
     TellResult tell(const Tell& tell) {
         if (takes_small_at_once()) [[likely]] {
@@ -57,6 +59,8 @@ public:
     }
     /// As tell(), for the priority lane, where the segments of shard groups have their own account.
     TellResult tell_with_priority(const Tell& tell);
+    /// As tell(), for a message about a watch, which needs no room in the outbox. Only the node's loop.
+    TellResult tell_watch_message(const Tell& message);
     TellBatchResult tell_batch(std::span<const Tell> tells);
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets);
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done);
@@ -106,7 +110,9 @@ public:
     /// Rises whenever the SessionAccount starts to count this lane's own tells anew. Any thread may read it.
     ObservedCount<std::uint32_t>& account_period() noexcept { return account_period_; }
 
-    bool empty() const { return !large_.any() && outbox_.empty(); }
+    bool empty() const { return !large_.any() && !has_watch_messages() && outbox_.empty(); }
+    /// Whether some wait outside the outbox. Any thread.
+    bool has_watch_messages() const noexcept { return waiting_watch_messages() != nullptr; }
     Outbox& outbox() noexcept { return outbox_; }
     LargeTells& large() noexcept { return large_; }
     Pacer& pacer() noexcept { return pacer_; }
@@ -117,13 +123,18 @@ private:
     bool takes_small_at_once() const noexcept {
         return !large_.any() && large_.tell_bytes_max() >= Outbox::whole_bytes_max;
     }
+    /// Null if none waits.
+    WatchMessages* waiting_watch_messages() const noexcept {
+        WatchMessages* const messages = watch_messages_.load(std::memory_order_acquire);
+        return messages != nullptr && messages->any() ? messages : nullptr;
+    }
     TellResult answer(Outbox::Put put);
     /// The same for what the outbox has said of `tell`. A small ask that found it full tries the reserve.
     TellResult answer(Outbox::Put put, const Tell& tell);
     TellResult tell_plain(const Tell& tell);
     TellResult refuse_unsendable(const Tell& tell, std::size_t bytes, std::size_t tell_bytes_max);
-    Outbox::Put tell_large(const Tell& tell, std::size_t bytes);
-    Outbox::Put tell_whole(const Tell& tell, std::size_t bytes);
+    Outbox::Put tell_large(const Tell& tell, std::size_t bytes, Flow flow);
+    Outbox::Put tell_whole(const Tell& tell, std::size_t bytes, Flow flow);
     void wake_runner();
     std::size_t drop_all(std::vector<Slice>* frames);
     void take_large(std::vector<Slice>& out, std::size_t bytes_max, Taken& taken);
@@ -139,7 +150,8 @@ private:
     Outbox outbox_;
     LargeTells large_;
     Pacer pacer_{large_};
-    Slice definitions_; ///< of the texts in what was queued before begin()
+    std::atomic<WatchMessages*> watch_messages_{nullptr}; ///< owned; made when the first one has to wait
+    Slice definitions_;                                   ///< of the texts in what was queued before begin()
     std::uint64_t mark_ = 0;
     bool interns_ = false;
     std::atomic<std::uint32_t> room_awaited_{0}; ///< room_waiters_, and those on their way to the loop

@@ -72,6 +72,11 @@ bool LargeQueue::has(std::string_view recipient) const noexcept {
     return std::ranges::find(recipients_, recipient, &Recipient::path) != recipients_.end();
 }
 
+bool LargeQueue::has_any_of(std::uint64_t calls) const noexcept {
+    return std::ranges::any_of(recipients_,
+                               [&](const Recipient& one) { return one.items.front().call < calls; });
+}
+
 std::list<LargeQueue::Recipient>::iterator LargeQueue::find(std::string_view path) noexcept {
     return std::ranges::find(recipients_, path, &Recipient::path);
 }
@@ -99,6 +104,7 @@ void LargeQueue::push(std::string_view path, Frame&& frame, const Outbox::Progre
     item.bytes = frame.bytes;
     item.is_large = frame.is_large;
     item.time = frame.time;
+    item.call = frame.call;
     bytes_of(item) += item.bytes;
     accepted_ += item.bytes;
 }
@@ -124,6 +130,7 @@ std::byte* LargeQueue::room_for(std::string_view path, std::size_t frame_bytes,
         item.pieces = std::move(pieces);
         item.bytes = frame_bytes;
         item.is_open = true;
+        item.call = count_call();
     }
     small_ += frame_bytes;
     accepted_ += frame_bytes;
@@ -135,10 +142,15 @@ std::byte* LargeQueue::room_for(std::string_view path, std::size_t frame_bytes,
 // --- the writer
 
 bool LargeQueue::is_ready(const Outbox::Progress& outbox) noexcept {
-    if (recipients_.empty()) return false;
-    Recipient& next = recipients_.front();
-    find_place(next, outbox);
-    return next.after && outbox.taken >= *next.after;
+    for (auto next = recipients_.begin(); next != recipients_.end(); ++next) {
+        find_place(*next, outbox);
+        if (next->items.front().offset != 0 || (next->after && outbox.has_passed(*next->after))) {
+            recipients_.splice(recipients_.begin(), recipients_, next);
+            return true;
+        }
+        if (!outbox.is_fair) break;
+    }
+    return false;
 }
 
 LargeQueue::Taken LargeQueue::take(std::vector<Slice>& out, std::size_t bytes_max, const Now& now) {

@@ -26,6 +26,7 @@ public:
         std::size_t bytes = 0;
         bool is_large = false; ///< goes in parts, if the peer takes them
         muster::detail::AskTime time{};
+        std::uint64_t call = 0; ///< from count_call()
     };
 
     LargeQueue(std::shared_ptr<ChunkPool> chunks, std::size_t part_frame_bytes_max);
@@ -43,6 +44,11 @@ public:
     std::uint64_t passed() const noexcept {
         return passed_ + (empty() ? 0 : recipients_.front().items.front().offset);
     }
+    /// Numbers a tell that is queued, or begins to wait for room.
+    std::uint64_t count_call() noexcept { return calls_++; }
+    std::uint64_t calls() const noexcept { return calls_; }
+    /// Whether one of the first `calls` tells is queued.
+    bool has_any_of(std::uint64_t calls) const noexcept;
     /// Of the large tell whose end was taken last.
     std::size_t last_large_bytes() const noexcept { return last_large_; }
 
@@ -99,6 +105,7 @@ private:
         bool is_open = false;   ///< small ones at the end of the recipient's chunk: more may follow
         std::size_t offset = 0; ///< of the body, in parts: where the next part begins
         muster::detail::AskTime time{};
+        std::uint64_t call = 0; ///< of its first tell
     };
     struct Recipient {
         std::string path;
@@ -123,6 +130,7 @@ private:
     std::size_t large_ = 0;
     std::size_t small_ = 0;
     std::size_t last_large_ = 0;
+    std::uint64_t calls_ = 0;
     std::uint64_t accepted_ = 0;
     std::uint64_t passed_ = 0; ///< of whole items
 };

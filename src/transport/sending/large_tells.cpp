@@ -27,6 +27,11 @@ struct LargeTells::Kept {
 
     explicit Kept(const Outbox& outbox)
         : queue(outbox.chunks(), std::min(wire::tell_part_frame_bytes_max, outbox.limits().body_bytes_max)) {}
+    void push(std::string_view recipient, LargeQueue::Frame&& frame, const Outbox::Progress& told) {
+        if (frame.is_large && !waiting.empty()) passed_bytes += frame.bytes;
+        frame.call = queue.count_call();
+        queue.push(recipient, std::move(frame), told);
+    }
     Put accepted() noexcept { return std::exchange(asleep, false) ? Put::Wake : Put::Queued; }
 
     std::mutex mutex; // for all that follows
@@ -36,7 +41,8 @@ struct LargeTells::Kept {
     std::list<Waiting> waiting;
     std::map<std::string, std::size_t, std::less<>> waiting_for; ///< how many, by recipient
     std::size_t waiting_bytes = 0;
-    std::list<Waiting> granted; ///< whose `done` has not been taken
+    std::size_t passed_bytes = 0; ///< of the large tells that have passed the first waiting one
+    std::list<Waiting> granted;   ///< whose `done` has not been taken
 };
 
 LargeTells::~LargeTells() { delete made(); }
@@ -72,6 +78,17 @@ std::size_t LargeTells::bytes() {
     return with_kept([](const Kept& kept) { return kept.queue.bytes(true) + kept.queue.bytes(false); });
 }
 
+std::uint64_t LargeTells::calls() {
+    return with_kept([](const Kept& kept) { return kept.queue.calls(); });
+}
+
+bool LargeTells::has_taken(std::uint64_t calls) {
+    return !with_kept([&](const Kept& kept) {
+        return kept.queue.has_any_of(calls) ||
+               (!kept.waiting.empty() && kept.waiting.front().frame.call < calls);
+    });
+}
+
 bool LargeTells::has_room(const Kept& kept, std::size_t frame_bytes) const noexcept {
     const std::size_t used = kept.queue.bytes(is_large(frame_bytes));
     const std::size_t bytes_max = outbox_.limits().bytes_max;
@@ -87,7 +104,17 @@ LargeTells::Put LargeTells::refusal(const Kept& kept, std::string_view recipient
     if (outbox_.probe(0) == Put::Closed) return Put::Closed;
     // Who waits for the same room goes first. Who waits for that of the outbox is only sent first.
     const bool waits = is_large(frame_bytes) ? !kept.waiting.empty() : kept.waiting_for.contains(recipient);
-    return has_room(kept, frame_bytes) && !waits ? Put::Queued : Put::Full;
+    if (has_room(kept, frame_bytes) && !waits) return Put::Queued;
+    return has_reserve(kept, recipient, frame_bytes) ? Put::Queued : Put::Full;
+}
+
+/// With fair-queues, a large tell to a recipient that has none here is accepted up to twice the limit. Only a
+/// few may pass a tell that waits for room, which would otherwise starve.
+bool LargeTells::has_reserve(const Kept& kept, std::string_view recipient, std::size_t frame_bytes) const {
+    const std::size_t bytes_max = outbox_.limits().bytes_max;
+    return outbox_.is_fair() && is_large(frame_bytes) && kept.queue.bytes(true) / 2 < bytes_max &&
+           kept.passed_bytes < reserve_beside(bytes_max) && !kept.queue.has(recipient) &&
+           !kept.waiting_for.contains(recipient) && outbox_.progress().is_fair;
 }
 
 LargeTells::Put LargeTells::probe(std::string_view recipient, std::size_t frame_bytes) {
@@ -103,7 +130,8 @@ LargeTells::Put LargeTells::put(const Tell& tell, std::size_t frame_bytes) {
         return refused;
     const std::size_t total = wire::deadline_bytes(tell.time) + frame_bytes;
     if (total <= small_bytes_max && !is_large(frame_bytes)) {
-        std::byte* const out = to.queue.room_for(tell.target_path, total, outbox_.progress());
+        std::byte* const out =
+            to.queue.room_for(tell.target_path, total, outbox_.progress_of(tell.target_path));
         wire::write_tell(wire::write_deadline(out, tell.time), tell, frame_bytes);
     } else {
         lock.unlock(); // encoding a larger frame takes long
@@ -111,7 +139,7 @@ LargeTells::Put LargeTells::put(const Tell& tell, std::size_t frame_bytes) {
         lock.lock();
         if (const Put refused = refusal(to, tell.target_path, frame_bytes); refused != Put::Queued)
             return refused;
-        to.queue.push(tell.target_path, std::move(frame), outbox_.progress());
+        to.push(tell.target_path, std::move(frame), outbox_.progress_of(tell.target_path));
     }
     look(to);
     return to.accepted();
@@ -124,13 +152,14 @@ LargeTells::Put LargeTells::put_when_room(const Tell& tell, std::size_t frame_by
     const std::scoped_lock lock{to.mutex};
     const Put refused = refusal(to, tell.target_path, frame_bytes);
     if (refused == Put::Closed) return refused;
-    const Outbox::Progress told = outbox_.progress();
-    if (refused == Put::Queued && to.waiting.empty()) {
-        to.queue.push(tell.target_path, std::move(frame), told);
+    const Outbox::Progress told = outbox_.progress_of(tell.target_path);
+    if (refused == Put::Queued && (to.waiting.empty() || told.is_fair)) {
+        to.push(tell.target_path, std::move(frame), told);
     } else {
         if (to.waiting.size() >= limits.waiting_max ||
             (to.waiting_bytes != 0 && to.waiting_bytes + frame_bytes > limits.waiting_bytes_max))
             return Put::Full;
+        frame.call = to.queue.count_call();
         std::list<Kept::Waiting> one; // all memory first: what finds none leaves nothing behind
         one.push_back({std::string{tell.target_path}, std::move(frame), told, std::move(done)});
         ++to.waiting_for[one.front().recipient];
@@ -185,6 +214,7 @@ void LargeTells::admit(Kept& kept) {
         const std::size_t bytes = next.frame.bytes;
         kept.queue.push(next.recipient, std::move(next.frame), next.told);
         kept.waiting_bytes -= bytes;
+        kept.passed_bytes = 0;
         const auto count = kept.waiting_for.find(next.recipient);
         if (--count->second == 0) kept.waiting_for.erase(count);
         kept.granted.splice(kept.granted.end(), kept.waiting, kept.waiting.begin());
@@ -249,7 +279,7 @@ void LargeTells::drop_waiting(std::vector<Done>& failed) {
         for (Kept::Waiting& waiting : kept.waiting) failed.push_back(std::move(waiting.done));
         kept.waiting.clear();
         kept.waiting_for.clear();
-        kept.waiting_bytes = 0;
+        kept.waiting_bytes = kept.passed_bytes = 0;
         look(kept);
     });
 }

@@ -60,6 +60,10 @@ public:
 
     /// Not written yet.
     std::size_t bytes();
+    /// A number for has_taken() that stands for the tells which are queued or waiting now.
+    std::uint64_t calls();
+    /// Whether those tells were all taken or dropped.
+    bool has_taken(std::uint64_t calls);
 
     // --- the Pacer
     Outbox& outbox() const noexcept { return outbox_; }
@@ -113,6 +117,7 @@ private:
     // Under the lock:
     bool has_room(const Kept& kept, std::size_t frame_bytes) const noexcept;
     Put refusal(const Kept& kept, std::string_view recipient, std::size_t frame_bytes) const;
+    bool has_reserve(const Kept& kept, std::string_view recipient, std::size_t frame_bytes) const;
     void admit(Kept& kept);
     void look(const Kept& kept) noexcept;
 

@@ -4,6 +4,7 @@
 #include "asks_in_frames.hpp"
 #include "base/invariants.hpp"
 #include "link_pace.hpp"
+#include "send_quantum.hpp"
 #include <fmt/format.h>
 #include <muster/ensure.hpp>
 
@@ -16,6 +17,15 @@ constexpr std::chrono::milliseconds keepalive_interval_max{1000};
 constexpr std::chrono::milliseconds clock_sample_interval{100};
 /// A longer gap between two checks is a stall of this process, and is not held against the peer.
 constexpr Duration check_gap_max = std::chrono::seconds{2};
+
+/// A timer that another timer sets fires in the next iteration of the loop.
+void measure_iteration(net::Runtime& loop, const std::shared_ptr<SendQuantum>& quantum) {
+    loop.schedule(loop.monotonic_now(), [&loop, quantum] {
+        const Instant began = loop.monotonic_now();
+        loop.schedule(began,
+                      [&loop, quantum, began] { quantum->on_iteration(loop.monotonic_now() - began); });
+    });
+}
 
 } // namespace
 
@@ -43,6 +53,7 @@ struct OutboundSession::Stream {
 
     SessionSender sender;
     LinkPace pace{sender};
+    std::shared_ptr<SendQuantum> quantum; ///< with fair queues
     wire::PerLane<Fifo<Pending>> pending;
     std::vector<Slice> parts;
     std::size_t first_lane = 0;
@@ -125,16 +136,20 @@ void OutboundSession::connect(SendBatch& batch) {
     account_->set_name({resume.token, resume.session, resume.attempt + 1});
     batch.add_frame(resume);
     stream_->clock_sample_due = Instant::min(); // the last one may be lost
+    if (queues_.is_fair()) stream_->quantum = std::make_shared<SendQuantum>();
 }
 
 std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
     // A later tell can pass only the fragments that are still in the queue. What is taken together is
     // released together, so in the small priority lane a delivered tell would keep its room for too long.
-    const bool takes_only_room = queue.large().any() || lane == wire::Lane::Priority;
-    const std::size_t bytes_max =
-        takes_only_room ? std::min(stream_->sender.room(lane), refill_bytes_max) : refill_bytes_max;
-    const LaneQueue::Taken taken = queue.take(stream_->parts, bytes_max);
+    SendQuantum* const quantum = stream_->quantum.get();
+    const bool takes_only_room = queue.large().any() || lane == wire::Lane::Priority || quantum != nullptr;
+    const std::size_t step = quantum ? quantum->bytes() : refill_bytes_max;
+    if (quantum) queue.outbox().set_quantum(step);
+    const LaneQueue::Taken taken =
+        queue.take(stream_->parts, takes_only_room ? std::min(stream_->sender.room(lane), step) : step);
     if (taken.bytes == 0) return 0;
+    if (quantum) quantum->on_taken(taken.bytes, context_.now());
     Stream::Pending& pending = stream_->pending[lane].push_back({0, taken});
     pending.end = stream_->sender.append(lane, stream_->parts, taken.tells);
     // A fragmented tell holds all its room until its end is confirmed.
@@ -215,6 +230,8 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
     if (!ack) return std::nullopt;
     settle(ack->lane);
     stream_->note_ack(context_.now());
+    if (stream_->quantum && stream_->quantum->begin_measurement())
+        measure_iteration(context_.runtime, stream_->quantum);
     return std::nullopt;
 }
 

@@ -2,6 +2,7 @@
 #include "outbox.hpp"
 
 #include "base/invariants.hpp"
+#include "express_queue.hpp"
 #include <algorithm>
 #include <cstring>
 #include <muster/ensure.hpp>
@@ -56,18 +57,22 @@ bool Outbox::is_worth_retrying(std::size_t size) const {
     return closed_ || (takes(size) && is_quarter_free(queued_tell_bytes()));
 }
 
-Outbox::Put Outbox::put(Slice frame) {
+Outbox::Put Outbox::put(Slice frame, Flow flow) {
     const std::scoped_lock lock{mutex_};
     if (const Put refused = refusal(frame.size()); refused != Put::Queued) return refused;
+    const std::uint64_t begin = accepted_bytes();
     push(std::move(frame), 1);
+    note_flow(flow, begin);
     return accepted();
 }
 
-Outbox::Put Outbox::put(std::span<const std::byte> head, Slice payload, std::span<const std::byte> tail) {
+Outbox::Put Outbox::put(std::span<const std::byte> head, Slice payload, std::span<const std::byte> tail,
+                        Flow flow) {
     const std::size_t size = head.size() + payload.size() + tail.size();
     const std::scoped_lock lock{mutex_};
     if (const Put refused = refusal(size); refused != Put::Queued) return refused;
     push(head, std::move(payload), tail, 1);
+    note_flow(flow, accepted_bytes() - size);
     return accepted();
 }
 
@@ -90,7 +95,7 @@ void Outbox::push(std::span<const std::byte> head, Slice payload, std::span<cons
     wrote(tail.size(), tells);
 }
 
-Outbox::Put Outbox::put(std::span<const std::span<const std::byte>> parts) {
+Outbox::Put Outbox::put(std::span<const std::span<const std::byte>> parts, Flow flow) {
     std::size_t size = 0;
     for (const auto& part : parts) size += part.size();
     const std::scoped_lock lock{mutex_};
@@ -118,12 +123,13 @@ Outbox::Put Outbox::put(std::span<const std::span<const std::byte>> parts) {
     }
     ++tail_frames_;
     compare_with_pace_limit();
+    note_flow(flow, accepted_bytes() - size);
     return accepted();
 }
 
 Outbox::Shares& Outbox::shares() {
     if (!shares_) shares_ = std::make_unique<Shares>();
-    shares_->asks.release(sealed_bytes_ - bytes_);
+    shares_->asks.release(released_position());
     return *shares_;
 }
 
@@ -140,14 +146,22 @@ Outbox::Put Outbox::put_in_reserve(const Tell& ask, std::size_t plain_bytes, Nam
     held.asks.add(recipient, total, accepted_bytes() + total);
     wire::write_tell(wire::write_deadline(frame, ask.time), ask, plain_bytes);
     wrote(total, 1);
+    note_flow(flow_for(ask), accepted_bytes() - total);
     return accepted();
 }
 
-Outbox::Put Outbox::put_when_room(Frame frame, Done& done, NamedParty recipient) {
+void Outbox::write_plain(const Tell& tell, std::size_t plain_bytes) {
+    const std::size_t total = wire::deadline_bytes(tell.time) + plain_bytes;
+    wire::write_tell(wire::write_deadline(room_for(total), tell.time), tell, plain_bytes);
+    wrote(total, 1);
+}
+
+Outbox::Put Outbox::put_when_room(Frame frame, Done& done, NamedParty recipient, Flow flow) {
     const std::scoped_lock lock{mutex_};
     if (closed_) return Put::Closed;
     if (refusal(frame.size()) == Put::Queued) {
         push(frame);
+        note_flow(flow, accepted_bytes() - frame.size());
         return accepted();
     }
     const auto admits = [recipient](const auto& holdings, std::size_t amount, std::size_t limit) {
@@ -159,9 +173,10 @@ Outbox::Put Outbox::put_when_room(Frame frame, Done& done, NamedParty recipient)
         !admits(held.waiting_bytes, frame.size(), limits_.waiting_bytes_max))
         return Put::Full;
     reserve_more(waiting_, 1);
+    held.waiting_flows.add(flow);
     held.waiting_tells.add(recipient);
     held.waiting_bytes.add(recipient, frame.size());
-    waiting_.push_back({std::move(frame), std::move(done), recipient});
+    waiting_.push_back({std::move(frame), std::move(done), recipient, flow});
     ++waited_;
     return accepted();
 }
@@ -236,11 +251,15 @@ Outbox::Batch Outbox::take(std::vector<Slice>& out, std::size_t bytes_max) {
     if (is_idle_.load(std::memory_order_relaxed)) return {};
     const std::scoped_lock lock{mutex_};
     seal_tail();
-    out.reserve(out.size() + std::min<std::size_t>(pieces_.size() - first_piece_,
-                                                   1024)); // so that running out of memory loses nothing
+    // So that running out of memory loses nothing.
+    const std::size_t pieces = pieces_.size() - first_piece_;
+    out.reserve(out.size() +
+                (express_ ? pieces + express_->slices_max() : std::min<std::size_t>(pieces, 1024)));
     Batch batch;
+    ExpressQueue::Batch passing;
     while (first_piece_ < pieces_.size()) {
         Piece& piece = pieces_[first_piece_];
+        if (express_ && piece.lead == 0) express_->take_due(taken_bytes_ + batch.bytes, out, passing);
         const bool enough = batch.bytes > 0 && batch.bytes + piece.bytes.size() > bytes_max;
         if (enough && piece.lead == 0) break;
         if (enough && piece.lead < piece.bytes.size()) { // only the end of the frame that was begun
@@ -259,7 +278,13 @@ Outbox::Batch Outbox::take(std::vector<Slice>& out, std::size_t bytes_max) {
     }
     taken_bytes_ += batch.bytes;
     forget_passed(pieces_, first_piece_);
-    return batch;
+    look_at_backlog();
+    if (!express_) return batch;
+
+    express_->take_due(taken_bytes_, out, passing);
+    bytes_ += passing.bytes;
+    if (express_->is_unused(taken_bytes_)) express_.reset();
+    return {batch.bytes + passing.bytes, batch.frames + passing.tells};
 }
 
 bool Outbox::sent(std::size_t bytes) {
@@ -272,7 +297,7 @@ bool Outbox::sent(std::size_t bytes) {
 
 void Outbox::free_room(std::size_t bytes) noexcept {
     bytes_ -= bytes;
-    if (shares_) shares_->shard_segments.release(sealed_bytes_ - bytes_);
+    if (shares_) shares_->shard_segments.release(released_position());
 }
 
 /// Waiting tells come in when a quarter of the room is free: whoever waits then wakes once for many frames.
@@ -285,12 +310,17 @@ void Outbox::admit_waiting() {
         return queued_tell_bytes() - std::min(queued_tell_bytes(), held.asks.bytes());
     };
     if (!is_quarter_free(queued())) return;
+    held.admitted_ends.clear();
     while (first_waiting_ < waiting_.size() &&
            has_room_beside(queued(), waiting_[first_waiting_].frame.size())) {
         reserve_more(held.granted, 1);
+        reserve_more(held.admitted_ends, 1);
         Waiting& next = waiting_[first_waiting_];
         push(next.frame); // first: without memory the tell goes on waiting
+        note_flow(next.flow, accepted_bytes() - next.frame.size());
         ++first_waiting_;
+        held.admitted_ends.push_back(accepted_bytes());
+        held.waiting_flows.remove(next.flow);
         held.waiting_tells.remove(next.recipient);
         held.waiting_bytes.remove(next.recipient, next.frame.size());
         next.frame = Slice{}; // the entry may stay for long
@@ -304,10 +334,14 @@ std::vector<Outbox::Done> Outbox::take_granted() {
     return shares_ ? std::exchange(shares_->granted, {}) : std::vector<Done>{};
 }
 
+bool Outbox::has_untaken() const noexcept {
+    return first_piece_ < pieces_.size() || tail_begin_ != tail_end_ || (express_ && !express_->empty());
+}
+
 bool Outbox::sleep() {
     if (is_idle_.load(std::memory_order_relaxed)) return true;
     const std::scoped_lock lock{mutex_};
-    if (first_piece_ < pieces_.size() || tail_begin_ != tail_end_ || has_granted()) return false;
+    if (has_untaken() || has_granted()) return false;
     if (tail_end_ != 0 && tail_->references() == 1) {
         // Everything was sent: the next burst begins where the caches still are. (The pair makes what other
         // threads did with the chunk happen before: references() is a relaxed read.)
@@ -323,7 +357,7 @@ bool Outbox::sleep() {
 
 void Outbox::trim() {
     const std::scoped_lock lock{mutex_};
-    if (first_piece_ == pieces_.size() && tail_begin_ == tail_end_ && first_waiting_ == waiting_.size()) {
+    if (!has_untaken() && first_waiting_ == waiting_.size()) {
         release_memory();
         if (!interning_.load(std::memory_order_relaxed)) texts_.clear();
     }
@@ -349,6 +383,7 @@ std::uint64_t Outbox::mark(bool resumable) {
                     pieces_.end());
     interning_.store(false, std::memory_order_relaxed);
     if (!resumable) forget_unused_texts();
+    if (express_) express_->mark();
     return marked_ = sealed_bytes_;
 }
 
@@ -362,7 +397,9 @@ Outbox::Batch Outbox::drop_pieces(std::uint64_t before) {
         piece.bytes = Slice{};
     }
     free_room(dropped.bytes);
-    return dropped;
+    look_at_backlog();
+    const ExpressQueue::Batch passing = express_ ? express_->drop_marked() : ExpressQueue::Batch{};
+    return {dropped.bytes + passing.bytes, dropped.frames + passing.tells};
 }
 
 Outbox::Batch Outbox::drop_before(std::uint64_t mark) {
@@ -385,6 +422,8 @@ void Outbox::fail_waiting(std::vector<Done>& failed) {
     if (!shares_) return;
     shares_->waiting_tells = {};
     shares_->waiting_bytes = {};
+    shares_->waiting_flows = {};
+    shares_->admitted_ends.clear();
 }
 
 Outbox::Batch Outbox::drop_all(std::vector<Done>& failed, std::vector<Slice>* frames) {
@@ -392,6 +431,8 @@ Outbox::Batch Outbox::drop_all(std::vector<Done>& failed, std::vector<Slice>* fr
     seal_tail();
     if (frames)
         for (const Piece& piece : std::span{pieces_}.subspan(first_piece_)) frames->push_back(piece.bytes);
+    if (express_ && frames) express_->copy_frames(*frames);
+    if (express_) express_->mark();
     Batch dropped = drop_pieces(sealed_bytes_);
     dropped.frames += waiting_.size() - first_waiting_;
     if (shares_) dropped.bytes += shares_->waiting_bytes.total();
@@ -404,6 +445,7 @@ void Outbox::release_memory() noexcept {
     std::vector<Piece>{}.swap(pieces_);
     std::vector<Waiting>{}.swap(waiting_);
     first_piece_ = first_waiting_ = 0;
+    express_.reset();
     if (bytes_ == 0 && !has_granted()) shares_.reset();
     if (tail_) std::exchange(tail_, nullptr)->release();
     tail_begin_ = tail_end_ = tail_lead_ = tail_stop_ = 0;
@@ -417,12 +459,12 @@ void Outbox::set_closed(bool closed) {
 
 bool Outbox::empty() const {
     const std::scoped_lock lock{mutex_};
-    return first_piece_ == pieces_.size() && tail_begin_ == tail_end_ && first_waiting_ == waiting_.size();
+    return !has_untaken() && first_waiting_ == waiting_.size();
 }
 
 std::size_t Outbox::bytes() const {
     const std::scoped_lock lock{mutex_};
-    return queued_bytes();
+    return queued_bytes() + (express_ ? express_->bytes() : 0);
 }
 
 std::size_t Outbox::bytes_of_tells() const {
@@ -432,7 +474,25 @@ std::size_t Outbox::bytes_of_tells() const {
 
 Outbox::Progress Outbox::progress() const {
     const std::scoped_lock lock{mutex_};
-    return {accepted_bytes(), taken_bytes_, waited_, waited_ - (waiting_.size() - first_waiting_)};
+    return current_progress();
+}
+
+Outbox::Progress Outbox::current_progress() const noexcept {
+    return {.accepted = accepted_bytes(),
+            .taken = taken_bytes_,
+            .waited = waited_,
+            .admitted = waited_ - (waiting_.size() - first_waiting_),
+            .has_due_express = express_ && express_->has_due(taken_bytes_),
+            .is_fair = fairness_ == Fairness::Agreed};
+}
+
+std::optional<std::uint64_t> Outbox::end_of_waited(std::uint64_t waited) const {
+    const std::scoped_lock lock{mutex_};
+    const std::uint64_t admitted = current_progress().admitted;
+    if (admitted < waited) return std::nullopt;
+    const std::size_t later = admitted - waited;
+    if (!shares_ || later >= shares_->admitted_ends.size()) return accepted_bytes();
+    return shares_->admitted_ends[shares_->admitted_ends.size() - 1 - later];
 }
 
 std::size_t Outbox::unreleased_bytes() const {
@@ -453,6 +513,7 @@ void Outbox::check() const {
                   "each waiting tell counts for its recipient");
     MUSTER_ENSURE(!shares_ || shares_->shard_segments.bytes() <= queued_bytes(),
                   "a shard segment counts only while it is queued");
+    if (express_) express_->check({taken_bytes_, accepted_bytes()});
     if (pieces_.size() - first_piece_ > checked_items_max) return;
     std::size_t bytes = 0;
     for (const Piece& piece : std::span{pieces_}.subspan(first_piece_)) bytes += piece.bytes.size();

@@ -5,9 +5,13 @@
 #include "base/brief_mutex.hpp"
 #include "base/mutants.hpp"
 #include "base/prefetch.hpp"
+#include "encoded_tell.hpp"
+#include "flow.hpp"
 #include "range_account.hpp"
+#include "send_quantum.hpp"
 #include "transport/link/intern_table.hpp"
 #include "wire/deadline_frame.hpp"
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -23,11 +27,21 @@
 
 namespace muster::transport {
 
+class ExpressQueue;
+
+/// Whether sparse flows pass the backlog of an outbox.
+enum class Fairness : std::uint8_t {
+    Off,
+    Expected, ///< this node has fair-queues, and there was no handshake yet
+    Agreed,
+};
+
 /// Frames in the order in which they were accepted, packed back to back into chunks of the Runtime's pool, so
 /// that the writer sends hundreds of them as one piece. A large frame runs on from chunk to chunk: recycled
 /// memory is in the caches, fresh memory costs a page fault per 4 KiB. A very large one, whose copying would
 /// keep others waiting for the lock, brings a buffer of its own.
 /// An ask and the Deadline frame before it count as one frame here, so nothing separates them.
+/// With fair-queues it has an ExpressQueue, to which it reports the Flow of each frame in a backlog.
 ///
 /// Thread-safe. An outbox that holds nothing holds at most one chunk, and none after trim().
 class Outbox {
@@ -82,12 +96,12 @@ public:
     /// most whole_bytes_max. Its texts get numbers, if the peer takes such frames and there are any.
     Put put(const Tell& tell, std::size_t plain_bytes);
     /// Copies a frame that consists of `parts`.
-    Put put(std::span<const std::span<const std::byte>> parts);
+    Put put(std::span<const std::span<const std::byte>> parts, Flow flow = {});
     /// Takes an encoded frame of its own buffer.
-    Put put(Slice frame);
+    Put put(Slice frame, Flow flow = {});
     /// Puts a frame of which the payload is sent from where it lies; the rest, at most whole_bytes_max, is
     /// copied.
-    Put put(std::span<const std::byte> head, Slice payload, std::span<const std::byte> tail);
+    Put put(std::span<const std::byte> head, Slice payload, std::span<const std::byte> tail, Flow flow = {});
     /// Puts a sendable ask that has found no room, if `recipient` has a share of the reserve on top of
     /// Limits::bytes_max. It passes the tells that wait for room, so it is refused if one of them is for
     /// `recipient`.
@@ -99,6 +113,21 @@ public:
     Put probe(std::size_t size) const;
     /// Whether it is closed, or takes `size` bytes and has a quarter of its room free.
     bool is_worth_retrying(std::size_t size) const;
+
+    // --- fair queues
+    void set_fairness(Fairness fairness);
+    /// SendQuantum::bytes() of the writer. It takes no lock, nor do the next three.
+    void set_quantum(std::size_t bytes) noexcept {
+        quantum_.store(static_cast<std::uint32_t>(bytes), std::memory_order_relaxed);
+    }
+    bool is_fair() const noexcept { return fairness_.load(std::memory_order_relaxed) != Fairness::Off; }
+    /// Whether it is fair, and has so much to send that sparse flows pass it.
+    bool has_backlog() const noexcept { return has_backlog_.load(std::memory_order_relaxed); }
+    /// Flow::Unknown unless it is fair.
+    Flow flow_for(const Tell& tell) const noexcept { return is_fair() ? flow_of(tell.target_path) : Flow{}; }
+    /// Lets a tell pass the backlog and the limit, if it would meet them and its flow is sparse. Nothing if
+    /// it has to be put another way. put_interned() tries this by itself.
+    std::optional<Put> put_express(const Tell& tell, Flow flow);
 
     // --- a Teller, which writes frames outside of the lock
     struct NumberedText {
@@ -112,22 +141,14 @@ public:
     /// mean its text any more.
     std::optional<Put> put_gathered(const Slice& frames, std::uint32_t tells,
                                     std::span<const NumberedText> texts);
+    /// Puts a small, sendable tell that was accepted before, whether there is room or not.
+    Put put_beyond_limit(const Tell& tell);
     const std::shared_ptr<ChunkPool>& chunks() const noexcept { return chunks_; }
 
-    /// An encoded frame: whole in `head`, or around a payload that is sent from where it lies.
-    struct Frame {
-        Frame(Slice whole) noexcept : head(std::move(whole)) {}
-        Frame(Slice before, Slice referred, Slice after) noexcept
-            : head(std::move(before)), payload(std::move(referred)), tail(std::move(after)) {}
-        std::size_t size() const noexcept { return head.size() + payload.size() + tail.size(); }
-
-        Slice head;
-        Slice payload;
-        Slice tail;
-    };
+    using Frame = EncodedTell;
     /// Queues an encoded frame, now or as soon as there is room, in the order of calls. Full: too many wait.
     /// `done` is taken only if the frame has to wait, and reaches the writer through take_granted().
-    Put put_when_room(Frame frame, Done& done, NamedParty recipient = 0);
+    Put put_when_room(Frame frame, Done& done, NamedParty recipient = 0, Flow flow = {});
 
     // --- the writer
     struct Batch {
@@ -199,8 +220,21 @@ public:
         std::uint64_t taken = 0;    ///< of these, no longer queued
         std::uint64_t waited = 0;   ///< tells that had to wait, ever
         std::uint64_t admitted = 0; ///< of these, no longer waiting
+        bool has_due_express = false;
+        bool is_fair = false; ///< Fairness::Agreed
+
+        /// Whether the writer has taken all tells up to this position, the express ones too.
+        bool has_passed(std::uint64_t position) const noexcept {
+            return taken >= position && !has_due_express;
+        }
     };
     Progress progress() const;
+    /// The same for a tell to `recipient`. If it is fair, `accepted` and `waited` cover only that tell's
+    /// flow.
+    Progress progress_of(std::string_view recipient) const;
+    /// Where the first `waited` tells that had to wait end, at the latest. Nothing while one of them waits.
+    /// It is exact until the next tells are admitted.
+    std::optional<std::uint64_t> end_of_waited(std::uint64_t waited) const;
     const Limits& limits() const noexcept { return limits_; }
     /// Texts that have numbers.
     std::size_t interned() const;
@@ -217,6 +251,7 @@ private:
         Frame frame;
         Done done;
         NamedParty recipient = 0;
+        Flow flow{};
     };
     /// What each recipient holds of a full outbox. It is made when the outbox is full or gets a shard
     /// segment.
@@ -226,6 +261,8 @@ private:
         AskReserve asks;           ///< its positions are those of accepted_bytes()
         std::vector<Done> granted; ///< of the tells that have waited, for take_granted()
         RangeAccount shard_segments;
+        PartyHoldings<Flow> waiting_flows;
+        std::vector<std::uint64_t> admitted_ends; ///< of the tells that were last admitted together
     };
 
     struct Text;
@@ -257,6 +294,8 @@ private:
     std::uint64_t accepted_bytes() const noexcept { return sealed_bytes_ + tail_bytes(); }
     bool is_small(const Tell& tell) const noexcept;
     std::optional<Put> encode(const Tell& tell);
+    std::optional<Put> encode_fairly(const Tell& tell);
+    void write_plain(const Tell& tell, std::size_t plain_bytes);
     std::optional<Put> encode_looking_up(const Tell& tell, std::uint32_t target, std::uint32_t manifest,
                                          std::uint32_t sender);
     std::optional<Put> encode_defining(const Tell& tell, bool replaces);
@@ -277,6 +316,12 @@ private:
     bool is_quarter_free(std::size_t queued) const noexcept {
         return queued <= limits_.bytes_max - limits_.bytes_max / 4;
     }
+    /// The position up to which the room is free. It lags while express tells are unconfirmed.
+    std::uint64_t released_position() const noexcept {
+        return sealed_bytes_ - std::min<std::uint64_t>(sealed_bytes_, bytes_);
+    }
+    Progress current_progress() const noexcept;
+    bool has_untaken() const noexcept;
     /// Up to date with what has left.
     Shares& shares();
     bool has_granted() const noexcept { return shares_ && !shares_->granted.empty(); }
@@ -302,6 +347,24 @@ private:
     Batch drop_pieces(std::uint64_t before);
     void release_memory() noexcept;
 
+    ExpressQueue& express();
+    std::optional<Put> try_express(const Tell& tell, Flow flow);
+    bool has_waiting(Flow flow) const noexcept;
+    bool is_congested(std::size_t size) const noexcept { return has_backlog() || !takes(size); }
+    /// A shorter queue is not worth a look at the flow of each tell.
+    void look_at_backlog() noexcept {
+        const std::size_t bytes_min = std::size_t{2} * quantum_.load(std::memory_order_relaxed);
+        has_backlog_.store(is_fair() && accepted_bytes() - taken_bytes_ >= bytes_min,
+                           std::memory_order_relaxed);
+    }
+    /// The bytes from `begin` on have just been accepted.
+    void note_flow(Flow flow, std::uint64_t begin) noexcept {
+        if (!is_fair()) return;
+        if (!has_backlog()) look_at_backlog();
+        if (has_backlog()) note_flow_in_backlog(flow, begin);
+    }
+    void note_flow_in_backlog(Flow flow, std::uint64_t begin) noexcept;
+
     mutable BriefMutex mutex_;
     std::uint32_t tail_frames_ = 0; // that end in the tail; here, because it fills the mutex's word
     const std::shared_ptr<ChunkPool> chunks_;
@@ -319,6 +382,9 @@ private:
     std::atomic<bool> interning_{false};            // written under mutex_
     std::atomic<bool> is_beyond_pace_limit_{false}; // written under mutex_
     std::uint16_t misses_ = 0; // tells with a text for which no number was free; it may wrap
+    std::atomic<Fairness> fairness_{Fairness::Off}; // written under mutex_
+    std::atomic<bool> has_backlog_{false};          // written under mutex_
+    std::atomic<std::uint32_t> quantum_{SendQuantum::bytes_min};
     InternTable texts_;
     std::uint64_t compact_until_ = 0; // the end of the last CompactTell
     std::uint64_t marked_ = 0;        // by mark(), last
@@ -339,6 +405,7 @@ private:
     std::unique_ptr<Shares> shares_; // null until it is needed
     std::vector<Waiting> waiting_;   // from first_waiting_ on
     std::size_t first_waiting_ = 0;
+    std::unique_ptr<ExpressQueue> express_; // null until it is needed
 };
 
 } // namespace muster::transport

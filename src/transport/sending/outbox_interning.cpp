@@ -151,6 +151,20 @@ Outbox::put_compact(const wire::CompactTell& frame, const muster::detail::AskTim
     return accepted();
 }
 
+/// As encode(), with fair-queues.
+[[gnu::noinline]] std::optional<Outbox::Put> Outbox::encode_fairly(const Tell& tell) {
+    if (!interning_.load(std::memory_order_relaxed) || !is_small(tell)) return std::nullopt;
+    Flow flow = Flow::Unknown;
+    if (is_congested(whole_bytes_max)) {
+        flow = flow_of(tell.target_path);
+        if (const std::optional<Put> put = try_express(tell, flow)) return put;
+    }
+    const std::uint64_t begin = accepted_bytes();
+    const std::optional<Put> put = encode(tell);
+    note_flow(flow, begin);
+    return put;
+}
+
 Outbox::Puts Outbox::put_interned(std::span<const Tell> tells) {
     Puts done;
     while (done.tells < tells.size() && interning_.load(std::memory_order_relaxed)) {
@@ -158,7 +172,8 @@ Outbox::Puts Outbox::put_interned(std::span<const Tell> tells) {
         const std::size_t end = std::min(tells.size(), done.tells + tells_per_lock_max);
         const std::uint64_t bytes_max = accepted_bytes() + bytes_per_lock_max;
         for (; done.tells != end && accepted_bytes() < bytes_max; ++done.tells) {
-            const std::optional<Put> put = encode(tells[done.tells]);
+            const std::optional<Put> put =
+                is_fair() ? encode_fairly(tells[done.tells]) : encode(tells[done.tells]);
             if (put == Put::Wake) {
                 done.wake = true;
             } else if (put != Put::Queued) {
@@ -173,18 +188,19 @@ Outbox::Puts Outbox::put_interned(std::span<const Tell> tells) {
 std::optional<Outbox::Put> Outbox::put_interned(const Tell& tell) {
     if (!interning_.load(std::memory_order_relaxed)) return std::nullopt;
     const std::scoped_lock lock{mutex_};
-    return encode(tell);
+    return is_fair() ? encode_fairly(tell) : encode(tell);
 }
 
 Outbox::Put Outbox::put(const Tell& tell, std::size_t plain_bytes) {
     const std::scoped_lock lock{mutex_};
     const std::size_t total = wire::deadline_bytes(tell.time) + plain_bytes;
     if (!takes(total)) return refusal(total);
-    if (interning_.load(std::memory_order_relaxed) && is_small(tell))
-        if (const std::optional<Put> put = encode_defining(tell, false)) return *put;
-    wire::write_tell(wire::write_deadline(room_for(total), tell.time), tell, plain_bytes);
-    wrote(total, 1);
-    return accepted();
+    const std::uint64_t begin = accepted_bytes();
+    std::optional<Put> put;
+    if (interning_.load(std::memory_order_relaxed) && is_small(tell)) put = encode_defining(tell, false);
+    if (!put) write_plain(tell, plain_bytes);
+    note_flow(flow_for(tell), begin);
+    return put ? *put : accepted();
 }
 
 Outbox::Put Outbox::put_shard_segment(const Tell& segment, std::size_t plain_bytes) {
@@ -333,6 +349,10 @@ Outbox::Puts Outbox::put_to_all(const Tell& tell, std::span<const std::string_vi
         InternTable::use(*target, accepted_bytes());
     InternTable::use(*manifest, accepted_bytes());
     if (sender) InternTable::use(*sender, accepted_bytes());
+    if (is_fair()) look_at_backlog();
+    if (has_backlog())
+        for (const std::string_view target : targets.first(count))
+            note_flow(flow_of(target), accepted_bytes() - bytes);
     done.tells = count;
     done.wake = accepted() == Put::Wake;
     return done;
@@ -366,6 +386,10 @@ std::optional<Outbox::Put> Outbox::put_gathered(const Slice& frames, std::uint32
     for (const NumberedText& text : texts)
         if (InternTable::Entry* const entry = texts_.check(text.number, text.text))
             InternTable::use(*entry, accepted_bytes());
+    look_at_backlog();
+    if (has_backlog()) // the texts include those of all recipients
+        for (const NumberedText& text : texts)
+            note_flow(flow_of(text.text), accepted_bytes() - frames.size());
     return accepted();
 }
 

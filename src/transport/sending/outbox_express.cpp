@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// When an outbox uses its ExpressQueue (flow-control.md, Fair queues).
+#include "outbox.hpp"
+
+#include "express_queue.hpp"
+#include <algorithm>
+#include <muster/wire/frame.hpp>
+#include <new>
+
+namespace muster::transport {
+
+void Outbox::set_fairness(Fairness fairness) {
+    const std::scoped_lock lock{mutex_};
+    if (express_ && fairness_ == Fairness::Expected && fairness == Fairness::Off)
+        express_->restore_arrival_order();
+    fairness_ = fairness;
+    look_at_backlog();
+}
+
+ExpressQueue& Outbox::express() {
+    if (!express_) {
+        express_ = std::make_unique<ExpressQueue>(limits_.bytes_max);
+        express_->forget_backlog({taken_bytes_, accepted_bytes()});
+    }
+    return *express_;
+}
+
+bool Outbox::has_waiting(Flow flow) const noexcept {
+    return first_waiting_ != waiting_.size() &&
+           (fairness_ != Fairness::Agreed || shares_->waiting_flows.of(flow) != 0);
+}
+
+std::optional<Outbox::Put> Outbox::put_express(const Tell& tell, Flow flow) {
+    if (flow == Flow::Unknown) return std::nullopt;
+    const std::scoped_lock lock{mutex_};
+    if (!is_fair() || !is_congested(wire::deadline_bytes(tell.time) + wire::tell_frame_bytes(tell)))
+        return std::nullopt;
+    return try_express(tell, flow);
+}
+
+std::optional<Outbox::Put> Outbox::try_express(const Tell& tell, Flow flow) {
+    const ExpressQueue::Backlog backlog{taken_bytes_, accepted_bytes()};
+    ExpressQueue& queue = express();
+    if (closed_ || !queue.admits(tell, flow, backlog) || has_waiting(flow) ||
+        !wire::tell_is_sendable(tell, limits_.body_bytes_max))
+        return std::nullopt;
+
+    // The writer inserts express tells only before a piece that begins with a frame.
+    const std::uint64_t last_boundary = tail_lead_ == 0 ? sealed_bytes_ : taken_bytes_;
+    if (fairness_ == Fairness::Expected || queue.end_of(flow, backlog) > last_boundary) seal_tail();
+    queue.push(tell, flow, backlog);
+    return accepted();
+}
+
+Outbox::Put Outbox::put_beyond_limit(const Tell& tell) {
+    const Flow flow = flow_of(tell.target_path);
+    const std::scoped_lock lock{mutex_};
+    if (closed_) return Put::Closed;
+    if (const std::optional<Put> put = has_backlog() ? try_express(tell, flow) : std::nullopt) return *put;
+    const std::uint64_t begin = accepted_bytes();
+    write_plain(tell, wire::tell_frame_bytes(tell));
+    note_flow(flow, begin);
+    return accepted();
+}
+
+void Outbox::note_flow_in_backlog(Flow flow, std::uint64_t begin) noexcept {
+    if (flow == Flow::Unknown || begin == accepted_bytes()) return;
+    try {
+        express().note_in_outbox(flow, accepted_bytes() - begin, {taken_bytes_, begin});
+        // An express tell waits for the piece that is being written.
+        if (tail_bytes() >= quantum_.load(std::memory_order_relaxed)) seal_tail();
+    } catch (const std::bad_alloc&) {
+        if (express_) express_->forget_backlog({taken_bytes_, accepted_bytes()});
+    }
+}
+
+Outbox::Progress Outbox::progress_of(std::string_view recipient) const {
+    const std::scoped_lock lock{mutex_};
+    Progress before = current_progress();
+    if (!before.is_fair) return before;
+    const Flow flow = flow_of(recipient);
+    if (flow == Flow::Ordered || has_waiting(flow)) return before;
+    before.waited = before.admitted;
+    if (express_) before.accepted = express_->end_of(flow, {taken_bytes_, accepted_bytes()});
+    return before;
+}
+
+} // namespace muster::transport

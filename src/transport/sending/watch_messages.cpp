@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "watch_messages.hpp"
+
+#include "wire/watch_path.hpp"
+#include <algorithm>
+#include <muster/wire/frame.hpp>
+
+namespace muster::transport {
+
+Outbox::Put WatchMessages::put(const Tell& message) {
+    const std::scoped_lock lock{mutex_};
+    if (outbox_.probe(0) == Outbox::Put::Closed) return Outbox::Put::Closed;
+    if (bytes_ >= bytes_max) return Outbox::Put::Full;
+
+    const Outbox::Progress before = outbox_.progress();
+    messages_.push_back({.frame = whole_frame_of(message, wire::tell_frame_bytes(message)),
+                         .waited = before.waited,
+                         .large_calls = is_watch_notice(message) ? large_.calls() : 0,
+                         .position = before.accepted});
+    bytes_ += sizeof(Message) + messages_.back().frame.size();
+    place_admitted();
+    // The writer may have taken all predecessors meanwhile, and gone to sleep.
+    return messages_.size() == 1 ? Outbox::Put::Wake : Outbox::Put::Queued;
+}
+
+void WatchMessages::find_places() {
+    const std::scoped_lock lock{mutex_};
+    place_admitted();
+}
+
+void WatchMessages::place_admitted() {
+    for (; placed_ != messages_.size(); ++placed_) {
+        Message& message = messages_[placed_];
+        const std::optional<std::uint64_t> end = outbox_.end_of_waited(message.waited);
+        if (!end) return;
+        message.position = std::max(message.position, *end);
+    }
+}
+
+bool WatchMessages::is_first_due() {
+    place_admitted();
+    if (placed_ == 0) return false;
+    const Message& first = messages_.front();
+    return outbox_.progress().has_passed(first.position) && large_.has_taken(first.large_calls);
+}
+
+bool WatchMessages::has_due() {
+    const std::scoped_lock lock{mutex_};
+    return is_first_due();
+}
+
+Outbox::Batch WatchMessages::take(std::vector<Slice>& out) {
+    const std::scoped_lock lock{mutex_};
+    Outbox::Batch batch;
+    for (; is_first_due(); pop()) {
+        out.push_back(messages_.front().frame);
+        batch.bytes += out.back().size();
+        ++batch.frames;
+    }
+    return batch;
+}
+
+void WatchMessages::pop() noexcept {
+    bytes_ -= sizeof(Message) + messages_.front().frame.size();
+    messages_.pop_front();
+    if (placed_ != 0) --placed_;
+    if (marked_ != 0) --marked_;
+}
+
+void WatchMessages::mark() {
+    const std::scoped_lock lock{mutex_};
+    marked_ = messages_.size();
+}
+
+std::size_t WatchMessages::drop_marked() {
+    const std::scoped_lock lock{mutex_};
+    const std::size_t dropped = marked_;
+    while (marked_ != 0) pop();
+    return dropped;
+}
+
+} // namespace muster::transport

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The tells that carry watches. The transport knows them, because it keeps them behind earlier tells.
+#include "base/incarnation_path.hpp"
+#include <cstdint>
+#include <muster/wire/tell.hpp>
+#include <string_view>
+
+namespace muster {
+
+/// The target of all WatchMessages. It is below wire::ask_path_front, and travels on the ordinary lane.
+inline constexpr std::string_view watch_path = "/temp/ask/watch";
+
+/// The first byte of the payload.
+enum class WatchMessageKind : std::uint8_t {
+    Watch,     ///< repeated until it is answered
+    Unwatch,   ///< also acknowledges Ended
+    Watching,  ///< accepts a Watch
+    NoHandler, ///< refuses a Watch
+    Full,      ///< refuses a Watch
+    Ended,     ///< repeated until Unwatch
+};
+
+inline bool is_watch_message(const Tell& tell) noexcept {
+    return !tell.payload.empty() && without_incarnation(tell.target_path) == watch_path;
+}
+
+inline bool is_watch_notice(const Tell& tell) noexcept {
+    return is_watch_message(tell) && tell.payload.front() == static_cast<std::byte>(WatchMessageKind::Ended);
+}
+
+} // namespace muster
