@@ -140,8 +140,8 @@ TellResult tell_as_own(transport::Hub& hub, const std::shared_ptr<transport::Ass
     const wire::Lane lane = association->tells().lane_for(tell);
     transport::LaneQueue& queue = association->tells().get(lane);
     const std::uint32_t period = queue.account_period().get();
-    const TellResult result =
-        is_watch_message(tell) ? queue.tell_watch_message(tell) : association->tells().tell(tell);
+    const TellResult result = is_watch_message(tell) ? association->tells().tell_watch_message(tell)
+                                                     : association->tells().tell(tell);
     if (result != TellResult::Queued) return result;
 
     auto count = [weak = hub.weak_from_this(), association, &queue, lane, period] {

@@ -20,9 +20,6 @@ inline constexpr std::string_view activity_path = "/temp/ask/muster/activity";
 /// All paths of the topics' service begin with this.
 inline constexpr std::string_view topic_service_path_front = "/temp/ask/muster/topic";
 
-/// The hosts of a type of entities send their own messages to this prefix and the type's name.
-inline constexpr std::string_view actor_control_path_front = "/temp/ask/muster/actors/";
-
 /// The messages of a shard group go to this prefix and its name.
 inline constexpr std::string_view shard_path_front = "/sharding/";
 

@@ -21,12 +21,15 @@ enum class WatchMessageKind : std::uint8_t {
     Ended,     ///< repeated until Unwatch
 };
 
+/// The kind and the id of the watch.
+inline constexpr std::size_t watch_head_bytes = 1 + sizeof(std::uint64_t);
+
 inline bool is_watch_message(const Tell& tell) noexcept {
-    return !tell.payload.empty() && without_incarnation(tell.target_path) == watch_path;
+    return tell.payload.size() >= watch_head_bytes && without_incarnation(tell.target_path) == watch_path;
 }
 
-inline bool is_watch_notice(const Tell& tell) noexcept {
-    return is_watch_message(tell) && tell.payload.front() == static_cast<std::byte>(WatchMessageKind::Ended);
+inline WatchMessageKind kind_of_watch_message(const Tell& message) noexcept {
+    return static_cast<WatchMessageKind>(message.payload.front());
 }
 
 } // namespace muster

@@ -4,7 +4,7 @@ sharding_test_kwargs = {'objects': world_objects, 'cpp_args': test_args, 'overri
 sharding_test_dependencies = [node_world, muster_runtime, gmock, threads]
 test('sharding', executable('muster-sharding-tests',
     files('entities_test.cpp', 'entity_table_test.cpp', 'singleton_test.cpp', 'typed_sharding_test.cpp',
-          'placement_test.cpp', 'slow_hooks_test.cpp', 'workers_test.cpp',
+          'placement_test.cpp', 'slow_hooks_test.cpp', 'workers_test.cpp', 'fair_queues_test.cpp', 'order_across_recipients_test.cpp',
           'group_bad_input_test.cpp', 'group_test.cpp', 'leave_test.cpp', 'gateway_test.cpp', 'protocol_test.cpp', 'protocol_cost_test.cpp',
           'shards_test.cpp', 'availability_test.cpp', 'crash_loop_test.cpp', 'failover_after_test.cpp', 'placed_entities_test.cpp',
           'awaited_tells_test.cpp', 'paced_streams_test.cpp', 'late_replies_test.cpp', 'waiting_tells_test.cpp', 'receipts_test.cpp',

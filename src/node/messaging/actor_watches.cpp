@@ -8,7 +8,6 @@
 namespace muster {
 namespace {
 
-constexpr std::size_t watch_head_bytes = 1 + sizeof(std::uint64_t);
 /// Per peer and flush(), so that a mass of watches does not hold the loop.
 constexpr int watch_messages_per_flush = 1024;
 

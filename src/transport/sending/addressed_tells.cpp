@@ -50,19 +50,19 @@ bool AddressedTells::add(const Tell& tell) {
 }
 
 AddressedTells::HandedOver AddressedTells::hand_over() {
-    HandedOver done;
-    const Outbox::Puts puts = is_empty() ? Outbox::Puts{} : outbox_.put_interned(tells_);
-    done.wakes = puts.wake;
+    const Outbox::Puts puts =
+        is_empty() ? Outbox::Puts{} : outbox_.put_interned(std::span{tells_}.subspan(handed_over_));
+    outcome_.wakes = outcome_.wakes || puts.wake;
     // Those that have found no room, or a peer that takes no numbers, go as plain frames.
-    for (const Tell& tell : std::span{tells_}.subspan(puts.tells)) {
-        const Outbox::Put put = outbox_.put_beyond_limit(tell);
-        done.wakes = done.wakes || put == Outbox::Put::Wake;
-        if (put == Outbox::Put::Closed) ++done.lost;
+    for (handed_over_ += puts.tells; handed_over_ != tells_.size(); ++handed_over_) {
+        const Outbox::Put put = outbox_.put_beyond_limit(tells_[handed_over_]);
+        outcome_.wakes = outcome_.wakes || put == Outbox::Put::Wake;
+        if (put == Outbox::Put::Closed) ++outcome_.lost;
     }
     tells_.clear();
     held_.clear();
-    used_ = 0;
-    return done;
+    used_ = handed_over_ = 0;
+    return std::exchange(outcome_, {});
 }
 
 void AddressedTells::release() noexcept {

@@ -47,6 +47,9 @@ private:
     std::size_t used_ = 0;
     std::vector<Tell> tells_;
     std::vector<ActorAddress> held_;
+    // How far a hand_over() has come, so that the next one continues if it runs out of memory.
+    std::size_t handed_over_ = 0;
+    HandedOver outcome_;
 };
 
 } // namespace muster::transport

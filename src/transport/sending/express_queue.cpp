@@ -12,19 +12,16 @@
 namespace muster::transport {
 namespace {
 
-/// The backlog has to advance by so many bytes for each express byte of a class, and of a flow.
-constexpr std::size_t backlog_per_class_byte = 4;
-constexpr std::size_t backlog_per_flow_byte = 2 * backlog_per_class_byte;
+/// The backlog has to advance by so many bytes for each express byte of a flow.
+constexpr std::size_t backlog_per_flow_byte = 8;
+/// A flow returns to the first level after so many express tells in a row.
+constexpr std::uint8_t passes_for_first_level = 32;
 constexpr std::size_t express_burst_bytes_max = 256 * 1024;
 /// Added to the size of each tell. It stands for the memory and the CPU time that an express tell costs.
 constexpr std::size_t express_overhead_bytes = 192;
 
 /// The table has room for one flow per so many bytes of the outbox.
 constexpr std::size_t outbox_bytes_per_flow = 64;
-
-std::size_t tokens_spent(std::uint64_t refilled_at, std::uint64_t taken, std::size_t per_byte) noexcept {
-    return (std::max(refilled_at, taken) - taken) / per_byte;
-}
 
 } // namespace
 
@@ -33,7 +30,7 @@ ExpressQueue::ExpressQueue(std::size_t bytes_max) noexcept
 
 // --- flows
 
-ExpressQueue::FlowState& ExpressQueue::state_of(Flow flow, Backlog backlog) {
+[[gnu::always_inline]] inline ExpressQueue::FlowState& ExpressQueue::state_of(Flow flow, Backlog backlog) {
     if (known_until_ < backlog.end) forget_backlog(backlog);
     if (last_flow_ == nullptr || last_flow_->first != flow) {
         last_flow_ = nullptr;
@@ -58,10 +55,12 @@ ExpressQueue::Position ExpressQueue::end_of(Flow flow, Backlog backlog) const no
     return std::max({backlog.begin, known_from_, known == flows_.end() ? 0 : known->second.outbox_end});
 }
 
-void ExpressQueue::note_in_outbox(Flow flow, std::size_t bytes, Backlog backlog) {
+void ExpressQueue::note_in_outbox(Flow flow, std::size_t bytes, std::size_t flows, Backlog backlog) {
     FlowState& state = state_of(flow, backlog);
     state.outbox_end = known_until_ = backlog.end + bytes;
-    charge(state, bytes, backlog);
+    if (state.level != last_level) ++state.level;
+    state.passes = 0;
+    charge(state, flows == 1 ? bytes : bytes / flows, backlog);
 }
 
 // --- token buckets
@@ -73,25 +72,35 @@ void ExpressQueue::charge(FlowState& state, std::size_t bytes, Backlog backlog) 
     state.refilled_at = std::min(std::max(state.refilled_at, backlog.begin) + cost, latest);
 }
 
-/// A class has asks or tells, of one of three ranges of size, and of flows that were in the backlog or not.
+/// The last level gets little, because an express tell costs several times the CPU of one in the outbox.
+std::size_t ExpressQueue::backlog_per_class_byte(const FlowState& state) noexcept {
+    return state.level == last_level ? 4 * backlog_per_flow_byte : backlog_per_flow_byte / 2;
+}
+
+/// A class has the asks or the tells of one level, and of one of three ranges of size.
 ExpressQueue::Position& ExpressQueue::class_refilled_at(const Tell& tell, const FlowState& state) noexcept {
     constexpr std::size_t medium_bytes_min = 512;
     constexpr std::size_t large_bytes_min = 8 * 1024;
     const std::size_t bytes = tell.payload.size();
     const std::size_t size_range = (bytes >= medium_bytes_min ? 1 : 0) + (bytes >= large_bytes_min ? 1 : 0);
-    return classes_[4 * size_range + (wire::is_ask(tell) ? 2 : 0) + (state.outbox_end != 0 ? 1 : 0)];
+    return classes_[state.level][2 * size_range + (tell.time ? 1 : 0)];
+}
+
+bool ExpressQueue::is_refilled(Flow flow, Position taken) const noexcept {
+    const auto known = flows_.find(flow);
+    return known == flows_.end() || known->second.refilled_at <= taken;
 }
 
 bool ExpressQueue::admits(const Tell& tell, Flow flow, Backlog backlog) {
-    if (flow == Flow::Ordered) return false;
+    if (flow == Flow::Watches) return false;
     const FlowState& state = state_of(flow, backlog);
-    const std::size_t of_flow = tokens_spent(state.refilled_at, backlog.begin, backlog_per_flow_byte);
+    const auto ahead = [&](Position position) { return std::max(position, backlog.begin) - backlog.begin; };
+    const std::size_t of_flow = ahead(state.refilled_at) / backlog_per_flow_byte;
     if (of_flow >= burst_bytes_ / 2) return false;
 
     const std::size_t cost = content_bytes(tell) + express_overhead_bytes;
     const std::size_t needed = std::min(cost, burst_bytes_ / 4); // a larger tell leaves a debt
-    const std::size_t of_class =
-        tokens_spent(class_refilled_at(tell, state), backlog.begin, backlog_per_class_byte);
+    const std::size_t of_class = ahead(class_refilled_at(tell, state)) / backlog_per_class_byte(state);
     return has_share(of_flow + needed, of_class + needed, burst_bytes_) &&
            has_share(cost, bytes_ + heap_.size() * express_overhead_bytes + cost, bytes_max_);
 }
@@ -113,7 +122,9 @@ void ExpressQueue::push(const Tell& tell, Flow flow, Backlog backlog) {
 
     charge(state, bytes, backlog);
     Position& of_class = class_refilled_at(tell, state);
-    of_class = std::max(of_class, backlog.begin) + (bytes + express_overhead_bytes) * backlog_per_class_byte;
+    of_class =
+        std::max(of_class, backlog.begin) + (bytes + express_overhead_bytes) * backlog_per_class_byte(state);
+    if (++state.passes == passes_for_first_level) state.level = 0;
 }
 
 void ExpressQueue::take_due(Position taken, std::vector<Slice>& out, Batch& batch) noexcept {

@@ -8,7 +8,8 @@
 ///
 /// Token buckets decide which flows are sparse. They refill as the writer takes the backlog, so they need no
 /// clock, scale with the link, and cannot starve the backlog. Each flow has one. So has each *class* of
-/// similar tells, because a stream may have so many recipients that each of them looks sparse.
+/// similar tells, because a stream may have so many recipients that each of them looks sparse. As in a
+/// multilevel feedback queue, the flows of such a stream sink to the last *level*, whose classes get little.
 #include "encoded_tell.hpp"
 #include "flow.hpp"
 #include <array>
@@ -39,12 +40,14 @@ public:
 
     /// Whether `tell` may be pushed.
     bool admits(const Tell& tell, Flow flow, Backlog backlog);
+    /// Whether the flow's own bucket is full.
+    bool is_refilled(Flow flow, Position taken) const noexcept;
     /// Queues an admitted tell. The outbox needs a boundary between two frames from end_of() on, and at
     /// `backlog.end` at the latest. Without memory nothing is queued.
     void push(const Tell& tell, Flow flow, Backlog backlog);
-    /// The outbox has accepted `bytes` of `flow` behind `backlog`. Bytes that it never reports count as a
-    /// part of every flow, so an omission costs only time.
-    void note_in_outbox(Flow flow, std::size_t bytes, Backlog backlog);
+    /// The outbox has accepted `bytes` behind `backlog`, for so many `flows`, of which this is one. Bytes
+    /// that it never reports count as a part of every flow, so an omission costs only time.
+    void note_in_outbox(Flow flow, std::size_t bytes, std::size_t flows, Backlog backlog);
     /// Lets all bytes of `backlog` count as a part of every flow.
     void forget_backlog(Backlog backlog) noexcept { known_from_ = known_until_ = backlog.end; }
     /// Where the last tell of `flow` ends in the backlog, at the latest.
@@ -65,12 +68,14 @@ public:
 
     bool empty() const noexcept { return heap_.empty(); }
     std::size_t bytes() const noexcept { return bytes_; }
-    /// Whether it is empty, and a whole outbox has passed since its last use.
-    bool is_unused(Position taken) const noexcept { return empty() && taken > known_until_ + bytes_max_; }
+    /// Whether it is empty, and several full outboxes have passed since its last use.
+    bool is_unused(Position taken) const noexcept { return empty() && taken > known_until_ + 4 * bytes_max_; }
     /// Invariants (ENSURE).
     void check(Backlog backlog) const;
 
 private:
+    static constexpr std::uint8_t last_level = 3;
+
     struct Entry {
         Position due_at = 0;
         std::uint64_t number = 0; ///< in the order of push()
@@ -78,8 +83,10 @@ private:
         EncodedTell frame;
     };
     struct FlowState {
-        Position outbox_end = 0;  ///< of its last tell in the outbox; 0 if it never had one in a backlog
+        Position outbox_end = 0;  ///< of its last tell in the outbox
         Position refilled_at = 0; ///< its bucket is full once the writer gets here
+        std::uint8_t level = 0;   ///< rises with each tell that joins the backlog
+        std::uint8_t passes = 0;  ///< express tells since the last one that did
     };
     struct FlowHash {
         using is_avalanching = std::true_type;
@@ -87,6 +94,7 @@ private:
     };
 
     static bool leaves_after(const Entry& a, const Entry& b) noexcept;
+    static std::size_t backlog_per_class_byte(const FlowState& state) noexcept;
     FlowState& state_of(Flow flow, Backlog backlog);
     void forget_flows(Backlog backlog) noexcept;
     void charge(FlowState& state, std::size_t bytes, Backlog backlog) const noexcept;
@@ -105,7 +113,7 @@ private:
     // flows_ knows the flow of each byte between these two positions.
     Position known_from_ = 0;
     Position known_until_ = 0;
-    std::array<Position, 12> classes_{};
+    std::array<std::array<Position, 6>, last_level + 1> classes_{};
 };
 
 } // namespace muster::transport

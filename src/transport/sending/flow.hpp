@@ -17,8 +17,8 @@ enum class Flow : std::uint64_t {
     Unknown,
     /// All topics, because a publisher's mark stands for all messages before it.
     Topics,
-    /// Messages of muster's own that overtake nothing: those about watches, and about the loans of entities.
-    Ordered,
+    /// The messages about watches, which overtake nothing.
+    Watches,
 };
 
 inline Flow flow_of(std::string_view target_path) noexcept {
@@ -26,7 +26,7 @@ inline Flow flow_of(std::string_view target_path) noexcept {
     if (path.starts_with(reserved_path_front)) [[unlikely]] {
         path = without_incarnation(path);
         if (path.starts_with(topic_service_path_front)) return Flow::Topics;
-        if (path == watch_path || path.starts_with(actor_control_path_front)) return Flow::Ordered;
+        if (path == watch_path) return Flow::Watches;
     }
     constexpr std::uint64_t beyond_named_flows = std::uint64_t{1} << 32U;
     return Flow{hash_of_text(path) | beyond_named_flows};

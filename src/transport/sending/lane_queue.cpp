@@ -46,14 +46,19 @@ TellResult LaneQueue::tell_with_priority(const Tell& tell) {
     return answer(outbox_.put_shard_segment(tell, bytes));
 }
 
-TellResult LaneQueue::tell_watch_message(const Tell& message) {
+TellResult LaneQueue::tell_watch_message(const Tell& message, const WatchMessages::LargeTellsAhead& large) {
     if (!wire::tell_is_sendable(message, outbox_.limits().body_bytes_max)) return tell_plain(message);
-    if (!has_watch_messages() && !(is_watch_notice(message) && large_.any())) {
+    if (kind_of_watch_message(message) == WatchMessageKind::Watch) {
+        // It belongs to the flow of its actor, or a later tell that stops the actor would overtake it.
+        const Flow flow = flow_of(Slice{message.payload.subspan(watch_head_bytes)}.text());
+        if (const std::optional<Outbox::Put> put = outbox_.put_express(message, flow)) return answer(*put);
+    }
+    if (!has_watch_messages() && large == WatchMessages::LargeTellsAhead{}) {
         const FirstAttempt attempt;
         if (const TellResult told = tell(message); told != TellResult::Full) return told;
     }
-    if (watch_messages_.load() == nullptr) watch_messages_ = new WatchMessages{outbox_, large_};
-    return answer(watch_messages_.load()->put(message));
+    if (watch_messages_.load() == nullptr) watch_messages_ = new WatchMessages{outbox_};
+    return answer(watch_messages_.load()->put(message, large));
 }
 
 /// A tell that Outbox::put_interned() does not take.
@@ -223,7 +228,8 @@ TellBatchResult LaneQueue::tell_all(const Tell& tell, std::span<const std::strin
         Outbox::Puts puts;
         one.target_path = targets[done.queued];
         if (!large_.any()) [[likely]] {
-            const Flow flow = one.payload.size() <= Outbox::whole_bytes_max ? outbox_.flow_for(one) : Flow{};
+            const Flow flow =
+                one.payload.size() < LargeTells::whole_bytes_max ? outbox_.flow_for(one) : Flow{};
             if (const std::optional<Outbox::Put> put = outbox_.put_express(one, flow))
                 puts = {.tells = 1, .wake = put == Outbox::Put::Wake};
             else
@@ -275,7 +281,9 @@ LaneQueue::Taken LaneQueue::take(std::vector<Slice>& out, std::size_t bytes_max)
     taken.bytes += small.bytes;
     taken.tells += small.frames;
     const std::size_t rest = bytes_max - std::min(bytes_max, taken.bytes);
-    if (large_.any()) take_large(out, std::max({rest, for_large, std::size_t{1}}), taken);
+    // One frame of the outbox may be much more than the small `bytes_max` of fair queues.
+    const std::size_t share = outbox_.is_fair() ? std::max(for_large, small.bytes / 3) : for_large;
+    if (large_.any()) take_large(out, std::max({rest, share, std::size_t{1}}), taken);
     if (WatchMessages* const messages = waiting_watch_messages()) {
         const Outbox::Batch due = messages->take(out);
         taken.bytes += due.bytes;
@@ -389,8 +397,11 @@ bool LaneQueue::has_room_for(const RoomWaiter& waiter) {
 void LaneQueue::report_room() {
     if (!room_waiters_) [[likely]]
         return;
-    auto ready =
-        take_ready(*room_waiters_, [this](const RoomWaiter& waiter) { return has_room_for(waiter); });
+    // The express queue may still refuse, so only progress of the lane is a reason to try that again.
+    auto ready = take_ready(*room_waiters_, [this](const RoomWaiter& waiter) {
+        return has_room_for(waiter) || (outbox_.is_sparse_again(waiter.recipient) &&
+                                        !large_.takes(waiter.recipient, waiter.frame_bytes));
+    });
     if (room_waiters_->empty()) room_waiters_.reset();
     room_awaited_.fetch_sub(static_cast<std::uint32_t>(ready.size()), std::memory_order_relaxed);
     for (auto& callback : ready) lifeline_.post_callback(std::move(callback));

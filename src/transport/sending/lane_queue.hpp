@@ -60,7 +60,7 @@ public:
     /// As tell(), for the priority lane, where the segments of shard groups have their own account.
     TellResult tell_with_priority(const Tell& tell);
     /// As tell(), for a message about a watch, which needs no room in the outbox. Only the node's loop.
-    TellResult tell_watch_message(const Tell& message);
+    TellResult tell_watch_message(const Tell& message, const WatchMessages::LargeTellsAhead& large);
     TellBatchResult tell_batch(std::span<const Tell> tells);
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets);
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done);

@@ -145,7 +145,7 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
     SendQuantum* const quantum = stream_->quantum.get();
     const bool takes_only_room = queue.large().any() || lane == wire::Lane::Priority || quantum != nullptr;
     const std::size_t step = quantum ? quantum->bytes() : refill_bytes_max;
-    if (quantum) queue.outbox().set_quantum(step);
+    if (quantum) queue.outbox().set_quantum(*quantum);
     const LaneQueue::Taken taken =
         queue.take(stream_->parts, takes_only_room ? std::min(stream_->sender.room(lane), step) : step);
     if (taken.bytes == 0) return 0;

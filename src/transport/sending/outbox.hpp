@@ -116,8 +116,9 @@ public:
 
     // --- fair queues
     void set_fairness(Fairness fairness);
-    /// SendQuantum::bytes() of the writer. It takes no lock, nor do the next three.
-    void set_quantum(std::size_t bytes) noexcept {
+    /// It takes no lock, nor do the next three.
+    void set_quantum(const SendQuantum& quantum) noexcept {
+        const std::size_t bytes = std::min(quantum.link_bytes(), limits_.bytes_max / (2 * backlog_quanta));
         quantum_.store(static_cast<std::uint32_t>(bytes), std::memory_order_relaxed);
     }
     bool is_fair() const noexcept { return fairness_.load(std::memory_order_relaxed) != Fairness::Off; }
@@ -128,6 +129,8 @@ public:
     /// Lets a tell pass the backlog and the limit, if it would meet them and its flow is sparse. Nothing if
     /// it has to be put another way. put_interned() tries this by itself.
     std::optional<Put> put_express(const Tell& tell, Flow flow);
+    /// Whether put_express() is worth another try.
+    bool is_sparse_again(std::string_view recipient) const;
 
     // --- a Teller, which writes frames outside of the lock
     struct NumberedText {
@@ -240,6 +243,10 @@ public:
     std::size_t interned() const;
 
 private:
+    /// A queue of fewer send quanta is no backlog. Threads that share cores build such queues all the time,
+    /// and would pay for a look at the flow of each tell.
+    static constexpr std::size_t backlog_quanta = 8;
+
     /// Consecutive bytes in one buffer: the end of the frame that the piece before began, whole frames, the
     /// beginning of a frame that goes on in the next piece.
     struct Piece {
@@ -351,9 +358,8 @@ private:
     std::optional<Put> try_express(const Tell& tell, Flow flow);
     bool has_waiting(Flow flow) const noexcept;
     bool is_congested(std::size_t size) const noexcept { return has_backlog() || !takes(size); }
-    /// A shorter queue is not worth a look at the flow of each tell.
     void look_at_backlog() noexcept {
-        const std::size_t bytes_min = std::size_t{2} * quantum_.load(std::memory_order_relaxed);
+        const std::size_t bytes_min = backlog_quanta * quantum_.load(std::memory_order_relaxed);
         has_backlog_.store(is_fair() && accepted_bytes() - taken_bytes_ >= bytes_min,
                            std::memory_order_relaxed);
     }
@@ -363,7 +369,7 @@ private:
         if (!has_backlog()) look_at_backlog();
         if (has_backlog()) note_flow_in_backlog(flow, begin);
     }
-    void note_flow_in_backlog(Flow flow, std::uint64_t begin) noexcept;
+    void note_flow_in_backlog(Flow flow, std::uint64_t begin, std::size_t flows = 1) noexcept;
 
     mutable BriefMutex mutex_;
     std::uint32_t tail_frames_ = 0; // that end in the tail; here, because it fills the mutex's word

@@ -38,7 +38,14 @@ std::optional<Outbox::Put> Outbox::put_express(const Tell& tell, Flow flow) {
     return try_express(tell, flow);
 }
 
-std::optional<Outbox::Put> Outbox::try_express(const Tell& tell, Flow flow) {
+bool Outbox::is_sparse_again(std::string_view recipient) const {
+    if (!is_fair()) return false;
+    const Flow flow = flow_of(recipient);
+    const std::scoped_lock lock{mutex_};
+    return express_ && express_->is_refilled(flow, taken_bytes_) && !has_waiting(flow);
+}
+
+std::optional<Outbox::Put> Outbox::try_express(const Tell& tell, Flow flow) try {
     const ExpressQueue::Backlog backlog{taken_bytes_, accepted_bytes()};
     ExpressQueue& queue = express();
     if (closed_ || !queue.admits(tell, flow, backlog) || has_waiting(flow) ||
@@ -50,6 +57,8 @@ std::optional<Outbox::Put> Outbox::try_express(const Tell& tell, Flow flow) {
     if (fairness_ == Fairness::Expected || queue.end_of(flow, backlog) > last_boundary) seal_tail();
     queue.push(tell, flow, backlog);
     return accepted();
+} catch (const std::bad_alloc&) {
+    return std::nullopt;
 }
 
 Outbox::Put Outbox::put_beyond_limit(const Tell& tell) {
@@ -63,10 +72,10 @@ Outbox::Put Outbox::put_beyond_limit(const Tell& tell) {
     return accepted();
 }
 
-void Outbox::note_flow_in_backlog(Flow flow, std::uint64_t begin) noexcept {
+void Outbox::note_flow_in_backlog(Flow flow, std::uint64_t begin, std::size_t flows) noexcept {
     if (flow == Flow::Unknown || begin == accepted_bytes()) return;
     try {
-        express().note_in_outbox(flow, accepted_bytes() - begin, {taken_bytes_, begin});
+        express().note_in_outbox(flow, accepted_bytes() - begin, flows, {taken_bytes_, begin});
         // An express tell waits for the piece that is being written.
         if (tail_bytes() >= quantum_.load(std::memory_order_relaxed)) seal_tail();
     } catch (const std::bad_alloc&) {
@@ -79,7 +88,7 @@ Outbox::Progress Outbox::progress_of(std::string_view recipient) const {
     Progress before = current_progress();
     if (!before.is_fair) return before;
     const Flow flow = flow_of(recipient);
-    if (flow == Flow::Ordered || has_waiting(flow)) return before;
+    if (flow == Flow::Watches || has_waiting(flow)) return before;
     before.waited = before.admitted;
     if (express_) before.accepted = express_->end_of(flow, {taken_bytes_, accepted_bytes()});
     return before;

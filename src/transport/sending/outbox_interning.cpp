@@ -352,7 +352,7 @@ Outbox::Puts Outbox::put_to_all(const Tell& tell, std::span<const std::string_vi
     if (is_fair()) look_at_backlog();
     if (has_backlog())
         for (const std::string_view target : targets.first(count))
-            note_flow(flow_of(target), accepted_bytes() - bytes);
+            note_flow_in_backlog(flow_of(target), accepted_bytes() - bytes, count);
     done.tells = count;
     done.wake = accepted() == Put::Wake;
     return done;
@@ -389,7 +389,7 @@ std::optional<Outbox::Put> Outbox::put_gathered(const Slice& frames, std::uint32
     look_at_backlog();
     if (has_backlog()) // the texts include those of all recipients
         for (const NumberedText& text : texts)
-            note_flow(flow_of(text.text), accepted_bytes() - frames.size());
+            note_flow_in_backlog(flow_of(text.text), accepted_bytes() - frames.size(), texts.size());
     return accepted();
 }
 

@@ -17,10 +17,11 @@ public:
     static constexpr std::size_t bytes_min = 8 * 1024;
     static constexpr std::size_t bytes_max = 256 * 1024;
 
-    /// It rises within a period, so that a burst on a fast link need not wait for the end of one.
-    std::size_t bytes() const noexcept {
-        return std::clamp<std::size_t>(std::max(of_last_period_, taken_ / (period / link_time)), bytes_min,
-                                       bytes_max);
+    std::size_t bytes() const noexcept { return std::min(link_bytes(), bytes_max); }
+    /// The same without the upper limit. It rises within a period, so that a burst on a fast link need not
+    /// wait for the end of one.
+    std::size_t link_bytes() const noexcept {
+        return std::max<std::size_t>({of_last_period_, taken_ / (period / link_time), bytes_min});
     }
     /// The writer has taken so many bytes of any lane.
     void on_taken(std::size_t count, Instant now) noexcept {

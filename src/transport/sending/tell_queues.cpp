@@ -84,6 +84,16 @@ TellBatchResult TellQueues::tell_all(const Tell& tell, std::span<const std::stri
     return queue_for({.priority = tell.priority, .reply = tell.reply}).tell_all(tell, targets);
 }
 
+TellResult TellQueues::tell_watch_message(const Tell& message) {
+    // A notice also follows the fragments of its actor's last reply.
+    WatchMessages::LargeTellsAhead large;
+    if (kind_of_watch_message(message) == WatchMessageKind::Ended)
+        for (const wire::Lane lane : wire::all_lanes)
+            if (LaneQueue* const queue = find(lane); queue && queue->large().any())
+                large[lane] = &queue->large();
+    return queue_for(message).tell_watch_message(message, large);
+}
+
 std::unique_ptr<Teller> TellQueues::teller() {
     return std::make_unique<AssociationTeller>(std::shared_ptr<TellQueues>{owner_.shared_from_this(), this});
 }

@@ -22,6 +22,8 @@ public:
     }
     TellBatchResult tell_batch(std::span<const Tell> tells) override;
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets) override;
+    /// As tell(), for a message about a watch. Only the node's loop.
+    TellResult tell_watch_message(const Tell& message);
     std::unique_ptr<Teller> teller() override;
     result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) override {
         return queue_for(refused).when_room({refused, std::move(callback)});

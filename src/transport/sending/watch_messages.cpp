@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "watch_messages.hpp"
 
-#include "wire/watch_path.hpp"
 #include <algorithm>
 #include <muster/wire/frame.hpp>
 
 namespace muster::transport {
 
-Outbox::Put WatchMessages::put(const Tell& message) {
+Outbox::Put WatchMessages::put(const Tell& message, const LargeTellsAhead& large) {
     const std::scoped_lock lock{mutex_};
     if (outbox_.probe(0) == Outbox::Put::Closed) return Outbox::Put::Closed;
     if (bytes_ >= bytes_max) return Outbox::Put::Full;
@@ -15,8 +14,11 @@ Outbox::Put WatchMessages::put(const Tell& message) {
     const Outbox::Progress before = outbox_.progress();
     messages_.push_back({.frame = whole_frame_of(message, wire::tell_frame_bytes(message)),
                          .waited = before.waited,
-                         .large_calls = is_watch_notice(message) ? large_.calls() : 0,
-                         .position = before.accepted});
+                         .position = before.accepted,
+                         .large = large,
+                         .large_calls = {}});
+    for (const wire::Lane lane : wire::all_lanes)
+        if (large[lane] != nullptr) messages_.back().large_calls[lane] = large[lane]->calls();
     bytes_ += sizeof(Message) + messages_.back().frame.size();
     place_admitted();
     // The writer may have taken all predecessors meanwhile, and gone to sleep.
@@ -41,7 +43,10 @@ bool WatchMessages::is_first_due() {
     place_admitted();
     if (placed_ == 0) return false;
     const Message& first = messages_.front();
-    return outbox_.progress().has_passed(first.position) && large_.has_taken(first.large_calls);
+    return outbox_.progress().has_passed(first.position) &&
+           std::ranges::all_of(wire::all_lanes, [&](wire::Lane lane) {
+               return first.large[lane] == nullptr || first.large[lane]->has_taken(first.large_calls[lane]);
+           });
 }
 
 bool WatchMessages::has_due() {

@@ -9,6 +9,7 @@
 /// tells.
 #include "large_tells.hpp"
 #include "outbox.hpp"
+#include "wire/session_frames.hpp"
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -23,13 +24,16 @@ namespace muster::transport {
 class WatchMessages {
 public:
     /// Beyond it, put() refuses, and the node tries again.
-    static constexpr std::size_t bytes_max = 2 * 1024 * 1024;
+    static constexpr std::size_t bytes_max = 4 * 1024 * 1024;
 
-    /// Both must live as long.
-    WatchMessages(Outbox& outbox, LargeTells& large) noexcept : outbox_(outbox), large_(large) {}
+    /// The fragmented tells of each lane that a message must follow; null where there are none.
+    using LargeTellsAhead = wire::PerLane<LargeTells*>;
 
-    /// Queues a sendable message. Only a notice waits for fragmented tells.
-    Outbox::Put put(const Tell& message);
+    /// `outbox` must live as long, and so must all lanes.
+    explicit WatchMessages(Outbox& outbox) noexcept : outbox_(outbox) {}
+
+    /// Queues a sendable message.
+    Outbox::Put put(const Tell& message, const LargeTellsAhead& large);
     bool any() const noexcept { return bytes_.load(std::memory_order_relaxed) != 0; }
 
     // --- the writer
@@ -45,9 +49,10 @@ public:
 private:
     struct Message {
         Slice frame;
-        std::uint64_t waited = 0;      ///< Outbox::Progress::waited at its put()
-        std::uint64_t large_calls = 0; ///< LargeTells::calls() at its put()
-        std::uint64_t position = 0;    ///< in the outbox; final once it has its place
+        std::uint64_t waited = 0;   ///< Outbox::Progress::waited at its put()
+        std::uint64_t position = 0; ///< in the outbox; final once it has its place
+        LargeTellsAhead large;
+        wire::PerLane<std::uint64_t> large_calls; ///< LargeTells::calls() at its put()
     };
 
     // Under mutex_:
@@ -56,9 +61,8 @@ private:
     void pop() noexcept;
 
     Outbox& outbox_;
-    LargeTells& large_;
     std::atomic<std::size_t> bytes_{0}; ///< written under mutex_
-    std::mutex mutex_;                  ///< taken before those of large_ and outbox_
+    std::mutex mutex_;                  ///< taken before those of the queues
     std::deque<Message> messages_;
     std::size_t placed_ = 0; ///< the first so many follow no tell that still waits for room
     std::size_t marked_ = 0; ///< the first so many were queued before mark()
