@@ -83,7 +83,8 @@ ExpressQueue::Position& ExpressQueue::class_refilled_at(const Tell& tell, const 
     constexpr std::size_t large_bytes_min = 8 * 1024;
     const std::size_t bytes = tell.payload.size();
     const std::size_t size_range = (bytes >= medium_bytes_min ? 1 : 0) + (bytes >= large_bytes_min ? 1 : 0);
-    return classes_[state.level][2 * size_range + (tell.time ? 1 : 0)];
+    const bool is_awaited = tell.time || tell.ask.digits != nullptr; // without reading the sender's path
+    return classes_[state.level][2 * size_range + (is_awaited ? 1 : 0)];
 }
 
 bool ExpressQueue::is_refilled(Flow flow, Position taken) const noexcept {

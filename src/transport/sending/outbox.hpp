@@ -301,7 +301,7 @@ private:
     std::uint64_t accepted_bytes() const noexcept { return sealed_bytes_ + tail_bytes(); }
     bool is_small(const Tell& tell) const noexcept;
     std::optional<Put> encode(const Tell& tell);
-    std::optional<Put> encode_fairly(const Tell& tell);
+    std::optional<Put> encode_congested(const Tell& tell);
     void write_plain(const Tell& tell, std::size_t plain_bytes);
     std::optional<Put> encode_looking_up(const Tell& tell, std::uint32_t target, std::uint32_t manifest,
                                          std::uint32_t sender);
@@ -357,12 +357,12 @@ private:
     ExpressQueue& express();
     std::optional<Put> try_express(const Tell& tell, Flow flow);
     bool has_waiting(Flow flow) const noexcept;
-    bool is_congested(std::size_t size) const noexcept { return has_backlog() || !takes(size); }
-    void look_at_backlog() noexcept {
-        const std::size_t bytes_min = backlog_quanta * quantum_.load(std::memory_order_relaxed);
-        has_backlog_.store(is_fair() && accepted_bytes() - taken_bytes_ >= bytes_min,
-                           std::memory_order_relaxed);
+    bool is_long() const noexcept {
+        return accepted_bytes() - taken_bytes_ >= backlog_quanta * quantum_.load(std::memory_order_relaxed);
     }
+    /// Whether a tell of this size should try the express queue.
+    bool is_congested(std::size_t size) const noexcept { return is_fair() && (is_long() || !takes(size)); }
+    void look_at_backlog() noexcept { has_backlog_.store(is_fair() && is_long(), std::memory_order_relaxed); }
     /// The bytes from `begin` on have just been accepted.
     void note_flow(Flow flow, std::uint64_t begin) noexcept {
         if (!is_fair()) return;

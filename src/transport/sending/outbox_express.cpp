@@ -33,8 +33,7 @@ bool Outbox::has_waiting(Flow flow) const noexcept {
 std::optional<Outbox::Put> Outbox::put_express(const Tell& tell, Flow flow) {
     if (flow == Flow::Unknown) return std::nullopt;
     const std::scoped_lock lock{mutex_};
-    if (!is_fair() || !is_congested(wire::deadline_bytes(tell.time) + wire::tell_frame_bytes(tell)))
-        return std::nullopt;
+    if (!is_congested(wire::deadline_bytes(tell.time) + wire::tell_frame_bytes(tell))) return std::nullopt;
     return try_express(tell, flow);
 }
 

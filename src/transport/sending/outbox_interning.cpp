@@ -151,14 +151,11 @@ Outbox::put_compact(const wire::CompactTell& frame, const muster::detail::AskTim
     return accepted();
 }
 
-/// As encode(), with fair-queues.
-[[gnu::noinline]] std::optional<Outbox::Put> Outbox::encode_fairly(const Tell& tell) {
+/// As encode(), but a tell of a sparse flow takes the express queue.
+[[gnu::noinline]] std::optional<Outbox::Put> Outbox::encode_congested(const Tell& tell) {
     if (!interning_.load(std::memory_order_relaxed) || !is_small(tell)) return std::nullopt;
-    Flow flow = Flow::Unknown;
-    if (is_congested(whole_bytes_max)) {
-        flow = flow_of(tell.target_path);
-        if (const std::optional<Put> put = try_express(tell, flow)) return put;
-    }
+    const Flow flow = flow_of(tell.target_path);
+    if (const std::optional<Put> put = try_express(tell, flow)) return put;
     const std::uint64_t begin = accepted_bytes();
     const std::optional<Put> put = encode(tell);
     note_flow(flow, begin);
@@ -172,8 +169,8 @@ Outbox::Puts Outbox::put_interned(std::span<const Tell> tells) {
         const std::size_t end = std::min(tells.size(), done.tells + tells_per_lock_max);
         const std::uint64_t bytes_max = accepted_bytes() + bytes_per_lock_max;
         for (; done.tells != end && accepted_bytes() < bytes_max; ++done.tells) {
-            const std::optional<Put> put =
-                is_fair() ? encode_fairly(tells[done.tells]) : encode(tells[done.tells]);
+            const std::optional<Put> put = is_congested(whole_bytes_max) ? encode_congested(tells[done.tells])
+                                                                         : encode(tells[done.tells]);
             if (put == Put::Wake) {
                 done.wake = true;
             } else if (put != Put::Queued) {
@@ -188,7 +185,7 @@ Outbox::Puts Outbox::put_interned(std::span<const Tell> tells) {
 std::optional<Outbox::Put> Outbox::put_interned(const Tell& tell) {
     if (!interning_.load(std::memory_order_relaxed)) return std::nullopt;
     const std::scoped_lock lock{mutex_};
-    return is_fair() ? encode_fairly(tell) : encode(tell);
+    return is_congested(whole_bytes_max) ? encode_congested(tell) : encode(tell);
 }
 
 Outbox::Put Outbox::put(const Tell& tell, std::size_t plain_bytes) {
