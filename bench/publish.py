@@ -45,6 +45,8 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     actors.NAME: [(RESULTS, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],
     bulk.NAME: [(RESULTS, "bulk", bulk.details)],
     links.NAME: [(PERFORMANCE, "links", link_report.relative), (COMPONENTS, "link-figures", link_report.absolute)],
+    link_report.FAIR_PART: [(PERFORMANCE, "fair-links", link_report.relative),
+                            (COMPONENTS, "fair-link-figures", link_report.absolute)],
     entities.NAME: [(RESULTS, "entities", entities.details)],
     removal.NAME: [(RESULTS, "removal", removal.details)],
     instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],
@@ -73,8 +75,6 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
         raise ValueError(f"a program failed: {failures[0]}")
     if question == overview.NAME:
         report.largest(result)  # refuses a result in which no cluster has held
-    if question == links.NAME:
-        link_report.check_publishable(result)
 
     def read(page: str) -> str:
         return pages.get(root / page) or (root / page).read_text(encoding="utf-8")
@@ -98,7 +98,8 @@ def publish(path: Path, root: Path, pages: dict[Path, str]) -> None:
     if result["question"] not in BLOCKS:
         print(f"skipped {path}: no page shows {result['question']}")
         return
-    if unsteady := render(result, root, pages):
+    parts = link_report.publishable_parts(result) if result["question"] == links.NAME else [result]
+    if unsteady := sum(render(part, root, pages) for part in parts):
         print(f"{path}: figures marked as {spread.UNSTEADY}: {unsteady}; run it again on a quiet machine")
     if chart := DRAWN.get(str(result["question"])):
         pages[root / CHARTS / chart] = lean(path.with_suffix(".svg").read_text(encoding="utf-8"))

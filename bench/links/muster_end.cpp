@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // One end of a link as a node under run_service, with a node's usual flags. It is ready once it is Up.
-// TO in `stream` is handler, entities or topic. It has these commands beside those of commands.hpp:
+// TO in `stream` is handler, handlers, entities or topic. It has these commands beside those of commands.hpp:
 //
+//     handlers                  starts the recipients of the stream to handlers, which has plain tells
 //     entities host|proxy       starts the entity type
 //     resize BYTES              resizes each entity's state, and reports how many already had that size
 //     topic subscribe|publish   starts the topics
@@ -25,7 +26,11 @@ constexpr const char* stream_path = "/user/stream";
 constexpr const char* ask_path = "/user/asks";
 constexpr const char* topic_name = "stream";
 constexpr std::size_t entity_count = 1000;
+constexpr std::size_t handler_count = 1000;
 constexpr std::chrono::seconds patience{60};
+constexpr std::chrono::milliseconds pause_when_full{1};
+
+std::string handler_path(std::size_t index) { return fmt::format("{}-{}", stream_path, index); }
 
 void check(const auto& outcome) {
     if (!outcome) fail(outcome.error().message());
@@ -46,6 +51,7 @@ public:
         if (name == "status") return report_status();
         if (name == "target") return set_target(command.next());
         if (name == "asks") return spawn(ask(std::make_shared<Asks>(command)));
+        if (name == "handlers") return start_handlers();
         if (name == "entities") return start_entities(command.next() == "host");
         if (name == "resize") return resize_states(command.next<std::size_t>());
         if (name == "topic") return start_topics(command.next() == "subscribe");
@@ -53,9 +59,14 @@ public:
 
         const std::string to = command.next();
         std::string message(command.next<std::size_t>(), 'x');
-        if (to != "handler" && to != "entities" && to != "topic") command.refuse();
-        spawn(to == "entities" ? stream_to_entities(std::move(message))
-                               : stream(std::move(message), to == "topic"));
+        if (to == "handlers")
+            spawn(stream_to_handlers(std::move(message)));
+        else if (to == "entities")
+            spawn(stream_to_entities(std::move(message)));
+        else if (to == "handler" || to == "topic")
+            spawn(stream(std::move(message), to == "topic"));
+        else
+            command.refuse();
         report();
     }
 
@@ -86,6 +97,15 @@ private:
     void set_target(const std::string& host_port) {
         const Address& own = node_.address();
         target_ = Address::parse(fmt::format("{}://{}@{}", own.protocol, own.system, host_port)).value();
+        report();
+    }
+
+    void start_handlers() {
+        for (std::size_t i = 0; i < handler_count; ++i) {
+            const auto reader = std::make_shared<StreamReader>(arrivals_);
+            const auto read = [reader](const Delivery& message) { reader->read(message.text()); };
+            node_.receive(handler_path(i), read).value().detach();
+        }
         report();
     }
 
@@ -148,6 +168,26 @@ private:
                                        : node_.async_tell(recipient, tell, use_awaitable);
             const result<void> sent = co_await std::move(sending);
             check(sent);
+        }
+    }
+
+    /// Keeps the queue full, as a sender does that awaits nothing.
+    awaitable<void> stream_to_handlers(std::string message) {
+        std::vector<ActorAddress> recipients;
+        recipients.reserve(handler_count);
+        for (std::size_t i = 0; i < handler_count; ++i)
+            recipients.push_back(ActorAddress::of(target_, handler_path(i)).value());
+        for (MessageNumber count = 0;;) {
+            set_number(message, count / handler_count);
+            const TellResult told = node_.tell(recipients[count % handler_count], text(message));
+            if (told == TellResult::Queued) {
+                ++count;
+                continue;
+            }
+            if (told != TellResult::Full) fail(fmt::format("a tell was refused: {}", to_string(told)));
+            const Instant due = runtime_.monotonic_now() + pause_when_full;
+            const result<void> slept = co_await runtime_.sleep_until(due);
+            check(slept);
         }
     }
 

@@ -53,12 +53,14 @@ def _of_links(result: Result) -> dict[str, Row]:
 
     return {workload: [cell(name, links.MUSTER), f"plain TCP: {cell(name, links.TCP)}"]
             for workload, name in (("Ask beside a stream, 100 Mbit/s LAN", "beside"),
-                                   ("The same with `--pace-bursts`", "paced"))}
+                                   ("The same with `--pace-bursts`", "paced"),
+                                   ("The same with `--fair-queues`", "fair"))
+            if name in result["method"]["situations"]}
 
 
 # Each gives the cells of muster and of the peer, by workload.
 _MESSAGES = {patterns.NAME: _of_patterns, round_trips.NAME: _of_round_trips, durable.NAME: _of_durable,
-             links.NAME: _of_links}
+             links.NAME: _of_links, link_report.FAIR_PART: _of_links}
 QUESTIONS = (overview.NAME, *_MESSAGES)
 
 

@@ -25,7 +25,7 @@ from suite import links  # noqa: E402
 from suite.links import MUSTER, TCP, driver, emulation, report, workloads  # noqa: E402
 from suite.links.ends import Ends, Libraries  # noqa: E402
 from suite.links.network import NEAR, Link, open_network  # noqa: E402
-from suite.links.situations import SITUATIONS  # noqa: E402
+from suite.links.situations import SITUATIONS, WITH_FAIR_QUEUES  # noqa: E402
 from suite.rounds import Failed  # noqa: E402
 
 BUILD = None
@@ -110,8 +110,9 @@ class Tables(unittest.TestCase):
             (self.root / folder).mkdir(parents=True)
         shutil.copy(ROOT / 'bench/README.md', self.root / 'bench')
         (self.root / 'README.md').write_text('<!-- bench: messages -->\n| Ask beside a stream, 100 Mbit/s LAN |\n'
-                                             '<!-- bench: end -->')
-        (self.root / 'src/doc/performance.md').write_text('<!-- bench: links -->\n<!-- bench: end -->')
+                                             '| The same with `--fair-queues` |\n<!-- bench: end -->')
+        (self.root / 'src/doc/performance.md').write_text('<!-- bench: links -->\n<!-- bench: end -->\n'
+                                                          '<!-- bench: fair-links -->\n<!-- bench: end -->')
         (self.root / 'links.json').write_text(json.dumps(found))
         return tool('publish.py', '--root', self.root, self.root / 'links.json').stderr
 
@@ -123,8 +124,26 @@ class Tables(unittest.TestCase):
                            ('src/doc/performance.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
                            ('src/doc/performance.md', 'This host emulates 500 Mbit/s'),
                            ('bench/README.md', '| `leave` | 100 ms | 100 MB/s (100 to 100) | 200 MB/s ('),
+                           ('bench/README.md', '| `fair-tells` | 2 ms | 2.00 ms ('),
                            ('src/doc/charts/links.svg', 'plain TCP, 0.2 ms')):
             self.assertIn(text, (self.root / page).read_text('utf-8'))
+
+    def test_the_rows_with_fair_queues_are_published_without_the_others(self):
+        def other_rows(root):
+            return [row for row in (root / 'bench/README.md').read_text('utf-8').split('\n') if '| `leave` |' in row]
+
+        self.assertEqual(self.publish(result(situations=WITH_FAIR_QUEUES)), '')
+        self.assertIn('30 ms link |\n| The same with `--fair-queues` | 7.1.0 | 30.0 ms | plain TCP: 60.0 ms |',
+                      (self.root / 'README.md').read_text('utf-8'))
+        page = (self.root / 'src/doc/performance.md').read_text('utf-8')
+        self.assertIn('<!-- bench: links -->\n<!-- bench: end -->', page)
+        self.assertIn('| Ask beside plain tells to 1 000 handlers, with fair queues | 100 Mbit/s | 0.50 (', page)
+        self.assertEqual(other_rows(self.root), other_rows(ROOT))
+        self.assertEqual(list((self.root / 'src/doc/charts').iterdir()), [])
+
+    def test_each_table_needs_all_its_situations(self):
+        for situations in (WITH_FAIR_QUEUES[1:], [*WITH_FAIR_QUEUES, 'beside']):
+            self.assertIn('all situations and round trips', self.publish(result(situations=situations)))
 
     def test_a_part_of_the_table_is_not_published(self):
         self.assertIn('all situations and round trips', self.publish(result(round_trips=[30])))
@@ -168,16 +187,24 @@ class Programs(unittest.TestCase):
             with self.assertRaisesRegex(Failed, 'message 0 arrived in place of'):
                 receiver.await_status('its end', lambda _: False)
 
-    def test_only_a_paced_situation_changes_the_settings_of_the_nodes(self):
+    def test_plain_tells_reach_each_handler_in_order_through_a_full_queue(self):
+        with open_network(BUILD, Link(2, 500)) as network:
+            sender, receiver = Ends(network, BUILD, Libraries(BUILD, BUILD), setting='fair-queues').pair()
+            receiver.call('handlers')
+            sender.call('stream', 'handlers', workloads.MESSAGE_BYTES)
+            receiver.await_status('two tells each', lambda status: status['bytes'] > 2000 * workloads.MESSAGE_BYTES)
+
+    def test_only_a_paced_or_fair_situation_changes_the_settings_of_the_nodes(self):
         def settings(ends):
             variables = pathlib.Path(f'/proc/{ends.pair().sender.process.pid}/environ').read_text().split('\0')
             return {'settings': [one for one in variables if one.startswith('MUSTER_')]}
 
-        probes = {name: dataclasses.replace(SITUATIONS[name], workload=settings) for name in ('beside', 'paced')}
+        probes = {name: dataclasses.replace(SITUATIONS[name], workload=settings)
+                  for name in ('beside', 'paced', 'fair')}
         with mock.patch.dict(SITUATIONS, probes):
             found = driver.measure(BUILD, driver.Plan(list(probes), [2], [100], 1, quick=True), lambda _: None, None)
         self.assertEqual([found['runs'][f'{name}, 2 ms'][MUSTER][0]['settings'] for name in probes],
-                         [[], ['MUSTER_PACE_BURSTS=true']])
+                         [[], ['MUSTER_PACE_BURSTS=true'], ['MUSTER_FAIR_QUEUES=true']])
 
     def test_a_connection_counts_only_for_the_program_that_has_it(self):
         with open_network(BUILD, Link(2, 100)) as network:

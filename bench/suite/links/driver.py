@@ -100,7 +100,7 @@ def measure(build: Path, plan: Plan, say: Callable[[str], None], baseline: Optio
         situation, began = SITUATIONS[job.situation], time.monotonic()
         with open_network(build, situation.link(job.round_trip_ms, emulated["mbit"])) as network:
             ends = Ends(network, build, sides[job.side], number, _QUICK_TIME_SCALE if plan.quick else 1,
-                        situation.pace_bursts)
+                        situation.setting)
             return {**situation.workload(ends), "line": network.line.call("status"),
                     "seconds": time.monotonic() - began}
 

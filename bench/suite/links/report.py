@@ -6,9 +6,12 @@ from typing import Iterator, Sequence
 from .. import bars, series, spread
 from ..markdown import figure, table
 from ..series import Result
-from . import BASELINE_RECEIVES, BASELINE_SENDS, MUSTER, ROUND_TRIPS_MS, TCP, emulation
-from .situations import RATE, SITUATIONS, TIME, case_of
+from . import BASELINE_RECEIVES, BASELINE_SENDS, MUSTER, NAME, ROUND_TRIPS_MS, TCP, emulation
+from .situations import RATE, SITUATIONS, TIME, WITH_FAIR_QUEUES, WITHOUT_FAIR_QUEUES, case_of
 
+FAIR_PART = "fair-links"
+
+_PARTS = {NAME: WITHOUT_FAIR_QUEUES, FAIR_PART: WITH_FAIR_QUEUES}
 _LATE = "†"
 _TROUBLES = {"failed_asks": "Failed asks", "lost_states": "Lost states", "false_alarms": "False alarms"}
 _BETTER = {RATE: "more is better", TIME: "less is better"}
@@ -93,11 +96,16 @@ def _figures(result: Result) -> str:
                   for name, time in _cases(result)))
 
 
-def check_publishable(result: Result) -> None:
-    if set(_cases(result)) != {(name, time) for name in SITUATIONS for time in ROUND_TRIPS_MS}:
-        raise ValueError("the pages show all situations and round trips; run without --situation and --round-trips")
+def publishable_parts(result: Result) -> list[Result]:
+    """One result for the situations with fair-queues and one for the others, if measured. Raises ValueError."""
+    parts = {part: names for part, names in _PARTS.items() if set(names) & set(result["method"]["situations"])}
+    if set(_cases(result)) != {(name, time) for names in parts.values() for name in names for time in ROUND_TRIPS_MS}:
+        raise ValueError("the pages show all situations and round trips; run without --round-trips, "
+                         f"and either without --situation or with all of {', '.join(WITH_FAIR_QUEUES)}")
     if result["emulated"]["share"] < emulation.SHARE_MIN:
         raise ValueError(f"the host did not emulate {_link_rate(result, 'stream')}; run it again on a quiet machine")
+    return [{**result, "question": part, "method": {**result["method"], "situations": names}}
+            for part, names in parts.items()]
 
 
 def relative(result: Result) -> str:
@@ -126,4 +134,4 @@ def panels(result: Result) -> list[bars.Panel]:
                           situation.unit, found, [label for label in found if label.startswith(MUSTER)])
 
     measured = result["method"]["situations"]
-    return [panel(name) for name in (_CHARTED if len(measured) == len(SITUATIONS) else measured)]
+    return [panel(name) for name in (_CHARTED if set(measured) >= set(WITHOUT_FAIR_QUEUES) else measured)]

@@ -25,7 +25,7 @@ class Situation:
     loss_percent: float = 0
     skips_slow_start: bool = False
     tcp_as_in: str = ""  # the situation in which plain TCP does the same
-    pace_bursts: bool = False  # the setting of the nodes
+    setting: str = ""  # a boolean setting that the nodes have
 
     def link(self, round_trip_ms: float, mbit_max: int) -> Link:
         return Link(round_trip_ms, min(self.mbit or mbit_max, mbit_max), self.queue_ms_min, self.loss_percent,
@@ -35,7 +35,8 @@ class Situation:
 _STREAM = Situation("Stream to a handler", RATE, workloads.stream, 1, skips_slow_start=True, tcp_as_in="stream")
 _BESIDE = Situation("Ask beside a stream to a handler", TIME, workloads.asks_beside_stream, 0.2, mbit=100,
                     skips_slow_start=True, tcp_as_in="beside")
-_PACED = replace(_BESIDE, title="Ask beside a paced stream to a handler", pace_bursts=True)
+_PACED = replace(_BESIDE, title="Ask beside a paced stream to a handler", setting="pace-bursts")
+_FAIR = replace(_BESIDE, title="Ask beside a stream to a handler, with fair queues", setting="fair-queues")
 
 SITUATIONS = {
     "stream": _STREAM,
@@ -57,7 +58,19 @@ SITUATIONS = {
                        0.04),
     "pause-large": Situation("Ask of 1 MiB after small ones", TIME, partial(workloads.ask_after_pause, size=MIB), 0.04),
     "first": Situation("First ask to a member, with TLS", TIME, workloads.first_ask, 0.25),
+    "fair": _FAIR,
+    "fair-tells": replace(_FAIR, title="Ask beside plain tells to 1 000 handlers, with fair queues",
+                          workload=partial(workloads.asks_beside_stream, to="handlers")),
+    "fair-entities": replace(_FAIR, title="Ask beside a stream to entities, with fair queues",
+                             workload=partial(workloads.asks_beside_stream, to="entities")),
+    "fair-topic": replace(_FAIR, title="Ask beside a stream to a topic, with fair queues",
+                          workload=partial(workloads.asks_beside_stream, to="topic")),
+    "fair-rate": replace(_STREAM, title="Plain tells to 1 000 handlers, with fair queues", setting=_FAIR.setting,
+                         workload=partial(workloads.stream, to="handlers")),
 }
+# The pages show these in tables of their own, so they can be measured and published without the others.
+WITH_FAIR_QUEUES = [name for name, one in SITUATIONS.items() if one.setting == _FAIR.setting]
+WITHOUT_FAIR_QUEUES = [name for name in SITUATIONS if name not in WITH_FAIR_QUEUES]
 
 
 def case_of(name: str, round_trip_ms: float) -> str:

@@ -55,6 +55,8 @@ def _mb_per_s(first: Reply, last: Reply) -> float:
 
 def _warm_stream(ends: Ends, to: str, size: int) -> Pair:
     sender, receiver = pair = ends.pair()
+    if ends.libraries and to == "handlers":
+        receiver.call("handlers")
     if ends.libraries and to == "entities":
         receiver.call("entities", "host")
         sender.call("entities", "proxy")
