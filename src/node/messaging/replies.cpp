@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "replies.hpp"
 
+#include "base/incarnation_path.hpp"
 #include "outlet.hpp"
+#include "transport/route_queues.hpp"
 #include "via_path.hpp"
 #include "wire/tell_bytes.hpp"
+#include <algorithm>
+#include <bit>
 #include <string>
 #include <vector>
 
@@ -14,7 +18,7 @@ namespace {
 constexpr std::chrono::milliseconds reply_retry_interval{20};
 /// A route keeps its association from being forgotten.
 constexpr std::chrono::seconds reply_routes_kept_for{1};
-/// A queue below this fraction of the limit always accepts a reply, so one peer cannot exclude the others.
+/// A lane below this fraction of the limit always accepts a reply, so one peer cannot exclude the others.
 constexpr std::size_t reply_shares = 64;
 
 struct ReplyDropCause {
@@ -35,6 +39,16 @@ Error replier_stopped(const Address& to) {
     return {Errc::closed, to.to_string(), "this node has stopped", {}};
 }
 
+/// From 1 for frames up to 1 KiB, in steps of a factor of four. One step is where fragmentation begins.
+unsigned size_class_of(const Tell& reply) noexcept {
+    const std::size_t kibibytes = (wire::tell_frame_bytes(reply) - 1) / 1024;
+    return 1 + (static_cast<unsigned>(std::bit_width(kibibytes)) + 1) / 2;
+}
+
+NamedParty recipient_of_reply(const Tell& reply) noexcept {
+    return party_named(without_incarnation(wire::path_of(reply.target_path)));
+}
+
 } // namespace
 
 struct Replies::Waiting {
@@ -45,10 +59,40 @@ struct Replies::Waiting {
     Key key;
     KeptTell reply;
     Caller caller;
-    Holds holds;
+    std::optional<Holds> holds;
     Registration deadline;
-    std::optional<Queue::Position> place; ///< absent once it has left its queue
+    std::optional<Line::Position> place; ///< absent once it has left its queue
 };
+
+std::size_t Replies::LaneQueues::bytes() const noexcept {
+    std::size_t sum = 0;
+    for (const auto& [size_class, queue] : by_size_class) sum += queue.line.bytes();
+    return sum;
+}
+
+bool Replies::LaneQueues::is_pausing() const noexcept {
+    return std::ranges::any_of(by_size_class, [](const auto& one) { return one.second.pausing != 0; });
+}
+
+std::optional<unsigned> Replies::LaneQueues::class_of(NamedParty recipient) const noexcept {
+    for (const auto& [size_class, queue] : by_size_class)
+        if (queue.by_recipient.of(recipient) != 0) return size_class;
+    return std::nullopt;
+}
+
+/// A pause keeps a queue from growing, so the holds are near its end.
+std::vector<Replies::Holds> Replies::LaneQueues::take_holds() {
+    std::vector<Holds> taken;
+    for (auto& [size_class, queue] : by_size_class)
+        for (auto at = queue.line.end(); queue.pausing != 0;) {
+            std::optional<Holds>& holds = (*--at)->holds;
+            if (!holds) continue;
+            taken.push_back(std::move(*holds));
+            holds.reset();
+            --queue.pausing;
+        }
+    return taken;
+}
 
 Replies::Replies(NodeAccess node, Metrics& metrics, Duration timeout, std::size_t bytes_max)
     : node_(std::move(node)), timeout_(timeout), bytes_max_(bytes_max),
@@ -77,7 +121,7 @@ TellResult Replies::send(const Address& to, const Tell& reply, const Wait& wait,
         const Sender& transport = *node_.sender;
         if (transport.reply_locally(to, reply))
             told = TellResult::Queued;
-        else if (has_queue(to, reply)) // it must not overtake those: the first reply to an ask counts
+        else if (must_wait(to, reply))
             told = TellResult::Full;
         else if (peer && !transport.outlet() && !reply.manifest.starts_with("muster."))
             told = tell(*node_.transport, *peer, reply);
@@ -112,32 +156,72 @@ TellResult Replies::tell(ClusterTransport& transport, const UniqueAddress& peer,
     return told;
 }
 
-bool Replies::has_queue(const Address& to, const Tell& reply) const {
+/// The transport's own route, because a node with workers wraps those of its Sender.
+bool Replies::is_fair(const PeerLane& lane) const {
+    return lane.second != Lane::Priority &&
+           transport::may_have_fair_queues(node_.transport->route(lane.first));
+}
+
+bool Replies::must_wait(const Address& to, const Tell& reply) const {
     if (!has_queues_.load(std::memory_order_acquire)) return false;
-    const Key key{to, lane_of(reply)};
+    const PeerLane lane{to, lane_of(reply)};
+    {
+        const std::scoped_lock lock{mutex_};
+        const auto found = queues_.find(lane);
+        if (found == queues_.end()) return false;
+        const LaneQueues& queues = found->second;
+        if (queues.by_size_class.contains(size_class_of(reply)) || queues.class_of(recipient_of_reply(reply)))
+            return true;
+    }
+    return !is_fair(lane);
+}
+
+bool Replies::is_within_share(const PeerLane& lane, std::size_t more_bytes) const {
     const std::scoped_lock lock{mutex_};
-    return queues_.contains(key);
+    const auto found = queues_.find(lane);
+    const std::size_t own = found == queues_.end() ? 0 : found->second.bytes();
+    return has_share(own + more_bytes, bytes_ + more_bytes, bytes_max_);
+}
+
+bool Replies::has_room(std::size_t lane_bytes, std::size_t more_bytes) const noexcept {
+    return bytes_ + more_bytes <= bytes_max_ || lane_bytes < bytes_max_ / reply_shares;
 }
 
 bool Replies::enqueue(const Address& to, const Tell& reply, const Wait& wait) {
-    const Key key{to, lane_of(reply)};
-    const auto waiting = std::make_shared<Waiting>(key, KeptTell{reply}, wait.caller);
+    const PeerLane lane{to, lane_of(reply)};
+    const bool fair = is_fair(lane);
+    const NamedParty recipient = recipient_of_reply(reply);
+    const auto waiting = std::make_shared<Waiting>(Key{lane, fair ? size_class_of(reply) : any_size},
+                                                   KeptTell{reply}, wait.caller);
     // Nobody pauses a reply lane, so it always drains. Two nodes that paused each other while they waited for
     // room in any other lane could deadlock.
-    if (key.second == Lane::Reply && wait.pause) waiting->holds = wait.pause();
+    if (lane.second == Lane::Reply && wait.pause && !(fair && is_within_share(lane, waiting->bytes())))
+        waiting->holds = wait.pause();
 
     const std::scoped_lock lock{mutex_};
-    const auto found = queues_.find(key);
-    const bool is_first = found == queues_.end();
-    const bool has_share = (is_first ? 0 : found->second.bytes()) < bytes_max_ / reply_shares;
-    if (is_flushed_ || (bytes_ + waiting->bytes() > bytes_max_ && !has_share)) return false;
+    if (is_flushed_) return false;
+    Key& key = waiting->key;
+    bool is_first = true;
+    if (const auto found = queues_.find(lane); found != queues_.end()) {
+        const LaneQueues& queues = found->second;
+        // Nothing has slowed the requests down before the reply that begins a pause, so it is not dropped.
+        const bool begins_pause =
+            fair && waiting->holds && !queues.is_pausing() && queues.bytes() <= bytes_max_;
+        if (!begins_pause && !has_room(queues.bytes(), waiting->bytes())) return false;
+        key.size_class = queues.class_of(recipient).value_or(key.size_class);
+        is_first = !queues.by_size_class.contains(key.size_class);
+    } else if (!has_room(0, waiting->bytes())) {
+        return false;
+    }
     waiting->deadline = node_.call_after(wait.timeout.value_or(timeout_),
                                          [self = shared_from_this(), weak = std::weak_ptr{waiting}] {
                                              self->finish(weak.lock(), Drop::TimedOut);
                                          });
     if (is_first) pump_after({}, key);
-    Queue& queue = queues_.try_emplace(key, bytes_).first->second;
-    waiting->place = queue.emplace(queue.end(), waiting).position;
+    Queue& queue = queues_[lane].by_size_class.try_emplace(key.size_class, bytes_).first->second;
+    queue.by_recipient.add(recipient);
+    waiting->place = queue.line.emplace(queue.line.end(), waiting).position;
+    if (waiting->holds) ++queue.pausing;
     has_queues_.store(true, std::memory_order_release);
     waiting_bytes_.add(static_cast<std::int64_t>(waiting->bytes()));
     waited_.add();
@@ -154,10 +238,10 @@ void Replies::pump(const Key& key) {
         for (int i = 0; i < replies_per_iteration; ++i) {
             const WaitingPtr first = first_or_erase(key);
             if (!first) return;
-            const TellResult told = transport.tell(key.first, first->reply.view());
+            const TellResult told = transport.tell(key.to(), first->reply.view());
             if (told == TellResult::Full)
                 return transport.tell_when_room(
-                    key.first, first->reply.view(),
+                    key.to(), first->reply.view(),
                     [self = shared_from_this(), key, weak = std::weak_ptr{first}](TellResult result) {
                         self->on_room(key, weak.lock(), result);
                     });
@@ -169,10 +253,13 @@ void Replies::pump(const Key& key) {
 
 Replies::WaitingPtr Replies::first_or_erase(const Key& key) {
     const std::scoped_lock lock{mutex_};
-    const auto found = queues_.find(key);
+    const auto found = queues_.find(key.lane);
     if (found == queues_.end()) return nullptr;
-    if (!found->second.empty()) return found->second.front();
-    queues_.erase(found);
+    auto& queues = found->second.by_size_class;
+    if (const auto queue = queues.find(key.size_class); queue != queues.end() && !queue->second.line.empty())
+        return queue->second.line.front();
+    queues.erase(key.size_class);
+    if (queues.empty()) queues_.erase(found);
     has_queues_.store(!queues_.empty(), std::memory_order_release);
     return nullptr;
 }
@@ -189,15 +276,23 @@ void Replies::finish(const WaitingPtr& waiting, std::optional<Drop> drop) {
     node_.pass([&](net::Runtime&, const Sender&) {
         std::unique_lock lock{mutex_};
         if (!waiting || !waiting->place) return;
-        queues_.at(waiting->key).take(*waiting->place);
+        LaneQueues& queues = queues_.at(waiting->key.lane);
+        Queue& queue = queues.by_size_class.at(waiting->key.size_class);
+        queue.line.take(*waiting->place);
+        queue.by_recipient.remove(recipient_of_reply(waiting->reply.view()));
+        if (waiting->holds) --queue.pausing;
         waiting->place.reset();
+        const bool resumes =
+            !queues.by_size_class.contains(any_size) && has_share(queues.bytes(), bytes_, bytes_max_);
+        const std::vector<Holds> ended =
+            resumes ? queues.take_holds() : std::vector<Holds>{}; // outlives the lock
         const bool ends_flush = on_flushed_ && bytes_ == 0;
         is_flushed_ = is_flushed_ || ends_flush;
         lock.unlock();
 
         waiting_bytes_.add(-static_cast<std::int64_t>(waiting->bytes()));
         if (drop)
-            report(waiting->key.first, waiting->reply.view(), *drop, waiting->caller);
+            report(waiting->key.to(), waiting->reply.view(), *drop, waiting->caller);
         else if (waiting->caller)
             waiting->caller->complete({});
         // Not from here, which may be inside a call from the transport.
@@ -255,7 +350,9 @@ void Replies::end_flush() {
     {
         const std::scoped_lock lock{mutex_};
         is_flushed_ = true;
-        for (const auto& [key, queue] : queues_) left.insert(left.end(), queue.begin(), queue.end());
+        for (const auto& [lane, queues] : queues_)
+            for (const auto& [size_class, queue] : queues.by_size_class)
+                left.insert(left.end(), queue.line.begin(), queue.line.end());
     }
     for (const WaitingPtr& waiting : left) finish(waiting, Drop::Stopped);
     done();
@@ -264,14 +361,15 @@ void Replies::end_flush() {
 void Replies::close() {
     on_flushed_ = {};
     routes_.clear();
-    std::map<Key, Queue> left;
+    std::map<PeerLane, LaneQueues> left;
     {
         const std::scoped_lock lock{mutex_};
         left.swap(queues_);
     }
-    for (const auto& [key, queue] : left)
-        for (const WaitingPtr& waiting : queue)
-            if (waiting->caller) waiting->caller->complete(replier_stopped(key.first));
+    for (const auto& [lane, queues] : left)
+        for (const auto& [size_class, queue] : queues.by_size_class)
+            for (const WaitingPtr& waiting : queue.line)
+                if (waiting->caller) waiting->caller->complete(replier_stopped(lane.first));
 }
 
 } // namespace muster

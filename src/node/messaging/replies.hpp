@@ -2,6 +2,7 @@
 #pragma once
 /// Sends a node's replies. A reply that meets a full queue waits here; one that cannot be sent fails its ask.
 #include "asks.hpp"
+#include "base/ask_reserve.hpp"
 #include "base/waiting_line.hpp"
 #include "node_access.hpp"
 #include "reply_routes.hpp"
@@ -13,11 +14,15 @@
 #include <mutex>
 #include <optional>
 #include <utility>
+#include <vector>
 
 namespace muster {
 
 /// Waiting replies form one queue per peer and lane. Only the first of a queue is passed to
 /// ClusterTransport::tell_when_room, because that call has no deadline and cannot be withdrawn.
+///
+/// With fair-queues a lane has one queue per size class, so a reply waits only behind those of about its own
+/// size. All waiting replies to one recipient are in one queue, because the first reply to an ask counts.
 ///
 /// Any thread adds replies. Only the Runtime's thread removes them.
 class Replies : public std::enable_shared_from_this<Replies> {
@@ -30,8 +35,8 @@ public:
     };
     struct Wait {
         std::optional<Duration> timeout{}; ///< absent: the node's reply_timeout
-        std::function<Holds()> pause{};    ///< called inside send(), if the reply waits for the reply lane
-        Caller caller{};                   ///< of async_reply
+        std::function<Holds()> pause{}; ///< called inside send(), if the waiting reply has to stop requests
+        Caller caller{};                ///< of async_reply
     };
 
     Replies(NodeAccess node, Metrics& metrics, Duration timeout, std::size_t bytes_max);
@@ -52,15 +57,39 @@ public:
 private:
     using Lane = wire::Lane;
     enum class Drop : std::uint8_t { TooLarge, Full, TimedOut, NoRoute, Stopped };
-    using Key = std::pair<Address, Lane>;
+    using PeerLane = std::pair<Address, Lane>;
+    /// The size class of all replies without fair-queues.
+    static constexpr unsigned any_size = 0;
+    struct Key {
+        const Address& to() const noexcept { return lane.first; }
+        PeerLane lane;
+        unsigned size_class;
+    };
     struct Waiting;
     using WaitingPtr = std::shared_ptr<Waiting>;
-    using Queue = WaitingLine<WaitingPtr>;
+    using Line = WaitingLine<WaitingPtr>;
+    struct Queue {
+        explicit Queue(std::atomic<std::size_t>& total_bytes) noexcept : line(total_bytes) {}
+        Line line;
+        PartyHoldings<NamedParty> by_recipient; ///< how many of `line` each has
+        std::size_t pausing = 0;                ///< how many of `line` have Holds
+    };
+    struct LaneQueues {
+        std::size_t bytes() const noexcept;
+        bool is_pausing() const noexcept;
+        std::optional<unsigned> class_of(NamedParty recipient) const noexcept;
+        std::vector<Holds> take_holds();
+        std::map<unsigned, Queue> by_size_class; ///< never empty
+    };
 
     static Lane lane_of(const Tell& reply) noexcept;
     static Drop drop_of(TellResult result) noexcept;
     TellResult tell(ClusterTransport& transport, const UniqueAddress& peer, const Tell& reply);
-    bool has_queue(const Address& to, const Tell& reply) const;
+    /// Inside node_.pass(), and without mutex_.
+    bool is_fair(const PeerLane& lane) const;
+    bool must_wait(const Address& to, const Tell& reply) const;
+    bool is_within_share(const PeerLane& lane, std::size_t more_bytes) const;
+    bool has_room(std::size_t lane_bytes, std::size_t more_bytes) const noexcept;
     bool enqueue(const Address& to, const Tell& reply, const Wait& wait);
     void pump_after(Duration delay, const Key& key);
     void pump(const Key& key);
@@ -85,7 +114,7 @@ private:
 
     mutable std::mutex mutex_;
     /// A queue exists for as long as exactly one pump() or on_room() is pending for it.
-    std::map<Key, Queue> queues_;
+    std::map<PeerLane, LaneQueues> queues_;
     std::atomic<bool> has_queues_{false};
     std::atomic<std::size_t> bytes_{0};
     bool is_flushed_ = false;
