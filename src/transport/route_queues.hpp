@@ -6,6 +6,9 @@
 
 namespace muster::transport {
 
+/// A tell with a larger frame is fragmented, and takes no room from smaller ones.
+inline constexpr std::size_t unfragmented_bytes_max = 256 * 1024;
+
 /// Whether this node has fair-queues, and no handshake has shown that the peer lacks it. So it is also true
 /// before the first handshake, and for a node's route to itself.
 bool may_have_fair_queues(const TellRoute& route) noexcept;

@@ -118,8 +118,10 @@ TellResult Router::submit(Shard shard, const Outgoing& out) {
         const Sending sending{*this, shard};
         if (is_closed_) return TellResult::NoRoute;
         Path& path = used_path(shard);
-        placed = path.traffic->tells.empty() || out.is_urgent ? place(shard, path, out)
-                                                              : Placed{TellResult::Full, refused_backlog};
+        const bool is_next = path.traffic->tells.empty() || out.is_urgent ||
+                             (out.asker && is_or_follows_large_ask(path, out) &&
+                              path.traffic->tells_by_key.of(party_named(out.key)) == 0);
+        placed = is_next ? place(shard, path, out) : Placed{TellResult::Full, refused_backlog};
         if (placed.told == TellResult::Full && out.asker) [[unlikely]]
             placed = place_in_reserve(shard, path, out, placed);
         if (placed.told == TellResult::Full && !placed.is_lane_full) [[unlikely]]
@@ -136,6 +138,8 @@ Router::Path& Router::used_path(Shard shard) {
 }
 
 Router::Placed Router::place(Shard shard, Path& path, const Outgoing& out) {
+    if (is_or_follows_large_ask(path, out) && may_pass_buffer(*path.traffic, out.key)) [[unlikely]]
+        return send_or_wait(shard, path, out, false);
     if (path.owner && !path.owner->is_held && path.traffic->buffer.empty()) [[likely]] {
         if (has_room(path) || (out.is_urgent && has_reserve(path.traffic->sent))) [[likely]] {
             const TellResult told = path.owner->is_congested ? TellResult::Full : send(shard, path, out);
@@ -155,7 +159,7 @@ Router::Placed Router::place(Shard shard, Path& path, const Outgoing& out) {
 Router::Placed Router::place_in_reserve(Shard shard, Path& path, const Outgoing& out, Placed refusal) {
     Traffic& traffic = *path.traffic;
     const NamedParty key = party_named(out.key);
-    if (traffic.tells_by_key.of(key) != 0) return refusal;
+    if (traffic.tells_by_key.of(key) != 0 || traffic.has_waiting_ask(out.key)) return refusal;
     note_pause(shard, path);
     const bool is_routed = path.owner && !path.owner->is_held && traffic.buffer.empty();
     const bool is_buffered = !is_routed || traffic.is_paused || !send_deferred(path);
@@ -191,7 +195,7 @@ void Router::recount_reserve(Traffic& traffic) {
 
 /// Of one shard. Like its window, it shrinks once the whole group holds much.
 std::size_t Router::reserve_bytes(bool is_buffered) const noexcept {
-    const std::size_t buffered = buffered_bytes();
+    const std::size_t buffered = buffered_bytes_.load(std::memory_order_relaxed);
     const std::size_t held =
         unconfirmed_bytes_.load(std::memory_order_relaxed) + buffered - std::min(buffered, buffer_bytes_max_);
     const std::size_t bytes =
@@ -215,12 +219,22 @@ bool Router::is_too_large(const Outgoing& out) const noexcept {
 }
 
 /// A full window always has a receipt under way.
-bool Router::has_room(const Path& path) const noexcept {
+bool Router::has_window(const Path& path) const noexcept {
     const Unconfirmed& sent = path.traffic->sent;
     if (sent.size() >= limits::window_messages) return false;
     if (sent.bytes() < 2 * receipt_bytes_) return true;
     return sent.bytes() < limits::window_bytes &&
            sent.bytes() + unconfirmed_bytes_.load(std::memory_order_relaxed) < limits::unconfirmed_bytes_max;
+}
+
+/// Large asks may fill a window alone, so the other messages have a reserve beside them.
+bool Router::has_room(const Path& path) const noexcept {
+    if (has_window(path)) [[likely]]
+        return true;
+    const Traffic& traffic = *path.traffic;
+    const std::size_t large = traffic.large ? traffic.large->sent.bytes() : 0;
+    return large != 0 && traffic.sent.size() < limits::window_messages &&
+           traffic.sent.bytes() - large < std::max(reserve_bytes(false), 2 * receipt_bytes_);
 }
 
 std::uint64_t Router::open_ask(Path& path, const Outgoing& out) {
@@ -251,8 +265,9 @@ TellResult Router::send(Shard shard, Path& path, const Outgoing& out) {
     Traffic& traffic = *path.traffic;
     const std::size_t unasked_bytes = traffic.unasked_bytes + Unconfirmed::bytes_of(routed, envelope);
     envelope.stamp = path.stamp;
-    envelope.wants_receipt =
-        traffic.unasked_messages + 1 >= limits::messages_per_receipt || unasked_bytes >= receipt_bytes_;
+    envelope.wants_receipt = out.wants_receipt ||
+                             traffic.unasked_messages + 1 >= limits::messages_per_receipt ||
+                             unasked_bytes >= receipt_bytes_;
     if (is_large_payload(envelope.payload)) [[unlikely]] {
         const Slice large = out.large_payload();
         routed.payload = traffic.sent.add_shared(routed, envelope, large);
@@ -345,7 +360,9 @@ std::size_t Router::drop_buffered() {
         Traffic& traffic = *path.traffic;
         send_deferred(path);
         buffered += static_cast<std::size_t>(std::ranges::distance(traffic.buffer));
-        if (path.local) take_back(path);
+        for (; traffic.has_waiting_asks(); ++buffered)
+            dropped.splice(dropped.end(), traffic.large->take(traffic.large->waiting.begin()));
+        if (path.local) take_back(shard, path);
         abandon(traffic);
         traffic.feed = nullptr;
         dropped.splice(dropped.end(), traffic.buffer.take_all());
@@ -394,6 +411,14 @@ void Router::check(Shard shard) const {
                   "the totals of the group include each shard");
     MUSTER_ENSURE(traffic.tells_by_key.total() == traffic.tells.size(),
                   "each waiting tell counts for its key");
+    if (const LargeAsks* const large = traffic.large.get()) {
+        MUSTER_ENSURE(large->sent.bytes() <= traffic.sent.bytes(),
+                      "a large ask counts until it is confirmed");
+        MUSTER_ENSURE(large->by_key.total() == large->waiting.size(), "each waiting ask counts for its key");
+        const std::scoped_lock lock{mutex_};
+        MUSTER_ENSURE(large->waiting.empty() || waiting_asks_.contains(shard),
+                      "tend() visits every shard that has waiting asks");
+    }
     if (traffic.tells.empty()) return;
     const std::scoped_lock lock{mutex_};
     MUSTER_ENSURE(waiting_.contains(shard), "tend() visits every shard that has waiting tells");

@@ -10,6 +10,8 @@
 ///  - The *buffer* holds accepted messages without a number, while the shard has no running owner or no room.
 ///  - *Waiting tells* are not accepted yet: their callers wait for room.
 ///
+/// With fair-queues, other keys pass a large ask that waits for room (router_asks.cpp).
+///
 /// A shard is *busy* from its first message until a *scan* finds its line empty. A *probe* asks the owner of
 /// a quiet window for a receipt. Each line is under its shard's mutex. Only the node's loop changes routes.
 ///
@@ -23,7 +25,9 @@
 #include "base/waiting_line.hpp"
 #include "host_queue.hpp"
 #include "mailbox/inbox.hpp"
+#include "sent_large_asks.hpp"
 #include "unconfirmed.hpp"
+#include <array>
 #include <map>
 #include <muster/sharding/shard_group.hpp>
 #include <set>
@@ -61,7 +65,8 @@ public:
     void set_misfit(const std::string& why);
     /// After close(). Also forgets the unconfirmed messages. Returns how many buffered ones were dropped.
     std::size_t drop_buffered();
-    std::size_t buffered_bytes() const noexcept { return buffered_bytes_.load(std::memory_order_relaxed); }
+    /// With the large asks that wait for room.
+    std::size_t buffered_bytes() const noexcept { return buffered_bytes_ + waiting_ask_bytes_; }
     bool is_closed() const noexcept { return is_closed_ || fork_stamp_.is_orphaned(); }
     bool has_unconfirmed() const;
     bool has_owner(std::size_t shard) const {
@@ -102,6 +107,11 @@ private:
         std::atomic<bool> is_held{false};      ///< see Router::hold()
         /// A tell has waited for the congested lane in vain, and no buffer has been flushed to it since.
         std::atomic<bool> is_stalled{false};
+        /// Large asks wait for the transport, and get its room before later ones. By whether they are
+        /// fragmented.
+        std::array<std::atomic<bool>, 2> is_awaited_by_asks{};
+        SentLargeAsks::HostBytes unfragmented_ask_bytes; ///< set with `route`
+        bool is_turn_of_buffers = false; ///< they alternate with large asks; the Runtime's thread
     };
     /// Holds a shard's mutex, and then lets its loop handle the local messages.
     class Sending {
@@ -134,6 +144,7 @@ private:
         Instant deadline;
         Margins margins = Margins::No;
         bool is_urgent = false;
+        bool wants_receipt = false;
         std::size_t reserved_bytes = 0; ///< what it counts in Traffic::asks
     };
     struct Waiting {
@@ -159,12 +170,29 @@ private:
     };
     using Buffer = WaitingLine<Waiting>;
     using WaitingTells = WaitingLine<WaitingTell>;
+    /// Of one shard.
+    struct LargeAsks {
+        explicit LargeAsks(std::atomic<std::size_t>& total_bytes) : waiting(total_bytes) {}
+        void add(Buffer::Position before, const Outgoing& out);
+        Buffer::Items take(Buffer::Position position);
+
+        SentLargeAsks sent;
+        Buffer waiting;                   ///< with the later messages to their keys
+        PartyHoldings<NamedParty> by_key; ///< how many of `waiting` each key has
+        std::size_t tell_bytes = 0;       ///< of the tells among `waiting`
+    };
     /// Of a shard that has had messages. Its unconfirmed ones are the oldest, then come the buffered ones,
     /// and then the waiting tells.
     struct Traffic {
         explicit Traffic(Router& router) noexcept
             : sent(router.first_sequence_), buffer(router.buffered_bytes_), tells(router.waiting_bytes_) {}
-        bool is_empty() const noexcept { return sent.size() == 0 && buffer.empty() && tells.empty(); }
+        bool is_empty() const noexcept {
+            return sent.size() == 0 && buffer.empty() && tells.empty() && !has_waiting_asks();
+        }
+        bool has_waiting_asks() const noexcept { return large && !large->waiting.empty(); }
+        bool has_waiting_ask(std::string_view key) const noexcept {
+            return has_waiting_asks() && large->by_key.of(party_named(key)) != 0;
+        }
 
         Unconfirmed sent;
         /// The newest remote ask that has its reply. Made for the first one, and shared with those that wait.
@@ -187,6 +215,7 @@ private:
         bool has_probe = false;
         PartyHoldings<NamedParty> tells_by_key; ///< how many of `tells` each key has
         std::unique_ptr<AskReserve> asks; ///< made for the first ask without room; by the numbers of `sent`
+        std::unique_ptr<LargeAsks> large; ///< made for the first one
     };
     struct Path {
         HostRoute* owner = nullptr; ///< of the tenure
@@ -197,11 +226,11 @@ private:
     struct alignas(64) Stripe {
         mutable BriefMutex mutex;
     };
-    enum class Flushed : std::uint8_t { All, UntilWindow, UntilLane };
+    enum class Flushed : std::uint8_t { All, UntilWindow, UntilLane, UntilAsks };
     /// What became of a message.
     struct Placed {
         TellResult told = TellResult::Queued;
-        const char* counter = nullptr; ///< of a refusal, unless the transport has counted it
+        const char* counter = nullptr; ///< of a wait, or of a refusal that the transport has not counted
         bool is_lane_full = false;
     };
     static constexpr const char* refused_too_large = "transport.tells.refused.too_large";
@@ -228,7 +257,7 @@ private:
     void flush_all(Instant now);
     Flushed flush(Shard shard, Instant now, std::size_t& budget);
     void expire(Instant now);
-    void scan();
+    void scan(Instant now);
     /// Lets the Runtime's thread send what waits for the shard.
     void flush_soon(Shard shard);
     /// On the shard's loop: handles its oldest message, and says whether more are ready.
@@ -255,6 +284,29 @@ private:
     bool enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& caller);
     void delist_if_empty(Shard shard, const Traffic& traffic);
 
+    // Large asks (router_asks.cpp).
+    /// The hosts that have no room for fragmented asks (true), or for others. Its order has no effect.
+    using FullQueues = std::set<std::pair<HostRoute*, bool>>;
+    /// The shards take turns. Says whether some must be tried again.
+    bool send_waiting_asks(Instant now);
+    // The shard's mutex is held for the rest.
+    /// Whether it is too large for the reserve, and may wait instead.
+    static bool is_large_ask(const Path& path, const Outgoing& out) noexcept;
+    static bool is_or_follows_large_ask(const Path& path, const Outgoing& out) noexcept {
+        return (out.asker && is_large_ask(path, out)) || path.traffic->has_waiting_ask(out.key);
+    }
+    static bool may_pass_buffer(const Traffic& traffic, std::string_view key) noexcept;
+    /// For a message that is or follows a large ask. `is_accepted`: it comes from the buffer.
+    Placed send_or_wait(Shard shard, Path& path, const Outgoing& out, bool is_accepted);
+    bool has_room_to_wait(const LargeAsks& large, const Outgoing& out, bool is_accepted) const noexcept;
+    void add_waiting_ask(Shard shard, LargeAsks& large, Buffer::Position before, const Outgoing& out);
+    Placed send_large_ask(Shard shard, Path& path, const Outgoing& out);
+    /// False if it has to wait on.
+    bool send_oldest_waiting(Shard shard, Path& path, Instant now, FullQueues& full);
+    /// Drops those that have timed out or were cancelled. Returns the next deadline.
+    Instant expire_waiting_asks(Shard shard, Path& path, Instant now);
+    Error no_room_for_ask(Shard shard, const Path& path) const;
+
     // The shard's mutex is held.
     Path& used_path(Shard shard);
     Placed place(Shard shard, Path& path, const Outgoing& out);
@@ -263,6 +315,8 @@ private:
     /// After asks have left the middle of the buffer.
     static void recount_reserve(Traffic& traffic);
     std::size_t reserve_bytes(bool is_buffered) const noexcept;
+    bool has_window(const Path& path) const noexcept;
+    /// For any message but a large ask.
     bool has_room(const Path& path) const noexcept;
     /// A local shard sends no receipt to say that it is paused.
     static void note_pause(Shard shard, Path& path) noexcept;
@@ -285,7 +339,7 @@ private:
     void forget_replied(Traffic& traffic);
     void recharge(Traffic& traffic) noexcept;
     void abandon(Traffic& traffic);
-    void take_back(Path& path);
+    void take_back(Shard shard, Path& path);
     void set_route(Shard shard, HostRoute* owner, const Redirection& to, HostQueue* local);
     void probe(Shard shard, Path& path);
     void flush_later(Shard shard, Path& path);
@@ -307,15 +361,19 @@ private:
     const ForkStamp fork_stamp_{};
     alignas(64) std::atomic<std::size_t> buffered_bytes_{0};
     std::atomic<std::size_t> waiting_bytes_{0};
+    std::atomic<std::size_t> waiting_ask_bytes_{0};
     std::atomic<std::size_t> unconfirmed_bytes_{0}; ///< updated with each receipt and request for one
 
     alignas(64) std::vector<Stripe> stripes_; ///< a power of two
     std::vector<UsedShards> used_by_worker_;  ///< by worker
     std::vector<Path> paths_;                 ///< each under mutex_of() its shard
 
-    mutable std::mutex mutex_; ///< of the next five; taken after a shard's
+    mutable std::mutex mutex_; ///< of the next seven; taken after a shard's
     std::set<Shard> busy_;     ///< includes all that have buffered or unconfirmed messages
     std::set<Shard> waiting_;  ///< those that have waiting tells
+    /// Includes all that have waiting asks. The one with the lowest number sends next.
+    std::map<Shard, std::uint64_t> waiting_asks_;
+    std::uint64_t last_ask_turn_ = 0;
     Instant next_deadline_ = Instant::max();
     std::optional<Error> closed_by_;
     std::string misfit_; ///< only the Runtime's thread writes it
@@ -326,6 +384,7 @@ private:
     std::set<HostRoute*> congested_; ///< its order has no effect
     Instant scan_at_ = Instant::max();
     Instant expire_not_before_{};
+    bool had_waiting_asks_ = false; ///< so a host may still be marked as awaited
 };
 
 } // namespace muster::sharding

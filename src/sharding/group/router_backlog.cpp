@@ -21,10 +21,13 @@ std::optional<detail::Backlog> Router::sample_backlog(Shard shard) {
     Traffic& traffic = *path.traffic;
     traffic.has_probe = !is_closed_ && (traffic.refused != 0 || !traffic.tells.empty() || !has_room(path));
     if (!traffic.has_probe) return std::nullopt;
+    const Buffer* const asks = traffic.large ? &traffic.large->waiting : nullptr;
     return detail::Backlog{.kind = detail::Backlog::Kind::Shard,
                            .name = std::to_string(shard) + " of " + name_,
-                           .messages = traffic.sent.size() + traffic.buffer.size() + traffic.tells.size(),
-                           .bytes = traffic.sent.bytes() + traffic.buffer.bytes() + traffic.tells.bytes(),
+                           .messages = traffic.sent.size() + traffic.buffer.size() + traffic.tells.size() +
+                                       (asks ? asks->size() : 0),
+                           .bytes = traffic.sent.bytes() + traffic.buffer.bytes() + traffic.tells.bytes() +
+                                    (asks ? asks->bytes() : 0),
                            .dropped = std::exchange(traffic.refused, 0)};
 }
 

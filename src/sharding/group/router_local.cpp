@@ -67,7 +67,8 @@ bool Router::serve(Shard shard, HostQueue& queue, const mail::Caller& caller) {
     std::memcpy(copy.data(), traffic.sent.oldest().data(), copy.size());
     forget(traffic, traffic.sent.confirmed() + 1);
     const bool has_more = traffic.is_scheduled = traffic.sent.size() > 0;
-    const bool is_room_awaited = !traffic.buffer.empty() || !traffic.tells.empty();
+    const bool is_room_awaited =
+        !traffic.buffer.empty() || !traffic.tells.empty() || traffic.has_waiting_asks();
     if (checks_invariants) check(shard);
     lock.unlock();
 

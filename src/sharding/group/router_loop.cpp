@@ -69,6 +69,7 @@ Router::HostRoute* Router::resolve(NodeId node) {
         peer.node = node;
         peer.route = node_.route(peer.target.node());
         peer.paced = detail::PacedTarget::of(peer.route);
+        peer.unfragmented_ask_bytes = std::make_shared<std::atomic<std::size_t>>(0);
     }
     return peer.route ? &peer : nullptr;
 }
@@ -96,7 +97,7 @@ void Router::set_route(Shard shard, HostRoute* owner, const Redirection& to, Hos
         if (!path.local && to.is_lost) abandon(*traffic);
         if (!path.local) forget(*traffic, std::min(to.handled, traffic->sent.last()));
         if (traffic->sent.size() > 0) node_.count("sharding.messages.resent", traffic->sent.size());
-        take_back(path);
+        take_back(shard, path);
         MUSTER_ENSURE(traffic->sent.size() == 0 && traffic->deferred_bytes == 0 &&
                           traffic->charged_bytes == 0,
                       "a new route begins with an empty window");
@@ -127,7 +128,7 @@ bool Router::confirm_from(NodeId host, const Receipt& receipt) {
 
     if (has_buffered)
         flush_soon(receipt.shard);
-    else if (waiting_bytes_ != 0 || is_closed_) // the tells of any shard, or a leave
+    else if (waiting_bytes_ != 0 || waiting_ask_bytes_ != 0 || is_closed_) // of any shard, or a leave
         wake_();
     return true;
 }
@@ -145,6 +146,7 @@ bool Router::take_receipt(Path& path, const Receipt& receipt) {
 void Router::forget(Traffic& traffic, std::uint64_t sequence) {
     if (sequence <= traffic.sent.confirmed()) return;
     traffic.sent.confirm(sequence);
+    if (traffic.large) traffic.large->sent.confirm(sequence);
     traffic.quiet_scans = 0;
     traffic.deferred_bytes = std::min(traffic.deferred_bytes, traffic.sent.records().size());
     if (traffic.sent.size() == 0) traffic.unasked_messages = traffic.unasked_bytes = 0;
@@ -169,9 +171,10 @@ void Router::abandon(Traffic& traffic) {
 
 /// They were accepted, so they return to the buffer even beyond its limit. Large payloads are copied too,
 /// because the transport may still send their margins to the previous owner.
-void Router::take_back(Path& path) {
+void Router::take_back(Shard shard, Path& path) {
     Traffic& traffic = *path.traffic;
     const auto younger = traffic.buffer.begin();
+    const auto younger_ask = traffic.large ? traffic.large->waiting.begin() : Buffer::Position{};
     for (auto records = traffic.sent.records(); !records.empty();) {
         Tell tell = Unconfirmed::pop(records);
         const Envelope envelope = Envelope::read(tell.payload).value();
@@ -180,8 +183,12 @@ void Router::take_back(Path& path) {
         const bool is_ask = tell.ask.value != 0;
         const auto [asker, deadline] =
             is_ask ? node_.withdraw_ask(tell.ask.value) : std::pair{Asker{}, Instant::max()};
-        if (asker || !is_ask)
-            note_buffered(traffic.buffer.emplace(younger, Outgoing{envelope.key, tell, asker, {}, deadline}));
+        if (is_ask && !asker) continue;
+        const Outgoing out{envelope.key, tell, asker, {}, deadline};
+        if (traffic.has_waiting_ask(out.key))
+            add_waiting_ask(shard, *traffic.large, younger_ask, out);
+        else
+            note_buffered(traffic.buffer.emplace(younger, out));
     }
     forget(traffic, traffic.sent.last());
 }
@@ -224,16 +231,23 @@ Router::Flushed Router::flush(Shard shard, Instant now, std::size_t& budget) {
         if (next.asker && !next.asker->is_over() && next.deadline <= now)
             next.asker->complete(no_owner(shard, "it had no running owner, so the ask was not handled"));
         if (!next.asker || !next.asker->is_over()) {
-            const bool has_window = has_room(path);
             const Outgoing out{next.key, next.tell.view(), next.asker, now, next.deadline, next.margins()};
-            const TellResult told = has_window ? send(shard, path, out) : TellResult::Full;
+            const bool fits = has_room(path);
+            TellResult told = TellResult::Full;
+            if (is_or_follows_large_ask(path, out)) [[unlikely]] {
+                told = send_or_wait(shard, path, out, true).told;
+                if (told == TellResult::Full) return Flushed::UntilAsks;
+            } else if (fits) {
+                told = send(shard, path, out);
+            }
             if (told == TellResult::Full) {
-                if (has_window || !traffic.is_paused)
+                if (fits || !traffic.is_paused)
                     traffic.closes_at = std::min(traffic.closes_at, now + congested_buffer_closes_after);
-                return has_window ? Flushed::UntilLane : Flushed::UntilWindow;
+                return fits ? Flushed::UntilLane : Flushed::UntilWindow;
             }
             if (told != TellResult::Queued) node_.count("sharding.messages.dropped.unsendable");
             path.owner->is_stalled.store(false, std::memory_order_relaxed);
+            path.owner->is_turn_of_buffers = false;
         }
         budget -= std::min<std::size_t>(budget, 1);
     }
@@ -276,6 +290,7 @@ void Router::expire(Instant now) {
             expired.emplace_back(shard, waiting.asker);
             return true;
         });
+        next = std::min(next, expire_waiting_asks(shard, paths_[shard], now));
         if (traffic.asks && !taken.empty()) recount_reserve(traffic);
         if (traffic.buffer.empty()) traffic.closes_at = Instant::max();
         if (checks_invariants) check(shard);
@@ -303,7 +318,7 @@ void Router::probe(Shard shard, Path& path) {
         traffic.probed = envelope.sequence;
 }
 
-void Router::scan() {
+void Router::scan(Instant now) {
     for (const Shard shard : busy_shards()) {
         const std::scoped_lock lock{mutex_of(shard)};
         Path& path = paths_[shard];
@@ -312,10 +327,12 @@ void Router::scan() {
         const std::size_t unconfirmed = traffic.sent.size();
         forget_replied(traffic);
         if (traffic.sent.size() < unconfirmed && !traffic.buffer.empty()) flushing_.insert(shard);
+        expire_waiting_asks(shard, path, now); // frees the room of cancelled ones
         if (traffic.is_empty()) {
             traffic.is_busy = false;
             traffic.feed = nullptr;
             traffic.asks = nullptr;
+            traffic.large = nullptr;
             traffic.sent.trim(0);
             const std::scoped_lock busy_lock{mutex_};
             busy_.erase(shard);
@@ -330,12 +347,13 @@ void Router::scan() {
 Instant Router::tend(Instant now) {
     MUSTER_ENSURE(is_on_loop_or_ended(node_), "only the node's loop flushes buffers");
     expire(now);
+    const bool retries_asks = send_waiting_asks(now);
     flush_all(now);
     const bool admits_more = admit_all(now);
     if (now >= scan_at_) {
         scan_at_ = Instant::max();
         expire_tells(now); // frees the room of cancelled ones
-        scan();
+        scan(now);
     }
     const std::scoped_lock lock{mutex_};
     if (busy_.empty()) next_deadline_ = Instant::max();
@@ -343,6 +361,7 @@ Instant Router::tend(Instant now) {
     if (admits_more) return now;
     if (!congested_.empty()) return now + congestion_retry_after;
     if (!flushing_.empty()) return now;
+    if (retries_asks) return now + congestion_retry_after;
     return std::min(scan_at_, std::max(next_deadline_, expire_not_before_));
 }
 
