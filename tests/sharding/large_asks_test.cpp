@@ -117,7 +117,7 @@ protected:
         EXPECT_TRUE(small.errors.empty());
     }
     void get_files(std::size_t count, std::size_t bytes = file_bytes) {
-        for (std::size_t i = 0; i < count; ++i) get(bytes, large);
+        for (std::size_t i = 0; i < count; ++i, world->run_for(1ms)) get(bytes, large);
         finish_beside([this] {
             get(10, small);
             waiting_reply_bytes =
@@ -189,16 +189,24 @@ TEST_F(FairReplies, TheFirstReplyToAnAskCounts) {
 
 TEST_F(FairReplies, RequestsPauseOnlyWhileTheShareIsExceeded) {
     start({.waiting_reply_bytes_max = 21 * file_bytes});
-    get_files(17);
+    get_files(16);
     EXPECT_EQ(waiting_reply_bytes / std::int64_t{file_bytes}, 11);
     EXPECT_LT(small.slowest_ms, 600) << "the pause does not last until all eleven are sent";
 }
 
 TEST_F(FairReplies, TheOneThatBeginsAPauseMayExceedTheLimit) {
     start({.waiting_reply_bytes_max = 3 * file_bytes});
-    for (const std::size_t files : {4U, 1U, 3U, 1U, 3U}) get(files * file_bytes, large);
+    for (const std::size_t files : {4U, 1U, 5U}) get(files * file_bytes, large);
     finish_beside([this] { get(10, small); });
-    EXPECT_EQ(large.replies, 5U);
+    EXPECT_EQ(large.replies, 3U);
+}
+
+TEST_F(FairReplies, TheShareTakesNoRoomFromABatchOfRequests) {
+    start({.waiting_reply_bytes_max = 9 * file_bytes});
+    for (int batch = 0; batch < 2; ++batch, world->run_for(10ms))
+        for (int i = 0; i < 8; ++i) get(file_bytes, large);
+    finish_beside([this] { get(10, small); });
+    EXPECT_EQ(large.replies, 16U);
 }
 
 TEST_F(FairLargeAsks, FragmentedOnesWaitAndCauseNoRefusal) {

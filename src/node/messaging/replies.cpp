@@ -204,10 +204,13 @@ bool Replies::enqueue(const Address& to, const Tell& reply, const Wait& wait) {
     bool is_first = true;
     if (const auto found = queues_.find(lane); found != queues_.end()) {
         const LaneQueues& queues = found->second;
-        // Nothing has slowed the requests down before the reply that begins a pause, so it is not dropped.
-        const bool begins_pause =
-            fair && waiting->holds && !queues.is_pausing() && queues.bytes() <= bytes_max_;
-        if (!begins_pause && !has_room(queues.bytes(), waiting->bytes())) return false;
+        // A pause acts only after the current batch of requests. Their replies get the room that they would
+        // have had without a share, which takes at most half of the limit.
+        const std::size_t all = bytes_ + waiting->bytes();
+        const bool is_excused = fair && waiting->holds &&
+                                (all - std::min(all, bytes_max_ / 2) <= bytes_max_ ||
+                                 (!queues.is_pausing() && queues.bytes() <= bytes_max_));
+        if (!is_excused && !has_room(queues.bytes(), waiting->bytes())) return false;
         key.size_class = queues.class_of(recipient).value_or(key.size_class);
         is_first = !queues.by_size_class.contains(key.size_class);
     } else if (!has_room(0, waiting->bytes())) {
