@@ -62,6 +62,22 @@ TEST_P(OrderAcrossRecipients, ANoticeFollowsTheFragmentedTellsOfAStreamButNoLate
     expect_notice_behind_what_was_sent(0);
 }
 
+TEST_P(OrderAcrossRecipients, ANoticeFollowsRepliesThatWaitForRoom) {
+    const auto reply_much = [this](const Delivery& request) {
+        for (int i = 0; i < 50; ++i)
+            offer("/user/client", 65'536, [&](const Tell& one) {
+                request.async_reply(one, 10s, [](const result<void>&) {});
+                return true;
+            });
+    };
+    kept.push_back(sender().receive("/user/files", reply_much).value());
+    watch_sender();
+    const ActorAddress client = actor("/user/client");
+    receiver().tell((*world)[1].address, {.target_path = "/user/files", .sender_path = client.text()});
+    ASSERT_TRUE(world->run_until([this] { return all_sent != 0; }, 1s));
+    expect_notice_behind_what_was_sent(0);
+}
+
 TEST_P(OrderAcrossRecipients, ANoticeFollowsAFragmentedReply) {
     const std::string file(1'000'000, 'x');
     const auto reply_and_end = [&](const Delivery& ask) {

@@ -62,6 +62,8 @@ struct Replies::Waiting {
     std::optional<Holds> holds;
     Registration deadline;
     std::optional<Line::Position> place; ///< absent once it has left its queue
+    std::uint64_t number = 0;            ///< in the order of enqueue()
+    bool is_offered = false;             ///< it waits for room in the transport; Runtime's thread
 };
 
 std::size_t Replies::LaneQueues::bytes() const noexcept {
@@ -222,6 +224,7 @@ bool Replies::enqueue(const Address& to, const Tell& reply, const Wait& wait) {
                                          });
     if (is_first) pump_after({}, key);
     Queue& queue = queues_[lane].by_size_class.try_emplace(key.size_class, bytes_).first->second;
+    waiting->number = enqueued_++;
     queue.by_recipient.add(recipient);
     waiting->place = queue.line.emplace(queue.line.end(), waiting).position;
     if (waiting->holds) ++queue.pausing;
@@ -229,6 +232,25 @@ bool Replies::enqueue(const Address& to, const Tell& reply, const Wait& wait) {
     waiting_bytes_.add(static_cast<std::int64_t>(waiting->bytes()));
     waited_.add();
     return true;
+}
+
+std::uint64_t Replies::waited() const {
+    const std::scoped_lock lock{mutex_};
+    return enqueued_;
+}
+
+bool Replies::holds_back(const Address& to, std::uint64_t count) const {
+    if (!has_queues_.load(std::memory_order_acquire)) return false;
+    const std::scoped_lock lock{mutex_};
+    for (const Lane lane : wire::all_lanes) {
+        const auto found = queues_.find({to, lane});
+        if (found == queues_.end()) continue;
+        for (const auto& [size_class, queue] : found->second.by_size_class) {
+            const auto next = std::ranges::find(queue.line, false, &Waiting::is_offered);
+            if (next != queue.line.end() && (*next)->number < count) return true;
+        }
+    }
+    return false;
 }
 
 void Replies::pump_after(Duration delay, const Key& key) {
@@ -242,6 +264,7 @@ void Replies::pump(const Key& key) {
             const WaitingPtr first = first_or_erase(key);
             if (!first) return;
             const TellResult told = transport.tell(key.to(), first->reply.view());
+            first->is_offered = true;
             if (told == TellResult::Full)
                 return transport.tell_when_room(
                     key.to(), first->reply.view(),
@@ -268,6 +291,7 @@ Replies::WaitingPtr Replies::first_or_erase(const Key& key) {
 }
 
 void Replies::on_room(const Key& key, const WaitingPtr& offered, TellResult result) {
+    if (offered) offered->is_offered = false;
     if (result == TellResult::Full || result == TellResult::Unreachable)
         return pump_after(reply_retry_interval, key);
     finish(offered, result == TellResult::Queued ? std::nullopt : std::optional{drop_of(result)});

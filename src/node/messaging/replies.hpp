@@ -54,6 +54,11 @@ public:
     /// Releases everything. Called after the node's gate has closed.
     void close();
 
+    /// How many replies have ever had to wait.
+    std::uint64_t waited() const;
+    /// Whether one of the first `count` of them is for `to`, and has yet to reach the transport.
+    bool holds_back(const Address& to, std::uint64_t count) const;
+
 private:
     using Lane = wire::Lane;
     enum class Drop : std::uint8_t { TooLarge, Full, TimedOut, NoRoute, Stopped };
@@ -117,6 +122,7 @@ private:
     std::map<PeerLane, LaneQueues> queues_;
     std::atomic<bool> has_queues_{false};
     std::atomic<std::size_t> bytes_{0};
+    std::uint64_t enqueued_ = 0;
     bool is_flushed_ = false;
 
     UniqueFunction<void()> on_flushed_; ///< Runtime's thread

@@ -199,6 +199,7 @@ void WatchService::end_watches_once_handled(const UniqueAddress& node) {
 }
 
 void WatchService::on_removed(const UniqueAddress& node) {
+    replies_before_notice_.erase(node);
     if (!actor_watches_.knows(node)) return;
     actor_watches_.on_removed(node);
     tend_actor_watches();
@@ -236,6 +237,7 @@ void WatchService::on_life_ended(std::uint64_t id, std::string reason) {
         const auto self = weak.lock();
         if (!self) return;
         self->post([id, reason](WatchService& service) {
+            service.replies_at_last_end_ = service.port_->replies->waited();
             service.actor_watches_.on_handler_ended(id, reason);
             service.tend_actor_watches();
         });
@@ -259,13 +261,19 @@ bool WatchService::on_watch_tell(const ReceivedTell& tell) {
     return true;
 }
 
+/// Ended must follow the actor's last tells. The TCP transport sees to that for those that have reached it.
+bool WatchService::must_hold_notice(const UniqueAddress& to) {
+    const auto replies = replies_before_notice_.try_emplace(to, replies_at_last_end_).first;
+    if (port_->replies->holds_back(to.address(), replies->second)) return true;
+    replies_before_notice_.erase(replies);
+
+    ClusterTransport& link = *port_->node.transport;
+    return link.traffic(to.address()).has_large_tells &&
+           !transport::orders_watch_messages(link.route(to.address()));
+}
+
 bool WatchService::send_watch_message(const UniqueAddress& to, const WatchMessage& message) {
-    // A small tell may overtake a fragmented one to another path, but Ended must follow the actor's last
-    // tell.
-    if (message.kind == WatchMessage::Kind::Ended &&
-        port_->node.transport->traffic(to.address()).has_large_tells &&
-        !transport::orders_watch_messages(port_->node.transport->route(to.address())))
-        return false;
+    if (message.kind == WatchMessage::Kind::Ended && must_hold_notice(to)) return false;
     const std::string payload = message.encode();
     const std::string path = incarnation_path(to.uid(), watch_path);
     const Tell tell{.target_path = path, .manifest = "muster.watch", .payload = payload_of(payload)};
