@@ -53,7 +53,6 @@ def _of_links(result: Result) -> dict[str, Row]:
 
     return {workload: [cell(name, links.MUSTER), f"plain TCP: {cell(name, links.TCP)}"]
             for workload, name in (("Ask beside a stream, 100 Mbit/s LAN", "beside"),
-                                   ("The same with `--pace-bursts`", "paced"),
                                    ("The same with `--fair-queues`", "fair"))
             if name in result["method"]["situations"]}
 

@@ -120,7 +120,7 @@ class Tables(unittest.TestCase):
         self.assertEqual(self.publish(result()), '')
         for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN | 7.1.0 | 0.200 ms '
                                          '| plain TCP: 0.400 ms |'),
-                           ('README.md', '| The same with `--pace-bursts` | 7.1.0 |'),
+                           ('README.md', '| The same with `--fair-queues` | 7.1.0 |'),
                            ('src/doc/performance.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
                            ('src/doc/performance.md', 'This host emulates 500 Mbit/s'),
                            ('bench/README.md', '| `leave` | 100 ms | 100 MB/s (100 to 100) | 200 MB/s ('),
@@ -133,7 +133,7 @@ class Tables(unittest.TestCase):
             return [row for row in (root / 'bench/README.md').read_text('utf-8').split('\n') if '| `leave` |' in row]
 
         self.assertEqual(self.publish(result(situations=WITH_FAIR_QUEUES)), '')
-        self.assertIn('30 ms link |\n| The same with `--fair-queues` | 7.1.0 | 30.0 ms | plain TCP: 60.0 ms |',
+        self.assertIn('LAN |\n| The same with `--fair-queues` | 7.1.0 | 0.200 ms | plain TCP: 0.400 ms |',
                       (self.root / 'README.md').read_text('utf-8'))
         page = (self.root / 'src/doc/performance.md').read_text('utf-8')
         self.assertIn('<!-- bench: links -->\n<!-- bench: end -->', page)
