@@ -254,6 +254,29 @@ TEST_F(FairLargeAsks, AKeyKeepsItsOrderAcrossAMove) {
     EXPECT_GT(metric(0, "sharding.messages.resent"), 0);
 }
 
+TEST_F(FairLargeAsks, APlainGroupKeepsTheOrderOfAShard) {
+    start();
+    std::string keys;
+    ShardHost host;
+    host.begin = [](const ShardStart&) {};
+    host.end = [](std::size_t) { return std::string{}; };
+    host.receive = [&keys](std::size_t, std::string_view key, const Delivery& message) {
+        keys += key;
+        if (message.is_question()) message.reply({});
+    };
+    const ShardGroupOptions options{.name = "log", .count = 1};
+    const ShardGroup owner = ShardGroup::start(node(1), options, std::move(host)).value();
+    const ShardGroup proxy = ShardGroup::start_proxy(node(0), options).value();
+    world->run_for(5s);
+
+    const std::string file(file_bytes, 'x');
+    for (const char* key : {"a", "b", "c"})
+        proxy.async_ask(0, key, {.payload = payload_of(file)}, 30s, count_in(large));
+    EXPECT_EQ(proxy.tell(0, "d", {}), TellResult::Queued);
+    expect_all_to_arrive_in_order();
+    EXPECT_EQ(keys, "abcd");
+}
+
 TEST_F(FairLargeAsks, ThoseThatWereBufferedCauseNoRefusal) {
     start({.nodes = 3});
     entities.push_back(Entities::start_proxy(node(2), group).value());

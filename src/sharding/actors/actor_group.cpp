@@ -141,6 +141,7 @@ private:
     ShardGroup::Impl::Extras extras() {
         ShardGroup::Impl::Extras extras{.watches_keys = context_.options.idle_timeout.has_value(),
                                         .asks_follow_keys = true,
+                                        .orders_by_key = true,
                                         .traits = std::nullopt,
                                         .stop_rank = stop_rank_of(context_.type)};
         extras.on_dropped = [weak = weak_from_this()](const std::string& state) {

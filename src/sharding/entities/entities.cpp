@@ -44,6 +44,7 @@ public:
         if (host_.create) hosted_.emplace(services, view_, options, host_);
         const bool has_hook = host_.before_end != nullptr;
         ShardGroup::Impl::Extras extras{.watches_keys = host_.idle_timeout.has_value(),
+                                        .orders_by_key = true,
                                         .traits = sharding::HostTraits{sharding::HostKind::Entities},
                                         .stop_rank = {.reaches_hook = has_hook, .has_hook = has_hook}};
         extras.entities_of = [this](sharding::Shard shard) { return hosted_->table(shard); };
@@ -53,7 +54,8 @@ public:
         };
         auto started =
             hosted_ ? ShardGroup::Impl::start_with(std::move(extras), node_, std::move(options), shard_host())
-                    : ShardGroup::start_proxy(node_, std::move(options));
+                    : ShardGroup::Impl::start_with({.orders_by_key = true}, node_, std::move(options),
+                                                   std::nullopt);
         if (!started) return std::move(started).error();
         group_address = &group_.emplace(*std::move(started));
         is_running = true;

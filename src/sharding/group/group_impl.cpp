@@ -95,8 +95,8 @@ result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<Sh
     const auto on_retry = [weak = weak_from_this()] {
         if (const auto self = weak.lock()) self->router_->resume_all();
     };
-    router_.emplace(node, options_, message_path_, instance_, extras_.asks_follow_keys, wake_later,
-                    weak_from_this());
+    router_.emplace(node, options_, message_path_, instance_, extras_.asks_follow_keys, extras_.orders_by_key,
+                    wake_later, weak_from_this());
     receipts_.emplace(node_, control_path_, static_cast<std::uint32_t>(options_.count), *router_,
                       receipt_listener());
     hosting_ = std::make_unique<sharding::Hosting>(

@@ -39,6 +39,8 @@ public:
         bool watches_keys = false;              ///< for Hosting::may_have_message()
         /// Any member may reply to this node's asks, and they stay pending when their host leaves gracefully.
         bool asks_follow_keys = false;
+        /// Order is promised per key and not per shard, so other keys may pass a large ask that waits.
+        bool orders_by_key = false;
         /// Of a host. Absent: it takes no shard before on_prepared().
         std::optional<sharding::HostTraits> traits = sharding::HostTraits{sharding::HostKind::Shards};
         sharding::StopRank stop_rank{};

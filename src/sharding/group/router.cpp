@@ -54,14 +54,14 @@ std::size_t Router::bytes_of(std::string_view key, const Tell& tell) noexcept {
 }
 
 Router::Router(const ClusterDaemonHandle& node, const ShardGroupOptions& options, std::string path,
-               std::uint64_t instance, bool asks_follow_keys, std::function<void()> wake,
+               std::uint64_t instance, bool asks_follow_keys, bool orders_by_key, std::function<void()> wake,
                std::weak_ptr<void> owner)
     : node_(node), name_(options.name), path_(std::move(path)), buffer_bytes_max_(options.buffer_bytes_max),
       tell_bytes_max_(messenger_.tell_bytes_max()),
       receipt_bytes_(
           std::min(limits::bytes_per_receipt_max, limits::unconfirmed_bytes_max / 4 / options.count)),
       first_sequence_(instance << sequence_bits), asks_follow_keys_(asks_follow_keys),
-      owner_(std::move(owner)), wake_(std::move(wake)),
+      orders_by_key_(orders_by_key), owner_(std::move(owner)), wake_(std::move(wake)),
       stripes_(std::min(std::bit_ceil(options.count), stripes_max)), used_by_worker_(node_.workers().size()),
       paths_(options.count) {}
 

@@ -10,7 +10,7 @@
 ///  - The *buffer* holds accepted messages without a number, while the shard has no running owner or no room.
 ///  - *Waiting tells* are not accepted yet: their callers wait for room.
 ///
-/// With fair-queues, other keys pass a large ask that waits for room (router_asks.cpp).
+/// With fair-queues, other entities pass a large ask that waits for room (router_asks.cpp).
 ///
 /// A shard is *busy* from its first message until a *scan* finds its line empty. A *probe* asks the owner of
 /// a quiet window for a receipt. Each line is under its shard's mutex. Only the node's loop changes routes.
@@ -43,7 +43,7 @@ public:
 
     /// `wake` asks for a call of tend(), from any thread. `owner` keeps this object and the HostQueues.
     Router(const ClusterDaemonHandle& node, const ShardGroupOptions& options, std::string path,
-           std::uint64_t instance, bool asks_follow_keys, std::function<void()> wake,
+           std::uint64_t instance, bool asks_follow_keys, bool orders_by_key, std::function<void()> wake,
            std::weak_ptr<void> owner);
 
     // Any thread.
@@ -185,13 +185,14 @@ private:
     /// and then the waiting tells.
     struct Traffic {
         explicit Traffic(Router& router) noexcept
-            : sent(router.first_sequence_), buffer(router.buffered_bytes_), tells(router.waiting_bytes_) {}
+            : sent(router.first_sequence_), buffer(router.buffered_bytes_), tells(router.waiting_bytes_),
+              orders_by_key(router.orders_by_key_) {}
         bool is_empty() const noexcept {
             return sent.size() == 0 && buffer.empty() && tells.empty() && !has_waiting_asks();
         }
         bool has_waiting_asks() const noexcept { return large && !large->waiting.empty(); }
         bool has_waiting_ask(std::string_view key) const noexcept {
-            return has_waiting_asks() && large->by_key.of(party_named(key)) != 0;
+            return has_waiting_asks() && (!orders_by_key || large->by_key.of(party_named(key)) != 0);
         }
 
         Unconfirmed sent;
@@ -213,6 +214,7 @@ private:
         WaitingTells tells;
         std::uint64_t refused = 0; ///< since the last sample_backlog()
         bool has_probe = false;
+        bool orders_by_key;                     ///< otherwise every message follows a waiting ask
         PartyHoldings<NamedParty> tells_by_key; ///< how many of `tells` each key has
         std::unique_ptr<AskReserve> asks; ///< made for the first ask without room; by the numbers of `sent`
         std::unique_ptr<LargeAsks> large; ///< made for the first one
@@ -355,6 +357,7 @@ private:
     const std::size_t receipt_bytes_;  ///< a receipt is asked for after so many
     const std::uint64_t first_sequence_;
     const bool asks_follow_keys_;
+    const bool orders_by_key_;
     const std::weak_ptr<void> owner_;
     const std::function<void()> wake_;
     std::atomic<bool> is_closed_{false};

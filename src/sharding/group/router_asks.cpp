@@ -45,6 +45,7 @@ bool Router::is_large_ask(const Path& path, const Outgoing& out) noexcept {
 }
 
 bool Router::may_pass_buffer(const Traffic& traffic, std::string_view key) noexcept {
+    if (!traffic.orders_by_key) return traffic.buffer.empty();
     return traffic.buffer.size() <= searched_messages_max &&
            std::ranges::find(traffic.buffer, key, &Waiting::key) == traffic.buffer.end();
 }
@@ -86,8 +87,8 @@ bool Router::has_room_to_wait(const LargeAsks& large, const Outgoing& out, bool 
 
 void Router::add_waiting_ask(Shard shard, LargeAsks& large, Buffer::Position before, const Outgoing& out) {
     std::unique_lock lock{mutex_};
-    const bool is_new = waiting_asks_.try_emplace(shard, ++last_ask_turn_).second;
-    const bool wakes = is_new || out.deadline < next_deadline_;
+    waiting_asks_.try_emplace(shard, ++last_ask_turn_);
+    const bool wakes = large.waiting.empty() || out.deadline < next_deadline_;
     next_deadline_ = std::min(next_deadline_, out.deadline);
     lock.unlock();
 
