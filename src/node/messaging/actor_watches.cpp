@@ -111,14 +111,15 @@ void ActorWatches::release(const UniqueAddress& from, Peer& peer, std::uint64_t 
     --watched_;
 }
 
-void ActorWatches::on_handler_ended(std::uint64_t handler, const std::string& reason) {
+void ActorWatches::on_handler_ended(std::uint64_t handler, const std::string& reason,
+                                    std::uint64_t replies_before) {
     // The unknown node sorts before all members.
     auto at = by_handler_.lower_bound({handler, UniqueAddress{}, 0});
     for (; at != by_handler_.end() && std::get<0>(*at) == handler; at = by_handler_.erase(at)) {
         const auto& [ignored, node, id] = *at;
         peers_.at(node).ended.emplace(id, reason);
         ++unanswered_;
-        queue(node, {Kind::Ended, id, reason});
+        queue(node, {Kind::Ended, id, reason, replies_before});
     }
 }
 

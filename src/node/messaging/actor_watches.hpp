@@ -25,6 +25,8 @@ struct WatchMessage {
     Kind kind{};
     std::uint64_t id = 0; ///< chosen by the watcher
     std::string text{};   ///< the path of Watch, or the exit reason of Ended
+    /// Not encoded. Replies::waited() when the actor ended; a repeated notice follows the first one anyway.
+    std::uint64_t replies_before = 0;
 
     std::string encode() const;
     static std::optional<WatchMessage> decode(std::span<const std::byte> bytes);
@@ -66,7 +68,7 @@ public:
     void add(const std::shared_ptr<ActorWatch>& watch, const UniqueAddress& node);
     void cancel(const ActorWatch& watch);
     void receive(const UniqueAddress& from, const WatchMessage& message, const HandlerOf& handler_of);
-    void on_handler_ended(std::uint64_t handler, const std::string& reason);
+    void on_handler_ended(std::uint64_t handler, const std::string& reason, std::uint64_t replies_before = 0);
     /// Repeats one Watch. The reply opens a session, if an idle one has ended, and only the end of a session
     /// shows that a node's last tell has arrived.
     void on_leaving(const UniqueAddress& node);

@@ -199,7 +199,6 @@ void WatchService::end_watches_once_handled(const UniqueAddress& node) {
 }
 
 void WatchService::on_removed(const UniqueAddress& node) {
-    replies_before_notice_.erase(node);
     if (!actor_watches_.knows(node)) return;
     actor_watches_.on_removed(node);
     tend_actor_watches();
@@ -237,8 +236,7 @@ void WatchService::on_life_ended(std::uint64_t id, std::string reason) {
         const auto self = weak.lock();
         if (!self) return;
         self->post([id, reason](WatchService& service) {
-            service.replies_at_last_end_ = service.port_->replies->waited();
-            service.actor_watches_.on_handler_ended(id, reason);
+            service.actor_watches_.on_handler_ended(id, reason, service.port_->replies->waited());
             service.tend_actor_watches();
         });
     });
@@ -262,10 +260,8 @@ bool WatchService::on_watch_tell(const ReceivedTell& tell) {
 }
 
 /// Ended must follow the actor's last tells. The TCP transport sees to that for those that have reached it.
-bool WatchService::must_hold_notice(const UniqueAddress& to) {
-    const auto replies = replies_before_notice_.try_emplace(to, replies_at_last_end_).first;
-    if (port_->replies->holds_back(to.address(), replies->second)) return true;
-    replies_before_notice_.erase(replies);
+bool WatchService::must_hold_notice(const UniqueAddress& to, const WatchMessage& notice) const {
+    if (port_->replies->holds_back(to.address(), notice.replies_before)) return true;
 
     ClusterTransport& link = *port_->node.transport;
     return link.traffic(to.address()).has_large_tells &&
@@ -273,7 +269,7 @@ bool WatchService::must_hold_notice(const UniqueAddress& to) {
 }
 
 bool WatchService::send_watch_message(const UniqueAddress& to, const WatchMessage& message) {
-    if (message.kind == WatchMessage::Kind::Ended && must_hold_notice(to)) return false;
+    if (message.kind == WatchMessage::Kind::Ended && must_hold_notice(to, message)) return false;
     const std::string payload = message.encode();
     const std::string path = incarnation_path(to.uid(), watch_path);
     const Tell tell{.target_path = path, .manifest = "muster.watch", .payload = payload_of(payload)};

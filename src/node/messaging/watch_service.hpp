@@ -7,7 +7,6 @@
 #include "pending_watches.hpp"
 #include "watch_callbacks.hpp"
 #include "watches.hpp"
-#include <map>
 #include <memory>
 
 namespace muster {
@@ -53,7 +52,7 @@ private:
     void notify(std::shared_ptr<ActorWatch> watch, ActorFate fate);
     std::optional<std::uint64_t> watched_handler(std::string_view path);
     std::uint64_t id_of(ActorLife& life);
-    bool must_hold_notice(const UniqueAddress& to);
+    bool must_hold_notice(const UniqueAddress& to, const WatchMessage& notice) const;
     bool send_watch_message(const UniqueAddress& to, const WatchMessage& message);
     void tend_actor_watches();
     void tell_watchers(std::vector<Watches::Told> told);
@@ -66,9 +65,6 @@ private:
     Watches watches_;
     net::TimerSlot watch_timer_;
     ActorWatches actor_watches_;
-    std::uint64_t replies_at_last_end_ = 0; ///< Replies::waited() when an actor last ended
-    /// The same for the first notice to a node, while waiting replies hold it back.
-    std::map<UniqueAddress, std::uint64_t> replies_before_notice_;
     PendingWatches pending_;
     net::TimerSlot pending_timer_;
     std::set<UniqueAddress> stopped_members_; ///< their last tell is delivered, and they await their removal
