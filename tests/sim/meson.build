@@ -10,6 +10,7 @@ test('sim', executable('muster-sim-tests',
 sim_world_test_sources = files(
   'application_test.cpp',
   'checker_test.cpp',
+  'fair_queues_test.cpp',
   'data_centers_test.cpp',
   'failover_test.cpp',
   'fleet_test.cpp',

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "combined_scenario.hpp"
 
+#include "fair_queues/drawing.hpp"
 #include "node/common/restart_policy.hpp"
 #include "promises.hpp"
 #include "service/excuses.hpp"
@@ -716,6 +717,7 @@ void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
         s.shards = 0;
         s.actors.reset();
     }
+    draw_fair_queues(s);
 }
 
 } // namespace

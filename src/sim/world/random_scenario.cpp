@@ -4,6 +4,7 @@
 
 #include "discovery_scenario.hpp"
 #include "failover_scenario.hpp"
+#include "fair_queues/drawing.hpp"
 #include "hiccup_scenario.hpp"
 #include "io_loop_scenario.hpp"
 #include "load_scenario.hpp"
@@ -780,6 +781,7 @@ Scenario draw_without_io_loops(std::uint64_t seed) {
 Scenario Scenario::draw(std::uint64_t seed) {
     Scenario scenario = draw_without_io_loops(seed);
     draw_io_loops(scenario, IoLoopDraw::WithFurtherStall);
+    draw_fair_queues(scenario);
     return scenario;
 }
 

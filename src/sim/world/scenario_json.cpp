@@ -127,6 +127,8 @@ json::object to_object(const Scenario& s) {
     if (s.bootstrap_expect_all) o["bootstrap_expect_all"] = true;
     if (s.forced_bootstrap) o["forced_bootstrap"] = true;
     if (s.pace_bursts) o["pace_bursts"] = true;
+    if (s.fair_queues) o["fair_queues"] = true;
+    if (s.fair_queues_mixed) o["fair_queues_mixed"] = true;
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -399,6 +401,8 @@ Scenario scenario_from(const json::value& value) {
     fields.boolean("bootstrap_expect_all", s.bootstrap_expect_all);
     fields.boolean("forced_bootstrap", s.forced_bootstrap);
     fields.boolean("pace_bursts", s.pace_bursts);
+    fields.boolean("fair_queues", s.fair_queues);
+    fields.boolean("fair_queues_mixed", s.fair_queues_mixed);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =

@@ -2,6 +2,7 @@
 #include "workload.hpp"
 
 #include "actors/actor_workload.hpp"
+#include "fair_queues/bystander_workload.hpp"
 #include "fleet_workload.hpp"
 #include "metadata_workload.hpp"
 #include "service/bank_workload.hpp"
@@ -23,6 +24,7 @@ Workloads make_workloads(World& world, const Scenario& scenario, const Replicas&
     if (scenario.fleet) all.push_back(make_fleet_workload(world, scenario));
     if (scenario.metadata_updates) all.push_back(std::make_unique<MetadataWorkload>(world, scenario));
     if (scenario.topics) all.push_back(std::make_unique<TopicWorkload>(world, scenario));
+    if (scenario.fair_queues) all.push_back(make_bystander_workload(world, scenario));
     if (!scenario.orchestrated) return all;
 
     auto members = std::make_unique<MemberWorkload>(world, scenario, replicas);

@@ -274,6 +274,9 @@ struct Scenario {
     /// voters. It matters only with `manual_bootstrap` or `rejoin`.
     bool forced_bootstrap = false;
     bool pace_bursts = false; ///< TcpTransportOptions::pace_bursts of every node
+    /// TcpTransportOptions::fair_queues. A bystander is then checked beside each backlog.
+    bool fair_queues = false;
+    bool fair_queues_mixed = false; ///< one process in three runs without it
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

@@ -3,6 +3,7 @@
 
 #include "../actors/share_drills.hpp"
 #include "../discovery_scenario.hpp"
+#include "../fair_queues/drawing.hpp"
 #include "../promises.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -48,6 +49,7 @@ void NodeSettings::configure(std::size_t node, RemoteAdapterConfig& config) {
     config.daemon.workers = s_.workers;
     config.transport.io_loops = s_.io_loops;
     config.transport.pace_bursts = s_.pace_bursts;
+    config.transport.fair_queues = has_fair_queues(s_, world_[node]);
     if (s_.balanced_shards && random_.chance(1, 3)) cluster.app_version = AppVersion::parse("2.0.0").value();
     cluster.bootstrap = bootstrap_expect_.has_value();
     cluster.bootstrap_expect = bootstrap_expect_.value_or(0);

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "drawing.hpp"
+
+#include <algorithm>
+#include <muster/sim/random.hpp>
+
+namespace muster::sim {
+namespace {
+
+/// No seed of tests/sim/recorded_seeds.hpp, found.md or tests/mutants draws the setting with it.
+constexpr std::uint64_t fair_queues_salt = 0x66616980902b901dULL;
+
+} // namespace
+
+bool has_backlog(const Scenario& s) {
+    return s.topics || (s.actors && s.actors->has_drills) ||
+           std::ranges::count(s.faults, Fault::Kind::Saturate, &Fault::kind) != 0;
+}
+
+void draw_fair_queues(Scenario& s) {
+    Random random(s.seed ^ fair_queues_salt);
+    s.fair_queues = random.chance(has_backlog(s) ? 8 : 1, 16);
+    s.fair_queues_mixed = s.fair_queues && random.chance(1, 3);
+}
+
+bool has_fair_queues(const Scenario& s, const World::Node& node) {
+    return s.fair_queues && (!s.fair_queues_mixed || (s.seed + node.index + node.lives) % 3 != 0);
+}
+
+} // namespace muster::sim
