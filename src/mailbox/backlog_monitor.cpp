@@ -15,8 +15,9 @@ constexpr std::string_view deadlock_advice =
 
 struct BacklogWords {
     std::string_view noun;
-    std::string_view loss; ///< what happens to a message for which there is no room
+    std::string_view loss; ///< what happens to a message without room; empty if only its sender counts it
     int weight;            ///< among the problems: above failing sends, and below a slow key
+    std::string_view state = "Full";
 };
 
 /// Not for a Deadlock, which has its own texts.
@@ -25,7 +26,8 @@ const BacklogWords& words_of(Backlog::Kind kind) noexcept {
                                                         {"topic", "dropped", 4},
                                                         {"shard", "refused", 3},
                                                         {"lane", "refused", 2}}};
-    return words[static_cast<std::size_t>(kind)];
+    static constexpr BacklogWords of_recipient{"recipient", {}, 2, "Paused"};
+    return kind == Backlog::Kind::Recipient ? of_recipient : words[static_cast<std::size_t>(kind)];
 }
 
 LogFields backlog_fields(const BacklogTable::Entry& entry) {
@@ -34,7 +36,8 @@ LogFields backlog_fields(const BacklogTable::Entry& entry) {
                      {"for_s", std::to_string(entry.full_for().count())}};
     if (backlog.messages) fields.emplace_back("messages", std::to_string(*backlog.messages));
     fields.emplace_back("bytes", std::to_string(backlog.bytes));
-    fields.emplace_back(std::string{words_of(backlog.kind).loss}, std::to_string(backlog.dropped));
+    if (const std::string_view loss = words_of(backlog.kind).loss; !loss.empty())
+        fields.emplace_back(std::string{loss}, std::to_string(backlog.dropped));
     return fields;
 }
 
@@ -53,11 +56,13 @@ std::string backlog_json_string(std::string_view text) {
 std::string backlog_problem(const Backlog& backlog, std::string_view where, double weight) {
     const BacklogWords& words = words_of(backlog.kind);
     const std::string count = backlog.messages ? fmt::format("{} messages, ", *backlog.messages) : "";
-    const std::string text = fmt::format("{}: {}{} KiB waiting, {} {}", where, count,
-                                         (backlog.bytes + 1023) / 1024, backlog.dropped, words.loss);
+    const std::string loss = words.loss.empty() ? "" : fmt::format(", {} {}", backlog.dropped, words.loss);
+    const std::string text =
+        fmt::format("{}: {}{} KiB waiting{}", where, count, (backlog.bytes + 1023) / 1024, loss);
     return fmt::format(
-        R"({{"cause":"Full {}","weight":{},"name":{},"text":{},"waitingBytes":{},"dropped":{}}})", words.noun,
-        weight, backlog_json_string(backlog.name), backlog_json_string(text), backlog.bytes, backlog.dropped);
+        R"({{"cause":"{} {}","weight":{},"name":{},"text":{},"waitingBytes":{},"dropped":{}}})", words.state,
+        words.noun, weight, backlog_json_string(backlog.name), backlog_json_string(text), backlog.bytes,
+        backlog.dropped);
 }
 
 bool is_deadlock(const BacklogTable::Entry& entry) noexcept {

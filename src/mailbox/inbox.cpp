@@ -165,11 +165,19 @@ void Inbox::post_flush() {
 
 bool Inbox::hold_lane(const Origin& origin) {
     if (!origin.gate) return false;
-    const std::scoped_lock lock{mutex_};
-    const auto is_same = [&](const auto& lane) { return lane.first == origin.gate; };
-    if (is_closed_ || std::ranges::any_of(held_, is_same)) return false;
-    held_.emplace_back(origin.gate, origin.gate->hold());
-    return true;
+    const std::scoped_lock lock{holds_mutex_};
+    return is_crowded() && held_.hold_lane(origin);
+}
+
+bool Inbox::hold_recipient(const Origin& origin, std::string_view target, const PrefixPaths& prefix,
+                           const Mailbox& holder) {
+    const std::scoped_lock lock{holds_mutex_};
+    return is_crowded() && held_.hold_recipient(origin, target, prefix, holder);
+}
+
+void Inbox::replace_recipients(const Mailbox& holder, const PrefixPaths& prefix) {
+    const std::scoped_lock lock{holds_mutex_};
+    held_.replace_recipients(holder, prefix);
 }
 
 void Inbox::take_free_block(Blocks& out) {
@@ -398,16 +406,19 @@ void Inbox::recycle_front() {
     const std::size_t bytes = done.front().held_bytes();
     net::StreamHint::note_batch(done.front().used());
     done.front().clear();
-    decltype(held_) resumed; // without the lock
-    const std::scoped_lock lock{mutex_};
+    std::unique_lock lock{mutex_};
     if (free_.size() < free_blocks_max && done.front().capacity() == Block::full_size)
         free_.splice(free_.begin(), done);
     if (taken_.empty()) taken_.swap(published_);
     MUSTER_ENSURE(waiting_bytes_ >= bytes, "a block was counted when it was published");
     waiting_bytes_ -= bytes;
-    if (waiting_bytes_ > crowded_bytes / 2) return;
-    if (is_crowded()) is_crowded_ = false;
-    resumed.swap(held_);
+    if (waiting_bytes_ > crowded_bytes / 2 || !is_crowded()) return;
+    is_crowded_ = false;
+    lock.unlock();
+
+    LaneHolds resumed; // destroyed without a lock
+    const std::scoped_lock of_holds{holds_mutex_};
+    std::swap(resumed, held_);
 }
 
 /// Nobody can add a letter to a retired mailbox. It may still be in ready_ if close() has emptied it.

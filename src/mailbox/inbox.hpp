@@ -121,6 +121,11 @@ private:
     class Job;
     class JobState;
 
+    // As those of LaneHolds, while is_crowded(). The mailbox may hold its own lock.
+    bool hold_recipient(const Origin& origin, std::string_view target, const PrefixPaths& prefix,
+                        const Mailbox& holder);
+    void replace_recipients(const Mailbox& holder, const PrefixPaths& prefix);
+
     void add_ready(std::shared_ptr<Mailbox> mailbox);
     void retire(std::unique_ptr<Mailbox> mailbox) noexcept;
     void take_free_block(Blocks& out);
@@ -149,17 +154,20 @@ private:
     LetterBatch from_loop_{*this};
     bool is_flush_posted_ = false;
 
-    alignas(64) std::mutex mutex_; ///< of the next ten, and of deleting a mailbox
+    alignas(64) std::mutex mutex_; ///< of the next nine, and of deleting a mailbox
     Blocks published_;
     Blocks free_;
     std::vector<std::shared_ptr<Mailbox>> woken_;
     std::vector<std::shared_ptr<Feed>> woken_feeds_;
     std::atomic<bool> has_woken_feeds_{false};
     std::vector<std::unique_ptr<Mailbox>> retired_;
-    std::vector<std::pair<std::shared_ptr<DeliveryGate>, std::shared_ptr<void>>> held_;
     std::atomic<std::size_t> waiting_bytes_{0};
     bool is_scheduled_ = false; ///< a Job is posted or running
     bool is_closed_ = false;
+
+    /// Of held_. It is not mutex_, because the end of a hold may wake a mailbox of this Inbox.
+    std::mutex holds_mutex_;
+    LaneHolds held_;
 
     // The loop of the mailboxes. Other threads read the atomic values.
     alignas(64) Blocks taken_;

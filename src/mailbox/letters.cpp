@@ -2,7 +2,9 @@
 #include "letters.hpp"
 
 #include "base/prefetch.hpp"
+#include "mailbox.hpp"
 #include "wire/ask_path.hpp"
+#include "wire/recipient_gate.hpp"
 #include "wire/shared_payloads.hpp"
 #include <algorithm>
 #include <cstring>
@@ -11,6 +13,9 @@
 
 namespace muster::detail::mail {
 namespace {
+
+static_assert(sizeof(Letter) + sizeof(Letter::AskPlace) + sizeof(AskTime) + Letter::shared_payload_bytes <=
+              wire::HeldRecipients::overhead_bytes);
 
 constexpr std::size_t first_block_bytes = 512;
 constexpr std::size_t idle_block_bytes_max = 2048;
@@ -44,6 +49,12 @@ std::optional<Letter::AskPlace> ask_place_of(const ReceivedTell& tell) noexcept 
     return out + size;
 }
 
+/// A few hung recipients would otherwise keep so much of the lane's memory that it got no more credit.
+bool must_copy(const Mailbox* mailbox, const Origin& origin) noexcept {
+    return mailbox != nullptr && mailbox->holds_only_recipient(origin) &&
+           !origin.recipient_gate->lends_large_payloads();
+}
+
 } // namespace
 
 std::shared_ptr<const Origin> make_origin(std::optional<UniqueAddress> from,
@@ -53,6 +64,7 @@ std::shared_ptr<const Origin> make_origin(std::optional<UniqueAddress> from,
     auto origin = std::make_shared<Origin>();
     origin->from = std::move(from);
     origin->gate = std::move(gate);
+    origin->recipient_gate = dynamic_cast<wire::RecipientGate*>(origin->gate.get());
     origin->port = std::move(port);
     origin->runs = std::move(runs);
     return origin;
@@ -107,7 +119,7 @@ void Block::add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin
         letter->has_time = true;
         out = write_part(out, &tell.time, sizeof tell.time);
     }
-    const bool shares = wire::is_worth_sharing(tell);
+    const bool shares = wire::is_worth_sharing(tell) && !must_copy(mailbox, origin);
     if (shares || tell.payload.size() > Letter::inline_bytes_max) [[unlikely]] {
         const Slice payload = shares ? tell.retain() : Slice::copy_of(tell.payload);
         const Letter::SharedPayload bytes = payload.bytes();

@@ -11,6 +11,10 @@
 #include <optional>
 #include <vector>
 
+namespace muster::wire {
+class RecipientGate;
+}
+
 namespace muster::detail::mail {
 
 class Mailbox;
@@ -27,8 +31,9 @@ struct Origin : std::enable_shared_from_this<Origin> {
 
     std::optional<UniqueAddress> from;
     std::shared_ptr<DeliveryGate> gate;
-    std::shared_ptr<Delivery::Port> port; ///< null without a node
-    std::shared_ptr<RunCount> runs;       ///< null if they are not counted
+    std::shared_ptr<Delivery::Port> port;          ///< null without a node
+    std::shared_ptr<RunCount> runs;                ///< null if they are not counted
+    wire::RecipientGate* recipient_gate = nullptr; ///< `gate`, if it is of that kind
 };
 
 std::shared_ptr<const Origin> make_origin(std::optional<UniqueAddress> from,

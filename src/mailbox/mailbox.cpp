@@ -4,6 +4,7 @@
 #include "backlog_monitor.hpp"
 #include "executor_runner.hpp"
 #include "inbox.hpp"
+#include "wire/recipient_gate.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 #include <thread>
@@ -36,7 +37,8 @@ Caller::Caller(const boost::asio::any_io_executor& on) noexcept : executor(on), 
 Mailbox::Mailbox(std::string name, Place place, const Limits& limits)
     : tells_max_(std::min(limits.tells_max, countable_tells_max)),
       bytes_max_(std::min(limits.bytes_max, countable_bytes_max)), inbox_(take_runner<Inbox>(place)),
-      rejects_(limits.rejects), runner_(take_runner<ExecutorRunner>(place)),
+      rejects_(limits.rejects), has_own_paths_(limits.has_own_paths),
+      runner_(take_runner<ExecutorRunner>(place)),
       reserve_bytes_max_(std::min(limits.reserve_bytes_max, countable_bytes_max / 2)),
       name_(std::move(name)) {}
 
@@ -76,8 +78,8 @@ inline bool Mailbox::has_room_for(Load cost) noexcept {
                                                             Load cost) {
     if (!has_room_for(cost) && !admit(tell, origin, cost)) [[unlikely]]
         return false;
-    if (inbox_->is_crowded() && !rejects_ && inbox_->hold_lane(origin)) [[unlikely]]
-        on_lane_paused(origin);
+    if (inbox_->is_crowded() && !rejects_) [[unlikely]]
+        hold_while_crowded(tell, origin);
     return true;
 }
 
@@ -149,7 +151,7 @@ void Mailbox::append_token(Token token) {
 bool Mailbox::admit(const ReceivedTell& tell, const Origin& origin, Load cost) {
     std::unique_lock lock{mutex_};
     const std::optional<Drop> reason = refusal(tell);
-    const bool pauses = !reason && hold_lane(origin, load() + cost);
+    const bool pauses = !reason && hold_lane(tell, origin, load() + cost);
     lock.unlock();
     note_full(origin, reason);
     if (pauses) on_lane_paused(origin);
@@ -167,7 +169,7 @@ void Mailbox::put_in_own_queue(const ReceivedTell& tell, const Origin& origin) {
     queue_.back(Letter::size_of(tell)).add(this, tell, origin);
     queued_.fetch_add(cost_of(tell), std::memory_order_relaxed);
     const Load waiting = load();
-    const bool pauses = hold_lane(origin, waiting);
+    const bool pauses = hold_lane(tell, origin, waiting);
     schedule(std::move(lock));
     if (is_full(waiting)) note_full(origin, std::nullopt);
     if (pauses) on_lane_paused(origin);
@@ -182,7 +184,7 @@ std::optional<Drop> Mailbox::refusal(const ReceivedTell& tell) const noexcept {
     const DeliveryGate* const gate = tell.gate ? tell.gate->get() : nullptr;
     const bool pauses_at_once = gate != nullptr && gate->has_session() && !gate->is_reply_lane();
     if (pauses_at_once && held_.size() <= mailbox_lanes_max) return std::nullopt;
-    const bool has_reserve = bytes_of(waiting) < bytes_max_ + reserve_bytes_max_ &&
+    const bool has_reserve = bytes_of(waiting) < bytes_max_ + excess_bytes_ + reserve_bytes_max_ &&
                              tells_of(waiting) < 3 * countable_tells_max / 2;
     return has_reserve ? std::nullopt : std::optional{Drop::Full};
 }
@@ -213,14 +215,47 @@ std::optional<Backlog> Mailbox::sample_backlog() {
 
 // --- backpressure
 
-/// True if the lane was not held before.
-bool Mailbox::hold_lane(const Origin& origin, Load load) {
+bool Mailbox::holds_only_recipient(const Origin& origin) const noexcept {
+    return has_own_paths_ && origin.recipient_gate != nullptr && origin.recipient_gate->can_hold_recipients();
+}
+
+/// The gate counts the excess by the targets that it has delivered. This bounds the mailbox even if a sink
+/// puts the tells under other targets.
+bool Mailbox::is_within_budget(const Origin& origin, Load load) const noexcept {
+    const std::size_t counted =
+        bytes_of(load) - tells_of(load) * (overhead_bytes - wire::HeldRecipients::overhead_bytes);
+    return counted < bytes_max_ + origin.recipient_gate->excess_bytes_max() &&
+           tells_of(load) < countable_tells_max && bytes_of(load) < countable_bytes_max;
+}
+
+/// True if it has added a hold.
+bool Mailbox::hold_lane(const ReceivedTell& tell, const Origin& origin, Load load) {
     if (rejects_ || !origin.gate || !is_full(load) || origin.gate->is_reply_lane()) return false;
-    const auto is_same = [&](const HeldLane& lane) { return lane.origin->gate == origin.gate; };
-    if (std::any_of(held_.rbegin(), held_.rend(), is_same)) return false;
-    held_.push_back({origin.shared_from_this(), origin.gate->hold()});
-    update_attention();
-    return true;
+    const bool goes_on = holds_only_recipient(origin) && is_within_budget(origin, load);
+    const bool is_new =
+        goes_on ? held_.hold_recipient(origin, tell.target_path, prefix_, *this) : held_.hold_lane(origin);
+    if (goes_on) excess_bytes_ = std::min(excess_bytes_ + bytes_of(cost_of(tell)), bytes_of(load));
+    if (is_new) update_attention();
+    return is_new;
+}
+
+void Mailbox::hold_while_crowded(const ReceivedTell& tell, const Origin& origin) {
+    bool is_new = false;
+    if (holds_only_recipient(origin)) {
+        const std::scoped_lock lock{mutex_};
+        is_new = inbox_->hold_recipient(origin, tell.target_path, prefix_, *this);
+    } else {
+        is_new = inbox_->hold_lane(origin);
+    }
+    if (is_new) on_lane_paused(origin);
+}
+
+void Mailbox::set_prefix(const PrefixPaths& prefix) {
+    const std::scoped_lock lock{mutex_};
+    if (closed_ || prefix == prefix_) return;
+    prefix_ = prefix;
+    held_.replace_recipients(*this, prefix);
+    if (inbox_) inbox_->replace_recipients(*this, prefix);
 }
 
 void Mailbox::release_lanes() {
@@ -230,8 +265,8 @@ void Mailbox::release_lanes() {
         held_.clear();
     } else if (queue_.is_empty() && !paused_.empty()) {
         // Only tells of paused peers are left. They must not block the other peers.
-        std::erase_if(held_, [this](const HeldLane& lane) {
-            return !lane.origin->from || !paused_.contains(lane.origin->from->address());
+        held_.release_if([this](const Origin& origin) {
+            return !origin.from || !paused_.contains(origin.from->address());
         });
     }
     update_attention();
@@ -285,6 +320,7 @@ void Mailbox::update_attention() noexcept {
                                                 (is_stalled_ ? has_stalled : 0) | (closed_ ? has_closed : 0));
     if (attention_.load(std::memory_order_relaxed) == bits) return;
     attention_.store(bits);
+    if (held_.empty()) excess_bytes_ = 0;
     if (pauses_lanes_.load(std::memory_order_relaxed) == held_.empty()) pauses_lanes_ = !held_.empty();
 }
 
@@ -461,6 +497,7 @@ void Mailbox::close(Drop reason, std::shared_ptr<void> kept) noexcept {
         update_attention();
         has_ended_ = true;
     }
+    if (has_own_paths_ && inbox_ && inbox_->is_crowded()) inbox_->replace_recipients(*this, nullptr);
     if (runner) runner->leave();
     for (; !left->letters.is_empty(); left->letters.pop()) discard(left->letters.front(), reason);
 }

@@ -9,10 +9,12 @@
 /// left. A *paused* peer's letters are skipped. A *stalled* mailbox waits for wake(), and a *closed* one
 /// drops all. A *turn* is a series of calls from the own queue. A mailbox is *ready* while it waits for a
 /// turn, in exactly one queue of its Inbox or runner, so at most one call runs at a time.
+///
+/// With fair-queues the mailbox of a handler holds only its own paths of a lane (flow-control.md).
 #include "base/backlog.hpp"
 #include "base/call_gate.hpp"
 #include "base/prefetch.hpp"
-#include "letters.hpp"
+#include "lane_holds.hpp"
 #include <atomic>
 #include <boost/asio/any_io_executor.hpp>
 #include <functional>
@@ -40,7 +42,8 @@ struct Limits {
     std::size_t tells_max = SIZE_MAX;
     std::size_t bytes_max = SIZE_MAX;
     std::size_t reserve_bytes_max = 0;
-    bool rejects = false; ///< instead of pausing lanes
+    bool rejects = false;       ///< instead of pausing lanes
+    bool has_own_paths = false; ///< its senders can be paused by the targets of its tells
 };
 
 enum class Drop : std::uint8_t { Full, Ended, ExecutorStopped };
@@ -103,6 +106,10 @@ public:
     void wait() const noexcept;
     /// Resumes the paused lanes. Until the next tell is handled, new tells are dropped.
     void give_up_pausing();
+    /// Sets the paths that it holds in place of a lane, also in the holds that it has now.
+    void set_prefix(const PrefixPaths& prefix);
+    /// Whether it would hold its own paths in place of this lane.
+    bool holds_only_recipient(const Origin& origin) const noexcept;
 
     const std::string& name() const noexcept { return name_; }
     /// Null on an executor.
@@ -166,10 +173,6 @@ private:
         std::size_t pauses = 0;
         LetterQueue skipped; ///< older than this peer's letters in queue_
     };
-    struct HeldLane {
-        std::shared_ptr<const Origin> origin;
-        std::shared_ptr<void> hold;
-    };
 
     static void retire(Mailbox* mailbox) noexcept;
 
@@ -185,6 +188,7 @@ private:
     bool admit(const ReceivedTell& tell, const Origin& origin, Load cost);
     /// For a tell from a lane to a mailbox on a loop. False if it was dropped.
     bool admit_from_lane(const ReceivedTell& tell, const Origin& origin, Load cost);
+    void hold_while_crowded(const ReceivedTell& tell, const Origin& origin);
     void put_in_own_queue(const ReceivedTell& tell, const Origin& origin);
 
     /// Without the lock. `dropped` is set if the tell that has found the mailbox full was dropped.
@@ -206,7 +210,8 @@ private:
 
     // Under mutex_:
     std::optional<Drop> refusal(const ReceivedTell& tell) const noexcept;
-    bool hold_lane(const Origin& origin, Load load);
+    bool hold_lane(const ReceivedTell& tell, const Origin& origin, Load load);
+    bool is_within_budget(const Origin& origin, Load load) const noexcept;
     void release_lanes();
     void append_token(Token token);
     Letter* next_letter();
@@ -236,6 +241,7 @@ private:
     const std::size_t bytes_max_;
     const std::shared_ptr<Inbox> inbox_;
     const bool rejects_;
+    const bool has_own_paths_;
     std::atomic<bool> has_ended_{false};
     /// offer() then refuses, or local senders could keep the mailbox above half, and the lanes paused.
     std::atomic<bool> pauses_lanes_{false};
@@ -253,7 +259,9 @@ private:
     std::atomic<std::size_t> tokens_{0}; ///< among the load, until the mailbox is closed
     LetterQueue resumed_;                ///< goes ahead of queue_ after the running call
     std::map<Address, PausedPeer> paused_;
-    std::vector<HeldLane> held_;
+    LaneHolds held_;
+    PrefixPaths prefix_;
+    std::size_t excess_bytes_ = 0; ///< accepted beyond the limits from lanes that go on, while held_ has any
     std::optional<Load> given_up_at_;  ///< progress() at give_up_pausing()
     std::shared_ptr<void> after_call_; ///< what close() has left for the end of the running call
     const std::size_t reserve_bytes_max_;

@@ -69,6 +69,8 @@ bool HubControl::send_frame(const wire::ServiceFrame& frame, const UniqueAddress
     return hub_.routes().send_frame(frame, to, fields);
 }
 std::optional<Errc> HubControl::shortage() { return hub_.shortage(); }
+
+std::shared_ptr<wire::ExcessBudget> HubControl::excess_budget() const { return hub_.budgets->excess; }
 void HubControl::stop_intake() {
     if (!hub_.is_intake_stopped) hub_.sessions().stop_intake();
 }
@@ -140,8 +142,15 @@ bool Hub::answers_knock(const wire::Token& held, const wire::Token& challenge) {
 }
 
 void Hub::gate_opened(const Address& peer) {
+    if (options.fair_queues) state_pause_rules(peer);
     if (peer != identity.address()) return retry_delivery();
     if (const auto loopback = table_.find(peer)) loopback->notify();
+}
+
+void Hub::state_pause_rules(const Address& peer) {
+    if (peer != identity.address()) return sessions_.schedule_rules(peer);
+    if (const auto loopback = table_.find(peer)) loopback->tells().set_pause_rules(budget_.pause_rules(peer));
+    arm_sweep();
 }
 
 void Hub::check_deadlines() {
@@ -150,7 +159,7 @@ void Hub::check_deadlines() {
     acceptor_.sweep(at);
     sessions_.sweep(at);
     deadlocks_.sweep(table_.running(), sessions_, reporter, at);
-    budget_.sweep();
+    if (budget_.sweep()) arm_sweep();
     renew_links();
     std::erase_if(accounts, [](const auto& account) { return account.second.expired(); });
     const bool keeps_blocks = budgets->blocks->sweep(at);

@@ -53,6 +53,7 @@ public:
                     std::span<const std::byte> fields) override;
     void stop_intake() override;
     std::optional<Errc> shortage() override;
+    std::shared_ptr<wire::ExcessBudget> excess_budget() const override;
     std::span<net::Runtime* const> loops() const noexcept override { return {}; }
     bool owes_reply(std::size_t /*loop*/) const override { return false; }
     void when_settled(UniqueFunction<void()> action) override { action(); }
@@ -130,6 +131,7 @@ private:
     std::vector<std::shared_ptr<LiveLink>> links_of(const UniqueAddress& peer);
     net::Task<bool> answer_knock(wire::Token held, wire::Token challenge);
     void check_deadlines();
+    void state_pause_rules(const Address& peer);
     void renew_links();
     void leave_neighbours();
     void confirm_delivered(const Hub& sender);

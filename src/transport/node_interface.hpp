@@ -10,6 +10,10 @@
 #include "wire/service_frames.hpp"
 #include <muster/cluster/failure/local_health.hpp>
 
+namespace muster::wire {
+struct ExcessBudget;
+}
+
 namespace muster::transport {
 
 /// The receiver of one wire::ServiceFrame. `fields` are the bytes after the frame's number, and are valid
@@ -47,6 +51,8 @@ public:
     /// What this process lacks now to open or accept a connection, apart from its reserve of descriptors. It
     /// costs two system calls.
     virtual std::optional<Errc> shortage() = 0;
+    /// For the lanes that the node has beside those of the transport. Null without fair-queues.
+    virtual std::shared_ptr<wire::ExcessBudget> excess_budget() const = 0;
 
     /// The I/O loops. If there are none, when_settled() and after_replies() call their action at once.
     virtual std::span<net::Runtime* const> loops() const noexcept = 0;

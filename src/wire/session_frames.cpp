@@ -30,10 +30,18 @@ bool session_fields(auto& f, detail::Like<ClockSample> auto& m) { return f(m.nan
 bool session_fields(auto& f, detail::Like<SessionTicket> auto& m) {
     return f(m.number) && m.number != 0 && session_fields(f, m.clock);
 }
+bool session_fields(auto& f, detail::Like<PauseRule> auto& m) {
+    return f(m.effect) && f(m.is_prefix) && f(m.path) && m.path.size() <= PauseRule::path_bytes_max;
+}
+bool session_fields(auto& /*f*/, detail::Like<ApplyRules> auto& /*m*/) { return true; }
 
 struct SessionFieldWriter {
     bool operator()(const Token& token) noexcept {
         out = put_bytes(put_varint(out, token.size()), token);
+        return true;
+    }
+    bool operator()(std::string_view text) noexcept {
+        out = put_bytes(put_varint(out, text.size()), std::as_bytes(std::span{text}));
         return true;
     }
     bool operator()(auto number) noexcept {
@@ -57,6 +65,8 @@ struct SessionFieldReader {
     bool operator()(std::uint64_t& number) noexcept { return in.u64(number); }
     bool operator()(std::uint32_t& number) noexcept { return in.u32(number); }
     bool operator()(bool& flag) noexcept { return below(2, flag); }
+    bool operator()(std::string_view& text) noexcept { return in.text(text); }
+    bool operator()(PauseRule::Effect& effect) noexcept { return below(3, effect); }
     bool operator()(Lane& lane) noexcept { return below(all_lanes.size(), lane); }
     bool unless_zero(std::uint64_t& number) noexcept {
         return in.at_end() || (in.u64(number) && number != 0);
@@ -94,7 +104,9 @@ std::optional<SessionFrame> parse_session_frame(std::span<const std::byte> body)
     case 3: return parse_session_fields<Ack>(body);
     case 4: return parse_session_fields<LaneClosed>(body);
     case 5: return parse_session_fields<ClockSample>(body);
-    default: return parse_session_fields<SessionTicket>(body);
+    case 6: return parse_session_fields<SessionTicket>(body);
+    case 7: return parse_session_fields<PauseRule>(body);
+    default: return parse_session_fields<ApplyRules>(body);
     }
 }
 

@@ -7,6 +7,7 @@
 #include <muster/wire/frame.hpp>
 #include <optional>
 #include <span>
+#include <string_view>
 #include <variant>
 
 namespace muster::wire {
@@ -91,15 +92,33 @@ struct SessionTicket {
     bool operator==(const SessionTicket&) const = default;
 };
 
+/// Changes one of the rules by which the receiver pauses recipients of the ordinary lane.
+struct PauseRule {
+    enum class Effect : std::uint8_t { None, Paused, Exception };
+    static constexpr std::size_t path_bytes_max = 1024;
+
+    Effect effect{};
+    bool is_prefix = false;
+    std::string_view path; ///< a view into the frame, if it was parsed
+    bool operator==(const PauseRule&) const = default;
+};
+
+/// The rules that the receiver has stated since its Resumed replace those that the sender obeys.
+struct ApplyRules {
+    bool operator==(const ApplyRules&) const = default;
+};
+inline constexpr Needs pause_rule_needs{.features = feature_fair_queues};
+
 /// In the order of their numbers on the wire.
-using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed, ClockSample, SessionTicket>;
+using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed, ClockSample, SessionTicket,
+                                  PauseRule, ApplyRules>;
 inline constexpr std::uint32_t session_frame_number_first = 64;
 static_assert(frame_number_end <= session_frame_number_first);
 
 /// The credit with which each lane of a session begins.
 inline constexpr std::size_t lane_credit_initial = 64 * 1024;
 inline constexpr std::size_t segment_bytes_max = 512 * 1024;
-/// Of any encoded session frame, length prefix included.
+/// Of any encoded session frame, with its length prefix and without the path of a PauseRule.
 inline constexpr std::size_t session_frame_bytes_max = 128;
 
 inline bool is_session_frame(std::span<const std::byte> body) noexcept {

@@ -15,7 +15,7 @@ public:
 
     /// The bytes of a segment come from `script`.
     void take(const wire::SessionFrame& frame, muster::fuzz::Script& script, Instant now) {
-        std::array<std::byte, wire::session_frame_bytes_max> bytes{};
+        std::array<std::byte, wire::session_frame_bytes_max + wire::PauseRule::path_bytes_max> bytes{};
         std::byte* const end = wire::write_session_frame(bytes.data(), frame);
         MUSTER_ENSURE(wire::parse_session_frame({bytes.data() + wire::frame_header_bytes, end}) == frame,
                       "a session frame round-trips");

@@ -10,11 +10,13 @@ namespace muster::test {
 
 struct RunningNode {
     /// Returns once the node is Up. Without a seed it bootstraps a cluster.
-    explicit RunningNode(const RunningNode* seed = nullptr, std::size_t workers = 0) {
+    explicit RunningNode(const RunningNode* seed = nullptr, std::size_t workers = 0,
+                         TcpTransportOptions transport = {}) {
         net::RuntimeOptions options;
         options.log_sink = std::make_shared<MemoryLogSink>(1000);
         runtime = net::make_asio_runtime(std::move(options)).value();
         RemoteAdapterConfig config;
+        config.transport = std::move(transport);
         config.transport.cluster_name = "threads";
         config.transport.listen_host = "127.0.0.1";
         config.transport.listen_port = 0;

@@ -17,6 +17,7 @@ enum class MailboxOverflow : std::uint8_t {
     /// Pauses the sending node's lane until the mailbox is half empty, so its tell() eventually answers Full.
     /// Tells on that lane to other recipients wait, too. The rest of the current batch is still accepted:
     /// up to 16 tells per lane. A worker of this node gets Full at once.
+    /// Between nodes with fair-queues only this recipient pauses, as by DeliveryGate::hold_recipient_at().
     Backpressure,
     /// Drops new tells and counts them (node.mailbox.dropped.full). An ask fails with Errc::limit_reached.
     Reject,

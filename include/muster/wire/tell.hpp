@@ -133,6 +133,13 @@ public:
     /// Whether a queue may keep the lane's payloads in their receive buffers. False once that would use
     /// memory which the transport needs, so the queue has to copy them. Any thread.
     virtual bool lends_receive_buffers() const noexcept { return false; }
+    /// As hold(), but between nodes with fair-queues it pauses only the recipient at this path, and the lane
+    /// goes on. The sink has to accept what still arrives for it: a burst of up to association_bytes_max, and
+    /// what the sender has queued by then. Once that reaches four times retained_bytes_max for all held
+    /// recipients of the node, the lane pauses too. One hold for each gate and recipient is enough.
+    [[nodiscard]] virtual std::shared_ptr<void> hold_recipient_at(std::string_view /*path*/) {
+        return hold();
+    }
 };
 
 /// One tell that arrived. Everything in it is valid during the call that shows it.

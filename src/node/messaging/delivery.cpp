@@ -67,6 +67,12 @@ void Delivery::Port::set_uid(Uid uid) {
         prefix_.store(&prefixes_.emplace_front(uid), std::memory_order_release);
 }
 
+void Delivery::Port::use_fair_queues(std::shared_ptr<wire::ExcessBudget> budget) {
+    excess_budget = std::move(budget);
+    has_fair_queues = true;
+    if (const auto dispatcher = handlers.lock()) dispatcher->enable_prefix_pauses();
+}
+
 std::string_view Delivery::Port::parse_own_path(std::string_view path) const noexcept {
     const auto named = parse_incarnation_path(path);
     return named && named->uid == prefix().uid() ? named->path : path;

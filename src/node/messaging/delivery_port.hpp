@@ -20,6 +20,10 @@
 #include <muster/transport/transport.hpp>
 #include <string>
 
+namespace muster::wire {
+struct ExcessBudget;
+}
+
 namespace muster {
 
 struct MailboxCounters {
@@ -56,6 +60,8 @@ public:
     virtual std::shared_ptr<ActorLife> life_of(std::string_view path) = 0;
     /// Calls the dead-letter hook, and passes on what it throws.
     virtual void show_dead_letter(const Delivery& lost) = 0;
+    /// As PrefixMailboxes::enable().
+    virtual void enable_prefix_pauses() = 0;
 
     // Of handlers, sinks' recipients and subscribers.
     MailboxList mailboxes_on_loops;
@@ -92,6 +98,8 @@ public:
     const IncarnationPrefix& prefix() const noexcept { return *prefix_.load(std::memory_order_acquire); }
     /// The node's loop.
     void set_uid(Uid uid);
+    /// When a transport with fair-queues starts. The node's loop.
+    void use_fair_queues(std::shared_ptr<wire::ExcessBudget> budget);
     bool is_member(const UniqueAddress& peer) const {
         const auto state = membership();
         return state && state->latest().has_member(peer);
@@ -155,11 +163,13 @@ public:
     std::span<const ReceivedTell> batch;
     std::function<void(std::uint64_t number, const ReceivedTell&)> on_answer;
     std::function<bool(const ReceivedTell&)> on_watch_tell; ///< false if the tell is refused
+    std::shared_ptr<wire::ExcessBudget> excess_budget;      ///< null without fair-queues
 
     // Any thread. On their own cache line, since each tell reads the fields around them.
     alignas(64) OpenCount responders;
     OpenGenerations handler_responders; ///< those of the application's handlers, without entities
     OpenCount mailbox_pauses;           ///< by replies that wait for room
+    std::atomic<bool> has_fair_queues{false};
 
 private:
     void find_origin(const ReceivedTell& tell);

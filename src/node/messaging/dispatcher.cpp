@@ -7,6 +7,7 @@
 #include "forwarding.hpp"
 #include "handler_lookup.hpp"
 #include "net/application_calls.hpp"
+#include "prefix_mailboxes.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/service_path.hpp"
 #include <algorithm>
@@ -25,7 +26,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     struct Entry final : Registration::Entry {
         void end() noexcept override {
             const auto impl = owner.lock();
-            auto life = impl ? impl->remove(number, mailbox != nullptr) : nullptr;
+            auto life = impl ? impl->remove(number) : nullptr;
             if (mailbox) mailbox->end(std::move(life));
         }
         void wait() noexcept override {
@@ -67,16 +68,18 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         auto number = table.add(path, match, std::move(handler));
         if (!number) return std::move(number).error();
         if (entry->mailbox && entry->mailbox->inbox()) placed.emplace(*number, Placed{entry->mailbox, match});
+        prefix_mailboxes.add(*number, entry->mailbox);
         if (bound) ++bound->handlers_added;
         entry->owner = weak_from_this();
         entry->number = *number;
         return Registration{std::move(entry)};
     }
 
-    std::shared_ptr<ActorLife> remove(std::uint32_t number, bool has_mailbox) noexcept {
-        if (has_mailbox) {
+    std::shared_ptr<ActorLife> remove(std::uint32_t number) noexcept {
+        {
             const std::scoped_lock lock{placed_mutex};
             placed.erase(number);
+            prefix_mailboxes.remove(number);
         }
         return table.remove(number);
     }
@@ -101,6 +104,11 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         const auto one = found.slot ? placed.find(found.number()) : placed.end();
         if (one == placed.end() || !one->second.mailbox->is_on_loop_of(bound.get())) return {};
         return {one->second.mailbox, one->second.mailbox->loop(), one->second.match == Match::Exact};
+    }
+
+    void enable_prefix_pauses() override {
+        const std::scoped_lock lock{placed_mutex};
+        prefix_mailboxes.enable();
     }
 
     void dispatch(std::span<const ReceivedTell> tells) override {
@@ -253,9 +261,10 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     std::uint64_t changes_at_wait = 0; ///< of the table, when rest_calls was last drained
 
     mail::ExecutorRunners runners;
-    std::mutex placed_mutex;               ///< of the next two; held while a handler is added
+    std::mutex placed_mutex;               ///< of the next three; held while a handler is added
     std::shared_ptr<Delivery::Port> bound; ///< `port` for other threads
     boost::unordered_flat_map<std::uint32_t, Placed> placed; ///< the mailboxes on loops, by their slot
+    PrefixMailboxes prefix_mailboxes{table};
 };
 
 Delivery Delivery::of(const ReceivedTell& tell) noexcept {

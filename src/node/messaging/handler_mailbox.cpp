@@ -14,7 +14,7 @@ namespace {
 
 mail::Limits limits_of(const MailboxOptions& options) noexcept {
     return {options.tells_max, options.bytes_max, options.reserve_bytes_max,
-            options.overflow == MailboxOverflow::Reject};
+            options.overflow == MailboxOverflow::Reject, /*has_own_paths=*/true};
 }
 
 /// What is wrong with the options; empty if nothing is.

@@ -116,6 +116,8 @@ public:
     /// Of the handler that serves `path`; null if there is none. It is destroyed once the handler has ended
     /// and its last call has returned, on whichever thread that is.
     std::shared_ptr<ActorLife> life_of(std::string_view path);
+    /// Of a handler that was added, until its remove().
+    const StoredPath& path_of(std::uint32_t number) const noexcept { return at(number).path; }
     std::size_t size() const noexcept { return size_.load(std::memory_order_acquire); }
     /// Rises after each addition and removal. Look-ups between two equal readings of it agree.
     std::uint64_t changes() const noexcept { return changes_.load(std::memory_order_acquire); }

@@ -4,6 +4,7 @@
 #include "base/what_of.hpp"
 #include "via_path.hpp"
 #include "wire/ask_path.hpp"
+#include "wire/recipient_gate.hpp"
 #include <algorithm>
 #include <muster/wire/frame.hpp>
 
@@ -23,14 +24,16 @@ public:
     explicit ViaLoop(std::shared_ptr<mail::Inbox> inbox)
         : Mailbox("tells from a worker", std::move(inbox), via_loop_limits) {}
 
-    std::shared_ptr<DeliveryGate> make_gate() {
-        return std::make_shared<Gate>(std::static_pointer_cast<ViaLoop>(shared_from_this()));
+    std::shared_ptr<DeliveryGate> make_gate(std::weak_ptr<mail::BacklogMonitor> backlogs) {
+        return std::make_shared<Gate>(std::static_pointer_cast<ViaLoop>(shared_from_this()),
+                                      std::move(backlogs));
     }
 
 private:
-    class Gate final : public DeliveryGate {
+    class Gate final : public wire::RecipientGate {
     public:
-        explicit Gate(std::weak_ptr<ViaLoop> lane) noexcept : lane_(std::move(lane)) {}
+        Gate(std::weak_ptr<ViaLoop> lane, std::weak_ptr<mail::BacklogMonitor> backlogs) noexcept
+            : lane_(std::move(lane)), backlogs_(std::move(backlogs)) {}
         std::shared_ptr<void> hold() override {
             const std::shared_ptr<ViaLoop> lane = lane_.lock();
             if (!lane) return nullptr;
@@ -41,12 +44,36 @@ private:
         }
 
     private:
+        void on_rules_changed() override {
+            const auto backlogs = backlogs_.lock();
+            if (!backlogs || has_probe_.exchange(true)) return;
+            backlogs->watch([this, weak = weak_from_this()] {
+                const auto keep = weak.lock();
+                return keep ? sample() : std::nullopt;
+            });
+        }
+        /// Names the first of the paused recipients.
+        std::optional<detail::Backlog> sample() {
+            has_probe_ = false; // first, so that a pause after this sample adds a probe
+            const auto paused = sweep(1);
+            if (paused.empty() || has_probe_.exchange(true)) return std::nullopt;
+            return detail::Backlog{.kind = detail::Backlog::Kind::Recipient,
+                                   .name = paused.front().path + " from workers",
+                                   .bytes = paused.front().excess};
+        }
+
         const std::weak_ptr<ViaLoop> lane_; // its own letters keep the gate
+        const std::weak_ptr<mail::BacklogMonitor> backlogs_;
+        std::atomic<bool> has_probe_{false};
     };
 
     bool handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller&) noexcept override {
         if (holds_ != 0) return false;
         try {
+            wire::RecipientGate& gate = *origin.recipient_gate;
+            if (origin.port->excess_budget && !gate.can_hold_recipients())
+                gate.set_budget(origin.port->excess_budget);
+            gate.count_excess({&tell, 1});
             if (const auto handlers = origin.port->handlers.lock()) handlers->dispatch({&tell, 1});
         } catch (...) {
             origin.port->note_handler_failed(tell.target_path, what_of(std::current_exception()));
@@ -83,6 +110,10 @@ std::optional<TellResult> LocalTells::tell(const Tell& tell) {
     // loop.
     if (route.mailbox && route.last_via_loop <= dispatched_->load(std::memory_order_acquire)) [[likely]]
         return offer(*route.mailbox, *route.batch, tell, *origin_);
+    if (origin_via_loop_->recipient_gate->refuses(path)) [[unlikely]] {
+        batch_of(0).flush(); // as in offer()
+        return TellResult::Full;
+    }
     const TellResult told = offer(*via_loop_, batch_of(0), tell, *origin_via_loop_);
     if (told == TellResult::Queued) route.last_via_loop = ++sent_via_loop_;
     return told;
@@ -159,7 +190,7 @@ void LocalTells::update_origins() {
     const UniqueAddress self = port_->published.state()->self;
     if (origin_ && origin_->from == self) return;
     origin_ = mail::make_origin(self, nullptr, port_);
-    origin_via_loop_ = mail::make_origin(self, via_loop_->make_gate(), port_);
+    origin_via_loop_ = mail::make_origin(self, via_loop_->make_gate(port_->backlogs), port_);
 }
 
 void LocalTells::keep_until_dispatched(mail::Token token) {

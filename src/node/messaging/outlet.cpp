@@ -12,6 +12,8 @@ namespace {
 constexpr std::size_t outlet_peers_max = 4096;
 /// Further ones answer Full.
 constexpr std::size_t waiting_local_tells_max = 65'536;
+/// Lines of waiting tells that are tried at a time.
+constexpr std::size_t retried_lines_max = 256;
 
 } // namespace
 
@@ -47,7 +49,7 @@ NamedParty Outlet::recipient_of(const Tell& tell) noexcept {
 }
 
 bool Outlet::passes_waiting(const Tell& tell) const noexcept {
-    return wire::is_ask(tell) && waiting_by_recipient_.of(recipient_of(tell)) == 0;
+    return (is_fair_ || wire::is_ask(tell)) && waiting_by_recipient_.of(recipient_of(tell)) == 0;
 }
 
 inline TellResult Outlet::send(Peer& peer, const Tell& tell) {
@@ -57,8 +59,8 @@ inline TellResult Outlet::send(Peer& peer, const Tell& tell) {
         post_flush();
     peer.was_used = true;
     if (peer.is_self) {
-        if (!waiting_.empty() && !is_retrying_ && local_.is_ordinary(tell) && !passes_waiting(tell))
-            [[unlikely]]
+        if (waiting_by_recipient_.total() != 0 && !is_retrying_ && local_.is_ordinary(tell) &&
+            !passes_waiting(tell)) [[unlikely]]
             return TellResult::Full; // it must not overtake those that wait
         if (const auto told = local_.tell(tell)) return *told;
     }
@@ -90,32 +92,49 @@ void Outlet::tell_when_room(const Address& to, const Tell& tell, UniqueFunction<
     const TellResult told = send(peer, tell);
     if (told != TellResult::Full) return done(told);
     const NamedParty recipient = recipient_of(tell);
-    if (!fits_or_has_share(waiting_by_recipient_.of(recipient) + 1, waiting_.size() + 1,
+    if (!fits_or_has_share(waiting_by_recipient_.of(recipient) + 1, waiting_by_recipient_.total() + 1,
                            waiting_local_tells_max, reserve_beside(waiting_local_tells_max)))
         return done(told);
+    if (turns_.empty()) {
+        is_fair_ = port_->has_fair_queues;
+        schedule_retry();
+    }
+    const auto [line, is_new] = waiting_.try_emplace(is_fair_ ? recipient : NamedParty{});
+    if (is_new) turns_.push_back(line->first);
     waiting_by_recipient_.add(recipient);
-    waiting_.emplace_back(KeptTell{tell}, std::move(done));
-    if (waiting_.size() == 1)
-        worker_.schedule(worker_.monotonic_now() + local_retry_interval,
-                         [self = shared_from_this()] { self->retry_waiting(); });
+    line->second.emplace_back(KeptTell{tell}, std::move(done));
+}
+
+void Outlet::schedule_retry() {
+    worker_.schedule(worker_.monotonic_now() + local_retry_interval,
+                     [self = shared_from_this()] { self->retry_waiting(); });
 }
 
 void Outlet::retry_waiting() {
+    for (std::size_t left = std::min(turns_.size(), retried_lines_max); left != 0; --left) {
+        const NamedParty line = turns_.front();
+        if (send_waiting(waiting_.at(line)))
+            waiting_.erase(line);
+        else
+            turns_.push_back(line);
+        turns_.pop_front();
+    }
+    if (!turns_.empty()) schedule_retry();
+}
+
+bool Outlet::send_waiting(std::list<Waiting>& line) {
     const UniqueAddress self = port_->published.state()->self;
-    while (!waiting_.empty()) {
+    while (!line.empty()) {
         is_retrying_ = true;
-        const TellResult told = tell(self.address(), waiting_.front().tell.view());
+        const TellResult told = tell(self.address(), line.front().tell.view());
         is_retrying_ = false;
-        if (told == TellResult::Full) {
-            worker_.schedule(worker_.monotonic_now() + local_retry_interval,
-                             [outlet = shared_from_this()] { outlet->retry_waiting(); });
-            return;
-        }
-        auto done = std::move(waiting_.front().done);
-        waiting_by_recipient_.remove(recipient_of(waiting_.front().tell.view()));
-        waiting_.pop_front();
+        if (told == TellResult::Full) return false;
+        auto done = std::move(line.front().done);
+        waiting_by_recipient_.remove(recipient_of(line.front().tell.view()));
+        line.pop_front();
         done(told);
     }
+    return true;
 }
 
 void Outlet::keep_until_sent(mail::Token token) {

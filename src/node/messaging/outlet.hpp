@@ -8,12 +8,13 @@
 ///
 /// The worker's tells to one recipient keep their order. A tell that waits for room in a peer's queue flushes
 /// the earlier ones first. While tells wait for a mailbox of this node, later ordinary ones are refused,
-/// except for asks to other recipients.
+/// except for asks to other recipients. With fair-queues only those to the same path are refused.
 #include "base/actor_access.hpp"
 #include "local_tells.hpp"
 #include "transport/paced_target.hpp"
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <deque>
+#include <list>
 #include <map>
 #include <memory>
 #include <vector>
@@ -70,10 +71,14 @@ private:
     Peer& peer_at(const Address& address);
     TellResult send(Peer& peer, const Tell& tell);
     static NamedParty recipient_of(const Tell& tell) noexcept;
-    /// Whether it may overtake the waiting tells: as an ask to a recipient for which none waits.
+    /// Whether it may overtake the waiting tells: if none is for its recipient, as an ask or with
+    /// fair-queues.
     bool passes_waiting(const Tell& tell) const noexcept;
     void post_flush();
+    void schedule_retry();
     void retry_waiting();
+    /// False if a tell is left.
+    bool send_waiting(std::list<Waiting>& line);
 
     net::Runtime& worker_;
     const std::shared_ptr<Delivery::Port> port_;
@@ -84,8 +89,11 @@ private:
     boost::unordered_flat_map<const detail::ActorNode*, KnownNode> known_nodes_;
     std::vector<Peer*> gathering_;
     bool is_flush_posted_ = false;
-    bool is_retrying_ = false;    ///< the tell is the first of waiting_
-    std::deque<Waiting> waiting_; ///< for room in a mailbox of this node
+    bool is_retrying_ = false; ///< the tell is the first of its line
+    bool is_fair_ = false;     ///< it changes only while no tell waits
+    /// For room in a mailbox of this node: in one line, or if is_fair_ in one for each recipient.
+    std::unordered_map<NamedParty, std::list<Waiting>> waiting_;
+    std::deque<NamedParty> turns_; ///< the keys of waiting_; a retry is scheduled or running while it has any
     PartyHoldings<NamedParty> waiting_by_recipient_;
 };
 

@@ -48,7 +48,11 @@ bool Loopback::deliver_one(wire::Lane id) {
         lane.taken = queue->take(lane.parts, loopback_take_bytes);
         if (lane.taken.tells == 0) return false;
     }
-    if (!lane.account) lane.account = budget_.account(context_.identity.address(), id);
+    if (!lane.account) {
+        lane.account = budget_.account(context_.identity.address(), id);
+        if (id == wire::Lane::Ordinary && context_.budgets->excess)
+            lane.account->set_budget(context_.budgets->excess);
+    }
     if (lane.account->is_held()) return false;
 
     FrameReader::Frame frame;
@@ -70,7 +74,7 @@ bool Loopback::deliver_one(wire::Lane id) {
 
 /// The payload is copied: its chunk goes back to the pool, whoever keeps the payload.
 void Loopback::hand_over(const FrameReader::Frame& frame, const muster::detail::AskTime& time,
-                         const std::shared_ptr<DeliveryGate>& gate) {
+                         const std::shared_ptr<ReceiveAccount>& account) {
     const std::shared_ptr<RemoteMessageSink> sink =
         context_.sink; // it may destroy the transport that holds it
     Tell tell;
@@ -80,6 +84,7 @@ void Loopback::hand_over(const FrameReader::Frame& frame, const muster::detail::
     }
     const Slice payload = Slice::copy_of(tell.payload);
     const UniqueAddress self = context_.identity.self();
+    const std::shared_ptr<DeliveryGate> gate = account;
     const ReceivedTell received{.target_path = tell.target_path,
                                 .manifest = tell.manifest,
                                 .sender_path = tell.sender_path,
@@ -89,6 +94,7 @@ void Loopback::hand_over(const FrameReader::Frame& frame, const muster::detail::
                                 .trace_context = tell.trace_context,
                                 .gate = &gate,
                                 .time = time};
+    account->count_excess({&received, 1});
     try {
         sink->deliver_batch({&received, 1});
         context_.counters.tells_delivered.add();

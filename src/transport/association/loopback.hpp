@@ -25,7 +25,7 @@ private:
     };
     bool deliver_one(wire::Lane lane);
     void hand_over(const FrameReader::Frame& frame, const muster::detail::AskTime& time,
-                   const std::shared_ptr<DeliveryGate>& gate);
+                   const std::shared_ptr<ReceiveAccount>& account);
     bool is_paused(wire::Lane lane) const noexcept { return lanes_[lane].taken.tells != 0; }
 
     Context& context_;

@@ -14,7 +14,7 @@ void StreamWatch::arm() {
     if (timer_.is_set()) return;
     if (!session_.sender()) return release_side();
     const Instant now = context_.now();
-    if (!session_.awaits_confirmation() && !session_.sender()->stalled(now)) return release_side();
+    if (!session_.awaits_peer() && !session_.sender()->stalled(now)) return release_side();
     due_ = now + context_.stretched(interval);
     timer_.set(due_);
 }

@@ -5,6 +5,8 @@
 #include "transport/link/block_pool.hpp"
 #include "transport/link/memory_budget.hpp"
 #include "transport/session/uplink.hpp"
+#include "wire/recipient_gate.hpp"
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -13,6 +15,13 @@
 
 namespace muster::transport {
 
+inline std::shared_ptr<wire::ExcessBudget> excess_budget_of(const TcpTransportOptions& options) {
+    if (!options.fair_queues) return nullptr;
+    return std::make_shared<wire::ExcessBudget>(
+        wire::ExcessLimits{.bytes_max = 4 * std::min(options.retained_bytes_max, SIZE_MAX / 8),
+                           .burst_bytes = options.association_bytes_max});
+}
+
 /// Thread-safe.
 struct NodeBudgets {
     /// `options` have no limit left at 0 that follows from others.
@@ -20,14 +29,16 @@ struct NodeBudgets {
         : retained(std::make_shared<RetainedBytes>(options.retained_bytes_max)),
           kept(std::make_shared<RetainedBytes>(options.retained_bytes_max)),
           assembly(options.assembly_bytes_max), aside(options.assembly_bytes_max),
-          texts(options.interned_bytes_max), text_credits(options.interned_bytes_max) {}
+          texts(options.interned_bytes_max), text_credits(options.interned_bytes_max),
+          excess(excess_budget_of(options)) {}
 
-    const std::shared_ptr<RetainedBytes> retained; ///< receive buffers; each counts whole
-    const std::shared_ptr<RetainedBytes> kept;     ///< copies and assembled tells that sinks keep
-    MemoryBudget assembly;                         ///< for frames of which only a part has arrived
-    MemoryBudget aside;                            ///< for what has arrived of stalled tells
-    MemoryBudget texts;                            ///< that peers have interned
-    MemoryBudget text_credits;                     ///< granted to members for wide numbers
+    const std::shared_ptr<RetainedBytes> retained;    ///< receive buffers; each counts whole
+    const std::shared_ptr<RetainedBytes> kept;        ///< copies and assembled tells that sinks keep
+    MemoryBudget assembly;                            ///< for frames of which only a part has arrived
+    MemoryBudget aside;                               ///< for what has arrived of stalled tells
+    MemoryBudget texts;                               ///< that peers have interned
+    MemoryBudget text_credits;                        ///< granted to members for wide numbers
+    const std::shared_ptr<wire::ExcessBudget> excess; ///< of held recipients; null without fair_queues
     const std::shared_ptr<BlockPool> blocks = std::make_shared<BlockPool>();
     /// Rises whenever a lane waits for assembly memory, which a stalled tell on another loop may hold.
     std::atomic<std::uint64_t> assembly_shortages{0};

@@ -300,7 +300,8 @@ bool LiveLink::take_frame(FrameReader::Frame& frame) {
     const auto clock = [this] { return context_.now(); };
     if (const auto of_session = link_.session_frame(frame.body)) {
         take_session_frame(*of_session);
-        budget_.frame(TurnBudget::Cost::Light, clock);
+        const bool is_heavy = std::holds_alternative<wire::ApplyRules>(*of_session);
+        budget_.frame(is_heavy ? TurnBudget::Cost::Heavy : TurnBudget::Cost::Light, clock);
         return true;
     }
     const auto* const entry = frame.body.empty() ? nullptr : context_.service_table.find(frame.body.front());

@@ -57,6 +57,7 @@ public:
                     std::span<const std::byte> fields) override;
     void stop_intake() override;
     std::optional<Errc> shortage() override { return home_.shortage(); }
+    std::shared_ptr<wire::ExcessBudget> excess_budget() const override { return home_.budgets->excess; }
     std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }
     bool owes_reply(std::size_t loop) const override { return probes_.at(loop).is_pending(); }
     void when_settled(UniqueFunction<void()> action) override;

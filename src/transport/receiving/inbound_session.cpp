@@ -17,6 +17,26 @@ std::uint64_t ack_time_of(Instant now) noexcept {
     return 1 + microseconds % wire::ack_microseconds_max;
 }
 
+static_assert(wire::PauseRule::path_bytes_max >= ActorAddress::path_bytes_max);
+
+/// The frames that turn `stated` into `rules`. Removals come first, so the sender stays within its limit.
+Slice encode_rule_changes(const wire::PauseRules& stated, const wire::PauseRules& rules) {
+    using Effect = wire::PauseRule::Effect;
+    std::vector<std::byte> frames;
+    std::array<std::byte, wire::session_frame_bytes_max + wire::PauseRule::path_bytes_max> one{};
+    const auto add = [&](const wire::SessionFrame& frame) {
+        frames.insert(frames.end(), one.data(), wire::write_session_frame(one.data(), frame));
+    };
+    for (const auto& [pattern, pauses] : stated)
+        if (!rules.contains(pattern)) add(wire::PauseRule{Effect::None, pattern.is_prefix, pattern.path});
+    for (const auto& [pattern, pauses] : rules)
+        if (const auto known = stated.find(pattern); known == stated.end() || known->second != pauses)
+            add(wire::PauseRule{pauses ? Effect::Paused : Effect::Exception, pattern.is_prefix,
+                                pattern.path});
+    add(wire::ApplyRules{});
+    return Slice::copy_of(frames);
+}
+
 } // namespace
 
 InboundSession::InboundSession(Context& context, ReceiveBudget& budget, TellOrigin origin,
@@ -28,6 +48,8 @@ void InboundSession::set_carrier(SessionCarrier* carrier) noexcept {
     carrier_ = carrier;
     unused_since_.reset();
     has_sent_lane_closed_ = false;
+    stated_rules_.reset();
+    owes_rules_ = origin_.agreement.meets(wire::pause_rule_needs);
 }
 
 DeliveryStop InboundSession::deliver(wire::Lane id, Instant deadline) {
@@ -90,7 +112,21 @@ bool InboundSession::owes_lane_closed() noexcept {
     return lane.backlog() != 0 || lane.awaits_detour();
 }
 
+void InboundSession::schedule_rules() {
+    if (carrier_ && stated_rules_ && !std::exchange(owes_rules_, true)) carrier_->write_soon();
+}
+
+void InboundSession::collect_rules(SendBatch& batch) {
+    owes_rules_ = false;
+    wire::PauseRules rules = budget_.pause_rules(origin_.peer.address());
+    if (stated_rules_ == rules) return;
+    batch.add(encode_rule_changes(stated_rules_ ? *stated_rules_ : stated_rules_.emplace(), rules));
+    stated_rules_ = std::move(rules);
+}
+
 void InboundSession::collect(SendBatch& batch, AckPacing pacing) {
+    if (owes_rules_) [[unlikely]]
+        collect_rules(batch);
     if (!owes_lane_closed()) return collect_acks(batch, pacing);
     collect_acks(batch, AckPacing::Off);
     batch.add_frame(wire::LaneClosed{wire::Lane::Ordinary});

@@ -44,7 +44,9 @@ public:
     bool confirm_detoured() noexcept;
     /// Has the carrier acknowledge, now or after the delay, if there is news.
     void schedule_acks();
-    /// Adds the Acks that are due, and a LaneClosed.
+    /// Has the carrier send what has changed in the rules for paused recipients.
+    void schedule_rules();
+    /// Adds those changes, the Acks that are due, and a LaneClosed.
     void collect(SendBatch& batch, AckPacing pacing);
 
     /// As LaneDelivery::held_position().
@@ -68,6 +70,7 @@ public:
 private:
     bool owes_lane_closed() noexcept;
     void collect_acks(SendBatch& batch, AckPacing pacing);
+    void collect_rules(SendBatch& batch);
     void on_ack_timer();
     bool may_postpone_acks(Instant now) const noexcept;
 
@@ -84,6 +87,8 @@ private:
     std::optional<Instant> ack_deadline_;  ///< of the oldest news that was not acknowledged
     Instant paced_until_ = Instant::min(); ///< ack_interval_min after the last Ack
     DeadlineTimer ack_timer_;
+    std::optional<wire::PauseRules> stated_rules_; ///< to the present carrier
+    bool owes_rules_ = false;
     bool awaits_detour_ = false;
     bool has_sent_lane_closed_ = false; ///< to the present carrier
     bool has_peer_stopped_ = false;

@@ -80,6 +80,10 @@ void InboundSessions::stop_intake() {
     for (const auto& [token, session] : by_token_) session->schedule_acks();
 }
 
+void InboundSessions::schedule_rules(const Address& peer) const {
+    for (const auto& session : at(peer)) session->schedule_rules();
+}
+
 std::optional<std::uint64_t> InboundSessions::held_position(const Address& peer) const {
     std::optional<std::uint64_t> sum;
     for (const auto& session : at(peer))

@@ -34,6 +34,8 @@ public:
     void end_all();
     /// As TransportControl::stop_intake(), for the peers of this loop.
     void stop_intake();
+    /// As InboundSession::schedule_rules(), for the sessions of `peer`.
+    void schedule_rules(const Address& peer) const;
     void sweep(Instant now);
     bool empty() const noexcept { return by_address_.empty(); }
     /// The sum of LaneDelivery::held_position() over the lanes of `peer`. Empty if none has one.

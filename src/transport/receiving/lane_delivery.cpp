@@ -39,6 +39,11 @@ void LaneDelivery::look_at_membership() {
     if (!is_acquainted && acquainted_) budget_.remove_assembly(decoder_.assembly());
     acquainted_ = is_acquainted;
     reader_.set_acquainted(acquainted_);
+
+    ReceiveAccount& account = *tells_.account();
+    if (!context_.options.fair_queues || account.lane() != wire::Lane::Ordinary) return;
+    const bool obeys_rules = decoder_.origin().agreement.meets(wire::pause_rule_needs);
+    account.set_budget(obeys_rules ? context_.budgets->excess : nullptr, acquainted_);
 }
 
 DeliveryStop LaneDelivery::deliver(Instant deadline) {

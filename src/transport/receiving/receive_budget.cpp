@@ -11,6 +11,8 @@ namespace {
 
 /// Each check visits all lanes, however many of them wait.
 constexpr std::chrono::milliseconds stall_check_interval{20};
+/// In one sweep of a loop.
+constexpr std::size_t reported_recipients_max = 256;
 
 } // namespace
 
@@ -22,8 +24,8 @@ std::shared_ptr<void> ReceiveAccount::hold() { return is_reply_lane() ? nullptr 
 
 std::shared_ptr<void> ReceiveAccount::count_in(std::atomic<std::size_t>& count) {
     count.fetch_add(1, std::memory_order_acq_rel);
-    return {this, [self = shared_from_this(), &count](void*) {
-                if (count.fetch_sub(1, std::memory_order_acq_rel) == 1) self->released_();
+    return {this, [this, keep = shared_from_this(), &count](void*) {
+                if (count.fetch_sub(1, std::memory_order_acq_rel) == 1) released_();
             }};
 }
 
@@ -45,6 +47,12 @@ std::shared_ptr<ReceiveAccount> ReceiveBudget::account(const Address& peer, wire
     slot = made;
     account_count_.set(accounts_.size());
     return made;
+}
+
+wire::PauseRules ReceiveBudget::pause_rules(const Address& peer) const {
+    const auto found = accounts_.find({peer, wire::Lane::Ordinary});
+    const auto account = found == accounts_.end() ? nullptr : found->second.lock();
+    return account ? account->rules() : wire::PauseRules{};
 }
 
 std::size_t ReceiveBudget::window_max(std::size_t window, bool acquainted) const noexcept {
@@ -81,11 +89,28 @@ void ReceiveBudget::set_own_stalled_tells_aside() {
             context_.counters.frames_set_aside.add();
 }
 
-void ReceiveBudget::sweep() {
+bool ReceiveBudget::sweep() {
     std::erase_if(accounts_, [](const auto& entry) { return entry.second.expired(); });
     account_count_.set(accounts_.size());
     if (shortages_seen_ != context_.budgets->assembly_shortages) set_own_stalled_tells_aside();
     if (checks_invariants) check_accounts();
+    return context_.options.fair_queues && sweep_recipients();
+}
+
+bool ReceiveBudget::sweep_recipients() {
+    std::size_t reported = 0;
+    for (const auto& [key, weak] : accounts_) {
+        const auto account = weak.lock();
+        if (!account || !account->holds_recipients()) continue;
+        for (const auto& paused : account->sweep(reported_recipients_max - reported)) {
+            context_.reporter.report(
+                event::LaneBacklog{{.kind = muster::detail::Backlog::Kind::Recipient,
+                                    .name = paused.path + " from " + key.first.host_port(),
+                                    .bytes = paused.excess}});
+            ++reported;
+        }
+    }
+    return reported != 0;
 }
 
 void ReceiveBudget::check() const noexcept {

@@ -20,10 +20,10 @@ namespace muster::transport {
 class Assembly;
 
 /// What sinks keep of the tells of one lane of one address, and whether they pause it. Thread-safe.
-class ReceiveAccount final : public DeliveryGate, public std::enable_shared_from_this<ReceiveAccount> {
+class ReceiveAccount final : public wire::RecipientGate {
 public:
     /// `total` counts the copies of all lanes, and `buffers` their receive buffers. `released` is called on
-    /// the thread that ends the last hold, or the last pause.
+    /// the thread that ends the last hold, or the last pause, or that changes the rules().
     ReceiveAccount(const std::shared_ptr<RetainedBytes>& total, std::shared_ptr<const RetainedBytes> buffers,
                    wire::Lane lane, std::function<void()> released)
         : kept_(0, total), total_(*total), buffers_(std::move(buffers)), lane_(lane),
@@ -36,6 +36,7 @@ public:
         return buffers_->has_room_for_queues() &&
                total_.has_room_for_queues(uncharged_.load(std::memory_order_relaxed));
     }
+    bool lends_large_payloads() const noexcept override { return total_.has_room(/*acquainted=*/false); }
     /// The size of the block whose tell is being delivered. It is charged only afterwards, if a sink keeps
     /// it.
     void set_uncharged(std::size_t bytes) noexcept { uncharged_.store(bytes, std::memory_order_relaxed); }
@@ -58,6 +59,7 @@ public:
     std::size_t kept_bytes() const noexcept { return kept_.bytes(); }
 
 private:
+    void on_rules_changed() override { released_(); }
     std::shared_ptr<void> count_in(std::atomic<std::size_t>& count);
 
     RetainedBytes kept_;
@@ -76,10 +78,13 @@ private:
 /// share. Runtime's thread.
 class ReceiveBudget {
 public:
-    /// `released` is called on the Runtime's thread after a gate of that address has opened.
+    /// `released` is called on the Runtime's thread after a gate of that address has opened, or has changed
+    /// its rules.
     ReceiveBudget(Context& context, UniqueFunction<void(const Address&)> released);
 
     std::shared_ptr<ReceiveAccount> account(const Address& peer, wire::Lane lane);
+    /// Those of the ordinary lane of `peer`.
+    wire::PauseRules pause_rules(const Address& peer) const;
     /// Whether sinks may get more tells of this account, as far as memory goes.
     bool has_room(const ReceiveAccount& account, bool acquainted) const noexcept {
         return kept_->has_room(acquainted) || (acquainted && account.kept_bytes() < share());
@@ -99,8 +104,9 @@ public:
     /// For a lane that waits for assembly memory: takes the reservations of stalled tells back. Other
     /// loops do so in their next sweep().
     void set_stalled_tells_aside();
-    /// Forgets accounts that neither a lane nor a sink uses.
-    void sweep();
+    /// Forgets accounts that neither a lane nor a sink uses, and reports the paused recipients. True if there
+    /// are any.
+    bool sweep();
     /// Invariants (ENSURE), at the end of an input. sweep() also adds up the accounts.
     void check() const noexcept;
 
@@ -109,6 +115,7 @@ private:
         return context_.options.retained_bytes_max / std::max<std::size_t>(account_count_.total(), 1);
     }
     void set_own_stalled_tells_aside();
+    bool sweep_recipients();
     void check_accounts() const;
 
     Context& context_;

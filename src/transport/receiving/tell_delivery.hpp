@@ -165,6 +165,7 @@ private:
             context_.counters.tells_no_sink.add(tells.size());
             return;
         }
+        account_->count_excess(tells);
         try {
             sink->deliver_batch(tells);
             context_.count_delivered(tells.size());

@@ -139,20 +139,21 @@ TellResult LaneQueue::answer(Outbox::Put put, const Tell& tell) {
     return answer(outbox_.put_in_reserve(tell, bytes, recipient_party(tell)));
 }
 
-void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
+void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done,
+                               WaitLimit wait_limit) {
     const std::size_t bytes = wire::tell_frame_bytes(tell);
     const std::size_t tell_bytes_max = large_.tell_bytes_max();
     TellResult result{};
     if (!wire::tell_is_sendable(tell, tell_bytes_max)) {
         result = refuse_unsendable(tell, bytes, tell_bytes_max);
     } else if (large_.takes(tell.target_path, bytes)) {
-        result = answer(large_.put_when_room(tell, bytes, done));
+        result = answer(large_.put_when_room(tell, bytes, done, wait_limit));
     } else if (const std::optional<Outbox::Put> put = outbox_.put_express(tell, outbox_.flow_for(tell))) {
         result = answer(*put);
     } else {
         // The lane may become fair while the tell waits.
         result = answer(outbox_.put_when_room(encoded_tell_of(tell, bytes), done, recipient_party(tell),
-                                              flow_of(tell.target_path)));
+                                              flow_of(tell.target_path), wait_limit));
     }
     if (!done) return; // the tell waits, and complete_granted() answers
     lifeline_.post_callback([done = std::move(done), result]() mutable { done(result); });

@@ -63,7 +63,8 @@ public:
     TellResult tell_watch_message(const Tell& message, const WatchMessages::LargeTellsAhead& large);
     TellBatchResult tell_batch(std::span<const Tell> tells);
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets);
-    void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done);
+    void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done,
+                        WaitLimit wait_limit = WaitLimit::Applies);
     /// As TellRoute::when_room.
     result<void> when_room(RoomWaiter waiter);
     /// As those of PacedTarget.

@@ -145,7 +145,8 @@ LargeTells::Put LargeTells::put(const Tell& tell, std::size_t frame_bytes) {
     return to.accepted();
 }
 
-LargeTells::Put LargeTells::put_when_room(const Tell& tell, std::size_t frame_bytes, Done& done) {
+LargeTells::Put LargeTells::put_when_room(const Tell& tell, std::size_t frame_bytes, Done& done,
+                                          WaitLimit wait_limit) {
     Kept& to = kept();
     const Outbox::Limits& limits = outbox_.limits();
     LargeQueue::Frame frame = to.queue.frame_of(tell, frame_bytes, is_large(frame_bytes));
@@ -156,8 +157,9 @@ LargeTells::Put LargeTells::put_when_room(const Tell& tell, std::size_t frame_by
     if (refused == Put::Queued && (to.waiting.empty() || told.is_fair)) {
         to.push(tell.target_path, std::move(frame), told);
     } else {
-        if (to.waiting.size() >= limits.waiting_max ||
-            (to.waiting_bytes != 0 && to.waiting_bytes + frame_bytes > limits.waiting_bytes_max))
+        if (wait_limit == WaitLimit::Applies &&
+            (to.waiting.size() >= limits.waiting_max ||
+             (to.waiting_bytes != 0 && to.waiting_bytes + frame_bytes > limits.waiting_bytes_max)))
             return Put::Full;
         frame.call = to.queue.count_call();
         std::list<Kept::Waiting> one; // all memory first: what finds none leaves nothing behind

@@ -56,7 +56,8 @@ public:
     Put put(const Tell& tell, std::size_t frame_bytes);
     /// Queues the tell, now or once there is room, in the order of calls. Full: too many wait. `done` is
     /// taken only if the tell has to wait.
-    Put put_when_room(const Tell& tell, std::size_t frame_bytes, Done& done);
+    Put put_when_room(const Tell& tell, std::size_t frame_bytes, Done& done,
+                      WaitLimit wait_limit = WaitLimit::Applies);
 
     /// Not written yet.
     std::size_t bytes();

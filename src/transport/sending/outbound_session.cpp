@@ -56,6 +56,7 @@ struct OutboundSession::Stream {
     std::shared_ptr<SendQuantum> quantum; ///< with fair queues
     wire::PerLane<Fifo<Pending>> pending;
     std::vector<Slice> parts;
+    wire::PauseRules stated_rules; ///< since the last Resumed
     std::size_t first_lane = 0;
     Instant sent_at{};
     Instant clock_sample_due = Instant::min();
@@ -172,12 +173,12 @@ void OutboundSession::add_segment(wire::Lane lane, SendBatch& batch) {
 /// While the peer has received everything and its handlers are behind, only keepalives show that it lives.
 bool OutboundSession::needs_keepalive(Instant now) const noexcept {
     const Duration interval = std::min(keepalive_interval_max, context_.options.session_timeout / 4);
-    return awaits_confirmation() && !stream_->sender.stalled(now) && now - stream_->sent_at >= interval;
+    return stream_ && awaits_peer() && !stream_->sender.stalled(now) && now - stream_->sent_at >= interval;
 }
 
 bool OutboundSession::sleep() {
     if (!attached_) return true;
-    if (!stream_ || !stream_->sender.is_connected()) return !awaits_confirmation() && queues_.sleep();
+    if (!stream_ || !stream_->sender.is_connected()) return !awaits_peer() && queues_.sleep();
     if (stream_->owes_clock_sample) return false;
     return std::ranges::all_of(wire::all_lanes, [this](wire::Lane lane) {
         LaneQueue* const queue = queues_.find(lane);
@@ -209,16 +210,18 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
     const std::uint64_t progress = stream_ ? stream_->sender.progress() : 0;
     const auto* const ack = std::get_if<wire::Ack>(&frame);
     Violation wrong = "the peer acknowledges a session that was not opened";
-    if (stream_)
-        wrong = ack ? stream_->sender.acknowledged(*ack, context_.now())
-                    : resumed(std::get<wire::Resumed>(frame));
+    const auto* const reply = std::get_if<wire::Resumed>(&frame);
+    if (stream_ && ack)
+        wrong = stream_->sender.acknowledged(*ack, context_.now());
+    else if (stream_)
+        wrong = reply ? resumed(*reply) : take_rule(frame);
     if (wrong) {
         context_.counters.sessions_violations.add();
         context_.log().warning("transport.session.failed", peer_.address().to_string(),
                                {{"detail", std::string{*wrong}}, {"direction", "outbound"}});
         end(SessionEnd::Reason::Lost, Unsent::None);
     }
-    if (!stream_) return wrong;
+    if (!stream_ || (!ack && !reply)) return wrong;
     if (LaneQueue* const queue = ack && ack->text_credit != 0 ? queues_.find(ack->lane) : nullptr)
         queue->outbox().set_text_credit(ack->text_credit);
     if (stream_->sender.progress() != progress) {
@@ -261,11 +264,32 @@ Violation OutboundSession::resumed(const wire::Resumed& reply) {
     if (reply.known) {
         (continues ? context_.counters.sessions_resumed : context_.counters.sessions_opened).add();
         queues_.limit(reply.tell_bytes_max);
+        stream_->stated_rules.clear();
     } else {
         end(SessionEnd::Reason::Lost, Unsent::None);
         detach();
         attach(peer_, agreement_);
     }
+    return std::nullopt;
+}
+
+/// For a PauseRule or an ApplyRules.
+Violation OutboundSession::take_rule(const wire::SessionFrame& frame) {
+    if (!agreement_.meets(wire::pause_rule_needs) || !stream_->sender.is_attached())
+        return "the peer pauses recipients without fair queues, or before Resumed";
+    wire::PauseRules& rules = stream_->stated_rules;
+    const auto* const rule = std::get_if<wire::PauseRule>(&frame);
+    if (rule == nullptr) {
+        queues_.set_pause_rules(rules);
+        return std::nullopt;
+    }
+
+    wire::PathPattern pattern{std::string{rule->path}, rule->is_prefix};
+    if (rule->effect == wire::PauseRule::Effect::None)
+        rules.erase(pattern);
+    else
+        rules[std::move(pattern)] = rule->effect == wire::PauseRule::Effect::Paused;
+    if (rules.size() > wire::pause_rules_max) return "the peer pauses too many recipients";
     return std::nullopt;
 }
 
@@ -310,6 +334,9 @@ void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
     reset_account();
     attached_ = false;
     if (reason != SessionEnd::Reason::Lost) checked_at_.reset();
+    if (unsent == Unsent::All)
+        context_.counters.tells_refused_no_route.add(queues_.drop_paused_tells(TellResult::NoRoute));
+    queues_.set_pause_rules({});
     report(reason, tells);
     if (!is_final) return;
     account_.reset();

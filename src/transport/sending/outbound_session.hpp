@@ -26,7 +26,7 @@ public:
 
     /// A connection with `peer` is open.
     void attach(const UniqueAddress& peer, const wire::Agreement& agreement);
-    /// Takes a Resumed or an Ack. After a violation the session has ended, and the connection has to.
+    /// Takes a frame of the receiver. After a violation the session has ended, and the connection has to.
     Violation receive(const wire::SessionFrame& frame);
 
     /// Adds what may be sent now. Returns how many tells it took from the queues.
@@ -50,9 +50,12 @@ public:
 
     /// Whether tells to this address belong to a session.
     bool exists() const noexcept { return !peer_.is_unknown(); }
-    /// Whether tells were sent and are not confirmed.
-    bool awaits_confirmation() const noexcept { return sender() && !sender()->is_settled(); }
-    bool has_tells() const { return awaits_confirmation() || !queues_.empty(); }
+    /// Whether tells were sent and are not confirmed, or a recipient is paused. Only the peer can end either,
+    /// so the session has to stay connected.
+    bool awaits_peer() const noexcept {
+        return queues_.has_pauses() || (sender() && !sender()->is_settled());
+    }
+    bool has_tells() const { return awaits_peer() || !queues_.empty(); }
     /// Whether the peer has acknowledged anything on the last connection.
     bool has_progressed() const noexcept { return progressed_; }
     /// Null while there is none.
@@ -64,6 +67,7 @@ private:
     std::size_t refill(wire::Lane lane, LaneQueue& queue);
     void add_segment(wire::Lane lane, SendBatch& batch);
     Violation resumed(const wire::Resumed& reply);
+    Violation take_rule(const wire::SessionFrame& frame);
     void release(wire::Lane lane, std::uint64_t consumed);
     void pace(const wire::SessionFrame& frame);
     void settle(wire::Lane lane);

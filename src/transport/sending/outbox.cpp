@@ -156,7 +156,8 @@ void Outbox::write_plain(const Tell& tell, std::size_t plain_bytes) {
     wrote(total, 1);
 }
 
-Outbox::Put Outbox::put_when_room(Frame frame, Done& done, NamedParty recipient, Flow flow) {
+Outbox::Put Outbox::put_when_room(Frame frame, Done& done, NamedParty recipient, Flow flow,
+                                  WaitLimit wait_limit) {
     const std::scoped_lock lock{mutex_};
     if (closed_) return Put::Closed;
     if (refusal(frame.size()) == Put::Queued) {
@@ -169,8 +170,9 @@ Outbox::Put Outbox::put_when_room(Frame frame, Done& done, NamedParty recipient,
                                  reserve_beside(limit));
     };
     Shares& held = shares();
-    if (!admits(held.waiting_tells, 1, limits_.waiting_max) ||
-        !admits(held.waiting_bytes, frame.size(), limits_.waiting_bytes_max))
+    if (wait_limit == WaitLimit::Applies &&
+        (!admits(held.waiting_tells, 1, limits_.waiting_max) ||
+         !admits(held.waiting_bytes, frame.size(), limits_.waiting_bytes_max)))
         return Put::Full;
     reserve_more(waiting_, 1);
     held.waiting_flows.add(flow);

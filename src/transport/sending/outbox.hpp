@@ -36,6 +36,9 @@ enum class Fairness : std::uint8_t {
     Agreed,
 };
 
+/// Whether the limits of waiting tells apply to one. They do not if its caller counts it against its own.
+enum class WaitLimit : std::uint8_t { Applies, Ignored };
+
 /// Frames in the order in which they were accepted, packed back to back into chunks of the Runtime's pool, so
 /// that the writer sends hundreds of them as one piece. A large frame runs on from chunk to chunk: recycled
 /// memory is in the caches, fresh memory costs a page fault per 4 KiB. A very large one, whose copying would
@@ -151,7 +154,8 @@ public:
     using Frame = EncodedTell;
     /// Queues an encoded frame, now or as soon as there is room, in the order of calls. Full: too many wait.
     /// `done` is taken only if the frame has to wait, and reaches the writer through take_granted().
-    Put put_when_room(Frame frame, Done& done, NamedParty recipient = 0, Flow flow = {});
+    Put put_when_room(Frame frame, Done& done, NamedParty recipient = 0, Flow flow = {},
+                      WaitLimit wait_limit = WaitLimit::Applies);
 
     // --- the writer
     struct Batch {

@@ -66,8 +66,25 @@ LaneQueue& TellQueues::make(wire::Lane lane) {
     return *queue.release();
 }
 
-/// Consecutive tells of one lane share a lock.
+[[gnu::noinline]] bool TellQueues::refuses_as_paused(const Tell& tell) const {
+    return may_be_paused(tell) && paused_->refuses(tell.target_path);
+}
+
+[[gnu::noinline]] TellResult TellQueues::tell_beside_pauses(const Tell& tell) {
+    return refuses_as_paused(tell) ? TellResult::Full : queue_for(tell).tell(tell);
+}
+
 TellBatchResult TellQueues::tell_batch(std::span<const Tell> tells) {
+    if (!has_pauses()) [[likely]]
+        return tell_batch_by_lane(tells);
+    const auto is_paused = [this](const Tell& tell) {
+        return may_be_paused(tell) && paused_->contains(tell.target_path);
+    };
+    return std::ranges::any_of(tells, is_paused) ? Target::tell_batch(tells) : tell_batch_by_lane(tells);
+}
+
+/// Consecutive tells of one lane share a lock.
+TellBatchResult TellQueues::tell_batch_by_lane(std::span<const Tell> tells) {
     TellBatchResult done{0, TellResult::Queued};
     while (done.last == TellResult::Queued && done.queued < tells.size()) {
         const wire::Lane lane = lane_for(tells[done.queued]);
@@ -80,14 +97,20 @@ TellBatchResult TellQueues::tell_batch(std::span<const Tell> tells) {
 }
 
 TellBatchResult TellQueues::tell_all(const Tell& tell, std::span<const std::string_view> targets) {
-    if (std::ranges::any_of(targets, wire::is_ask_path)) return Target::tell_all(tell, targets);
+    const auto is_paused = [this](std::string_view target) { return paused_->contains(target); };
+    if (std::ranges::any_of(targets, wire::is_ask_path) ||
+        (has_pauses() && std::ranges::any_of(targets, is_paused)))
+        return Target::tell_all(tell, targets);
     return queue_for({.priority = tell.priority, .reply = tell.reply}).tell_all(tell, targets);
 }
 
 TellResult TellQueues::tell_watch_message(const Tell& message) {
+    const bool is_notice = kind_of_watch_message(message) == WatchMessageKind::Ended;
+    if (is_notice && has_pauses()) paused_->send_waiting();
+
     // A notice also follows the fragments of its actor's last reply.
     WatchMessages::LargeTellsAhead large;
-    if (kind_of_watch_message(message) == WatchMessageKind::Ended)
+    if (is_notice)
         for (const wire::Lane lane : wire::all_lanes)
             if (LaneQueue* const queue = find(lane); queue && queue->large().any())
                 large[lane] = &queue->large();
@@ -132,10 +155,21 @@ void TellQueues::limit(std::uint64_t tell_bytes_max) {
     for_each([&](LaneQueue& queue) { queue.large().limit(tell_bytes_max); });
 }
 
+void TellQueues::set_pause_rules(wire::PauseRules rules) {
+    if (const std::scoped_lock lock{mutex_}; closed_) rules.clear();
+    const bool has_rules = !rules.empty();
+    if (!has_rules && !has_pauses()) return;
+    if (!paused_) paused_ = std::make_unique<PausedRecipients>(get(wire::Lane::Ordinary), *lifeline_);
+    paused_->set_rules(std::move(rules));
+    has_pauses_.store(has_rules, std::memory_order_release);
+}
+
 void TellQueues::set_closed(bool closed) {
-    const std::scoped_lock lock{mutex_};
+    std::unique_lock lock{mutex_};
     closed_ = closed || is_sealed_;
     for_each([this](LaneQueue& queue) { queue.set_closed(closed_); });
+    lock.unlock();
+    if (closed) set_pause_rules({}); // the tells that wait get NoRoute
 }
 
 void TellQueues::seal() {

@@ -2,6 +2,7 @@
 #pragma once
 /// The queues of all lanes to one address: what a TellRoute points to.
 #include "lane_queue.hpp"
+#include "paused_recipients.hpp"
 #include "transport/common/context.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/session_frames.hpp"
@@ -18,6 +19,8 @@ public:
     TellResult tell(const Tell& tell) override {
         if (tell.priority) [[unlikely]]
             return get(wire::Lane::Priority).tell_with_priority(tell);
+        if (has_pauses()) [[unlikely]]
+            return tell_beside_pauses(tell);
         return queue_for(tell).tell(tell);
     }
     TellBatchResult tell_batch(std::span<const Tell> tells) override;
@@ -26,9 +29,11 @@ public:
     TellResult tell_watch_message(const Tell& message);
     std::unique_ptr<Teller> teller() override;
     result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) override {
+        if (may_be_paused(refused)) return paused_->when_room({refused, std::move(callback)});
         return queue_for(refused).when_room({refused, std::move(callback)});
     }
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
+        if (may_be_paused(tell)) return paused_->tell_when_room(tell, std::move(done));
         queue_for(tell).tell_when_room(tell, std::move(done));
     }
     bool may_hold() const noexcept override {
@@ -54,6 +59,17 @@ public:
         if (!tell.reply && !is_reply(tell)) [[likely]]
             return wire::Lane::Ordinary;
         return wire::Lane::Reply;
+    }
+
+    /// Whether the peer has paused any recipient.
+    bool has_pauses() const noexcept { return has_pauses_.load(std::memory_order_acquire); }
+    /// Whether the recipient of `tell` is paused. That counts as a refusal.
+    bool refuses_as_paused(const Tell& tell) const;
+    /// Closed queues take no rules.
+    void set_pause_rules(wire::PauseRules rules);
+    /// As PausedRecipients::drop_waiting().
+    std::size_t drop_paused_tells(TellResult result) {
+        return has_pauses() ? paused_->drop_waiting(result) : 0;
     }
 
     LaneQueue& get(wire::Lane lane) {
@@ -114,6 +130,11 @@ private:
         return wire::ends_with_number(tell.target_path, tell.ask) || wire::is_ask_path(tell.target_path);
     }
     LaneQueue& queue_for(const Tell& tell) { return get(lane_for(tell)); }
+    bool may_be_paused(const Tell& tell) const noexcept {
+        return has_pauses() && lane_for(tell) == wire::Lane::Ordinary;
+    }
+    TellResult tell_beside_pauses(const Tell& tell);
+    TellBatchResult tell_batch_by_lane(std::span<const Tell> tells);
     LaneQueue& make(wire::Lane lane);
 
     QueueOwner& owner_;
@@ -123,8 +144,10 @@ private:
     const std::shared_ptr<ChunkPool> chunks_;
     const Outbox::Limits limits_;
     wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owned
-    bool is_paced_;                                ///< with pace_bursts, if the queues lead to a link
-    bool is_fair_locally_ = false;                 ///< with fair_queues, if they lead to this node
+    std::unique_ptr<PausedRecipients> paused_;     ///< made at the first pause, and published by has_pauses_
+    std::atomic<bool> has_pauses_{false};
+    bool is_paced_;                  ///< with pace_bursts, if the queues lead to a link
+    bool is_fair_locally_ = false;   ///< with fair_queues, if they lead to this node
     std::atomic<Fairness> fairness_; ///< of all lanes but the priority lane; written under mutex_
 
     BriefMutex mutex_; ///< for the state that a new lane has to catch up with, below

@@ -15,8 +15,8 @@ protected:
     static constexpr std::uint64_t credit = 64 * 1024;
     static constexpr wire::Token token{std::byte{1}};
 
-    static transport::Identity at_port(std::uint16_t port) {
-        return {"test", {Address::remote("akka.tcp", "test", "127.0.0.1", port), Uid{port}}, {}};
+    transport::Identity at_port(std::uint16_t number) const {
+        return {"test", {Address::remote("akka.tcp", "test", "127.0.0.1", number), Uid{number}}, offer};
     }
 
     /// The node dials `raw` and sends it one tell.
@@ -65,6 +65,7 @@ protected:
     RawPeer raw{*runtime_};
     RawPeer second{*runtime_};
     std::uint16_t port = 0;
+    wire::Offer offer;
 };
 INSTANTIATE_TEST_SUITE_P(Simulated, BadSessionPeer, testing::ValuesIn(simulated_backend()), backend_name);
 
@@ -73,6 +74,30 @@ TEST_P(BadSessionPeer, ThatAcknowledgesMoreThanWasSentEndsTheSession) {
     raw.send(wire::Ack{lane, {5000, 5000, 1, credit}});
     expect_violation("more than was sent");
     EXPECT_EQ(metric("transport.tells.dropped.unconfirmed"), 1);
+}
+
+TEST_P(BadSessionPeer, ThatPausesARecipientWithoutFairQueuesEndsTheSession) {
+    receive_a_tell();
+    raw.send(wire::ApplyRules{});
+    expect_violation("without fair queues");
+}
+
+TEST_P(BadSessionPeer, ThatPausesTooManyRecipientsEndsTheSessionAndItsPauses) {
+    TcpTransportOptions fair = options();
+    fair.fair_queues = true;
+    own = node(fair);
+    offer.features |= wire::feature_fair_queues;
+    receive_a_tell();
+    const auto tell = [&] { return own->transport->tell(at_port(port).self.address(), Told{}.tell()); };
+    raw.send(wire::PauseRule{wire::PauseRule::Effect::Paused, true, "/"});
+    raw.send(wire::ApplyRules{});
+    run_for(10ms);
+    EXPECT_EQ(tell(), TellResult::Full);
+
+    for (int i = 0; i < 4096; ++i)
+        raw.send(wire::PauseRule{wire::PauseRule::Effect::Paused, false, "/" + std::to_string(i)});
+    expect_violation("too many recipients");
+    EXPECT_EQ(tell(), TellResult::Queued);
 }
 
 TEST_P(BadSessionPeer, ThatAcknowledgesBackwardsEndsTheSession) {

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "lane_holds.hpp"
+
+#include "wire/recipient_gate.hpp"
+#include <algorithm>
+
+namespace muster::detail::mail {
+
+bool LaneHolds::Lane::hold_whole() {
+    if (whole) return false;
+    whole = origin->gate->hold();
+    return true;
+}
+
+void LaneHolds::Lane::hold(const PrefixPaths& paths, const Mailbox& holder) {
+    if (std::shared_ptr<void> held = origin->recipient_gate->try_hold(paths))
+        recipients.emplace(paths->pattern.path, Recipient{&holder, std::move(held)});
+    else
+        hold_whole();
+}
+
+LaneHolds::Lane& LaneHolds::lane_of(const Origin& origin) {
+    const auto is_same = [&](const Lane& lane) { return lane.origin->gate == origin.gate; };
+    const auto found = std::find_if(lanes_.rbegin(), lanes_.rend(), is_same);
+    return found != lanes_.rend() ? *found : lanes_.emplace_back(Lane{origin.shared_from_this()});
+}
+
+bool LaneHolds::hold_lane(const Origin& origin) { return lane_of(origin).hold_whole(); }
+
+bool LaneHolds::hold_recipient(const Origin& origin, std::string_view target, const PrefixPaths& prefix,
+                               const Mailbox& holder) {
+    Lane& lane = lane_of(origin);
+    if (lane.whole || origin.recipient_gate == nullptr) return lane.hold_whole();
+    const auto [first, last] = lane.recipients.equal_range(prefix ? std::string_view{prefix->pattern.path}
+                                                                  : wire::handler_path_of(target));
+    if (std::any_of(first, last, [&](const auto& one) { return one.second.holder == &holder; })) return false;
+    lane.hold(prefix ? prefix : wire::paths_of_target(target), holder);
+    return true;
+}
+
+void LaneHolds::replace_recipients(const Mailbox& holder, const PrefixPaths& prefix) {
+    for (Lane& lane : lanes_) {
+        decltype(lane.recipients) former;
+        for (auto at = lane.recipients.begin(); at != lane.recipients.end();) {
+            const auto one = at++;
+            if (one->second.holder == &holder) former.insert(lane.recipients.extract(one));
+        }
+        if (prefix && !former.empty()) lane.hold(prefix, holder);
+    }
+}
+
+} // namespace muster::detail::mail

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The recipients that a peer has paused, and the calls that wait for them (flow-control.md, At the sender).
+///
+/// It stands in front of the ordinary lane. A call waits here only while its recipient is paused. Waiting
+/// tells enter the lane before any thread can see that the pause has ended, so no later tell passes them. A
+/// tell counts against the limits here until its call completes, so the lane takes it beyond its own limits.
+#include "lane_queue.hpp"
+#include "pause_filter.hpp"
+#include <list>
+
+namespace muster::transport {
+
+/// Thread-safe.
+class PausedRecipients {
+public:
+    PausedRecipients(LaneQueue& lane, Lifeline& lifeline);
+
+    bool contains(std::string_view target) const;
+    /// The same, and counts the refusal of a tell.
+    bool refuses(std::string_view target) const;
+    // As those of LaneQueue, to which they go on unless the recipient is paused.
+    void tell_when_room(const Tell& tell, Outbox::Done done);
+    result<void> when_room(RoomWaiter waiter);
+
+    void set_rules(wire::PauseRules rules);
+    /// Passes the waiting tells to the lane. Their calls go on waiting, so their senders stay stopped.
+    void send_waiting();
+    /// Completes the waiting calls, with `result` if their tells were not sent. Returns how many those were.
+    std::size_t drop_waiting(TellResult result);
+
+private:
+    struct Shares;
+    class Call;
+    struct Waiting {
+        Waiting(const KeptTell& borrowed, std::shared_ptr<Call> its_call)
+            : tell(borrowed), call(std::move(its_call)) {}
+        KeptTell tell;
+        std::shared_ptr<Call> call;
+    };
+
+    void count_refusal() const;
+    // Under mutex_:
+    /// Null if `target` is not paused.
+    const wire::PathPattern* pause_of(std::string_view target) const noexcept;
+    void send(const Waiting& waiting);
+    void release(const Waiting& waiting);
+
+    LaneQueue& lane_;
+    Lifeline& lifeline_;
+    const std::shared_ptr<Shares> shares_;
+    PauseFilter filter_;
+
+    mutable std::mutex mutex_; ///< of everything below
+    wire::PauseRules rules_;
+    std::list<Waiting> sent_; ///< by send_waiting()
+    std::list<Waiting> unsent_;
+    std::vector<RoomWaiter> room_waiters_; ///< at most TellRoute::room_waiters_max
+};
+
+} // namespace muster::transport

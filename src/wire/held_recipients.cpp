@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "held_recipients.hpp"
+
+#include <muster/actor_address.hpp>
+#include <muster/ensure.hpp>
+
+namespace muster::wire {
+namespace {
+
+/// The length prefix, the frame's number and the numbers of three texts.
+constexpr std::size_t queued_head_bytes_min = 8;
+
+bool can_be_paused(const PathPattern& pattern) {
+    if (pattern.is_prefix && pattern.path == "/") return true;
+    return !pattern.path.starts_with(reserved_path_front) &&
+           ActorAddress::check_path(pattern.path).has_value();
+}
+
+} // namespace
+
+bool HeldRecipients::hold(const RecipientPaths& paths) {
+    if (!can_be_paused(paths.pattern)) return false;
+
+    PatternMap<Entry> added; // all memory first
+    std::size_t bytes = path_bytes_;
+    const auto prepare = [&](const PathPattern& pattern) {
+        if (!entries_.contains(pattern) && added.try_emplace(pattern).second) bytes += pattern.path.size();
+    };
+    prepare(paths.pattern);
+    for (const PathPattern& exception : paths.exceptions) prepare(exception);
+    if (entries_.size() + added.size() > pause_rules_max || bytes > path_bytes_max) return false;
+
+    if (paused_ != 0 && !added.empty()) ++version_;
+    entries_.merge(added);
+    path_bytes_ = bytes;
+    for (const PathPattern& exception : paths.exceptions) ++entries_.at(exception).uses;
+    Entry& entry = entries_.at(paths.pattern);
+    ++entry.uses;
+    ++entry.holds;
+    return true;
+}
+
+void HeldRecipients::release(const RecipientPaths& paths) noexcept {
+    const auto found = entries_.find(paths.pattern);
+    MUSTER_ENSURE(found != entries_.end() && found->second.holds != 0, "each hold ends once");
+    if (Entry& entry = found->second; --entry.holds == 0) {
+        if (entry.is_paused) {
+            --paused_;
+            ++version_;
+        }
+        if (entry.is_beyond_budget) --beyond_budget_;
+        excess_ -= entry.excess;
+        entry = {.uses = entry.uses};
+    }
+    stop_using(paths.pattern);
+    for (const PathPattern& exception : paths.exceptions) stop_using(exception);
+}
+
+void HeldRecipients::stop_using(const PathPattern& pattern) noexcept {
+    const auto found = entries_.find(pattern);
+    if (--found->second.uses != 0) return;
+    path_bytes_ -= pattern.path.size();
+    entries_.erase(found);
+    if (paused_ != 0) ++version_;
+}
+
+void HeldRecipients::count(std::span<const ReceivedTell> tells, const ExcessLimits& limits,
+                           std::size_t of_other_lanes) noexcept {
+    std::string_view target; // many tells in a row have the same
+    PatternMap<Entry>::value_type* found = nullptr;
+    for (const ReceivedTell& tell : tells) {
+        if (std::exchange(target, tell.target_path) != tell.target_path)
+            found = match_pattern(entries_, target);
+        if (found != nullptr && found->second.holds != 0) count(found->second, tell, limits, of_other_lanes);
+    }
+}
+
+void HeldRecipients::count(Entry& entry, const ReceivedTell& tell, const ExcessLimits& limits,
+                           std::size_t of_other_lanes) noexcept {
+    const std::size_t bytes = overhead_bytes + tell.payload.size() + tell.target_path.size() +
+                              tell.manifest.size() + tell.sender_path.value_or("").size() +
+                              tell.trace_context.size();
+    entry.queued_bytes += queued_head_bytes_min + tell.payload.size();
+    entry.excess += bytes;
+    excess_ += bytes;
+
+    // Bursts get only a quarter, because the rest has to take what is queued when a pause arrives.
+    const std::size_t total = of_other_lanes + excess_;
+    const bool is_burst = entry.queued_bytes < limits.burst_bytes && total < limits.bytes_max / 4;
+    if (!is_burst && !std::exchange(entry.is_paused, true)) {
+        ++paused_;
+        ++version_;
+    }
+    if (total >= limits.bytes_max && !std::exchange(entry.is_beyond_budget, true)) ++beyond_budget_;
+}
+
+void HeldRecipients::reconsider(const ExcessLimits& limits, std::size_t of_other_lanes) noexcept {
+    if (!needs_lane() || of_other_lanes + excess_ >= limits.bytes_max) return;
+    for (auto& [pattern, entry] : entries_) entry.is_beyond_budget = false;
+    beyond_budget_ = 0;
+}
+
+bool HeldRecipients::is_paused(std::string_view target) const noexcept {
+    const auto* const found = paused_ != 0 ? match_pattern(entries_, target) : nullptr;
+    return found != nullptr && found->second.is_paused;
+}
+
+std::vector<HeldRecipients::Paused> HeldRecipients::paused(std::size_t count_max) const {
+    std::vector<Paused> found;
+    for (const auto& [pattern, entry] : entries_)
+        if (entry.is_paused && found.size() < count_max) found.push_back({pattern.path, entry.excess});
+    return found;
+}
+
+PauseRules HeldRecipients::rules() const {
+    PauseRules rules;
+    std::string_view paused_prefix; // the last one that is below no other
+    for (const auto& [pattern, entry] : entries_) {
+        const bool is_below = !paused_prefix.empty() && pattern.path.starts_with(paused_prefix);
+        if (entry.is_paused || is_below) rules.emplace_hint(rules.end(), pattern, entry.is_paused);
+        if (entry.is_paused && pattern.is_prefix && !is_below) paused_prefix = pattern.path;
+    }
+    return rules;
+}
+
+void HeldRecipients::check() const noexcept {
+    std::size_t path_bytes = 0;
+    std::size_t excess = 0;
+    std::size_t paused = 0;
+    std::size_t beyond_budget = 0;
+    for (const auto& [pattern, entry] : entries_) {
+        MUSTER_ENSURE(entry.uses != 0 && entry.holds <= entry.uses, "an entry lasts only while it is used");
+        MUSTER_ENSURE(entry.holds != 0 || (entry.excess == 0 && !entry.is_paused),
+                      "a pause ends with its hold");
+        MUSTER_ENSURE(entry.is_paused || !entry.is_beyond_budget, "only a paused recipient needs the lane");
+        path_bytes += pattern.path.size();
+        excess += entry.excess;
+        paused += entry.is_paused ? 1 : 0;
+        beyond_budget += entry.is_beyond_budget ? 1 : 0;
+    }
+    MUSTER_ENSURE(path_bytes == path_bytes_ && excess == excess_ && paused == paused_ &&
+                      beyond_budget == beyond_budget_,
+                  "the sums are those of the entries");
+    MUSTER_ENSURE(entries_.size() <= pause_rules_max && path_bytes <= path_bytes_max, "the table is bounded");
+}
+
+} // namespace muster::wire

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "recipient_gate.hpp"
+
+namespace muster::wire {
+
+/// Calls `change(limits, of_other_lanes)` under the lock, and carries out the result.
+template <class Change>
+void RecipientGate::update(const Change& change) {
+    decltype(lane_hold_) released; // destroyed without the lock
+    std::unique_lock lock{mutex_};
+    if (!budget_) return;
+    const ExcessLimits limits{excess_bytes_max(), budget_->limits.burst_bytes};
+    const std::uint64_t version = held_.version();
+    const std::size_t excess = held_.excess();
+    const std::size_t of_other_lanes = budget_->bytes.load(std::memory_order_relaxed) - excess;
+
+    change(limits, of_other_lanes);
+    held_.reconsider(limits, of_other_lanes);
+
+    if (held_.excess() != excess)
+        budget_->bytes.fetch_add(held_.excess() - excess, std::memory_order_relaxed);
+    holds_recipients_.store(!held_.empty(), std::memory_order_relaxed);
+    if (!held_.needs_lane())
+        released.swap(lane_hold_);
+    else if (!lane_hold_)
+        lane_hold_ = hold();
+    const bool has_changed = held_.version() != version;
+    lock.unlock();
+    if (has_changed) on_rules_changed();
+}
+
+class RecipientGate::Hold {
+public:
+    Hold(std::shared_ptr<RecipientGate> gate, std::shared_ptr<const RecipientPaths> paths) noexcept
+        : gate_(std::move(gate)), paths_(std::move(paths)) {}
+    ~Hold() {
+        if (has_begun_)
+            gate_->update([this](const ExcessLimits&, std::size_t) { gate_->held_.release(*paths_); });
+    }
+    Hold(const Hold&) = delete;
+    Hold& operator=(const Hold&) = delete;
+
+    bool begin() {
+        gate_->update([this](const ExcessLimits&, std::size_t) { has_begun_ = gate_->held_.hold(*paths_); });
+        return has_begun_;
+    }
+
+private:
+    const std::shared_ptr<RecipientGate> gate_;
+    const std::shared_ptr<const RecipientPaths> paths_;
+    bool has_begun_ = false;
+};
+
+std::shared_ptr<void> RecipientGate::hold_recipient_at(std::string_view path) {
+    std::shared_ptr<void> held = try_hold(paths_of_target(path));
+    return held ? std::move(held) : hold();
+}
+
+std::shared_ptr<void> RecipientGate::try_hold(std::shared_ptr<const RecipientPaths> paths) {
+    if (!can_hold_recipients()) return nullptr;
+    auto held = std::make_shared<Hold>(shared_from_this(), std::move(paths));
+    if (!held->begin()) return nullptr;
+    return held;
+}
+
+void RecipientGate::set_budget(std::shared_ptr<ExcessBudget> budget, bool is_of_member) {
+    const std::scoped_lock lock{mutex_};
+    excess_bytes_max_ = budget ? budget->limits.bytes_max / (is_of_member ? 1 : 8) : 0;
+    if (!budget_) budget_ = std::move(budget);
+}
+
+void RecipientGate::count_each(std::span<const ReceivedTell> tells) {
+    update([&](const ExcessLimits& limits, std::size_t of_other_lanes) {
+        held_.count(tells, limits, of_other_lanes);
+    });
+}
+
+bool RecipientGate::is_paused_at(std::string_view target) const {
+    const std::scoped_lock lock{mutex_};
+    return held_.is_paused(target);
+}
+
+PauseRules RecipientGate::rules() const {
+    const std::scoped_lock lock{mutex_};
+    return held_.rules();
+}
+
+std::vector<HeldRecipients::Paused> RecipientGate::sweep(std::size_t count_max) {
+    std::vector<HeldRecipients::Paused> paused;
+    update([&](const ExcessLimits&, std::size_t) {
+        held_.check();
+        if (can_hold_recipients()) paused = held_.paused(count_max);
+    });
+    return paused;
+}
+
+} // namespace muster::wire

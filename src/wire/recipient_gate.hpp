@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The gate of a lane that can hold single recipients (flow-control.md, Paused recipients).
+///
+/// It shares a HeldRecipients among threads, and carries out what that decides. The node's ExcessBudget is
+/// the sum over all gates. A hold keeps its gate, so a gate ends without excess and the sum does not drift.
+#include "held_recipients.hpp"
+#include <atomic>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <span>
+
+namespace muster::wire {
+
+/// Gates read the sum and then add to it, so each lane may exceed the limit by one batch.
+struct ExcessBudget {
+    explicit ExcessBudget(const ExcessLimits& of_node) noexcept : limits(of_node) {}
+    const ExcessLimits limits;
+    std::atomic<std::size_t> bytes{0};
+};
+
+/// Made by make_shared. Thread-safe.
+class RecipientGate : public DeliveryGate, public std::enable_shared_from_this<RecipientGate> {
+public:
+    std::shared_ptr<void> hold_recipient_at(std::string_view path) final;
+    /// Null if the caller has to hold the lane instead.
+    [[nodiscard]] std::shared_ptr<void> try_hold(std::shared_ptr<const RecipientPaths> paths);
+    /// Where the node's budget ends for this lane. It is 0 while the gate holds only the whole lane.
+    std::size_t excess_bytes_max() const noexcept {
+        return excess_bytes_max_.load(std::memory_order_relaxed);
+    }
+    bool can_hold_recipients() const noexcept { return excess_bytes_max() != 0; }
+    /// False if a mailbox has to copy even a large payload, because the lane would soon lose its credit.
+    virtual bool lends_large_payloads() const noexcept { return true; }
+
+    // --- for the lane
+    /// Always the same one, or null while the sender obeys no rules. The next tell to a held recipient then
+    /// holds the lane. For a non-member the budget ends at an eighth, so members keep room for their bursts.
+    void set_budget(std::shared_ptr<ExcessBudget> budget, bool is_of_member = true);
+    /// Call it before `tells` are delivered.
+    void count_excess(std::span<const ReceivedTell> tells) {
+        if (holds_recipients()) [[unlikely]]
+            count_each(tells);
+    }
+    bool holds_recipients() const noexcept { return holds_recipients_.load(std::memory_order_relaxed); }
+    /// For a sender in this process, in place of rules().
+    bool refuses(std::string_view target) const { return holds_recipients() && is_paused_at(target); }
+    PauseRules rules() const;
+    /// Call it regularly: it gives the lane back if other lanes have made room in the budget. Returns up to
+    /// `count_max` of the paused recipients.
+    std::vector<HeldRecipients::Paused> sweep(std::size_t count_max);
+
+protected:
+    /// rules() may have changed. It is called on any thread, perhaps under the lock of a mailbox.
+    virtual void on_rules_changed() = 0;
+
+private:
+    class Hold;
+    template <class Change>
+    void update(const Change& change);
+    void count_each(std::span<const ReceivedTell> tells);
+    bool is_paused_at(std::string_view target) const;
+
+    std::atomic<bool> holds_recipients_{false};
+    std::atomic<std::size_t> excess_bytes_max_{0};
+
+    mutable std::mutex mutex_; ///< of everything below
+    std::shared_ptr<ExcessBudget> budget_;
+    HeldRecipients held_;
+    std::optional<std::shared_ptr<void>> lane_hold_; ///< while held_.needs_lane()
+};
+
+} // namespace muster::wire

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The rule for paused recipients, and its frames.
+#include "wire/held_recipients.hpp"
+#include "wire/recipient_gate.hpp"
+#include "wire/session_frames.hpp"
+#include <gtest/gtest.h>
+#include <random>
+
+namespace muster::wire {
+namespace {
+
+TEST(HeldRecipientsTable, StatesRulesThatPauseTheSamePathsAndEndsEmpty) {
+    const std::vector<RecipientPaths> recipients{{{"/", true}, {{"/a/", true}, {"/a/b"}, {"/c"}}},
+                                                 {{"/a/", true}, {{"/a/b"}, {"/a/"}}},
+                                                 {{"/a/"}},
+                                                 {{"/a/b"}},
+                                                 {{"/c"}}};
+    const std::array targets{"/a", "/a/", "/a/b", "/a/b/c", "/c", "/temp/ask/uid/7/c", "/temp/ask/watch"};
+    std::mt19937 random{1}; // NOLINT(bugprone-random-generator-seed)
+    HeldRecipients held;
+    std::vector<bool> is_held(recipients.size());
+    for (int step = 0; step < 5000; ++step) {
+        const PauseRules before = held.rules();
+        const std::uint64_t version = held.version();
+        if (const std::size_t which = random() % 30; which >= recipients.size()) {
+            const ReceivedTell tell{.target_path = targets.at(which % targets.size())};
+            held.count({&tell, 1}, {.bytes_max = 2000, .burst_bytes = 20}, 0);
+        } else {
+            is_held[which] ? held.release(recipients[which])
+                           : static_cast<void>(held.hold(recipients[which]));
+            is_held[which].flip();
+        }
+        held.check();
+        const PauseRules rules = held.rules();
+        ASSERT_TRUE(rules == before || held.version() != version);
+        for (const char* const target : targets) {
+            const auto* const rule = match_pattern(rules, target);
+            ASSERT_EQ(rule != nullptr && rule->second, held.is_paused(target)) << target;
+        }
+        ASSERT_FALSE(held.is_paused("/temp/ask/watch"));
+    }
+    for (std::size_t which = 0; which < recipients.size(); ++which)
+        if (is_held[which]) held.release(recipients[which]);
+    EXPECT_TRUE(held.empty() && held.excess() == 0 && !held.needs_lane());
+}
+
+struct LaneCountingGate final : RecipientGate {
+    std::shared_ptr<void> hold() override { return lane; }
+    void on_rules_changed() override {}
+    bool is_lane_held() const { return lane.use_count() > 1; }
+    std::shared_ptr<void> lane = std::make_shared<int>();
+};
+
+class GateWithBudget : public testing::Test {
+protected:
+    static constexpr std::size_t bytes_max = 80'000;
+    std::shared_ptr<ExcessBudget> budget = std::make_shared<ExcessBudget>(ExcessLimits{bytes_max, 1000});
+    std::shared_ptr<LaneCountingGate> gate = std::make_shared<LaneCountingGate>();
+    const std::array<ReceivedTell, 1> empty_tell{{{.target_path = "/abc"}}};
+};
+
+TEST_F(GateWithBudget, CountsEmptyTellsAndGivesANonMemberAnEighth) {
+    for (const bool is_of_member : {false, true}) {
+        gate->set_budget(budget, is_of_member);
+        const auto hold = gate->hold_recipient_at("/abc");
+        int tells = 0;
+        for (; tells < 1000 && !gate->is_lane_held(); ++tells) gate->count_excess(empty_tell);
+        EXPECT_EQ(tells, is_of_member ? 800 : 100);
+    }
+    EXPECT_EQ(budget->bytes, 0U);
+    EXPECT_FALSE(gate->is_lane_held());
+}
+
+TEST_F(GateWithBudget, HoldsTheLaneForAPathThatHasNoPlaceInItsTable) {
+    gate->set_budget(budget);
+    EXPECT_EQ(gate->hold_recipient_at("/temp/ask/watch"), gate->lane);
+    EXPECT_EQ(gate->hold_recipient_at(std::string(2000, '/')), gate->lane);
+    std::vector<std::shared_ptr<void>> holds;
+    while (holds.size() < pause_rules_max)
+        holds.push_back(gate->hold_recipient_at("/" + std::to_string(holds.size())));
+    EXPECT_FALSE(gate->is_lane_held());
+    EXPECT_EQ(gate->hold_recipient_at("/more"), gate->lane);
+}
+
+TEST_F(GateWithBudget, HoldsTheLaneOnceItsSenderHasRestartedWithoutTheSetting) {
+    gate->set_budget(budget);
+    const auto hold = gate->hold_recipient_at("/abc");
+    gate->set_budget(nullptr);
+    gate->count_excess(empty_tell);
+    EXPECT_TRUE(gate->is_lane_held());
+}
+
+TEST(PauseRuleFrames, HaveFixedBytesAndAreValidated) {
+    const auto body_of = [](const SessionFrame& frame) {
+        std::array<std::byte, 2 * PauseRule::path_bytes_max> bytes{};
+        const std::span body{bytes.data() + frame_header_bytes, write_session_frame(bytes.data(), frame)};
+        return std::string{Slice{body}.text()};
+    };
+    const auto parse = [](const std::string& body) {
+        return parse_session_frame(std::as_bytes(std::span{body}));
+    };
+    const SessionFrame rule = PauseRule{PauseRule::Effect::Exception, true, "/a/"};
+    const std::string body = body_of(rule);
+    EXPECT_EQ(body, "\x47\x02\x01\x03/a/");
+    EXPECT_EQ(body_of(ApplyRules{}), std::string(1, 72));
+    EXPECT_TRUE(parse(body) == rule);
+
+    for (std::size_t size = 0; size < body.size(); ++size) EXPECT_FALSE(parse(body.substr(0, size)));
+    EXPECT_FALSE(parse(body + "x"));
+    EXPECT_FALSE(parse("\x47\x03\x01\x03/a/"));
+    EXPECT_FALSE(parse(body_of(PauseRule{.path = "/\xff"})));
+    EXPECT_FALSE(parse(body_of(PauseRule{.path = std::string(PauseRule::path_bytes_max + 1, '/')})));
+}
+
+} // namespace
+} // namespace muster::wire
