@@ -26,7 +26,7 @@ public:
     /// Never blocks. If the recipient is behind, this actor is suspended after its current call. So actors
     /// that flood each other in a cycle stop for good.
     virtual void send(const ActorAddress& to, std::string type, std::string body) = 0;
-    /// Needs no credit, so a request and its response are no cycle. Call it once for a request.
+    /// Does not suspend this actor, so a request and its response are no cycle. Call it once for a request.
     virtual void respond(const Message& request, std::string type, std::string body) = 0;
     /// on_exit() follows all messages that `other` has sent to this actor.
     virtual void watch(const ActorAddress& other) = 0;

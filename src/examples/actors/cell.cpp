@@ -9,6 +9,12 @@ namespace {
 
 /// Then the other actors get the thread.
 constexpr int steps_per_run = 64;
+/// About what a waiting message takes beside its type and body.
+constexpr std::size_t message_overhead_bytes = 200;
+
+std::size_t bytes_of(const Message& message) {
+    return message_overhead_bytes + message.type.size() + message.body.size();
+}
 
 std::string exit_reason_of(muster::ActorFate fate, std::string_view reason) {
     switch (fate) {
@@ -35,17 +41,26 @@ void Cell::start() {
 }
 
 void Cell::deliver(const muster::Delivery& delivery) {
-    if (mailbox_bytes_ >= mailbox_bytes_max) {
-        if (!delivery.is_question()) return system_.count("actors.dropped.full");
-        return delivery.fail(muster::Error{muster::Errc::overloaded, path_, "its mailbox is full"});
-    }
-    if (delivery.is_question()) {
-        mailbox_bytes_ += message_overhead_bytes;
-        return enqueue(delivery.responder());
-    }
     Message message{std::string{delivery.manifest()}, std::string{delivery.text()}, delivery.sender()};
-    mailbox_bytes_ += bytes_of(message);
+    const auto* const gate = delivery.raw().gate;
+    if (!admit(message, gate ? gate->get() : nullptr)) return system_.count("actors.dropped.full");
     enqueue(std::move(message));
+}
+
+bool Cell::admit(const Message& message, muster::DeliveryGate* gate) {
+    const bool can_hold = gate != nullptr && !gate->is_reply_lane();
+    const std::scoped_lock lock{mutex_};
+    if (!can_hold && mailbox_bytes_ >= mailbox_bytes_max) return false;
+    mailbox_bytes_ += bytes_of(message);
+    if (can_hold && mailbox_bytes_ >= mailbox_bytes_full && !holds_.contains(gate))
+        holds_.emplace(gate, gate->hold_recipient_at(path_));
+    return true;
+}
+
+void Cell::note_taken(const Message& message) {
+    const std::scoped_lock lock{mutex_};
+    mailbox_bytes_ -= bytes_of(message);
+    if (mailbox_bytes_ <= mailbox_bytes_full / 2) holds_.clear();
 }
 
 void Cell::stop() { enqueue(Stop{}); }
@@ -71,12 +86,12 @@ Outbox::Post Cell::poster() {
 // --- the actor's own calls
 
 void Cell::send(const ActorAddress& to, std::string type, std::string body) {
-    outbox_->add(to, {std::move(type), std::move(body), address_}, /*needs_credit=*/true);
+    outbox_->send(to, {std::move(type), std::move(body), address_}, /*is_response=*/false);
 }
 
 void Cell::respond(const Message& request, std::string type, std::string body) {
     // Not on the reply lane, where the notice of this actor's exit could overtake it.
-    outbox_->add(request.sender, {std::move(type), std::move(body), address_}, /*needs_credit=*/false);
+    outbox_->send(request.sender, {std::move(type), std::move(body), address_}, /*is_response=*/true);
 }
 
 void Cell::watch(const ActorAddress& other) {
@@ -106,9 +121,8 @@ void Cell::run() {
     is_scheduled_ = false;
     bool has_work = true;
     for (int steps = 0; steps < steps_per_run; ++steps) {
-        if (!outbox_->flush()) return;     // until there is room
-        if (exit_reason_) return finish(); // only now, so that the notice follows the last message
-        if (!outbox_->has_credit() || !has_work) return;
+        if (exit_reason_ && outbox_->empty()) return finish(); // the notice has to follow the last message
+        if (exit_reason_ || outbox_->suspends_actor() || !has_work) return;
         has_work = step();
     }
     schedule();
@@ -128,11 +142,8 @@ bool Cell::step() {
 
 void Cell::handle(Event event) {
     if (auto* const message = std::get_if<Message>(&event)) {
-        mailbox_bytes_ -= bytes_of(*message);
+        note_taken(*message);
         actor_->on_message(*this, std::move(*message));
-    } else if (auto* const credit = std::get_if<muster::Responder>(&event)) {
-        mailbox_bytes_ -= message_overhead_bytes;
-        credit->reply({});
     } else if (const auto* const exited = std::get_if<Exited>(&event)) {
         watches_.erase(exited->actor);
         actor_->on_exit(*this, exited->actor, exited->reason);
@@ -144,8 +155,10 @@ void Cell::handle(Event event) {
 }
 
 void Cell::discard(Event& event) {
-    if (auto* const credit = std::get_if<muster::Responder>(&event)) credit->reply({});
-    if (std::holds_alternative<Message>(event)) system_.count("actors.dropped.no_actor");
+    const auto* const message = std::get_if<Message>(&event);
+    if (!message) return;
+    note_taken(*message);
+    system_.count("actors.dropped.no_actor");
 }
 
 void Cell::finish() {

@@ -2,11 +2,12 @@
 #pragma once
 /// One running actor: its mailbox, its outbox and its watches.
 ///
-/// All its state belongs to its strand. Callbacks hold it only weakly, so muster may keep them for longer.
+/// Apart from the size of its mailbox and its holds, its state belongs to its strand. Callbacks hold it only
+/// weakly, so muster may keep them for longer.
 #include "outbox.hpp"
-#include <atomic>
 #include <boost/asio/strand.hpp>
 #include <muster/node/actor_life.hpp>
+#include <mutex>
 #include <variant>
 
 namespace actors {
@@ -15,7 +16,9 @@ class System;
 
 class Cell final : public Context, public std::enable_shared_from_this<Cell> {
 public:
-    /// Further messages are dropped. Credit keeps a mailbox below this, unless hundreds of senders flood it.
+    /// From this size on the mailbox holds its senders, until half is left.
+    static constexpr std::size_t mailbox_bytes_full = std::size_t{1} << 20;
+    /// From this size on it drops the messages of senders that cannot be held.
     static constexpr std::size_t mailbox_bytes_max = std::size_t{256} << 20;
 
     Cell(System& system, std::string path, std::unique_ptr<Actor> actor);
@@ -41,10 +44,12 @@ private:
         ActorAddress actor;
         std::string reason;
     };
-    /// A Responder is that of an ask for credit.
-    using Event = std::variant<Start, Stop, Message, Exited, muster::Responder>;
+    using Event = std::variant<Start, Stop, Message, Exited>;
 
     Outbox::Post poster();
+    /// Counts a message that is about to enter the mailbox. False if it has to be dropped.
+    bool admit(const Message& message, muster::DeliveryGate* gate);
+    void note_taken(const Message& message);
     void enqueue(Event event);
     void schedule();
     void run();
@@ -58,7 +63,10 @@ private:
     const std::string path_;
     const boost::asio::strand<boost::asio::any_io_executor> strand_;
     const std::shared_ptr<muster::ActorLife> life_ = std::make_shared<muster::ActorLife>();
-    std::atomic<std::size_t> mailbox_bytes_{0}; ///< includes what is on its way to the strand
+
+    std::mutex mutex_;              ///< of the next two
+    std::size_t mailbox_bytes_ = 0; ///< includes what is on its way to the strand
+    std::unordered_map<muster::DeliveryGate*, std::shared_ptr<void>> holds_;
 
     std::unique_ptr<Actor> actor_; ///< null once it has ended
     ActorAddress address_;

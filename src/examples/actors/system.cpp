@@ -50,12 +50,10 @@ std::shared_ptr<Cell> System::find(std::string_view path) {
 }
 
 void System::deliver(const muster::Delivery& delivery) {
-    if (delivery.is_question() && delivery.manifest() != credit_manifest)
+    if (delivery.is_question())
         delivery.fail("these actors accept only tells");
     else if (const auto cell = find(delivery.path()))
         cell->deliver(delivery);
-    else if (delivery.is_question())
-        delivery.reply({}); // an actor that is gone keeps no credit
     else
         count("actors.dropped.no_actor");
 }

@@ -14,7 +14,7 @@ class Cell;
 class System;
 
 /// run_service gives the same sink to every incarnation, so this one passes its calls to the current System.
-/// It is used only on the Runtime's thread, and never holds a lane.
+/// It is used only on the Runtime's thread.
 struct Sink final : muster::RemoteMessageSink {
     void deliver_batch(std::span<const muster::ReceivedTell> tells) override;
     void deliver(std::string_view, std::string_view, const muster::Slice&,
@@ -25,7 +25,7 @@ struct Sink final : muster::RemoteMessageSink {
 };
 
 /// Create it before the node runs. Destroy it when both the node and the executor have stopped.
-/// Its functions are thread-safe.
+/// Its functions are thread-safe. All nodes need the setting fair-queues, or pipelines can deadlock.
 class System {
 public:
     /// `sink` is that of `node`. The actors run on `executor`, from when the node is Up.

@@ -15,6 +15,8 @@ namespace {
 using namespace std::chrono_literals;
 using Lines = std::vector<std::string>;
 
+constexpr std::size_t queue_bytes = std::size_t{512} << 10;
+
 /// An actor that is made of functions.
 struct Script {
     std::function<void(Context&)> start = [](Context&) {};
@@ -41,7 +43,11 @@ public:
         ASSERT_TRUE(world.run_until_agreed(30s));
     }
     muster::sim::WorldOptions options() {
+        muster::RemoteAdapterConfig config = muster::sim::WorldOptions::default_config();
+        config.transport.fair_queues = true;
+        config.transport.association_bytes_max = queue_bytes;
         return {.nodes = 2,
+                .config = config,
                 .make_sink = [this](std::size_t node) { return sinks[node]; },
                 .application =
                     [this](std::size_t node, muster::Node& handle) {
@@ -69,13 +75,15 @@ public:
     ActorAddress spawn_consumer() {
         return spawn(1, {.message = [this](Context&, const Message&) { ++handled; }});
     }
-    void start_pipelines(Load load) {
+    void start_pipelines(Load load, bool are_local = false) {
         const Report report = [this](std::size_t counted, const std::string& outcome) {
             log.push_back(std::to_string(counted) + " " + outcome);
         };
         for (const std::size_t node : {0U, 1U}) {
             system(node).spawn(std::make_unique<Mappers>(), mappers_path).value();
-            system(node).spawn(std::make_unique<Counter>(at(1 - node, mappers_path), load, report)).value();
+            system(node)
+                .spawn(std::make_unique<Counter>(at(are_local ? node : 1 - node, mappers_path), load, report))
+                .value();
         }
     }
     bool run_until(const std::function<bool()>& done, muster::Duration limit = 60s) {
@@ -111,38 +119,56 @@ TEST_F(ActorSystem, OppositePipelinesEndAfterAPause) {
     EXPECT_EQ(log_of(2), Lines(2, "8000 done"));
 }
 
-TEST_F(ActorSystem, PipelinesCarryItemsThatExceedTheCredit) {
-    start_pipelines({.items = 10, .item_bytes = 2 * credit_bytes});
+TEST_F(ActorSystem, PipelinesCarryItemsThatExceedAMailbox) {
+    start_pipelines({.items = 10, .item_bytes = 2 * Cell::mailbox_bytes_full});
     EXPECT_EQ(log_of(2), Lines(2, "10 done"));
 }
 
-TEST_F(ActorSystem, ASenderStaysWithinItsCreditAlsoWhenItsAsksTimeOut) {
+TEST_F(ActorSystem, ASenderStaysSuspendedWhileItsRecipientHangs) {
     is_stalled[1] = true;
     flood(spawn_consumer(), 1000);
     run_for(70s);
     EXPECT_GT(sent, 0U);
-    EXPECT_LE(sent * 4096, credit_bytes + credit_step_bytes);
+    EXPECT_LE(sent * 4096, Cell::mailbox_bytes_full + 3 * queue_bytes);
 
     is_stalled[1] = false;
     EXPECT_TRUE(run_until([&] { return handled == 1000; }));
 }
 
-TEST_F(ActorSystem, ASenderToManyRecipientsIsSuspendedToo) {
-    is_stalled[1] = true;
-    std::vector<ActorAddress> consumers(1500);
-    for (ActorAddress& consumer : consumers) consumer = spawn_consumer();
-    spawn(0, {.idle = [&](Context& self) {
-              if (sent < consumers.size()) self.send(consumers[sent++], "", "");
-              return sent < consumers.size();
-          }});
-    run_for(1s);
-    EXPECT_LT(sent, consumers.size());
-
-    is_stalled[1] = false;
-    EXPECT_TRUE(run_until([&] { return handled == consumers.size(); }));
+TEST_F(ActorSystem, WhollyLocalPipelinesEnd) {
+    start_pipelines({.items = 8000, .item_bytes = 4096}, /*are_local=*/true);
+    EXPECT_EQ(log_of(2), Lines(2, "8000 done"));
 }
 
-TEST_F(ActorSystem, ARecipientThatFailsReturnsItsCredit) {
+TEST_F(ActorSystem, ASuspendedActorStopsItsLocalSenderAndNoOther) {
+    is_stalled[1] = true;
+    const auto pass_on = [to = spawn_consumer()](Context& self, const Message& item) {
+        self.send(to, "", item.body);
+    };
+    flood(spawn(0, {.message = pass_on}), 2000);
+    run_for(2s);
+    EXPECT_LT(sent, 1500U);
+    const ActorAddress other =
+        spawn(0, {.message = [this](Context&, const Message& note) { log.push_back(note.body); }});
+    spawn(0, {.start = [&](Context& self) { self.send(other, "", "passed"); }});
+    EXPECT_EQ(log_of(1), Lines{"passed"});
+
+    is_stalled[1] = false;
+    EXPECT_TRUE(run_until([&] { return handled == 2000; }));
+}
+
+TEST_F(ActorSystem, RequestsAndResponsesAreNoCycle) {
+    const ActorAddress echo = spawn(1, {.message = [](Context& self, const Message& request) {
+                                        self.respond(request, "", request.body);
+                                    }});
+    const auto request_all = [&](Context& self) {
+        for (int i = 0; i < 3000; ++i) self.send(echo, "", std::string(4096, 'x'));
+    };
+    spawn(0, {.start = request_all, .message = [this](Context&, const Message&) { ++handled; }});
+    EXPECT_TRUE(run_until([&] { return handled == 3000; }));
+}
+
+TEST_F(ActorSystem, ARecipientThatFailsResumesItsSender) {
     flood(spawn(1, {.message = [](Context&, const Message&) { throw std::runtime_error{"disk full"}; }}),
           1000);
     EXPECT_EQ(log_of(1), Lines{"disk full"});
@@ -206,8 +232,9 @@ TEST_F(ActorSystem, AMailboxDropsAndCountsWhatExceedsItsLimit) {
     is_stalled[1] = true;
     const ActorAddress consumer = spawn_consumer();
     const std::string body(Cell::mailbox_bytes_max / 256, 'x');
-    for (int i = 0; i < 260; ++i) { // without credit
-        ASSERT_EQ(world[1].node->tell(consumer, muster::text(body)), muster::TellResult::Queued);
+    for (int i = 0; i < 260; ++i) {
+        ASSERT_EQ(world[1].node->tell(consumer, {.payload = muster::payload_of(body), .reply = true}),
+                  muster::TellResult::Queued);
         run_for(5ms);
     }
     EXPECT_EQ(world[1].runtime->metrics().value("actors.dropped.full"), 4);
