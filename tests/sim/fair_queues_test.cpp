@@ -34,5 +34,17 @@ TEST(SimFairQueues, LetABystanderPassASaturatedLink) {
     EXPECT_TRUE(outcome.ok()) << outcome.detail;
 }
 
+TEST(SimFairQueues, LetABystanderPassSlowRecipientsWithWorkersAndIoLoops) {
+    Scenario scenario;
+    scenario.fair_queues = scenario.slow_recipients = true;
+    scenario.workers = scenario.io_loops = 2;
+    scenario.association_bytes_max = std::size_t{64} << 10;
+    scenario.fault_time = 40s;
+    scenario.quiet = 5s;
+    scenario.faults = {{21s, Fault::Kind::Reset, {1}, {}, {}, 0}, {33s, Fault::Kind::Crash, {1}, {}, 1s, 0}};
+    const Outcome outcome = run(scenario);
+    EXPECT_TRUE(outcome.ok()) << outcome.detail;
+}
+
 } // namespace
 } // namespace muster::sim::test

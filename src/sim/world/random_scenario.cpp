@@ -782,6 +782,7 @@ Scenario Scenario::draw(std::uint64_t seed) {
     Scenario scenario = draw_without_io_loops(seed);
     draw_io_loops(scenario, IoLoopDraw::WithFurtherStall);
     draw_fair_queues(scenario);
+    draw_slow_recipients(scenario);
     return scenario;
 }
 

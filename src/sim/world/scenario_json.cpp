@@ -129,6 +129,7 @@ json::object to_object(const Scenario& s) {
     if (s.pace_bursts) o["pace_bursts"] = true;
     if (s.fair_queues) o["fair_queues"] = true;
     if (s.fair_queues_mixed) o["fair_queues_mixed"] = true;
+    if (s.slow_recipients) o["slow_recipients"] = true;
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -403,6 +404,7 @@ Scenario scenario_from(const json::value& value) {
     fields.boolean("pace_bursts", s.pace_bursts);
     fields.boolean("fair_queues", s.fair_queues);
     fields.boolean("fair_queues_mixed", s.fair_queues_mixed);
+    fields.boolean("slow_recipients", s.slow_recipients);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =

@@ -134,6 +134,7 @@ private:
         });
         with([](Scenario& s) { s.large_tells = false; });
         with([](Scenario& s) { s.pace_bursts = false; });
+        with([](Scenario& s) { s.slow_recipients = false; });
         with([](Scenario& s) { s.fair_queues = s.fair_queues_mixed = false; });
         with([](Scenario& s) { s.certificates = false; });
         with([](Scenario& s) { s.tls = false; });

@@ -3,6 +3,7 @@
 
 #include "actors/actor_workload.hpp"
 #include "fair_queues/bystander_workload.hpp"
+#include "fair_queues/slow_recipient_workload.hpp"
 #include "fleet_workload.hpp"
 #include "metadata_workload.hpp"
 #include "service/bank_workload.hpp"
@@ -25,6 +26,7 @@ Workloads make_workloads(World& world, const Scenario& scenario, const Replicas&
     if (scenario.metadata_updates) all.push_back(std::make_unique<MetadataWorkload>(world, scenario));
     if (scenario.topics) all.push_back(std::make_unique<TopicWorkload>(world, scenario));
     if (scenario.fair_queues) all.push_back(make_bystander_workload(world, scenario));
+    if (scenario.slow_recipients) all.push_back(make_slow_recipient_workload(world, scenario));
     if (!scenario.orchestrated) return all;
 
     auto members = std::make_unique<MemberWorkload>(world, scenario, replicas);
@@ -42,6 +44,8 @@ result<void> validate_workloads(const Scenario& scenario) {
         if (auto ok = validate(scenario); !ok) return ok;
     if ((scenario.bank || scenario.feed || scenario.watches || scenario.singleton) && !scenario.orchestrated)
         return Error{Errc::invalid_argument, "orchestrated", "bank, feed, watches and singleton need it"};
+    if (scenario.slow_recipients && scenario.corrupts())
+        return Error{Errc::invalid_argument, "slow_recipients", "use no fault that corrupts bytes"};
     return {};
 }
 

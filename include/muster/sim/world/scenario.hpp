@@ -277,6 +277,7 @@ struct Scenario {
     /// TcpTransportOptions::fair_queues. A bystander is then checked beside each backlog.
     bool fair_queues = false;
     bool fair_queues_mixed = false; ///< one process in three runs without it
+    bool slow_recipients = false;   ///< the first two nodes flood mailboxes that hang for 11 s at a time
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

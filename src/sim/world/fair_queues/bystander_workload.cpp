@@ -2,6 +2,7 @@
 #include "bystander_workload.hpp"
 
 #include "drawing.hpp"
+#include "slow_recipient_workload.hpp"
 #include <fmt/format.h>
 #include <muster/sim/world/checker.hpp>
 
@@ -20,6 +21,9 @@ class BystanderWorkload final : public Workload {
 public:
     BystanderWorkload(World& world, const Scenario& scenario) : world_(world), s_(scenario) {
         if (s_.topics) add_pair(1, 0);
+        const std::size_t slow_nodes = s_.slow_recipients ? std::min(s_.nodes, slow_recipient_nodes) : 0;
+        for (std::size_t from = 0; from < slow_nodes; ++from)
+            for (std::size_t to = 0; to < slow_nodes; ++to) add_pair(from, to);
         for (const Fault& fault : s_.faults) {
             if (fault.kind != Fault::Kind::Saturate) continue;
             for (const std::size_t from : fault.nodes)
@@ -54,7 +58,9 @@ private:
     bool delays_all_tells(const Fault& fault) const {
         switch (fault.kind) {
         case Fault::Kind::Start:
+        case Fault::Kind::WorkerStall:
         case Fault::Kind::Saturate: return false;
+        case Fault::Kind::Busy: return s_.workers == 0;
         case Fault::Kind::Narrow: return !s_.has_only_load();
         default: return true;
         }

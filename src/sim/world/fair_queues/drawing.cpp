@@ -23,6 +23,14 @@ void draw_fair_queues(Scenario& s) {
     s.fair_queues_mixed = s.fair_queues && random.chance(1, 3);
 }
 
+/// Not beside shards, whose messages a lane without the setting would delay beyond their checks.
+void draw_slow_recipients(Scenario& s) {
+    if (!s.fair_queues || has_backlog(s) || s.shards != 0 || s.corrupts()) return;
+    s.slow_recipients = true;
+    s.association_bytes_max = std::size_t{64} << 10U; // so that a burst ends within one hang
+    if (s.workers == 0) s.workers = Random(s.seed ^ ~fair_queues_salt).below(3);
+}
+
 bool has_fair_queues(const Scenario& s, const World::Node& node) {
     return s.fair_queues && (!s.fair_queues_mixed || (s.seed + node.index + node.lives) % 3 != 0);
 }

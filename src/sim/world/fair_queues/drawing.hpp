@@ -10,6 +10,8 @@ namespace muster::sim {
 bool has_backlog(const Scenario& scenario);
 /// The last step of a drawing. It has its own random numbers.
 void draw_fair_queues(Scenario& scenario);
+/// After that, for a generated scenario.
+void draw_slow_recipients(Scenario& scenario);
 /// Of the latest process on `node`.
 bool has_fair_queues(const Scenario& scenario, const World::Node& node);
 
