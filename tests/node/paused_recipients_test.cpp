@@ -379,6 +379,22 @@ TEST_F(PausedRecipient, LosesNoWaitingTellIfItResumesBesideAFullLane) {
     EXPECT_EQ(slow.completions, std::vector<Errc>(4));
 }
 
+TEST_F(PausedRecipient, HoldsBackNoReplyToTheTellOfAnother) {
+    Slow& slow = start_paused();
+    const auto echo = [](const Delivery& tell) {
+        tell.async_reply(text(tell.text()), 1h, [](const result<void>&) {});
+    };
+    const Registration handler = node(0).receive("/echo", echo).value();
+    const std::string payload = slow.next();
+    ++slow.sent;
+    for (const ActorAddress& from : {at("/slow"), at("/quick")})
+        EXPECT_EQ(node(1).tell((*world)[0].node->actor("/echo"),
+                               {.payload = payload_of(payload), .sender_path = from.text()}),
+                  TellResult::Queued);
+    EXPECT_TRUE(world->run_until([this, before = passed] { return passed > before; }, 50ms));
+    catch_up(slow);
+}
+
 TEST_F(PausedRecipient, HasALimitOfWaitingTells) {
     transport.waiting_tells_max = 1;
     Slow& slow = start_paused();

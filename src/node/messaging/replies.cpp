@@ -45,6 +45,13 @@ unsigned size_class_of(const Tell& reply) noexcept {
     return 1 + (static_cast<unsigned>(std::bit_width(kibibytes)) + 1) / 2;
 }
 
+/// On the ordinary lane a recipient may be paused, so the first ones each get a class of their own.
+constexpr std::size_t own_reply_classes_max = 256;
+/// Above all classes of sizes.
+unsigned own_class_of(NamedParty recipient) noexcept {
+    return static_cast<unsigned>(recipient) | (1U << 31U);
+}
+
 NamedParty recipient_of_reply(const Tell& reply) noexcept {
     return party_named(without_incarnation(wire::path_of(reply.target_path)));
 }
@@ -204,7 +211,11 @@ bool Replies::enqueue(const Address& to, const Tell& reply, const Wait& wait) {
     if (is_flushed_) return false;
     Key& key = waiting->key;
     bool is_first = true;
-    if (const auto found = queues_.find(lane); found != queues_.end()) {
+    const auto found = queues_.find(lane);
+    if (fair && lane.second == Lane::Ordinary &&
+        (found == queues_.end() || found->second.by_size_class.size() < own_reply_classes_max))
+        key.size_class = own_class_of(recipient);
+    if (found != queues_.end()) {
         const LaneQueues& queues = found->second;
         // A pause acts only after the current batch of requests. Their replies get the room that they would
         // have had without a share, which takes at most half of the limit.

@@ -23,6 +23,7 @@ namespace muster {
 ///
 /// With fair-queues a lane has one queue per size class, so a reply waits only behind those of about its own
 /// size. All waiting replies to one recipient are in one queue, because the first reply to an ask counts.
+/// On the ordinary lane, where a recipient may be paused, up to 256 recipients have a queue of their own.
 ///
 /// Any thread adds replies. Only the Runtime's thread removes them.
 class Replies : public std::enable_shared_from_this<Replies> {
