@@ -228,9 +228,28 @@ bool Mailbox::is_within_budget(const Origin& origin, Load load) const noexcept {
            tells_of(load) < countable_tells_max && bytes_of(load) < countable_bytes_max;
 }
 
+bool Mailbox::is_beside_excess(const Origin& origin) const noexcept {
+    return excess_bytes_ != 0 && !holds_only_recipient(origin) && origin.gate->has_session();
+}
+
+/// Those lanes get half of the progress, so the excess shrinks too.
+void Mailbox::release_lanes_beside_excess() {
+    const Load handled = progress() - beside_excess_from_;
+    if (tells_of(handled) < 2 * tells_of(beside_excess_) || bytes_of(handled) < 2 * bytes_of(beside_excess_))
+        return;
+    beside_excess_ = 0;
+    held_.release_if([this](const Origin& origin) { return is_beside_excess(origin); });
+}
+
 /// True if it has added a hold.
 bool Mailbox::hold_lane(const ReceivedTell& tell, const Origin& origin, Load load) {
     if (rejects_ || !origin.gate || !is_full(load) || origin.gate->is_reply_lane()) return false;
+    if (is_beside_excess(origin)) {
+        if (beside_excess_ == 0) beside_excess_from_ = progress();
+        beside_excess_ += cost_of(tell);
+        if (tells_of(beside_excess_) <= tells_max_ / 2 && bytes_of(beside_excess_) <= bytes_max_ / 2)
+            return false;
+    }
     const bool goes_on = holds_only_recipient(origin) && is_within_budget(origin, load);
     const bool is_new =
         goes_on ? held_.hold_recipient(origin, tell.target_path, prefix_, *this) : held_.hold_lane(origin);
@@ -260,6 +279,7 @@ void Mailbox::set_prefix(const PrefixPaths& prefix) {
 
 void Mailbox::release_lanes() {
     if (held_.empty()) return;
+    if (beside_excess_ != 0) release_lanes_beside_excess();
     const Load waiting = load();
     if (tells_of(waiting) <= tells_max_ / 2 && bytes_of(waiting) <= bytes_max_ / 2) {
         held_.clear();
@@ -320,7 +340,7 @@ void Mailbox::update_attention() noexcept {
                                                 (is_stalled_ ? has_stalled : 0) | (closed_ ? has_closed : 0));
     if (attention_.load(std::memory_order_relaxed) == bits) return;
     attention_.store(bits);
-    if (held_.empty()) excess_bytes_ = 0;
+    if (held_.empty()) excess_bytes_ = beside_excess_ = 0;
     if (pauses_lanes_.load(std::memory_order_relaxed) == held_.empty()) pauses_lanes_ = !held_.empty();
 }
 

@@ -212,6 +212,8 @@ private:
     std::optional<Drop> refusal(const ReceivedTell& tell) const noexcept;
     bool hold_lane(const ReceivedTell& tell, const Origin& origin, Load load);
     bool is_within_budget(const Origin& origin, Load load) const noexcept;
+    bool is_beside_excess(const Origin& origin) const noexcept;
+    void release_lanes_beside_excess();
     void release_lanes();
     void append_token(Token token);
     Letter* next_letter();
@@ -262,6 +264,8 @@ private:
     LaneHolds held_;
     PrefixPaths prefix_;
     std::size_t excess_bytes_ = 0; ///< accepted beyond the limits from lanes that go on, while held_ has any
+    Load beside_excess_ = 0;       ///< accepted meanwhile from lanes that can be held only as a whole
+    Load beside_excess_from_ = 0;  ///< progress() before the first of those
     std::optional<Load> given_up_at_;  ///< progress() at give_up_pausing()
     std::shared_ptr<void> after_call_; ///< what close() has left for the end of the running call
     const std::size_t reserve_bytes_max_;

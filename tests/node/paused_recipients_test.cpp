@@ -395,6 +395,27 @@ TEST_F(PausedRecipient, HoldsBackNoReplyToTheTellOfAnother) {
     catch_up(slow);
 }
 
+TEST_F(PausedRecipient, DoesNotHoldThePriorityLaneUntilItsExcessIsHandled) {
+    start();
+    Slow& slow = add_slow("/slow");
+    ASSERT_TRUE(fill(slow));
+    const std::size_t before = passed;
+    for (int i = 0; i < 5; ++i, ++slow.sent) {
+        const std::string payload = slow.next();
+        EXPECT_EQ(node(0).tell(at("/slow"), {.payload = payload_of(payload), .priority = true}),
+                  TellResult::Queued);
+        world->run_for(20ms);
+        EXPECT_EQ(node(0).tell(at("/quick"), {.priority = true}), TellResult::Queued);
+        world->run_for(20ms);
+    }
+    EXPECT_EQ(passed, before + 4);
+    slow.executor.poll_one();
+    world->run_for(20ms);
+    EXPECT_EQ(passed, before + 5);
+    EXPECT_EQ(tell(slow), 0U);
+    catch_up(slow);
+}
+
 TEST_F(PausedRecipient, HasALimitOfWaitingTells) {
     transport.waiting_tells_max = 1;
     Slow& slow = start_paused();
