@@ -4,6 +4,7 @@
 #include <boost/asio/io_context.hpp>
 #include <deque>
 #include <gmock/gmock.h>
+#include <malloc.h>
 #include <muster/sim/world.hpp>
 
 namespace muster::test {
@@ -280,7 +281,7 @@ TEST_F(PausedRecipient, FirstTakesABurstThatFitsIntoTheQueue) {
 TEST_F(PausedRecipient, HasEachPathPausedIfManyHandlersLieBelowItsPrefix) {
     start();
     Slow& slow = add_slow("/user/");
-    for (int i = 0; i < 300; ++i) add_bystander("/user/own" + std::to_string(i));
+    for (int i = 0; i < 1100; ++i) add_bystander("/user/own" + std::to_string(i));
     slow.path = "/user/one";
     ASSERT_TRUE(fill(slow));
     EXPECT_TRUE(bystander_passes("/user/own299"));
@@ -414,6 +415,20 @@ TEST_F(PausedRecipient, DoesNotHoldThePriorityLaneUntilItsExcessIsHandled) {
     EXPECT_EQ(passed, before + 5);
     EXPECT_EQ(tell(slow), 0U);
     catch_up(slow);
+}
+
+TEST_F(PausedRecipient, TakesNoMoreHeapForTinyTellsThanItsBudget) {
+    transport.retained_bytes_max = 2 * mib;
+    start();
+    const auto heap_bytes = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; }; // 0 under a sanitizer
+    const std::size_t before = heap_bytes();
+    for (bool goes_on = true; goes_on && slows.size() < 20;) {
+        Slow& slow = add_slow("/slow" + std::to_string(slows.size()));
+        slow.tell_bytes = 8;
+        goes_on = fill(slow, 10'000);
+    }
+    EXPECT_LT(slows.size(), 20U);
+    EXPECT_LE(heap_bytes(), before + 8 * mib);
 }
 
 TEST_F(PausedRecipient, HasALimitOfWaitingTells) {

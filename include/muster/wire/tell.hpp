@@ -137,6 +137,8 @@ public:
     /// goes on. The sink has to accept what still arrives for it: a burst of up to association_bytes_max, and
     /// what the sender has queued by then. Once that reaches four times retained_bytes_max for all held
     /// recipients of the node, the lane pauses too. One hold for each gate and recipient is enough.
+    /// Pass the tell's own target_path, and hold each distinct path of a recipient. Copy the payloads that
+    /// you keep unless lends_receive_buffers(), or the lane loses its credit.
     [[nodiscard]] virtual std::shared_ptr<void> hold_recipient_at(std::string_view /*path*/) {
         return hold();
     }

@@ -17,7 +17,7 @@ namespace muster {
 class PrefixMailboxes {
 public:
     /// With more handlers below it, a mailbox holds each of its paths singly.
-    static constexpr std::size_t exceptions_max = 256;
+    static constexpr std::size_t exceptions_max = 1024;
 
     explicit PrefixMailboxes(const HandlerTable& table) noexcept : table_(table) {}
 

@@ -36,7 +36,7 @@ public:
         return buffers_->has_room_for_queues() &&
                total_.has_room_for_queues(uncharged_.load(std::memory_order_relaxed));
     }
-    bool lends_large_payloads() const noexcept override { return total_.has_room(/*acquainted=*/false); }
+    bool lends_large_payloads() const noexcept override { return total_.has_room_for_queues(); }
     /// The size of the block whose tell is being delivered. It is charged only afterwards, if a sink keeps
     /// it.
     void set_uncharged(std::size_t bytes) noexcept { uncharged_.store(bytes, std::memory_order_relaxed); }

@@ -59,8 +59,10 @@ std::optional<TellResult> AssociationTeller::tell_addressed(const Tell& tell) {
 
 TellResult AssociationTeller::tell(const Tell& tell) {
     if (fork_stamp_.refuses_use()) return TellResult::NoRoute;
-    if (queues_->has_pauses() && queues_->refuses_as_paused(tell)) [[unlikely]]
+    if (queues_->has_pauses() && queues_->refuses_as_paused(tell)) [[unlikely]] {
+        hand_over(); // the caller may wait for room without a flush
         return TellResult::Full;
+    }
     if (goes_alone(tell)) [[unlikely]]
         return tell_alone(tell);
     if (tell.target_path.data() != plain_target_ || !addressed_.is_empty())
@@ -84,8 +86,10 @@ TellResult AssociationTeller::tell_alone(const Tell& tell) {
 TellResult AssociationTeller::tell_in_place(const Tell& tell, std::size_t payload_bytes,
                                             PayloadWriter write) {
     if (fork_stamp_.refuses_use()) return TellResult::NoRoute;
-    if (queues_->has_pauses() && queues_->refuses_as_paused(tell)) [[unlikely]]
+    if (queues_->has_pauses() && queues_->refuses_as_paused(tell)) [[unlikely]] {
+        hand_over(); // the caller may wait for room without a flush
         return TellResult::Full;
+    }
     bool gathers = payload_bytes <= Gathering::payload_bytes_max && !goes_alone(tell);
     if (gathers && !gathering_.has_room(payload_bytes)) [[unlikely]] {
         const Outbox::Put room = make_room(payload_bytes);

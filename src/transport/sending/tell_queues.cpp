@@ -160,6 +160,7 @@ void TellQueues::set_pause_rules(wire::PauseRules rules) {
     const bool has_rules = !rules.empty();
     if (!has_rules && !has_pauses()) return;
     if (!paused_) paused_ = std::make_unique<PausedRecipients>(get(wire::Lane::Ordinary), *lifeline_);
+    has_pauses_ = true; // first, so that no tell misses a pause for which another one waits
     paused_->set_rules(std::move(rules));
     has_pauses_.store(has_rules, std::memory_order_release);
 }
