@@ -67,7 +67,7 @@ void Cell::stop() { enqueue(Stop{}); }
 
 void Cell::enqueue(Event event) {
     post(strand_, [self = shared_from_this(), event = std::move(event)]() mutable {
-        if (!self->actor_) return self->discard(event);
+        if (self->exit_reason_) return self->discard(event);
         self->mailbox_.push_back(std::move(event));
         self->schedule();
     });
@@ -108,6 +108,9 @@ ActorAddress Cell::spawn(std::unique_ptr<Actor> actor) {
 
 void Cell::exit(std::string reason) {
     if (!exit_reason_) exit_reason_ = reason.substr(0, muster::ActorLife::reason_bytes_max);
+    // At once, because its last messages may wait for an actor that this mailbox holds.
+    for (Event& event : mailbox_) discard(event);
+    mailbox_.clear();
 }
 
 // --- running
@@ -165,8 +168,6 @@ void Cell::finish() {
     actor_.reset();
     watches_.clear();
     life_->end(*exit_reason_).value();
-    for (Event& event : mailbox_) discard(event);
-    mailbox_.clear();
     system_.remove(path_);
 }
 

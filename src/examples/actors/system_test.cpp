@@ -168,6 +168,19 @@ TEST_F(ActorSystem, RequestsAndResponsesAreNoCycle) {
     EXPECT_TRUE(run_until([&] { return handled == 3000; }));
 }
 
+TEST_F(ActorSystem, AnActorThatExitsWithWaitingResponsesHoldsNobody) {
+    const auto respond_and_exit = [](Context& self, const Message& request) {
+        for (int i = 0; i < 2000; ++i) self.respond(request, "", request.body);
+        self.exit("done");
+    };
+    const auto request_all = [server = spawn(1, {.message = respond_and_exit})](Context& self) {
+        self.watch(server);
+        for (int i = 0; i < 2000; ++i) self.send(server, "", std::string(4096, 'x'));
+    };
+    spawn(0, {.start = request_all});
+    EXPECT_EQ(log_of(1), Lines{"done"});
+}
+
 TEST_F(ActorSystem, ARecipientThatFailsResumesItsSender) {
     flood(spawn(1, {.message = [](Context&, const Message&) { throw std::runtime_error{"disk full"}; }}),
           1000);
