@@ -15,6 +15,8 @@ constexpr const char* bystander_path = "/user/bystander";
 constexpr Duration bystander_interval = 250ms;
 /// A bystander still waits for the bytes in flight and for retransmissions.
 constexpr Duration bystander_delay_max = 3s;
+/// After this time a tell counts as lost with its session.
+constexpr Duration bystander_lost_after = 30s;
 
 /// Each pair of processes has at most one tell on its way.
 class BystanderWorkload final : public Workload {
@@ -88,6 +90,7 @@ private:
         if (!pair.awaited.empty()) {
             if (!may_be_late_ && world_.now() - pair.sent_at > bystander_delay_max)
                 report("waits behind a backlog");
+            if (world_.now() - pair.sent_at > bystander_lost_after) pair = {};
             return;
         }
         const std::string payload = std::to_string(++tells_);
