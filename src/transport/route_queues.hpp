@@ -17,5 +17,7 @@ bool may_have_fair_queues(const TellRoute& route) noexcept;
 bool orders_watch_messages(const TellRoute& route) noexcept;
 /// Whether it has accepted messages about watches that still wait behind a full queue or fragmented tells.
 bool has_waiting_watch_messages(const TellRoute& route) noexcept;
+/// Whether the peer has paused the recipient of `tell`.
+bool is_recipient_paused(const TellRoute& route, const Tell& tell);
 
 } // namespace muster::transport

@@ -431,6 +431,21 @@ TEST_F(PausedRecipient, TakesNoMoreHeapForTinyTellsThanItsBudget) {
     EXPECT_LE(heap_bytes(), before + 8 * mib);
 }
 
+TEST_F(PausedRecipient, DelaysNoNoticeByTheRepliesThatWaitForIt) {
+    start_paused();
+    const auto reply_twice = [](const Delivery& tell) {
+        for (int i = 0; i < 2; ++i) tell.async_reply(text(""), 1h, [](const result<void>&) {});
+    };
+    Registration watched = node(0).receive("/child", reply_twice).value();
+    const ActorAddress child = (*world)[0].node->actor("/child");
+    bool has_notice = false;
+    const Registration watch = node(1).watch(child, [&](ActorFate) { has_notice = true; });
+    EXPECT_EQ(node(1).tell(child, {.sender_path = at("/slow").text()}), TellResult::Queued);
+    world->run_for(100ms);
+    watched.end();
+    EXPECT_TRUE(world->run_until([&] { return has_notice; }, 50ms));
+}
+
 TEST_F(PausedRecipient, HasALimitOfWaitingTells) {
     transport.waiting_tells_max = 1;
     Slow& slow = start_paused();

@@ -252,13 +252,16 @@ std::uint64_t Replies::waited() const {
 
 bool Replies::holds_back(const Address& to, std::uint64_t count) const {
     if (!has_queues_.load(std::memory_order_acquire)) return false;
+    const TellRoute route = node_.transport->route(to);
     const std::scoped_lock lock{mutex_};
     for (const Lane lane : wire::all_lanes) {
         const auto found = queues_.find({to, lane});
         if (found == queues_.end()) continue;
         for (const auto& [size_class, queue] : found->second.by_size_class) {
             const auto next = std::ranges::find(queue.line, false, &Waiting::is_offered);
-            if (next != queue.line.end() && (*next)->number < count) return true;
+            if (next != queue.line.end() && (*next)->number < count &&
+                !transport::is_recipient_paused(route, queue.line.front()->reply.view()))
+                return true;
         }
     }
     return false;

@@ -58,6 +58,7 @@ public:
     /// How many replies have ever had to wait.
     std::uint64_t waited() const;
     /// Whether one of the first `count` of them is for `to`, and has yet to reach the transport.
+    /// Those that wait for a paused recipient do not count. Runtime's thread.
     bool holds_back(const Address& to, std::uint64_t count) const;
 
 private:

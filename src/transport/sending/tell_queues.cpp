@@ -39,6 +39,11 @@ bool has_waiting_watch_messages(const TellRoute& route) noexcept {
     return queue != nullptr && queue->has_watch_messages();
 }
 
+bool is_recipient_paused(const TellRoute& route, const Tell& tell) {
+    const TellQueues* const queues = queues_of(route);
+    return queues != nullptr && queues->is_paused(tell);
+}
+
 TellQueues::TellQueues(QueueOwner& owner, Context& context, std::size_t frame_bytes_max)
     : owner_(owner), lifeline_(context.lifeline), priority_bytes_max_(context.options.priority_bytes_max),
       tell_bytes_max_(context.options.tell_bytes_max), chunks_(context.runtime.chunks()),
@@ -77,10 +82,8 @@ LaneQueue& TellQueues::make(wire::Lane lane) {
 TellBatchResult TellQueues::tell_batch(std::span<const Tell> tells) {
     if (!has_pauses()) [[likely]]
         return tell_batch_by_lane(tells);
-    const auto is_paused = [this](const Tell& tell) {
-        return may_be_paused(tell) && paused_->contains(tell.target_path);
-    };
-    return std::ranges::any_of(tells, is_paused) ? Target::tell_batch(tells) : tell_batch_by_lane(tells);
+    const bool has_paused = std::ranges::any_of(tells, [this](const Tell& tell) { return is_paused(tell); });
+    return has_paused ? Target::tell_batch(tells) : tell_batch_by_lane(tells);
 }
 
 /// Consecutive tells of one lane share a lock.
@@ -97,9 +100,9 @@ TellBatchResult TellQueues::tell_batch_by_lane(std::span<const Tell> tells) {
 }
 
 TellBatchResult TellQueues::tell_all(const Tell& tell, std::span<const std::string_view> targets) {
-    const auto is_paused = [this](std::string_view target) { return paused_->contains(target); };
+    const auto is_refused = [this](std::string_view target) { return paused_->contains(target); };
     if (std::ranges::any_of(targets, wire::is_ask_path) ||
-        (has_pauses() && std::ranges::any_of(targets, is_paused)))
+        (has_pauses() && std::ranges::any_of(targets, is_refused)))
         return Target::tell_all(tell, targets);
     return queue_for({.priority = tell.priority, .reply = tell.reply}).tell_all(tell, targets);
 }

@@ -63,7 +63,11 @@ public:
 
     /// Whether the peer has paused any recipient.
     bool has_pauses() const noexcept { return has_pauses_.load(std::memory_order_acquire); }
-    /// Whether the recipient of `tell` is paused. That counts as a refusal.
+    /// Whether the recipient of `tell` is paused.
+    bool is_paused(const Tell& tell) const {
+        return may_be_paused(tell) && paused_->contains(tell.target_path);
+    }
+    /// The same, which counts as a refusal.
     bool refuses_as_paused(const Tell& tell) const;
     /// Closed queues take no rules.
     void set_pause_rules(wire::PauseRules rules);
