@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Keeps the callers of async_tell and async_publish at the pace of their link (transport.md, Pacing).
+/// Keeps the callers of async_tell and async_publish at the pace of their link (flow-control.md, Pacing).
 ///
 /// Pacing changes neither whether nor when a tell is queued. It only delays the report of success. That still
 /// delays the caller's next tell, which a leave may then cut off. So only pace_bursts turns pacing on.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What a route offers to those who keep a stream at the pace of its link (transport.md, Pacing).
+/// What a route offers to those who keep a stream at the pace of its link (flow-control.md, Pacing).
 #include <muster/transport/transport.hpp>
 
 namespace muster::detail {

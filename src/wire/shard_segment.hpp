@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The tells that carry the channel between two instances of a shard group, and with it the states of a
-/// hand-over. The transport queues them on an account of their own (sharding.md, The window for states).
+/// hand-over. The transport queues them on an account of their own (flow-control.md, The window for states).
 #include "base/incarnation_path.hpp"
 #include "service_path.hpp"
 #include <muster/wire/tell.hpp>

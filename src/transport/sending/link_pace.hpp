@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Tells the Pacer of the ordinary lane how many bytes its link can take, and when the lane counts as stalled
-/// (transport.md, Pacing).
+/// (flow-control.md, Pacing).
 #include "lane_queue.hpp"
 #include "transport/session/session_sender.hpp"
 

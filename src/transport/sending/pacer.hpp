@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Holds the calls of awaited tells while their lane is ahead of its link (transport.md, Pacing).
+/// Holds the calls of awaited tells while their lane is ahead of its link (flow-control.md, Pacing).
 ///
 /// The outbox and the queue of large tells each count the bytes that they have ever accepted. Each has a
 /// *pace limit* in that count, up to which the link can take bytes now. A call is held until the limit has

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Limits a session's bytes in flight, so that they do not delay heartbeats (sessions.md, Bytes in flight).
+/// Limits a session's bytes in flight, so that they do not delay heartbeats (flow-control.md, Bytes in
+/// flight).
 ///
 /// The rule: the session's own bytes may lengthen the round trip by a margin, and no more.
 ///
@@ -14,7 +15,7 @@
 ///
 /// A window that is not in use becomes *idle*. What it has measured may no longer hold, so it keeps only what
 /// fills the path. It may have measured that with the node's uplink to itself, so sessions that wake together
-/// divide it, unless the uplink has carried as much of theirs before (sessions.md, Idle windows).
+/// divide it, unless the uplink has carried as much of theirs before (flow-control.md, Idle windows).
 #include "base/delay_budgets.hpp"
 #include "uplink.hpp"
 #include <cstddef>

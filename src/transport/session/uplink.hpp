@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What the sessions of a node have in flight together (sessions.md, Idle windows).
+/// What the sessions of a node have in flight together (flow-control.md, Idle windows).
 #include <atomic>
 #include <cstddef>
 #include <memory>
