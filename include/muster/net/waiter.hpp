@@ -147,7 +147,7 @@ private:
                 if (this->waiter) this->waiter->complete(Error{Errc::cancelled, this->subject, {}, {}});
             });
         }
-        /// Asio's default executor stands for none, as in PendingCompletion.
+        /// Asio's default executor stands for none, as in HasOwnExecutor.
         boost::asio::any_io_executor executor_of_handler() const {
             if constexpr (std::is_same_v<boost::asio::associated_executor_t<Handler>,
                                          boost::asio::associated_executor_t<int>>)

@@ -57,48 +57,24 @@ template <template <class, class> class Executor, class T>
 inline constexpr bool is_future_executor<Executor<T, boost::asio::execution::blocking_t::possibly_t>> = true;
 
 /// Completes once: with a value from the library, or with Errc::cancelled by the caller, whichever comes
-/// first. The handler runs on its associated executor (`fallback` when it has none), and not inside
-/// complete(). Until then the executor's context has work. Afterwards it holds nothing of the
-/// caller's, even if the library keeps its reference.
-template <class T, class Handler>
-class PendingCompletion final : public Completable<T>,
-                                public std::enable_shared_from_this<PendingCompletion<T, Handler>> {
-    /// Otherwise it belongs on the Runtime's thread. Asio's default executor (system_executor, later
-    /// inline_executor) stands for none: a ranged parallel_group gives it to its handlers.
-    static constexpr bool has_own_executor =
-        !std::is_same_v<boost::asio::associated_executor_t<Handler, boost::asio::system_executor>,
-                        boost::asio::system_executor> &&
-        !std::is_same_v<boost::asio::associated_executor_t<Handler>, boost::asio::associated_executor_t<int>>;
-    using Executor =
-        std::conditional_t<has_own_executor,
-                           boost::asio::associated_executor_t<Handler, boost::asio::any_io_executor>,
-                           boost::asio::any_io_executor>;
+/// first. The handler runs on `Executor`, and not inside complete(). Until then the executor's context has
+/// work. Afterwards it holds nothing of the caller's, even if the library keeps its reference.
+///
+/// This part is expensive to compile, so it does not depend on the type of the handler.
+template <class T, class Executor, bool has_own_executor>
+class PendingCompletion
+    : public Completable<T>,
+      public std::enable_shared_from_this<PendingCompletion<T, Executor, has_own_executor>> {
     using Tracked = std::decay_t<decltype(boost::asio::prefer(
         std::declval<Executor>(), boost::asio::execution::outstanding_work.tracked))>;
 
 public:
-    PendingCompletion(Handler handler, const boost::asio::any_io_executor& fallback)
-        : executor_(std::in_place, track(handler, fallback)), handler_(std::in_place, std::move(handler)) {
-        if constexpr (std::is_same_v<Tracked, boost::asio::any_io_executor>)
-            context_ = &boost::asio::query(*executor_, boost::asio::execution::context);
-    }
-
-    /// Called once, right after construction, on the initiating thread.
-    void watch_cancellation() {
-        auto slot = boost::asio::get_associated_cancellation_slot(*handler_);
-        if (slot.is_connected())
-            slot.assign([weak = this->weak_from_this()](boost::asio::cancellation_type) {
-                if (auto self = weak.lock()) self->complete(self->outcome_of_cancellation());
-            });
-    }
-    void note_queued() noexcept override { is_queued_.store(true, std::memory_order_release); }
-    bool is_future() const noexcept override {
-        return is_future_executor<boost::asio::associated_executor_t<Handler>>;
-    }
-    void complete(T value) override {
+    void note_queued() noexcept final { is_queued_.store(true, std::memory_order_release); }
+    bool is_future() const noexcept final { return is_future_executor<Executor>; }
+    void complete(T value) final {
         if (const auto executor = claim()) boost::asio::post(*executor, call(std::move(value)));
     }
-    void complete_at_once(T value) override {
+    void complete_at_once(T value) final {
         const auto executor = claim();
         if (!executor) return;
         if constexpr (has_own_executor) {
@@ -112,21 +88,32 @@ public:
             }
         }
     }
-    bool is_over() const noexcept override { return claimed_.load(std::memory_order_relaxed); }
-    const void* context() const noexcept override { return context_; }
+    bool is_over() const noexcept final { return claimed_.load(std::memory_order_relaxed); }
+    const void* context() const noexcept final { return context_; }
+
+protected:
+    explicit PendingCompletion(const Executor& executor)
+        : executor_(std::in_place,
+                    boost::asio::prefer(executor, boost::asio::execution::outstanding_work_t::tracked)) {
+        if constexpr (std::is_same_v<Tracked, boost::asio::any_io_executor>)
+            context_ = &boost::asio::query(*executor_, boost::asio::execution::context);
+    }
+    template <class Slot>
+    void connect(Slot slot) {
+        if (slot.is_connected())
+            slot.assign([weak = this->weak_from_this()](boost::asio::cancellation_type) {
+                if (auto self = weak.lock()) self->cancel();
+            });
+    }
+    virtual void cancel() { complete(outcome_of_cancellation()); }
+    /// Calls the handler, and destroys it.
+    virtual void run(T&& value) = 0;
 
 private:
     T outcome_of_cancellation() const {
         if constexpr (std::is_same_v<T, result<void>>)
             if (is_queued_.load(std::memory_order_acquire)) return {};
         return Error{Errc::cancelled, {}, {}, {}};
-    }
-    static Tracked track(const Handler& handler, const boost::asio::any_io_executor& fallback) {
-        constexpr auto tracked = boost::asio::execution::outstanding_work_t::tracked;
-        if constexpr (has_own_executor)
-            return boost::asio::prefer(boost::asio::get_associated_executor(handler, fallback), tracked);
-        else
-            return boost::asio::prefer(fallback, tracked);
     }
     /// Only the side that gets the executor touches the rest. The handler that it submits counts as the work.
     std::optional<Tracked> claim() {
@@ -138,24 +125,70 @@ private:
             self->run(std::move(value));
         };
     }
-    void run(T&& value) {
-        // Without an executor the slot may belong to another thread, such as one that awaits a
-        // parallel_group. Its function is harmless by now, unless it keeps memory of the handler's allocator.
-        if constexpr (has_own_executor ||
-                      !std::is_same_v<boost::asio::associated_allocator_t<Handler>, std::allocator<void>>) {
-            auto slot = boost::asio::get_associated_cancellation_slot(*handler_);
-            if (slot.is_connected()) slot.clear();
-        }
-        auto handler = *std::move(handler_);
-        handler_.reset();
-        std::move(handler)(std::move(value));
-    }
 
     std::optional<Tracked> executor_;
-    std::optional<Handler> handler_;
     const void* context_ = nullptr;
     std::atomic<bool> claimed_{false};
     std::atomic<bool> is_queued_{false};
+};
+
+/// Otherwise it belongs on the Runtime's thread. Asio's default executor (system_executor, later
+/// inline_executor) stands for none: a ranged parallel_group gives it to its handlers.
+template <class Handler>
+concept HasOwnExecutor =
+    !std::is_same_v<boost::asio::associated_executor_t<Handler, boost::asio::system_executor>,
+                    boost::asio::system_executor> &&
+    !std::is_same_v<boost::asio::associated_executor_t<Handler>, boost::asio::associated_executor_t<int>>;
+template <class Handler>
+concept HasOwnAllocator = !std::is_same_v<boost::asio::associated_allocator_t<Handler>, std::allocator<void>>;
+template <class Handler>
+using HandlerExecutor =
+    std::conditional_t<HasOwnExecutor<Handler>,
+                       boost::asio::associated_executor_t<Handler, boost::asio::any_io_executor>,
+                       boost::asio::any_io_executor>;
+
+/// A PendingCompletion with its handler, which runs on its associated executor (`fallback` when it has none).
+template <class T, class Handler>
+class PendingHandler : public PendingCompletion<T, HandlerExecutor<Handler>, HasOwnExecutor<Handler>> {
+    using Base = PendingCompletion<T, HandlerExecutor<Handler>, HasOwnExecutor<Handler>>;
+
+public:
+    PendingHandler(Handler&& handler, const boost::asio::any_io_executor& fallback)
+        : Base(executor_of(handler, fallback)), handler_(std::move(handler)) {}
+    ~PendingHandler() override { destroy_handler(); }
+
+    /// Called once, right after construction, on the initiating thread.
+    void watch_cancellation() { this->connect(boost::asio::get_associated_cancellation_slot(handler_)); }
+
+protected:
+    static decltype(auto) executor_of(const Handler& handler, const boost::asio::any_io_executor& fallback) {
+        if constexpr (HasOwnExecutor<Handler>)
+            return boost::asio::get_associated_executor(handler, fallback);
+        else
+            return fallback;
+    }
+    void run(T&& value) override {
+        // Without an executor the slot may belong to another thread, such as one that awaits a
+        // parallel_group. Its function is harmless by now, unless it keeps memory of the handler's allocator.
+        if constexpr (HasOwnExecutor<Handler> || HasOwnAllocator<Handler>) {
+            auto slot = boost::asio::get_associated_cancellation_slot(handler_);
+            if (slot.is_connected()) slot.clear();
+        }
+        auto handler = std::move(handler_);
+        destroy_handler();
+        std::move(handler)(std::move(value));
+    }
+
+private:
+    void destroy_handler() noexcept {
+        if (std::exchange(has_handler_, false)) handler_.~Handler();
+    }
+
+    // A std::optional would add many functions to compile for each callback.
+    bool has_handler_ = true;
+    union {
+        Handler handler_;
+    };
 };
 
 /// Calls complete() once; destroyed uncalled (the daemon or its Runtime is gone) it completes with
@@ -182,8 +215,7 @@ std::shared_ptr<Completable<T>> pending_completion(Handler handler,
     refuse_coroutine<Handler, T>();
     if constexpr (is_future_executor<boost::asio::associated_executor_t<Handler>>) note_future(fallback);
     const auto allocator = boost::asio::get_associated_allocator(handler);
-    auto pending =
-        std::allocate_shared<PendingCompletion<T, Handler>>(allocator, std::move(handler), fallback);
+    auto pending = std::allocate_shared<PendingHandler<T, Handler>>(allocator, std::move(handler), fallback);
     pending->watch_cancellation();
     return pending;
 }
