@@ -3,7 +3,9 @@
 #include "../wire/evolving_types.hpp"
 #include "node_pair.hpp"
 #include <boost/asio/bind_executor.hpp>
+#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
+#include <boost/asio/detached.hpp>
 #include <gmock/gmock.h>
 #ifdef MUSTER_ADDRESS_SANITIZER
 #include <sanitizer/asan_interface.h>
@@ -171,6 +173,60 @@ TEST_F(TypedTells, AsyncTellTakesAnActorAddressAndWaitsForRoom) {
     node(0).async_tell(ActorAddress{}, text(body), replies.token());
     ASSERT_TRUE(wait_for(replies, 21));
     EXPECT_EQ(replies.errors[Errc::invalid_argument], 1U);
+}
+
+TEST_F(TypedTells, AsyncTellOfValuesWaitsForRoomAndKeepsTheirOrder) {
+    start(small_queues);
+    const auto actor =
+        values(1).receive<TextValue>(path, [&](const TextValue& v) { got.push_back(v.text); }).value();
+    const TypedNode client = values(0);
+    Texts sent;
+    cut(0, 1);
+    for (char letter = 'a'; letter <= 'z'; ++letter)
+        client.async_tell(worker(1), TextValue{sent.emplace_back(20 * kib, letter)}, replies.token());
+    EXPECT_FALSE(wait_for(replies, sent.size(), 1s));
+    world.heal();
+    ASSERT_TRUE(received(sent.size()));
+    EXPECT_TRUE(got == sent);
+    EXPECT_EQ(replies.succeeded, sent.size());
+}
+
+TEST_F(TypedTells, AsyncTellKeepsItsValueAndOptionsUntilItIsAwaited) {
+    start();
+    const auto note = [&](int number, const Delivery& delivery) {
+        got.push_back(std::to_string(number).append(Slice{delivery.trace_context()}.text()) +
+                      (delivery.sender().is_nobody() ? "" : " with sender"));
+    };
+    const auto actor = values(1).receive<int>(path, note).value();
+    const TypedNode client = values(0).with_trace_context(payload_of("t"));
+    const auto send = [&]() -> boost::asio::awaitable<void> {
+        auto first = client.async_tell(worker(1), 1, worker(0), boost::asio::use_awaitable);
+        auto second = client.async_tell(worker(1), 2, boost::asio::deferred);
+        auto unregistered = client.async_tell(worker(1), 0.5, boost::asio::use_awaitable);
+        client.tell(worker(1), 0).value();
+        const auto count = replies.token();
+        count(co_await std::move(first));
+        count(co_await std::move(second));
+        count(co_await std::move(unregistered));
+    };
+    boost::asio::co_spawn(world[0].runtime->executor(), send, boost::asio::detached);
+    client.async_tell(worker(1), 0.5, replies.token());
+    ASSERT_TRUE(received(3));
+    EXPECT_EQ(got, (Texts{"0t", "1t with sender", "2t"}));
+    EXPECT_EQ(replies.succeeded, 2U);
+    EXPECT_EQ(replies.errors[Errc::not_found], 2U);
+}
+
+TEST_F(TypedTells, TellMembersSendsAValueToEachMemberOfTheRole) {
+    start();
+    const auto note = [&](const TextValue& value) { got.push_back(value.text); };
+    const auto here = values(0).receive<TextValue>(path, note).value();
+    const auto there = values(1).receive<TextValue>(path, note).value();
+    EXPECT_EQ(values(0).tell_members(path, 0.5).error(), Errc::not_found);
+    EXPECT_EQ(values(0).tell_members(path, TextValue{"none"}, "absent").value(), 0U);
+    EXPECT_EQ(values(0).tell_members(path, TextValue{"all"}).value(), 2U);
+    ASSERT_TRUE(received(2));
+    EXPECT_EQ(got, (Texts{"all", "all"}));
 }
 
 } // namespace

@@ -250,6 +250,35 @@ public:
         return node_->tell(to, encoded.tell());
     }
 
+    /// As ClusterDaemonHandle::async_tell, which waits for room, with those errors and the Codec's. `value`
+    /// is encoded before this returns.
+    template <class T, boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_tell(const ActorAddress& to, const T& value, Token&& token) const {
+        return async_tell(to, value, ActorAddress{}, std::forward<Token>(token));
+    }
+    template <class T, boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_tell(const ActorAddress& to, const T& value, const ActorAddress& sender, Token&& token) const {
+        detail::TypedTell encoded{*codec_, value, options()};
+        encoded.tell().target_path = to.path();
+        if (!sender.is_nobody()) encoded.tell().sender_path = sender.text();
+        TellWhenRoom send{node_->daemon_, to, encoded.error()};
+        if constexpr (detail::UseAwaitable<Token>)
+            return detail::await_tell(token, {}, encoded.tell(), std::move(send));
+        else
+            return boost::asio::async_initiate<Token, void(result<void>)>(
+                StartTell{node_->executor(), std::move(send)}, token, KeptTell{encoded.tell()});
+    }
+
+    /// As ClusterDaemonHandle::tell_members: how many of the tells were accepted. `value` is encoded once.
+    /// Errors: those of Codec::encode.
+    template <class T>
+    result<std::size_t> tell_members(std::string_view path, const T& value,
+                                     std::string_view role = {}) const {
+        detail::TypedTell encoded{*codec_, value, options()};
+        if (!encoded) return encoded.error();
+        return node_->tell_members(path, encoded.tell(), role);
+    }
+
     /// As ClusterDaemonHandle::async_ask, with those errors and the Codec's: mismatch if the answer is no
     /// Reply.
     template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
@@ -300,6 +329,28 @@ private:
             if (error.code != Errc{}) return asker->complete(error);
             ClusterDaemonHandle::start_ask(daemon, to, question.view(), timeout, ask_options,
                                            std::move(asker));
+        }
+    };
+
+    struct TellWhenRoom {
+        std::shared_ptr<ClusterDaemonHandle::Daemon> daemon;
+        ActorAddress to;
+        Error encoding_error;
+        void operator()(std::string_view /*key*/, const Tell& message, detail::SendCaller caller) const {
+            if (encoding_error.code != Errc{}) return caller->complete(encoding_error);
+            ClusterDaemonHandle::start_tell(daemon, to.node(), message, std::move(caller));
+        }
+    };
+    struct StartTell {
+        using executor_type = boost::asio::any_io_executor;
+        executor_type get_executor() const noexcept { return fallback; }
+        executor_type fallback;
+        TellWhenRoom send;
+        template <class Handler>
+        void operator()(Handler handler, const KeptTell& message) const {
+            detail::start_send(std::move(handler), fallback, [&](detail::SendCaller caller) {
+                send({}, message.view(), std::move(caller));
+            });
         }
     };
 
