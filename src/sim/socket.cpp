@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "socket.hpp"
 
+#include "net/reads.hpp"
 #include <algorithm>
 #include <boost/asio/this_coro.hpp>
 #include <cstring>
@@ -415,6 +416,8 @@ void Socket::post_reader() noexcept {
 
 net::Task<result<Slice>> Socket::receive(std::shared_ptr<Socket> self) {
     const auto cancellation = co_await asio::this_coro::cancellation_state;
+    const bool may_be_operand = co_await asio::this_coro::throw_if_cancelled();
+    if (may_be_operand) co_await net::suspend_before_read();
     for (;;) {
         if (is_cancelled(cancellation)) co_return cancelled("receive");
         if (self->shut_) co_return self->error(Errc::closed);
@@ -539,6 +542,8 @@ bool ListenSocket::lacks_descriptors() const noexcept {
 
 net::Task<result<std::shared_ptr<Socket>>> ListenSocket::accept(std::shared_ptr<ListenSocket> self) {
     const auto cancellation = co_await asio::this_coro::cancellation_state;
+    const bool may_be_operand = co_await asio::this_coro::throw_if_cancelled();
+    if (may_be_operand) co_await net::suspend_before_read();
     for (;;) {
         if (is_cancelled(cancellation)) co_return cancelled("accept");
         if (self->closed_) co_return Error{Errc::closed, self->at_.to_string(), {}, {}};

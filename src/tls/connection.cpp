@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "connection.hpp"
 
+#include "net/reads.hpp"
 #include <algorithm>
 #include <array>
 #include <boost/asio/co_spawn.hpp>
+#include <boost/asio/this_coro.hpp>
 #include <exception>
 #include <muster/ensure.hpp>
 #include <muster/net/task_group.hpp>
@@ -311,12 +313,20 @@ Session::Step Connection::State::decrypt(Slice& out) {
 net::Task<result<Slice>> Connection::receive() { return State::receive(state_); }
 
 net::Task<result<Slice>> Connection::State::receive(Self self) {
+    const auto cancellation = co_await boost::asio::this_coro::cancellation_state;
+    const bool may_be_operand = co_await boost::asio::this_coro::throw_if_cancelled();
+    const auto is_cancelled = [&] {
+        return may_be_operand && cancellation.cancelled() != boost::asio::cancellation_type::none;
+    };
+    if (may_be_operand) co_await net::suspend_before_read();
+    if (is_cancelled()) co_return Error{Errc::cancelled, "receive", {}, {}};
     if (self->phase != Phase::Secured) {
         auto ready = co_await shake_hands(self);
         if (!ready) co_return ready.error();
     }
     if (!self->inner) co_return self->closed();
     if (self->distrust) co_return *self->distrust;
+    if (is_cancelled()) co_return Error{Errc::cancelled, "receive", {}, {}};
     if (self->phase == Phase::Plain) {
         if (!self->plain.empty()) co_return std::exchange(self->plain, Slice{});
         auto received = co_await self->inner->receive();
@@ -333,6 +343,7 @@ net::Task<result<Slice>> Connection::State::receive(Self self) {
         if (step == Session::Step::NeedsTurn) {
             auto turn = co_await self->runtime.sleep_until(self->runtime.monotonic_now());
             if (!turn) co_return turn.error();
+            if (is_cancelled()) co_return Error{Errc::cancelled, "receive", {}, {}};
         } else {
             auto received = co_await self->inner->receive();
             if (!received) co_return self->distrust.value_or(self->unheard(received.error()));

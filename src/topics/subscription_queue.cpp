@@ -2,6 +2,7 @@
 #include "subscription_queue.hpp"
 
 #include "mailbox/backlog_monitor.hpp"
+#include "net/reads.hpp"
 #include <muster/ensure.hpp>
 
 namespace muster::topics {
@@ -48,6 +49,7 @@ void SubscriptionQueue::close() noexcept {
 }
 
 void SubscriptionQueue::wait(Timeout timeout, Reader reader) {
+    ++net::started_reads();
     if (!services_.with_runtime([](net::Runtime&) {})) close();
     std::unique_lock lock{mutex_};
     if (waiting_.reader && !waiting_.reader->is_over()) {

@@ -5,6 +5,7 @@
 #include "net/congestion.hpp"
 #include "net/descriptor_reserve.hpp"
 #include "net/port_wait.hpp"
+#include "net/reads.hpp"
 #include "net/silence.hpp"
 #include "net/sockaddr.hpp"
 #include "net/unix_socket.hpp"
@@ -285,14 +286,18 @@ net::Task<result<std::unique_ptr<net::Connection>>> Listener::accept() {
     const std::shared_ptr<const bool> open = open_;
     const net::Endpoint local = local_; // the Listener may be destroyed while we wait
     const auto cancellation = co_await asio::this_coro::cancellation_state;
+    const bool may_be_operand = co_await asio::this_coro::throw_if_cancelled();
+    if (may_be_operand) co_await net::suspend_before_read();
     if (cancellation.cancelled() != asio::cancellation_type::none)
-        co_return Error{Errc::cancelled, local_.to_string(), {}, {}};
+        co_return Error{Errc::cancelled, local.to_string(), {}, {}};
     if (*open && ++in_a_row_ > accepts_in_a_row_max) {
         in_a_row_ = 0;
         auto later = asio::post(context_->get_executor(), asio::deferred);
         co_await std::move(later);
     }
     while (*open) {
+        if (cancellation.cancelled() != asio::cancellation_type::none)
+            co_return Error{Errc::cancelled, local.to_string(), {}, {}};
         if (auto accepted = try_accept()) co_return std::move(*accepted);
         in_a_row_ = 0;
         readiness_->start();

@@ -2,6 +2,7 @@
 #include "stream.hpp"
 
 #include "net/descriptor_reserve.hpp"
+#include "net/reads.hpp"
 #include "net/unix_socket.hpp"
 #include <algorithm>
 #include <boost/asio/this_coro.hpp>
@@ -212,6 +213,13 @@ Slice Stream::pop() {
         arm_receive();
     }
     return bytes;
+}
+
+void Stream::put_back(Slice bytes) {
+    if (phase_ != Phase::Open) return;
+    queued_bytes_ += bytes.size();
+    queue_.insert(queue_.begin() + static_cast<std::ptrdiff_t>(first_), std::move(bytes));
+    deliver();
 }
 
 bool Stream::take_bytes(Slice& out) {
@@ -453,12 +461,18 @@ void Stream::orphan() noexcept {
 net::Task<result<Slice>> Connection::receive() {
     const Stream::Ptr stream = stream_; // the Connection may be destroyed while we wait
     const auto cancellation = co_await asio::this_coro::cancellation_state;
+    const bool may_be_operand = co_await asio::this_coro::throw_if_cancelled();
+    if (may_be_operand) co_await net::suspend_before_read();
     if (cancellation.cancelled() != asio::cancellation_type::none)
         co_return Error{Errc::cancelled, stream->remote().to_string(), {}, {}};
     if (auto ready = stream->take()) co_return std::move(*ready);
     auto wait = stream->receiver().async_wait(stream->parking_lot(), executor_, net::Cancellable::Yes,
                                               "receive", asio::deferred);
     auto outcome = co_await std::move(wait);
+    if (outcome && cancellation.cancelled() != asio::cancellation_type::none) [[unlikely]] {
+        stream->put_back(*std::move(outcome));
+        co_return Error{Errc::cancelled, stream->remote().to_string(), {}, {}};
+    }
     co_return outcome;
 }
 

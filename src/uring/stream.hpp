@@ -44,6 +44,8 @@ public:
     /// The next bytes or the stream's end when they are known already.
     std::optional<result<Slice>> take();
     bool take_bytes(Slice& out);
+    /// Returns the bytes of a receive that was cancelled before it resumed.
+    void put_back(Slice bytes);
     /// As net::ReadableSignal.
     bool post_when_readable(net::ReusableTask& reader) noexcept;
     void forget_reader() noexcept { reader_ = nullptr; }

@@ -561,4 +561,42 @@ TEST_P(Cancellation, AReceiveThatWasCancelledLosesNothing) {
     run(body());
 }
 
+TEST_P(Cancellation, AReceiveThatLosesARaceTakesNoBytes) {
+    auto body = [&]() -> Task<void> {
+        auto left = co_await connect_pair();
+        auto right = co_await connect_pair();
+        CO_ASSERT(left.server && right.server);
+        // In every other round the bytes have arrived before the race.
+        for (int round = 0; round < 10; ++round) {
+            auto sending = send_text(*left.server, "x") && send_text(*right.server, "x");
+            co_await std::move(sending);
+            if (round % 2 == 0) co_await runtime().sleep_for(1ms);
+            auto raced = left.client->receive() || right.client->receive();
+            const auto first = co_await std::move(raced);
+            auto other = (first.index() == 0 ? right : left).client->receive() || runtime().sleep_for(5s);
+            const auto second = co_await std::move(other);
+            CO_ASSERT(second.index() == 0);
+            EXPECT_EQ(std::get<0>(second)->text(), "x");
+        }
+    };
+    run(body());
+}
+
+TEST_P(Cancellation, AnAcceptThatLosesARaceTakesNoConnection) {
+    auto body = [&]() -> Task<void> {
+        const auto left = runtime().listen(Endpoint::loopback_v4(0), ListenOptions{}).value();
+        const auto right = runtime().listen(Endpoint::loopback_v4(0), ListenOptions{}).value();
+        const ConnectOptions options{};
+        auto dialling =
+            runtime().connect(left->local(), options) && runtime().connect(right->local(), options);
+        const auto clients = co_await std::move(dialling);
+        auto raced = left->accept() || right->accept();
+        const auto first = co_await std::move(raced);
+        auto other = (first.index() == 0 ? right : left)->accept() || runtime().sleep_for(5s);
+        const auto second = co_await std::move(other);
+        EXPECT_EQ(second.index(), 0U);
+    };
+    run(body());
+}
+
 } // namespace muster::net::test

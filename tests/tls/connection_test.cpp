@@ -4,6 +4,8 @@
 #include "tls/connection.hpp"
 
 #include "pki.hpp"
+#include <boost/asio/experimental/awaitable_operators.hpp>
+#include <boost/asio/post.hpp>
 #include <functional>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -298,6 +300,32 @@ TEST_P(Secured, AHandshakeThatBeganWithOldCredentialsMeetsTheRenewedOnes) {
     connect(settings(own), server);
     ASSERT_TRUE(run_until([this] { return server_.end.has_value(); }));
     EXPECT_THAT(server_.end->message(), HasSubstr("secret old was removed"));
+}
+
+TEST_P(Secured, AReceiveThatLosesARaceTakesNoBytes) {
+    using namespace boost::asio::experimental::awaitable_operators;
+    const std::string words(300'000, 'x');
+    const auto race = [&]() -> net::Task<void> {
+        auto accepted = co_await listener_->accept();
+        server_.connection = std::make_shared<tls::Connection>(
+            runtime_, std::move(accepted.value()), net::ConnectionRole::Accepted, settings(certificates_));
+        while (server_.heard.size() < words.size()) {
+            const auto received = co_await server_.connection->receive();
+            if (!received) co_return;
+            server_.heard += received->text();
+            auto raced = boost::asio::post(boost::asio::use_awaitable) || server_.connection->receive();
+            const auto first = co_await std::move(raced);
+            EXPECT_EQ(first.index(), 0U);
+        }
+    };
+    listener_ = runtime_.listen(net::Endpoint::loopback_v4(0), {}).value();
+    tasks_.spawn(race());
+    tasks_.spawn(dial(settings(certificates_)));
+    EXPECT_TRUE(run_until([this] { return client_.connection != nullptr; }));
+    tasks_.spawn(say(client_, {words}));
+    EXPECT_TRUE(run_until([&] { return server_.heard == words; }));
+    tasks_.cancel();
+    run_until([this] { return tasks_.empty(); });
 }
 
 } // namespace muster::test

@@ -5,7 +5,10 @@
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/experimental/awaitable_operators.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/strand.hpp>
+#include <muster/sharding/actors.hpp>
 
 namespace muster::test {
 namespace {
@@ -136,6 +139,72 @@ TEST_F(TypedTopics, RefuseBadArguments) {
     sender->async_publish_value("quotes", BrokenQuote{},
                                 [&](const result<void>& done) { read = done.error(); });
     EXPECT_EQ(outcome().error(), Errc::invalid_argument);
+}
+
+/// Three messages wait in `quotes` and in `copies`, and none in `quiet`.
+class RacingReads : public TypedTopics {
+protected:
+    using Race = boost::asio::awaitable<void>;
+    struct Run {
+        static constexpr auto manifest = "run";
+    };
+    struct Runner : Actor<Runner, Run> {
+        explicit Runner(std::function<Race()> given) : body(std::move(given)) {}
+        Race on(Run /*message*/) { return body(); }
+        std::function<Race()> body;
+    };
+
+    static Race yield() { return boost::asio::post(boost::asio::use_awaitable); }
+    void note(std::monostate /*other*/) {}
+    void note(const result<Quote>& quote) { cents += quote.value().cents; }
+
+    /// Awaits `race` twice on each kind of executor, and then reads what is left.
+    template <class MakeRace>
+    void expect_no_loss(const MakeRace& race) {
+        quiet.emplace(receiver->subscribe<Quote>("quiet").value());
+        copies.emplace(receiver->subscribe<Quote>("quotes").value());
+        bool is_done = false;
+        const std::function<Race()> body = [&]() -> Race {
+            for (int round = 0; round < 2; ++round) {
+                const auto first = co_await race();
+                std::visit([this](const auto& won) { this->note(won); }, first);
+            }
+            for (const auto* rest : {&*quotes, &*copies})
+                for (auto quote = co_await rest->next(1ms); quote; quote = co_await rest->next(1ms))
+                    note(quote);
+            is_done = true;
+        };
+        const auto runners = Actors<Runner>::start(world[1].daemon(), {.name = "runners"}, body).value();
+        const auto proxy = Actors<Runner>::start_proxy(world[0].daemon(), {.name = "runners"}).value();
+        const auto loop = world[1].runtime->executor();
+        for (const std::string_view place : {"loop", "strand", "turn"}) {
+            for (const long value : {1, 10, 100}) publish(Quote{value});
+            if (place == "loop") boost::asio::co_spawn(loop, body, boost::asio::detached);
+            if (place == "strand")
+                boost::asio::co_spawn(boost::asio::make_strand(loop), body, boost::asio::detached);
+            if (place == "turn") runners.tell("a", Run{}).value();
+            ASSERT_TRUE(world.run_until([&] { return is_done; })) << place;
+            EXPECT_EQ(std::exchange(cents, 0), 222) << place;
+            is_done = false;
+        }
+    }
+
+    std::optional<TopicSubscription<Quote>> quiet, copies;
+    long cents = 0;
+};
+
+using namespace boost::asio::experimental::awaitable_operators;
+
+TEST_F(RacingReads, LoseNothingToEachOther) {
+    expect_no_loss([this] { return quotes->next() || copies->next(); });
+}
+
+TEST_F(RacingReads, LoseNothingToAnotherOperation) {
+    expect_no_loss([this] { return yield() || quotes->next(); });
+}
+
+TEST_F(RacingReads, LoseNothingInAChain) {
+    expect_no_loss([this] { return quotes->next() || quiet->next() || copies->next() || yield(); });
 }
 
 } // namespace

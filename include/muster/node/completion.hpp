@@ -161,6 +161,8 @@ public:
     void watch_cancellation() { this->connect(boost::asio::get_associated_cancellation_slot(handler_)); }
 
 protected:
+    /// Until run().
+    const Handler& waiting_handler() const noexcept { return handler_; }
     static decltype(auto) executor_of(const Handler& handler, const boost::asio::any_io_executor& fallback) {
         if constexpr (HasOwnExecutor<Handler>)
             return boost::asio::get_associated_executor(handler, fallback);
@@ -209,13 +211,13 @@ struct Completer {
 void note_future(const boost::asio::any_io_executor& loop);
 
 /// What completes `handler`, in memory of the handler's allocator.
-template <class T, class Handler>
+template <class T, template <class, class> class Pending = PendingHandler, class Handler>
 std::shared_ptr<Completable<T>> pending_completion(Handler handler,
                                                    const boost::asio::any_io_executor& fallback) {
     refuse_coroutine<Handler, T>();
     if constexpr (is_future_executor<boost::asio::associated_executor_t<Handler>>) note_future(fallback);
     const auto allocator = boost::asio::get_associated_allocator(handler);
-    auto pending = std::allocate_shared<PendingHandler<T, Handler>>(allocator, std::move(handler), fallback);
+    auto pending = std::allocate_shared<Pending<T, Handler>>(allocator, std::move(handler), fallback);
     pending->watch_cancellation();
     return pending;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// TopicSubscription: the messages of one type in a topic, to be awaited one by one.
+#include <atomic>
 #include <boost/asio/associator.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <chrono>
@@ -9,6 +10,8 @@
 #include <muster/node/dispatcher.hpp>
 #include <muster/wire/serializer.hpp>
 #include <optional>
+#include <utility>
+#include <vector>
 
 namespace muster {
 
@@ -47,6 +50,72 @@ struct TopicReader {
     Handler handler;
 };
 
+/// While it lives, a read completes on this thread. It collects the reads of the same executor that are
+/// cancelled meanwhile, so that they complete next, ahead of the executor's queue.
+///
+/// `a || b || c` means `(a || b) || c`, and `a || b` ends only when both have. If the cancelled `b` waited in
+/// the queue, `c` could win and discard the message that `a` has taken.
+template <class Executor>
+class CancelledReads {
+public:
+    explicit CancelledReads(Executor executor) noexcept
+        : executor_(std::move(executor)), outer_(std::exchange(current(), this)) {}
+    ~CancelledReads() { current() = outer_; }
+    CancelledReads(const CancelledReads&) = delete;
+    CancelledReads& operator=(const CancelledReads&) = delete;
+
+    static CancelledReads*& current() noexcept {
+        static thread_local CancelledReads* innermost = nullptr;
+        return innermost;
+    }
+    const Executor& executor() const noexcept { return executor_; }
+    void add(UniqueFunction<void()> completion) { completions_.push_back(std::move(completion)); }
+    void complete_all() {
+        for (auto& completion : std::exchange(completions_, {})) completion();
+    }
+
+private:
+    const Executor executor_;
+    CancelledReads* const outer_;
+    std::vector<UniqueFunction<void()>> completions_;
+};
+
+/// The completion of a TopicReader. A cancellation also wins over a success that is posted already.
+template <class T, class Reader>
+class PendingRead final : public PendingHandler<T, Reader> {
+public:
+    using PendingHandler<T, Reader>::PendingHandler;
+
+private:
+    using Cancelled = CancelledReads<HandlerExecutor<Reader>>;
+    /// The posted completion stays in the queue, where it must not keep memory of the handler's allocator.
+    static constexpr bool may_complete_early = HasOwnExecutor<Reader> && !HasOwnAllocator<Reader>;
+
+    HandlerExecutor<Reader> own_executor() const { return this->executor_of(this->waiting_handler(), {}); }
+
+    void cancel() override {
+        is_cancelled_ = true;
+        if constexpr (may_complete_early)
+            if (Cancelled* const reads = Cancelled::current(); reads && reads->executor() == own_executor())
+                reads->add([this, self = this->shared_from_this()] { run({}); });
+        PendingHandler<T, Reader>::cancel();
+    }
+    void run(T&& waited) override {
+        if (has_run_.exchange(true)) return;
+        if (waited && is_cancelled_) waited = Error{Errc::cancelled, {}, {}, {}};
+        if constexpr (may_complete_early) {
+            Cancelled reads{own_executor()};
+            PendingHandler<T, Reader>::run(std::move(waited));
+            reads.complete_all();
+        } else {
+            PendingHandler<T, Reader>::run(std::move(waited));
+        }
+    }
+
+    std::atomic<bool> is_cancelled_{false};
+    std::atomic<bool> has_run_{false};
+};
+
 } // namespace detail
 
 /// Made by Topics::subscribe<Message>(). The subscription lasts while this lives. Movable; any thread, with
@@ -65,12 +134,15 @@ public:
         const auto start = [queue = queue_, timeout]<class Handler>(
                                Handler handler, const boost::asio::any_io_executor& fallback) {
             detail::TopicReader<Message, Handler> reader{queue, std::move(handler)};
-            queue->wait(timeout, detail::pending_completion<result<void>>(std::move(reader), fallback));
+            queue->wait(timeout, detail::pending_completion<result<void>, detail::PendingRead>(
+                                     std::move(reader), fallback));
         };
         return boost::asio::async_initiate<Token, void(result<Message>)>(
             detail::Initiation{queue_->executor(), start}, token);
     }
-    /// The same for co_await.
+    /// The same for co_await. On one thread or strand, a read that loses in Asio's `||` takes no message. In
+    /// a chain of three or more operands, all but the last must be such reads: `a.next() || b.next() ||
+    /// timer`.
     boost::asio::awaitable<result<Message>>
     next(std::optional<std::chrono::milliseconds> timeout = {}) const {
         return async_next(timeout, boost::asio::use_awaitable);

@@ -2,6 +2,7 @@
 #include "base/parent_descriptors.hpp"
 #include "net/congestion.hpp"
 #include "net/port_wait.hpp"
+#include "net/reads.hpp"
 #include "net/sockaddr.hpp"
 #include "net/unix_socket.hpp"
 #include "sockets.hpp"
@@ -200,6 +201,8 @@ result<std::shared_ptr<Stream>> Acceptor::take() {
 
 Task<result<std::unique_ptr<Connection>>> Acceptor::accept(std::shared_ptr<Acceptor> self) {
     const auto cancellation = co_await asio::this_coro::cancellation_state;
+    const bool may_be_operand = co_await asio::this_coro::throw_if_cancelled();
+    if (may_be_operand) co_await suspend_before_read();
     for (;;) {
         if (cancellation.cancelled() != asio::cancellation_type::none)
             co_return Error{Errc::cancelled, "accept", {}, {}};

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "net/congestion.hpp"
+#include "net/reads.hpp"
 #include "net/silence.hpp"
 #include "net/sockaddr.hpp"
 #include "net/unix_socket.hpp"
@@ -198,6 +199,8 @@ Stream::Step Stream::read(Slice& out) {
 
 Task<result<Slice>> Stream::receive(std::shared_ptr<Stream> self) {
     const auto cancellation = co_await asio::this_coro::cancellation_state;
+    const bool may_be_operand = co_await asio::this_coro::throw_if_cancelled();
+    if (may_be_operand) co_await suspend_before_read();
     for (;;) {
         if (is_cancelled(cancellation)) co_return cancelled("receive");
         Slice slice;

@@ -2,6 +2,7 @@
 #include "turns.hpp"
 
 #include "foreign_resumes.hpp"
+#include "net/reads.hpp"
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/this_coro.hpp>
@@ -28,40 +29,57 @@ struct ServeHandler {
     cancellation_slot_type slot;
 };
 
+void run_step_once(UniqueFunction<void()>& step) {
+    if (step) std::exchange(step, {})();
+}
+
 } // namespace
 
-/// Posts everything to the turn's loop, but for the first step of its coroutine.
+/// Posts everything to the turn's loop, but for the first step of its coroutine. A running turn that has
+/// started a read also dispatches in place: the winner of `||` must cancel that read before it takes
+/// anything.
 class Turns::Executor {
 public:
-    Executor(std::shared_ptr<Turn> turn, ForeignResumes* foreign) noexcept
-        : turn_(std::move(turn)), foreign_(foreign) {}
+    Executor(std::shared_ptr<Turn> turn, bool may_block) noexcept
+        : turn_(std::move(turn)), may_block_(may_block) {}
 
     boost::asio::execution_context& query(boost::asio::execution::context_t /*property*/) const noexcept {
         return turn_->loop_->context();
     }
     Executor require(boost::asio::execution::blocking_t::never_t /*property*/) const noexcept {
-        return *this;
+        return {turn_, false};
     }
     template <class Function>
     void execute(Function function) const {
-        if (foreign_ && foreign_->is_foreign()) [[unlikely]]
-            return foreign_->hold(std::move(function));
+        if (turn_->foreign_ && turn_->foreign_->is_foreign()) [[unlikely]]
+            return turn_->foreign_->hold(std::move(function));
         if (turn_->is_launching_) {
             turn_->is_launching_ = false;
             return function();
         }
+        if (!may_block_ || Call::current() != turn_.get()) return post(std::move(function));
+        if (turn_->has_read_) return function();
+        auto step = std::make_shared<UniqueFunction<void()>>(std::move(function));
+        auto& dispatched = turn_->dispatched_;
+        while (!dispatched.empty() && dispatched.front().expired()) dispatched.pop_front();
+        dispatched.push_back(step);
+        post([step = std::move(step)] { run_step_once(*step); });
+    }
+    Turn* turn() const noexcept { return turn_.get(); }
+    bool operator==(const Executor& other) const noexcept { return turn_ == other.turn_; }
+
+private:
+    template <class Function>
+    void post(Function function) const {
         turn_->loop_->post([turn = turn_, function = std::move(function)]() mutable {
             const GateGuard guard{turn->loop_->calls()};
             if (guard) return on_ready(turn, std::move(function));
             turn->loop_->discard([turn, kept = std::move(function)] { static_cast<void>(kept); });
         });
     }
-    Turn* turn() const noexcept { return turn_.get(); }
-    bool operator==(const Executor&) const noexcept = default;
 
-private:
     std::shared_ptr<Turn> turn_;
-    ForeignResumes* foreign_; ///< null except in sim::EntityKit; turn_ keeps it alive
+    bool may_block_;
 };
 
 struct Turns::Park {
@@ -140,8 +158,9 @@ std::shared_ptr<Turn> Turns::launch() {
     auto turn = std::make_shared<Turn>(*this, context_, loop_);
     const auto foreign = ForeignResumes::of(loop_->context());
     if (foreign) turn = std::shared_ptr<Turn>{turn.get(), [turn, foreign](Turn* /*owned*/) {}};
+    turn->foreign_ = foreign.get();
     turn->is_launching_ = true;
-    boost::asio::co_spawn(boost::asio::any_io_executor{Executor{turn, foreign.get()}}, serve(*turn),
+    boost::asio::co_spawn(boost::asio::any_io_executor{Executor{turn, true}}, serve(*turn),
                           ServeHandler{turn->signal_.slot()});
     MUSTER_ENSURE(turn->parked_.release != nullptr, "co_spawn dispatches the first step of its coroutine");
     return turn;
@@ -158,6 +177,8 @@ Turn& Turns::open(TurnOwner& owner, const TurnPlan& plan, const Incoming& messag
     turn.timing = {};
     turn.access = detail::StateAccess::MayChange;
     turn.is_from_sender = false;
+    turn.has_read_ = false;
+    turn.dispatched_.clear();
     turn.id_ = ++last_id_;
     turn.key_ = owner.key();
     turn.message_ = message;
@@ -237,10 +258,23 @@ bool Turns::resume(Turn& turn, Function& function) {
     if (turn.owner && turn.owner->is_lent() && context_.is_halted) return false;
     {
         const Call::Scope scope{turn.owner ? &turn : nullptr};
+        const std::uint64_t& reads = net::started_reads();
+        const std::uint64_t reads_before = reads;
         function();
+        if (reads != reads_before) begin_dispatching_in_place(turn);
     }
     if (turn.owner && turn.has_ended_ && turn.parked_.release) turn.owner->on_resumed_to_end(turn);
     return true;
+}
+
+/// Earlier dispatches go first. If a cancellation overtook the start of an operand, co_spawn would throw.
+void Turns::begin_dispatching_in_place(Turn& turn) {
+    while (!turn.dispatched_.empty()) {
+        const auto step = turn.dispatched_.front().lock();
+        turn.dispatched_.pop_front();
+        if (step) run_step_once(*step);
+    }
+    turn.has_read_ = true;
 }
 
 Turn* Turns::current_on(const boost::asio::any_io_executor& executor) noexcept {
