@@ -2,6 +2,7 @@
 #include <muster/node/ownership_lease.hpp>
 
 #include "daemon_impl.hpp"
+#include "messaging/registered_callback.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
 
@@ -9,8 +10,8 @@ namespace muster {
 
 class OwnershipLease::Share {
 public:
-    explicit Share(const ClusterDaemonHandle::Daemon& daemon)
-        : service_(daemon.ownership()), gate_(daemon.gate()) {
+    explicit Share(ClusterDaemonHandle::Daemon& daemon)
+        : service_(daemon.ownership()), gate_(daemon.gate()), loop_(daemon.messaging().loops().front()) {
         service_->post([](ownership::Service& service) { service.add_share(); });
     }
     Share(const Share&) = delete;
@@ -33,15 +34,29 @@ public:
             });
     }
     Registration claim(ownership::Claims::Call call, SyncFunction<void(Epoch)> function) const {
-        auto callback = guard(std::move(function));
         call.floor = std::min(call.floor, floor_max);
-        service_->post([call, callback](ownership::Service& service) { service.add_call(call, callback); });
-        return Registration{std::move(callback)};
+        return register_callback(loop_, CallbackRuns::Once, std::move(function),
+                                 [&](SyncFunction<void(Epoch)> done) {
+                                     auto callback = guard(std::move(done));
+                                     service_->post([call, callback](ownership::Service& service) {
+                                         service.add_call(call, callback);
+                                     });
+                                     return Registration{std::move(callback)};
+                                 });
+    }
+    Registration observe(SyncFunction<void(bool)> function) const {
+        return register_callback(
+            loop_, CallbackRuns::Repeatedly, std::move(function), [&](SyncFunction<void(bool)> call) {
+                auto observer = guard(std::move(call));
+                service_->post([observer](ownership::Service& service) { service.add_observer(observer); });
+                return Registration{std::move(observer)};
+            });
     }
 
 private:
     const std::shared_ptr<ownership::Service> service_;
     const std::shared_ptr<RuntimeGate> gate_;
+    const std::weak_ptr<LoopMessaging> loop_;
 };
 
 OwnershipLease::OwnershipLease(const ClusterDaemonHandle& node)
@@ -50,9 +65,7 @@ OwnershipLease::OwnershipLease(const ClusterDaemonHandle& node)
 bool OwnershipLease::is_valid() const noexcept { return share_->service().is_valid(); }
 
 Registration OwnershipLease::on_change(SyncFunction<void(bool)> callback) const {
-    auto observer = share_->guard(std::move(callback));
-    share_->service().post([observer](ownership::Service& service) { service.add_observer(observer); });
-    return Registration{std::move(observer)};
+    return share_->observe(std::move(callback));
 }
 
 Registration OwnershipLease::raise_epoch(Epoch floor, SyncFunction<void(Epoch)> callback) const {

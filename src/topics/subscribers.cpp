@@ -122,10 +122,11 @@ std::shared_ptr<const Subscribers::Audience> Subscribers::audience_of(std::strin
             (subscriber->handler ? audience->on_loop : audience->with_mailbox).push_back(subscriber);
             continue;
         }
-        Audience::OfConsumer& group = audience->consumers[subscriber->consumer->id];
-        group.consumer = subscriber->consumer;
-        group.gate = subscriber->consumer->gate;
-        group.subscribers.push_back(subscriber);
+        auto& group = audience->consumers[subscriber->consumer->id];
+        if (!group) group = std::make_shared<Audience::OfConsumer>();
+        group->consumer = subscriber->consumer;
+        group->gate = subscriber->consumer->gate;
+        group->subscribers.push_back(subscriber);
     }
     entry.audience = audience;
     return audience;
@@ -138,8 +139,8 @@ void Subscribers::deliver(ReceivedTell tell, std::string_view plain_path) {
     tell.target_tag = nullptr;
 
     for (const auto& [id, group] : audience->consumers) {
-        tell.gate = &group.gate;
-        group.consumer->mailbox.put(services_.delivery(tell, plain_path));
+        tell.gate = &group->gate;
+        group->consumer->mailbox.put(services_.delivery(tell, plain_path));
     }
     tell.gate = &audience->gate;
     const Delivery message = services_.delivery(tell, plain_path);
@@ -149,11 +150,12 @@ void Subscribers::deliver(ReceivedTell tell, std::string_view plain_path) {
 }
 
 void Subscribers::on_consumed(std::uint64_t consumer, const Delivery& message) {
-    const auto audience = audience_of(message.path().substr(plain_front.size()));
+    auto audience = audience_of(message.path().substr(plain_front.size()));
     if (!audience || !audience->consumers.contains(consumer))
         return services_.count("sharding.topics.dropped.unsubscribed");
-    const Audience::OfConsumer& group = audience->consumers.at(consumer);
-    call_handlers(group.subscribers, group.consumer->calls, message);
+    const auto group = audience->consumers.at(consumer);
+    audience.reset(); // a call that blocks must not keep the ended subscribers of other mailboxes
+    call_handlers(group->subscribers, group->consumer->calls, message);
 }
 
 void Subscribers::call_handlers(const Some& subscribers, CallGate& calls, const Delivery& message) const {

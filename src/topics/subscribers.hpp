@@ -61,8 +61,8 @@ private:
         };
         Some on_loop;
         Some with_mailbox;
-        std::shared_ptr<DeliveryGate> gate;            ///< for those mailboxes
-        std::map<std::uint64_t, OfConsumer> consumers; ///< by id
+        std::shared_ptr<DeliveryGate> gate;                             ///< for those mailboxes
+        std::map<std::uint64_t, std::shared_ptr<OfConsumer>> consumers; ///< by id
     };
     using List = std::list<std::shared_ptr<Subscriber>>;
     struct Topic {

@@ -5,6 +5,7 @@
 #include "local_replies.hpp"
 #include "node/common/callbacks.hpp"
 #include "outlet.hpp"
+#include "registered_callback.hpp"
 #include "wire/ask_path_text.hpp"
 #include "wire/service_path.hpp"
 #include <algorithm>
@@ -307,12 +308,17 @@ void Messaging::publish_from_loop() const noexcept {
 // --- watches and timers
 
 Registration Messaging::watch(const ActorAddress& actor, ActorWatch::Callback callback) const {
-    return watches_->watch_actor(actor, guarded(port_->node.gate, std::move(callback)), current_loop());
+    LoopMessaging& loop = current_loop();
+    return register_callback(loop.weak_from_this(), CallbackRuns::Once, std::move(callback), [&](auto call) {
+        return watches_->watch_actor(actor, guarded(port_->node.gate, std::move(call)), loop);
+    });
 }
 
 Registration Messaging::call_after(LoopMessaging& loop, std::chrono::milliseconds delay,
                                    SyncFunction<void()> callback) const {
-    return loop.call_after(within_setting_range(delay), guarded(port_->node.gate, std::move(callback)));
+    return register_callback(loop.weak_from_this(), CallbackRuns::Once, std::move(callback), [&](auto call) {
+        return loop.call_after(within_setting_range(delay), guarded(port_->node.gate, std::move(call)));
+    });
 }
 
 // --- stopping
