@@ -67,6 +67,12 @@ struct Evolving {};
 /// Moves the `length` bytes before `end` back to fit `header` in place of the one byte before them. Returns
 /// their new end.
 std::byte* put_long_header(std::byte* end, std::size_t length, std::uint64_t header) noexcept;
+
+// What the bytes cannot keep. A caller that can warn of it listens on this thread.
+/// A shared_ptr that is not the only owner of `object` is being saved.
+void note_shared_object(const void* object);
+/// A container was loaded whose comparator has a state, and orders or merges the elements differently.
+void note_other_comparator() noexcept;
 } // namespace detail
 
 /// Saves values to a Sink. Throws Failure out of << when a value has no encoding; encode() catches it.
@@ -319,6 +325,24 @@ public:
             detail::refuse_count(at, count, remaining());
         return static_cast<std::size_t>(count);
     }
+    /// A size that a serialize() reads, and may allocate at once. It may be a capacity, so what exceeds the
+    /// remaining bytes counts as elements without bytes.
+    std::size_t get_collection_size() {
+        if (std::uint64_t{depth_left_} + 1 == dimensions_depth_) return get_varint<std::size_t>();
+        const std::size_t size = get_count(0);
+        const std::size_t excess = size - std::min(size, remaining());
+        charge(excess);
+        empty_elements_left_ -= static_cast<std::uint32_t>(excess);
+        return size;
+    }
+    /// Calls `load` for the fields of an object whose own sizes are dimensions, for which it allocates
+    /// nothing. The sizes in its nested objects keep their limit.
+    template <class Load>
+    void with_dimensions(const Load& load) {
+        const auto outer = std::exchange(dimensions_depth_, depth_left_ + 1);
+        load();
+        dimensions_depth_ = outer;
+    }
     /// 0 or 1.
     bool get_flag(std::string_view otherwise) {
         const std::uint8_t flag = get_byte();
@@ -385,6 +409,7 @@ private:
     std::uint32_t empty_elements_left_;
     std::uint32_t depth_left_;
     bool is_evolving_ = false;
+    std::uint32_t dimensions_depth_ = 0; ///< depth_left_ + 1 in the innermost with_dimensions(), or 0
 };
 
 /// For an enum that another bincode implementation reads, unless it has a fixed underlying type and the

@@ -90,5 +90,55 @@ TEST_F(StateTypes, AnAppendedFieldKeepsTheValueOfTheEntitysConstructor) {
 
 TEST_F(StateTypes, ASpecialisedSerializerGetsANewValue) { EXPECT_EQ(moved<Merged>(5, 1000), 5); }
 
+/// With set(1), both indexes share an object. With set(2), each has one that is also owned from outside.
+struct Indexes {
+    std::shared_ptr<long> by_id, by_price;
+    std::vector<std::shared_ptr<long>> unsaved;
+    void serialize(auto& archive, unsigned /*version*/) { archive& by_id& by_price; }
+    void set(long objects) {
+        by_id = std::make_shared<long>();
+        by_price = objects == 1 ? by_id : std::make_shared<long>();
+        unsaved = {by_id, by_price};
+    }
+    long get() const { return by_id == by_price ? 1 : 2; }
+};
+
+TEST_F(StateTypes, AnObjectBehindTwoPointersIsReportedOncePerType) {
+    const auto first = Actors<Holder<Indexes>>::start(world[add_node()].daemon(), options, 1L).value();
+    for (const char* key : {"a", "b", "c"}) first.tell(key, Get{}).value();
+    EXPECT_EQ(get(first), 1);
+    const auto second = Actors<Holder<Indexes>>::start(world[add_node()].daemon(), options, 1L).value();
+    run_for(2s);
+    EXPECT_TRUE(leave(0));
+    EXPECT_EQ(get(second), 2);
+    EXPECT_EQ(world[0].log->count("sharding.state.sharing_lost"), 1U);
+}
+
+TEST_F(StateTypes, AnOwnerOutsideTheStateIsNotReported) {
+    EXPECT_EQ(moved<Indexes>(2, 2), 2);
+    EXPECT_EQ(logged("sharding.state.sharing_lost"), "");
+}
+
+struct Ranking {
+    struct Order {
+        long sign = 1;
+        bool operator()(long a, long b) const { return sign * a < sign * b; }
+    };
+    std::priority_queue<long, std::vector<long>, Order> heap{Order{1}};
+    void serialize(auto& archive, unsigned /*version*/) { archive& heap; }
+    void set(long sign) { heap = decltype(heap){Order{sign}, {-1, 1}}; }
+    long get() const { return heap.top(); }
+};
+
+TEST_F(StateTypes, AHeapKeepsTheComparatorOfTheEntitysConstructor) {
+    EXPECT_EQ(moved<Ranking>(-1, -1), -1);
+    EXPECT_EQ(logged("sharding.state.order_lost"), "");
+}
+
+TEST_F(StateTypes, AnotherComparatorIsReported) {
+    EXPECT_EQ(moved<Ranking>(-1, 1), 1);
+    EXPECT_THAT(logged("sharding.state.order_lost"), HasSubstr("name=probes"));
+}
+
 } // namespace
 } // namespace muster::test::state_types

@@ -253,7 +253,7 @@ private:
         // optional or variant has made it inside the enclosing class.
         else if constexpr (PlainAggregate<T>)
             fields<T>(std::make_index_sequence<count_fields<T>()>{});
-        else if constexpr (has_serialize<OArchive, T>() || has_serialize<IArchive, T>() ||
+        else if constexpr (has_serialize<OArchive, T>() || has_serialize<IArchive, T>() || BoostUuid<T> ||
                            !std::is_default_constructible_v<T>)
             text_ += "class";
         else if constexpr (is_chrono<T>)

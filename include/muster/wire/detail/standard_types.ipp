@@ -176,7 +176,11 @@ struct OwningPointerCodec {
     using Value = std::remove_cv_t<T>;
     static constexpr std::size_t bytes_min = 1;
 
-    static void save(OArchive& ar, const Pointer& pointer) { save_option<Value>(ar, pointer); }
+    static void save(OArchive& ar, const Pointer& pointer) {
+        if constexpr (requires { pointer.use_count(); })
+            if (pointer && pointer.use_count() > 1) note_shared_object(pointer.get());
+        save_option<Value>(ar, pointer);
+    }
     static void load(IArchive& ar, Pointer& pointer) {
         if (!load_option_tag(ar)) return pointer.reset();
         ar.charge(sizeof(Value));
@@ -288,6 +292,45 @@ private:
     }
 };
 
+// --- comparators and hashes: they are not written, so a container keeps those that it was constructed with
+
+/// A container that the archive constructs, such as an element of another, has a null function pointer.
+template <class Function>
+void refuse_if_null(const IArchive& ar, const Function& function) {
+    if constexpr (std::is_pointer_v<Function>)
+        if (!function)
+            refuse(ar.offset(), "this container's comparator or hash is null; use a class type for it");
+}
+
+/// Before `count` elements are loaded.
+template <class Container>
+void check_functions(const IArchive& ar, const Container& container, std::size_t count) {
+    if constexpr (requires { requires std::is_pointer_v<typename Container::key_compare>; })
+        if (count > 1) detail::refuse_if_null(ar, container.key_comp());
+    if constexpr (requires { requires std::is_pointer_v<typename Container::hasher>; })
+        if (count > 0) detail::refuse_if_null(ar, container.hash_function());
+}
+
+template <class Container>
+concept HasStatefulOrder = !std::is_empty_v<typename Container::key_compare>;
+template <class Container>
+concept HasStatefulEquality = !std::is_empty_v<typename Container::key_equal>;
+
+/// Calls `insert`. With the writer's comparator, each element is new, and the last of a sorted container.
+template <class Container, class Insert>
+void insert_loaded(const Container& container, const Insert& insert) {
+    [[maybe_unused]] const std::size_t size = container.size();
+    if constexpr (HasStatefulOrder<Container>) {
+        const auto last = size == 0 ? container.end() : std::prev(container.end());
+        insert();
+        if (std::prev(container.end()) == last) note_other_comparator();
+    } else {
+        insert();
+        if constexpr (HasStatefulEquality<Container>)
+            if (container.size() == size) note_other_comparator();
+    }
+}
+
 // --- sequences: count and elements
 
 template <class T, class Allocator>
@@ -347,9 +390,12 @@ struct CountedCodec {
     static void load(IArchive& ar, Container& elements) {
         elements.clear();
         const std::size_t count = load_count<T>(ar);
+        detail::check_functions(ar, elements, count);
         for (std::size_t i = 0; i < count; ++i) {
             ar.charge(node_bytes);
-            load_element<T>(ar, [&elements](T&& element) { add(elements, std::move(element)); });
+            load_element<T>(ar, [&elements](T&& element) {
+                detail::insert_loaded(elements, [&] { add(elements, std::move(element)); });
+            });
         }
     }
     static constexpr std::size_t node_bytes = 4 * sizeof(void*);
@@ -442,15 +488,18 @@ struct MapCodec {
         map.clear();
         constexpr std::size_t entry_bytes_min = TypeCodec<Key>::bytes_min + TypeCodec<Value>::bytes_min;
         const std::size_t count = ar.get_count(entry_bytes_min);
+        detail::check_functions(ar, map, count);
         for (std::size_t i = 0; i < count; ++i) {
             const auto start = ar.offset();
             ar.charge(sizeof(Key) + sizeof(Value) + 4 * sizeof(void*));
             load_new<Key>(ar, [&](Key&& key) {
                 load_new<Value>(ar, [&](Value&& value) {
-                    if constexpr (unique)
-                        map.insert_or_assign(std::move(key), std::move(value));
-                    else
-                        map.emplace(std::move(key), std::move(value));
+                    detail::insert_loaded(map, [&] {
+                        if constexpr (unique)
+                            map.insert_or_assign(std::move(key), std::move(value));
+                        else
+                            map.emplace(std::move(key), std::move(value));
+                    });
                 });
             });
             if constexpr (entry_bytes_min == 0) ar.element_loaded(start);
@@ -493,11 +542,21 @@ template <class T, class C>
 struct TypeCodec<std::queue<T, C>> : AdaptorCodec<std::queue<T, C>> {};
 template <class T, class C, class L>
 struct TypeCodec<std::priority_queue<T, C, L>> : AdaptorCodec<std::priority_queue<T, C, L>> {
-    /// The bytes may be in any order, so the heap is rebuilt.
-    static void load(IArchive& ar, std::priority_queue<T, C, L>& queue) {
+    using Queue = std::priority_queue<T, C, L>;
+    struct Ordered : Queue {
+        static L& comparator(Queue& queue) { return queue.*(&Ordered::comp); }
+    };
+    /// The bytes may be in any order. Rebuilding a valid heap would reorder elements of equal priority.
+    static void load(IArchive& ar, Queue& queue) {
         C elements;
         detail::load(ar, elements);
-        queue = std::priority_queue<T, C, L>{L{}, std::move(elements)};
+        L& comparator = Ordered::comparator(queue);
+        if (elements.size() > 1) detail::refuse_if_null(ar, comparator);
+        if (!std::is_heap(elements.begin(), elements.end(), comparator)) {
+            if constexpr (!std::is_empty_v<L>) note_other_comparator();
+            std::make_heap(elements.begin(), elements.end(), comparator);
+        }
+        AdaptorCodec<Queue>::Opened::container(queue) = std::move(elements);
     }
 };
 

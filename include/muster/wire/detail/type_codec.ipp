@@ -133,11 +133,29 @@ void serialize_chrono(Archive& ar, T& value) {
     }
 }
 
+// --- types of Boost, known by their members so that none of their headers is needed
+
+/// boost::uuids::uuid, which Boost's archives treat as a primitive. A serialize() of the program wins.
+template <class T>
+concept BoostUuid = requires {
+    T::variant_rfc_4122;
+    T::static_size();
+} && sizeof(T) == 16;
+
+/// A vector or matrix of uBLAS. Its dimensions say nothing about its bytes, and its storage has its own
+/// count.
+template <class T>
+concept UblasContainer = requires {
+    typename T::container_type;
+    typename T::storage_category;
+    typename T::const_closure_type;
+};
+
 // --- classes
 
 template <class T>
-concept PlainAggregate = std::is_aggregate_v<T> && !std::is_empty_v<T> && (!has_serialize<OArchive, T>()) &&
-                         (!has_serialize<IArchive, T>());
+concept PlainAggregate = std::is_aggregate_v<T> && !std::is_empty_v<T> && !BoostUuid<T> &&
+                         (!has_serialize<OArchive, T>()) && (!has_serialize<IArchive, T>());
 
 /// Each field of a plain aggregate counts as a version. So an appended field raises it, also from that of an
 /// empty class or of a former serialize(), and every older reader skips the field.
@@ -186,14 +204,23 @@ struct ClassCodec {
         static_assert(!tracked,
                       "muster::wire: this class asks for object tracking (track_always), which has no "
                       "bincode form; use track_never or leave the default");
-        static_assert(serializable || std::is_empty_v<T> || is_chrono<T> || PlainAggregate<T>,
+        static_assert(serializable || std::is_empty_v<T> || is_chrono<T> || BoostUuid<T> || PlainAggregate<T>,
                       "muster::wire: this class has no serialize(); give it a member "
                       "template <class Archive> void serialize(Archive&, unsigned), or a free one, as "
-                      "for Boost.Serialization, or make it a struct of public fields without constructors");
+                      "for Boost.Serialization, or make it a struct of public fields without constructors; "
+                      "for a class of a library, include its header for Boost.Serialization if it has one");
         if constexpr (!tracked && serializable) {
             ar.enter();
-            boost::serialization::serialize_adl(ar, value, version);
+            if constexpr (Archive::is_loading::value && UblasContainer<T>)
+                ar.with_dimensions([&] { boost::serialization::serialize_adl(ar, value, version); });
+            else
+                boost::serialization::serialize_adl(ar, value, version);
             ar.leave();
+        } else if constexpr (BoostUuid<T>) {
+            if constexpr (Archive::is_saving::value)
+                ar.save_binary(value.begin(), value.size());
+            else
+                ar.load_binary(value.begin(), value.size());
         } else if constexpr (is_chrono<T>) {
             serialize_chrono(ar, value);
         } else if constexpr (PlainAggregate<T>) {
@@ -304,9 +331,11 @@ struct Unsupported {
 };
 template <class T>
 struct PointerCodec : Unsupported {
-    static_assert(never<T>,
-                  "muster::wire: a raw pointer means nothing on another machine; use std::unique_ptr, "
-                  "std::shared_ptr or std::optional");
+    static_assert(
+        never<T>,
+        "muster::wire: a raw pointer means nothing on another machine; use std::unique_ptr, "
+        "std::shared_ptr or std::optional; if it is inside a container of a library, such as "
+        "Boost.MultiIndex, write a save() and a load() that copy the elements through a std::vector");
     static void save(OArchive&, const T&) {}
     static void load(IArchive&, T&) {}
 };
@@ -386,8 +415,8 @@ struct TypeCodec<boost::serialization::array_wrapper<T>> {
     }
 };
 
-/// Counts that Boost's own container headers write: a varint, like bincode's. Loading refuses what the
-/// remaining bytes cannot hold, since those headers allocate at once.
+/// Counts that Boost's own container headers write: a varint, like bincode's. Loading limits them,
+/// since those headers allocate at once.
 template <>
 struct TypeCodec<boost::serialization::collection_size_type> {
     static constexpr std::size_t bytes_min = 1;
@@ -395,7 +424,7 @@ struct TypeCodec<boost::serialization::collection_size_type> {
         ar.put_varint(std::size_t{count});
     }
     static void load(IArchive& ar, boost::serialization::collection_size_type& count) {
-        count = boost::serialization::collection_size_type(ar.get_length());
+        count = boost::serialization::collection_size_type(ar.get_collection_size());
     }
 };
 

@@ -551,7 +551,7 @@ boost::asio::awaitable<void> Cell::deactivate() {
     // This release has written no state, so the store has all of it. The next host would store what it
     // inherits, and the row would get the shape of a release that has only read it.
     if (context().type.is_durable && shapes.needs_record()) co_return;
-    std::string state = state_.encode(context().type);
+    std::string state = state_.encode(context());
     Inheritance& next = pending().inheritance.emplace();
     next.has_state = true;
     state_.note_hand_over(*this, next);

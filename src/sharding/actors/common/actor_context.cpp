@@ -128,6 +128,19 @@ void ActorContext::note_oversized_state(std::string_view key, std::size_t bytes,
              {{"name", options.name}, {"key", std::string{key}}, {"bytes", std::to_string(bytes)}});
 }
 
+void ActorContext::report_losses(wire::ArchiveLosses& losses) const {
+    if (!has_reported_sharing_ && losses.has_duplicated_object() && !has_reported_sharing_.exchange(true))
+        node.log(LogLevel::Warning, "sharding.state.sharing_lost",
+                 {{"name", options.name},
+                  {"advice", "two shared_ptrs point to one object, which a reload makes two; "
+                             "keep it in one place, and refer to it by a key"}});
+    if (losses.has_other_comparator() && !has_reported_comparator_.exchange(true))
+        node.log(LogLevel::Warning, "sharding.state.order_lost",
+                 {{"name", options.name},
+                  {"advice", "a container was written with another comparator, whose state is not stored; "
+                             "set it in the constructor of the class that holds the container"}});
+}
+
 void ActorContext::add_entities(std::int64_t keys) noexcept {
     entities.fetch_add(static_cast<std::size_t>(keys), std::memory_order_relaxed);
     node.with_runtime([this, keys](net::Runtime&) { held_->add(keys); });

@@ -4,6 +4,7 @@
 #include "message_shapes.hpp"
 #include "records.hpp"
 #include "sharding/group/group_impl.hpp"
+#include "wire/archive_losses.hpp"
 #include <atomic>
 #include <map>
 #include <muster/sharding/actor_base.hpp>
@@ -79,6 +80,8 @@ struct ActorContext {
     void note_unsaved(const Error& cause) const;
     /// Counts each write of such a state, and logs some.
     void note_oversized_state(std::string_view key, std::size_t bytes, Instant now) const;
+    /// Warns of each kind of loss once.
+    void report_losses(wire::ArchiveLosses& losses) const;
     void add_entities(std::int64_t keys) noexcept;
     void count_start() const;
 
@@ -113,6 +116,8 @@ private:
     Gauge* held_ = nullptr;
 
     mutable std::atomic<Instant> oversized_quiet_until_{Instant::min()};
+    mutable std::atomic<bool> has_reported_sharing_{false};
+    mutable std::atomic<bool> has_reported_comparator_{false};
 };
 
 /// Where a node receives the messages about a type that are not for one of its keys.

@@ -134,7 +134,7 @@ void show_entity(Cell& cell, Responder asker) {
     if (const Turn* const turn = cell.exclusive_turn()) look->facts["turn"] = to_utf8(turn->manifest());
     try {
         if (cell.actor())
-            look->state = cell.state().encode(context.type);
+            look->state = cell.state().encode(context);
         else if (pending && pending->inheritance && pending->inheritance->has_state)
             look->state = pending->inheritance->state;
     } catch (...) {

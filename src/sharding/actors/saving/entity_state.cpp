@@ -42,6 +42,7 @@ void EntityState::adopt(const ActorContext& context, std::string_view bytes, con
     if (!fit && fit.error() == Errc::not_found)
         refuse_state(context, "its state cannot be checked: " + fit.error().message());
 
+    wire::ArchiveLosses losses;
     const auto decoded = fit && type.decode_state ? type.decode_state(*actor_, payload_of(bytes)) : fit;
     if (!decoded && !may_be_stateless) {
         const auto converted = type.convert_state ? type.convert_state(*actor_, payload_of(bytes)) : decoded;
@@ -53,6 +54,8 @@ void EntityState::adopt(const ActorContext& context, std::string_view bytes, con
         refuse_state(context, why);
     }
 
+    context.report_losses(losses);
+
     const Encoded own{type.state_of ? type.state_of(*actor_) : detail::Encodable{}};
     if (own.error()) return;
     const wire::Shape& reader = context.shapes->own_shape();
@@ -60,8 +63,11 @@ void EntityState::adopt(const ActorContext& context, std::string_view bytes, con
         unknown_ = std::make_unique<Unknown>(Unknown{*std::move(fields), reader, written_by});
 }
 
-std::string EntityState::encode(const detail::ActorType& type) const {
+std::string EntityState::encode(const ActorContext& context) const {
+    const detail::ActorType& type = context.type;
+    wire::ArchiveLosses losses;
     std::string state = type.state_of ? Encoded{type.state_of(*actor_)}.text() : std::string{};
+    context.report_losses(losses);
     if (!unknown_) return state;
     wire::UnknownFields::Merged merged = unknown_->fields.merge(unknown_->reader, state);
     unknown_->is_kept = merged.has_kept;

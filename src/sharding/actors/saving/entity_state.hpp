@@ -22,7 +22,7 @@ public:
                bool is_inherited);
     /// With the fields of the adopted bytes that this program lacks, where they can be kept. Throws
     /// ErrorException if the Serializer refuses it.
-    std::string encode(const detail::ActorType& type) const;
+    std::string encode(const ActorContext& context) const;
 
     // What encode() has last returned leaves this entity. Both report lost fields, once per entity.
     /// Returns the tag for the store.

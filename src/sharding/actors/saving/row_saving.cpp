@@ -40,7 +40,7 @@ private:
 
 } // namespace
 
-std::string RowSaving::encode_state() const { return entity_.state().encode(entity_.context().type); }
+std::string RowSaving::encode_state() const { return entity_.state().encode(entity_.context()); }
 
 // --- activation
 

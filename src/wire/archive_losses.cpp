@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "archive_losses.hpp"
+
+#include <algorithm>
+#include <muster/wire/archive.hpp>
+#include <utility>
+
+namespace muster::wire {
+namespace {
+
+thread_local ArchiveLosses* current_losses = nullptr;
+
+} // namespace
+
+ArchiveLosses::ArchiveLosses() noexcept : outer_(std::exchange(current_losses, this)) {}
+
+ArchiveLosses::~ArchiveLosses() { current_losses = outer_; }
+
+bool ArchiveLosses::has_duplicated_object() {
+    std::ranges::sort(shared_objects_); // NOLINT(bugprone-nondeterministic-pointer-iteration-order)
+    return std::ranges::adjacent_find(shared_objects_) != shared_objects_.end();
+}
+
+void detail::note_shared_object(const void* object) {
+    if (current_losses) current_losses->note_shared_object(object);
+}
+
+void detail::note_other_comparator() noexcept {
+    if (current_losses) current_losses->note_other_comparator();
+}
+
+} // namespace muster::wire
