@@ -79,6 +79,7 @@ TEST(Comparators, ANullFunctionPointerIsAnError) {
     EXPECT_EQ((decode<std::set<int, Less>>(bytes).error()), Errc::malformed);
     EXPECT_EQ((decode<std::priority_queue<int, std::vector<int>, Less>>(bytes).error()), Errc::malformed);
     EXPECT_EQ((decode<std::unordered_set<int, std::size_t (*)(int)>>(bytes).error()), Errc::malformed);
+    EXPECT_EQ((decode<std::unordered_set<int, Modulo, Less>>(bytes).error()), Errc::malformed);
 }
 
 template <class Matrix>
@@ -101,6 +102,30 @@ TEST(CollectionSizes, TheDimensionsOfUblasMayExceedItsBytes) {
 TEST(CollectionSizes, TheStorageOfUblasKeepsItsLimit) {
     const auto read = decode<ublas::matrix<double>>(encode(std::tuple{1U, 1U, 1'000'000U})->bytes());
     EXPECT_NE(read.error().message().find("cannot be held"), std::string::npos);
+}
+
+TEST(CollectionSizes, ABoundedArrayRefusesMoreThanItsCapacity) {
+    using Pair = ublas::bounded_vector<int, 2>;
+    EXPECT_EQ(reloaded(Pair{ublas::scalar_vector<int>(2, 7)})(1), 7);
+    const auto read = decode<Pair>(encode(std::vector{1, 2, 3})->bytes());
+    EXPECT_NE(read.error().message().find("exceeds the capacity"), std::string::npos);
+}
+
+struct InheritingMatrix : ublas::mapped_matrix<double> {
+    using mapped_matrix::mapped_matrix;
+};
+struct ResizingMatrix : ublas::matrix<double> {
+    template <class Archive>
+    void serialize(Archive& archive, unsigned /*version*/) {
+        boost::serialization::collection_size_type rows{size1()};
+        archive& rows;
+        resize(rows, 1, false);
+    }
+};
+
+TEST(CollectionSizes, OnlyASerializeOfUblasReadsDimensions) {
+    expect_sparse_matrix_reads_back<InheritingMatrix>();
+    EXPECT_FALSE(decode<ResizingMatrix>(encode(1'000'000U)->bytes()));
 }
 
 TEST(CollectionSizes, CapacitiesShareTheLimitOfElementsWithoutBytes) {

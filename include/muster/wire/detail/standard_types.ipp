@@ -309,6 +309,8 @@ void check_functions(const IArchive& ar, const Container& container, std::size_t
         if (count > 1) detail::refuse_if_null(ar, container.key_comp());
     if constexpr (requires { requires std::is_pointer_v<typename Container::hasher>; })
         if (count > 0) detail::refuse_if_null(ar, container.hash_function());
+    if constexpr (requires { requires std::is_pointer_v<typename Container::key_equal>; })
+        if (count > 1) detail::refuse_if_null(ar, container.key_eq());
 }
 
 template <class Container>

@@ -25,6 +25,11 @@
 #include <tuple>
 #include <type_traits>
 
+namespace boost::numeric::ublas {
+template <class, std::size_t, class>
+class bounded_array; // NOLINT(readability-identifier-naming)
+} // namespace boost::numeric::ublas
+
 namespace muster::wire::detail {
 
 // --- finding serialize()
@@ -143,13 +148,31 @@ concept BoostUuid = requires {
 } && sizeof(T) == 16;
 
 /// A vector or matrix of uBLAS. Its dimensions say nothing about its bytes, and its storage has its own
-/// count.
+/// count. A derived class with its own serialize() is none, since it may allocate for the sizes that it
+/// reads.
 template <class T>
 concept UblasContainer = requires {
     typename T::container_type;
     typename T::storage_category;
     typename T::const_closure_type;
+    requires std::is_same_v<decltype(&T::template serialize<IArchive>),
+                            void (T::container_type::*)(IArchive&, unsigned)>;
 };
+
+template <class T>
+inline constexpr bool is_ublas_bounded_array = false;
+template <class T, std::size_t N, class Allocator>
+inline constexpr bool is_ublas_bounded_array<boost::numeric::ublas::bounded_array<T, N, Allocator>> = true;
+
+/// Reads what its serialize() does, which checks the capacity only in a debug build.
+template <class T, std::size_t N, class Allocator>
+void load_bounded_array(IArchive& ar, boost::numeric::ublas::bounded_array<T, N, Allocator>& elements) {
+    const auto at = ar.offset();
+    const std::size_t size = ar.get_collection_size();
+    if (size > N) refuse(at, "the count exceeds the capacity of this bounded array");
+    elements.resize(size);
+    for (T& element : elements) ar >> element;
+}
 
 // --- classes
 
@@ -213,6 +236,8 @@ struct ClassCodec {
             ar.enter();
             if constexpr (Archive::is_loading::value && UblasContainer<T>)
                 ar.with_dimensions([&] { boost::serialization::serialize_adl(ar, value, version); });
+            else if constexpr (Archive::is_loading::value && is_ublas_bounded_array<T>)
+                detail::load_bounded_array(ar, value);
             else
                 boost::serialization::serialize_adl(ar, value, version);
             ar.leave();
