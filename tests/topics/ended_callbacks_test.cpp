@@ -116,9 +116,10 @@ TEST_F(EndedCallbacks, OutliveTheirOwnCall) {
 
 TEST_F(EndedCallbacks, MayOwnOtherRegistrations) {
     auto inner = std::make_shared<Registration>(node(0).on_session_ended(callback("inner")));
-    node(0).on_session_ended([owned = std::move(inner)](const SessionEnd&) {}).end();
-    world.network.run_for(1ms);
-    EXPECT_EQ(*alive, Names{});
+    auto middle = std::make_shared<Registration>(node(0).call_after(1h, [owned = std::move(inner)] {}));
+    node(0).on_session_ended([owned = std::move(middle)](const SessionEnd&) {}).end();
+    world[0].runtime->post([this] { EXPECT_EQ(*alive, Names{}); });
+    pass_barrier();
 }
 
 TEST_F(EndedCallbacks, AreReleasedAtOnceAfterTheirOnlyCallOrTheirNode) {

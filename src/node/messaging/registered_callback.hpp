@@ -10,6 +10,7 @@
 #include <memory>
 #include <mutex>
 #include <utility>
+#include <vector>
 
 namespace muster {
 
@@ -64,6 +65,30 @@ private:
     bool is_released_ = false;
 };
 
+/// Runs `release` in a task of `loop`. Returns false if the loop is closed.
+///
+/// A callback may own other registrations. Those of the same loop are released by the same task, so a task
+/// that was posted after the outermost end() runs after all of them.
+inline bool post_callback_release(const LoopMessaging& loop, UniqueFunction<void()> release) {
+    struct Releases {
+        const LoopMessaging* owner;
+        std::vector<UniqueFunction<void()>> nested;
+    };
+    static thread_local Releases* running = nullptr;
+    if (running && running->owner == &loop) {
+        running->nested.push_back(std::move(release));
+        return true;
+    }
+    return loop.post([owner = &loop, first = std::move(release)]() mutable {
+        Releases releases{owner, {}};
+        Releases* const outer = std::exchange(running, &releases);
+        first();
+        while (!releases.nested.empty())
+            for (auto& next : std::exchange(releases.nested, {})) next();
+        running = outer;
+    });
+}
+
 /// Ends the entry in a table, and then releases its callback.
 template <class Callback>
 class CallbackEntry final : public Registration::Entry {
@@ -77,7 +102,8 @@ public:
         listed_.end();
         // A callback that the loop is done with belongs to its Registration alone, and ends with it.
         const auto loop = callback_->expects_call() ? loop_.lock() : nullptr;
-        if (!loop || loop->is_stopped() || !loop->post([callback = callback_] { callback->release(); }))
+        if (!loop || loop->is_stopped() ||
+            !post_callback_release(*loop, [callback = callback_] { callback->release(); }))
             callback_->release();
     }
 
