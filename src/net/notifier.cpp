@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "reads.hpp"
 #include <boost/asio/this_coro.hpp>
 #include <muster/net/task_group.hpp>
 #include <muster/net/waiter.hpp>
@@ -41,8 +42,14 @@ Task<result<void>> Notifier::wait_until(Instant deadline) {
     const std::shared_ptr<State> state = state_; // the Notifier may die while we wait
     Runtime& runtime = state->runtime;
     const auto cancellation = co_await asio::this_coro::cancellation_state;
-    if (cancellation.cancelled() != asio::cancellation_type::none)
-        co_return Error{Errc::cancelled, "notifier", {}, {}};
+    const auto is_cancelled = [&] { return cancellation.cancelled() != asio::cancellation_type::none; };
+    const bool throws_if_cancelled = co_await asio::this_coro::throw_if_cancelled();
+    const bool may_be_operand = throws_if_cancelled && cancellation.slot().is_connected();
+    if (may_be_operand) {
+        ++started_reads();
+        if (state->notified && !is_cancelled()) co_await suspend_before_read();
+    }
+    if (is_cancelled()) co_return Error{Errc::cancelled, "notifier", {}, {}};
     if (std::exchange(state->notified, false)) co_return result<void>{};
 
     TimerId id = TimerId::None;
@@ -59,6 +66,10 @@ Task<result<void>> Notifier::wait_until(Instant deadline) {
                                          "notifier", asio::deferred);
     auto outcome = co_await std::move(wait);
     state->resuming = false;
+    if (outcome && may_be_operand && is_cancelled()) {
+        if (!state->closed) notify(); // for the next wait
+        co_return Error{Errc::cancelled, "notifier", {}, {}};
+    }
     co_return outcome;
 }
 

@@ -582,6 +582,30 @@ TEST_P(Cancellation, AReceiveThatLosesARaceTakesNoBytes) {
     run(body());
 }
 
+TEST_P(Cancellation, AWaitThatLosesARaceTakesNoNotification) {
+    auto body = [&]() -> Task<void> {
+        Notifier left{runtime()};
+        Notifier right{runtime()};
+        const auto notify_both = [&] {
+            left.notify();
+            right.notify();
+        };
+        for (const bool is_early : {true, false}) {
+            if (is_early)
+                notify_both();
+            else
+                runtime().post(notify_both);
+            auto raced = left.wait() || right.wait();
+            const auto first = co_await std::move(raced);
+            const auto left_again = co_await left.wait_until(runtime().monotonic_now());
+            const auto right_again = co_await right.wait_until(runtime().monotonic_now());
+            EXPECT_EQ(left_again.has_value(), first.index() == 1) << is_early;
+            EXPECT_EQ(right_again.has_value(), first.index() == 0) << is_early;
+        }
+    };
+    run(body());
+}
+
 TEST_P(Cancellation, AnAcceptThatLosesARaceTakesNoConnection) {
     auto body = [&]() -> Task<void> {
         const auto left = runtime().listen(Endpoint::loopback_v4(0), ListenOptions{}).value();
