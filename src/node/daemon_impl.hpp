@@ -18,6 +18,7 @@
 #include "service_state.hpp"
 #include "shutdown/graceful_leave.hpp"
 #include "transport/node_interface.hpp"
+#include "wire/archive_losses.hpp"
 #include <deque>
 #include <exception>
 #include <list>
@@ -209,6 +210,7 @@ private:
     void carry_out(effect::Record& e);
     void carry_out(effect::Evidence& e);
     void on_timer(TimerKey key);
+    void report_order_loss();
     /// Feeds the first due timer of that kind to the core or the resolver. False: there is none, or the
     /// protocol pauses.
     bool run_due_timer(CoreTimer kind);
@@ -349,6 +351,8 @@ private:
     bool transport_closes_ = false;
     bool ended_ = false; ///< everything has ended, and nothing changes any more: post_or_run() relies on it
     std::vector<UniqueFunction<void(ShutdownReason)>> stopped_callbacks_;
+    /// As of the start of this node. Empty once it has warned.
+    std::optional<std::uint64_t> order_losses_ = wire::unobserved_order_losses();
 };
 
 /// Owned by the action that starts run(), then by run(). Once it is gone nothing reaches Runtime or transport

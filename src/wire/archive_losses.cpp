@@ -2,6 +2,7 @@
 #include "archive_losses.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <muster/wire/archive.hpp>
 #include <utility>
 
@@ -9,6 +10,7 @@ namespace muster::wire {
 namespace {
 
 thread_local ArchiveLosses* current_losses = nullptr;
+std::atomic<std::uint64_t> order_loss_count{0};
 
 } // namespace
 
@@ -26,7 +28,12 @@ void detail::note_shared_object(const void* object) {
 }
 
 void detail::note_other_comparator() noexcept {
-    if (current_losses) current_losses->note_other_comparator();
+    if (current_losses)
+        current_losses->note_other_comparator();
+    else
+        order_loss_count.fetch_add(1, std::memory_order_relaxed);
 }
+
+std::uint64_t unobserved_order_losses() noexcept { return order_loss_count.load(std::memory_order_relaxed); }
 
 } // namespace muster::wire

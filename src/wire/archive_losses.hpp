@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// ArchiveLosses: what the bytes of a value do not keep (internals/wire.md, What is not written).
+#include <cstdint>
 #include <vector>
 
 namespace muster::wire {
@@ -25,5 +26,8 @@ private:
     std::vector<const void*> shared_objects_; ///< at most one for each saved byte
     bool has_other_comparator_ = false;
 };
+
+/// Grows when any thread loads a container with another comparator, and no ArchiveLosses observes that.
+std::uint64_t unobserved_order_losses() noexcept;
 
 } // namespace muster::wire

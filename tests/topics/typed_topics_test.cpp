@@ -9,6 +9,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/strand.hpp>
 #include <muster/sharding/actors.hpp>
+#include <set>
 
 namespace muster::test {
 namespace {
@@ -141,6 +142,25 @@ TEST_F(TypedTopics, RefuseBadArguments) {
     EXPECT_EQ(outcome().error(), Errc::invalid_argument);
 }
 
+struct PriceLadder {
+    static constexpr auto manifest = "ladder";
+    struct Order {
+        bool is_descending = false;
+        bool operator()(int a, int b) const { return is_descending ? a > b : a < b; }
+    };
+    std::set<int, Order> prices;
+};
+
+TEST_F(TypedTopics, AMessageThatLosesItsOrderIsReportedOnce) {
+    const auto ladders = receiver->subscribe<PriceLadder>("quotes").value();
+    for (const bool is_descending : {false, true, true}) {
+        publish(PriceLadder{{{1, 2}, PriceLadder::Order{is_descending}}});
+        ladders.async_next(1s, [](const result<PriceLadder>& ladder) { EXPECT_TRUE(ladder); });
+        world.network.run_for(3s);
+        EXPECT_EQ(world[1].log->count("node.message.order_lost"), is_descending ? 1U : 0U);
+    }
+}
+
 /// Three messages wait in `quotes` and in `copies`, and none in `quiet`.
 class RacingReads : public TypedTopics {
 protected:
@@ -157,6 +177,10 @@ protected:
     static Race yield() { return boost::asio::post(boost::asio::use_awaitable); }
     void note(std::monostate /*other*/) {}
     void note(const result<Quote>& quote) { cents += quote.value().cents; }
+    static void note(const result<void>& /*slept*/) {}
+    void note(const std::variant<result<Quote>, result<Quote>>& pair) {
+        std::visit([this](const auto& won) { this->note(won); }, pair);
+    }
 
     /// Awaits `race` twice on each kind of executor, and then reads what is left.
     template <class MakeRace>
@@ -201,6 +225,10 @@ TEST_F(RacingReads, LoseNothingToEachOther) {
 
 TEST_F(RacingReads, LoseNothingToAnotherOperation) {
     expect_no_loss([this] { return yield() || quotes->next(); });
+}
+
+TEST_F(RacingReads, LoseNothingInParenthesesAfterATimer) {
+    expect_no_loss([this] { return world[1].runtime->sleep_for(1h) || (quotes->next() || copies->next()); });
 }
 
 TEST_F(RacingReads, LoseNothingInAChain) {
