@@ -137,7 +137,9 @@ void disable_grant_frames(const ClusterDaemonHandle& node) {
 bool Daemon::are_removals_settled() {
     bool settled = true;
     const DaemonSnapshot now = snapshot();
-    with_runtime([&](net::Runtime& runtime) { settled = now.are_removals_settled(runtime.monotonic_now()); });
+    with_runtime([&](net::Runtime& runtime) {
+        settled = removal_->may_take_over() && now.are_removals_settled(runtime.monotonic_now());
+    });
     return settled;
 }
 

@@ -159,6 +159,7 @@ std::vector<std::shared_ptr<const SbrDecisionRecord>> Service::decisions() const
 // --- the margin (protocol.md §15.7)
 
 void Service::start_margins(effect::Publish& published) {
+    may_take_over_ = !is_down_or_stopped();
     resolver_.start_margins(published, runtime_.now());
     report_margin();
 }
@@ -179,7 +180,13 @@ void Service::check_removals_settled() {
     // A further removal meanwhile moves the time, which is checked again then.
     if (runtime_.monotonic_now() < settled_at_)
         return settle_timer_.set(runtime_, settled_at_, weak_from_this(), &Service::check_removals_settled);
-    for (auto& callback : std::exchange(settle_waiters_, {})) callback();
+    for (auto& callback : std::exchange(settle_waiters_, {}))
+        if (!is_down_or_stopped()) callback();
+}
+
+/// The other members go on without this node. A core that stops even reports them all as removed.
+bool Service::is_down_or_stopped() const {
+    return core_.is_stopped() || core_.state()->self_status() == MemberStatus::Down;
 }
 
 // --- an operator's Down (protocol.md §5.11)

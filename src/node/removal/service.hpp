@@ -8,6 +8,7 @@
 #include "node/common/downing.hpp"
 #include "transport/node_interface.hpp"
 #include "vote_pacer.hpp"
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -17,7 +18,7 @@
 
 namespace muster::removal {
 
-/// For the Runtime's thread, except decisions(). Only the daemon owns it, and keeps the core alive.
+/// For the Runtime's thread, except where noted. Only the daemon owns it, and keeps the core alive.
 class Service : public std::enable_shared_from_this<Service> {
 public:
     /// Beyond it the oldest decision is forgotten.
@@ -73,6 +74,8 @@ public:
     void down_by_operator(const Address& node);
     bool is_downed_by_operator() const noexcept { return operator_downs_.includes_self(); }
     void on_removals_settled(UniqueFunction<void()> callback);
+    /// Any thread. False once this node is Down, or its membership has stopped.
+    bool may_take_over() const noexcept { return may_take_over_; }
     void add_quorum_observer(std::shared_ptr<QuorumObserver> observer);
     void remove_quorum_observer(const std::shared_ptr<QuorumObserver>& observer);
     /// Any thread. Oldest first.
@@ -98,6 +101,7 @@ private:
     void feed(const Input& input);
     void report_margin();
     void check_removals_settled();
+    bool is_down_or_stopped() const;
     void send_votes_when_due();
     void send_down_notices(std::span<const DownNotice> notices);
     void on_down_notice(const UniqueAddress& peer, std::span<const std::byte> fields);
@@ -117,6 +121,7 @@ private:
     Receiver shortage_notices_{*this, &Service::on_shortage_notice};
     bool is_transport_closing_ = false;
     bool is_stopped_ = false;
+    std::atomic<bool> may_take_over_{true};
 
     VotePacer vote_pacer_;
     net::TimerSlot vote_timer_;
