@@ -47,7 +47,7 @@ world_test_kwargs = {'objects': world_objects, 'override_options': test_units,
 test('sim-actors', executable('muster-sim-actor-tests',
     files('actor_history_test.cpp', 'actors_test.cpp', 'non_voting_test.cpp', 'entity_kit_test.cpp',
           'activation/first_state_test.cpp', 'activation/generated_programs_test.cpp', 'activation/kit_passivation_test.cpp',
-          'activation/stored_messages_test.cpp'),
+          'activation/stored_messages_test.cpp', 'activation/singleton_start_test.cpp'),
     cpp_args: test_args, kwargs: world_test_kwargs),
   protocol: 'gtest', timeout: 900, priority: 10)
 test('sim-failures', executable('muster-sim-failure-tests', files('combined_test.cpp', 'electorate_test.cpp', 'no_descriptors_test.cpp', 'detection_test.cpp',

@@ -292,6 +292,7 @@ private:
 
 /// One entity per data center, which runs on the oldest host and starts without a message. Otherwise it is
 /// like Actors. It ignores `count`, `placement`, `weight` and `idle_timeout`.
+/// After three failed starts in a row it moves to another host, with its state and timers.
 template <class Self>
 class SingletonActor : public SingletonRef<Self> {
 public:

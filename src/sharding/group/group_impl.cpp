@@ -289,6 +289,33 @@ void ShardGroup::Impl::set_withdrawn(bool is_withdrawn) {
     wake();
 }
 
+void ShardGroup::Impl::on_singleton_start(const std::optional<Error>& failure) {
+    ensure_on_loop();
+    constexpr sharding::Shard only_shard = 0;
+    const bool has_changed =
+        failure ? failed_starts_.on_failed(only_shard, now()) : failed_starts_.on_succeeded(only_shard);
+    if (!has_changed) return;
+    if (failure)
+        node_.log(LogLevel::Warning, "sharding.singleton.cannot_start",
+                  {{"name", options_.name}, {"error", failure->message()}});
+    follow_failed_starts();
+}
+
+void ShardGroup::Impl::follow_failed_starts() {
+    if (is_stopped_ || !core_) return;
+    failed_starts_.expire(now());
+    const bool is_shunned = !failed_starts_.shunned().empty();
+    core_->set_starts_failing(is_shunned);
+    wake();
+
+    failed_starts_expiry_.end();
+    if (!is_shunned) return;
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(failed_starts_.next_due() - now());
+    failed_starts_expiry_ = node_.call_after(left, [weak = weak_from_this()] {
+        if (const auto self = weak.lock()) self->follow_failed_starts();
+    });
+}
+
 void ShardGroup::Impl::set_misfit(std::optional<Error> why) {
     if (core_) core_->set_misfit(why ? why->advice : "");
     {

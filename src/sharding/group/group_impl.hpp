@@ -94,6 +94,9 @@ public:
     void on_prepared(const sharding::HostTraits& traits);
     /// On the Runtime's thread. As Standings::set_withdrawn.
     void set_withdrawn(bool is_withdrawn);
+    /// On the Runtime's thread. The entity of a SingletonActor starts after its shard has begun, so its
+    /// attempts are counted here, by the rules for begins.
+    void on_singleton_start(const std::optional<Error>& failure);
     /// On the Runtime's thread. While stored states do not fit this host, that is its obstacle and it is
     /// withdrawn, whatever set_obstacle() and set_withdrawn() say.
     void set_misfit(std::optional<Error> why);
@@ -132,6 +135,7 @@ private:
     Instant warn_if_unhosted(Instant now);
     void set_timer(Instant due);
     void update_members();
+    void follow_failed_starts();
     void on_control(const Delivery& delivery);
     void publish_status();
     void release_loop_state();
@@ -232,6 +236,8 @@ private:
     bool is_confirmed_ = false;             ///< the owners have handled its last messages
     bool has_noted_halt_ = false;
     bool is_finished_ = false;
+    sharding::FailedBegins failed_starts_;
+    Registration failed_starts_expiry_;
 };
 
 namespace sharding {

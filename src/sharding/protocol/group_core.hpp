@@ -58,6 +58,7 @@ public:
 
     /// As Standings::set_withdrawn.
     void set_withdrawn(bool is_withdrawn) noexcept { standings_.set_withdrawn(is_withdrawn); }
+    void set_starts_failing(bool are_failing) noexcept { standings_.set_starts_failing(are_failing); }
     void set_misfit(std::string_view why) { standings_.set_misfit(why); }
     const std::string& misfit_of_all_hosts() const { return standings_.misfit_of_all_hosts(); }
     /// Ends the wait for further hosts, if the shards have never been created.

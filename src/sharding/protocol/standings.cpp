@@ -73,13 +73,22 @@ std::string Standings::find_misfit_of_all_hosts() const {
 
 void Standings::note_epoch(Epoch epoch) noexcept { own_.epoch = std::max(own_.epoch, epoch); }
 
+bool Standings::is_last_resort() const {
+    return advisor() == roster_.self() && std::ranges::none_of(peers_, [this](const auto& one) {
+               return one.first != roster_.self() && can_receive(one.first) &&
+                      one.second.standing->shunned.empty();
+           });
+}
+
 void Standings::publish() {
     const bool is_ready = roster_.is_ready();
     const bool is_sending = holdings_.is_leaving() && !has_sent_all_;
-    if (own_.is_ready == is_ready && own_.is_sending == is_sending &&
+    const bool shuns_all = is_withdrawn_ || (are_starts_failing_ && !is_last_resort());
+    if (shuns_all_ == shuns_all && own_.is_ready == is_ready && own_.is_sending == is_sending &&
         holdings_version_ == holdings_.version())
         return;
     holdings_version_ = holdings_.version();
+    shuns_all_ = shuns_all;
     own_ = {.is_ready = is_ready,
             .is_leaving = holdings_.is_leaving(),
             .is_failing = is_failing(),
@@ -89,7 +98,7 @@ void Standings::publish() {
             .epoch = own_.epoch,
             .is_sending = is_sending,
             .misfit = misfit_};
-    if (is_withdrawn_) {
+    if (shuns_all) {
         own_.shunned.resize(settings_.count);
         std::iota(own_.shunned.begin(), own_.shunned.end(), Shard{0});
     }

@@ -23,6 +23,9 @@ public:
         is_withdrawn_ = is_withdrawn;
         holdings_version_.reset();
     }
+    /// Meanwhile this host shuns every shard, unless it is the oldest and all others do so too. A singleton
+    /// that starts nowhere therefore waits on the host where it would be without any shunning.
+    void set_starts_failing(bool are_failing) noexcept { are_starts_failing_ = are_failing; }
     /// See Standing::misfit. Only the first 1 024 bytes are kept.
     void set_misfit(std::string_view why);
     /// One host's misfit if every host has one, and otherwise empty.
@@ -71,6 +74,7 @@ private:
     };
 
     NodeId find_advisor() const;
+    bool is_last_resort() const;
     std::string find_misfit_of_all_hosts() const;
     Placement::Health health_of(NodeId node, const Peer& peer) const;
 
@@ -82,6 +86,8 @@ private:
     Standing own_;
     bool has_sent_all_ = false;
     bool is_withdrawn_ = false;
+    bool are_starts_failing_ = false;
+    bool shuns_all_ = false; ///< in own_
     std::string misfit_;
     std::optional<std::uint64_t> holdings_version_ = 0; ///< of own_
     std::uint64_t hails_ = 0;

@@ -39,6 +39,16 @@ Wake decode_wake(std::string_view payload) {
     return wake ? *std::move(wake) : Wake{};
 }
 
+/// Only a singleton leaves a host on which it cannot start. One bad key must not move the others of its
+/// shard.
+void report_singleton_start(const ActorContext& context, const Error* failure) {
+    if (!context.type.is_singleton) return;
+    context.node.post(
+        [weak = std::weak_ptr{context.group}, why = failure ? std::optional{*failure} : std::nullopt] {
+            if (const auto group = weak.lock()) group->on_singleton_start(why);
+        });
+}
+
 } // namespace
 
 Cell::Cell(CellHost& host) noexcept : host_(host) {}
@@ -455,6 +465,7 @@ void Cell::on_activated(const TurnOutcome& outcome) {
     pending_->reset_back_off();
     saving().note_turn(false);
     context().count_start();
+    report_singleton_start(context(), nullptr);
 }
 
 void Cell::on_activation_failed(Error why) {
@@ -464,8 +475,12 @@ void Cell::on_activation_failed(Error why) {
     const bool is_store_away = saving().is_unavailable() || (!actor() && why == Errc::timed_out);
     const bool may_pass = life_.shard != LifeCycle::ShardState::Closes && !is_fenced &&
                           (is_store_away || life_.ending == LifeCycle::Ending::Reload);
+    // StoreHealth decides whether a host without its database gives up its shards.
+    if (!may_pass && !is_fenced && life_.shard == LifeCycle::ShardState::Stays)
+        report_singleton_start(context(), &why);
     std::optional<Inheritance> next = std::move(pending_->inheritance);
-    if (next) next->starts_at_once = next->starts_at_once && (may_pass || next->has_state);
+    const bool keeps_timers = context().type.is_singleton && next && !next->timers.empty();
+    if (next) next->starts_at_once = next->starts_at_once && (may_pass || next->has_state || keeps_timers);
     if (next && next->is_unsaved && is_fenced) report_fenced_state(context(), key());
     if (is_fenced || (next && !next->has_state && !next->starts_at_once)) next.reset();
     if (next && next->is_unsaved && life_.shard == LifeCycle::ShardState::Closes) context().note_unsaved(why);
