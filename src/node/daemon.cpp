@@ -238,6 +238,11 @@ void Daemon::execute(DaemonCmd::Any command) {
 
 void Daemon::on_message(const UniqueAddress&, ClusterMessage message, Instant received) {
     if (removal::Resolver::owns(message)) return removal_->on_message(message);
+    if (const auto* const reply = std::get_if<HeartbeatReply>(&message);
+        reply != nullptr && reply->sequence_nr == UnmonitoredMembers::sequence_nr) {
+        if (unmonitored_.on_reply(reply->from)) publish_silent_members();
+        return;
+    }
     const auto* const info = std::get_if<ClusterInfo>(&message);
     if (std::holds_alternative<InitJoinAck>(message) && !core_.is_joined())
         join_backoff_.on_waiting(received);
@@ -415,6 +420,7 @@ void Daemon::carry_out(effect::Publish& e) {
         feed([&](const Now& now, Effects& out) { core_.down(std::vector{core_.self()}, now, out); });
     // A core that stops withdraws all members, which says nothing of them.
     if (!core_.is_stopped()) messaging_.watches().on_published(*e.state, e.events);
+    if (unmonitored_.on_published(*e.state)) publish_silent_members();
     publications_.push_back({std::move(e.state), std::move(e.events)});
     // A subscriber must be able to tell a newcomer, whose route an I/O loop may still have to open.
     ++publications_held_;
@@ -468,6 +474,14 @@ void Daemon::update_monitored() {
     const std::lock_guard lock(snapshot_mutex_);
     monitored_.assign(own.begin(), own.end());
     monitored_.insert(monitored_.end(), others.begin(), others.end());
+}
+
+void Daemon::publish_silent_members() {
+    std::vector<UniqueAddress> silent = unmonitored_.silent();
+    runtime_.metrics().gauge("node.members.silent").set(std::ssize(silent));
+    messaging_.set_silent_members(std::move(silent));
+    const std::scoped_lock lock{services_.mutex};
+    if (services_.on_silent_members) runtime_.post(services_.on_silent_members);
 }
 
 void Daemon::carry_out(effect::SetTimer& e) {

@@ -3,6 +3,7 @@
 /// The running node: waits, feeds the pure values of cluster/, and carries out their effects
 /// (architecture.md, A node's tasks). Everything here belongs to the Runtime's thread except what says
 /// otherwise.
+#include "cluster/failure/unmonitored_members.hpp"
 #include "common/callbacks.hpp"
 #include "common/core_timers.hpp"
 #include "common/join_backoff.hpp"
@@ -218,6 +219,7 @@ private:
     Error never_up() const;
     void update_snapshot(const effect::Publish& published);
     void update_monitored();
+    void publish_silent_members();
     void expect_newcomers(const std::vector<ClusterEvent>& events);
     void end_asks_to(const UniqueAddress& node, Asks::End end);
     RandomSource make_random();
@@ -253,6 +255,7 @@ private:
     /// Reports the lateness of a tick to the core, before its work.
     void note_tick(Instant due);
     Duration join_tick_interval() const;
+    void tick_unmonitored();
     net::Task<void> publisher();
     void deliver_publications();
 
@@ -338,6 +341,7 @@ private:
     std::vector<UniqueFunction<void(result<void>)>> start_waiters_;
 
     JoinBackoff join_backoff_;
+    UnmonitoredMembers unmonitored_{config_.cluster.multi_dc};
 
     const std::shared_ptr<LeaseKeeper> lease_;
     const std::shared_ptr<GracefulLeave> leave_;

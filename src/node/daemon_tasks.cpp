@@ -109,6 +109,14 @@ Duration Daemon::join_tick_interval() const {
                     join_backoff_.timer_interval(runtime_.monotonic_now()));
 }
 
+void Daemon::tick_unmonitored() {
+    if (!core_.is_joined() || core_.is_stopped()) return;
+    Effects out;
+    if (unmonitored_.tick(core_.self().address(), joined_check_interval, patience(), out))
+        publish_silent_members();
+    if (!out.empty()) drain(out);
+}
+
 TickSchedule Daemon::tick_schedule() {
     const ClusterSettings& settings = config_.cluster;
     const Instant start = runtime_.monotonic_now();
@@ -130,6 +138,7 @@ TickSchedule Daemon::tick_schedule() {
         finish_forced_bootstrap();
         measure_identity();
         removal_->tick_shortages();
+        tick_unmonitored();
         report_failing_dials();
         loop_monitor_.sample_loads();
         return join_tick_interval();

@@ -3,6 +3,7 @@
 /// What a node keeps for NodeServices.
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <muster/error.hpp>
@@ -20,6 +21,7 @@ struct ServiceState {
     std::optional<Error> leave_error;
     std::uint64_t last_number = 0;
     std::map<std::string, UniqueFunction<void()>> exit_reports;
+    std::function<void()> on_silent_members;
 
     /// See NodeServices::announce_exit().
     void announce_exit() {

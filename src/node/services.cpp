@@ -51,6 +51,19 @@ std::optional<ClusterId> NodeServices::cluster_id() const { return daemon_->clus
 
 unsigned NodeServices::patience() const noexcept { return daemon_->patience(); }
 
+std::vector<UniqueAddress> NodeServices::silent_members() const {
+    return messaging().port()->published.silent();
+}
+
+bool NodeServices::is_silent_member(const UniqueAddress& node) const {
+    return messaging().port()->published.is_silent(node);
+}
+
+void NodeServices::on_silent_members(SyncFunction<void()> callback) const {
+    const std::scoped_lock lock{daemon_->services().mutex};
+    daemon_->services().on_silent_members = std::move(callback);
+}
+
 DaemonSnapshot NodeServices::snapshot() const { return daemon_->snapshot(); }
 
 TellResult NodeServices::tell(const Address& to, const Tell& message) const {

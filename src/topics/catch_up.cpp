@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "catch_up.hpp"
 
-#include "cluster/state/credibility.hpp"
 #include "paths.hpp"
+#include "unreachable.hpp"
 #include <algorithm>
 #include <utility>
 
@@ -116,8 +116,8 @@ bool CatchUp::owes_messages() const {
     const DaemonSnapshot state = services_.snapshot();
     // The events of the join may still be on their way, and only they say whom to await.
     if (!deadline_) return state.state->latest().has_member(state.self());
-    return std::ranges::any_of(awaited_, [&state](const UniqueAddress& member) {
-        return !is_credibly_accused(*state.state, member);
+    return std::ranges::any_of(awaited_, [&](const UniqueAddress& member) {
+        return !is_unreachable(services_, *state.state, member);
     });
 }
 
@@ -126,7 +126,7 @@ bool CatchUp::is_stalled(Instant now) const {
     const DaemonSnapshot state = services_.snapshot();
     return std::ranges::all_of(awaited_, [&](const UniqueAddress& member) {
         const std::optional<Instant> since = directory_.silent_since(member);
-        return is_credibly_accused(*state.state, member) || (since && now - *since >= silence_max);
+        return is_unreachable(services_, *state.state, member) || (since && now - *since >= silence_max);
     });
 }
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "publisher.hpp"
 
-#include "cluster/state/credibility.hpp"
 #include "mailbox/backlog_monitor.hpp"
 #include "net/loop_check.hpp"
 #include "paths.hpp"
+#include "unreachable.hpp"
 #include "wire/shared_payloads.hpp"
 #include "wire/tell_bytes.hpp"
 #include <algorithm>
@@ -50,8 +50,9 @@ bool is_link_unmonitored(const MembershipState& state, const UniqueAddress& node
     return !self->is_voting() || !other->is_voting();
 }
 
-bool is_out_of_reach(const MembershipState& state, const UniqueAddress& node, bool is_silent) {
-    return is_credibly_accused(state, node) || (is_silent && is_link_unmonitored(state, node));
+bool is_out_of_reach(const NodeServices& services, const MembershipState& state, const UniqueAddress& node,
+                     bool is_silent) {
+    return is_unreachable(services, state, node) || (is_silent && is_link_unmonitored(state, node));
 }
 
 Error out_of_reach(const UniqueAddress& node) {
@@ -210,7 +211,7 @@ void Publisher::pace(Publication& publication, const UniqueAddress& node, Peer& 
         peer.paced = detail::PacedTarget::of(peer.route);
     }
     if (!detail::needs_pacing(peer.paced, message)) return;
-    if (is_out_of_reach(*services_.snapshot().state, node, peer.is_silent)) return;
+    if (is_out_of_reach(services_, *services_.snapshot().state, node, peer.is_silent)) return;
     TopicTell tell{topic, message};
     publication.pace(*peer.paced, tell.to(node.uid()).target_path, message);
 }
@@ -255,7 +256,8 @@ void Publisher::send(const Outcomes& outcomes, std::string_view topic, const Tel
 
 result<void> Publisher::check_wait(const UniqueAddress& node, const Peer& peer, WaitingCopies& waiting,
                                    TopicKey key) const {
-    if (is_out_of_reach(*services_.snapshot().state, node, peer.is_silent)) return out_of_reach(node);
+    if (is_out_of_reach(services_, *services_.snapshot().state, node, peer.is_silent))
+        return out_of_reach(node);
     // Other cancelled copies go with a later receipt.
     while (waiting.contains(key) && waiting.oldest(key)->is_cancelled())
         outcomes_.settle(waiting.pop(key).publication.get(), copy_cancelled());
@@ -390,7 +392,7 @@ void Publisher::on_mark_failed(const UniqueAddress& node, Peer& peer) {
     }
     // A replay stays, as the tells in the transport's queue do.
     const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
-    if (waiting && is_out_of_reach(*state, node, peer.is_silent)) {
+    if (waiting && is_out_of_reach(services_, *state, node, peer.is_silent)) {
         peer.waits_for_window = false;
         for (const Copy& copy : waiting->take_if([](const Copy& one) { return one.publication != nullptr; }))
             outcomes_.settle(copy.publication.get(), out_of_reach(node));
@@ -410,10 +412,10 @@ void Publisher::on_resume(const UniqueAddress& node) {
 void Publisher::on_reachability() {
     const auto state = services_.snapshot().state;
     outcomes_.queue_waits->on_reachability(credible_records(*state, state->latest().reachability()),
-                                           state->self);
+                                           services_.silent_members(), state->self);
     const std::scoped_lock lock{mutex_};
     for (auto& [node, peer] : peers_) {
-        if (node == state->self || !is_out_of_reach(*state, node, peer.is_silent)) continue;
+        if (node == state->self || !is_out_of_reach(services_, *state, node, peer.is_silent)) continue;
         if (peer.paced) peer.paced->end_holds();
         const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
         if (!waiting) continue;

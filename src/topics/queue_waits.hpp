@@ -32,7 +32,9 @@ public:
 
     /// Fails `wait` when `node` is unreachable, which may be now.
     void add(const UniqueAddress& node, const std::shared_ptr<Wait>& wait);
-    void on_reachability(const Reachability& reachability, const UniqueAddress& self);
+    /// `silent` is NodeServices::silent_members().
+    void on_reachability(const Reachability& reachability, std::vector<UniqueAddress> silent,
+                         const UniqueAddress& self);
 
 private:
     struct Entry {
@@ -45,6 +47,7 @@ private:
 
     std::mutex mutex_;
     Reachability reachability_;
+    std::vector<UniqueAddress> silent_;
     UniqueAddress self_;         ///< counts as reachable, whoever accuses it
     std::vector<Entry> entries_; ///< ended ones are removed before it grows
 };

@@ -5,12 +5,12 @@
 #include "base/incarnation_path.hpp"
 #include "base/setting_limits.hpp"
 #include "catch_up.hpp"
-#include "cluster/state/credibility.hpp"
 #include "confirmations.hpp"
 #include "directory.hpp"
 #include "inlet.hpp"
 #include "paths.hpp"
 #include "publisher.hpp"
+#include "unreachable.hpp"
 #include <muster/net/runtime.hpp>
 #include <muster/node/services.hpp>
 #include <mutex>
@@ -103,6 +103,9 @@ public:
                                                if (const auto self = weak.lock()) self->on_event(event);
                                            }},
                                            ClusterEventBus::InitialState::Events);
+        services_.on_silent_members([weak] {
+            if (const auto self = weak.lock()) self->on_silent_members();
+        });
         sessions_ = node.on_session_ended(directory_input([](Impl& self, const SessionEnd& end) {
             if (const auto now = self.runtime_now())
                 self.directory_.on_session_ended(end.peer.address(), *now);
@@ -304,7 +307,7 @@ private:
         if (!now.state->latest().has_member(now.self())) return std::optional{now.self()};
         for (const Member& member : now.members()) {
             const UniqueAddress& node = member.unique_address();
-            const bool is_reachable = !is_credibly_accused(*now.state, node);
+            const bool is_reachable = !topics::is_unreachable(services_, *now.state, node);
             if (skips_unreachable && !is_reachable) continue;
             if (!member.is_voting() && (!is_reachable || is_silent(node, time))) continue;
             // An unreachable member that had no Topics is not waited for.
@@ -339,6 +342,11 @@ private:
         publisher_->on_reachability();
         for (const UniqueAddress& member : records.all_unreachable_or_terminated())
             confirmations_->on_progress(member);
+    }
+
+    void on_silent_members() {
+        publisher_->on_reachability();
+        for (const UniqueAddress& member : services_.silent_members()) confirmations_->on_progress(member);
     }
 
     void on_member(const ClusterEvent& event) {

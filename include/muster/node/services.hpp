@@ -10,6 +10,7 @@
 #include <muster/node/daemon.hpp>
 #include <muster/sync_function.hpp>
 #include <string_view>
+#include <vector>
 
 namespace muster {
 
@@ -179,6 +180,12 @@ public:
     /// True once that work is done or its time is up. The first call in a shutdown phase begins the wait. On
     /// the Runtime's thread only.
     bool poll_member_drain() const;
+    /// The members of other data centers that count as unreachable here although no record says so
+    /// (protocol.md §13). Sorted.
+    std::vector<UniqueAddress> silent_members() const;
+    bool is_silent_member(const UniqueAddress& node) const;
+    /// Sets the one function that is called on the Runtime's thread after they have changed.
+    void on_silent_members(SyncFunction<void()> callback) const;
     /// Only the node itself knows this type.
     Messaging& messaging() const noexcept;
 

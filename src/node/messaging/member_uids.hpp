@@ -16,15 +16,16 @@
 namespace muster {
 
 /// Whether the member at `address` is unreachable or Down, or was removed and has no successor. A node always
-/// reaches itself.
-inline bool is_unreachable_at(const MembershipState& state, const Address& address) {
+/// reaches itself. `state` is that of `members`.
+inline bool is_unreachable_at(const PublishedState& members, const MembershipState& state,
+                              const Address& address) {
     if (address == state.self.address()) return false;
     const std::optional<Member> member = member_at(state, address);
     if (!member)
         return std::ranges::any_of(state.latest().tombstones(), [&](const Tombstone& removed) {
             return removed.node.address() == address;
         });
-    return member->status() == MemberStatus::Down ||
+    return member->status() == MemberStatus::Down || members.is_silent(member->unique_address()) ||
            is_credibly_accused_excluding_downed(state, member->unique_address());
 }
 
@@ -40,7 +41,8 @@ public:
     bool is_unreachable(const PublishedState& members, const ActorAddress& to) {
         const std::scoped_lock lock{mutex_};
         Known& known = look_up(members, to);
-        if (!known.is_unreachable) known.is_unreachable = is_unreachable_at(*members.state(), to.node());
+        if (!known.is_unreachable)
+            known.is_unreachable = is_unreachable_at(members, *members.state(), to.node());
         return *known.is_unreachable;
     }
 

@@ -69,11 +69,12 @@ std::shared_ptr<Delivery::Port> make_port(net::Runtime& runtime, std::span<net::
 }
 
 /// A node that has left gracefully still answers after its removal, so this concerns only members.
-void fail_asks_to_unreachable(Asks& asks, const MembershipState& state) {
+void fail_asks_to_unreachable(Asks& asks, const PublishedState& members) {
+    const auto state = members.state();
     std::map<Address, bool> known;
     const auto is_unreachable = [&](const Address& node) {
         const auto [entry, is_new] = known.try_emplace(node);
-        if (is_new) entry->second = member_at(state, node) && is_unreachable_at(state, node);
+        if (is_new) entry->second = member_at(*state, node) && is_unreachable_at(members, *state, node);
         return entry->second;
     };
     asks.fail_fast(is_unreachable,
@@ -256,10 +257,20 @@ void Messaging::set_state(std::shared_ptr<const MembershipState> state) {
         state->latest().reachability().records().empty() &&
         std::ranges::count(state->latest().members(), MemberStatus::Down, &Member::status) == 0;
     port_->published.set(std::move(state));
-    if (is_all_reachable || std::ranges::none_of(loops(), &LoopMessaging::has_fail_fast_asks)) return;
+    if (!is_all_reachable) fail_fast_asks();
+}
+
+void Messaging::set_silent_members(std::vector<UniqueAddress> members) {
+    port_->published.set_silent(std::move(members));
+    fail_fast_asks();
+    watches_->on_silent_members();
+}
+
+void Messaging::fail_fast_asks() const {
+    if (std::ranges::none_of(loops(), &LoopMessaging::has_fail_fast_asks)) return;
     // A worker reads the state when it gets to this, since the member may be reachable again by then.
     fail_asks([weak = std::weak_ptr{port_}](Asks& asks) {
-        if (const auto port = weak.lock()) fail_asks_to_unreachable(asks, *port->published.state());
+        if (const auto port = weak.lock()) fail_asks_to_unreachable(asks, port->published);
     });
 }
 

@@ -61,6 +61,8 @@ public:
     void tend_worker(std::size_t worker, UniqueFunction<void()> started) const;
     /// Also fails the FailFast asks to unreachable members.
     void set_state(std::shared_ptr<const MembershipState> state);
+    /// As UnmonitoredMembers::silent(). They count as unreachable for FailFast asks and for watches.
+    void set_silent_members(std::vector<UniqueAddress> members);
     /// As transport::NodeHooks::make_receiver() and publish_detoured().
     std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) const;
     void publish_from_loop() const noexcept;
@@ -85,6 +87,7 @@ public:
 private:
     LoopMessaging& loop_of(const Asks::Asker& asker, const Outlet* outlet) const noexcept;
     void fail_asks(const std::function<void(Asks&)>& fail) const;
+    void fail_fast_asks() const;
     void on_answer(std::uint64_t number, const ReceivedTell& tell) const;
 
     const std::vector<net::Runtime*> workers_;

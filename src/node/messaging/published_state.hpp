@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The last published membership state, for the threads that send and handle tells.
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <memory>
 #include <muster/cluster/state/membership.hpp>
 #include <mutex>
+#include <vector>
 
 namespace muster {
 
@@ -21,13 +23,28 @@ public:
         const std::scoped_lock lock{mutex_};
         return state_;
     }
-    /// Rises with each set(), from 1. A reader that keeps a state checks it without a lock.
+    /// As UnmonitoredMembers::silent().
+    void set_silent(std::vector<UniqueAddress> members) {
+        const std::scoped_lock lock{mutex_};
+        silent_.swap(members);
+        ++version_;
+    }
+    std::vector<UniqueAddress> silent() const {
+        const std::scoped_lock lock{mutex_};
+        return silent_;
+    }
+    bool is_silent(const UniqueAddress& node) const {
+        const std::scoped_lock lock{mutex_};
+        return std::ranges::binary_search(silent_, node);
+    }
+    /// Rises with each change, from 1. A reader that keeps a state checks it without a lock.
     std::uint64_t version() const noexcept { return version_.load(std::memory_order_acquire); }
 
 private:
     std::atomic<std::uint64_t> version_{0};
     alignas(64) mutable std::mutex mutex_;
     std::shared_ptr<const MembershipState> state_;
+    std::vector<UniqueAddress> silent_;
 };
 
 } // namespace muster

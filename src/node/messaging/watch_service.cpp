@@ -75,6 +75,11 @@ void WatchService::on_published(const MembershipState& state, std::span<const Cl
     tell_watchers(std::move(told));
 }
 
+void WatchService::on_silent_members() {
+    watches_.set_silent(port_->published.silent(), *port_->published.state(), runtime_.monotonic_now());
+    tell_watchers({});
+}
+
 /// Also sets the timer anew, since every input may have changed when it is due.
 void WatchService::tell_watchers(std::vector<Watches::Told> told) {
     const Instant next = is_stopped_ ? Instant::max() : watches_.next().value_or(Instant::max());
@@ -309,6 +314,7 @@ void WatchService::tend_actor_watches() {
             actor_watch_repeats_ = false;
             actor_watches_.repeat([this](const UniqueAddress& node) {
                 return !is_credibly_accused(*port_->published.state(), node) &&
+                       !port_->published.is_silent(node) &&
                        !transport::has_waiting_watch_messages(port_->node.transport->route(node.address()));
             });
             tend_actor_watches();

@@ -27,6 +27,8 @@ public:
     void watch_node(std::shared_ptr<Watch> watch);
 
     void on_published(const MembershipState& state, std::span<const ClusterEvent> events);
+    /// PublishedState::silent() has changed.
+    void on_silent_members();
     /// A handshake has named `peer`.
     void on_connected(const UniqueAddress& peer);
     void on_ended(const UniqueAddress& peer) { pending_.on_ended(peer); }

@@ -16,8 +16,7 @@ void Watches::add(std::shared_ptr<Watch> watch, const MembershipState& state, In
     }
     if (count_ >= look_at_) forget_ended();
     const auto [subject, is_new] = subjects_.try_emplace(watch->node);
-    if (is_new && is_credibly_accused_excluding_downed(state, watch->node))
-        subject->second.unreachable_since = now;
+    if (is_new && is_unreachable(state, watch->node)) subject->second.unreachable_since = now;
     subject->second.watches.push_back(std::move(watch));
     ++count_;
 }
@@ -53,10 +52,19 @@ void Watches::on_published(const MembershipState& state, std::span<const Cluster
     if (may_differ) look_who_is_unreachable(state, now);
 }
 
+void Watches::set_silent(std::vector<UniqueAddress> members, const MembershipState& state, Instant now) {
+    silent_ = std::move(members);
+    look_who_is_unreachable(state, now);
+}
+
+bool Watches::is_unreachable(const MembershipState& state, const UniqueAddress& node) const {
+    return is_credibly_accused_excluding_downed(state, node) || std::ranges::binary_search(silent_, node);
+}
+
 /// UnreachableMember tells of the own data center only (protocol.md §14.1), so the state is asked.
 void Watches::look_who_is_unreachable(const MembershipState& state, Instant now) {
     for (auto& [node, subject] : subjects_) {
-        if (!is_credibly_accused_excluding_downed(state, node))
+        if (!is_unreachable(state, node))
             subject.unreachable_since.reset();
         else if (!subject.unreachable_since)
             subject.unreachable_since = now;

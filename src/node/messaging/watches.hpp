@@ -43,6 +43,8 @@ public:
     /// `events` led to `state`.
     void on_published(const MembershipState& state, std::span<const ClusterEvent> events, Instant now,
                       std::vector<Told>& out);
+    /// These members count as unreachable too. They are sorted.
+    void set_silent(std::vector<UniqueAddress> members, const MembershipState& state, Instant now);
     void on_time(Instant now, std::vector<Told>& out);
     /// This node has stopped: who watches it is told, all others are forgotten.
     void close(const UniqueAddress& self, std::vector<Told>& out);
@@ -55,11 +57,13 @@ private:
         std::optional<Instant> unreachable_since;
         std::vector<std::shared_ptr<Watch>> watches;
     };
+    bool is_unreachable(const MembershipState& state, const UniqueAddress& node) const;
     void look_who_is_unreachable(const MembershipState& state, Instant now);
     void remove(std::map<UniqueAddress, Subject>::iterator subject, std::vector<Told>& out);
     void forget_ended();
 
     std::map<UniqueAddress, Subject> subjects_;
+    std::vector<UniqueAddress> silent_;
     std::size_t count_ = 0;    ///< of watches, ended ones among them
     std::size_t look_at_ = 64; ///< the count at which ended ones are forgotten
 };
