@@ -81,6 +81,17 @@ TEST(CombinedScenario, DrawsLargeClustersAndCutsBetweenZonesAlsoOnStallingMachin
     EXPECT_EQ(beside_cut, (std::set{Kind::Partition, Kind::Stutter, Kind::Overload}));
 }
 
+TEST(CombinedScenario, DrawsCutsAndPausesOfSitesWithUnmonitoredMembers) {
+    std::set<Kind> kinds;
+    for (std::uint64_t seed = 48; seed <= 1000; seed += 50) {
+        const Scenario s = Scenario::named("combined", 30, seed).value();
+        EXPECT_EQ(s.data_centers, 2U);
+        EXPECT_GT(s.nodes / 2, MultiDcSettings{}.cross_dc_connections);
+        kinds.insert(s.faults.front().kind);
+    }
+    EXPECT_EQ(kinds, (std::set{Kind::Partition, Kind::Pause}));
+}
+
 TEST(CombinedScenario, ReportsWhetherTheFaultsHaveExcusedAWholeSite) {
     EXPECT_FALSE(run(orchestrated({{15s, Kind::Crash, {3, 4}, {}, 1s, 0}})).is_excused);
     EXPECT_TRUE(run(orchestrated({{15s, Kind::Crash, {2, 3, 4}, {}, 1s, 0}})).is_excused);

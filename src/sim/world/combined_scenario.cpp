@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
+#include <muster/cluster/protocol/settings.hpp>
 #include <muster/cluster/sbr/settings.hpp>
 #include <muster/sim/random.hpp>
 #include <numeric>
@@ -163,6 +164,14 @@ public:
         Nodes most = site(random_.below(2));
         most.resize(most.size() / 2 + 1);
         add(Kind::Partition, most, {60s, 130s});
+    }
+    void site_cut() { add(Kind::Partition, site(random_.below(2)), {45s, 70s}); }
+    /// The first members of a site freeze. They are usually the oldest, which the other site monitors.
+    void monitored_frozen() {
+        Nodes first = site(random_.below(2));
+        std::ranges::sort(first);
+        first.resize(MultiDcSettings{}.cross_dc_connections);
+        add(Kind::Pause, first, {20s, 40s});
     }
     /// Both sites have a rolling restart while the link between them is down.
     void restarts_across_cut() {
@@ -562,6 +571,25 @@ constexpr std::array all_conditions{
               .sites = Sites::One},
 };
 
+/// Each site has more members than the other one monitors. These conditions have seeds of their own, so that
+/// the recorded seeds keep their meaning.
+constexpr std::size_t large_sites_nodes_min = 14;
+constexpr std::array large_site_conditions{
+    Condition{.name = "site-cut",
+              .draw = &ConditionDrawing::site_cut,
+              .nodes_min = large_sites_nodes_min,
+              .sites = Sites::Two,
+              .is_last = true},
+    Condition{.name = "monitored-frozen",
+              .draw = &ConditionDrawing::monitored_frozen,
+              .weight = rare,
+              .nodes_min = large_sites_nodes_min,
+              .sites = Sites::Two,
+              .is_last = true},
+};
+
+bool has_large_sites(const Scenario& s) { return s.nodes >= large_sites_nodes_min && s.seed % 50 == 48; }
+
 bool follows_guide(const Scenario& s) { return s.seed % 3 == 1; }
 
 void use_default_settings(Scenario& s) {
@@ -722,20 +750,25 @@ void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
 
 } // namespace
 
-void draw_combined(Scenario& scenario) { draw_combined_from(scenario, all_conditions); }
+void draw_combined(Scenario& scenario) {
+    if (has_large_sites(scenario)) return draw_combined_from(scenario, large_site_conditions);
+    draw_combined_from(scenario, all_conditions);
+}
 
 result<Scenario> with_combined_conditions(Scenario scenario, std::string_view list) {
+    std::vector<Condition> known(all_conditions.begin(), all_conditions.end());
+    known.insert(known.end(), large_site_conditions.begin(), large_site_conditions.end());
     std::vector<Condition> allowed;
     for (std::size_t from = 0; from <= list.size();) {
         const std::string_view name = list.substr(from, list.find(',', from) - from);
         from += name.size() + 1;
         const std::size_t before = allowed.size();
-        for (const Condition& condition : all_conditions)
+        for (const Condition& condition : known)
             if (name == condition.name) allowed.push_back(condition);
         if (allowed.size() != before) continue;
 
         std::string advice = "valid names:";
-        for (const Condition& condition : all_conditions) advice += fmt::format(" {}", condition.name);
+        for (const Condition& condition : known) advice += fmt::format(" {}", condition.name);
         return Error{Errc::not_found, fmt::format("condition '{}'", name), std::move(advice)};
     }
     draw_combined_from(scenario, allowed);

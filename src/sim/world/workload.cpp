@@ -10,6 +10,7 @@
 #include "service/feed_workload.hpp"
 #include "service/member_workload.hpp"
 #include "service/singleton_workload.hpp"
+#include "service/site_workload.hpp"
 #include "service/watch_workload.hpp"
 #include "shards/expectations.hpp"
 #include "shards/workload.hpp"
@@ -34,6 +35,8 @@ Workloads make_workloads(World& world, const Scenario& scenario, const Replicas&
     if (scenario.feed) all.push_back(make_feed_workload(world, members->excuses()));
     if (scenario.watches) all.push_back(make_watch_workload(world, members->excuses()));
     if (scenario.singleton) all.push_back(make_singleton_workload(world, scenario, members->excuses()));
+    if (scenario.data_centers > 1 && scenario.faults.size() == 1)
+        all.push_back(make_site_workload(world, members->excuses()));
     all.push_back(std::move(members));
     return all;
 }
