@@ -225,6 +225,8 @@ void add_joining(Settings& s, Draft& d) {
           "Runs coordinated shutdown when this node is downed.");
     s.add("phase-timeout", phase_timeouts(daemon), "Timeouts of shutdown phases, such as service-stop=5s.")
         .known_as("coordinated-shutdown.phases.");
+    s.add("flush-on-leave", boolean(daemon.flush_on_leave),
+          "A leaving node stays a member while its queued tells are being confirmed.");
     s.add("transport-shutdown-timeout", duration(daemon.transport_shutdown_timeout, 1ms),
           "Time for sending the last messages at shutdown.");
     s.add("quarantine-removed-after", duration(c.quarantine_removed_node_after, 1ms),

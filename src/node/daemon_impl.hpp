@@ -18,6 +18,7 @@
 #include "removal/service.hpp"
 #include "service_state.hpp"
 #include "shutdown/graceful_leave.hpp"
+#include "shutdown/leave_flush.hpp"
 #include "transport/node_interface.hpp"
 #include "wire/archive_losses.hpp"
 #include <deque>
@@ -274,6 +275,8 @@ private:
     std::shared_ptr<ShutdownRunner> make_shutdown();
     void add_own_shutdown_tasks();
     bool ends_gracefully() const;
+    void flush_as_member(UniqueFunction<void()> done);
+    void finish_leave_flush();
     void stop_intake();
     void finish_accepted_work(UniqueFunction<void()> done);
     void close_transport(UniqueFunction<void()> done);
@@ -349,6 +352,8 @@ private:
     bool may_rejoin_ = true; ///< no shutdown was requested for another reason than Downed
     const std::shared_ptr<Drain> drain_ = std::make_shared<Drain>(runtime_, messaging_);
     MemberDrain member_drain_{runtime_, messaging_};
+    std::shared_ptr<LeaveFlush> leave_flush_; ///< with flush_on_leave, from the start of a graceful end
+    Instant leave_flush_ends_by_ = Instant::max();
     Instant flush_ends_by_ = Instant::max(); ///< in time for the exit deadline
     bool is_abandoned_ = false;              ///< the shutdown began because the handle was destroyed
     std::optional<Instant> core_stopped_at_;

@@ -16,6 +16,11 @@ constexpr std::chrono::milliseconds stranger_shutdown_timeout{250};
 constexpr std::chrono::milliseconds last_tells_time_min{250};
 /// The drain leaves this much of the time to an exit deadline, or a quarter if that is less.
 constexpr std::chrono::milliseconds exit_reserve_max = 2 * last_tells_time_min;
+/// The flush of a leave ends this long before an exit deadline, or after half of the time if that is later.
+/// The removal and the last phases have yet to follow.
+constexpr std::chrono::seconds leave_flush_exit_reserve{5};
+/// It also ends this long before its phase does, whose timeout may cut the shutdown short.
+constexpr std::chrono::milliseconds leave_flush_phase_reserve{100};
 
 /// From the node's removal. It leaves time for the flush before the peers quarantine the node.
 std::chrono::milliseconds drain_time_max(const DaemonConfig& config) {
@@ -101,6 +106,9 @@ void Daemon::add_own_shutdown_tasks() {
             metadata_->before_exit(std::move(confirm));
         });
     });
+    if (config_.flush_on_leave)
+        shutdown_->add_task(ShutdownPhase::ClusterExiting, "muster.flush",
+                            [this](TaskDone done) { flush_as_member(std::move(done)); });
     shutdown_->add_task(ShutdownPhase::BeforeActorSystemTerminate, "muster.drain",
                         [this](TaskDone done) { finish_accepted_work(std::move(done)); });
     shutdown_->add_task(ShutdownPhase::ActorSystemTerminate, "transport",
@@ -123,6 +131,11 @@ void Daemon::begin_shutdown(ShutdownReason reason) {
         snapshot_.shutdown_reason = reason;
     }
     runtime_.log().info("node.shutdown.begins", {}, {{"reason", std::string(to_string(reason))}});
+    const bool is_leave = reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
+    if (config_.flush_on_leave && is_leave && transport_control_ != nullptr) {
+        leave_flush_ = std::make_shared<LeaveFlush>(runtime_, *transport_control_);
+        leave_flush_->mark(); // a peer may be removed before the wait begins
+    }
     shutdown_->start(reason);
 }
 
@@ -138,6 +151,8 @@ void Daemon::set_exit_deadline(Instant deadline) {
     drain_->end_by(deadline - reserve);
     flush_ends_by_ = deadline - reserve / 2;
     member_drain_.end_by(deadline - (deadline - runtime_.monotonic_now()) / 2); // the leave has yet to end
+    leave_flush_ends_by_ =
+        deadline - std::min<Duration>((deadline - runtime_.monotonic_now()) / 2, leave_flush_exit_reserve);
 }
 
 void Daemon::abandon() {
@@ -151,6 +166,28 @@ void Daemon::abandon() {
 bool Daemon::ends_gracefully() const {
     const ShutdownReason reason = end_reason();
     return !is_abandoned_ && (reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving);
+}
+
+void Daemon::flush_as_member(UniqueFunction<void()> done) {
+    if (!leave_flush_) return done();
+    const auto has_time = [this] {
+        const Instant end =
+            std::min(leave_flush_ends_by_, shutdown_->phase_ends_at() - leave_flush_phase_reserve);
+        return ends_gracefully() && core_.is_joined() && !core_.is_stopped() &&
+               shutdown_->phase() == ShutdownPhase::ClusterExiting && runtime_.monotonic_now() < end;
+    };
+    leave_flush_->mark(); // another task may use up the phase
+    // The other tasks hand work over, and so may send.
+    shutdown_->after_other_tasks([this, has_time, done = std::move(done)]() mutable {
+        leave_flush_->start({has_time, replies()->watch_waiting(), std::move(done)});
+    });
+}
+
+void Daemon::finish_leave_flush() {
+    if (!leave_flush_) return;
+    std::optional<Error> error = leave_flush_->finish();
+    const std::scoped_lock lock{services_.mutex};
+    services_.flush_error = std::move(error);
 }
 
 bool Daemon::drains_as_member() const {
@@ -203,7 +240,11 @@ void Daemon::close_transport(UniqueFunction<void()> done) {
     // deadline.
     const Instant now = runtime_.monotonic_now();
     const Instant earliest = std::max(now, drain_->began_at().value_or(now) + timeout);
-    const Instant deadline = std::clamp(flush_ends_by_, earliest, now + timeout);
+    Instant deadline = std::clamp(flush_ends_by_, earliest, now + timeout);
+    // The tells have had their time already, and only a transport that closes in time counts the rest.
+    if (leave_flush_ && shutdown_->phase())
+        deadline = std::max(now, std::min({deadline, flush_ends_by_,
+                                           shutdown_->phase_ends_at() - leave_flush_phase_reserve}));
     const Duration patience = deadline - now;
     auto closed = [weak = weak_from_this(), deadline, done = std::move(done)]() mutable {
         const auto self = weak.lock();

@@ -54,6 +54,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     publication_timer_.cancel(runtime_);
     loop_monitor_.stop();
     leave_->stop();
+    finish_leave_flush();
     lease_->stop();
     removal_->stop();
     ended_ = true;

@@ -19,6 +19,7 @@ struct ServiceState {
     std::recursive_mutex mutex; ///< of everything below; making an object may ask for another
     std::map<std::string, std::weak_ptr<void>, std::less<>> objects;
     std::optional<Error> leave_error;
+    std::optional<Error> flush_error; ///< of LeaveFlush::finish()
     std::uint64_t last_number = 0;
     std::map<std::string, UniqueFunction<void()>> exit_reports;
     std::function<void()> on_silent_members;

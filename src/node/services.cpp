@@ -116,7 +116,7 @@ bool NodeServices::poll_member_drain() const { return daemon_->poll_member_drain
 bool NodeServices::has_leave_failed() const {
     ServiceState& state = daemon_->services();
     const std::scoped_lock lock{state.mutex};
-    return state.leave_error.has_value();
+    return state.leave_error || state.flush_error;
 }
 
 void NodeServices::on_exit(const std::string& name, UniqueFunction<void()> report) const {

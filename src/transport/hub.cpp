@@ -71,6 +71,10 @@ bool HubControl::send_frame(const wire::ServiceFrame& frame, const UniqueAddress
 std::optional<Errc> HubControl::shortage() { return hub_.shortage(); }
 
 std::shared_ptr<wire::ExcessBudget> HubControl::excess_budget() const { return hub_.budgets->excess; }
+void HubControl::mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) {
+    hub_.mark_tells(report, lane);
+}
+
 void HubControl::stop_intake() {
     if (!hub_.is_intake_stopped) hub_.sessions().stop_intake();
 }
@@ -118,6 +122,11 @@ void Hub::serve(ReportTarget& node, std::shared_ptr<RemoteMessageSink> s) {
     acceptor_.start();
     for (const auto& association : table_.all())
         if (!association->dormant()) association->kick();
+}
+
+void Hub::mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) {
+    for (const auto& association : table_.all())
+        if (association->address() != identity.address()) association->mark_tells(report, lane);
 }
 
 PeerTraffic Hub::traffic(const Address& peer) {

@@ -58,6 +58,7 @@ public:
     bool owes_reply(std::size_t /*loop*/) const override { return false; }
     void when_settled(UniqueFunction<void()> action) override { action(); }
     void after_replies(const Address& /*peer*/, UniqueFunction<void()> action) override { action(); }
+    void mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) override;
 
 private:
     Hub& hub_;
@@ -91,6 +92,8 @@ public:
 
     PeerTraffic traffic(const Address& peer); ///< any thread
     std::optional<Errc> shortage() { return acceptor_.shortage(); }
+    /// As TransportControl::mark_tells(), for the peers of this Hub.
+    void mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane);
     /// As Guard::hear_knocks() asks, for the peers of this Hub.
     bool answers_knock(const wire::Token& held, const wire::Token& challenge);
 

@@ -8,6 +8,7 @@
 #include "base/dropped_asks.hpp"
 #include "loop_receiver.hpp"
 #include "wire/service_frames.hpp"
+#include "wire/session_frames.hpp"
 #include <muster/cluster/failure/local_health.hpp>
 
 namespace muster::wire {
@@ -15,6 +16,8 @@ struct ExcessBudget;
 }
 
 namespace muster::transport {
+
+class FlushReport;
 
 /// The receiver of one wire::ServiceFrame. `fields` are the bytes after the frame's number, and are valid
 /// during the call.
@@ -67,6 +70,11 @@ public:
     /// inside this call. The actions for one peer keep their order. They are dropped if the transport stops
     /// first.
     virtual void after_replies(const Address& peer, UniqueFunction<void()> action) = 0;
+
+    /// Marks the tells to peers that are unconfirmed in `lane` now, or wait for room there. From
+    /// when_settled() on, `report` says what becomes of them. A further call moves the marks, and must pass
+    /// the same report.
+    virtual void mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) = 0;
 
 protected:
     ~TransportControl() = default;

@@ -29,7 +29,7 @@ enum class ExitCode : std::uint8_t {
     JoinUnsuccessful = 5, ///< no seed admitted it
     Incompatible = 6,     ///< its settings differ from the cluster's
     Deadline = 7,         ///< did not stop within exit-deadline, or worker-timeout before a restart
-    LeaveUnfinished = 8,  ///< could not leave in time and marked itself Down, or lost shard state
+    LeaveUnfinished = 8,  ///< could not leave in time and marked itself Down, or lost shard state or tells
     IncarnationSpent = 9, ///< its counters reached their limit; start it again
 };
 

@@ -375,6 +375,26 @@ void Replies::send_notice(const Address& to, Tell notice) {
     });
 }
 
+std::function<bool()> Replies::watch_waiting() const {
+    std::vector<std::weak_ptr<Waiting>> watched;
+    {
+        const std::scoped_lock lock{mutex_};
+        for (const auto& [lane, queues] : queues_) {
+            if (lane.second != Lane::Reply) continue;
+            for (const auto& [size_class, queue] : queues.by_size_class)
+                watched.insert(watched.end(), queue.line.begin(), queue.line.end());
+        }
+    }
+    return [this, watched = std::move(watched)]() mutable {
+        for (; !watched.empty(); watched.pop_back()) {
+            const WaitingPtr waiting = watched.back().lock();
+            const std::scoped_lock lock{mutex_};
+            if (waiting && waiting->place) return true;
+        }
+        return false;
+    };
+}
+
 void Replies::flush(Duration timeout, UniqueFunction<void()> done) {
     on_flushed_ = std::move(done);
     std::unique_lock lock{mutex_};

@@ -49,6 +49,9 @@ public:
     /// Fails an ask that gets no reply. Pauses nothing.
     void reject(const Address& to, std::string_view ask_path, AskFailure failure, std::string_view cause);
 
+    /// Returns a function that says whether any of the replies that wait for the reply lane now still does.
+    /// It must not outlive this object.
+    std::function<bool()> watch_waiting() const;
     /// Calls `done` once no reply waits; those left after `timeout` fail. Later replies do not wait.
     /// Runtime's thread.
     void flush(Duration timeout, UniqueFunction<void()> done);

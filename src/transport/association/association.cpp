@@ -310,7 +310,11 @@ void Association::drop_tells(Counted cause) {
             return queue.drop_and_report(DroppedAsks::Reason::Refused);
         return queue.drop_queued(); // at a quarantine or a shutdown, the node fails its asks itself
     };
-    if (!outgoing_.session.exists()) return context_.counters.of(cause).add(tells().sum(drop));
+    if (!outgoing_.session.exists()) {
+        const std::size_t dropped = tells().sum(drop);
+        context_.counters.of(cause).add(dropped);
+        return outgoing_.session.note_dropped(dropped);
+    }
     if (cause == Counted::tells_unreachable) return; // a session has session_timeout
     outgoing_.session.end(cause == Counted::tells_shutdown ? SessionEnd::Reason::Shutdown
                                                            : SessionEnd::Reason::Removed,

@@ -70,6 +70,10 @@ public:
     void expect(const UniqueAddress& node);
     /// This node got another uid: reconnects under it.
     void renew();
+    /// As TransportControl::mark_tells().
+    void mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) {
+        outgoing_.session.mark_tells(report, address_, lane);
+    }
     /// Answers NoRoute from now on; run() flushes and ends.
     void shut_down();
     /// Drops what a shutdown has left.

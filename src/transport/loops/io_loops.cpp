@@ -307,6 +307,12 @@ void IoLoops::on_probe_reply() {
 
 // --- the end
 
+void IoLoops::mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) {
+    for (std::size_t loop = 0; loop < loops_.size(); ++loop)
+        post_and_settle(
+            loop, [report, lane](LoopHub& hub) { hub.mark_tells(report, lane); }, [] {});
+}
+
 void IoLoops::stop_intake() {
     if (home_.is_intake_stopped) return;
     home_.sessions().stop_intake();

@@ -56,6 +56,7 @@ public:
     bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
                     std::span<const std::byte> fields) override;
     void stop_intake() override;
+    void mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) override;
     std::optional<Errc> shortage() override { return home_.shortage(); }
     std::shared_ptr<wire::ExcessBudget> excess_budget() const override { return home_.budgets->excess; }
     std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }

@@ -5,6 +5,7 @@
 #include "base/invariants.hpp"
 #include "link_pace.hpp"
 #include "send_quantum.hpp"
+#include "session_flush.hpp"
 #include <fmt/format.h>
 #include <muster/ensure.hpp>
 
@@ -127,6 +128,7 @@ std::size_t OutboundSession::collect(SendBatch& batch, std::uint64_t ticket) {
     }
     if (stream_->first_lane == first && needs_keepalive(context_.now()))
         add_segment(wire::Lane::Ordinary, batch);
+    update_flush();
     return tells;
 }
 
@@ -145,8 +147,9 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
     // released together, so in the small priority lane a delivered tell would keep its room for too long.
     SendQuantum* const quantum = stream_->quantum.get();
     const bool takes_only_room = queue.large().any() || lane == wire::Lane::Priority || quantum != nullptr;
-    const std::size_t step = quantum ? quantum->bytes() : refill_bytes_max;
+    std::size_t step = quantum ? quantum->bytes() : refill_bytes_max;
     if (quantum) queue.outbox().set_quantum(*quantum);
+    if (flush_) step = flush_->limit(lane, step);
     const LaneQueue::Taken taken =
         queue.take(stream_->parts, takes_only_room ? std::min(stream_->sender.room(lane), step) : step);
     if (taken.bytes == 0) return 0;
@@ -205,6 +208,7 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
     if (!attached_) return std::nullopt;
     if (const auto* const closed = std::get_if<wire::LaneClosed>(&frame); closed && stream_) {
         stream_->sender.note_closed(closed->lane);
+        update_flush();
         return std::nullopt;
     }
     const std::uint64_t progress = stream_ ? stream_->sender.progress() : 0;
@@ -226,9 +230,10 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
         queue->outbox().set_text_credit(ack->text_credit);
     if (stream_->sender.progress() != progress) {
         progressed_ = true;
-        checked_at_.reset();
+        checked_at_ = Instant::min();
     }
     for (const wire::Lane lane : wire::all_lanes) release(lane, stream_->sender.consumed(lane));
+    update_flush();
     if (queues_.is_paced()) pace(frame);
     if (!ack) return std::nullopt;
     settle(ack->lane);
@@ -311,10 +316,11 @@ void OutboundSession::release(wire::Lane lane, std::uint64_t consumed) {
 
 bool OutboundSession::has_expired(Instant now) {
     if (!exists() || !has_tells()) {
-        checked_at_.reset();
+        checked_at_ = Instant::min();
         return false;
     }
-    waited_ = checked_at_ ? waited_ + std::min(now - *checked_at_, check_gap_max) : Duration{};
+    waited_ =
+        checked_at_ != Instant::min() ? waited_ + std::min(now - checked_at_, check_gap_max) : Duration{};
     checked_at_ = now;
     return waited_ >= context_.options.session_timeout;
 }
@@ -333,7 +339,7 @@ void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
     stream_.reset();
     reset_account();
     attached_ = false;
-    if (reason != SessionEnd::Reason::Lost) checked_at_.reset();
+    if (reason != SessionEnd::Reason::Lost) checked_at_ = Instant::min();
     if (unsent == Unsent::All)
         context_.counters.tells_refused_no_route.add(queues_.drop_paused_tells(TellResult::NoRoute));
     queues_.set_pause_rules({});
@@ -374,6 +380,7 @@ SessionAccount::Loss OutboundSession::drop(wire::Lane lane, SessionEnd::Reason r
 }
 
 void OutboundSession::report(SessionEnd::Reason reason, std::uint64_t tells) {
+    note_dropped(tells);
     if (tells == 0) return;
     context_.counters.sessions_ended.add();
     context_.counters.tells_unconfirmed.add(tells);
@@ -383,6 +390,25 @@ void OutboundSession::report(SessionEnd::Reason reason, std::uint64_t tells) {
                             {"reason", std::string{to_string(reason)}},
                             {"unconfirmed", fmt::to_string(tells)}});
     context_.report({peer_, reason, tells});
+}
+
+// --- the flush of a leave
+
+void OutboundSession::mark_tells(const std::shared_ptr<FlushReport>& report, const Address& peer,
+                                 wire::Lane lane) {
+    if (!flush_) flush_ = std::make_unique<SessionFlush>(report, peer, queues_);
+    flush_->mark(lane, context_.now());
+    update_flush();
+}
+
+void OutboundSession::note_dropped(std::uint64_t tells) {
+    if (flush_) flush_->on_dropped(tells);
+    update_flush();
+}
+
+void OutboundSession::update_flush() {
+    if (flush_) [[unlikely]]
+        flush_->update(sender(), context_.now());
 }
 
 // --- invariants

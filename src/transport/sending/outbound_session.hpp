@@ -14,6 +14,9 @@
 
 namespace muster::transport {
 
+class FlushReport;
+class SessionFlush;
+
 /// Holds a SessionSender only from the first tell until a connection ends with everything confirmed.
 /// Runtime's thread.
 class OutboundSession {
@@ -48,6 +51,11 @@ public:
     /// Whether collect() would add a keepalive.
     bool needs_keepalive(Instant now) const noexcept;
 
+    /// As TransportControl::mark_tells(), for the tells to `peer`.
+    void mark_tells(const std::shared_ptr<FlushReport>& report, const Address& peer, wire::Lane lane);
+    /// Tells were given up, in a session or before there was one.
+    void note_dropped(std::uint64_t tells);
+
     /// Whether tells to this address belong to a session.
     bool exists() const noexcept { return !peer_.is_unknown(); }
     /// Whether tells were sent and are not confirmed, or a recipient is paused. Only the peer can end either,
@@ -72,6 +80,7 @@ private:
     void pace(const wire::SessionFrame& frame);
     void settle(wire::Lane lane);
     void reset_account();
+    void update_flush();
     SessionAccount::Loss drop(wire::Lane lane, SessionEnd::Reason reason, Unsent unsent);
     std::vector<Slice> unconfirmed_frames(wire::Lane lane) const;
     void report(SessionEnd::Reason reason, std::uint64_t tells);
@@ -89,8 +98,9 @@ private:
     std::shared_ptr<SessionAccount> account_; ///< while the session exists()
     bool attached_ = false;
     bool progressed_ = false;
-    Duration waited_{}; ///< with tells, since the last progress
-    std::optional<Instant> checked_at_;
+    Duration waited_{};                   ///< with tells, since the last progress
+    Instant checked_at_ = Instant::min(); ///< the minimum if no check has found tells since then
+    std::unique_ptr<SessionFlush> flush_; ///< null until mark_tells()
 };
 
 } // namespace muster::transport

@@ -479,6 +479,12 @@ Outbox::Progress Outbox::progress() const {
     return current_progress();
 }
 
+Outbox::Progress Outbox::end_piece() {
+    const std::scoped_lock lock{mutex_};
+    seal_tail();
+    return current_progress();
+}
+
 Outbox::Progress Outbox::current_progress() const noexcept {
     return {.accepted = accepted_bytes(),
             .taken = taken_bytes_,

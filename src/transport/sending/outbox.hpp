@@ -236,6 +236,8 @@ public:
         }
     };
     Progress progress() const;
+    /// The same, and lets take() stop exactly at `accepted`.
+    Progress end_piece();
     /// The same for a tell to `recipient`. If it is fair, `accepted` and `waited` cover only that tell's
     /// flow.
     Progress progress_of(std::string_view recipient) const;

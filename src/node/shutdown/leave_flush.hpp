@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// LeaveFlush: with flush-on-leave, keeps a leaving node a member while its tells are being confirmed
+/// (sessions.md, The flush of a leave).
+///
+/// The wait is for marked tells only, so a stream that goes on does not prolong it. The marks outlast the
+/// wait, because the transport goes on sending until it closes. Only then is the outcome known.
+#include "net/timer_slot.hpp"
+#include "transport/flush_report.hpp"
+#include "transport/node_interface.hpp"
+#include <functional>
+#include <memory>
+#include <optional>
+
+namespace muster {
+
+/// The Runtime's thread.
+class LeaveFlush : public std::enable_shared_from_this<LeaveFlush> {
+public:
+    /// The wait ends when no lane with marked tells has made progress for this long.
+    static constexpr std::chrono::seconds stall_max{3};
+
+    struct Wait {
+        std::function<bool()> has_time;
+        /// As Replies::watch_waiting(). Those replies are accepted, but the transport does not have them yet.
+        std::function<bool()> has_waiting_replies;
+        UniqueFunction<void()> done;
+    };
+
+    /// `transport` must live until finish().
+    LeaveFlush(net::Runtime& runtime, transport::TransportControl& transport)
+        : runtime_(runtime), transport_(transport) {}
+
+    /// The loss of a tell that is unconfirmed now will fail the leave.
+    void mark();
+    /// Marks, and waits for the marked tells. Call it once.
+    void start(Wait wait);
+    /// After the transport has closed. Logs and returns the error of the leave, if marked tells were given
+    /// up.
+    std::optional<Error> finish();
+
+private:
+    void mark(wire::Lane lane);
+    void poll();
+
+    net::Runtime& runtime_;
+    transport::TransportControl& transport_;
+    const std::shared_ptr<transport::FlushReport> report_ = std::make_shared<transport::FlushReport>();
+    std::size_t pending_marks_ = 0; ///< on their way to the I/O loops
+    Wait wait_;
+    Instant active_at_{}; ///< the start, or the latest progress of any lane
+    net::TimerSlot timer_;
+};
+
+} // namespace muster

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "session_flush.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace muster::transport {
+
+void SessionFlush::mark(wire::Lane lane, Instant now) {
+    LaneQueue* const queue = queues_.find(lane);
+    if (queue == nullptr) return;
+    std::optional<Mark>& mark = marks_[lane];
+    mark = Mark{.outbox = queue->outbox().end_piece(),
+                .large_calls = queue->large().calls(),
+                .progress_at = mark ? mark->progress_at : now,
+                .consumed = mark ? mark->consumed : 0};
+    if (mark->outbox.admitted == mark->outbox.waited) mark->position = mark->outbox.accepted;
+}
+
+bool SessionFlush::is_confirmed(Mark& mark, wire::Lane lane, const SessionSender* sender) const {
+    LaneQueue& queue = *queues_.find(lane);
+    if (!mark.position) mark.position = queue.outbox().end_of_waited(mark.outbox.waited);
+    if (!mark.tells && mark.position && queue.outbox().progress().has_passed(*mark.position) &&
+        queue.large().has_taken(mark.large_calls))
+        mark.tells = sender ? sender->tells(lane) : 0;
+    // Without a sender, all that was taken is confirmed or was reported as dropped.
+    return mark.tells && (!sender || sender->confirmed(lane) >= *mark.tells);
+}
+
+void SessionFlush::update(const SessionSender* sender, Instant now) {
+    Instant latest = Instant::min();
+    for (const wire::Lane lane : wire::all_lanes) {
+        std::optional<Mark>& mark = marks_[lane];
+        if (mark && is_confirmed(*mark, lane, sender)) mark.reset();
+        if (!mark || (sender && sender->is_closed(lane))) continue;
+
+        const std::uint64_t consumed = sender ? sender->consumed(lane) : 0;
+        if (std::exchange(mark->consumed, consumed) < consumed) mark->progress_at = now;
+        latest = std::max(latest, mark->progress_at);
+    }
+    if (std::exchange(reported_, latest) != latest) report_->set_progress(peer_, latest);
+}
+
+void SessionFlush::on_dropped(std::uint64_t tells) {
+    if (tells == 0) return;
+    const auto is_marked = [this](wire::Lane lane) { return marks_[lane].has_value(); };
+    report_->add_unconfirmed(tells, std::ranges::any_of(wire::all_lanes, is_marked));
+}
+
+std::size_t SessionFlush::limit(wire::Lane lane, std::size_t bytes_max) const {
+    const std::optional<Mark>& mark = marks_[lane];
+    if (!mark || !mark->position) return bytes_max;
+    const std::uint64_t taken = queues_.find(lane)->outbox().progress().taken;
+    return taken < *mark->position ? std::min<std::uint64_t>(bytes_max, *mark->position - taken) : bytes_max;
+}
+
+} // namespace muster::transport

@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: Apache-2.0
+/// With flush-on-leave, a leave delivers the tells that it has accepted, or says how many it has not.
+#include "node/common/exit_deadline.hpp"
+#include <boost/asio/io_context.hpp>
+#include <gtest/gtest.h>
+#include <muster/node/responder.hpp>
+#include <muster/sim/world.hpp>
+
+namespace muster::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// The parameter turns on fair queues and I/O loops. The receiver needs 5 ms for a tell.
+class FlushOnLeave : public testing::TestWithParam<bool> {
+protected:
+    static constexpr std::size_t bystander = 0;
+    static constexpr std::size_t receiver = 1;
+    static constexpr std::size_t leaver = 2;
+
+    void SetUp() override {
+        options.links.delay.min = options.links.delay.max = 5ms;
+        options.config.daemon.flush_on_leave = true;
+        options.config.transport.fair_queues = GetParam();
+        options.config.transport.io_loops = GetParam() ? 2 : 0;
+    }
+    void start() {
+        world.emplace(options).start_all();
+        ASSERT_TRUE(world->run_until_agreed(30s));
+        const auto work = [this](const Delivery&) {
+            (*world)[receiver].runtime->spend(5ms);
+            ++handled;
+        };
+        node(receiver).receive("/user/slow", work).value().detach();
+        node(receiver).receive("/user/quick", [](const Delivery&) {}).value().detach();
+        node(leaver)
+            .on_session_ended([this](const SessionEnd& end) { unconfirmed += end.unconfirmed; })
+            .detach();
+        slow = node(receiver).actor("/user/slow");
+        world->run_for(1s);
+    }
+    Node& node(std::size_t at) { return *(*world)[at].node; }
+    void send(int count, std::size_t bytes = 1000) {
+        const std::string body(bytes, 'x');
+        for (int i = 0; i < count; ++i) node(leaver).async_tell(slow, text(body), [](const result<void>&) {});
+    }
+    /// Twice as fast as the receiver, beside sparse tells that may overtake.
+    void stream() {
+        if (!(*world)[leaver].running()) return;
+        send(20);
+        static_cast<void>(node(leaver).tell(node(receiver).actor("/user/quick"), text("x")));
+        world->after(50ms, [this] { stream(); });
+    }
+    void leave() {
+        const Instant began = world->now();
+        node(leaver).add_shutdown_task(ShutdownPhase::ClusterExitingDone, "test",
+                                       [this, began](UniqueFunction<void()> done) {
+                                           stayed = world->now() - began;
+                                           handled_as_member = handled;
+                                           done();
+                                       });
+        node(leaver).async_leave(
+            [this](const result<void>& left) { error = left ? "" : left.error().advice; });
+        ASSERT_TRUE(world->run_until([this] { return !(*world)[leaver].running(); }, 120s));
+        took = world->now() - began;
+        EXPECT_TRUE((*world)[bystander].running());
+    }
+    void expect_number_of_unconfirmed(std::uint64_t sent) {
+        EXPECT_EQ(error, std::to_string(unconfirmed) + " tells are unconfirmed");
+        EXPECT_GE(unconfirmed + handled, sent);
+        EXPECT_LE(unconfirmed, sent);
+    }
+
+    sim::WorldOptions options{.nodes = 3, .check = false};
+    ActorAddress slow;
+    int handled = 0;
+    int handled_as_member = 0;
+    std::uint64_t unconfirmed = 0;
+    std::string error = "the leave has not ended";
+    Duration stayed{};
+    Duration took{};
+    boost::asio::io_context never_run;
+    std::optional<sim::World> world;
+};
+
+TEST_P(FlushOnLeave, DeliversABacklogAndWhatTheShutdownTasksAdd) {
+    start();
+    send(1000);
+    node(leaver).add_shutdown_task(ShutdownPhase::ClusterExiting, "more",
+                                   [this](UniqueFunction<void()> done) {
+                                       world->after(1s, [this, done = std::move(done)]() mutable {
+                                           send(1000);
+                                           done();
+                                       });
+                                   });
+    leave();
+    EXPECT_EQ(handled_as_member, 2000);
+    EXPECT_EQ(error, "");
+    EXPECT_LT(took, 11s);
+}
+
+TEST_P(FlushOnLeave, WaitsForNothingWithoutTheSetting) {
+    options.config.daemon.flush_on_leave = false;
+    start();
+    send(2000);
+    leave();
+    EXPECT_LT(took, 4s);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, WaitsForNothingWithoutTells) {
+    start();
+    leave();
+    EXPECT_LT(took, 500ms);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, DoesNotWaitForAStreamThatGoesOn) {
+    start();
+    send(1500);
+    world->after(1s, [this] { stream(); });
+    leave();
+    EXPECT_GE(handled_as_member, 1500);
+    EXPECT_LT(handled_as_member, 1520);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, WaitsForTellsThatWaitedForRoomButNotForThoseBehindThem) {
+    options.config.transport.association_bytes_max = 500'000;
+    start();
+    send(1500);
+    world->after(1s, [this] { stream(); });
+    leave();
+    EXPECT_GE(handled_as_member, 1500);
+    EXPECT_LT(handled_as_member, 1520);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, TheFragmentsOfALargeTellCountAsProgress) {
+    options.links.bytes_per_second = 200'000;
+    start();
+    send(2, 1'000'000);
+    send(3);
+    leave();
+    EXPECT_EQ(handled_as_member, 5);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, DeliversRepliesThatWaitedForRoom) {
+    options.links.bytes_per_second = 200'000;
+    options.config.transport.association_bytes_max = 100'000;
+    options.config.daemon.reply_timeout = 60s;
+    start();
+    std::vector<Responder> asks;
+    node(leaver)
+        .receive("/user/files", [&](const Delivery& ask) { asks.push_back(ask.responder()); })
+        .value()
+        .detach();
+    for (int i = 0; i < 80; ++i)
+        node(receiver).async_ask(node(leaver).actor("/user/files"), {}, 60s,
+                                 [this](const result<Answer>& answer) { handled += answer ? 1 : 0; });
+    world->run_for(1s);
+    const std::string file(20'000, 'x');
+    for (Responder& ask : asks) static_cast<void>(ask.reply(text(file)));
+    asks.clear();
+    leave();
+    EXPECT_EQ(handled_as_member, 80);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, OutlastsABrokenConnection) {
+    start();
+    send(2000);
+    world->after(2s, [this] { world->reset_connections(leaver, receiver); });
+    leave();
+    EXPECT_EQ(handled_as_member, 2000);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, GivesUpAfterThreeSecondsWithoutProgress) {
+    options.config.transport.fair_queues = false; // so that a full mailbox holds the lane
+    start();
+    const MailboxOptions stuck{.executor = never_run.get_executor(), .bytes_max = 100'000};
+    const Registration handler = node(receiver)
+                                     .receive(
+                                         "/user/stuck", [](const Delivery&) {}, stuck)
+                                     .value();
+    slow = node(receiver).actor("/user/stuck");
+    send(5000);
+    leave();
+    EXPECT_GE(stayed, 3s);
+    EXPECT_LT(stayed, 3500ms);
+    EXPECT_EQ(error, std::to_string(unconfirmed) + " tells are unconfirmed");
+}
+
+TEST_P(FlushOnLeave, GivesUpAtTheTimeoutOfItsPhase) {
+    options.config.daemon.cluster.patient_leave = false;
+    options.config.daemon.shutdown_phase(ShutdownPhase::ClusterExiting) = {.timeout = 2s, .recover = false};
+    start();
+    send(2000);
+    leave();
+    EXPECT_LT(std::chrono::abs(stayed - 2s), 200ms);
+    expect_number_of_unconfirmed(2000);
+}
+
+TEST_P(FlushOnLeave, EndsBeforeTheExitDeadline) {
+    start();
+    send(2000);
+    detail::set_exit_deadline(node(leaver), world->now() + 4s);
+    leave();
+    EXPECT_GE(stayed, 2s);
+    EXPECT_LT(took, 4s);
+    expect_number_of_unconfirmed(2000);
+}
+
+TEST_P(FlushOnLeave, SucceedsIfTheRestIsConfirmedAfterItHasGivenUp) {
+    start();
+    send(600);
+    detail::set_exit_deadline(node(leaver), world->now() + 4s);
+    leave();
+    EXPECT_EQ(handled, 600);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, CountsTheTellsToAPeerThatIsRemovedDuringTheLeave) {
+    options.nodes = 5;
+    start();
+    send(2000);
+    world->run_for(1s);
+    world->power_off(receiver);
+    leave();
+    expect_number_of_unconfirmed(2000);
+}
+
+TEST_P(FlushOnLeave, CountsTellsThatNeverHadAConnection) {
+    start();
+    slow = ActorAddress::of((*world)[world->add_node()].address, "/user/slow").value();
+    send(7);
+    leave();
+    EXPECT_EQ(error, "7 tells are unconfirmed");
+}
+
+INSTANTIATE_TEST_SUITE_P(Transports, FlushOnLeave, testing::Bool());
+
+} // namespace
+} // namespace muster::test
