@@ -137,10 +137,8 @@ void disable_grant_frames(const ClusterDaemonHandle& node) {
 bool Daemon::are_removals_settled() {
     bool settled = true;
     const DaemonSnapshot now = snapshot();
-    with_runtime([&](net::Runtime& runtime) {
-        settled = removal_->may_take_over() && now.are_removals_settled(runtime.monotonic_now());
-    });
-    return settled;
+    with_runtime([&](net::Runtime& runtime) { settled = now.are_removals_settled(runtime.monotonic_now()); });
+    return settled && removal_->may_take_over();
 }
 
 void Daemon::end_asks_to(const UniqueAddress& node, Asks::End end) {

@@ -57,6 +57,17 @@ TEST_F(TakeOverAfterRemoval, NotOnANodeThatHasLeft) {
     expect_only_survivors_take_over(1);
 }
 
+TEST_F(TakeOverAfterRemoval, NotOnADownedNodeThatHasEnded) {
+    const auto settled = std::make_shared<std::optional<bool>>();
+    // The application is destroyed after the node has ended, and before its handle.
+    world[3].application = std::shared_ptr<void>{
+        nullptr, [&node = world[3].daemon(), settled](void*) { *settled = node.are_removals_settled(); }};
+    world.partition({3});
+    ASSERT_TRUE(world.run_until([this] { return !world[3].running(); }, 120s));
+    EXPECT_EQ(*settled, std::optional{false});
+    EXPECT_TRUE(world[0].daemon().are_removals_settled());
+}
+
 TEST_F(TakeOverAfterRemoval, NotByAWaiterFromBeforeTheDowning) {
     world.crash(2);
     ASSERT_TRUE(world.run_until([this] { return world[3].snapshot().members().size() == 3; }, 30s));
