@@ -146,8 +146,11 @@ TellResult tell_as_own(transport::Hub& hub, const std::shared_ptr<transport::Ass
 
     auto count = [weak = hub.weak_from_this(), association, &queue, lane, period] {
         const auto context = weak.lock();
-        const auto account = context ? context->account_of(association->address()) : nullptr;
-        if (account && queue.account_period().get() == period) account->add_own(lane);
+        if (!context || queue.account_period().get() != period) return;
+        if (const auto account = context->account_of(association->address()))
+            account->add_own(lane);
+        else
+            association->note_own_without_session();
     };
     if (hub.runtime.in_runtime_thread())
         count();

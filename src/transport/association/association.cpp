@@ -313,7 +313,7 @@ void Association::drop_tells(Counted cause) {
     if (!outgoing_.session.exists()) {
         const std::size_t dropped = tells().sum(drop);
         context_.counters.of(cause).add(dropped);
-        return outgoing_.session.note_dropped(dropped);
+        return outgoing_.session.note_dropped_without_session(dropped);
     }
     if (cause == Counted::tells_unreachable) return; // a session has session_timeout
     outgoing_.session.end(cause == Counted::tells_shutdown ? SessionEnd::Reason::Shutdown
@@ -334,7 +334,9 @@ void Association::report_dropped(std::span<const Slice> frames, DroppedAsks::Rea
 void Association::drop_stale_tells() {
     if (const auto side = outgoing_.heartbeats.side.lock()) side->close();
     outgoing_.session.end(SessionEnd::Reason::Restarted, Unsent::Marked);
-    context_.counters.tells_other_incarnation.add(tells().sum(&LaneQueue::drop_marked));
+    const std::size_t dropped = tells().sum(&LaneQueue::drop_marked);
+    context_.counters.tells_other_incarnation.add(dropped);
+    if (dropped != 0) outgoing_.session.note_dropped_without_session(dropped);
 }
 
 } // namespace muster::transport

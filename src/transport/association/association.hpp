@@ -74,6 +74,7 @@ public:
     void mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) {
         outgoing_.session.mark_tells(report, address_, lane);
     }
+    void note_own_without_session() noexcept { outgoing_.session.note_own_without_session(); }
     /// Answers NoRoute from now on; run() flushes and ends.
     void shut_down();
     /// Drops what a shutdown has left.

@@ -75,11 +75,13 @@ void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& a
     peer_ = peer;
     agreement_ = agreement;
     progressed_ = false;
+    own_without_session_ = 0;
     if (!account_) context_.accounts[peer.address()] = account_ = std::make_shared<SessionAccount>();
     if (stream_) {
         queues_.resume();
     } else if (const std::size_t dropped = queues_.begin(agreement); dropped != 0) {
         reset_account();
+        note_dropped(dropped);
         report(SessionEnd::Reason::Lost, dropped);
     }
     attached_ = true;
@@ -330,12 +332,14 @@ void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
     if (!exists()) return;
     // Once one of the two incarnations is gone, muster's own messages between them have no purpose.
     const bool is_final = reason != SessionEnd::Reason::TimedOut && reason != SessionEnd::Reason::Lost;
-    std::uint64_t tells = 0;
+    std::uint64_t of_application = 0;
+    std::uint64_t own = 0;
     for (const wire::Lane lane : wire::all_lanes) {
         const SessionAccount::Loss loss = drop(lane, reason, unsent);
-        tells += loss.of_application + (is_final ? 0 : loss.own);
-        if (is_final) context_.counters.own_tells_dropped.add(loss.own);
+        of_application += loss.of_application;
+        own += loss.own;
     }
+    if (is_final) context_.counters.own_tells_dropped.add(own);
     stream_.reset();
     reset_account();
     attached_ = false;
@@ -343,7 +347,8 @@ void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
     if (unsent == Unsent::All)
         context_.counters.tells_refused_no_route.add(queues_.drop_paused_tells(TellResult::NoRoute));
     queues_.set_pause_rules({});
-    report(reason, tells);
+    note_dropped(of_application);
+    report(reason, of_application + (is_final ? 0 : own));
     if (!is_final) return;
     account_.reset();
     peer_ = {};
@@ -380,7 +385,6 @@ SessionAccount::Loss OutboundSession::drop(wire::Lane lane, SessionEnd::Reason r
 }
 
 void OutboundSession::report(SessionEnd::Reason reason, std::uint64_t tells) {
-    note_dropped(tells);
     if (tells == 0) return;
     context_.counters.sessions_ended.add();
     context_.counters.tells_unconfirmed.add(tells);
@@ -401,8 +405,16 @@ void OutboundSession::mark_tells(const std::shared_ptr<FlushReport>& report, con
     update_flush();
 }
 
-void OutboundSession::note_dropped(std::uint64_t tells) {
-    if (flush_) flush_->on_dropped(tells);
+void OutboundSession::note_dropped_without_session(std::uint64_t tells) {
+    const std::uint64_t own = std::min<std::uint64_t>(own_without_session_, tells);
+    own_without_session_ = 0;
+    // Another thread may have posted the count of a message that is gone now.
+    queues_.for_each([](LaneQueue& queue) { queue.account_period().add(1); });
+    note_dropped(tells - own);
+}
+
+void OutboundSession::note_dropped(std::uint64_t of_application) {
+    if (flush_) flush_->on_dropped(of_application);
     update_flush();
 }
 

@@ -53,8 +53,10 @@ public:
 
     /// As TransportControl::mark_tells(), for the tells to `peer`.
     void mark_tells(const std::shared_ptr<FlushReport>& report, const Address& peer, wire::Lane lane);
-    /// Tells were given up, in a session or before there was one.
-    void note_dropped(std::uint64_t tells);
+    /// One of muster's own messages was queued, and no SessionAccount counts it.
+    void note_own_without_session() noexcept { own_without_session_ += exists() ? 0 : 1; }
+    /// Queued tells were given up while there was no session. `tells` includes muster's own.
+    void note_dropped_without_session(std::uint64_t tells);
 
     /// Whether tells to this address belong to a session.
     bool exists() const noexcept { return !peer_.is_unknown(); }
@@ -80,6 +82,7 @@ private:
     void pace(const wire::SessionFrame& frame);
     void settle(wire::Lane lane);
     void reset_account();
+    void note_dropped(std::uint64_t of_application);
     void update_flush();
     SessionAccount::Loss drop(wire::Lane lane, SessionEnd::Reason reason, Unsent unsent);
     std::vector<Slice> unconfirmed_frames(wire::Lane lane) const;
@@ -98,9 +101,10 @@ private:
     std::shared_ptr<SessionAccount> account_; ///< while the session exists()
     bool attached_ = false;
     bool progressed_ = false;
-    Duration waited_{};                   ///< with tells, since the last progress
-    Instant checked_at_ = Instant::min(); ///< the minimum if no check has found tells since then
-    std::unique_ptr<SessionFlush> flush_; ///< null until mark_tells()
+    std::uint32_t own_without_session_ = 0; ///< never more than the queues hold
+    Duration waited_{};                     ///< with tells, since the last progress
+    Instant checked_at_ = Instant::min();   ///< the minimum if no check has found tells since then
+    std::unique_ptr<SessionFlush> flush_;   ///< null until mark_tells()
 };
 
 } // namespace muster::transport
