@@ -4,6 +4,8 @@
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
 #include <muster/node/responder.hpp>
+#include <muster/node/services.hpp>
+#include <muster/sharding/shard_group.hpp>
 #include <muster/sim/world.hpp>
 
 namespace muster::test {
@@ -51,6 +53,39 @@ protected:
         static_cast<void>(node(leaver).tell(node(receiver).actor("/user/quick"), text("x")));
         world->after(50ms, [this] { stream(); });
     }
+    void send_own_message(const Address& to) {
+        const Tell own{.target_path = "/temp/ask/service", .manifest = "muster.test"};
+        world->after(1ms, [this, to, own] {
+            EXPECT_EQ(NodeServices{node(leaver)}.tell(to, own), TellResult::Queued);
+        });
+        world->run_for(10ms);
+    }
+    /// Runs the receiver's executor as if each tell took `time_per_tell`.
+    void run_executor(Duration time_per_tell) {
+        const int before = handled;
+        executor.restart();
+        executor.poll_one();
+        world->after(std::max(handled - before, 1) * time_per_tell,
+                     [this, time_per_tell] { run_executor(time_per_tell); });
+    }
+    /// The leaver queues 6 s of work for a shard on the receiver.
+    void send_to_shard(std::chrono::milliseconds drain_timeout) {
+        const ShardGroupOptions group{.name = "slow", .count = 1, .drain_timeout = drain_timeout};
+        const auto work = [this](std::size_t, std::string_view, const Delivery&) {
+            (*world)[receiver].runtime->spend(5ms);
+            ++handled;
+        };
+        (*world)[receiver].application =
+            std::make_shared<ShardGroup>(ShardGroup::start(node(receiver), group,
+                                                           {.begin = [](const ShardStart&) {},
+                                                            .end = [](std::size_t) { return std::string{}; },
+                                                            .receive = work})
+                                             .value());
+        const auto proxy = std::make_shared<ShardGroup>(ShardGroup::start_proxy(node(leaver), group).value());
+        (*world)[leaver].application = proxy;
+        for (int i = 0; i < 1200; ++i) ASSERT_EQ(proxy->tell(0, "", text("x")), TellResult::Queued);
+        ASSERT_TRUE(world->run_until([this] { return handled > 0; }, 30s));
+    }
     void leave() {
         const Instant began = world->now();
         node(leaver).add_shutdown_task(ShutdownPhase::ClusterExitingDone, "test",
@@ -79,7 +114,7 @@ protected:
     std::string error = "the leave has not ended";
     Duration stayed{};
     Duration took{};
-    boost::asio::io_context never_run;
+    boost::asio::io_context executor; ///< only run_executor() runs it
     std::optional<sim::World> world;
 };
 
@@ -180,7 +215,7 @@ TEST_P(FlushOnLeave, OutlastsABrokenConnection) {
 TEST_P(FlushOnLeave, GivesUpAfterThreeSecondsWithoutProgress) {
     options.config.transport.fair_queues = false; // so that a full mailbox holds the lane
     start();
-    const MailboxOptions stuck{.executor = never_run.get_executor(), .bytes_max = 100'000};
+    const MailboxOptions stuck{.executor = executor.get_executor(), .bytes_max = 100'000};
     const Registration handler = node(receiver)
                                      .receive(
                                          "/user/stuck", [](const Delivery&) {}, stuck)
@@ -191,6 +226,34 @@ TEST_P(FlushOnLeave, GivesUpAfterThreeSecondsWithoutProgress) {
     EXPECT_GE(stayed, 3s);
     EXPECT_LT(stayed, 3500ms);
     EXPECT_EQ(error, std::to_string(unconfirmed) + " tells are unconfirmed");
+}
+
+TEST_P(FlushOnLeave, WaitsForAFullMailboxThatHandlesHalfOfItsTellsWithinThreeSeconds) {
+    start();
+    const auto count = [this](const Delivery&) { ++handled; };
+    const MailboxOptions mailbox{.executor = executor.get_executor()};
+    const Registration handler = node(receiver).receive("/user/busy", count, mailbox).value();
+    slow = node(receiver).actor("/user/busy");
+    send(10'000, 100);
+    run_executor(1300us);
+    leave();
+    EXPECT_EQ(error, "");
+    EXPECT_TRUE(world->run_until([this] { return handled == 10'000; }, 15s));
+}
+
+TEST_P(FlushOnLeave, DeliversTellsToShardsWithinTheirDrainTimeout) {
+    start();
+    send_to_shard(15s);
+    leave();
+    EXPECT_EQ(handled_as_member, 1200);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, FailsIfTellsToShardsOutlastTheirDrainTimeout) {
+    start();
+    send_to_shard(1s);
+    leave();
+    EXPECT_TRUE(error.starts_with("an owner has not confirmed")) << error;
 }
 
 TEST_P(FlushOnLeave, GivesUpAtTheTimeoutOfItsPhase) {
@@ -235,6 +298,25 @@ TEST_P(FlushOnLeave, CountsTheTellsToAPeerThatIsRemovedDuringTheLeave) {
 TEST_P(FlushOnLeave, CountsTellsThatNeverHadAConnection) {
     start();
     slow = ActorAddress::of((*world)[world->add_node()].address, "/user/slow").value();
+    send(7);
+    leave();
+    EXPECT_EQ(error, "7 tells are unconfirmed");
+}
+
+TEST_P(FlushOnLeave, SucceedsIfOnlyOwnMessagesNeverHadAConnection) {
+    start();
+    send_own_message((*world)[world->add_node()].address);
+    leave();
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, OwnMessagesNeitherAddToTheCountNorHideTells) {
+    start();
+    const Address absent = (*world)[world->add_node()].address;
+    slow = ActorAddress::of(absent, "/user/slow").value();
+    send_own_message(absent);
+    world->run_for(70s); // that one is dropped
+    send_own_message(absent);
     send(7);
     leave();
     EXPECT_EQ(error, "7 tells are unconfirmed");
