@@ -90,13 +90,16 @@ private:
 /// A Connection to which a task of its loop, or the borrower of its loop, can write without a coroutine.
 class DirectSender {
 public:
-    /// Sends what the socket takes without waiting, and returns the number of bytes. Errors are left to the
-    /// next Connection::send(). No other send may be in flight.
+    /// Sends what the connection takes without waiting, and returns the number of bytes. The next send must
+    /// be a Connection::send() of exactly the rest, if there is any. Errors are left to the next
+    /// Connection::send(), of which none may be in flight.
     virtual std::size_t send_directly(std::span<const Slice> parts) noexcept = 0;
     /// Posts `sender`, which is going to call send_directly(). False if the output belongs in a
-    /// Connection::send(): it can share a system call with that of other connections, or this connection has
-    /// sent its share of the loop iteration. The loop's thread.
+    /// Connection::send(), because it has to wait for earlier bytes or for the next loop iteration. The
+    /// loop's thread.
     virtual bool post_sender(ReusableTask& /*sender*/) noexcept { return false; }
+    /// False if only the loop's own thread may call send_directly().
+    virtual bool admits_borrowers() const noexcept { return true; }
 
 protected:
     ~DirectSender() = default;

@@ -18,6 +18,8 @@ namespace {
 
 /// Encrypted before it is sent: as much as a link sends at once.
 constexpr std::size_t send_bytes_max = 128 * 1024;
+/// A direct send is at most one record.
+constexpr std::size_t direct_bytes_max = 16 * 1024;
 /// Less room than for one record is not worth a read.
 constexpr std::size_t receive_bytes_min = 16 * 1024;
 /// What is decrypted at once is used while it is in the cache.
@@ -28,6 +30,12 @@ constexpr std::byte handshake_record{22};
 constexpr std::array<std::byte, 7> tls_only{std::byte{21}, std::byte{3}, std::byte{3}, std::byte{0},
                                             std::byte{2},  std::byte{2}, std::byte{70}};
 
+std::size_t bytes_in(std::span<const Slice> parts) noexcept {
+    std::size_t bytes = 0;
+    for (const Slice& part : parts) bytes += part.size();
+    return bytes;
+}
+
 } // namespace
 
 struct Connection::State {
@@ -36,7 +44,7 @@ struct Connection::State {
 
     State(net::Runtime& r, std::unique_ptr<net::Connection> i, net::ConnectionRole ro, ConnectionSettings s)
         : runtime(r), inner(std::move(i)), inner_signal(dynamic_cast<net::ReadableSignal*>(inner.get())),
-          role(ro), settings(std::move(s)) {}
+          inner_sender(dynamic_cast<net::DirectSender*>(inner.get())), role(ro), settings(std::move(s)) {}
     ~State() {
         release_buffer(false);
         if (const auto keyring = settings.keyring.lock()) keyring->remove(check_number);
@@ -75,6 +83,8 @@ struct Connection::State {
     static net::Task<void> finish(Self self);
     std::optional<Error> sniff(const Slice& first);
     Session::Step decrypt(Slice& out);
+    bool can_send_directly() const noexcept;
+    bool send_output_directly();
     static void close_in_order(const Self& self);
     static void watch_trust(const Self& self);
     std::optional<Error> objection() const;
@@ -83,6 +93,7 @@ struct Connection::State {
     net::Runtime& runtime;
     std::unique_ptr<net::Connection> inner;  // null when the owner has gone
     net::ReadableSignal* const inner_signal; ///< valid while there is `inner`; null over a decorator
+    net::DirectSender* const inner_sender;   ///< likewise
     const net::ConnectionRole role;
     ConnectionSettings settings;
     Phase phase = Phase::Fresh;
@@ -98,6 +109,8 @@ struct Connection::State {
     Slice plain;                          // received before it was known that there is no TLS
     Buffer* buffer = nullptr;
     std::size_t buffer_used = 0;
+    std::size_t encrypted_ahead =
+        0; ///< bytes of the next send, whose record a direct send has left unfinished
     bool sending = false;
     bool closing = false;
     bool has_received = false;
@@ -392,7 +405,6 @@ void Connection::forget_reader() noexcept {
 // --- sending
 
 net::Task<result<void>> Connection::State::send_output(Self self) {
-    self->output.clear();
     self->session->take_output(self->output);
     if (self->output.empty()) co_return result<void>{};
     auto sent = co_await self->inner->send(self->output);
@@ -422,12 +434,55 @@ net::Task<result<void>> Connection::State::send(Self self, std::span<const Slice
     const Sending sending{*self};
     Session::Cursor at;
     while (at.part < parts.size()) {
-        if (!self->session->write(parts, at, send_bytes_max)) co_return self->session->error();
+        if (const std::size_t bytes = std::exchange(self->encrypted_ahead, 0); bytes != 0) {
+            if (bytes != bytes_in(parts)) co_return self->closed(); // the caller has given up that send
+            at.part = parts.size();
+        } else if (!self->session->write(parts, at, send_bytes_max)) {
+            co_return self->session->error();
+        }
         auto sent = co_await send_output(self);
         if (!sent) co_return sent.error();
     }
     if (self->closing) co_await finish(self);
     co_return result<void>{};
+}
+
+bool Connection::State::can_send_directly() const noexcept {
+    return inner && inner_sender != nullptr && (phase == Phase::Secured || phase == Phase::Plain) &&
+           !closing && !sending && encrypted_ahead == 0;
+}
+
+/// False if something is left in `output`.
+bool Connection::State::send_output_directly() {
+    session->take_output(output);
+    std::size_t sent = inner_sender->send_directly(output);
+    auto first = output.begin();
+    for (; first != output.end() && sent >= first->size(); ++first) sent -= first->size();
+    if (first != output.end()) first->remove_prefix(sent);
+    output.erase(output.begin(), first);
+    return output.empty();
+}
+
+std::size_t Connection::send_directly(std::span<const Slice> parts) noexcept {
+    State& self = *state_;
+    if (!self.can_send_directly()) return 0;
+    if (self.phase == State::Phase::Plain) return self.inner_sender->send_directly(parts);
+    const std::size_t bytes = bytes_in(parts);
+    if (bytes == 0 || bytes > direct_bytes_max) return 0;
+
+    try {
+        Session::Cursor at;
+        if (!self.session->write(parts, at, SIZE_MAX)) return 0; // it fails again in send()
+        self.encrypted_ahead = bytes;
+        return self.send_output_directly() ? std::exchange(self.encrypted_ahead, 0) : 0;
+    } catch (const std::bad_alloc&) {
+        self.closing = true; // the record may be incomplete, so send() has to fail
+        return 0;
+    }
+}
+
+bool Connection::post_sender(net::ReusableTask& sender) noexcept {
+    return state_->can_send_directly() && state_->inner_sender->post_sender(sender);
 }
 
 /// Says close_notify, and closes what is below.

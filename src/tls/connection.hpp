@@ -2,6 +2,7 @@
 #pragma once
 /// TLS around a connection, over any Runtime.
 #include "keyring.hpp"
+#include "net/loop_loan.hpp"
 #include "net/readable_signal.hpp"
 #include "net/turn_queue.hpp"
 #include "session.hpp"
@@ -45,7 +46,7 @@ struct ConnectionSettings {
 /// or send(). Its failure ends the connection, and the peer is not told why. Close::Graceful says
 /// close_notify behind what was sent. An end of the stream is reported as it comes, with close_notify or
 /// without: what muster says over it has its own last word.
-class Connection final : public net::Connection, public net::ReadableSignal {
+class Connection final : public net::Connection, public net::ReadableSignal, public net::DirectSender {
 public:
     Connection(net::Runtime& runtime, std::unique_ptr<net::Connection> inner, net::ConnectionRole role,
                ConnectionSettings settings);
@@ -78,6 +79,10 @@ public:
     bool post_when_readable(net::ReusableTask& reader) noexcept override;
     void forget_reader() noexcept override;
     net::Task<result<void>> send(std::span<const Slice> parts) override;
+    /// Takes all of `parts` or none, since a part of a record is of no use to the peer.
+    std::size_t send_directly(std::span<const Slice> parts) noexcept override;
+    bool post_sender(net::ReusableTask& sender) noexcept override;
+    bool admits_borrowers() const noexcept override { return false; }
     void close(net::Close how) override;
     const net::Endpoint& local() const noexcept override { return local_; }
     const net::Endpoint& remote() const noexcept override { return remote_; }

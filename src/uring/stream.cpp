@@ -5,6 +5,7 @@
 #include "net/reads.hpp"
 #include "net/unix_socket.hpp"
 #include <algorithm>
+#include <bit>
 #include <boost/asio/this_coro.hpp>
 #include <cerrno>
 #include <fmt/format.h>
@@ -243,15 +244,15 @@ Error Stream::failure(int error) const { return from_errno(error, remote_.to_str
 std::optional<result<void>> Stream::begin_send(std::span<const Slice> parts) {
     if (phase_ != Phase::Open || send_closed_) return result<void>(closed_error());
     if (send_error_ != 0) return result<void>(failure(send_error_));
-    MUSTER_ENSURE(send_.idle(), "one send of a connection is in flight at a time");
-    unsent_.clear();
-    first_unsent_ = 0;
+    MUSTER_ENSURE(unsent_.empty(), "one send of a connection is in flight at a time");
+    unsent_.reserve(parts.size()); // a send that throws leaves no parts behind
     for (const Slice& part : parts) {
         // The kernel only reads through iov_base.
         if (!part.empty()) unsent_.push_back({const_cast<std::byte*>(part.data()), part.size()});
     }
+    if (!send_.idle()) return std::nullopt; // they follow the copy
     if (unsent_.empty() || send_at_once()) {
-        trim_parts();
+        clear_parts();
         return result<void>();
     }
     send_.self = this;
@@ -261,6 +262,8 @@ std::optional<result<void>> Stream::begin_send(std::span<const Slice> parts) {
 
 std::size_t Stream::send_directly(std::span<const Slice> parts) noexcept {
     if (phase_ != Phase::Open || send_closed_ || send_error_ != 0 || !send_.idle()) return 0;
+    // A borrower may start no operation.
+    if (context_->running_in_this_thread() && !may_send_at_once()) return send_copy(parts);
     const std::size_t sent = net::send_without_waiting(descriptor_, parts);
     context_->counters().sent_bytes.add(sent);
     context_->counters().sent_at_once.add();
@@ -268,8 +271,26 @@ std::size_t Stream::send_directly(std::span<const Slice> parts) noexcept {
     return sent;
 }
 
+/// Takes all of a small send, or nothing. It shares the next system call with those of other connections.
+std::size_t Stream::send_copy(std::span<const Slice> parts) noexcept try {
+    std::size_t bytes = 0;
+    for (const Slice& part : parts) bytes += part.size();
+    if (bytes == 0 || bytes > copy_bytes_max) return 0;
+
+    if (copy_.size() < bytes) copy_.resize(std::bit_ceil(bytes));
+    std::byte* end = copy_.data();
+    for (const Slice& part : parts) end = std::copy_n(part.data(), part.size(), end);
+    unsent_copy_ = {copy_.data(), bytes};
+    send_.self = this;
+    context_->start(send_);
+    return bytes;
+} catch (const std::bad_alloc&) {
+    return 0;
+}
+
 bool Stream::post_sender(net::ReusableTask& sender) noexcept {
-    if (phase_ != Phase::Open || !may_send_at_once()) return false;
+    if (phase_ != Phase::Open || !send_.idle()) return false;
+    context_->sends_alone(this); // so the first sender of an iteration already knows of the others
     sender.post(*context_);
     return true;
 }
@@ -301,9 +322,12 @@ bool Stream::send_at_once() {
 }
 
 void Stream::Send::prepare(io_uring_sqe& sqe) {
-    stream.next_message();
     // MSG_WAITALL: the kernel goes on by itself when the socket's buffer was full.
-    io_uring_prep_sendmsg(&sqe, stream.descriptor_, &stream.message_, MSG_NOSIGNAL | MSG_WAITALL);
+    constexpr int flags = MSG_NOSIGNAL | MSG_WAITALL;
+    if (const auto copy = stream.unsent_copy_; !copy.empty())
+        return io_uring_prep_send(&sqe, stream.descriptor_, copy.data(), copy.size(), flags);
+    stream.next_message();
+    io_uring_prep_sendmsg(&sqe, stream.descriptor_, &stream.message_, flags);
 }
 
 void Stream::Send::complete(int result, std::uint32_t) {
@@ -316,7 +340,7 @@ void Stream::on_send(int result) {
         context_->counters().sent_bytes.add(static_cast<std::uint64_t>(result));
         skip_sent(static_cast<std::size_t>(result));
     }
-    if (first_unsent_ == unsent_.size()) {
+    if (unsent_copy_.empty() && first_unsent_ == unsent_.size()) {
         finish_send({});
     } else if (phase_ == Phase::Ending) {
         finish_send(closed_error());
@@ -324,7 +348,7 @@ void Stream::on_send(int result) {
         send_error_ = ECANCELED; // the stream has a hole now
         finish_send(Error{Errc::cancelled, remote_.to_string(), {}, {}});
     } else if (result > 0 || result == -ECANCELED || result == -EINTR || result == -EAGAIN) {
-        // A short write, or a run that ended: go on.
+        // A short write, parts behind the copy, or a run that ended: go on.
         send_.self = this;
         context_->start(send_);
     } else {
@@ -334,6 +358,10 @@ void Stream::on_send(int result) {
 }
 
 void Stream::skip_sent(std::size_t count) noexcept {
+    if (!unsent_copy_.empty()) {
+        unsent_copy_ = unsent_copy_.subspan(count);
+        return;
+    }
     while (count != 0) {
         iovec& part = unsent_[first_unsent_];
         const std::size_t step = std::min(count, part.iov_len);
@@ -344,12 +372,14 @@ void Stream::skip_sent(std::size_t count) noexcept {
     }
 }
 
-void Stream::trim_parts() noexcept {
+void Stream::clear_parts() noexcept {
     if (unsent_.capacity() > parts_kept) unsent_ = {};
+    unsent_.clear();
+    first_unsent_ = 0;
 }
 
 void Stream::finish_send(result<void> outcome) {
-    trim_parts();
+    clear_parts();
     const bool sent = outcome.has_value();
     sender_.complete(std::move(outcome));
     if (phase_ == Phase::Ending) {

@@ -22,6 +22,9 @@ namespace muster::uring {
 ///
 /// Receives run ahead of the reader: the kernel fills the loop's buffers from the first turn on, and slices
 /// queue here up to a limit.
+///
+/// One send is on the ring at a time. If that is the copy of a direct send, nobody waits for it: it counts as
+/// a part of the socket's buffer. The next send and a FIN follow it, and the next send reports its error.
 class Stream final : public boost::intrusive_ref_counter<Stream, boost::thread_unsafe_counter>,
                      private Dependent,
                      private Context::TurnEnd {
@@ -93,6 +96,8 @@ private:
     /// What a connection sends in one turn without going through the ring. A first send is over when it is
     /// called, which saves a turn of the loop; a stream of them must leave others their turn.
     static constexpr std::size_t direct_bytes_max = 64 * 1024;
+    /// A direct send up to this size is copied for the ring, which costs less than resuming a coroutine.
+    static constexpr std::size_t copy_bytes_max = 4096;
     /// A multishot receive takes what the socket has, megabytes of a flood, whatever the reader does with it:
     /// that much time is lost to the others in every turn, and the buffers run out. Above so many unread
     /// bytes the kernel is asked for one buffer at a time.
@@ -120,8 +125,9 @@ private:
     void next_message() noexcept;
     bool may_send_at_once() noexcept;
     bool send_at_once();
+    std::size_t send_copy(std::span<const Slice> parts) noexcept;
     void on_send(int result);
-    void trim_parts() noexcept;
+    void clear_parts() noexcept;
     void finish_send(result<void> outcome);
     void skip_sent(std::size_t count) noexcept;
     Error failure(int error) const;
@@ -160,7 +166,9 @@ private:
 
     Send send_{*this};
     net::Waiter<void> sender_;
-    std::vector<iovec> unsent_; ///< from first_unsent_ on
+    std::vector<std::byte> copy_;            ///< grows up to copy_bytes_max, and is used again
+    std::span<const std::byte> unsent_copy_; ///< precedes unsent_
+    std::vector<iovec> unsent_;              ///< from first_unsent_ on
     std::size_t first_unsent_ = 0;
     msghdr message_{};
     std::uint64_t direct_turn_ = 0; ///< the turn in which direct_bytes_ were sent at once

@@ -164,6 +164,23 @@ TEST_P(LeanPath, AnEncryptedLinkReadsByCallbackToo) {
     exchange(3, 300'000);
 }
 
+TEST_P(LeanPath, AnEncryptedLinkSendsWithoutTheCoroutineWhichFinishesAShortWrite) {
+    const Folder folder;
+    TcpTransportOptions encrypted = options();
+    encrypted.tls.mode = Tls::Require;
+    encrypted.tls.credentials = secrets(folder, "one " + secret_of('1'));
+    connect(encrypted);
+    exchange(rounds);
+    EXPECT_LE(a.calls.sends, GetParam().simulated ? 0 : rounds / 2);
+    for (const std::size_t bytes_max : {0U, 3U, 30U}) {
+        a.calls = b.calls = {.direct_bytes_max = bytes_max};
+        exchange(20, 100);
+        EXPECT_GT(a.calls.direct_sends, 0);
+        EXPECT_GE(a.calls.sends, 20);
+    }
+    EXPECT_EQ(metric("transport.sessions.resumed"), 0);
+}
+
 TEST_P(LeanPath, TellsOfOneIterationLeaveInOneSend) {
     connect();
     for (const std::size_t burst : {5U, 100U}) {
@@ -278,6 +295,20 @@ TEST_P(LeanPathOnARing, SendsToSeveralPeersShareTheRing) {
     };
     sent_alone(); // connects
     for (int i = 0; i < 10; ++i) EXPECT_LE(sent_alone(), 1) << "the first cannot know of the others";
+}
+
+TEST_P(LeanPathOnARing, SendsOfSeveralConnectionsResumeNoCoroutine) {
+    connect();
+    for (int i = 0; i < 20; ++i) {
+        const std::size_t wanted = a.acting->texts.size() + 1;
+        runtime_->post([&] {
+            tell(a, b, "x");
+            tell(b, a, "y");
+        });
+        ASSERT_TRUE(
+            run_until([&] { return a.acting->texts.size() == wanted && b.acting->texts.size() == wanted; }));
+    }
+    EXPECT_LT(a.calls.sends + b.calls.sends, 10) << "only a send right behind a delayed Ack has to wait";
 }
 
 TEST_P(LeanPathInVirtualTime, ASlowHandlerLeavesTheRestOfAReadToTheNextIteration) {

@@ -137,6 +137,7 @@ void LinkWriter::look() {
 
 /// A borrower must set no timer, so the stream's watch has to be armed already.
 bool LinkWriter::send_directly() noexcept {
+    if (socket_ == nullptr || !socket_->admits_borrowers()) return false;
     const SessionSender* const sender = outgoing_.session.sender();
     return sender != nullptr && sender->is_attached() && watch_.is_armed() &&
            send_while_idle(Caller::Borrower);

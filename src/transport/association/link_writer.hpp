@@ -71,7 +71,7 @@ private:
     Pair& pair_;
     net::Notifier& wake_;
     StreamWatch watch_;
-    net::DirectSender* const socket_; ///< null under TLS and other decorators
+    net::DirectSender* const socket_; ///< null behind an application's decorator
     net::ReusableTask idle_send_;     ///< calls send_while_idle()
     SendBatch batch_;
     std::size_t messages_ = 0; ///< in the batch
