@@ -19,6 +19,9 @@ namespace {
 constexpr std::size_t completions_per_copy = 64;
 /// Completions of one turn: a ring that fills as fast as it is emptied must not keep timers waiting.
 constexpr std::size_t completions_per_turn_max = 16 * 1024;
+/// Of each kind. Replies and mailboxes share up to this much with the default of retained-bytes-max.
+constexpr std::size_t spare_buffer_bytes = 16 * 1024 * 1024;
+constexpr std::chrono::seconds buffer_trim_interval{1};
 
 /// Repeats `attempt`, which returns an errno value, while it lacks memory. The kernel releases the locked
 /// memory of a closed ring some milliseconds after the close.
@@ -60,6 +63,9 @@ Context::Buffers Context::make_buffers(const Options& options, bool incremental)
                                     static_cast<unsigned>(options.receive_buffer_count), incremental};
         if (shape.block_bytes == 0) shape.block_bytes = incremental ? 256 * 1024 : 64 * 1024;
         if (shape.count == 0) shape.count = incremental ? 16 : 64;
+        // An application that sizes the buffers has limited their memory.
+        if (options.receive_buffer_bytes == 0 && options.receive_buffer_count == 0)
+            shape.spares = static_cast<unsigned>(spare_buffer_bytes / shape.block_bytes);
         return ReceiveBuffers::create(shape);
     };
     return {make(ReceiveKind::Single), make(ReceiveKind::Multishot)};
@@ -271,6 +277,10 @@ void Context::enter() {
 void Context::enter_and_wait(Instant deadline) {
     std::optional<Duration> timeout;
     const Instant start = now();
+    if (start >= next_trim_) {
+        for (const auto& group : buffers_) group->trim();
+        next_trim_ = start + buffer_trim_interval;
+    }
     if (deadline != Instant::max()) timeout = deadline - start;
     counters_.enters.add();
     counters_.waits.add();

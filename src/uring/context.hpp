@@ -156,6 +156,7 @@ private:
     std::unique_ptr<Ring> ring_;
     pid_t ring_thread_ = 0; ///< the thread that has enabled ring_, 0 before
     Buffers buffers_;
+    Instant next_trim_{}; ///< of buffers_
     net::ThreadMeter meter_{*this};
     net::Spinner spinner_;
     bool multishot_receive_;

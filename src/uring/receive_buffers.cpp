@@ -15,6 +15,10 @@ std::byte* map_memory(std::size_t bytes) {
     return memory == MAP_FAILED ? nullptr : static_cast<std::byte*>(memory);
 }
 
+std::size_t blocks_bytes(const ReceiveBuffers::Shape& shape) {
+    return shape.block_bytes * (shape.count + shape.spares);
+}
+
 /// The kernel rounds the size of the entries up to pages; so does mmap.
 std::size_t entries_bytes(const ReceiveBuffers::Shape& shape) { return shape.count * sizeof(io_uring_buf); }
 
@@ -27,10 +31,10 @@ constexpr std::size_t plain_copy_fraction = 16;
 std::unique_ptr<ReceiveBuffers, ReceiveBuffers::Deleter> ReceiveBuffers::create(const Shape& shape) {
     MUSTER_ENSURE(shape.count >= 2 && shape.count <= 32'768 && (shape.count & (shape.count - 1)) == 0,
                   "the kernel takes a power of two of buffers up to 2^15");
-    std::byte* memory = map_memory(shape.block_bytes * shape.count);
+    std::byte* memory = map_memory(blocks_bytes(shape));
     void* entries = map_memory(entries_bytes(shape));
     if (!memory || !entries) {
-        if (memory) munmap(memory, shape.block_bytes * shape.count);
+        if (memory) munmap(memory, blocks_bytes(shape));
         if (entries) munmap(entries, entries_bytes(shape));
         return nullptr;
     }
@@ -39,16 +43,21 @@ std::unique_ptr<ReceiveBuffers, ReceiveBuffers::Deleter> ReceiveBuffers::create(
 
 ReceiveBuffers::ReceiveBuffers(const Shape& shape, std::byte* memory, void* entries)
     : shape_(shape), reserve_(std::max(1U, shape.count / 4)), memory_(memory), entries_(entries),
-      available_(shape.count), holders_(shape.count + 1) {
-    blocks_.reserve(shape.count);
-    for (unsigned i = 0; i < shape.count; ++i) {
+      spares_unused_(shape.spares), spares_freed_(shape.spares), available_(shape.count),
+      holders_(shape.count + shape.spares + 1) {
+    const unsigned total = shape.count + shape.spares;
+    blocks_.reserve(total);
+    spares_.reserve(total);
+    for (unsigned i = 0; i < total; ++i) {
         blocks_.push_back(std::make_unique<Block>(*this, memory + i * shape.block_bytes, shape.block_bytes,
                                                   static_cast<std::uint16_t>(i)));
+        blocks_.back()->offered = i < shape.count;
+        if (i >= shape.count) spares_.push_back(blocks_.back().get());
     }
 }
 
 ReceiveBuffers::~ReceiveBuffers() {
-    munmap(memory_, shape_.block_bytes * shape_.count);
+    munmap(memory_, blocks_bytes(shape_));
     munmap(entries_, entries_bytes(shape_));
 }
 
@@ -72,7 +81,7 @@ void ReceiveBuffers::detach(Ring& ring) noexcept { ring.unregister_buffers(group
 Slice ReceiveBuffers::take(std::uint32_t completion_flags, std::size_t size, bool& copied) {
     Block& block = block_of(completion_flags);
     const std::span<const std::byte> bytes{block.data() + block.filled, size};
-    const bool last_ones = available_ <= reserve_;
+    const bool last_ones = available_ + spares_.size() <= reserve_;
     copied = last_ones || (!shape_.incremental && size <= shape_.block_bytes / plain_copy_fraction);
     Slice slice = copied ? Slice::copy_of(bytes) : Slice(bytes, &block);
     block.filled += size;
@@ -84,21 +93,31 @@ void ReceiveBuffers::release(std::uint32_t completion_flags) noexcept {
     if (used_up(completion_flags)) finish(block_of(completion_flags));
 }
 
-unsigned ReceiveBuffers::collect() noexcept {
-    if (returned_.load(std::memory_order_relaxed) == nullptr) return 0;
-    Block* block = returned_.exchange(nullptr, std::memory_order_acquire);
-    unsigned count = 0;
-    for (; block; ++count) {
-        Block* const next = block->next;
-        block->reuse();
-        block->filled = 0;
-        block->offered = true;
-        offer(*block);
-        block = next;
+void ReceiveBuffers::collect() noexcept {
+    if (returned_.load(std::memory_order_relaxed) != nullptr) {
+        for (Block* block = returned_.exchange(nullptr, std::memory_order_acquire); block;
+             block = block->next) {
+            block->reuse();
+            block->filled = 0;
+            spares_.push_back(block);
+        }
     }
-    available_ += count;
+    if (available_ == shape_.count) return;
+
+    for (; available_ < shape_.count && !spares_.empty(); ++available_) {
+        spares_.back()->offered = true;
+        offer(*spares_.back());
+        spares_.pop_back();
+    }
+    spares_unused_ = std::min(spares_unused_, spares_.size());
+    spares_freed_ = std::min(spares_freed_, spares_.size());
     publish();
-    return count;
+}
+
+void ReceiveBuffers::trim() noexcept {
+    for (; spares_freed_ < spares_unused_; ++spares_freed_)
+        madvise(spares_[spares_freed_]->data(), shape_.block_bytes, MADV_DONTNEED);
+    spares_unused_ = spares_.size();
 }
 
 void ReceiveBuffers::orphan() noexcept {
@@ -108,6 +127,7 @@ void ReceiveBuffers::orphan() noexcept {
     for (auto& block : blocks_) {
         if (std::exchange(block->offered, false)) block->release();
     }
+    for (Block* const block : spares_) block->release();
     forget(home);
 }
 

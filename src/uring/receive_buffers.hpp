@@ -20,15 +20,19 @@ enum class ReceiveKind : std::uint16_t {
 /// A group of provided buffers. A block is the kernel's until it is used up; the slices on it keep it from
 /// going back, from whichever thread they are dropped, also after the loop is gone.
 ///
-/// The last `reserve` blocks in the ring are never pinned: what arrives in them is copied out. So the kernel
-/// always gets buffers back, however much a consumer retains, and no connection stalls for another's sake.
+/// The ring holds up to `count` blocks, which bounds what one iteration receives. Spare blocks take the place
+/// of those that slices pin. They take memory only from their first use until trim().
+///
+/// The last `reserve` blocks are never pinned: what arrives in them is copied out. So the kernel always gets
+/// buffers back, however much a consumer retains, and no connection stalls for another's sake.
 class ReceiveBuffers {
 public:
     struct Shape {
         ReceiveKind kind;
         std::size_t block_bytes;
-        unsigned count;   ///< power of two
-        bool incremental; ///< a block takes many receives, else one
+        unsigned count;      ///< power of two
+        bool incremental;    ///< a block takes many receives, else one
+        unsigned spares = 0; ///< further blocks; if there are any, block_bytes is a multiple of the page size
     };
     struct Deleter {
         void operator()(ReceiveBuffers* buffers) const noexcept { buffers->orphan(); }
@@ -51,8 +55,10 @@ public:
     Slice take(std::uint32_t completion_flags, std::size_t size, bool& copied);
     /// A completion without bytes that names a buffer.
     void release(std::uint32_t completion_flags) noexcept;
-    /// Gives blocks whose last slice is gone back to the kernel. How many.
-    unsigned collect() noexcept;
+    /// Fills the ring up, first with the blocks whose last slice is gone.
+    void collect() noexcept;
+    /// Frees the memory of the spare blocks that were not needed since the last call.
+    void trim() noexcept;
     /// Blocks that the kernel can fill, as of the completions taken so far.
     unsigned available() const noexcept { return available_; }
 
@@ -87,6 +93,9 @@ private:
     std::byte* memory_;
     void* entries_; ///< what the kernel reads: which blocks are offered
     std::vector<std::unique_ptr<Block>> blocks_;
+    std::vector<Block*> spares_; ///< neither offered nor pinned; a stack with room for all blocks
+    std::size_t spares_unused_;  ///< at its bottom, since the last trim()
+    std::size_t spares_freed_;   ///< those of them that have no memory
     std::uint16_t tail_ = 0;
     unsigned available_;
     /// Blocks given back, newest first. closed() on top means that the loop is gone and nobody collects.

@@ -19,6 +19,7 @@
 #include <poll.h>
 #include <stddef.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -170,6 +171,44 @@ TEST_F(Uring, RetainedSlicesStallNobodyAndLoseNothing) {
         run(again());
         EXPECT_EQ(metric("runtime.uring.receive.copied_bytes"), copied);
     }
+}
+
+TEST_F(Uring, SpareBuffersReplaceRetainedOnesUpToALimitAndAreFreedLater) {
+    if (!make()) return;
+    const std::string text = pattern(64U << 10);
+    const auto page_bytes = static_cast<std::uintptr_t>(getpagesize());
+    const auto is_resident = [&](const std::byte* byte) {
+        unsigned char state = 0;
+        mincore(const_cast<std::byte*>(byte) - reinterpret_cast<std::uintptr_t>(byte) % page_bytes, 1,
+                &state);
+        return (state & 1U) != 0;
+    };
+    auto body = [&]() -> Task<void> {
+        auto pair = co_await connect_pair(Endpoint::unix_socket());
+        std::vector<Slice> kept;
+        std::vector<const std::byte*> places;
+        std::size_t bytes = 0;
+        for (; metric("runtime.uring.receive.copied_bytes") == 0; bytes += text.size()) {
+            CO_ASSERT(bytes <= 20U << 20);
+            co_await send_all(*pair.client, text);
+            for (std::size_t got = 0; got < text.size(); got += kept.back().size()) {
+                auto slice = co_await pair.server->receive();
+                CO_ASSERT_OK(slice);
+                places.push_back(slice->data());
+                kept.push_back(std::move(*slice));
+            }
+        }
+        EXPECT_GT(bytes, 8U << 20);
+
+        kept.resize(1);
+        const auto is_freed = [&] {
+            return std::ranges::count_if(places, is_resident) < std::ssize(places) / 2;
+        };
+        for (int i = 0; i < 400 && !is_freed(); ++i) co_await runtime().sleep_for(50ms);
+        EXPECT_TRUE(is_freed());
+        EXPECT_TRUE(text.starts_with(kept.front().text()));
+    };
+    run(body());
 }
 
 TEST_F(Uring, SlicesMayBeDroppedByAnyThreadAndAfterTheRuntime) {
