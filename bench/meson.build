@@ -45,4 +45,5 @@ test('bench-message-level', message_level, suite: 'bench', timeout: 120)
 executable('simulated_costs', files('simulated_costs.cpp'),
   cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_sim_world, fmt, threads])
 subdir('peers')
+subdir('busy_peers')
 subdir('links')

@@ -10,15 +10,9 @@
 // to=handler or to=actor: the recipients are handlers with mailboxes on the receiver's worker, or Actors.
 // Under `valgrind --tool=callgrind --instr-atstart=no`, the first two modes count only what follows `warmup`.
 #include <future>
-#if __has_include(<valgrind/callgrind.h>)
-#include <valgrind/callgrind.h>
-#else
-#define RUNNING_ON_VALGRIND false
-#define CALLGRIND_START_INSTRUMENTATION
-#define CALLGRIND_STOP_INSTRUMENTATION
-#endif
 
 #include "backend.hpp"
+#include "callgrind.hpp"
 #include "running_node.hpp"
 #include "stepped_clock.hpp"
 #include "steps.hpp"

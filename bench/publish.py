@@ -22,6 +22,7 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
+from suite import ask_timeouts, busy_peers  # noqa: E402
 from suite import actor_report, actors, bars, builds, bulk, clusters, durable, entities, headline  # noqa: E402
 from suite import instructions, io_loops, links, markdown, patterns, removal, round_trips, spread  # noqa: E402
 from suite.clusters import google_benchmark, overview, report  # noqa: E402
@@ -40,6 +41,8 @@ CLUSTERS = "bench/clusters.md"
 BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     round_trips.NAME: [(RESULTS, "round-trips", round_trips.details)],
     patterns.NAME: [(PERFORMANCE, "patterns", patterns.details)],
+    ask_timeouts.NAME: [(PERFORMANCE, "ask-timeouts", ask_timeouts.details)],
+    busy_peers.NAME: [(RESULTS, "busy-peers", busy_peers.details)],
     durable.NAME: [(RESULTS, "durable", durable.details)],
     io_loops.NAME: [(RESULTS, "io-loops", io_loops.relative), (COMPONENTS, "io-loops", io_loops.absolute)],
     actors.NAME: [(RESULTS, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The patterns of pattern.hpp in CAF 0.17, with workers= scheduler threads. Prints one JSON line.
 // sharing=1 replaces work stealing by work sharing, and deserialises on the network's thread.
+// timeouts=1 gives each ask the timeout that it has in muster.
 #include <caf/all.hpp>
 #include <caf/io/all.hpp>
 
@@ -39,6 +40,9 @@ struct Library {
     const Number index;
     Handles talkers{};
     caf::actor own_agent{}, other_agent{};
+    const caf::duration timeout = pattern.options.number("timeouts", 0) != 0
+                                      ? caf::duration{std::chrono::seconds{100}}
+                                      : caf::duration{caf::infinite};
 };
 
 void ask(Self* self, const Library* library, Number client, Number left, Number random) {
@@ -52,9 +56,9 @@ void ask(Self* self, const Library* library, Number client, Number left, Number 
         ask(self, library, client, left - 1, random);
     };
     if (pattern.is_bank)
-        self->request(to, caf::infinite, Relay::value, last, left).then(on_reply);
+        self->request(to, library->timeout, Relay::value, last, left).then(on_reply);
     else
-        self->request(to, caf::infinite, Echo::value, left).then(on_reply);
+        self->request(to, library->timeout, Echo::value, left).then(on_reply);
 }
 
 caf::behavior talker(Self* self, const Library* library, Number number) {
@@ -67,7 +71,7 @@ caf::behavior talker(Self* self, const Library* library, Number number) {
             [](Echo, Number value) { return value; },
             [=](Relay, Number to, Number value) {
                 caf::response_promise promise = self->make_response_promise();
-                self->request(library->talkers[to], caf::infinite, Echo::value, value)
+                self->request(library->talkers[to], library->timeout, Echo::value, value)
                     .then([promise](Number reply) mutable { promise.deliver(reply); });
                 return promise;
             },

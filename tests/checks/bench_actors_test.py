@@ -17,6 +17,7 @@ sys.dont_write_bytecode = True
 
 from suite import actor_report, actors, callgrind, io_loops, markdown, patterns, published  # noqa: E402
 from suite import baselines, bulk, floods, paired, round_trips, series, spread, workers  # noqa: E402
+from suite import ask_timeouts, busy_peers  # noqa: E402
 from suite.rounds import Failed  # noqa: E402
 
 PAGES = ('README.md', 'src/doc/performance.md', 'bench/results.md', 'bench/README.md', 'bench/clusters.md')
@@ -203,6 +204,30 @@ class Suite(unittest.TestCase):
     def test_patterns_without_a_peer_are_not_published(self):
         self.measure_patterns()
         self.assert_refused('the headline needs Erlang')
+
+    def test_caf_with_timeouts_is_published_without_changing_another_table(self):
+        self.program(ask_timeouts.TARGETS[0], 'echo \'{"ops_per_s":100}\'')
+        self.program(ask_timeouts.TARGETS[1], 'r=200; [ $1 != timeouts=1 ] || r=125; echo "{\\"ops_per_s\\":$r}"')
+        self.measure(only='ask-timeouts')
+        self.assertEqual(self.publish().returncode, 0)
+        before, after = (self.pages(root)[1].splitlines() for root in (ROOT, self.root))
+        self.assertEqual([line for line in after if '/s' in line and line not in before],
+                         ['| muster | 100/s (one trial) | |',
+                          '| CAF with timeouts | 125/s (one trial) | 0.80 (one trial) |',
+                          '| CAF without timeouts | 200/s (one trial) | 0.50 (one trial) |'])
+
+    def test_busy_peers_show_io_uring_relative_to_epoll_and_the_copied_share(self):
+        sides = {side: [{'cpu_us': cpu_us, 'received_bytes': 200, 'copied_bytes': 50}]
+                 for side, cpu_us in (('epoll', 10), ('uring', 8))}
+        self.program(busy_peers.TARGETS[0], f"echo '{json.dumps(sides)}'")
+        result, _ = self.measure('--quick', only='busy-peers')
+        result['method']['quick'] = False
+        result['counts'] = {'asks': {'uring': {'instructions': 9000, 'system_calls': 0.07}}}
+        self.json.write_text(json.dumps(result))
+        self.assertEqual(self.publish().returncode, 0)
+        page = self.pages(self.root)[1]
+        self.assertIn('| topic, 64 B, 2 peers, TLS | 10.0 µs | 8.00 µs | 0.80 (one trial) | 25 % | | | |', page)
+        self.assertIn('| asks | io_uring | 9 000 | 0.00 | 0.07 |', page)
 
     def measure_round_trips(self, *arguments):
         for file in round_trips.BASELINE_TARGETS:
