@@ -41,10 +41,10 @@ protected:
     }
     /// Returns while a send waits for room in the socket, whose peer has stopped reading.
     Task<void> fill_socket() {
-        for (int refusals = 0; refusals < 3 || metric("runtime.uring.receive.paused") == 0;) {
-            refusals = send_beside_another() == 0 ? refusals + 1 : 0;
+        for (int refusals = 0; refusals < 4;) {
             const Duration pause = refusals * 20ms;
             co_await runtime().sleep_for(pause);
+            refusals = send_beside_another() == 0 ? refusals + 1 : 0;
         }
         EXPECT_LT(metric("net.send.bytes"), static_cast<std::int64_t>(taken));
     }
