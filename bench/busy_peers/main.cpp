@@ -4,7 +4,7 @@
 //
 //     busy_peers mode=asks peers=32 bytes=64 tls=0 rounds=12 window_ms=40
 //
-// mode=topic publishes to the peers. count=N replaces window_ms by N operations for each peer.
+// mode=tells and mode=topic send to all peers. count=N replaces window_ms by N operations for each peer.
 // raw=0 leaves out the raw sockets, and uring=0 the sides on io_uring.
 #include <cmath>
 #include <fmt/ranges.h>
@@ -16,6 +16,13 @@ namespace {
 
 using namespace muster::bench;
 using namespace muster::bench::busy_peers;
+
+Mode parse_mode(const std::string& name) {
+    if (name == "asks") return Mode::Asks;
+    if (name == "tells") return Mode::Tells;
+    if (name == "topic") return Mode::Topic;
+    fail(program, "mode: use asks, tells or topic");
+}
 
 /// All processes take turns on one CPU, so a server finds all its peers ready, as a saturated node does.
 void share_one_cpu() {
@@ -91,9 +98,10 @@ void compare(const std::vector<Side>& sides, const BoundedNumber& number, std::s
 int main(int argc, char** argv) {
     const Options options{program, argc, argv};
     const BoundedNumber number{program, options};
-    const std::string mode = options.text("mode", "asks");
-    if (mode != "asks" && mode != "topic") fail(program, "mode: use asks or topic");
-    const Load load{number("peers", 32, 1, 256), number("bytes", 64, 8, 65'536), mode == "topic",
+    const Mode mode = parse_mode(options.text("mode", "asks"));
+    // Subscribers also connect to each other, and all of them share this process.
+    const long peers_max = mode == Mode::Topic ? 64 : 256;
+    const Load load{number("peers", 32, 1, peers_max), number("bytes", 64, 8, 65'536), mode,
                     number("tls", 0, 0, 1) != 0};
     std::vector<std::string> backends{"epoll"};
     if (number("uring", 1, 0, 1) != 0) backends.emplace_back("uring");

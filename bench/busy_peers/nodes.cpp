@@ -27,13 +27,16 @@ std::unique_ptr<net::Runtime> make_loop(const std::string& backend) {
 RemoteAdapterConfig config_for(const Load& load) {
     RemoteAdapterConfig config = NodeSetup::config({}, {.has_tls = load.has_tls});
     config.transport.handshake_timeout = config.transport.connect_timeout = 60s;
-    // The usual heartbeats of 256 members would fill the one CPU.
+    // The usual heartbeats of all members would take much of the one CPU.
     auto& detector = config.daemon.cluster.failure_detector;
     detector.monitoring = Monitoring::Ring;
     detector.monitored_by_nr_of_members = detector.fast_monitors = 1;
     detector.acceptable_heartbeat_pause = 60s;
     return config;
 }
+
+/// A node limits the connections from one address.
+std::string host_of(std::size_t peer) { return fmt::format("127.1.{}.{}", peer / 200, 1 + peer % 200); }
 
 void set_counting(bool is_on) {
     if (!RUNNING_ON_VALGRIND) return;
@@ -53,11 +56,20 @@ void serve(const Load& load, const std::string& backend, std::uint16_t seed_port
     node.join(seed_port == 0 ? node.address() : loopback_node(seed_port));
     auto topics = Topics::start(node).value();
     const std::string news(load.bytes, 'x');
+    std::vector<ActorAddress> recipients;
     bool is_counting = false;
 
     const auto echo = [](const Delivery& ask) { ask.reply("echo", ask.payload()); };
+    const auto add_recipient = [&](const Delivery& ask) {
+        std::uint16_t port = 0;
+        std::memcpy(&port, ask.payload().data(), sizeof port);
+        const Address peer = Address::remote("akka.tcp", "bank", host_of(recipients.size()), port);
+        recipients.push_back(ActorAddress::of(peer, "/user/news").value());
+        echo(ask);
+    };
     const auto publish = [&](const Delivery&) {
-        topics.publish("news", {.payload = payload_of(news)}).value();
+        if (load.mode == Mode::Topic) topics.publish("news", {.payload = payload_of(news)}).value();
+        for (const ActorAddress& to : recipients) node.tell(to, {.payload = payload_of(news)});
     };
     const auto mark = [&](const Delivery& ask) {
         state.received_bytes = runtime->metrics().value("net.receive.bytes");
@@ -68,6 +80,7 @@ void serve(const Load& load, const std::string& backend, std::uint16_t seed_port
     };
     node.receive("/user/echo", echo).value().detach();
     node.receive("/user/publish", publish).value().detach();
+    node.receive("/user/add", add_recipient).value().detach();
     node.receive("/user/mark", mark).value().detach();
     node.async_up([&](const auto&) { state.port = *node.address().port; });
     runtime->run();
@@ -79,30 +92,45 @@ public:
     Peers(const Load& load, std::uint16_t seed_port) : load_(load), payload_(load.bytes, 'x') {
         for (std::size_t i = 0; i < load.peers; ++i) {
             RemoteAdapterConfig config = config_for(load);
-            // A node limits the connections from one address.
-            config.transport.listen_host = fmt::format("127.1.{}.{}", i / 200, 1 + i % 200);
+            config.transport.listen_host = host_of(i);
             nodes_.push_back(Node::start(*runtime_, config).value());
+            nodes_.back().receive("/user/news", [this](const Delivery&) { on_news(); }).value().detach();
         }
-        if (load.is_topic) subscribe(seed_port);
+        if (load.mode == Mode::Topic) subscribe(seed_port);
     }
 
     void run(std::uint16_t port, std::size_t count) {
         target_ =
-            ActorAddress::of(loopback_node(port), load_.is_topic ? "/user/publish" : "/user/echo").value();
-        if (load_.is_topic)
+            ActorAddress::of(loopback_node(port), load_.mode != Mode::Asks ? "/user/publish" : "/user/echo")
+                .value();
+        if (load_.mode != Mode::Asks)
             nodes_.front().tell(*target_, {});
         else
             for (Node& node : nodes_) ask(node, count);
         wait_for(count * nodes_.size());
     }
 
-    void mark(std::uint16_t port) {
-        nodes_.front().async_ask(ActorAddress::of(loopback_node(port), "/user/mark").value(), {}, timeout,
-                                 [this](const auto& reply) { finish_one(reply); });
-        wait_for(1);
+    void mark(std::uint16_t port) { call(nodes_.front(), port, "/user/mark"); }
+
+    void become_recipients(std::uint16_t port) {
+        for (Node& node : nodes_) call(node, port, "/user/add");
     }
 
 private:
+    /// The ask has the port of `from`.
+    void call(Node& from, std::uint16_t port, const char* path) {
+        const std::uint16_t own = *from.address().port;
+        const std::string bytes(reinterpret_cast<const char*>(&own), sizeof own);
+        from.async_ask(ActorAddress::of(loopback_node(port), path).value(), {.payload = payload_of(bytes)},
+                       timeout, [this](const auto& reply) { finish_one(reply); });
+        wait_for(1);
+    }
+
+    void on_news() {
+        finish_one(result<void>{});
+        if (left_ != 0 && left_ % nodes_.size() == 0) nodes_.front().tell(*target_, {});
+    }
+
     void subscribe(std::uint16_t seed_port) {
         const auto finish = [this](const auto& outcome) { finish_one(outcome); };
         for (Node& node : nodes_) {
@@ -111,13 +139,9 @@ private:
         }
         wait_for(nodes_.size());
 
-        const auto on_news = [this](const Delivery&) {
-            finish_one(result<void>{});
-            if (left_ != 0 && left_ % nodes_.size() == 0) nodes_.front().tell(*target_, {});
-        };
         for (Node& node : nodes_) {
             topics_.push_back(Topics::start(node).value());
-            topics_.back().subscribe("news", on_news).value().detach();
+            topics_.back().subscribe("news", [this](const Delivery&) { on_news(); }).value().detach();
         }
         for (Topics& topics : topics_) topics.async_subscribed("news", timeout, finish);
         wait_for(nodes_.size());
@@ -167,13 +191,14 @@ std::vector<Side> node_sides(Processes& processes, const Load& load,
         ServerState& server =
             fork_server(processes, [&](ServerState& state) { serve(load, backend, seed_port, state); });
         processes.wait_for([&] { return server.port != 0; });
-        if (load.is_topic && seed_port == 0) seed_port = server.port;
+        if (load.mode == Mode::Topic && seed_port == 0) seed_port = server.port;
         sides.push_back({backend, &server, {}, {}});
     }
 
     const auto peers = std::make_shared<Peers>(load, seed_port);
     for (Side& side : sides) {
         const std::uint16_t port = side.server->port;
+        if (load.mode == Mode::Tells) peers->become_recipients(port);
         side.run = [peers, port](std::size_t count) { peers->run(port, count); };
         side.mark = [peers, port] { peers->mark(port); };
     }

@@ -13,7 +13,7 @@ namespace {
 class RawServer {
 public:
     RawServer(const Load& load, std::vector<int> sockets)
-        : is_topic_(load.is_topic), sockets_(std::move(sockets)), received_(sockets_.size()),
+        : fans_out_(load.mode != Mode::Asks), sockets_(std::move(sockets)), received_(sockets_.size()),
           frame_(load.bytes + frame_overhead) {}
 
     [[noreturn]] void run_on_epoll() {
@@ -67,7 +67,7 @@ private:
         received_[peer] += static_cast<std::size_t>(bytes);
         if (received_[peer] < frame_.size()) return;
         received_[peer] = 0;
-        if (!is_topic_) return send(sockets_[peer]);
+        if (!fans_out_) return send(sockets_[peer]);
         for (const int socket : sockets_) send(socket);
     }
 
@@ -105,7 +105,7 @@ private:
         sqe->user_data = failed_send;
     }
 
-    const bool is_topic_;
+    const bool fans_out_;
     const std::vector<int> sockets_;
     std::vector<std::size_t> received_; ///< of each peer's current request
     const std::vector<std::byte> frame_;
@@ -115,7 +115,7 @@ private:
 void run_raw_peers(const Load& load, const std::vector<int>& sockets, std::size_t count) {
     std::vector<std::byte> frame(load.bytes + frame_overhead);
     for (; count != 0; --count) {
-        for (std::size_t peer = 0; peer < (load.is_topic ? 1 : sockets.size()); ++peer)
+        for (std::size_t peer = 0; peer < (load.mode != Mode::Asks ? 1 : sockets.size()); ++peer)
             send_all(program, sockets[peer], frame.data(), frame.size());
         for (const int socket : sockets) receive_all(program, socket, frame.data(), frame.size(), false);
     }

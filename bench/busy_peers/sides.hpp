@@ -10,11 +10,16 @@ namespace muster::bench::busy_peers {
 
 inline constexpr std::string_view program = "busy_peers";
 
+enum class Mode : std::uint8_t {
+    Asks,  ///< the server echoes them
+    Tells, ///< it tells each peer, once all have the last message
+    Topic, ///< likewise, but it publishes
+};
+
 struct Load {
     std::size_t peers;
     std::size_t bytes;
-    bool
-        is_topic; ///< the server sends to all peers, once all have the last message; otherwise it echoes asks
+    Mode mode;
     bool has_tls;
 };
 

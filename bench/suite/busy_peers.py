@@ -20,8 +20,10 @@ _PROGRAM = "bench/busy_peers/busy_peers"
 TARGETS = (_PROGRAM,)
 
 _ASKS = "asks of 64 B"
-_TRAFFIC = {_ASKS: ("mode=asks", "bytes=64"), "topic, 64 B": ("mode=topic", "bytes=64"),
-            "asks of 64 KiB": ("mode=asks", "bytes=65536")}
+_TOPIC = "topic, 64 B"
+_TRAFFIC = {_ASKS: ("mode=asks", "bytes=64"), _TOPIC: ("mode=topic", "bytes=64"),
+            "tells to all, 64 B": ("mode=tells", "bytes=64"), "asks of 64 KiB": ("mode=asks", "bytes=65536")}
+_TOPIC_PEERS_MAX = 64  # as in bench/busy_peers/main.cpp
 _PEERS = (1, 4, 32, 128, 256)
 _PUBLISHED_PEERS = (1, 32, 256)
 _COUNTED_PEERS = (1, 32)
@@ -34,6 +36,8 @@ Cases = dict[str, list[str]]  # the program's words, by label
 
 
 def _cases(traffic: str, peers: int) -> Cases:
+    if traffic == _TOPIC and peers > _TOPIC_PEERS_MAX:
+        return {}
     label = f"{traffic}, {peers} {'peer' if peers == 1 else 'peers'}"
     words = [*_TRAFFIC[traffic], f"peers={peers}"]
     return {label: [*words, "tls=0"], f"{label}, TLS": [*words, "tls=1"]}
