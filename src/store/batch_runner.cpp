@@ -14,8 +14,8 @@ std::strong_ordering lock_order(const Request& a, const Request& b) {
     return a.claim.key <=> b.claim.key;
 }
 
-BatchRunner::BatchRunner(CallQueue& queue, Database& database, Role role)
-    : queue_(queue), database_(database), role_(role), stop_(queue.stop_token()) {}
+BatchRunner::BatchRunner(CallQueue& queue, Database& database, Role role, Timeouts timeouts)
+    : queue_(queue), database_(database), role_(role), stop_(queue.stop_token()), limit_(timeouts.silence) {}
 
 Jobs BatchRunner::run(Jobs jobs) {
     // A read of reminders locks nothing. Unless its key has other calls, it comes last, and splits no run of
@@ -50,16 +50,10 @@ void BatchRunner::run_round() {
         if (role_ == Role::Main) queue_.set_server(database_.server());
         refuse_unsupported_calls();
         std::erase_if(jobs_, [](const auto& job) { return job->is_completed.load(); });
-        std::vector<const Request*> batch;
-        std::size_t bytes = 0;
-        for (const auto& job : std::span{jobs_}.first(std::min(jobs_.size(), calls_max_))) {
-            if (bytes >= batch_bytes_max) break;
-            bytes += job->bytes();
-            job->was_sent = true;
-            batch.push_back(&job->request);
-        }
+        const std::vector<const Request*> batch = next_batch();
         if (batch.empty()) return;
         const Instant began_at = queue_.meter->begin();
+        const auto start = std::chrono::steady_clock::now();
         BatchResult attempt = database_.run(batch, stop_);
         auto* const committed = std::get_if<Committed>(&attempt);
         const auto writes = [](const Request* call) {
@@ -67,7 +61,7 @@ void BatchRunner::run_round() {
         };
         queue_.meter->end(began_at, committed ? committed->calls : 0, std::ranges::any_of(batch, writes));
         if (committed)
-            finish(std::move(*committed));
+            finish(std::move(*committed), std::chrono::steady_clock::now() - start);
         else if (!recover(std::get<Failure>(attempt), batch.size()))
             return;
     }
@@ -84,7 +78,28 @@ void BatchRunner::refuse_unsupported_calls() {
     queue_.complete(std::move(outcomes));
 }
 
-void BatchRunner::finish(Committed committed) {
+std::vector<const Request*> BatchRunner::next_batch() {
+    std::vector<const Request*> batch;
+    std::size_t bytes = 0;
+    std::size_t size = 0;
+    for (const auto& job : std::span{jobs_}.first(std::min(jobs_.size(), calls_max_))) {
+        size += 1 + item_count(job->request);
+        if (bytes >= batch_bytes_max || (size > limit_.size() && !batch.empty())) break;
+        bytes += job->bytes();
+        job->was_sent = true;
+        batch.push_back(&job->request);
+    }
+    return batch;
+}
+
+std::size_t BatchRunner::size_of_first(std::size_t calls) const {
+    std::size_t size = calls;
+    for (const auto& job : std::span{jobs_}.first(calls)) size += item_count(job->request);
+    return size;
+}
+
+void BatchRunner::finish(Committed committed, Duration took) {
+    limit_.on_commit(size_of_first(committed.calls), took);
     failures_in_a_row_ = 0;
     calls_max_ = std::min(2 * calls_max_, batch_calls_max);
     std::vector<std::pair<std::uint64_t, Outcome>> outcomes;
@@ -121,7 +136,8 @@ bool BatchRunner::recover(const Failure& failure, std::size_t calls_sent) {
     }
     case Failure::Cause::Unknown:
         for (const auto& job : std::span{jobs_}.first(calls_sent)) job->is_repeated = true;
-        calls_max_ = std::max<std::size_t>(1, calls_sent / 2); // it may have been too slow for its size
+        calls_max_ = std::max<std::size_t>(1, calls_sent / 2); // one of the calls may be the cause
+        limit_.on_unknown_outcome(size_of_first(calls_sent));
         if (calls_sent > 1) break;
         defer_key_of(0); // it may fail every time, and must not hold up the keys behind it
         failures_in_a_row_ = std::min(failures_in_a_row_ + 1, 100);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Runs calls in batches on one connection, and decides what follows a failure.
+#include "batch_limit.hpp"
 #include "call_queue.hpp"
 #include "database.hpp"
 
@@ -17,7 +18,7 @@ public:
     /// An Extra connection that cannot be made fails no call.
     enum class Role : std::uint8_t { Main, Extra };
 
-    BatchRunner(CallQueue& queue, Database& database, Role role);
+    BatchRunner(CallQueue& queue, Database& database, Role role, Timeouts timeouts);
     /// `jobs` are in lock order. Returns those that must be tried again.
     Jobs run(Jobs jobs);
     int failures_in_a_row() const noexcept { return failures_in_a_row_; }
@@ -25,7 +26,11 @@ public:
 private:
     void run_round();
     void refuse_unsupported_calls();
-    void finish(Committed committed);
+    /// The first jobs, as far as the limits allow. It marks them as sent.
+    std::vector<const Request*> next_batch();
+    /// Of the first jobs, as BatchLimit counts it.
+    std::size_t size_of_first(std::size_t calls) const;
+    void finish(Committed committed, Duration took);
     /// False if the rest of the round must wait.
     bool recover(const Failure& failure, std::size_t calls_sent);
     void refuse_all(const Error& error);
@@ -39,6 +44,7 @@ private:
     Jobs deferred_; ///< for the next round; each is older than the calls of its key in the queue
     /// Shrinks after a failure and doubles after a commit, which isolates a bad call in a few steps.
     std::size_t calls_max_ = batch_calls_max;
+    BatchLimit limit_;
     int failures_in_a_row_ = 0;
 };
 

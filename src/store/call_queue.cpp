@@ -2,6 +2,7 @@
 #include "call_queue.hpp"
 
 #include "base/invariants.hpp"
+#include "batch_limit.hpp"
 #include <fmt/format.h>
 #include <muster/ensure.hpp>
 
@@ -78,16 +79,18 @@ bool CallQueue::has_room_for(const Job& job) const {
     return fits(all, 16) || (fits(all, 20) && fits(order_.usage_of(job.request), 1));
 }
 
-bool CallQueue::take(Jobs& jobs, std::size_t count_max, std::chrono::milliseconds pause) {
+bool CallQueue::take(Jobs& jobs, std::size_t count_max, std::chrono::milliseconds pause,
+                     std::size_t items_max) {
     std::unique_lock lock{mutex_};
     if (pause.count() > 0) has_work_.wait_for(lock, pause, [this] { return stop_.stop_requested(); });
     std::erase_if(jobs, [](const auto& job) { return job->is_completed.load(); });
     for (const auto& job : jobs)
         if (auto& tick = waiting_.at(job->id).progress_tick; job->is_held_up && !tick) tick = progress_tick_;
     has_work_.wait(lock, [&] { return stop_.stop_requested() || !jobs.empty() || order_.has_next(); });
-    for (std::size_t count = 0, bytes = 0; order_.has_next() && count < count_max && bytes < batch_bytes_max;
-         ++count) {
+    for (std::size_t count = 0, items = 0, bytes = 0;
+         order_.has_next() && count < count_max && items < items_max && bytes < batch_bytes_max; ++count) {
         jobs.push_back(waiting_.at(order_.next()).job);
+        items += item_count(jobs.back()->request);
         const std::size_t size = jobs.back()->bytes();
         bytes += size >= FairOrder::large_bytes_min ? large_call_weight * size : size;
     }

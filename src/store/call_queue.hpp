@@ -24,6 +24,8 @@ inline constexpr std::size_t pending_bytes_max = std::size_t{256} << 20;
 /// A batch ends with the call that reaches one of these.
 inline constexpr std::size_t batch_calls_max = 1024;
 inline constexpr std::size_t batch_bytes_max = std::size_t{8} << 20;
+/// Of the batches that are taken together. Further calls wait for the next round.
+inline constexpr std::size_t round_items_max = 16'384;
 /// Per store. Each runs one batch at a time.
 inline constexpr std::size_t connections_max = 4;
 
@@ -48,8 +50,10 @@ public:
 
     void push(Call call);
     /// Waits for `pause`, and then until there is a job. `jobs` are those that have failed and will be tried
-    /// again. Adds up to `count_max` calls that it has not yet given out. False once the queue is closed.
-    bool take(Jobs& jobs, std::size_t count_max, std::chrono::milliseconds pause);
+    /// again. Adds up to `count_max` calls that it has not yet given out, and ends with the one that reaches
+    /// `items_max`. False once the queue is closed.
+    bool take(Jobs& jobs, std::size_t count_max, std::chrono::milliseconds pause,
+              std::size_t items_max = round_items_max);
     /// Pairs of a job's id and its outcome. Calls that are already completed are skipped.
     void complete(std::vector<std::pair<std::uint64_t, Outcome>> outcomes);
     /// The cause that calls report if they time out.

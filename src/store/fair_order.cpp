@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fair_order.hpp"
 
+#include "batch_limit.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 
@@ -9,6 +10,7 @@ namespace {
 
 /// A call costs as much as this many bytes of a state.
 constexpr std::size_t call_cost = 1024;
+constexpr std::size_t item_cost = call_cost / 2;
 /// A load lets this many other calls of its type pass.
 constexpr std::size_t loads_passed_max = 7;
 
@@ -21,9 +23,10 @@ void FairOrder::add(std::uint64_t id, const Request& request, std::size_t bytes)
     type.usage.bytes += bytes;
     const std::size_t hash = std::hash<std::string>{}(request.claim.key);
     const bool can_wait = claims_row(request.kind) || request.kind == Kind::Release;
-    Line& line = can_wait ? type.loads : (bytes >= large_bytes_min ? type.large : type.others);
+    const std::size_t weight = bytes + item_cost * item_count(request);
+    Line& line = can_wait ? type.loads : (weight >= large_bytes_min ? type.large : type.others);
     QueuedKey& key = type.keys.try_emplace(hash, QueuedKey{&line, 0}).first->second;
-    key.line->push_back({id, hash, bytes});
+    key.line->push_back({id, hash, weight});
     ++key.tickets;
     ++queued_;
 }
@@ -36,12 +39,12 @@ std::uint64_t FairOrder::next() {
         !type.loads.empty() && (type.others.empty() || type.loads_passed == loads_passed_max);
     Line& small = is_load ? type.loads : type.others;
     const bool is_large =
-        !type.large.empty() && (small.empty() || type.large_passed >= type.large.front().bytes);
+        !type.large.empty() && (small.empty() || type.large_passed >= type.large.front().weight);
     if (!is_large) type.loads_passed = is_load || type.loads.empty() ? 0 : type.loads_passed + 1;
     const Ticket ticket = pop(type, is_large ? type.large : small);
-    type.large_passed = is_large || type.large.empty() ? 0 : type.large_passed + call_cost + ticket.bytes;
+    type.large_passed = is_large || type.large.empty() ? 0 : type.large_passed + call_cost + ticket.weight;
     cost_now_ = type.cost;
-    type.cost += call_cost + ticket.bytes;
+    type.cost += call_cost + ticket.weight;
     return ticket.id;
 }
 

@@ -13,7 +13,8 @@ namespace muster::store {
 /// size.
 class FairOrder {
 public:
-    /// From this size on, a call lets smaller ones of as many bytes pass.
+    /// From this weight on, a call lets smaller ones of as much weight pass. The weight is its bytes, plus a
+    /// fixed cost for each item.
     static constexpr std::size_t large_bytes_min = std::size_t{32} << 10;
 
     struct Usage {
@@ -37,7 +38,7 @@ private:
     struct Ticket {
         std::uint64_t id;
         std::size_t key_hash;
-        std::size_t bytes;
+        std::size_t weight;
     };
     using Line = std::deque<Ticket>;
     struct QueuedKey {

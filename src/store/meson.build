@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Entity stores in SQLite and PostgreSQL, a library of its own.
 muster_store_lib = static_library('muster_store',
-  files('batch_runner.cpp', 'call_queue.cpp', 'database_store.cpp', 'fair_order.cpp', 'open.cpp',
+  files('batch_limit.cpp', 'batch_runner.cpp', 'call_queue.cpp', 'database_store.cpp', 'fair_order.cpp', 'open.cpp',
         'postgres_arrays.cpp', 'postgres_connection.cpp',
         'postgres_database.cpp', 'postgres_steps.cpp', 'queue_plans.cpp', 'rounds.cpp', 'rows.cpp',
         'sqlite_calls.cpp', 'sqlite_connection.cpp', 'sqlite_database.cpp', 'sqlite_open_file.cpp',

@@ -68,6 +68,7 @@ public:
         if (!problem && !queue_call_refusal_) problem = check_queue_parts(stop);
         if (!problem) problem = check_procedure_2(stop);
         if (!problem && has_queue_calls_) problem = check_poll_procedure(stop);
+        if (!problem && has_queue_calls_) problem = check_procedure_5(stop);
         if (!problem) problem = observe_server(stop);
         if (problem) connection_.close();
         if (!problem && std::exchange(was_connected_, true)) ++server_.reconnects;
@@ -86,15 +87,7 @@ public:
         batch = {batch.begin(), std::ranges::find_if(batch, is_row_poll)};
         const auto count = std::ranges::find(batch, Kind::CountShapes, &Request::kind);
         if (count == batch.begin()) return run_read(**count, stop);
-        batch = {batch.begin(), count};
-        StepArrays arrays = encode_steps(batch, true);
-        QueryResult reply = apply(arrays, stop);
-        // It was rolled back. A run does not tell which call is locked or bad.
-        if (arrays.has_runs && !reply.has_failed() && reply.column(2)) {
-            arrays = encode_steps(batch, false);
-            reply = apply(arrays, stop);
-        }
-        return result_of(reply, batch.size());
+        return run_steps({batch.begin(), count}, stop);
     }
 
     std::unique_ptr<Database> extra_connection() const override {
@@ -109,6 +102,29 @@ public:
 
 private:
     using Cause = Failure::Cause;
+
+    BatchResult run_steps(std::span<const Request* const> batch, const std::stop_token& stop) {
+        if (!may_call_5_) batch = batch.first(calls_for_procedure_3(batch));
+        StepArrays arrays = encode_steps(batch, true);
+        const bool uses_5 = may_call_5_ && (arrays.has_runs || arrays.has_items); // or both do the same
+        const char* const procedure = uses_5 ? postgres_apply_5 : postgres_apply_3;
+        QueryResult reply = apply(procedure, arrays, stop);
+        // It was rolled back. A run does not tell which call is locked or bad.
+        if (arrays.has_runs && !reply.has_failed() && reply.column(2)) {
+            arrays = encode_steps(batch, false);
+            reply = apply(procedure, arrays, stop);
+        }
+        if (uses_5 && has_lost_procedure_5(reply, stop)) // the next connection creates it, or does without
+            return disconnect(Cause::Unavailable, Errc::io, "muster_apply_5 can no longer be called");
+        return result_of(reply, batch.size());
+    }
+
+    /// A table or a trigger can cause the same errors, so the catalog decides.
+    bool has_lost_procedure_5(const QueryResult& reply, const std::stop_token& stop) {
+        return is_any_of(reply.column(2).value_or(reply.sqlstate),
+                         {insufficient_privilege, undefined_procedure}) &&
+               connection_.query(postgres_may_call_5, {}, stop).column(0) != "t";
+    }
 
     BatchResult run_polls(std::span<const Request* const> polls, const std::stop_token& stop) {
         PollArrays arrays = encode_polls(polls);
@@ -175,11 +191,11 @@ private:
         return {array.oid(), array.finish()};
     }
 
-    QueryResult apply(StepArrays& arrays, const std::stop_token& stop) {
+    QueryResult apply(const char* procedure, StepArrays& arrays, const std::stop_token& stop) {
         const std::array parameters{parameter_of(arrays.steps), parameter_of(arrays.numbers),
                                     parameter_of(arrays.texts), parameter_of(arrays.item_numbers),
                                     parameter_of(arrays.item_texts)};
-        return connection_.query(postgres_apply_3, parameters, stop);
+        return connection_.query(procedure, parameters, stop);
     }
 
     QueryResult apply(BatchArrays& arrays, const std::stop_token& stop) {
@@ -347,6 +363,17 @@ private:
         return std::nullopt;
     }
 
+    /// Without it, batches go to muster_apply_3, and have few items.
+    std::optional<Failure> check_procedure_5(const std::stop_token& stop) {
+        std::string obstacle;
+        if (auto problem = find_procedure("muster_apply_5 or its functions", postgres_may_call_5,
+                                          postgres_routines_5().c_str(), obstacle, stop))
+            return problem;
+        may_call_5_ = obstacle.empty();
+        if (!may_call_5_) warn_of_slow_schema(obstacle);
+        return std::nullopt;
+    }
+
     /// A server that refuses the query is used all the same.
     std::optional<Failure> observe_server(const std::stop_token& stop) {
         if (is_extra_) return std::nullopt;
@@ -408,6 +435,7 @@ private:
     bool was_connected_ = false;
     bool is_extra_ = false;
     bool may_call_2_ = false;
+    bool may_call_5_ = false;
     bool has_warned_ = false;
 };
 

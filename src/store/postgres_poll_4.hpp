@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// muster_poll_4, which runs take_due_rows(). All other calls stay with muster_apply_3, whose functions and
-/// rules for plans it shares. Databases keep its released text, so that text never changes.
+/// muster_poll_4, which runs take_due_rows(). It shares the functions of muster_apply_3, and its
+/// rules for plans. Databases keep its released text, so that text never changes.
 
 namespace muster::store {
 

@@ -4,6 +4,7 @@
 /// keeps its version, since nodes of 0.5.0 work beside all of this (reference/database.md, The schema).
 #include "postgres_poll_4.hpp"
 #include "postgres_procedure_3.hpp"
+#include "postgres_procedure_5.hpp"
 #include "postgres_schema.hpp"
 #include <string>
 
@@ -115,7 +116,7 @@ END IF; END )sql";
 
 /// For an administrator: creates what is missing, keeps all rows, and lets `user` run the store.
 inline std::string postgres_setup_script(const std::string& user) {
-    const auto create_if_null = [](const std::string& lookup, const char* statements) {
+    const auto create_if_null = [](const std::string& lookup, const std::string& statements) {
         return "DO $setup$ BEGIN IF " + lookup + " IS NULL THEN" + statements + "END IF; END $setup$;\n";
     };
     constexpr int attempts_in_a_minute = 120;
@@ -126,6 +127,7 @@ inline std::string postgres_setup_script(const std::string& user) {
     script += create_if_null("to_regproc('muster_apply_2')", postgres_procedure_2);
     script += postgres_migration(attempts_in_a_minute);
     script += create_if_null("to_regproc('muster_poll_4')", postgres_poll_procedure);
+    script += create_if_null(std::string{"("} + postgres_may_call_5 + ")", postgres_routines_5());
     script += postgres_grant_usage(user);
     script += "GRANT SELECT, INSERT, UPDATE, DELETE\n";
     script += "    ON muster_schema, muster_generations, muster_entities, muster_reminders, muster_replies" +
@@ -134,6 +136,8 @@ inline std::string postgres_setup_script(const std::string& user) {
     script += "GRANT EXECUTE ON PROCEDURE muster_apply_3" + to_user;
     script += "GRANT EXECUTE ON PROCEDURE muster_poll_4" + to_user;
     script += std::string{"GRANT EXECUTE ON FUNCTION "} + postgres_function_names + to_user;
+    script += "GRANT EXECUTE ON PROCEDURE muster_apply_5" + to_user;
+    script += "GRANT EXECUTE ON FUNCTION muster_find_5, muster_lock_5, muster_write_5" + to_user;
     return script + "COMMIT;\n";
 }
 

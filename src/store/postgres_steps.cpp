@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "postgres_steps.hpp"
 
+#include "batch_limit.hpp"
+#include "entity_store/row_names.hpp"
 #include "queue_plans.hpp"
+#include <algorithm>
+#include <set>
 
 namespace muster::store {
 namespace {
 
-/// The bits of an item of a write, as muster_write_3 knows them.
+/// The bits of an item of a write, as muster_write_3 and muster_write_5 know them.
 namespace action {
 constexpr int send = 1;
 constexpr int set = 2;
@@ -22,6 +26,17 @@ constexpr int erase = 128;
 constexpr int range_of_reminders = 1;
 constexpr int range_of_sends = 2;
 
+/// So many scanned items take about 10 ms.
+constexpr std::size_t scanned_items_max = 131'072;
+
+/// An upper bound.
+std::size_t scans_in_procedure_3(const Request& request) {
+    if (const CommitChecks* checks = request.checks())
+        return checks->consumed_sends.size() +
+               static_cast<std::size_t>(std::ranges::count_if(request.reminders, removes_send));
+    return request.kind == Kind::FindArchived ? item_count(request) : 0;
+}
+
 class StepWriter {
 public:
     /// Of the calls from `first` on.
@@ -31,11 +46,13 @@ public:
         call_ = static_cast<std::int64_t>(first);
         for (const Request* request : calls) {
             request_ = request;
+            woken_senders_.clear();
             add_call();
             ++call_;
         }
         arrays.steps.add_numbers({static_cast<std::int64_t>(calls.size()), items_, actions_});
         arrays.has_runs = arrays.has_runs || calls.size() > 1;
+        arrays.has_items = arrays.has_items || items_ > 0;
     }
 
     StepArrays arrays;
@@ -86,7 +103,8 @@ private:
             add_item({change.scope ? action::send : action::set, change.name, *change.message, change.due.ms,
                       change.wake_at.ms},
                      change.scope ? *change.scope : *request_->claim.scope, change.key);
-        else if (const CommitChecks* checks = request_->checks(); checks && removes_send(change))
+        else if (const CommitChecks* checks = request_->checks();
+                 checks && removes_send(change) && woken_senders_.insert(sender_of(change.name)).second)
             add_item(
                 {action::remove | action::wake_sender, change.name, {}, 0, checks->next_send_wake_at.ms});
         else
@@ -115,6 +133,8 @@ private:
     std::int64_t call_ = 0;
     std::int64_t items_ = 0; ///< of this step
     int actions_ = 0;
+    /// By the removals of this call. Each search for a sender's first send passes all that were removed.
+    std::set<std::string_view> woken_senders_;
 };
 
 } // namespace
@@ -127,6 +147,17 @@ StepArrays encode_steps(std::span<const Request* const> batch, bool makes_runs) 
         call += length;
     }
     return std::move(writer.arrays);
+}
+
+std::size_t calls_for_procedure_3(std::span<const Request* const> batch) {
+    std::size_t items = 0;
+    std::size_t scans = 0;
+    for (std::size_t call = 0; call < batch.size(); ++call) {
+        items += item_count(*batch[call]);
+        scans += scans_in_procedure_3(*batch[call]);
+        if (call > 0 && scans * items > scanned_items_max) return call;
+    }
+    return batch.size();
 }
 
 PollArrays encode_polls(std::span<const Request* const> polls) {

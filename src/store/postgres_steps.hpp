@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// A batch as the arrays of muster_apply_3 and muster_poll_4.
+/// A batch as the arrays of muster_apply_3, muster_apply_5 and muster_poll_4.
 ///
 /// A *step* is one call, or a run of writes to different keys. An *item* belongs to a call: a change of one
 /// row, a name to look up, or a range to read. Its texts are a scope, a key, a name and a value.
@@ -15,10 +15,16 @@ struct StepArrays {
     BinaryArray item_numbers{bigint_oid};
     BinaryArray item_texts{bytea_oid};
     bool has_runs = false;
+    bool has_items = false;
 };
 
 /// The calls of one key are adjacent in `batch`. Without runs, a failure names its call.
 StepArrays encode_steps(std::span<const Request* const> batch, bool makes_runs);
+
+/// How many of the first calls muster_apply_3 should run together. It scans the batch's items for each send
+/// that it removes and each reply that it looks up, so their product is limited. At least one, since a call
+/// commits whole.
+std::size_t calls_for_procedure_3(std::span<const Request* const> batch);
 
 struct PollArrays {
     BinaryArray numbers{bigint_oid};

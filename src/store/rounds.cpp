@@ -14,6 +14,8 @@ namespace {
 constexpr std::size_t share_calls_min = 512;
 constexpr std::size_t round_calls_min = 64;
 constexpr std::size_t round_calls_max = connections_max * batch_calls_max;
+/// Each round may include a poll of thousands of rows, so smaller ones would leave commits too little time.
+constexpr std::size_t round_items_min = 4096;
 
 /// The first retry is immediate, since the server may only have closed an idle connection.
 std::chrono::milliseconds pause_after(int failures) {
@@ -33,8 +35,8 @@ Jobs take_last_keys(Jobs& jobs, std::size_t count) {
 /// Has a thread only while it runs its share of a round.
 class ExtraConnection {
 public:
-    ExtraConnection(CallQueue& queue, std::unique_ptr<Database> database)
-        : database_(std::move(database)), runner_(queue, *database_, BatchRunner::Role::Extra) {}
+    ExtraConnection(CallQueue& queue, std::unique_ptr<Database> database, Timeouts timeouts)
+        : database_(std::move(database)), runner_(queue, *database_, BatchRunner::Role::Extra, timeouts) {}
 
     void start(Jobs share) {
         share_ = std::move(share);
@@ -65,10 +67,11 @@ class Rounds {
 public:
     Rounds(CallQueue& queue, Database& database, Timeouts timeouts)
         : queue_(queue), database_(database), timeouts_(timeouts),
-          main_(queue, database, BatchRunner::Role::Main) {}
+          main_(queue, database, BatchRunner::Role::Main, timeouts) {}
 
     void run() {
-        for (Jobs jobs; queue_.take(jobs, room_beside(jobs), pause_after(main_.failures_in_a_row()));) {
+        for (Jobs jobs;
+             queue_.take(jobs, room_beside(jobs), pause_after(main_.failures_in_a_row()), round_items_);) {
             std::sort(jobs.begin(), jobs.end(), [](const auto& a, const auto& b) {
                 const auto order = lock_order(a->request, b->request);
                 return std::is_eq(order) ? a->id < b->id
@@ -76,10 +79,12 @@ public:
             });
             const auto start = Clock::now();
             const std::size_t calls = jobs.size();
+            std::size_t items = 0;
+            for (const auto& job : jobs) items += item_count(job->request);
             start_extras(jobs);
             jobs = main_.run(std::move(jobs));
             finish_extras(jobs);
-            adapt(calls, Clock::now() - start);
+            adapt(calls, items, Clock::now() - start);
             if (jobs.empty()) queue_.set_problem(std::nullopt);
         }
     }
@@ -93,13 +98,14 @@ private:
     }
 
     /// A save waits for the round that is under way, so on a slow database rounds must be small.
-    void adapt(std::size_t calls, std::chrono::duration<double> time) {
+    void adapt(std::size_t calls, std::size_t items, std::chrono::duration<double> time) {
         const std::chrono::duration<double> goal = timeouts_.call / 8;
-        if (time > goal)
-            round_calls_ = static_cast<std::size_t>(static_cast<double>(calls) * (goal / time));
-        else if (2 * time < goal)
-            round_calls_ = std::max(round_calls_, 2 * calls);
-        round_calls_ = std::clamp(round_calls_, round_calls_min, round_calls_max);
+        const auto next = [&](std::size_t limit, std::size_t used) {
+            if (time > goal) return static_cast<std::size_t>(static_cast<double>(used) * (goal / time));
+            return 2 * time < goal ? std::max(limit, 2 * used) : limit;
+        };
+        round_calls_ = std::clamp(next(round_calls_, calls), round_calls_min, round_calls_max);
+        round_items_ = std::clamp(next(round_items_, items), round_items_min, round_items_max);
     }
 
     void start_extras(Jobs& jobs) {
@@ -111,7 +117,7 @@ private:
         while (extras_.size() + 1 < wanted) {
             auto extra = database_.extra_connection();
             if (!extra) return;
-            extras_.emplace_back(queue_, std::move(extra));
+            extras_.emplace_back(queue_, std::move(extra), timeouts_);
         }
         for (std::size_t index = 0; index + 1 < wanted; ++index)
             extras_[index].start(take_last_keys(jobs, jobs.size() / (wanted - index)));
@@ -132,6 +138,7 @@ private:
     BatchRunner main_;
     std::deque<ExtraConnection> extras_;
     std::size_t round_calls_ = round_calls_max;
+    std::size_t round_items_ = round_items_min;
     Clock::time_point close_at_;
     Clock::time_point closed_until_;
 };

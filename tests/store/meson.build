@@ -6,12 +6,13 @@ common_store_tests = static_library('common_store_tests',
         'support.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: store_test_dependencies)
 test('store', executable('muster-store-tests',
-    files('commit_model_test.cpp',
+    files('batch_limit_test.cpp', 'commit_model_test.cpp',
           'location_test.cpp', 'memory_test.cpp', 'postgres_arrays_test.cpp', 'queue_test.cpp', 'sqlite_test.cpp'),
     objects: store_objects, link_whole: common_store_tests, cpp_args: test_args, override_options: test_units,
     dependencies: store_test_dependencies),
   protocol: 'gtest', timeout: 120)
 # postgres.py runs it.
-executable('muster-postgres-tests', files('postgres_queue_test.cpp', 'postgres_test.cpp', 'postgres_upgrade_test.cpp'),
+executable('muster-postgres-tests',
+  files('postgres_burst_test.cpp', 'postgres_queue_test.cpp', 'postgres_test.cpp', 'postgres_upgrade_test.cpp'),
   objects: store_objects, link_whole: common_store_tests, cpp_args: test_args, override_options: test_units,
     dependencies: store_test_dependencies)

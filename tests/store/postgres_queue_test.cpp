@@ -128,6 +128,17 @@ TEST_F(PostgresQueues, APollPassesTheSendsThatACommitIsRemovingInLinearTime) {
     EXPECT_THAT(rows_read(), testing::AllOf(testing::Gt(500), testing::Lt(5000))); // not 500 * 500 / 2
 }
 
+TEST_F(PostgresQueues, ACommitRemovesTheSendsOfOneSenderInLinearTimeAndWakesTheNext) {
+    std::vector<ReminderChange> sends;
+    for (int nth = 1; nth <= 501; ++nth) sends.push_back(send_to("alice", send_name('a', nth)));
+    add_sends(*store, std::move(sends));
+    CheckedTurnChanges turn;
+    for (int nth = 1; nth <= 500; ++nth) turn.changes.reminders.push_back({.name = send_name('a', nth)});
+    EXPECT_EQ(commit_checked(*store, owner(1), 1, std::move(turn)), "applied");
+    EXPECT_EQ(taken_rows(*store, {.count_max = 9}), "alice/a501");
+    EXPECT_THAT(rows_read(), testing::AllOf(testing::Gt(500), testing::Lt(5000))); // not 500 * 500
+}
+
 TEST_F(PostgresQueues, ACommitConsumesASendThatIsPostponedAfterItsCheck) {
     add_sends(*store, {send_to("alice", send_name('a', 1))});
     site.sql(R"(

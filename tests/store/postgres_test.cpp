@@ -596,7 +596,16 @@ std::vector<EngineOf<Kind>> server_engines() {
 
 } // namespace
 
-std::vector<EngineOf<Site>> queue_engines() { return server_engines<Site>(); }
+std::vector<EngineOf<Site>> queue_engines() {
+    const auto without_procedure_5 = [] {
+        auto site = std::make_unique<PostgresSite>();
+        site->create_schema_without_procedure_5();
+        return site;
+    };
+    std::vector<EngineOf<Site>> engines = server_engines<Site>();
+    engines.push_back({"Procedure3", without_procedure_5});
+    return engines;
+}
 std::vector<EngineOf<Site>> all_engines() {
     const auto as_an_older_node = [] {
         auto site = std::make_unique<PostgresSite>();

@@ -113,6 +113,15 @@ TEST_F(QueueOrder, ARoundHasAboutAMebibyteOfLargeCalls) {
     EXPECT_EQ(serve(99), "LL");
 }
 
+TEST_F(QueueOrder, ASmallCallPassesABurstOfSendsAndItsRoundHasOnlyAPartOfThem) {
+    TurnChanges turn;
+    for (int send = 0; send < 100; ++send) turn.reminders.push_back(send_to("bob", std::to_string(send)));
+    for (int i = 0; i < 300; ++i)
+        queue.push(commit_turns(owner(1, "L"), 1, turn, [](const result<void>&) {}));
+    push(Kind::Save, "accounts", "s");
+    EXPECT_EQ(serve(999), "s" + std::string(round_items_max / 100 + 1, 'L'));
+}
+
 TEST_F(QueueOrder, ATypeThatFillsTheQueueLeavesBoundedRoomForOthers) {
     for (std::size_t i = 0; i <= pending_calls_max; ++i) push(Kind::Save, "greedy", "g");
     EXPECT_EQ(failed, 1);
