@@ -32,6 +32,8 @@ executable('overload', files('overload.cpp'), dependencies: [muster_dep, fmt])
 # Durable updates on the PostgreSQL that bench/run starts: one line of JSON.
 executable('store_writes', files('store_writes.cpp'), dependencies: [muster_store_dep, store_dependencies, fmt])
 executable('durable_asks', files('durable_asks.cpp'), dependencies: [muster_store_dep, store_dependencies, fmt])
+# The CPU time of every store call by the size of its batch: a table.
+executable('store_calls', files('store_calls.cpp'), dependencies: [muster_store_dep, store_dependencies, fmt])
 # Three processes and the delay of a heartbeat: prints a line like the one above.
 executable('flood_delay', files('flood_delay.cpp'),
   cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_node, muster_uring, fmt, threads])
