@@ -85,7 +85,7 @@ namespace {
 std::shared_ptr<mail::RunCount> count_of_sender(const std::shared_ptr<Delivery::Port>& node,
                                                 mail::UnhandledTells& tells, const UniqueAddress& sender) {
     thread_local bool is_thread_ending = false; // a node may still run in the destructor of a static object
-    struct LastSender {                        
+    struct LastSender {
         ~LastSender() { is_thread_ending = true; }
 
         std::weak_ptr<Delivery::Port> port;

@@ -9,6 +9,7 @@ namespace muster::transport {
 void SessionFlush::mark(wire::Lane lane, Instant now) {
     LaneQueue* const queue = queues_.find(lane);
     if (queue == nullptr) return;
+    if (lane == wire::Lane::Ordinary) queues_.send_paused_tells();
     std::optional<Mark>& mark = marks_[lane];
     mark = Mark{.outbox = queue->outbox().end_piece(),
                 .large_calls = queue->large().calls(),

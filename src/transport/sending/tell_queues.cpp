@@ -109,7 +109,7 @@ TellBatchResult TellQueues::tell_all(const Tell& tell, std::span<const std::stri
 
 TellResult TellQueues::tell_watch_message(const Tell& message) {
     const bool is_notice = kind_of_watch_message(message) == WatchMessageKind::Ended;
-    if (is_notice && has_pauses()) paused_->send_waiting();
+    if (is_notice) send_paused_tells();
 
     // A notice also follows the fragments of its actor's last reply.
     WatchMessages::LargeTellsAhead large;

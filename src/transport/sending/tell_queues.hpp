@@ -71,6 +71,10 @@ public:
     bool refuses_as_paused(const Tell& tell) const;
     /// Closed queues take no rules.
     void set_pause_rules(wire::PauseRules rules);
+    /// As PausedRecipients::send_waiting().
+    void send_paused_tells() {
+        if (has_pauses()) paused_->send_waiting();
+    }
     /// As PausedRecipients::drop_waiting().
     std::size_t drop_paused_tells(TellResult result) {
         return has_pauses() ? paused_->drop_waiting(result) : 0;
