@@ -23,6 +23,7 @@ struct Options : net::RuntimeOptions {
     /// Receive buffers, shared by all connections, and as many again for those that send faster than they are
     /// read. 0: 16 of 256 KiB with incremental buffers, else 64 of 64 KiB. The count is a power of two, at
     /// least 2.
+    /// If both are 0, up to 32 MiB of spare buffers replace those that received frames still use.
     std::size_t receive_buffer_bytes = 0;
     std::size_t receive_buffer_count = 0;
     unsigned submission_entries = 256;
