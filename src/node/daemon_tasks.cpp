@@ -100,6 +100,7 @@ net::Task<void> Daemon::heartbeats() {
 }
 
 void Daemon::note_tick(Instant due) {
+    report_order_loss();
     feed([&](const Now& now, Effects& out) { core_.note_tick(due, now, out); });
     runtime_.metrics().gauge("cluster.local_health").set(core_.local_health().score());
 }
