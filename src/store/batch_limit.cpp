@@ -17,14 +17,23 @@ std::size_t item_count(const Request& request) noexcept {
 }
 
 void BatchLimit::on_commit(std::size_t size, Duration took) noexcept {
-    if (took > silence_ / 2)
+    if (size_ == size_min && took > silence_ / 2)
+        fixed_time_ = took;
+    else if (2 * size >= size_) // a small batch may be a read, which waits for no disk or standby
+        fixed_time_ = std::min(fixed_time_, took);
+
+    if (took > (fixed_time_ + silence_) / 2)
         size_ = std::clamp(size / 2, size_min, size_);
     else if (took < silence_ / 8)
         size_ = std::clamp(2 * size, size_, size_max);
+    else
+        size_ = std::clamp(std::min(2 * size, size_ + size_ / 4), size_, size_max);
 }
 
-void BatchLimit::on_unknown_outcome(std::size_t size) noexcept {
+void BatchLimit::on_unknown_outcome(std::size_t size, Duration took) noexcept {
+    if (took < silence_ / 2) return;
     size_ = std::clamp(size / 4, size_min, size_);
+    fixed_time_ = {};
 }
 
 } // namespace muster::store

@@ -9,8 +9,9 @@ namespace muster::store {
 /// The reminders, sends and replies that a call changes or names, and the ranges that it reads.
 std::size_t item_count(const Request& request) noexcept;
 
-/// The size of a batch is the sum of its calls and items. A slow batch lowers the limit, and only a quick one
-/// raises it, to twice its own size. So a quick small batch does not bring back a size that was too slow.
+/// The size of a batch is the sum of its calls and items. A slow batch lowers the limit. A quick one raises
+/// it to twice its own size, so a small batch does not bring back a size that was too slow. Any other raises
+/// it towards that by at most a quarter, since its time may not depend on its size.
 class BatchLimit {
 public:
     /// Below this, a batch takes the time of its commit, whatever its size.
@@ -23,11 +24,14 @@ public:
     /// A larger call is a batch of its own.
     std::size_t size() const noexcept { return size_; }
     void on_commit(std::size_t size, Duration took) noexcept;
-    /// The batch may have been cancelled, so its time is unknown too.
-    void on_unknown_outcome(std::size_t size) noexcept;
+    /// An early failure, as on a connection that was closed while idle, changes nothing.
+    void on_unknown_outcome(std::size_t size, Duration took) noexcept;
 
 private:
     Duration silence_;
+    /// The time of a batch that was slow even at the lowest limit. A batch then counts as slow only from
+    /// halfway between this and `silence_`.
+    Duration fixed_time_{};
     std::size_t size_ = size_max;
 };
 

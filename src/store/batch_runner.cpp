@@ -41,7 +41,7 @@ void BatchRunner::run_round() {
     while (!jobs_.empty() && !stop_.stop_requested()) {
         if (const auto failure = database_.connect(stop_)) {
             if (role_ == Role::Main)
-                recover(*failure, 0);
+                recover(*failure, 0, Duration::zero());
             else
                 ++failures_in_a_row_;
             return;
@@ -55,14 +55,15 @@ void BatchRunner::run_round() {
         const Instant began_at = queue_.meter->begin();
         const auto start = std::chrono::steady_clock::now();
         BatchResult attempt = database_.run(batch, stop_);
+        const Duration took = std::chrono::steady_clock::now() - start;
         auto* const committed = std::get_if<Committed>(&attempt);
         const auto writes = [](const Request* call) {
             return !takes_due(call->kind) && !reads_rows(call->kind);
         };
         queue_.meter->end(began_at, committed ? committed->calls : 0, std::ranges::any_of(batch, writes));
         if (committed)
-            finish(std::move(*committed), std::chrono::steady_clock::now() - start);
-        else if (!recover(std::get<Failure>(attempt), batch.size()))
+            finish(std::move(*committed), took);
+        else if (!recover(std::get<Failure>(attempt), batch.size(), took))
             return;
     }
 }
@@ -115,7 +116,7 @@ void BatchRunner::finish(Committed committed, Duration took) {
     queue_.complete(std::move(outcomes));
 }
 
-bool BatchRunner::recover(const Failure& failure, std::size_t calls_sent) {
+bool BatchRunner::recover(const Failure& failure, std::size_t calls_sent, Duration took) {
     queue_.set_problem(failure.error);
     if (!failure.is_lock_wait()) queue_.meter->fail(failure.error, failure.cause != Failure::Cause::BadCall);
     switch (failure.cause) {
@@ -137,7 +138,7 @@ bool BatchRunner::recover(const Failure& failure, std::size_t calls_sent) {
     case Failure::Cause::Unknown:
         for (const auto& job : std::span{jobs_}.first(calls_sent)) job->is_repeated = true;
         calls_max_ = std::max<std::size_t>(1, calls_sent / 2); // one of the calls may be the cause
-        limit_.on_unknown_outcome(size_of_first(calls_sent));
+        limit_.on_unknown_outcome(size_of_first(calls_sent), took);
         if (calls_sent > 1) break;
         defer_key_of(0); // it may fail every time, and must not hold up the keys behind it
         failures_in_a_row_ = std::min(failures_in_a_row_ + 1, 100);

@@ -32,7 +32,7 @@ private:
     std::size_t size_of_first(std::size_t calls) const;
     void finish(Committed committed, Duration took);
     /// False if the rest of the round must wait.
-    bool recover(const Failure& failure, std::size_t calls_sent);
+    bool recover(const Failure& failure, std::size_t calls_sent, Duration took);
     void refuse_all(const Error& error);
     void defer_key_of(std::size_t call);
 

@@ -29,12 +29,16 @@ constexpr int range_of_sends = 2;
 /// So many scanned items take about 10 ms.
 constexpr std::size_t scanned_items_max = 131'072;
 
-/// An upper bound.
+/// A commit scans once per item with action::wake_sender, which consumed and removed sends get separately.
 std::size_t scans_in_procedure_3(const Request& request) {
-    if (const CommitChecks* checks = request.checks())
-        return checks->consumed_sends.size() +
-               static_cast<std::size_t>(std::ranges::count_if(request.reminders, removes_send));
-    return request.kind == Kind::FindArchived ? item_count(request) : 0;
+    const CommitChecks* checks = request.checks();
+    if (checks == nullptr) return request.kind == Kind::FindArchived ? item_count(request) : 0;
+    std::set<std::string_view> of_consumed;
+    for (const std::string& name : checks->consumed_sends) of_consumed.insert(sender_of(name));
+    std::set<std::string_view> of_removed;
+    for (const ReminderChange& change : request.reminders)
+        if (removes_send(change)) of_removed.insert(sender_of(change.name));
+    return of_consumed.size() + of_removed.size();
 }
 
 class StepWriter {

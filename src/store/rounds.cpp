@@ -11,7 +11,7 @@ namespace muster::store {
 namespace {
 
 /// A transaction costs as much as some 50 saves, so dividing a small round would only add work.
-constexpr std::size_t share_calls_min = 512;
+constexpr std::size_t share_weight_min = 512;
 constexpr std::size_t round_calls_min = 64;
 constexpr std::size_t round_calls_max = connections_max * batch_calls_max;
 /// Each round may include a poll of thousands of rows, so smaller ones would leave commits too little time.
@@ -23,9 +23,23 @@ std::chrono::milliseconds pause_after(int failures) {
     return failures < 2 ? std::chrono::milliseconds{0} : back_off.after(failures - 2);
 }
 
-/// Removes the last `count` jobs, except those of a key that also has earlier ones.
-Jobs take_last_keys(Jobs& jobs, std::size_t count) {
-    auto first = jobs.end() - static_cast<std::ptrdiff_t>(count);
+/// Two items cost about as much as a call.
+std::size_t weight_of(const Job& job) { return 1 + item_count(job.request) / 2; }
+
+std::size_t weight_of(const Jobs& jobs) {
+    std::size_t weight = 0;
+    for (const auto& job : jobs) weight += weight_of(*job);
+    return weight;
+}
+
+/// Removes the last jobs until they reach `weight`, except the first job and those of a key that also has
+/// earlier ones.
+Jobs take_last_keys(Jobs& jobs, std::size_t weight) {
+    auto first = jobs.end();
+    for (std::size_t taken = 0; taken < weight && first - jobs.begin() > 1;) {
+        --first;
+        taken += weight_of(**first);
+    }
     while (first != jobs.end() && std::is_eq(lock_order(first[-1]->request, first[0]->request))) ++first;
     Jobs share{std::make_move_iterator(first), std::make_move_iterator(jobs.end())};
     jobs.erase(first, jobs.end());
@@ -111,7 +125,8 @@ private:
     void start_extras(Jobs& jobs) {
         const auto now = Clock::now();
         if (now >= close_at_) extras_.clear();
-        const std::size_t wanted = std::min(jobs.size() / share_calls_min, connections_max);
+        const std::size_t wanted =
+            std::min({weight_of(jobs) / share_weight_min, jobs.size(), connections_max});
         if (wanted < 2 || now < closed_until_) return;
         close_at_ = now + timeouts_.extra_connections;
         while (extras_.size() + 1 < wanted) {
@@ -120,7 +135,7 @@ private:
             extras_.emplace_back(queue_, std::move(extra), timeouts_);
         }
         for (std::size_t index = 0; index + 1 < wanted; ++index)
-            extras_[index].start(take_last_keys(jobs, jobs.size() / (wanted - index)));
+            extras_[index].start(take_last_keys(jobs, weight_of(jobs) / (wanted - index)));
     }
 
     void finish_extras(Jobs& jobs) {

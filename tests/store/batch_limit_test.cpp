@@ -7,23 +7,53 @@
 namespace muster::store::test {
 namespace {
 
-TEST(BatchLimit, FallsAfterASlowBatchAndRisesOnlyAfterAQuickOneOfItsSize) {
+TEST(BatchLimit, FallsAfterASlowBatchAndDoublesOnlyAfterAQuickOneOfItsSize) {
     BatchLimit limit{4s};
     limit.on_commit(4000, 3s);
     EXPECT_EQ(limit.size(), 2000U);
-    limit.on_commit(2000, 1s);
+    limit.on_commit(1000, 1s);
     limit.on_commit(10, 1ms);
     EXPECT_EQ(limit.size(), 2000U);
     limit.on_commit(2000, 100ms);
     EXPECT_EQ(limit.size(), 4000U);
 }
 
+TEST(BatchLimit, AnUnknownOutcomeLowersItOnlyIfTheBatchWasSlow) {
+    BatchLimit limit{4s};
+    limit.on_unknown_outcome(1, 1ms);
+    EXPECT_EQ(limit.size(), BatchLimit::size_max);
+    limit.on_unknown_outcome(4000, 4s);
+    EXPECT_EQ(limit.size(), 1000U);
+}
+
+TEST(BatchLimit, RecoversIfTheTimeDoesNotDependOnTheSize) {
+    for (const auto took : {600ms, 1900ms, 3000ms})
+        for (const std::size_t call : {1U, 101U}) {
+            BatchLimit limit{4s};
+            limit.on_unknown_outcome(1, 4s);
+            for (int batch = 0; batch < 30; ++batch) {
+                limit.on_commit(std::max(call, limit.size() / call * call), took);
+                limit.on_commit(1, 1ms); // a read
+            }
+            EXPECT_EQ(limit.size(), BatchLimit::size_max) << took.count() << " ms, calls of " << call;
+        }
+}
+
+TEST(BatchLimit, DoesNotRiseToACancelledSizeIfTheTimeIsQuadratic) {
+    BatchLimit limit{4s};
+    limit.on_unknown_outcome(2000, 4s);
+    for (int batch = 0; batch < 100; ++batch) {
+        limit.on_commit(limit.size(), 1us * static_cast<std::int64_t>(limit.size() * limit.size()));
+        ASSERT_LT(limit.size(), 2000U);
+    }
+}
+
 TEST(BatchLimit, StaysWithinItsBounds) {
     BatchLimit limit{4s};
-    limit.on_unknown_outcome(1);
+    limit.on_unknown_outcome(1, 4s);
     EXPECT_EQ(limit.size(), BatchLimit::size_min);
-    limit.on_commit(65'536, 3s);
-    limit.on_unknown_outcome(65'536);
+    limit.on_commit(65'536, 5s);
+    limit.on_unknown_outcome(65'536, 4s);
     EXPECT_EQ(limit.size(), BatchLimit::size_min);
     limit.on_commit(65'536, 1ms);
     EXPECT_EQ(limit.size(), BatchLimit::size_max);
@@ -53,8 +83,7 @@ private:
 TEST(BatchLimit, AStoreDoesNotReturnToASizeThatWasCancelledAndCommitsALargerTurnAlone) {
     auto database = std::make_unique<CancellingDatabase>();
     const auto& cancelled = database->cancelled;
-    const auto store =
-        start_store(std::move(database), {.call = 60s, .silence = 0s}).value(); // none is quick
+    const auto store = start_store(std::move(database), {.call = 60s, .silence = 0s}).value(); // all are slow
     std::vector<Later<void>> commits(40);
     // The completion occupies the store's thread, so the commits wait together.
     store->generation("shop", "life", [&](const result<std::uint64_t>& /*refused*/) {

@@ -2,8 +2,10 @@
 /// Batches with many items on a database of 0.10.0, with and without the right to add muster_apply_5.
 #include "postgres_site.hpp"
 
+#include "entity_store/row_names.hpp"
 #include "queue_calls.hpp"
 #include "store/postgres_setup.hpp"
+#include <fmt/format.h>
 #include <muster/log.hpp>
 
 namespace muster::store::test {
@@ -34,14 +36,15 @@ protected:
     }
 
     /// Keys consume so many sends each, all at once. Returns the keys of each transaction.
-    std::string transactions_for(const std::vector<int>& sends) {
+    std::string transactions_for(const std::vector<int>& sends, int sends_per_sender = 1) {
         HeldStore held{site.location()};
         claim_keys(*held.store, 1, static_cast<int>(sends.size()));
         std::vector<CheckedTurnChanges> turns(sends.size());
         std::vector<ReminderChange> rows;
         for (std::size_t key = 0; key < sends.size(); ++key)
             for (int nth = 0; nth < sends[key]; ++nth) {
-                rows.push_back(send_to(std::to_string(key), send_name('a', nth)));
+                const std::string name = fmt::format("{:016}{:08}", nth / sends_per_sender, nth);
+                rows.push_back(send_to(std::to_string(key), std::string{send_name_front} + name));
                 turns[key].consumed_sends.push_back(rows.back().name);
             }
         add_sends(*held.store, std::move(rows));
@@ -83,6 +86,15 @@ TEST_F(PostgresBursts, AUserWhoMayNotAddThemIsWarnedAndCommitsFewItemsButWholeTu
     EXPECT_TRUE(stderr_log_sink()->flush(60s));
     EXPECT_THAT(testing::internal::GetCapturedStderr(),
                 testing::ContainsRegex("slow_schema.*muster_apply_5"));
+}
+
+TEST_F(PostgresBursts, WithoutThemManySendsOfFewSendersStillShareATransaction) {
+    EXPECT_EQ(transactions_for({200, 200, 200, 200, 200}, 200), "01234");
+}
+
+TEST_F(PostgresBursts, FewTurnsWithManyItemsAreDividedAmongConnectionsByTheirItems) {
+    allow_upgrade();
+    EXPECT_EQ(transactions_for({300, 300, 300, 1300}), "012 3");
 }
 
 TEST_F(PostgresBursts, TheAdministratorsScriptAddsThemAndGrantsAll) {
