@@ -127,6 +127,17 @@ TEST_F(FairQueues, AStreamThatRepeatsNoRecipientLeavesRoomForAsksAndSmallerTells
     expect_no_loss();
 }
 
+TEST_F(FairQueues, ABystanderAlsoPassesTheBurstWithWhichAStreamBegins) {
+    start();
+    fill(1000, 4);
+    for (int i = 0; i < 5; ++i) {
+        const std::size_t before = all_arrived;
+        expect_prompt(plain(), 1);
+        EXPECT_LT(all_arrived - before, 150U) << i;
+    }
+    expect_no_loss();
+}
+
 TEST_F(FairQueues, AModestFlowGetsAheadAgainAfterABurstHasPutItIntoTheBacklog) {
     start();
     for (int i = 0; i < 1500; ++i) ASSERT_TRUE(tell("/user/sink/0", 1000));

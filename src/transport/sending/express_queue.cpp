@@ -12,8 +12,12 @@
 namespace muster::transport {
 namespace {
 
-/// The backlog has to advance by so many bytes for each express byte of a flow.
-constexpr std::size_t backlog_per_flow_byte = 8;
+/// The backlog has to advance by so many bytes for each express byte of a class, and of a flow.
+constexpr std::size_t backlog_per_class_byte = 4;
+constexpr std::size_t backlog_per_flow_byte = 2 * backlog_per_class_byte;
+/// A tell of the last level costs its class so many times as much. Streams end up there, and an express tell
+/// takes several times the CPU of one in the outbox.
+constexpr std::size_t last_level_weight = 8;
 /// A flow returns to the first level after so many express tells in a row.
 constexpr std::uint8_t passes_for_first_level = 32;
 constexpr std::size_t express_burst_bytes_max = 256 * 1024;
@@ -43,6 +47,7 @@ ExpressQueue::ExpressQueue(std::size_t bytes_max) noexcept
 void ExpressQueue::forget_flows(Backlog backlog) noexcept {
     const std::size_t before = flows_.size();
     erase_if(flows_, [&](const auto& flow) { return flow.second.outbox_end <= backlog.begin; });
+    known_from_ = std::max(known_from_, backlog.begin);
     // A table that stayed nearly full would be searched again after a few tells.
     if (flows_.size() <= before - before / 8 && flows_.size() < before) return;
     flows_.clear();
@@ -52,7 +57,7 @@ void ExpressQueue::forget_flows(Backlog backlog) noexcept {
 ExpressQueue::Position ExpressQueue::end_of(Flow flow, Backlog backlog) const noexcept {
     if (known_until_ < backlog.end) return backlog.end;
     const auto known = flows_.find(flow);
-    return std::max({backlog.begin, known_from_, known == flows_.end() ? 0 : known->second.outbox_end});
+    return std::max(known_from_, known == flows_.end() ? 0 : known->second.outbox_end);
 }
 
 void ExpressQueue::note_in_outbox(Flow flow, std::size_t bytes, std::size_t flows, Backlog backlog) {
@@ -70,11 +75,6 @@ void ExpressQueue::charge(FlowState& state, std::size_t bytes, Backlog backlog) 
     const std::size_t cost = (bytes + express_overhead_bytes) * backlog_per_flow_byte;
     const Position latest = std::max(backlog.end, backlog.begin + burst_bytes_ * backlog_per_flow_byte);
     state.refilled_at = std::min(std::max(state.refilled_at, backlog.begin) + cost, latest);
-}
-
-/// The last level gets little, because an express tell costs several times the CPU of one in the outbox.
-std::size_t ExpressQueue::backlog_per_class_byte(const FlowState& state) noexcept {
-    return state.level == last_level ? 4 * backlog_per_flow_byte : backlog_per_flow_byte / 2;
 }
 
 /// A class has the asks or the tells of one level, and of one of three ranges of size.
@@ -101,7 +101,7 @@ bool ExpressQueue::admits(const Tell& tell, Flow flow, Backlog backlog) {
 
     const std::size_t cost = content_bytes(tell) + express_overhead_bytes;
     const std::size_t needed = std::min(cost, burst_bytes_ / 4); // a larger tell leaves a debt
-    const std::size_t of_class = ahead(class_refilled_at(tell, state)) / backlog_per_class_byte(state);
+    const std::size_t of_class = ahead(class_refilled_at(tell, state)) / backlog_per_class_byte;
     return has_share(of_flow + needed, of_class + needed, burst_bytes_) &&
            has_share(cost, bytes_ + heap_.size() * express_overhead_bytes + cost, bytes_max_);
 }
@@ -122,14 +122,16 @@ void ExpressQueue::push(const Tell& tell, Flow flow, Backlog backlog) {
     bytes_ += bytes;
 
     charge(state, bytes, backlog);
+    const std::size_t weight = state.level == last_level ? last_level_weight : 1;
     Position& of_class = class_refilled_at(tell, state);
-    of_class =
-        std::max(of_class, backlog.begin) + (bytes + express_overhead_bytes) * backlog_per_class_byte(state);
+    of_class = std::max(of_class, backlog.begin) +
+               (bytes + express_overhead_bytes) * weight * backlog_per_class_byte;
     if (++state.passes == passes_for_first_level) state.level = 0;
 }
 
-void ExpressQueue::take_due(Position taken, std::vector<Slice>& out, Batch& batch) noexcept {
-    for (; has_due(taken); heap_.pop_back()) {
+void ExpressQueue::take_due(Position taken, std::size_t bytes_max, std::vector<Slice>& out,
+                            Batch& batch) noexcept {
+    for (; has_due(taken) && batch.bytes <= bytes_max; heap_.pop_back()) {
         std::ranges::pop_heap(heap_, leaves_after);
         EncodedTell& frame = heap_.back().frame;
         bytes_ -= frame.size();

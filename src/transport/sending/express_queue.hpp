@@ -50,12 +50,14 @@ public:
     void note_in_outbox(Flow flow, std::size_t bytes, std::size_t flows, Backlog backlog);
     /// Lets all bytes of `backlog` count as a part of every flow.
     void forget_backlog(Backlog backlog) noexcept { known_from_ = known_until_ = backlog.end; }
-    /// Where the last tell of `flow` ends in the backlog, at the latest.
+    /// Where the last tell of `flow` ends in the outbox, at the latest. It never decreases.
     Position end_of(Flow flow, Backlog backlog) const noexcept;
 
     bool has_due(Position taken) const noexcept { return !heap_.empty() && heap_.front().due_at <= taken; }
-    /// Appends the due tells to `out`, which has room for slices_max() more.
-    void take_due(Position taken, std::vector<Slice>& out, Batch& batch) noexcept;
+    /// Appends due tells to `out`, which has room for slices_max() more, until `batch` exceeds `bytes_max`.
+    /// Those that have been due for longest go first, so a flow without a backlog passes the burst of a
+    /// stream.
+    void take_due(Position taken, std::size_t bytes_max, std::vector<Slice>& out, Batch& batch) noexcept;
     std::size_t slices_max() const noexcept { return 3 * heap_.size(); }
 
     /// Moves each tell back to where the backlog ended at its push(), which must be a boundary of the outbox.
@@ -94,7 +96,6 @@ private:
     };
 
     static bool leaves_after(const Entry& a, const Entry& b) noexcept;
-    static std::size_t backlog_per_class_byte(const FlowState& state) noexcept;
     FlowState& state_of(Flow flow, Backlog backlog);
     void forget_flows(Backlog backlog) noexcept;
     void charge(FlowState& state, std::size_t bytes, Backlog backlog) const noexcept;

@@ -261,7 +261,10 @@ Outbox::Batch Outbox::take(std::vector<Slice>& out, std::size_t bytes_max) {
     ExpressQueue::Batch passing;
     while (first_piece_ < pieces_.size()) {
         Piece& piece = pieces_[first_piece_];
-        if (express_ && piece.lead == 0) express_->take_due(taken_bytes_ + batch.bytes, out, passing);
+        if (express_ && piece.lead == 0) {
+            express_->take_due(taken_bytes_ + batch.bytes, bytes_max, out, passing);
+            if (express_->has_due(taken_bytes_ + batch.bytes)) break;
+        }
         const bool enough = batch.bytes > 0 && batch.bytes + piece.bytes.size() > bytes_max;
         if (enough && piece.lead == 0) break;
         if (enough && piece.lead < piece.bytes.size()) { // only the end of the frame that was begun
@@ -280,10 +283,10 @@ Outbox::Batch Outbox::take(std::vector<Slice>& out, std::size_t bytes_max) {
     }
     taken_bytes_ += batch.bytes;
     forget_passed(pieces_, first_piece_);
+    if (express_) express_->take_due(taken_bytes_, bytes_max, out, passing);
     look_at_backlog();
     if (!express_) return batch;
 
-    express_->take_due(taken_bytes_, out, passing);
     bytes_ += passing.bytes;
     if (express_->is_unused(taken_bytes_)) express_.reset();
     return {batch.bytes + passing.bytes, batch.frames + passing.tells};
@@ -399,8 +402,8 @@ Outbox::Batch Outbox::drop_pieces(std::uint64_t before) {
         piece.bytes = Slice{};
     }
     free_room(dropped.bytes);
-    look_at_backlog();
     const ExpressQueue::Batch passing = express_ ? express_->drop_marked() : ExpressQueue::Batch{};
+    look_at_backlog();
     return {dropped.bytes + passing.bytes, dropped.frames + passing.tells};
 }
 

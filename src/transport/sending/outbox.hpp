@@ -367,8 +367,10 @@ private:
         return accepted_bytes() - taken_bytes_ >= backlog_quanta * quantum_.load(std::memory_order_relaxed);
     }
     /// Whether a tell of this size should try the express queue.
-    bool is_congested(std::size_t size) const noexcept { return is_fair() && (is_long() || !takes(size)); }
-    void look_at_backlog() noexcept { has_backlog_.store(is_fair() && is_long(), std::memory_order_relaxed); }
+    bool is_congested(std::size_t size) const noexcept {
+        return is_fair() && (has_backlog() || is_long() || !takes(size));
+    }
+    void look_at_backlog() noexcept;
     /// The bytes from `begin` on have just been accepted.
     void note_flow(Flow flow, std::uint64_t begin) noexcept {
         if (!is_fair()) return;

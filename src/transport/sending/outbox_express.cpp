@@ -25,6 +25,12 @@ ExpressQueue& Outbox::express() {
     return *express_;
 }
 
+/// A tell in the outbox also waits for the express tells before it.
+void Outbox::look_at_backlog() noexcept {
+    const bool has_burst = express_ && express_->bytes() >= quantum_;
+    has_backlog_.store(is_fair() && (has_burst || is_long()), std::memory_order_relaxed);
+}
+
 bool Outbox::has_waiting(Flow flow) const noexcept {
     return first_waiting_ != waiting_.size() &&
            (fairness_ != Fairness::Agreed || shares_->waiting_flows.of(flow) != 0);
@@ -51,10 +57,19 @@ std::optional<Outbox::Put> Outbox::try_express(const Tell& tell, Flow flow) try 
         !wire::tell_is_sendable(tell, limits_.body_bytes_max))
         return std::nullopt;
 
+    // At the start of a backlog no tell could pass much. The stream's first tells go to the outbox, so that
+    // the rest of its burst is due only behind them, and a bystander passes both.
+    const std::uint64_t passable =
+        queue.bytes() + backlog.end - std::max(backlog.begin, queue.end_of(Flow::Unknown, backlog));
+    if (passable < std::size_t{2} * quantum_ &&
+        takes(wire::deadline_bytes(tell.time) + wire::tell_frame_bytes(tell)))
+        return std::nullopt;
+
     // The writer inserts express tells only before a piece that begins with a frame.
     const std::uint64_t last_boundary = tail_lead_ == 0 ? sealed_bytes_ : taken_bytes_;
     if (fairness_ == Fairness::Expected || queue.end_of(flow, backlog) > last_boundary) seal_tail();
     queue.push(tell, flow, backlog);
+    look_at_backlog();
     return accepted();
 } catch (const std::bad_alloc&) {
     return std::nullopt;
