@@ -3,6 +3,7 @@
 /// defaults.
 #include "net/io_loops.hpp"
 #include "recorded_seeds.hpp"
+#include "sim/world/fair_queues/drawing.hpp"
 #include "sim/world/random_scenario.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
@@ -220,7 +221,10 @@ TEST(SimIoLoops, AreDrawnByAQuarterOfTheSeedsAndChangeNoOtherDraw) {
     for (std::uint64_t seed = 1; seed <= 400; ++seed) {
         const Scenario scenario = Scenario::draw(seed);
         ASSERT_EQ(Scenario::from_json(scenario.to_json()).value(), scenario) << seed;
-        EXPECT_TRUE(only_adds_io_loops(scenario, draw_without_io_loops(seed))) << seed;
+        Scenario plain = draw_without_io_loops(seed);
+        draw_fair_queues(plain);
+        draw_slow_recipients(plain);
+        EXPECT_TRUE(only_adds_io_loops(scenario, plain)) << seed;
 
         const bool stalls = std::ranges::any_of(scenario.faults,
                                                 [](const Fault& fault) { return fault.io_loop.has_value(); });
