@@ -92,6 +92,7 @@ bool Assembly::set_aside_if_stalled(MemoryBudget& aside, Instant now) noexcept {
     give_back();
     discard_unused_pages(*block_, filled_);
     aside_ = &aside;
+    gives_way_until_ = now + give_way_time;
     reserved_ = charged;
     return true;
 }

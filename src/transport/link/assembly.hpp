@@ -34,6 +34,8 @@ public:
     /// bytes than its credit was. Otherwise each wave of frozen senders would cost another stall_time.
     static constexpr Duration probation_time = stall_time / 4;
     static constexpr std::uint64_t probation_bytes = 1024 * 1024;
+    /// A waiting lane looks for room twice in this time, perhaps on another loop.
+    static constexpr Duration give_way_time = std::chrono::milliseconds{10};
 
     enum class Outcome : std::uint8_t {
         More,
@@ -64,6 +66,9 @@ public:
     std::string_view wrong() const noexcept { return wrong_; }
     bool is_under_way() const noexcept { return total_ != 0; }
     bool waits_for_room() const noexcept { return total_ != 0 && (block_ == nullptr || aside_ != nullptr); }
+    /// Whether it has just been set aside, and must not settle() yet. A tell that trickles would otherwise
+    /// take its reservation back before the one that waits for it.
+    bool gives_way(Instant now) const noexcept { return aside_ != nullptr && now < gives_way_until_; }
     std::uint64_t total_bytes() const noexcept { return total_; }
     /// Whether the tell under way takes too long. `excused`: this node keeps its peer waiting.
     bool is_late(Instant now, Duration timeout, bool excused) noexcept;
@@ -93,6 +98,7 @@ private:
     std::optional<Instant> progressed_at_;
     std::uint64_t progress_mark_ = 0;
     Instant last_fragment_at_{};
+    Instant gives_way_until_{};
     bool is_on_probation_ = false;
     Buffer* block_ = nullptr;
     std::vector<Slice> early_; ///< came before there was a block

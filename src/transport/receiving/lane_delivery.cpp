@@ -61,7 +61,8 @@ DeliveryStop LaneDelivery::deliver(Instant deadline) {
     }
     tells_.let_go_of_buffer();
     if (closed_) return DeliveryStop::Idle;
-    if (stop == DeliveryStop::NoMemory) budget_.set_stalled_tells_aside();
+    if (stop == DeliveryStop::NoMemory && !decoder_.assembly().gives_way(context_.now()))
+        budget_.set_stalled_tells_aside();
 
     undelivered_.consumed(unread_at(stop), delivered_);
     if (!grant() && stop == DeliveryStop::Idle) stop = DeliveryStop::NoMemory;
@@ -103,6 +104,7 @@ std::optional<DeliveryStop> LaneDelivery::collect(std::size_t count) {
             tells_.next_recipient(decoder_.reader(), peer_text());
             ++delivered_;
         } else if (decoder_.assembly().waits_for_room()) [[unlikely]] {
+            if (decoder_.assembly().gives_way(context_.now())) return DeliveryStop::NoMemory;
             carry_out(decoder_.settle(acquainted_, actions_));
             if (decoder_.assembly().waits_for_room()) return DeliveryStop::NoMemory;
         } else if (const std::size_t tells = next_time_ ? 0 : take_run(count); tells != 0) {
