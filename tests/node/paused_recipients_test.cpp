@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 #include <malloc.h>
 #include <muster/sim/world.hpp>
+#include <set>
 
 namespace muster::test {
 namespace {
@@ -45,6 +46,7 @@ protected:
         std::size_t tell_bytes = kib;
         std::size_t sent = 0;
         std::size_t handled = 0;
+        std::set<std::size_t> numbers; ///< handled below a prefix, whose paths have no common order
         std::vector<Errc> completions;
         boost::asio::io_context executor;
         Registration registration;
@@ -77,7 +79,12 @@ protected:
         slow.path = path;
         if (!mailbox.worker) mailbox.executor = slow.executor.get_executor();
         const auto handle = [&slow](const Delivery& tell) {
-            EXPECT_EQ(std::stoul(std::string{tell.text().substr(0, 8)}), slow.handled++);
+            const std::size_t number = std::stoul(std::string{tell.text().substr(0, 8)});
+            if (slow.path.ends_with('/'))
+                EXPECT_TRUE(slow.numbers.insert(number).second) << number;
+            else
+                EXPECT_EQ(number, slow.handled);
+            ++slow.handled;
         };
         Dispatcher& handlers = node(1).dispatcher();
         slow.registration = (path.ends_with('/') ? handlers.receive_prefix(path, handle, mailbox)
