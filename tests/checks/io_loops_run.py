@@ -38,7 +38,8 @@ LEFT_OUT: dict[str, str] = {
 # Cited tests that start no TcpClusterTransport.
 WITHOUT_TRANSPORT: tuple[str, ...] = (
     'AskFailures.*', 'AsksTest.*', 'Evolution.*', 'FullOutbox.*', 'PacedQueue.*', 'Postgres.*', 'PostgresAsRoot.*',
-    'ShardProtocol.*', 'SqliteFile.*', 'StaleMembers.*', 'StalledTell.*', 'StoreContract.*', 'TopicDirectory.*',
+    'QueueOrder.*', 'ShardProtocol.*', 'SqliteFile.*', 'StaleMembers.*', 'StalledTell.*', 'StoreContract.*',
+    'TopicDirectory.*',
 )
 
 # ThreadSanitizer sees races only between real threads.
