@@ -95,14 +95,21 @@ TEST_P(OrderAcrossRecipients, ANoticeFollowsAFragmentedReply) {
 }
 
 TEST_P(OrderAcrossRecipients, ATellThatStopsAnActorFollowsTheWatchOfIt) {
-    watched = receiver().receive("/user/child", [this](const Delivery&) { watched.end(); }).value();
-    for (int i = 0; i < 1000; ++i) ASSERT_TRUE(tell("/user/sink/0", 1000));
-    std::optional<ActorFate> told;
-    const Registration watch = sender().watch(actor("/user/child"), [&](ActorFate fate) { told = fate; });
-    world->run_for(10ms);
-    ASSERT_TRUE(tell("/user/child"));
-    world->run_for(2 * queue_time);
-    EXPECT_EQ(told, ActorFate::Ended);
+    constexpr int actors = 1000; // more watches than the express queue takes at once
+    std::vector<Registration> children(actors);
+    const auto path = [](int i) { return "/user/child/" + std::to_string(i); };
+    for (int i = 0; i < actors; ++i)
+        children[i] = receiver().receive(path(i), [&, i](const Delivery&) { children[i].end(); }).value();
+    for (int i = 0; i < 1500; ++i) ASSERT_TRUE(tell("/user/sink/0", 1000));
+
+    int ended = 0;
+    for (int i = 0; i < actors; ++i)
+        kept.push_back(sender().watch(actor(path(i)),
+                                      [&](ActorFate fate) { ended += fate == ActorFate::Ended ? 1 : 0; }));
+    world->run_for(queue_time / 4);
+    for (int i = actors - 1; i >= 0; --i) ASSERT_TRUE(tell(path(i)));
+    world->run_for(3 * queue_time);
+    EXPECT_EQ(ended, actors);
 }
 
 TEST_P(OrderAcrossRecipients, AWatchBeginsBesideTheWatchersOwnStream) {

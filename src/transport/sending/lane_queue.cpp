@@ -48,10 +48,12 @@ TellResult LaneQueue::tell_with_priority(const Tell& tell) {
 
 TellResult LaneQueue::tell_watch_message(const Tell& message, const WatchMessages::LargeTellsAhead& large) {
     if (!wire::tell_is_sendable(message, outbox_.limits().body_bytes_max)) return tell_plain(message);
-    if (kind_of_watch_message(message) == WatchMessageKind::Watch) {
+    if (outbox_.is_fair() && kind_of_watch_message(message) == WatchMessageKind::Watch) {
         // It belongs to the flow of its actor, or a later tell that stops the actor would overtake it.
         const Flow flow = flow_of(Slice{message.payload.subspan(watch_head_bytes)}.text());
         if (const std::optional<Outbox::Put> put = outbox_.put_express(message, flow)) return answer(*put);
+        const Outbox::Put put = tell_whole(message, wire::tell_frame_bytes(message), flow);
+        if (put != Outbox::Put::Full) return answer(put);
     }
     if (!has_watch_messages() && large == WatchMessages::LargeTellsAhead{}) {
         const FirstAttempt attempt;
