@@ -536,6 +536,14 @@ TEST_F(PausedRecipient, FailsItsWaitingTellsWhenItsNodeLeaves) {
     EXPECT_NE(completion_of(slow, 30s), Errc{});
 }
 
+TEST_F(PausedRecipient, GetsTheWaitingTellsOfASenderThatFlushesOnLeave) {
+    options.config.daemon.flush_on_leave = true;
+    Slow& slow = start_paused();
+    world->leave(0);
+    EXPECT_TRUE(world->run_until([&] { return !(*world)[0].running(); }, 2500ms));
+    catch_up(slow);
+}
+
 TEST_F(PausedRecipient, DoesNotDelayTheLeaveOfItsSender) {
     const Slow& slow = start_paused();
     world->leave(0);
