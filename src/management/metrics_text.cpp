@@ -114,7 +114,8 @@ private:
 /// event.
 bool is_rare_counter(std::string_view name) {
     return name == "transport.addresses.evicted" || name == "transport.tls.graces_cut_short" ||
-           name == "cluster.split.backoffs_evicted" || name == "cluster.shortage.notices.ignored";
+           name == "cluster.split.backoffs_evicted" || name == "cluster.shortage.notices.ignored" ||
+           name == "cluster.eager.skipped";
 }
 
 void add_registry(Page& page, const Metrics& metrics) {

@@ -77,6 +77,10 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     if (config_.sbr && !config_.downing_strategy &&
         allows_electorate(*config_.sbr, *resolver_strategy(config_)))
         bus_.follow_credible_records();
+    // A patient node in a minority may keep its side's view changing, and then only the guard stops it.
+    if (sbr != nullptr && keeps_electorate(config_) && sbr->down_all_when_unstable.limit(sbr->stable_after) &&
+        keeps_no_minority(*resolver_strategy(config_)))
+        core_.expect_majority_to_survive();
     ownership_ = std::make_shared<ownership::Service>(runtime_, gate_, *transport_, config_);
     metadata_ = std::make_shared<metadata::Service>(runtime_, gate_, *transport_,
                                                     config_.cluster.failure_detector, config_.metadata);

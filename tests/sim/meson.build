@@ -30,6 +30,7 @@ sim_world_test_sources = files(
   'shards_test.cpp',
   'sick_nodes_test.cpp',
   'split_brain_test.cpp',
+  'stalling_nodes_test.cpp',
   'starved_cluster_test.cpp',
   'stopped_nodes_test.cpp',
   'survival_test.cpp',

@@ -45,6 +45,13 @@ constexpr std::uint64_t repair_timer = 0;
 constexpr std::uint64_t unknown_ack_timer = 1;
 constexpr std::uint64_t apply_acks_timer = 2;
 
+/// Whether the leader's broadcasts reach `node`, and it has no accusation or new status to learn of.
+bool is_reachable_up_voter(const MembershipState& state, const UniqueAddress& node) {
+    const Member* const member = state.latest().find(node);
+    return member != nullptr && member->is_voting() && member->status() == MemberStatus::Up &&
+           state.is_own_dc(*member) && state.latest().reachability().is_reachable(node);
+}
+
 } // namespace
 
 bool may_have_lost_leaders(const MembershipState& state) {
@@ -126,7 +133,7 @@ void EagerGossip::follow_version(std::span<const UniqueAddress> excused, Instant
     // them, and each result would cost it a whole state.
     // After a mass failure, only the member on which the repairs meet may know who leads now.
     const bool forwards_merge = core_.held().is_merged() &&
-                                (forward_due_ || !is_large() ||
+                                (forward_due_ || (!is_large() && !health_.is_starved()) ||
                                  (may_have_lost_leaders(state()) && common_repair_target() == core_.self()));
     forward_due_ = is_own_change || forwards_merge || is_leader();
     if (!forward_due_) change_kind_ = ChangeKind::Records;
@@ -286,7 +293,7 @@ std::vector<UniqueAddress> EagerGossip::forward_targets(Instant now, Effects& ou
     if (!leader() || std::erase(unseen, *leader()) == 0) return sample(std::move(unseen), fanout, now, out);
     // Who made the changes has told others than the leader, and they may be nothing to hurry with.
     // In a large cluster, others would merge what the leader merges anyway.
-    const bool leader_alone = core_.held().is_merged() || !hurries_ || is_large();
+    const bool leader_alone = core_.held().is_merged() || !hurries_ || is_large() || health_.is_starved();
     std::vector<UniqueAddress> targets = sample(std::move(unseen), leader_alone ? 0 : fanout - 1, now, out);
     targets.push_back(*leader());
     return targets;
@@ -361,6 +368,9 @@ void EagerGossip::reply(const UniqueAddress& to, GossipOutcome outcome, const Go
         return;
     }
     if (outcome == GossipOutcome::Older || outcome == GossipOutcome::Merge) {
+        // Between starved members a reply is outdated when it is read, and so causes the next one.
+        if (health_.is_starved() && !is_leader() && leader() != to && is_reachable_up_voter(state(), to))
+            return count(out, "cluster.eager.skipped");
         books_.owe(to);
         return;
     }
@@ -452,6 +462,12 @@ EagerGossip::Due EagerGossip::on_repair_timer(std::uint64_t number) noexcept {
 void EagerGossip::repair(Instant now, Effects& out) {
     if (repairs_ >= repairs_max || !is_repair_needed()) return;
     const Duration patience = repair_patience(now);
+    if (health_.is_starved()) {
+        // The reply is most likely late, not lost. Meanwhile the periodic rounds spread the version.
+        count(out, "cluster.eager.skipped");
+        return set_timer(out, CoreTimer::EagerRepair, repair_timer,
+                         std::max<Duration>(patience, core_.settings().gossip_interval));
+    }
     // While acks go on arriving the members are busy, not deaf: a repair would only add to their work.
     Instant due = last_awaited_ack_ ? *last_awaited_ack_ + patience : now;
     // A repair goes to all that lack the version, so it must not overtake a broadcast that is held back.

@@ -56,6 +56,7 @@ void ClusterCore::Impl::tick_leader_actions(const Now& now, Effects& out) {
 
 void ClusterCore::Impl::follow_mandate(const LeaderMandate& mandate) {
     leadership.follow(mandate);
+    if (MutualHeartbeats* const mutual = heartbeats.mutual()) mutual->on_electorate(mandate.electorate);
     non_voting.set_has_electorate(leadership.has_electorate());
     if (is_initialized() && eager.is_leader()) eager.look_again();
 }

@@ -118,6 +118,8 @@ bool allows_electorate(const SbrSettings& settings, const DowningStrategy& strat
            !settings.dry_run && !settings.fast_failover;
 }
 
+bool keeps_no_minority(const DowningStrategy& strategy) { return plain_count(strategy).has_value(); }
+
 bool is_quorum(const DowningStrategy& strategy, const SbrModel& model,
                std::span<const UniqueAddress> voters) {
     // Convergence does not wait for a joining member, so its view of the statuses may be arbitrarily old.

@@ -17,6 +17,10 @@ bool is_decided_by_vote(const DowningStrategy& strategy) noexcept;
 /// Whether a resolver with these settings can count by an electorate (protocol.md §15.12).
 bool allows_electorate(const SbrSettings& settings, const DowningStrategy& strategy) noexcept;
 
+/// Whether every quorum has at least half of the electors. That holds for keep-majority and for a static
+/// quorum, which keeps no side if it is too small, unless they count by a role or by weights.
+bool keeps_no_minority(const DowningStrategy& strategy);
+
 /// Whether `voters` (sorted) are a quorum for a proposal of model.self(): the strategy would keep them as one
 /// side of a partition, whatever status changes the other members know of.
 bool is_quorum(const DowningStrategy& strategy, const SbrModel& model, std::span<const UniqueAddress> voters);

@@ -27,6 +27,13 @@ struct EagerOf {
         core.local_change(g);
         core.held().publish();
     }
+    /// Two stalls, which end at 4 s.
+    void starve() {
+        health.expect_majority_to_survive();
+        health.set_hears_majority(true);
+        for (const int due : {0, 2})
+            health.on_timer(at(seconds{due}).monotonic, at(seconds{due + 2}).monotonic, out);
+    }
     SeenAck ack(const UniqueAddress& from, const Hash128& version) const {
         return {from, core.self(), version};
     }
@@ -212,6 +219,29 @@ TEST(EagerGossipSubject, TheLeaderGathersRowsThatOnlyConfirmAndHurriesWithNews) 
     node.eager.note_news();
     node.finish(seconds{1} + milliseconds{60});
     EXPECT_EQ(targets<GossipEnvelope>(node.out), (std::vector{b.address(), c.address()}));
+}
+
+TEST(EagerGossipSubject, AStarvedNodeDefersItsRepair) {
+    EagerOf node(a);
+    node.starve();
+    node.change(node.core.gossip().increment(a));
+    node.finish(seconds{4});
+    node.out.clear();
+    node.eager.repair(at(seconds{5}).monotonic, node.out);
+    EXPECT_TRUE(targets<GossipEnvelope>(node.out).empty());
+    EXPECT_TRUE(std::holds_alternative<effect::SetTimer>(node.out.back()));
+    node.health.on_timer(at(seconds{10}).monotonic, at(seconds{10}).monotonic, node.out);
+    node.eager.repair(at(seconds{10}).monotonic, node.out);
+    EXPECT_EQ(targets<GossipEnvelope>(node.out).size(), 3U);
+}
+
+TEST(EagerGossipSubject, AStarvedNodeRepliesOnlyToTheLeaderAndToAccusedMembers) {
+    const Gossip older = all_up({a, b, c, d});
+    EagerOf node(b, older.with_reachability(Reachability{}.unreachable(c, d)));
+    node.starve();
+    for (const UniqueAddress& peer : {a, c, d}) node.eager.reply(peer, GossipOutcome::Older, older, node.out);
+    node.finish(seconds{4});
+    EXPECT_EQ(targets<GossipEnvelope>(node.out), (std::vector{a.address(), d.address()}));
 }
 
 /// a to d and others, 200 in all.

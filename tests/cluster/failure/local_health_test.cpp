@@ -47,6 +47,50 @@ TEST_F(LocalHealthTest, RisesWithLateTimersAndRefutedAlarmsUpToItsBound) {
     EXPECT_EQ(counts_of(heartbeat_code::strained), 1);
 }
 
+TEST_F(LocalHealthTest, IsStarvedOnlyDuringASeriesOfStallsBesideAMajority) {
+    health.expect_majority_to_survive();
+    health.set_hears_majority(true);
+    for (int i = 0; i < 100; ++i) timer(200ms, 349ms);
+    EXPECT_FALSE(health.is_starved()) << "a late timer is no stall";
+    timer(1s, 1min);
+    EXPECT_FALSE(health.is_starved()) << "one pause is no series";
+    for (int i = 0; i < 3; ++i) timer(1s, 400ms);
+    EXPECT_FALSE(health.is_starved()) << "nor are a few hiccups";
+    timer(1s, 2s);
+    EXPECT_TRUE(health.is_starved());
+    health.set_hears_majority(false);
+    EXPECT_EQ(health.starved_silence_max(), 0s);
+    health.set_hears_majority(true);
+    timer(5s);
+    EXPECT_EQ(health.starved_silence_max(), 0s);
+}
+
+TEST_F(LocalHealthTest, LetsThePatienceOfAStarvedNodeGrowWithItsStallsUpToALimit) {
+    health.expect_majority_to_survive();
+    health.set_hears_majority(true);
+    const auto after_stalls_of = [this](Duration length) {
+        for (int i = 0; i < 50; ++i) timer(200ms, length);
+        return std::chrono::round<std::chrono::seconds>(health.starved_silence_max());
+    };
+    EXPECT_EQ(after_stalls_of(2s), 64s);
+    EXPECT_EQ(after_stalls_of(1min), 2min);
+    EXPECT_EQ(after_stalls_of(500ms), 16s);
+}
+
+TEST_F(LocalHealthTest, IsStarvedByTheSameStallsWithSlowerHeartbeats) {
+    FailureDetectorSettings slower = FailureDetectorSettings::wan();
+    slower.fast_heartbeat_interval = 2s;
+    health = LocalHealth{slower};
+    health.expect_majority_to_survive();
+    for (int i = 0; i < 10; ++i) timer(1s, 600ms);
+    EXPECT_EQ(health.score(), 0U) << "a node that may be cut off gains no time";
+    health.set_hears_majority(true);
+    timer(1s, 600ms);
+    EXPECT_TRUE(health.is_starved());
+    EXPECT_EQ(health.score(), 1U);
+    EXPECT_EQ(health.late_timers(), 0U) << "so no detector restarts";
+}
+
 TEST_F(LocalHealthTest, RecoversInQuietTime) {
     refute(LocalHealth::score_max);
     timer(4999ms);

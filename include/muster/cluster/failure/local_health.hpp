@@ -21,17 +21,22 @@ class LocalHealth {
 public:
     static constexpr unsigned score_max = 8;
     /// How often in a row lateness may postpone an accusation: a node that is always late must still accuse.
+    /// One that is_starved() waits for starved_silence_max() too.
     static constexpr unsigned excuses_max = 3;
 
     explicit LocalHealth(const FailureDetectorSettings& settings) noexcept;
     /// `margin` is how much later than the survivors a cut-off node may stop. Stretches take a part of it.
     void fit_into(Duration margin) noexcept { margin_ = margin; }
+    /// The majority wins every partition, so a node that hears it need not hurry. Enables is_starved().
+    void expect_majority_to_survive() noexcept { majority_survives_ = true; }
 
     // --- inputs
     /// Reports a timer or tick, also a punctual one. Timers that one stall has delayed count once.
     void on_timer(Instant due, Instant now, Effects& out);
     /// A member that seemed silent has turned out to be alive.
     void on_refuted(Instant now, Effects& out);
+    /// Whether so many monitors are heard that this node is not cut off from the majority.
+    void set_hears_majority(bool hears) noexcept { hears_majority_ = hears; }
 
     // --- state
     /// 0 is healthy. As of the last input.
@@ -49,6 +54,8 @@ public:
     Duration stalled() const noexcept { return stalled_; }
     /// By how much the last two timers were both late, at most 100 ms. Zero a second after them.
     Duration lag(Instant now) const noexcept;
+    /// Whether this node keeps stalling, but is not cut off. It then accuses later, and gossips less.
+    bool is_starved() const noexcept;
 
     // --- stretched times; at level 0 each is the configured one
     /// Lifeguard's local health multiplier: 1 to score_max.
@@ -61,6 +68,8 @@ public:
     Duration silence_max() const noexcept;
     /// The longest that it may be silent while witnesses or probes show that it lives.
     Duration vouched_silence_max() const noexcept;
+    /// For how long late timers may postpone an accusation. Grows with the stalls; 0 unless is_starved().
+    Duration starved_silence_max() const noexcept;
     /// After this time without a reply a probe has failed.
     Duration probe_timeout() const noexcept;
 
@@ -87,6 +96,10 @@ private:
     Instant lag_measured_ = Instant::min();
     Duration last_lateness_{};
     Duration lag_{};
+    Instant series_ends_ = Instant::min(); ///< a stall before this time continues a series of stalls
+    Duration mean_stall_{};                ///< a moving average over that series, without its first stall
+    bool majority_survives_ = false;
+    bool hears_majority_ = false;
 };
 
 } // namespace muster

@@ -21,6 +21,8 @@
 
 namespace muster {
 
+struct SbrElectorate; // internal
+
 /// A node's heartbeats to its neighbours and theirs to it, what their silence means, and what it tells others
 /// about the silence of somebody. One timer, CoreTimer::Beat, drives all of it: see arm().
 class MutualHeartbeats {
@@ -43,6 +45,8 @@ public:
 
     /// Follows what was just published; `events` led to it.
     void on_published(const MembershipState& state, std::span<const ClusterEvent> events, Instant now);
+    /// Without an electorate that is in force, this node never counts as starved (protocol.md §12.9).
+    void on_electorate(std::shared_ptr<const SbrElectorate> electorate);
     void on_beat(const Beat& beat, const Now& now, Effects& out);
     void on_check(const SilenceCheck& check, const Now& now, Effects& out);
     /// These two answer whether somebody was found silent of whom nobody has said so yet: then the rows are
@@ -116,9 +120,11 @@ private:
         bool is_dead = false;      ///< proven
         bool awaits_link = false;  ///< its first sign of life may take longer
         bool was_heard = false;
-        bool asks_next = false; ///< the next heartbeat asks for an answer
+        bool asks_next = false;  ///< the next heartbeat asks for an answer
+        Instant excused_since{}; ///< the first excuse of the present silence
 
         bool is_available() const noexcept { return !is_silent && !is_dead; }
+        bool is_missed() const noexcept { return !is_available() || excused >= LocalHealth::excuses_max; }
     };
 
     /// False: the events do not change who is a neighbour.
@@ -148,6 +154,13 @@ private:
     void vouch(Peer& peer, Instant now) const;
     /// When this node begins to ask about a peer that stays silent.
     Instant patience_end(const Peer& peer) const noexcept;
+    /// Whether this node is unlikely to be cut off from most electors (protocol.md §12.9).
+    bool hears_majority();
+    bool hears_most_monitors();
+    bool is_heard_elector(const UniqueAddress& node) const;
+    /// Tells the local health. To be called whenever hears_majority() may have changed.
+    void report_majority();
+    bool may_excuse(const UniqueAddress& node, const Peer& peer, Instant now) const;
     void excuse(Instant now, Effects& out);
     void send_due_beats(const Now& now, Effects& out);
     void give_due_votes(const Now& now, Effects& out);
@@ -192,6 +205,10 @@ private:
     std::shared_ptr<LocalHealth> health_;
     std::uint64_t late_timers_seen_ = 0;
     std::optional<UniqueAddress> last_late_peer_;
+    std::shared_ptr<const SbrElectorate> electorate_; ///< null unless it is in force
+    std::size_t electors_ = 0;
+    /// The voting neighbours, without the replacements of unreachable ones. Empty until they are needed.
+    std::vector<Neighbour> regular_monitors_;
 };
 
 } // namespace muster
