@@ -5,6 +5,7 @@
 #include "base/address_text.hpp"
 #include "base/ascii.hpp"
 #include "base/setting_limits.hpp"
+#include "release_settings.hpp"
 #include "value_parts.hpp"
 #include <fmt/format.h>
 #include <muster/config/values.hpp>
@@ -51,11 +52,15 @@ Value number_of_nodes_or_all(ClusterSettings& cluster) {
     value.parse = [parse = std::move(value.parse), store](const Items& items) -> result<Parsed> {
         const std::string_view item = ascii::trimmed(items.front());
         if (item == "all") return Parsed{{"all"}, [store] { store(0, true); }};
+        if (item == "required")
+            return Parsed{{"required"},
+                          [store] { store(ClusterSettings::bootstrap_expect_required, false); }};
         auto number = parse(items);
         if (number || (!item.empty() && ascii::is_digit(item.front()))) return number;
         return bad_value(item, "is neither all nor a number of nodes");
     };
     value.print = [print = std::move(value.print), &cluster] {
+        if (cluster.bootstrap_expect == ClusterSettings::bootstrap_expect_required) return Items{"required"};
         return cluster.bootstrap_expect_all ? Items{"all"} : print();
     };
     return value;
@@ -156,6 +161,8 @@ void add_membership(Settings& s, Draft& d) {
     auto& transport = d.config.node.transport;
     auto& c = d.config.node.daemon.cluster;
     s.group("Cluster");
+    s.add("defaults", release_choice(d.defaults),
+          "Release whose recommended values the other settings start from. Settings that are given win.");
     s.add("cluster", text(transport.cluster_name, "NAME"),
           "Name of the cluster. Nodes of other clusters are refused.")
         .known_as("cluster_name");
@@ -171,7 +178,8 @@ void add_membership(Settings& s, Draft& d) {
         .known_as("seed-nodes");
     s.add("bootstrap-expect", number_of_nodes_or_all(c),
           "Nodes that must agree before one of them forms a cluster. Use all with kubernetes: or file: "
-          "discovery, and otherwise the number of all voters; 0 is off.");
+          "discovery, and otherwise the number of all voters; 0 is off. With the value required, a node with "
+          "several seeds does not start.");
     s.add("no-bootstrap", negated(c.bootstrap), "Only joins an existing cluster and never forms one.");
     s.add(
         "non-voting", negated(c.voting),
@@ -354,20 +362,31 @@ Requirement with_strategy(const SbrSettings& sbr, const Items& strategies, Unrea
             }};
 }
 
-/// "auto" leaves the field unset, and "off" stores 0.
+/// "auto" leaves the field at its default, and "off" stores 0.
 Value auto_off_or_duration(std::optional<std::chrono::milliseconds>& field) {
     return single(
         Value::Kind::Duration, "auto|off|DURATION",
         [&field](const std::string& item) -> result<Parsed> {
-            if (item == "auto") return Parsed{{item}, [&field] { field.reset(); }};
+            if (item == "auto") return Parsed{{item}, [] {}};
             if (item == "off") return Parsed{{item}, [&field] { field = 0ms; }};
             return parsed_duration(item, 0ms, longest_duration, "auto, off",
                                    [&field](std::chrono::milliseconds time) { field = time; });
         },
         [&field] {
-            if (!field) return Items{"auto"};
+            if (!field || *field == SbrSettings::auto_time) return Items{"auto"};
             return Items{*field == 0ms ? "off" : duration_text(*field)};
         });
+}
+
+Value auto_or_duration(milliseconds& field) {
+    return single(
+        Value::Kind::Duration, "auto|off|DURATION",
+        [&field](const std::string& item) -> result<Parsed> {
+            if (item == "auto") return Parsed{{item}, [&field] { field = SbrSettings::auto_time; }};
+            return parsed_duration(item == "off" ? "0ms" : item, 0ms, longest_duration, "auto, off",
+                                   [&field](milliseconds time) { field = time; });
+        },
+        [&field] { return Items{field == SbrSettings::auto_time ? "auto" : duration_text(field)}; });
 }
 
 void add_resolver(Settings& s, Draft& d) {
@@ -387,9 +406,9 @@ void add_resolver(Settings& s, Draft& d) {
     s.add("stable-after", duration(r.stable_after), "Time without changes after which the resolver decides.")
         .basic()
         .known_as(prefix + "stable-after");
-    s.add("failover-after", duration(r.failover_after),
+    s.add("failover-after", auto_or_duration(r.failover_after),
           "Time after which a majority downs a silent member; 0 is off. Nodes must then rejoin or be "
-          "restarted.")
+          "restarted. Auto is 3 s under run_service and with --rejoin, and otherwise off.")
         .basic()
         .known_as(prefix + "failover-after");
     s.add("crash-after", auto_off_or_duration(r.crash_after),

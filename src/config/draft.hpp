@@ -21,6 +21,7 @@ struct Draft {
     Config config;
     SbrSettings sbr;                          ///< its strategy may be "off"
     management::ManagementOptions management; ///< its host is empty for "off"
+    std::string defaults = "off";
     Items seeds;
     std::string discovery;
     platform::DiscoveryOptions discovery_options; ///< without its `kubernetes`

@@ -12,6 +12,7 @@
 #include "entity_store/location.hpp"
 #include "flag_names.hpp"
 #include "help.hpp"
+#include "release_settings.hpp"
 #include "sources.hpp"
 #include "start_checks.hpp"
 #include "value_parts.hpp"
@@ -92,7 +93,7 @@ public:
     Loader& operator=(const Loader&) = delete;
 
     Loaded load() {
-        auto line = parse_command_line(sources_->arguments, settings_, program_.takes_arguments);
+        auto line = parse_command_line(sources_->arguments, settings_with_flags(), program_.takes_arguments);
         if (!line) return failure(line.error());
         line_ = std::move(*line);
         if (auto ok = add_program_defaults(); !ok) return failure(ok.error());
@@ -126,6 +127,14 @@ private:
         return may_touch(setting) ? setting.value.print() : sources_->own_defaults.at(setting.name);
     }
 
+    Settings settings_with_flags() const {
+        if (!leaves_defaults_flag_to_program(*sources_)) return settings_;
+        Settings others;
+        for (const Setting& setting : settings_.all())
+            if (setting.name != defaults_name) others.add(setting);
+        return others;
+    }
+
     /// The texts that show defaults, whatever else is given.
     std::function<std::string()> description_asked_for() const {
         if (asks("help-all")) return [this] { return help_text(program_, settings_, Level::Expert); };
@@ -141,6 +150,8 @@ private:
     }
 
     result<void> add_program_defaults() {
+        if (!program_.release_defaults.empty() && !is_own(defaults_name))
+            given_.emplace(defaults_name, GivenSetting{{program_.release_defaults}, "program"});
         for (const auto& [name, value] : program_.defaults) {
             const Setting* const setting = settings_.find(name);
             if (setting == nullptr)
@@ -193,7 +204,18 @@ private:
         return {};
     }
 
+    /// The value of muster's setting `defaults`, which one of the program may hide.
+    Items chosen_release() const {
+        const auto given = given_.find(defaults_name);
+        if (given != given_.end() && !is_own(defaults_name)) return given->second.values;
+        return program_.release_defaults.empty() ? Items{} : Items{program_.release_defaults};
+    }
+
     result<void> store() {
+        auto recommended = start_from_release(chosen_release(), draft_, library_);
+        if (!recommended) return recommended.error();
+        recommended_ = std::move(*recommended);
+
         std::vector<std::function<void()>> assignments;
         for (auto& [name, given] : given_) {
             const Setting& setting = *settings_.find(name);
@@ -260,13 +282,17 @@ private:
         return Error{Errc::invalid_argument, in_terms_of_flags(settings_, program_.settings, ok.error()), {}};
     }
 
+    std::string source_of_default(const std::string& name) const {
+        return recommended_.contains(name) && !is_own(name) ? "defaults " + draft_.defaults : "default";
+    }
+
     std::vector<EffectiveSetting> effective_settings() const {
         std::vector<EffectiveSetting> all;
         for (const Setting& setting : settings_.all()) {
             const auto given = given_.find(setting.name);
             const bool is_given = given != given_.end();
             all.push_back({setting.name, is_given ? given->second.values : value_of(setting),
-                           is_given ? given->second.from : "default", setting.help,
+                           is_given ? given->second.from : source_of_default(setting.name), setting.help,
                            setting.value.shape != Value::Shape::Single});
         }
         return all;
@@ -313,7 +339,8 @@ private:
     const Settings settings_; ///< the program's, and those of library_ that they do not hide
     CommandLine line_;
     GivenSettings given_;
-    std::set<std::string> changed_; ///< given, and not with the default value
+    std::set<std::string> recommended_; ///< their defaults come from the setting `defaults`
+    std::set<std::string> changed_;     ///< given, and not with the default value
     /// Problems that count only if the setting has an effect: 5f064bc did not check the others.
     std::map<std::string, std::string> out_of_range_;
 };

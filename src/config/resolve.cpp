@@ -170,6 +170,7 @@ result<void> resolve_node(Draft& draft, const GivenSettings& given) {
     apply_io_loops(draft);
     config.runtime.idle.spin_always = draft.idle_spin == "always";
     if (draft.idle_spin == "never") config.runtime.idle.spin_max = Duration::zero();
+    if (given.contains("strategy")) draft.sbr.yields_to_provider = false;
     if (auto ok = apply_resolver(draft); !ok) return ok;
     apply_exit_deadline(config);
     return {};

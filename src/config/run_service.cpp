@@ -9,6 +9,7 @@
 #include "base/line_writer.hpp"
 #include "interim_management.hpp"
 #include "net/haltable.hpp"
+#include "node/common/dependent_settings.hpp"
 #include "node/common/restart_policy.hpp"
 #include "service_impl.hpp"
 #include <algorithm>
@@ -23,11 +24,10 @@ void apply_rejoin_defaults(Config& config) {
     if (config.management) config.management->alive_when_stopped = true;
 
     std::optional<SbrSettings>& sbr = config.node.daemon.sbr;
-    if (!sbr || sbr->crash_after) return;
     // The setting works with role certificates, but programs of 0.8.0 that use them have it off by default.
-    if (!config.node.transport.tls.role_uri.empty()) return;
-    sbr->crash_after = RestartPolicy::default_crash_after;
-    if (!config.node.validate()) sbr->crash_after.reset();
+    if (sbr && !sbr->crash_after && config.node.transport.tls.role_uri.empty())
+        sbr->crash_after = SbrSettings::auto_time;
+    choose_times_for_rejoining(config.node.daemon);
 }
 
 } // namespace

@@ -3,6 +3,7 @@
 #include "base/setting_limits.hpp"
 #include "daemon_impl.hpp"
 #include "metadata/pairs.hpp"
+#include "node/common/dependent_settings.hpp"
 #include "node/common/downing.hpp"
 #include <algorithm>
 #include <array>
@@ -46,7 +47,9 @@ result<void> validate_phases(const DaemonConfig& config) {
 } // namespace
 
 result<void> DaemonConfig::validate() const {
-    ClusterSettings fitted = cluster;
+    DaemonConfig resolved = *this;
+    if (auto ok = resolve_dependent_settings(resolved); !ok) return ok;
+    ClusterSettings fitted = resolved.cluster;
     fit_mutual_monitoring(fitted.failure_detector);
     if (auto ok = fitted.validate(); !ok) return ok;
     if (transport_shutdown_timeout.count() <= 0)
@@ -65,8 +68,8 @@ result<void> DaemonConfig::validate() const {
         return Error{Errc::invalid_argument, "setting metadata",
                      ok.error().subject + ": " + ok.error().advice};
     if (auto ok = validate_phases(*this); !ok) return ok;
-    if (auto ok = validate_downing(*this); !ok) return ok;
-    if (auto ok = validate_discovery(*this); !ok) return ok;
+    if (auto ok = validate_downing(resolved); !ok) return ok;
+    if (auto ok = validate_discovery(resolved); !ok) return ok;
     if (expect_app_version && cluster.app_version != AppVersion())
         return Error{Errc::invalid_argument,
                      "setting app-version",

@@ -586,7 +586,9 @@ TEST_F(RunService, SetsCrashAfterUnlessItIsGivenOrImpossible) {
     EXPECT_EQ(crash_after_with(secured), 4000);
     secured.emplace_back("--tls-role-uri=muster-role:{role}");
     EXPECT_EQ(crash_after_with(secured), 0);
-    secured.emplace_back("--crash-after=2s");
+    secured.emplace_back("--defaults=0.11");
+    EXPECT_EQ(crash_after_with(secured), 4000);
+    secured.back() = "--crash-after=2s";
     EXPECT_EQ(crash_after_with(secured), 2000);
 }
 

@@ -23,6 +23,15 @@ struct RemoteAdapterConfig {
     result<void> validate() const;
 };
 
+/// A configuration with the values that `release` recommends (reference/defaults.md). They are starting
+/// values, so what you assign afterwards wins. Assign single fields of `*daemon.sbr`, because a new
+/// SbrSettings lacks the recommended times. The values of a release never change. A program that loads its
+/// settings uses config::Program::release_defaults. Errors: invalid_argument for an unknown release.
+///
+///     auto config = muster::release_defaults("0.11").value();
+///     muster::sim::EntityKit kit{{.nodes = 3, .config = config}};
+result<RemoteAdapterConfig> release_defaults(std::string_view release);
+
 /// The node of most applications: listens, then runs a daemon on that transport. Everything that
 /// ClusterDaemonHandle can do is a function of this object, too; daemon() is the reference's way to say so.
 class ClusterRemoteAdapter : public ClusterDaemonHandle {

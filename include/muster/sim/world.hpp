@@ -40,7 +40,8 @@ struct WorldOptions {
     std::string cluster_name = "sim";
     std::uint16_t port = 2551;
     /// The configuration of every node; address, port, cluster name, seeds and random seed are filled in. The
-    /// resolver is keep-majority with 3 s of stable-after unless set otherwise.
+    /// resolver is keep-majority with 3 s of stable-after unless set otherwise. Start from
+    /// release_defaults() to get the times of config::run_service (reference/defaults.md).
     RemoteAdapterConfig config = default_config();
     /// Changes the configuration of one node before each start of it: roles, data center, strategy, lease.
     SyncFunction<void(std::size_t node, RemoteAdapterConfig& config)> configure{};
@@ -203,7 +204,8 @@ public:
 
 private:
     NetworkOptions network_options() const;
-    RemoteAdapterConfig config_of(const Node& node) const;
+    RemoteAdapterConfig config_of(const Node& node);
+    void choose_bootstrap_rule(const Node& node, ClusterSettings& cluster);
     void watch(Node& node);
     void end(Node& node, End how);
     void turned(const Runtime& process);
@@ -235,6 +237,8 @@ private:
     std::vector<std::unique_ptr<Node>> nodes_;
     std::vector<std::size_t> node_of_host_; ///< by HostId; nobody: a machine of the user's own
     std::map<Address, std::size_t> node_of_address_;
+    std::set<std::size_t> bootstrap_voters_; ///< machines that counted for a bootstrap at the latest start
+    std::size_t bootstrap_voters_max_ = 0;
     std::unique_ptr<Checker> checker_;
     std::shared_ptr<Recorder> recorder_;
     std::set<std::pair<std::size_t, std::string>>

@@ -16,6 +16,9 @@ public:
     static constexpr std::chrono::milliseconds default_delay{250};
     /// For a node that rejoins, because a wrong removal then heals by itself.
     static constexpr std::chrono::seconds default_crash_after{4};
+    /// For a node that rejoins. The keys of a lost member then return within an ask's default timeout.
+    /// Both times belong to the defaults of 0.11, so they never change.
+    static constexpr std::chrono::seconds default_failover_after{3};
     /// How long a new incarnation waits for its address or its port.
     static constexpr std::chrono::minutes start_patience{5};
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "net/io_loops.hpp"
+#include "node/common/dependent_settings.hpp"
 #include "text.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -122,7 +123,21 @@ std::size_t World::add_node() {
     return index;
 }
 
-RemoteAdapterConfig World::config_of(const Node& node) const {
+/// A test may start any part of its machines, so a machine's first process needs nobody's agreement. A later
+/// one expects as many voters as have ever run at once, like a deployment of that size.
+void World::choose_bootstrap_rule(const Node& node, ClusterSettings& cluster) {
+    const bool may_bootstrap = cluster.voting && cluster.bootstrap;
+    std::erase_if(bootstrap_voters_, [this](std::size_t voter) { return !nodes_[voter]->running(); });
+    if (may_bootstrap) bootstrap_voters_.insert(node.index);
+    bootstrap_voters_max_ = std::max(bootstrap_voters_max_, bootstrap_voters_.size());
+    if (cluster.bootstrap_expect != ClusterSettings::bootstrap_expect_required) return;
+
+    constexpr std::size_t expected_max = 1000;
+    const bool needs_agreement = may_bootstrap && !cluster.bootstrap_expect_all && node.lives > 1;
+    cluster.bootstrap_expect = needs_agreement ? std::min(bootstrap_voters_max_, expected_max) : 0;
+}
+
+RemoteAdapterConfig World::config_of(const Node& node) {
     RemoteAdapterConfig config = options_.config;
     config.transport.cluster_name = options_.cluster_name;
     config.transport.listen_host = ip_of(network_, node.host);
@@ -136,6 +151,8 @@ RemoteAdapterConfig World::config_of(const Node& node) const {
     Random random(options_.seed ^ ((node.index + 1) << 32) ^ node.lives);
     config.daemon.random_seed = random.next();
     if (options_.configure) options_.configure(node.index, config);
+    choose_bootstrap_rule(node, config.daemon.cluster);
+    choose_times_for_rejoining(config.daemon);
     if (options_.check) checker_->configure(node.index, config);
     return config;
 }

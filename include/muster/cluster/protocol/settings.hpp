@@ -101,6 +101,9 @@ struct ClusterSettings {
     /// Use the number of all voters, so that restarted nodes form no second cluster beside a survivor.
     /// 0: off. At most 1000.
     std::size_t bootstrap_expect = 0;
+    /// For bootstrap_expect: a node with several seeds that could bootstrap does not start until it is given
+    /// a number. For every other node this means 0.
+    static constexpr std::size_t bootstrap_expect_required = SIZE_MAX;
     /// False: this node only joins. It never bootstraps and does not count for another's bootstrap_expect.
     bool bootstrap = true;
     /// False: this node is a non-voting member, such as a gateway (protocol.md §24). It counts in no quorum,

@@ -96,6 +96,13 @@ struct SbrSettings {
     /// again. 0: off. Not set: off, except that config::run_service uses 4 s. Otherwise from 1 s to below
     /// stable_after, with a strategy that votes and Indirect::Blamed, and without fast_failover or dry_run.
     std::optional<std::chrono::milliseconds> crash_after = std::nullopt;
+    /// DaemonConfig::downing_provider replaces this resolver, as long as it has the default strategy and
+    /// stable_after, and an automatic failover_after. Otherwise a node that has both is refused.
+    bool yields_to_provider = false;
+
+    /// For failover_after and crash_after: 3 s and 4 s under config::run_service and in the simulator, if the
+    /// other settings allow that. Otherwise off.
+    static constexpr std::chrono::milliseconds auto_time{INT32_MIN};
 
     /// The first setting that cannot work: Errc::invalid_argument, with "setting split-brain-resolver.<name>"
     /// (or the strategy's own sub-setting) as subject and a right value as advice.
