@@ -33,7 +33,10 @@ protected:
         return numbers;
     }
     int last = 0;
-    muster::sim::World world{{.seed = 3, .nodes = 4, .application = muster::sim::each_runs<example::Chat>()}};
+    muster::sim::World world{{.seed = 3,
+                              .nodes = 4,
+                              .config = muster::release_defaults("0.11").value(),
+                              .application = muster::sim::each_runs<example::Chat>()}};
 };
 
 TEST_F(ChatOfFour, EverybodyHearsEverythingInOrder) {

@@ -47,8 +47,10 @@ FUNCTION = '''\
 boost::asio::awaitable<void> {name}(muster::ClusterRemoteAdapter& node, muster::ClusterRemoteAdapter& other, muster::net::Runtime& runtime,
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {{
     static_cast<void>(other), static_cast<void>(runtime);
+    {{ // a block may declare its own `config`
 #line {line} "{file}"
 {body}    co_return;
+    }}
 }}
 '''
 BLOCK = re.compile(r'^```cpp\n(.*?)^```$', re.MULTILINE | re.DOTALL)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs two processes of the actor system, with muster's default settings.
+"""Runs two processes of the actor system, with the program's default settings.
 
     processes_test.py PROGRAM
 """
