@@ -38,6 +38,7 @@ WITHOUT_FLAG = {
     'join_settings': 'of the application',
     'former_cluster': 'run_service sets it',
     'alive_when_stopped': 'run_service sets it',
+    'yields_to_provider': 'goes with downing_provider',
     'random_seed': 'for tests',
     'shutdown_phases': '--phase-timeout sets their timeouts; their tasks are code',
     'log_sink': '--log-file and --log-format choose it',
