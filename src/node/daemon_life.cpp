@@ -134,7 +134,7 @@ void Daemon::begin_shutdown(ShutdownReason reason) {
     const bool is_leave = reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
     if (config_.flush_on_leave && is_leave && transport_control_ != nullptr) {
         leave_flush_ = std::make_shared<LeaveFlush>(runtime_, *transport_control_);
-        leave_flush_->mark(); // a peer may be removed before the wait begins
+        leave_flush_->mark(core_.state()->latest()); // a peer may be removed before the wait begins
     }
     shutdown_->start(reason);
 }
@@ -176,10 +176,10 @@ void Daemon::flush_as_member(UniqueFunction<void()> done) {
         return ends_gracefully() && core_.is_joined() && !core_.is_stopped() &&
                shutdown_->phase() == ShutdownPhase::ClusterExiting && runtime_.monotonic_now() < end;
     };
-    leave_flush_->mark(); // another task may use up the phase
+    leave_flush_->mark(core_.state()->latest()); // another task may use up the phase
     // The other tasks hand work over, and so may send.
     shutdown_->after_other_tasks([this, has_time, done = std::move(done)]() mutable {
-        leave_flush_->start({has_time, replies()->watch_waiting(), std::move(done)});
+        leave_flush_->start(core_.state()->latest(), {has_time, replies()->watch_waiting(), std::move(done)});
     });
 }
 

@@ -8,12 +8,24 @@
 #include <muster/time.hpp>
 #include <mutex>
 #include <optional>
+#include <set>
+#include <utility>
 
 namespace muster::transport {
 
 /// Thread-safe: the loops of the peers write it, and the node's loop reads it.
 class FlushReport {
 public:
+    /// The addresses of members that have been removed. Their tells get no further marks.
+    void set_departed(std::set<Address> peers) {
+        const std::scoped_lock lock{mutex_};
+        departed_ = std::move(peers);
+    }
+    bool has_departed(const Address& peer) const {
+        const std::scoped_lock lock{mutex_};
+        return departed_.contains(peer);
+    }
+
     /// Instant::min() says that nothing is awaited from `peer`.
     void set_progress(const Address& peer, Instant at) {
         const std::scoped_lock lock{mutex_};
@@ -41,6 +53,7 @@ public:
 private:
     mutable std::mutex mutex_;
     std::map<Address, Instant> progress_; ///< one for each association that was marked
+    std::set<Address> departed_;
     std::uint64_t unconfirmed_ = 0;
     bool has_failed_ = false;
 };

@@ -126,7 +126,8 @@ void Hub::serve(ReportTarget& node, std::shared_ptr<RemoteMessageSink> s) {
 
 void Hub::mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) {
     for (const auto& association : table_.all())
-        if (association->address() != identity.address()) association->mark_tells(report, lane);
+        if (association->address() != identity.address() && !report->has_departed(association->address()))
+            association->mark_tells(report, lane);
 }
 
 PeerTraffic Hub::traffic(const Address& peer) {

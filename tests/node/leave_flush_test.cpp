@@ -295,6 +295,28 @@ TEST_P(FlushOnLeave, CountsTheTellsToAPeerThatIsRemovedDuringTheLeave) {
     expect_number_of_unconfirmed(2000);
 }
 
+TEST_P(FlushOnLeave, IgnoresTellsToAMemberThatHasLeftBefore) {
+    start();
+    send(2000);
+    world->leave(receiver);
+    ASSERT_TRUE(world->run_until([this] { return !(*world)[receiver].running() && world->agreed(); }, 30s));
+    send(7);
+    leave();
+    EXPECT_EQ(error, "");
+    EXPECT_LT(stayed, 1s);
+}
+
+TEST_P(FlushOnLeave, CountsTellsToANewMemberAtTheAddressOfARemovedOne) {
+    options.nodes = 5;
+    start();
+    world->start(receiver);
+    ASSERT_TRUE(world->run_until_agreed(30s));
+    world->power_off(receiver);
+    send(7);
+    leave();
+    EXPECT_TRUE(error.ends_with("tells are unconfirmed")) << error;
+}
+
 TEST_P(FlushOnLeave, CountsTellsThatNeverHadAConnection) {
     start();
     slow = ActorAddress::of((*world)[world->add_node()].address, "/user/slow").value();

@@ -11,7 +11,12 @@ constexpr std::chrono::milliseconds leave_flush_poll_interval{10};
 
 } // namespace
 
-void LeaveFlush::mark() {
+void LeaveFlush::mark(const Gossip& gossip) {
+    if (!std::exchange(has_marked_, true))
+        for (const Tombstone& tombstone : gossip.tombstones()) departed_.insert(tombstone.node.address());
+    for (const Member& member : gossip.members()) departed_.erase(member.address());
+    report_->set_departed(departed_);
+
     for (const wire::Lane lane : wire::all_lanes) mark(lane);
 }
 
@@ -23,11 +28,11 @@ void LeaveFlush::mark(wire::Lane lane) {
     });
 }
 
-void LeaveFlush::start(Wait wait) {
+void LeaveFlush::start(const Gossip& gossip, Wait wait) {
     wait_ = std::move(wait);
     if (!wait_.has_waiting_replies()) wait_.has_waiting_replies = nullptr;
     active_at_ = runtime_.monotonic_now();
-    mark();
+    mark(gossip);
     poll();
 }
 

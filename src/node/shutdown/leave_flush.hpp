@@ -10,6 +10,7 @@
 #include "transport/node_interface.hpp"
 #include <functional>
 #include <memory>
+#include <muster/cluster/state/gossip.hpp>
 #include <optional>
 
 namespace muster {
@@ -31,10 +32,11 @@ public:
     LeaveFlush(net::Runtime& runtime, transport::TransportControl& transport)
         : runtime_(runtime), transport_(transport) {}
 
-    /// The loss of a tell that is unconfirmed now will fail the leave.
-    void mark();
+    /// The loss of a tell that is unconfirmed now will fail the leave. That excludes tells to a member that
+    /// was removed before the first call, which would be lost without the leave too.
+    void mark(const Gossip& gossip);
     /// Marks, and waits for the marked tells. Call it once.
-    void start(Wait wait);
+    void start(const Gossip& gossip, Wait wait);
     /// After the transport has closed. Logs and returns the error of the leave, if marked tells were given
     /// up.
     std::optional<Error> finish();
@@ -47,6 +49,8 @@ private:
     transport::TransportControl& transport_;
     const std::shared_ptr<transport::FlushReport> report_ = std::make_shared<transport::FlushReport>();
     std::size_t pending_marks_ = 0; ///< on their way to the I/O loops
+    std::set<Address> departed_;    ///< removed before the first mark, and not members again
+    bool has_marked_ = false;
     Wait wait_;
     Instant active_at_{}; ///< the start, or the latest progress of any lane
     net::TimerSlot timer_;
