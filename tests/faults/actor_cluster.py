@@ -115,14 +115,15 @@ class Postgres:
 class ActorCluster:
     """Three hosts and a client. The client is the youngest member, and hosts nothing."""
 
-    def __init__(self, c, entity_type, *flags, namespaces=False, program=None):
+    def __init__(self, c, entity_type, *flags, namespaces=False, program=None, stable_after=None):
         self.c = c
         self.program = program or c.options.actor_load  # of the nodes that start next
+        self.program_flags = ()  # likewise
         self.entity_type = entity_type
         self.journal = c.log_dir / "journal"
         self.flags = [*flags, "--backend", c.options.backend, "--workers", str(c.workers), "--same-host", "off",
                       "--management-listen", "off", "--log-level", "info", "--journal", self.journal,
-                      "--stable-after", c.pick("3s", "20s")]
+                      "--stable-after", stable_after or c.pick("3s", "20s")]
         if c.tls:
             secret = c.log_dir / "secret"
             secret.touch(0o600)
@@ -139,7 +140,7 @@ class ActorCluster:
     def start(self, host, entity_type=None, is_client=False):
         c, address, number = self.c, self.c.addresses[host], len(self.c.nodes)
         command = [*own_environment(), *(c.network.prefix(host) if c.network else ()),
-                   self.program, *self.flags, "--listen", address,
+                   self.program, *self.flags, *self.program_flags, "--listen", address,
                    *(c.io_loop_flags() if self.program == c.options.actor_load else ()),
                    "--process", str(number), "--type", entity_type or self.entity_type, *["--client"] * is_client,
                    *(word for node in c.live() for word in ("--seed", node.address))]

@@ -9,6 +9,7 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/use_future.hpp>
 #include <boost/json.hpp>
+#include <future>
 #include <iostream>
 #include <map>
 #include <muster/config/service.hpp>
@@ -26,6 +27,7 @@ struct Options {
     unsigned process = 0;
     bool is_client = false;
     bool fences = true;
+    bool uses_run_service = false;
 };
 
 void print(std::string_view event, json::object line) {
@@ -46,6 +48,15 @@ json::object members_of(const muster::ClusterDaemonHandle& node) {
                        muster::ReachabilityStatus::Reachable;
     }
     return {{"members", members}, {"unreachable", unreachable}, {"converged", snapshot.converged}};
+}
+
+muster::ConvergenceReport report_of(const muster::ClusterDaemonHandle& node) {
+    std::promise<muster::ConvergenceReport> promise;
+    auto future = promise.get_future();
+    node.not_converged_report([promise = std::move(promise)](muster::ConvergenceReport report) mutable {
+        promise.set_value(std::move(report));
+    });
+    return future.get();
 }
 
 /// What the commands need of an entity type.
@@ -124,6 +135,8 @@ private:
         if (command == "status") {
             reply = members_of(service_.node());
             reply["shards"] = workload_.group->status().running.size();
+        } else if (command == "why") {
+            reply["failover_after"] = report_of(service_.node()).failover_after;
         } else if (command == "send") {
             send(group(), json::value_to<unsigned>(arguments.at("clients")));
         } else if (command == "stop") {
@@ -160,6 +173,20 @@ private:
     std::map<std::string, Group> groups_;
 };
 
+/// Ends only with the process, so no rejoin can hide a downing.
+int serve(muster::config::Service& service, const Options& options) {
+    Application application{service, options};
+    std::cin.tie(nullptr); // std::cout has a lock
+    std::thread commands{[&] {
+        for (std::string line; std::getline(std::cin, line);) application.run(line);
+        std::_Exit(0); // the harness has gone
+    }};
+    const int code = service.run();
+    print("stopped", {{"code", code}});
+    commands.join();
+    return code;
+}
+
 } // namespace
 } // namespace actor_load
 
@@ -176,13 +203,12 @@ int main(int argc, char** argv) {
                          "This process's number in the records.");
     program.settings.add("client", config::boolean(options.is_client), "Runs a proxy.");
     program.settings.add("no-fence", config::negated(options.fences), "Gives all owners the same fence.");
-    auto service = config::Service::start_or_exit(config::load_or_exit(argc, argv, program));
-    actor_load::Application application{service, options};
-    std::cin.tie(nullptr); // std::cout has a lock
-    std::thread commands{[&] {
-        for (std::string line; std::getline(std::cin, line);) application.run(line);
-        std::_Exit(0); // the harness has gone
-    }};
-    actor_load::print("stopped", {{"code", service.run()}});
-    commands.join();
+    program.settings.add("run-service", config::boolean(options.uses_run_service),
+                         "Runs under run_service, and so with its defaults.");
+    config::Config loaded = config::load_or_exit(argc, argv, program);
+
+    const auto serve = [&](config::Service& service) { return actor_load::serve(service, options); };
+    if (options.uses_run_service) return config::run_service(std::move(loaded), serve);
+    auto service = config::Service::start_or_exit(std::move(loaded));
+    return serve(service);
 }
