@@ -56,8 +56,8 @@ struct NodeSetup {
     }
 
     /// A node that joins `seed`, or, without one, waits for join().
-    static RemoteAdapterConfig config(const std::optional<Address>& seed = {}, Wiring wires = {}) {
-        RemoteAdapterConfig config;
+    static RemoteAdapterConfig config(const std::optional<Address>& seed = {}, Wiring wires = {},
+                                      RemoteAdapterConfig config = {}) {
         config.transport.cluster_name = "bank";
         if (!wires.has_unix_sockets) config.transport.same_host = SameHost::Off;
         if (wires.has_tls) {

@@ -22,10 +22,10 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
-from suite import ask_timeouts, busy_peers  # noqa: E402
+from suite import ask_timeouts, busy_peers, defaults_tells  # noqa: E402
 from suite import actor_report, actors, bars, builds, bulk, clusters, durable, entities, headline  # noqa: E402
 from suite import instructions, io_loops, links, markdown, patterns, removal, round_trips, spread  # noqa: E402
-from suite.clusters import google_benchmark, overview, report  # noqa: E402
+from suite.clusters import google_benchmark, headline_parts, overview, report  # noqa: E402
 from suite.lean_svg import lean  # noqa: E402
 from suite.links import report as link_report  # noqa: E402
 
@@ -42,6 +42,7 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     round_trips.NAME: [(RESULTS, "round-trips", round_trips.details)],
     patterns.NAME: [(PERFORMANCE, "patterns", patterns.details)],
     ask_timeouts.NAME: [(PERFORMANCE, "ask-timeouts", ask_timeouts.details)],
+    defaults_tells.NAME: [(PERFORMANCE, "defaults-tells", defaults_tells.details)],
     busy_peers.NAME: [(RESULTS, "busy-peers", busy_peers.details)],
     durable.NAME: [(RESULTS, "durable", durable.details)],
     io_loops.NAME: [(RESULTS, "io-loops", io_loops.relative), (COMPONENTS, "io-loops", io_loops.absolute)],
@@ -50,10 +51,13 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     links.NAME: [(PERFORMANCE, "links", link_report.relative), (COMPONENTS, "link-figures", link_report.absolute)],
     link_report.FAIR_PART: [(PERFORMANCE, "fair-links", link_report.relative),
                             (COMPONENTS, "fair-link-figures", link_report.absolute)],
+    link_report.DEFAULTS_PART: [(PERFORMANCE, "defaults-links", link_report.relative),
+                                (COMPONENTS, "defaults-link-figures", link_report.absolute)],
     entities.NAME: [(RESULTS, "entities", entities.details)],
     removal.NAME: [(RESULTS, "removal", removal.details)],
     instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],
-    overview.NAME: [(PERFORMANCE, "headline", overview.points)],
+    overview.NAME: [(PERFORMANCE, "headline", headline_parts.other_points)],
+    **{name: [(PERFORMANCE, name, headline_parts.points)] for name in headline_parts.TITLES},
     clusters.NAME: [(CLUSTERS, "clusters", report.circumstances), (CLUSTERS, "start", report.start),
                     (CLUSTERS, "idle", partial(report.idle, cites_headline=True)),
                     (CLUSTERS, "detection", partial(report.detection, cites_headline=True)),
@@ -102,6 +106,8 @@ def publish(path: Path, root: Path, pages: dict[Path, str]) -> None:
         print(f"skipped {path}: no page shows {result['question']}")
         return
     parts = link_report.publishable_parts(result) if result["question"] == links.NAME else [result]
+    if result["question"] == overview.NAME:
+        parts += headline_parts.of_headline(result)
     if unsteady := sum(render(part, root, pages) for part in parts):
         print(f"{path}: figures marked as {spread.UNSTEADY}: {unsteady}; run it again on a quiet machine")
     if chart := DRAWN.get(str(result["question"])):

@@ -5,11 +5,9 @@ import functools
 from pathlib import Path
 from typing import Callable
 
-from . import series, spread
-from .actor_report import method_sentence
+from . import series
 from .actors import Method
-from .markdown import table
-from .patterns import PATTERNS, PROGRAMS, Case
+from .patterns import PROGRAMS, Case, comparison
 from .programs import machine, told_by
 from .series import Result
 
@@ -24,8 +22,7 @@ _SIDES = {"muster": [PROGRAMS["muster"]], "CAF with timeouts": [PROGRAMS["CAF"],
 
 def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
     """Returns the content of ask-timeouts.json."""
-    words = [*PATTERNS[_CASE.pattern].words(_CASE.nodes, method.quick), f"nodes={_CASE.nodes}",
-             f"workers={_CASE.workers}", *method.window_words]
+    words = _CASE.words(method)
     sides = {side: functools.partial(told_by, [str(build / file), *more, *words], method.seconds_max)
              for side, (file, *more) in _SIDES.items() if side == "muster" or (build / file).is_file()}
     return {"question": NAME, "title": TITLE, "machine": machine(), "method": method.described,
@@ -34,8 +31,4 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
 
 def details(result: Result) -> str:
     rates = {side: series.values(result, _CASE.label, side, "ops_per_s") for side in _SIDES}
-    rows = ([side, spread.cell(values, "/s") or "not run",
-             "" if side == "muster" else spread.cell(spread.ratios(rates["muster"], values), digits=2)]
-            for side, values in rates.items())
-    return "\n\n".join([method_sentence(result), table([_CASE.label, "Rate", "muster's rate, within a round"], rows),
-                        *series.notes(result)])
+    return comparison(result, _CASE, rates, "muster's rate, within a round")

@@ -6,10 +6,11 @@
 import statistics
 from typing import Any, Sequence
 
-from . import durable, links, patterns, round_trips
-from .clusters import overview
+from . import defaults_tells, durable, links, patterns, round_trips
+from .clusters import headline_parts, overview
+from .clusters.systems import RELEASE_FLAG
 from .links import report as link_report
-from .links.situations import SITUATIONS
+from .links.situations import TIME
 from .markdown import figure, replace_block, replace_rows
 
 Result = dict[str, Any]
@@ -26,12 +27,13 @@ def _median(values: Sequence[float], unit: str = "/s") -> str:
     return figure(statistics.median(values)) + unit
 
 
-def _of_patterns(result: Result) -> dict[str, Row]:
-    rates = patterns.rates(result, patterns.HEADLINE.label)
+def _of_tells(result: Result) -> dict[str, Row]:
+    rates = defaults_tells.rates(result)
     if missing := [peer for peer in patterns.PEERS if not rates[peer]]:
         raise ValueError(f"the headline needs {' and '.join(missing)}; run src/tools/setup peers bench")
     peer = max(patterns.PEERS, key=lambda peer: statistics.median(rates[peer]))
-    return {"Tells on two nodes, half remote": [_median(rates["muster"]), f"{peer}: {_median(rates[peer])}"]}
+    own = _median(rates[defaults_tells.WITH_DEFAULTS])
+    return {f"Tells on two nodes, half remote, `{RELEASE_FLAG}`": [own, f"{peer}: {_median(rates[peer])}"]}
 
 
 def _of_round_trips(result: Result) -> dict[str, Row]:
@@ -48,19 +50,15 @@ def _of_durable(result: Result) -> dict[str, Row]:
 
 
 def _of_links(result: Result) -> dict[str, Row]:
-    def cell(name: str, side: str) -> str:
-        return _median(link_report.values(result, name, _LAN_ROUND_TRIP_MS, side), SITUATIONS[name].unit)
-
-    return {workload: [cell(name, links.MUSTER), f"plain TCP: {cell(name, links.TCP)}"]
-            for workload, name in (("Ask beside a stream, 100 Mbit/s LAN", "beside"),
-                                   ("The same with `--fair-queues`", "fair"))
-            if name in result["method"]["situations"]}
+    own, plain = (_median(link_report.values(result, "defaults", _LAN_ROUND_TRIP_MS, side), TIME)
+                  for side in (links.MUSTER, links.TCP))
+    return {f"Ask beside a stream, 100 Mbit/s LAN, `{RELEASE_FLAG}`": [own, f"plain TCP: {plain}"]}
 
 
 # Each gives the cells of muster and of the peer, by workload.
-_MESSAGES = {patterns.NAME: _of_patterns, round_trips.NAME: _of_round_trips, durable.NAME: _of_durable,
-             links.NAME: _of_links, link_report.FAIR_PART: _of_links}
-QUESTIONS = (overview.NAME, *_MESSAGES)
+_MESSAGES = {defaults_tells.NAME: _of_tells, round_trips.NAME: _of_round_trips, durable.NAME: _of_durable,
+             link_report.DEFAULTS_PART: _of_links}
+QUESTIONS = (overview.NAME, headline_parts.WITH_DEFAULTS, *_MESSAGES)
 
 
 def updated(readme: str, result: Result) -> str:
@@ -68,6 +66,8 @@ def updated(readme: str, result: Result) -> str:
     question = result["question"]
     if question == overview.NAME:
         return replace_block(readme, "by-size", overview.by_size(result))
+    if question == headline_parts.WITH_DEFAULTS:
+        return overview.replace_rows_with_defaults(readme, "by-size", result)
     workloads = _MESSAGES[question](result)
     return replace_rows(readme, "messages", list(workloads),
                         ([workload, _release(result), *cells] for workload, cells in workloads.items()))

@@ -58,6 +58,10 @@ class Case(NamedTuple):
         nodes = "two nodes" if self.nodes == 2 else "one node"
         return f"{self.pattern}: {nodes}, {'two workers' if self.workers == 2 else 'one worker'}"
 
+    def words(self, method: Method) -> list[str]:
+        return [*PATTERNS[self.pattern].words(self.nodes, method.quick), f"nodes={self.nodes}",
+                f"workers={self.workers}", *method.window_words]
+
 
 HEADLINE = Case("mesh", 2, 1)
 _PUBLISHED = (HEADLINE, Case("1 000 pairs", 2, 1), Case("mesh", 1, 2), Case("bank", 1, 2))
@@ -81,8 +85,7 @@ def peer_sides(build: Path, peers: Iterable[str], words: list[str], nodes: int,
 def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
     """Returns the content of patterns.json."""
     def sides(case: Case) -> dict[str, Callable[[], Run]]:
-        words = [*PATTERNS[case.pattern].words(case.nodes, method.quick), f"nodes={case.nodes}",
-                 f"workers={case.workers}", *method.window_words]
+        words = case.words(method)
         own = functools.partial(told_by, [str(build / PROGRAMS["muster"]), *words], method.seconds_max)
         return {"muster": own, **peer_sides(build, PEERS, words, case.nodes, case.workers)}
 
@@ -98,6 +101,15 @@ def rates(result: Result, label: str) -> dict[str, list[float]]:
 
 def panels(result: Result) -> list[bars.Panel]:
     return [bars.Panel(f"{label} (more is better)", "/s", rates(result, label), ["muster"]) for label in result["runs"]]
+
+
+def comparison(result: Result, case: Case, sides: dict[str, list[float]], ratio_title: str) -> str:
+    """The rates of one case, with the ratio of the first side to each other one."""
+    first = next(iter(sides))
+    rows = ([side, spread.cell(values, "/s") or "not run",
+             "" if side == first else spread.cell(spread.ratios(sides[first], values), digits=2)]
+            for side, values in sides.items())
+    return "\n\n".join([method_sentence(result), table([case.label, "Rate", ratio_title], rows), *series.notes(result)])
 
 
 def details(result: Result) -> str:

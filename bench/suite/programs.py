@@ -16,6 +16,8 @@ PACED_SECONDS = 1.0
 PACED_MESSAGES_MAX = 2_000_000
 # Of a program that runs for a time.
 WINDOW_MS = 500
+# The value of the setting `defaults` in the rows that measure it.
+RELEASE_DEFAULTS = "0.11"
 
 
 def told_by(command: list, seconds_max: float) -> dict:

@@ -182,13 +182,14 @@ class Suite(unittest.TestCase):
         self.assertEqual(self.publish().returncode, 0)
         self.assertIn('Not run: Erlang is not installed.', self.pages(self.root)[1])
 
-    def measure_patterns(self):
-        for library, rates in (('muster', '*nodes=1?workers=1*) r=1e6;; *workers=1*) r=6e5;; *) r=1;;'),
+    def measure_patterns(self, only='patterns'):
+        for library, rates in (('muster', '*defaults=0.11*) r=5.4e5;; *nodes=1?workers=1*) r=1e6;; '
+                                          '*workers=1*) r=6e5;; *) r=1;;'),
                                ('CAF', '*sharing=1*) r=2e5;; *nodes=2*) r=1e5;; *) r=4e6;;')):
             self.program(patterns.PROGRAMS[library], f'case "$*" in {rates} esac; echo "{{\\"ops_per_s\\":$r}}"')
-        return self.measure('--rounds=2', only='patterns')[0]
+        return self.measure('--rounds=2', only=only)[0]
 
-    def test_patterns_show_a_peer_at_its_fastest_and_change_only_their_rows_of_the_readme(self):
+    def test_patterns_show_a_peer_at_its_fastest(self):
         result = self.measure_patterns()
         for sides in result['runs'].values():
             sides['Erlang'] = [{'ops_per_s': 5e5}, {'ops_per_s': 5.2e5}]
@@ -197,12 +198,21 @@ class Suite(unittest.TestCase):
         readme, page = self.pages(self.root)
         self.assertIn('| bank: two nodes, one worker | 600 000/s (600 000 to 600 000) | 510 000/s (500 000 to 520 000) '
                       '| 200 000/s (200 000 to 200 000) |', page)
-        changed = [line for line in readme.splitlines() if line not in self.pages(ROOT)[0]]
-        self.assertEqual(changed, [f'| Tells on two nodes, half remote | {result["build"]["version"]} '
-                                   '| 600 000/s | Erlang: 510 000/s |'])
+        self.assertEqual(readme, self.pages(ROOT)[0])
 
-    def test_patterns_without_a_peer_are_not_published(self):
-        self.measure_patterns()
+    def test_tells_with_defaults_change_only_their_row_of_the_readme(self):
+        result = self.measure_patterns('defaults-tells')
+        result['runs'][patterns.HEADLINE.label]['Erlang'] = [{'ops_per_s': 5e5}, {'ops_per_s': 5.2e5}]
+        self.json.write_text(json.dumps(result))
+        self.assertEqual(self.publish().returncode, 0)
+        readme, page = self.pages(self.root)
+        self.assertIn('| muster | 600 000/s (600 000 to 600 000) | 0.90 (0.90 to 0.90) |', page)
+        changed = [line for line in readme.splitlines() if line not in self.pages(ROOT)[0]]
+        self.assertEqual(changed, ['| Tells on two nodes, half remote, `--defaults=0.11` '
+                                   f'| {result["build"]["version"]} | 540 000/s | Erlang: 510 000/s |'])
+
+    def test_tells_without_a_peer_are_not_published(self):
+        self.measure_patterns('defaults-tells')
         self.assert_refused('the headline needs Erlang')
 
     def test_caf_with_timeouts_is_published_without_changing_another_table(self):

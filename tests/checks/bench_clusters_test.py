@@ -22,7 +22,7 @@ sys.dont_write_bytecode = True
 from suite import builds, headline, markdown, removal  # noqa: E402
 from suite.clusters import delays, detection, driver, launcher, outcomes, parts, report, start, updates  # noqa: E402
 from suite.clusters import charts, churn, cluster, freezes, measurements, plans, rates, results, systems  # noqa: E402
-from suite.clusters import google_benchmark, overview, racks  # noqa: E402
+from suite.clusters import google_benchmark, headline_parts, overview, racks  # noqa: E402
 from suite.clusters.clocks import DRIFT_MAX, HostClock  # noqa: E402
 from suite.clusters.costs import Cost  # noqa: E402
 from suite.clusters.delays import NEVER  # noqa: E402
@@ -481,8 +481,22 @@ class Driver(unittest.TestCase):
 
         used = set()
         self.run_all(start_cluster, lambda _, one: used.add(one), plans.HEADLINE)
-        self.assertEqual(sorted(one.size for one in used), [10] * 6 + [1000] * 4)
+        self.assertEqual(sorted(one.size for one in used), [10] * 7 + [1000] * 5)
         self.assertEqual({case.split()[0] for case, _ in self.marks()}, {'100'})
+
+    def test_a_part_of_the_headline_runs_only_its_clusters_and_measurements(self):
+        def measured(name, **hosts):
+            found = []
+            self.run_all(measure=lambda title, one: found.append((one.size, title, ' '.join(one.system.flags))),
+                         plan=headline_parts.plan_of(name, plans.HEADLINE), **hosts)
+            return found
+
+        own, slowed = '--defaults=0.11 --bootstrap-expect=0', '--failure-detection=wan --fast-heartbeat-interval=2s'
+        self.assertEqual(measured('defaults-clusters'), [(10, plans.FREEZES, own), (100, plans.FREEZES, own),
+                                                         (1000, plans.FREEZES, f'{own} {slowed}')])
+        self.assertEqual(measured('rack'), [(1000, plans.RACK, slowed)])
+        self.assertEqual(measured('rack', cores=8), [(1000, plans.RACK, '')])
+        self.assertEqual(measured('rack', memory_mb=5000), [(500, plans.RACK, slowed)])
 
     def test_the_short_form_measures_everything_at_one_count_whichever_are_given(self):
         for counts, main in (((10, 100, 300), 100), ((20, 50), 50), ((200, 500), 200)):
@@ -642,15 +656,56 @@ class Headline(unittest.TestCase):
             run('memberlist', systems.THROUGHPUT, 100, 70, 0), run('muster', systems.SLOWED, 1000, 100, 25),
             run('memberlist', systems.SLOWED, 1000, 3, 30)]}
 
+    ROWS_WITH_DEFAULTS = ['| Frozen node removed | muster 7.1.0 `--defaults=0.11` | 4.00 s | 5.00 s | 9.00 s |',
+                          '| Tolerated pause, at most | muster 7.1.0 `--defaults=0.11` | 3.60 s | 4.50 s | 8.10 s |']
+
+    @staticmethod
+    def with_defaults():
+        def run(tuning, nodes, removed):
+            figures = {**delays.summary([removed]), 'pause_ms': 900 * removed}
+            return run_of('muster', tuning, nodes, idle=IDLE, removal=outcomes.measured(figures, 0))
+
+        return result() | {'question': 'defaults-clusters', 'runs': [
+            run(systems.RELEASE, 10, 4), run(systems.RELEASE, 100, 5), run(systems.RELEASE_SLOWED, 1000, 9)]}
+
+    def test_the_rows_with_defaults_replace_only_their_own_in_the_readme(self):
+        before = f'<!-- bench: by-size -->\n{overview.by_size(self.result())}\n<!-- bench: end -->'
+        told = self.with_defaults()
+        lines = zip(before.splitlines(), headline.updated(before, told).splitlines(), strict=True)
+        self.assertEqual([new for old, new in lines if old != new], self.ROWS_WITH_DEFAULTS)
+        for other in {'runs': told['runs'][:2]}, {'hosts': [{'name': 'localhost', 'cores': 4}]}:
+            self.assertRaisesRegex(ValueError, 'other node counts or hosts', headline.updated, before, told | other)
+
+    def test_the_whole_headline_publishes_each_row_with_defaults_once(self):
+        told = self.result()
+        told['runs'] += self.with_defaults()['runs']
+        pages = self.published(told)
+        self.assertIn(overview.by_size(told), pages['README.md'])
+        self.assertEqual(pages['performance.md'].count('| 100 | muster, defaults 0.11 |'), 1)
+        self.assertIn('| 100 | muster, defaults 0.11 | 5.00 s | 4.50 s |', pages['performance.md'])
+
+    def test_the_rack_is_published_alone_unless_it_was_aborted(self):
+        def rack(outcome):
+            run = run_of('muster', systems.SLOWED, 1000, idle=IDLE, **{racks.NAME: outcome})
+            return result() | {'question': 'rack', 'runs': [run]}
+
+        pages = self.published(rack(outcomes.measured(delays.summary([44]), 0)))
+        self.assertEqual(list(pages), ['performance.md'])
+        before, _, after = pages['performance.md'].partition('<!-- bench: rack -->')
+        self.assertTrue((ROOT / 'src/doc/performance.md').read_text('utf-8').startswith(before))
+        self.assertRegex(after, r'(?s)\| 1 000 \| muster, slower heartbeats \| 44.0 s \|.*Measured on 7\.1\.0')
+        self.assertRaisesRegex(ValueError, 'aborted', headline_parts.points, rack(outcomes.marked('aborted', '')))
+
     def test_a_cell_is_of_its_size_and_settings_and_the_conditions_are_in_words(self):
-        text = overview.by_size(self.result() | {'memberlist_version': '0.4.1'})
+        told = self.result() | {'memberlist_version': '0.4.1'}
+        told['runs'] += self.with_defaults()['runs']
+        text = overview.by_size(told)
         for line in ('| | System | 10 nodes | 100 nodes | 1 000 nodes, slower heartbeats |',
                      '| Updates seen by all | muster | 300 000/s | 9 000/s | 100/s |\n'
                      '| | memberlist | 26.0/s | 60.0/s | 3.00/s |\n'
                      '| | memberlist, tuned | | 70.0/s | |',
-                     '| Frozen node removed | muster | 21.0 s | 22.0 s | 25.0 s |\n'
-                     '| | muster `--failover-after=1500ms` | 2.00 s | 3.00 s | |\n'
-                     '| | memberlist | 6.00 s | 10.0 s | 30.0 s |',
+                     f'{self.ROWS_WITH_DEFAULTS[0]}\n| | memberlist | 6.00 s | 10.0 s | 30.0 s |\n'
+                     f'{self.ROWS_WITH_DEFAULTS[1]}\n| | memberlist | 5.40 s | 9.00 s | 27.0 s |',
                      'muster 7.1.0 and memberlist 0.4.1 ran on one host with 2 cores, '
                      'which limit some figures from 100 nodes on.'):
             self.assertIn(line, text)

@@ -109,18 +109,17 @@ class Tables(unittest.TestCase):
         for folder in ('src/doc/charts', 'bench'):
             (self.root / folder).mkdir(parents=True)
         shutil.copy(ROOT / 'bench/README.md', self.root / 'bench')
-        (self.root / 'README.md').write_text('<!-- bench: messages -->\n| Ask beside a stream, 100 Mbit/s LAN |\n'
-                                             '| The same with `--fair-queues` |\n<!-- bench: end -->')
+        shutil.copy(ROOT / 'README.md', self.root)
         (self.root / 'src/doc/performance.md').write_text('<!-- bench: links -->\n<!-- bench: end -->\n'
+                                                          '<!-- bench: defaults-links -->\n<!-- bench: end -->\n'
                                                           '<!-- bench: fair-links -->\n<!-- bench: end -->')
         (self.root / 'links.json').write_text(json.dumps(found))
         return tool('publish.py', '--root', self.root, self.root / 'links.json').stderr
 
     def test_a_result_is_published_on_three_pages_with_a_chart(self):
         self.assertEqual(self.publish(result()), '')
-        for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN | 7.1.0 | 0.200 ms '
+        for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN, `--defaults=0.11` | 7.1.0 | 0.200 ms '
                                          '| plain TCP: 0.400 ms |'),
-                           ('README.md', '| The same with `--fair-queues` | 7.1.0 |'),
                            ('src/doc/performance.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
                            ('src/doc/performance.md', 'This host emulates 500 Mbit/s'),
                            ('bench/README.md', '| `leave` | 100 ms | 100 MB/s (100 to 100) | 200 MB/s ('),
@@ -133,13 +132,19 @@ class Tables(unittest.TestCase):
             return [row for row in (root / 'bench/README.md').read_text('utf-8').split('\n') if '| `leave` |' in row]
 
         self.assertEqual(self.publish(result(situations=WITH_FAIR_QUEUES)), '')
-        self.assertIn('LAN |\n| The same with `--fair-queues` | 7.1.0 | 0.200 ms | plain TCP: 0.400 ms |',
-                      (self.root / 'README.md').read_text('utf-8'))
+        self.assertEqual((self.root / 'README.md').read_bytes(), (ROOT / 'README.md').read_bytes())
         page = (self.root / 'src/doc/performance.md').read_text('utf-8')
         self.assertIn('<!-- bench: links -->\n<!-- bench: end -->', page)
         self.assertIn('| Ask beside plain tells to 1 000 handlers, with fair queues | 100 Mbit/s | 0.50 (', page)
         self.assertEqual(other_rows(self.root), other_rows(ROOT))
         self.assertEqual(list((self.root / 'src/doc/charts').iterdir()), [])
+
+    def test_the_row_with_defaults_is_published_without_the_others(self):
+        self.assertEqual(self.publish(result(situations=['defaults'])), '')
+        self.assertIn('LAN, `--defaults=0.11` | 7.1.0 | 0.200 ms |', (self.root / 'README.md').read_text('utf-8'))
+        page = (self.root / 'src/doc/performance.md').read_text('utf-8')
+        self.assertIn('with defaults 0.11 | 100 Mbit/s | 0.50 (', page)
+        self.assertEqual(page.count('Ask beside'), 1)
 
     def test_each_table_needs_all_its_situations(self):
         for situations in (WITH_FAIR_QUEUES[1:], [*WITH_FAIR_QUEUES, 'beside']):
@@ -194,17 +199,17 @@ class Programs(unittest.TestCase):
             sender.call('stream', 'handlers', workloads.MESSAGE_BYTES)
             receiver.await_status('two tells each', lambda status: status['bytes'] > 2000 * workloads.MESSAGE_BYTES)
 
-    def test_only_a_paced_or_fair_situation_changes_the_settings_of_the_nodes(self):
+    def test_the_nodes_get_only_the_setting_of_their_situation(self):
         def settings(ends):
             variables = pathlib.Path(f'/proc/{ends.pair().sender.process.pid}/environ').read_text().split('\0')
             return {'settings': [one for one in variables if one.startswith('MUSTER_')]}
 
         probes = {name: dataclasses.replace(SITUATIONS[name], workload=settings)
-                  for name in ('beside', 'paced', 'fair')}
+                  for name in ('beside', 'paced', 'fair', 'defaults')}
         with mock.patch.dict(SITUATIONS, probes):
             found = driver.measure(BUILD, driver.Plan(list(probes), [2], [100], 1, quick=True), lambda _: None, None)
         self.assertEqual([found['runs'][f'{name}, 2 ms'][MUSTER][0]['settings'] for name in probes],
-                         [[], ['MUSTER_PACE_BURSTS=true'], ['MUSTER_FAIR_QUEUES=true']])
+                         [[], ['MUSTER_PACE_BURSTS=true'], ['MUSTER_FAIR_QUEUES=true'], ['MUSTER_DEFAULTS=0.11']])
 
     def test_a_connection_counts_only_for_the_program_that_has_it(self):
         with open_network(BUILD, Link(2, 100)) as network:

@@ -11,6 +11,7 @@ from ..charts import COLOURS
 from . import churn, freezes, updates
 from .outcomes import was_saturated
 from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, RECOMMENDED, SLOWED, THROUGHPUT, Setup
+from .systems import RELEASE, RELEASE_FLAG, RELEASE_SLOWED, RELEASE_TUNINGS
 
 Result = dict[str, Any]
 
@@ -20,7 +21,7 @@ class Panel(NamedTuple):
     measurement: str
     key: str
     scale: float = 1
-    tunings: tuple[str, ...] = (DEFAULTS, DETECTION, THROUGHPUT, SLOWED)
+    tunings: tuple[str, ...] = (DEFAULTS, DETECTION, THROUGHPUT, SLOWED, *RELEASE_TUNINGS)
 
 
 class Point(NamedTuple):
@@ -57,12 +58,15 @@ CHARTS = {
 
 _COLOURS = {MUSTER: COLOURS[0], MEMBERLIST: COLOURS[1]}
 # The marker and the line.
-_STYLES = {DEFAULTS: ("o", "-"), DETECTION: ("s", "--"), THROUGHPUT: ("D", ":"), SLOWED: ("^", "")}
+_STYLES = {DEFAULTS: ("o", "-"), DETECTION: ("s", "--"), THROUGHPUT: ("D", ":"), SLOWED: ("^", ""),
+           RELEASE: ("P", "-."), RELEASE_SLOWED: ("v", "")}
 _LEGEND = {
     Setup(MUSTER, DEFAULTS): "muster, default settings",
     Setup(MUSTER, DETECTION): f"muster, {RECOMMENDED}",
     Setup(MUSTER, THROUGHPUT): "muster, tuned for throughput: fewer heartbeats, larger batches",
     Setup(MUSTER, SLOWED): "muster, heartbeats every 2 s to fit the cores",
+    Setup(MUSTER, RELEASE): f"muster, {RELEASE_FLAG}",
+    Setup(MUSTER, RELEASE_SLOWED): f"muster, {RELEASE_FLAG} and heartbeats every 2 s",
     Setup(MEMBERLIST, DEFAULTS): "memberlist, default LAN settings",
     Setup(MEMBERLIST, DETECTION): "memberlist, tuned for detection: the packets and pause of muster",
     Setup(MEMBERLIST, THROUGHPUT): "memberlist, tuned for throughput: faster rounds, 16 kB datagrams",

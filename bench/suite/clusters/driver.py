@@ -19,7 +19,8 @@ from .measurements import Measurement
 from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, all_of, marked
 from .plans import QUICK, Plan
 from .saturation import is_saturated
-from .systems import DEFAULTS, DETECTION, MUSTER, SLOWED, THROUGHPUT, WITH_TYPES, Memberlist, Muster, Setup, System
+from .systems import DEFAULTS, DETECTION, MUSTER, SLOWED, SLOWED_TUNINGS, THROUGHPUT, WITH_TYPES
+from .systems import Memberlist, Muster, Setup, System
 from .testbed import Testbed, Usage, open_testbed
 
 Result = dict[str, Any]
@@ -42,13 +43,16 @@ def _seconds_min(size: int) -> float:
     return 10 + size / 20
 
 
-def _is_scheduled(plan: Plan, setup: Setup, size: int, cores: int) -> bool:
-    may_slow = not plan.setups or _FITTED in plan.setups
-    if (setup.tuning == SLOWED) != (may_slow and budget.needs_slower_heartbeats(size, cores)):
-        return False
+def _is_planned(plan: Plan, setup: Setup, size: int) -> bool:
     if plan.setups:
         return setup in plan.setups
     return setup.tuning == WITH_TYPES or bool(measurements.planned(plan, setup.tuning, size))
+
+
+def _is_scheduled(plan: Plan, setup: Setup, size: int, cores: int) -> bool:
+    may_slow = not plan.setups or any(one.tuning in SLOWED_TUNINGS for one in plan.setups)
+    is_slowed = may_slow and budget.needs_slower_heartbeats(size, cores)
+    return (setup.tuning in SLOWED_TUNINGS) == is_slowed and _is_planned(plan, setup, size)
 
 
 def _mark_of_error(error: Exception) -> Outcome:
@@ -179,7 +183,8 @@ class _Driver:
         if size < NODES_MIN or size in self._plan.counts:
             return
         for setup in systems.SETUPS:
-            if setup.tuning == SLOWED and (setup, size) not in self._runs:
+            if (setup.tuning in SLOWED_TUNINGS and _is_planned(self._plan, setup, size)
+                    and (setup, size) not in self._runs):
                 self._schedule.append((setup, size))
                 self._record(setup, size, {})
 
@@ -291,7 +296,8 @@ class _Driver:
         current, *later = self._schedule[self._finished:]
         own = 2 * self._weight(*current)
         reserved = sum(self._weight(setup, size) for setup, size in later
-                       if (size <= (self._plan.main_count or size) or setup.tuning in (DEFAULTS, SLOWED))
+                       if (size <= (self._plan.main_count or size)
+                           or setup.tuning in (DEFAULTS, systems.RELEASE, *SLOWED_TUNINGS))
                        and not self._obstacle(setup, size))
         return now + (self._began + self._plan.seconds_max - now) * own / (own + reserved)
 

@@ -7,7 +7,7 @@ from . import batches, churn, detection, freezes, plans, racks, rates, updates
 from .cluster import Cluster
 from .outcomes import Outcome
 from .plans import Plan
-from .systems import DEFAULTS, DETECTION, SLOWED, THROUGHPUT
+from .systems import DEFAULTS, DETECTION, RELEASE, RELEASE_SLOWED, SLOWED, THROUGHPUT
 from .testbed import Usage
 
 
@@ -45,7 +45,7 @@ _ALL = (
 # Only the headline has the rack, which costs a second start.
 _BRIEF = (
     Measurement(plans.FREEZES, (freezes.SUSPICION, freezes.REMOVAL), lambda cluster, _: freezes.measure_wave(cluster),
-                {DEFAULTS: 25, DETECTION: 12, SLOWED: 40}),
+                {DEFAULTS: 25, DETECTION: 12, SLOWED: 40, RELEASE: 15, RELEASE_SLOWED: 40}),
     Measurement(plans.UPDATES, (updates.NAME,), updates.measure_rate, {DEFAULTS: 22, THROUGHPUT: 22, SLOWED: 40},
                 overloads=True),
     Measurement(plans.RACK, (racks.NAME,), lambda cluster, _: racks.measure(cluster), {DEFAULTS: 30, SLOWED: 50},
@@ -55,7 +55,8 @@ _BRIEF = (
 
 def planned(plan: Plan, tuning: str, size: int) -> list[Measurement]:
     if plan.is_brief(tuning):
-        return [one for one in _BRIEF if tuning in one.seconds and (plan.all_brief or one.title != plans.RACK)]
+        return [one for one in _BRIEF if tuning in one.seconds and (plan.all_brief or one.title != plans.RACK)
+                and (tuning, one.title) not in plan.omitted]
     searches = plan.searches if size == (plan.main_count or size) else 1
     return [one for one in _ALL if tuning in one.seconds and not plan.omits(tuning, one.title, size)
             for _ in range(searches if one.repeated else 1)]

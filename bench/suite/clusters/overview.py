@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tables of `bench/run --headline`, with a column for each node count. They use no sign that needs a legend."""
 
+import itertools
 from typing import Any, NamedTuple, Optional
 
-from ..markdown import figure, table
+from ..markdown import figure, replace_rows, table
 from . import freezes, racks, report, updates
 from .outcomes import SATURATED, Outcome, was_saturated
-from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, RECOMMENDED, SLOWED, THROUGHPUT, Setup
+from .systems import DEFAULTS, MEMBERLIST, MUSTER, RELEASE, RELEASE_FLAG, RELEASE_SLOWED, SLOWED, SLOWED_TUNINGS
+from .systems import THROUGHPUT, Setup
 
 NAME = "headline"
 TITLE = "Gossip throughput and failure detection by node count, beside memberlist"
@@ -23,12 +25,14 @@ class Figure(NamedTuple):
 
 
 _MUSTER = Setup(MUSTER, DEFAULTS)
+_WITH_DEFAULTS = Setup(MUSTER, RELEASE)
 _MEMBERLIST = Setup(MEMBERLIST, DEFAULTS)
 _RACK_TITLE = f"{racks.PERCENT} % frozen, removed"
 _FIGURES = (Figure("Updates seen by all", updates.NAME, "per_s", (_MUSTER, _MEMBERLIST, Setup(MEMBERLIST, THROUGHPUT))),
             Figure("Frozen node suspected", freezes.SUSPICION, "p50_ms", (_MUSTER, _MEMBERLIST)),
-            Figure("Frozen node removed", freezes.REMOVAL, "p50_ms", (_MUSTER, Setup(MUSTER, DETECTION), _MEMBERLIST)))
-_SUFFIXES = {DEFAULTS: "", DETECTION: f" `{RECOMMENDED}`", THROUGHPUT: ", tuned"}
+            Figure("Frozen node removed", freezes.REMOVAL, "p50_ms", (_WITH_DEFAULTS, _MEMBERLIST)),
+            Figure("Tolerated pause, at most", freezes.REMOVAL, "pause_ms", (_WITH_DEFAULTS, _MEMBERLIST)))
+_WHEN_SLOWED = {DEFAULTS: SLOWED, RELEASE: RELEASE_SLOWED}
 _IN_A_SENTENCE = {updates.NAME: "updates", freezes.SUSPICION: "suspicion", freezes.REMOVAL: "removal",
                   racks.NAME: "mass removal", "idle": "idle nodes"}
 
@@ -39,7 +43,7 @@ def _count(nodes: int) -> str:
 
 def _outcome(result: Result, setup: Setup, nodes: int, measurement: str) -> Optional[Outcome]:
     """Slower heartbeats take the place of the defaults."""
-    tunings = (DEFAULTS, SLOWED) if setup.tuning == DEFAULTS else (setup.tuning,)
+    tunings = (setup.tuning, _WHEN_SLOWED.get(setup.tuning))
     return next((run["measurements"].get(measurement) for run in result["runs"]
                  if (run["library"], run["nodes"]) == (setup.library, nodes) and run["tuning"] in tunings), None)
 
@@ -67,20 +71,45 @@ def _conditions(result: Result, too_large: set[int]) -> str:
     return f"{text}. {report.mixed_back_ends(result)}".rstrip()
 
 
+def _too_large(result: Result) -> set[int]:
+    return {run["nodes"] for run in result["runs"] if "fitting_nodes" in run}
+
+
+def sizes(result: Result) -> list[int]:
+    return sorted({run["nodes"] for run in result["runs"]} - _too_large(result))
+
+
+def _head(result: Result) -> list[str]:
+    slowed = {run["nodes"] for run in result["runs"] if run["tuning"] in SLOWED_TUNINGS}
+    return ["", "System",
+            *(f"{_count(nodes)} nodes{f', {SLOWED}' if nodes in slowed else ''}" for nodes in sizes(result))]
+
+
+def _row(result: Result, one: Figure, setup: Setup) -> list[str]:
+    """A row with `defaults` names its release, because it can be published without the others."""
+    suffixes = {DEFAULTS: "", THROUGHPUT: ", tuned", RELEASE: f" {result['build']['version']} `{RELEASE_FLAG}`"}
+    return [one.title if setup == one.setups[0] else "", setup.library + suffixes[setup.tuning],
+            *(_text(_outcome(result, setup, nodes, one.measurement), one.key) for nodes in sizes(result))]
+
+
 def by_size(result: Result) -> str:
     """The README's table, with one figure in a cell."""
-    too_large = {run["nodes"] for run in result["runs"] if "fitting_nodes" in run}
-    slowed = {run["nodes"] for run in result["runs"] if run["tuning"] == SLOWED}
-    sizes = sorted({run["nodes"] for run in result["runs"]} - too_large)
-    head = ["", "System", *(f"{_count(nodes)} nodes{f', {SLOWED}' if nodes in slowed else ''}" for nodes in sizes)]
-    rows = ([one.title if setup == one.setups[0] else "", setup.library + _SUFFIXES[setup.tuning],
-             *(_text(_outcome(result, setup, nodes, one.measurement), one.key) for nodes in sizes)]
-            for one in _FIGURES for setup in one.setups)
-    return f"{table(head, rows)}\n\n{_conditions(result, too_large)}"
+    rows = (_row(result, one, setup) for one in _FIGURES for setup in one.setups)
+    return f"{table(_head(result), rows)}\n\n{_conditions(result, _too_large(result))}"
+
+
+def replace_rows_with_defaults(page: str, block: str, result: Result) -> str:
+    """In a table of by_size(). Raises ValueError if its other rows have other columns or hosts."""
+    if table(_head(result), []) not in page or report.hardware(result) not in page:
+        raise ValueError("the README's table has other node counts or hosts; use the same, or run --headline")
+    for one in _FIGURES:
+        if one.setups[0] == _WITH_DEFAULTS:
+            page = replace_rows(page, block, [one.title], [_row(result, one, _WITH_DEFAULTS)])
+    return page
 
 
 def points(result: Result) -> str:
-    """Every point of the chart, with its settings."""
+    """Every point of the chart, with its settings. Empty columns are left out."""
     def trials(outcome: Optional[Outcome]) -> str:
         if outcome and outcome.get("figures", {}).get("p50_ms") is not None:
             return report.median_and_range(outcome["figures"], " s", 1e-3)
@@ -98,10 +127,12 @@ def points(result: Result) -> str:
 
     head = ["Nodes", "System", "Updates", "First suspicion", "Removed by all", "Earliest removal", _RACK_TITLE,
             "Idle packets", "Idle CPU", "Full cores limited"]
-    started = (run for run in result["runs"] if "settings" in run)
-    return f"{table(head, map(cells, started))}\n\n{report.hosts_and_settings(result)}"
+    rows = [cells(run) for run in result["runs"] if "settings" in run]
+    filled = [any(column) for column in zip(*rows)]
+    head, *rows = (list(itertools.compress(row, filled)) for row in (head, *rows))
+    return f"{table(head, rows)}\n\n{report.hosts_and_settings(result)}"
 
 
 def details(result: Result) -> str:
-    """For the terminal, which also gets the reasons for missing figures."""
+    """Also gives the reasons for missing figures."""
     return "\n\n".join(filter(None, [points(result), "\n".join(report.reasons(result))]))

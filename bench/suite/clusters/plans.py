@@ -5,7 +5,7 @@ import math
 from dataclasses import dataclass, replace
 from typing import Optional
 
-from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, SLOWED, THROUGHPUT, Setup
+from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, RELEASE_TUNINGS, SLOWED, THROUGHPUT, Setup
 
 # The titles of the measurements.
 UPDATES = "metadata updates"
@@ -93,9 +93,9 @@ SHORT = replace(PUBLISHED, name="short", counts=(10, 100), seconds_max=585, tria
                 search_seconds=20, search_precision=1.35, trial_seconds=0,
                 simulated_counts=(1000,), simulated_seconds_max=60, omitted=frozenset({(THROUGHPUT, CHURN)}),
                 slow=_WAITS_OF_DEFAULTS | _UNDER_LOAD | {(DETECTION, PAUSES), (DEFAULTS, CHURN), (THROUGHPUT, UPDATES)})
-HEADLINE = replace(SHORT, name="headline", counts=(10, 100, 1000), seconds_max=1680, search_precision=1.2,
+HEADLINE = replace(SHORT, name="headline", counts=(10, 100, 1000), seconds_max=1980, search_precision=1.2,
                    search_seconds=25, trial_seconds=10, simulated_counts=(), all_brief=True,
-                   setups=(*(Setup(MUSTER, tuning) for tuning in (DEFAULTS, DETECTION, SLOWED)),
+                   setups=(*(Setup(MUSTER, tuning) for tuning in (DEFAULTS, DETECTION, SLOWED, *RELEASE_TUNINGS)),
                            *(Setup(MEMBERLIST, tuning) for tuning in (DEFAULTS, THROUGHPUT, SLOWED))))
 # Shows that everything runs. Its figures mean nothing.
 QUICK = Plan("quick", (10,), seconds_max=math.inf, patience=4, settle_seconds=0, idle_seconds=4,

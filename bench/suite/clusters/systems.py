@@ -34,6 +34,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar, NamedTuple
 
+from ..programs import RELEASE_DEFAULTS
+
 MUSTER = "muster"
 MEMBERLIST = "memberlist"
 
@@ -42,7 +44,11 @@ DEFAULTS = "defaults"
 DETECTION = "tuned for detection"
 THROUGHPUT = "tuned for throughput"
 WITH_TYPES = "5 entity types"
-SLOWED = "slower heartbeats"  # replaces all others in a cluster that is large for its hosts
+SLOWED = "slower heartbeats"
+RELEASE = f"defaults {RELEASE_DEFAULTS}"
+RELEASE_SLOWED = f"{RELEASE}, {SLOWED}"
+RELEASE_TUNINGS = (RELEASE, RELEASE_SLOWED)  # only the headline has these
+SLOWED_TUNINGS = (SLOWED, RELEASE_SLOWED)  # these replace all others in a cluster that is large for its hosts
 
 
 class Setup(NamedTuple):
@@ -57,18 +63,25 @@ class Setup(NamedTuple):
 
 # In the order of running: memberlist is tuned to the packets and the tolerated pause of muster.
 SETUPS = (*(Setup(library, tuning) for tuning in (DEFAULTS, DETECTION, THROUGHPUT) for library in (MUSTER, MEMBERLIST)),
-          Setup(MUSTER, WITH_TYPES), Setup(MUSTER, SLOWED), Setup(MEMBERLIST, SLOWED))
+          Setup(MUSTER, WITH_TYPES), Setup(MUSTER, SLOWED), Setup(MEMBERLIST, SLOWED),
+          *(Setup(MUSTER, tuning) for tuning in RELEASE_TUNINGS))
 
 TYPES = 5
 SHARDS_PER_NODE = 10  # as limits.md advises
 RECOMMENDED = "--failover-after=1500ms"  # by the manual, for a faster removal
+RELEASE_FLAG = f"--defaults={RELEASE_DEFAULTS}"
+# The setting requires a rule for the bootstrap. This is the one that all other tunings have.
+_RELEASE_FLAGS = (RELEASE_FLAG, "--bootstrap-expect=0")
+_SLOWED_FLAGS = ("--failure-detection=wan", "--fast-heartbeat-interval=2s")
 _MUSTER_FLAGS = {
     # The heartbeats stay as they are, and so do the packets.
     DETECTION: (RECOMMENDED,),
     # Fewer heartbeats, and more membership changes in a batch. Metadata has no setting.
     THROUGHPUT: ("--failure-detection=wan", "--eager-interval-min=20ms", "--eager-join-batch=50ms",
                  "--eager-repair-after=100ms"),
-    SLOWED: ("--failure-detection=wan", "--fast-heartbeat-interval=2s"),
+    SLOWED: _SLOWED_FLAGS,
+    RELEASE: _RELEASE_FLAGS,
+    RELEASE_SLOWED: _RELEASE_FLAGS + _SLOWED_FLAGS,
 }
 _SLOWED_START_GAP_SECONDS = 0.01
 _PROBE_INTERVAL_DEFAULT_MS = 1000  # of memberlist
@@ -159,7 +172,8 @@ class Memberlist(System):
 def muster(tuning: str, size: int) -> Muster:
     if tuning == WITH_TYPES:
         return Muster(types=TYPES, shards=SHARDS_PER_NODE * size)
-    return Muster(_MUSTER_FLAGS.get(tuning, ()), start_gap_seconds=_SLOWED_START_GAP_SECONDS if tuning == SLOWED else 0)
+    return Muster(_MUSTER_FLAGS.get(tuning, ()),
+                  start_gap_seconds=_SLOWED_START_GAP_SECONDS if tuning in SLOWED_TUNINGS else 0)
 
 
 def slowed_memberlist(factor: float) -> Memberlist:

@@ -7,11 +7,12 @@ from .. import bars, series, spread
 from ..markdown import figure, table
 from ..series import Result
 from . import BASELINE_RECEIVES, BASELINE_SENDS, MUSTER, NAME, ROUND_TRIPS_MS, TCP, emulation
-from .situations import RATE, SITUATIONS, TIME, WITH_FAIR_QUEUES, WITHOUT_FAIR_QUEUES, case_of
+from .situations import RATE, SITUATIONS, TIME, WITH_DEFAULTS, WITH_FAIR_QUEUES, WITHOUT_FAIR_QUEUES, case_of
 
 FAIR_PART = "fair-links"
+DEFAULTS_PART = "defaults-links"
 
-_PARTS = {NAME: WITHOUT_FAIR_QUEUES, FAIR_PART: WITH_FAIR_QUEUES}
+_PARTS = {NAME: WITHOUT_FAIR_QUEUES, FAIR_PART: WITH_FAIR_QUEUES, DEFAULTS_PART: WITH_DEFAULTS}
 _LATE = "†"
 _TROUBLES = {"failed_asks": "Failed asks", "lost_states": "Lost states", "false_alarms": "False alarms"}
 _BETTER = {RATE: "more is better", TIME: "less is better"}
@@ -97,11 +98,11 @@ def _figures(result: Result) -> str:
 
 
 def publishable_parts(result: Result) -> list[Result]:
-    """One result for the situations with fair-queues and one for the others, if measured. Raises ValueError."""
+    """One result for each group of situations that has its own tables, if it was measured. Raises ValueError."""
     parts = {part: names for part, names in _PARTS.items() if set(names) & set(result["method"]["situations"])}
     if set(_cases(result)) != {(name, time) for names in parts.values() for name in names for time in ROUND_TRIPS_MS}:
         raise ValueError("the pages show all situations and round trips; run without --round-trips, "
-                         f"and either without --situation or with all of {', '.join(WITH_FAIR_QUEUES)}")
+                         f"and without --situation, with defaults, or with all of {', '.join(WITH_FAIR_QUEUES)}")
     if result["emulated"]["share"] < emulation.SHARE_MIN:
         raise ValueError(f"the host did not emulate {_link_rate(result, 'stream')}; run it again on a quiet machine")
     return [{**result, "question": part, "method": {**result["method"], "situations": names}}

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Callable, Optional
 
+from ..programs import RELEASE_DEFAULTS
 from ..questions import KIB, MIB
 from ..series import Run
 from . import workloads
@@ -25,7 +26,7 @@ class Situation:
     loss_percent: float = 0
     skips_slow_start: bool = False
     tcp_as_in: str = ""  # the situation in which plain TCP does the same
-    setting: str = ""  # a boolean setting that the nodes have
+    setting: str = ""  # that the nodes have: NAME=VALUE, or the name of a boolean one
 
     def link(self, round_trip_ms: float, mbit_max: int) -> Link:
         return Link(round_trip_ms, min(self.mbit or mbit_max, mbit_max), self.queue_ms_min, self.loss_percent,
@@ -67,10 +68,13 @@ SITUATIONS = {
                           workload=partial(workloads.asks_beside_stream, to="topic")),
     "fair-rate": replace(_STREAM, title="Plain tells to 1 000 handlers, with fair queues", setting=_FAIR.setting,
                          workload=partial(workloads.stream, to="handlers")),
+    "defaults": replace(_BESIDE, title=f"Ask beside a stream to a handler, with defaults {RELEASE_DEFAULTS}",
+                        setting=f"defaults={RELEASE_DEFAULTS}"),
 }
 # The pages show these in tables of their own, so they can be measured and published without the others.
 WITH_FAIR_QUEUES = [name for name, one in SITUATIONS.items() if one.setting == _FAIR.setting]
-WITHOUT_FAIR_QUEUES = [name for name in SITUATIONS if name not in WITH_FAIR_QUEUES]
+WITH_DEFAULTS = ["defaults"]
+WITHOUT_FAIR_QUEUES = [name for name in SITUATIONS if name not in WITH_FAIR_QUEUES + WITH_DEFAULTS]
 
 
 def case_of(name: str, round_trip_ms: float) -> str:

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The parts of the headline that have tables of their own, and so can be measured and published without the rest."""
+
+import dataclasses
+import math
+from typing import Any
+
+from . import overview, plans, racks
+from .outcomes import ABORTED
+from .systems import DEFAULTS, MUSTER, RELEASE, RELEASE_TUNINGS, SLOWED, Setup
+
+Result = dict[str, Any]
+
+WITH_DEFAULTS = "defaults-clusters"
+RACK = "rack"
+TITLES = {WITH_DEFAULTS: f"Of the headline, for muster alone: frozen nodes with {RELEASE}",
+          RACK: "Of the headline, for muster alone: the loss of a rack in the largest cluster"}
+
+_TUNINGS = {WITH_DEFAULTS: RELEASE_TUNINGS, RACK: (DEFAULTS, SLOWED)}
+
+
+def plan_of(name: str, whole: plans.Plan) -> plans.Plan:
+    plan = dataclasses.replace(whole, seconds_max=math.inf,
+                               setups=tuple(Setup(MUSTER, tuning) for tuning in _TUNINGS[name]))
+    if name != RACK:
+        return plan
+    others = frozenset((tuning, title) for tuning in _TUNINGS[name] for title in (plans.FREEZES, plans.UPDATES))
+    return dataclasses.replace(plan, counts=plan.counts[-1:], omitted=others)
+
+
+def of_headline(result: Result) -> list[Result]:
+    """What the parts would have given alone, if the headline has them."""
+    runs = [run for run in result["runs"] if run["library"] == MUSTER and run["nodes"] in overview.sizes(result)]
+    parts = {WITH_DEFAULTS: [run for run in runs if run["tuning"] in RELEASE_TUNINGS],
+             RACK: [run for run in runs if racks.NAME in run["measurements"]][-1:]}
+    return [{**result, "question": name, "runs": part} for name, part in parts.items() if part]
+
+
+def points(result: Result) -> str:
+    """The table of a part. Raises ValueError if it is incomplete."""
+    if any(outcome.get("mark") == ABORTED for run in result["runs"] for outcome in run["measurements"].values()):
+        raise ValueError("a measurement was aborted; complete it with --resume")
+    return overview.details(result)
+
+
+def other_points(result: Result) -> str:
+    """The headline's table, without the rows that WITH_DEFAULTS shows."""
+    return overview.points({**result, "runs": [run for run in result["runs"] if run["tuning"] not in RELEASE_TUNINGS]})
