@@ -15,9 +15,7 @@ std::byte* map_memory(std::size_t bytes) {
     return memory == MAP_FAILED ? nullptr : static_cast<std::byte*>(memory);
 }
 
-std::size_t blocks_bytes(const ReceiveBuffers::Shape& shape) {
-    return shape.block_bytes * (shape.count + shape.spares);
-}
+std::size_t blocks_bytes(const ReceiveBuffers::Shape& shape) { return shape.block_bytes * shape.count; }
 
 /// The kernel rounds the size of the entries up to pages; so does mmap.
 std::size_t entries_bytes(const ReceiveBuffers::Shape& shape) { return shape.count * sizeof(io_uring_buf); }
@@ -43,21 +41,21 @@ std::unique_ptr<ReceiveBuffers, ReceiveBuffers::Deleter> ReceiveBuffers::create(
 
 ReceiveBuffers::ReceiveBuffers(const Shape& shape, std::byte* memory, void* entries)
     : shape_(shape), reserve_(std::max(1U, shape.count / 4)), memory_(memory), entries_(entries),
-      spares_unused_(shape.spares), spares_freed_(shape.spares), available_(shape.count),
-      holders_(shape.count + shape.spares + 1) {
-    const unsigned total = shape.count + shape.spares;
-    blocks_.reserve(total);
-    spares_.reserve(total);
-    for (unsigned i = 0; i < total; ++i) {
-        blocks_.push_back(std::make_unique<Block>(*this, memory + i * shape.block_bytes, shape.block_bytes,
-                                                  static_cast<std::uint16_t>(i)));
-        blocks_.back()->offered = i < shape.count;
-        if (i >= shape.count) spares_.push_back(blocks_.back().get());
+      blocks_(shape.count + shape.spares), available_(shape.count), holders_(shape.count + 1) {
+    spares_.reserve(blocks_.size());
+    for (unsigned i = 0; i < shape.count; ++i) {
+        blocks_[i] = std::make_unique<Block>(*this, memory + i * shape.block_bytes, shape.block_bytes,
+                                             static_cast<std::uint16_t>(i));
     }
 }
 
 ReceiveBuffers::~ReceiveBuffers() {
-    munmap(memory_, blocks_bytes(shape_));
+    if (shape_.spares == 0) {
+        munmap(memory_, blocks_bytes(shape_));
+    } else { // trim() may have unmapped parts of memory_
+        for (const auto& block : blocks_)
+            if (block) munmap(block->data(), shape_.block_bytes);
+    }
     munmap(entries_, entries_bytes(shape_));
 }
 
@@ -67,7 +65,7 @@ int ReceiveBuffers::attach(Ring& ring) noexcept {
     const auto flags = shape_.incremental ? buffers_incremental : std::uint16_t{0};
     if (const int error = ring.register_buffers(entries_, shape_.count, group(), flags)) return error;
     for (auto& block : blocks_) {
-        if (!block->offered) continue;
+        if (!block || !block->offered) continue;
         // Behind what an earlier ring has put there, while slices still show it.
         if (block->references() == 1) block->filled = 0;
         offer(*block);
@@ -81,7 +79,7 @@ void ReceiveBuffers::detach(Ring& ring) noexcept { ring.unregister_buffers(group
 Slice ReceiveBuffers::take(std::uint32_t completion_flags, std::size_t size, bool& copied) {
     Block& block = block_of(completion_flags);
     const std::span<const std::byte> bytes{block.data() + block.filled, size};
-    const bool last_ones = available_ + spares_.size() <= reserve_;
+    const bool last_ones = available_ + spares_.size() <= reserve_ && !add_spare();
     copied = last_ones || (!shape_.incremental && size <= shape_.block_bytes / plain_copy_fraction);
     Slice slice = copied ? Slice::copy_of(bytes) : Slice(bytes, &block);
     block.filled += size;
@@ -104,20 +102,45 @@ void ReceiveBuffers::collect() noexcept {
     }
     if (available_ == shape_.count) return;
 
-    for (; available_ < shape_.count && !spares_.empty(); ++available_) {
+    for (; available_ < shape_.count && (!spares_.empty() || add_spare()); ++available_) {
         spares_.back()->offered = true;
         offer(*spares_.back());
         spares_.pop_back();
     }
     spares_unused_ = std::min(spares_unused_, spares_.size());
-    spares_freed_ = std::min(spares_freed_, spares_.size());
     publish();
 }
 
+/// False at the limit, or if the process gets no memory.
+bool ReceiveBuffers::add_spare() noexcept {
+    if (is_exhausted_) return false;
+    const auto place = std::find(blocks_.begin(), blocks_.end(), nullptr);
+    if (std::byte* const memory = place == blocks_.end() ? nullptr : map_memory(shape_.block_bytes)) {
+        try {
+            *place = std::make_unique<Block>(*this, memory, shape_.block_bytes,
+                                             static_cast<std::uint16_t>(place - blocks_.begin()));
+            (*place)->offered = false;
+            spares_.push_back(place->get());
+            holders_.fetch_add(1, std::memory_order_relaxed);
+            return true;
+        } catch (const std::bad_alloc&) {
+            munmap(memory, shape_.block_bytes);
+        }
+    }
+    is_exhausted_ = true;
+    return false;
+}
+
 void ReceiveBuffers::trim() noexcept {
-    for (; spares_freed_ < spares_unused_; ++spares_freed_)
-        madvise(spares_[spares_freed_]->data(), shape_.block_bytes, MADV_DONTNEED);
+    collect(); // so that only blocks beyond a full ring are left
+    for (Block* const block : std::span{spares_}.first(spares_unused_)) {
+        munmap(block->data(), shape_.block_bytes);
+        blocks_[block->index].reset();
+    }
+    holders_.fetch_sub(spares_unused_, std::memory_order_relaxed);
+    spares_.erase(spares_.begin(), spares_.begin() + static_cast<std::ptrdiff_t>(spares_unused_));
     spares_unused_ = spares_.size();
+    is_exhausted_ = false;
 }
 
 void ReceiveBuffers::orphan() noexcept {
@@ -125,7 +148,7 @@ void ReceiveBuffers::orphan() noexcept {
     for (Block* block = returned_.exchange(closed(), std::memory_order_acq_rel); block; block = block->next)
         ++home;
     for (auto& block : blocks_) {
-        if (std::exchange(block->offered, false)) block->release();
+        if (block && std::exchange(block->offered, false)) block->release();
     }
     for (Block* const block : spares_) block->release();
     forget(home);

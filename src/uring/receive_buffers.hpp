@@ -21,7 +21,8 @@ enum class ReceiveKind : std::uint16_t {
 /// going back, from whichever thread they are dropped, also after the loop is gone.
 ///
 /// The ring holds up to `count` blocks, which bounds what one iteration receives. Spare blocks take the place
-/// of those that slices pin. They take memory only from their first use until trim().
+/// of those that slices pin. They are mapped only from their first use until trim(), because a mapping counts
+/// against RLIMIT_AS, and is resident after mlockall().
 ///
 /// The last `reserve` blocks are never pinned: what arrives in them is copied out. So the kernel always gets
 /// buffers back, however much a consumer retains, and no connection stalls for another's sake.
@@ -57,7 +58,7 @@ public:
     void release(std::uint32_t completion_flags) noexcept;
     /// Fills the ring up, first with the blocks whose last slice is gone.
     void collect() noexcept;
-    /// Frees the memory of the spare blocks that were not needed since the last call.
+    /// Unmaps the spare blocks that were not needed since the last call.
     void trim() noexcept;
     /// Blocks that the kernel can fill, as of the completions taken so far.
     unsigned available() const noexcept { return available_; }
@@ -78,6 +79,7 @@ private:
 
     ReceiveBuffers(const Shape& shape, std::byte* memory, void* entries);
     ~ReceiveBuffers();
+    bool add_spare() noexcept;
     void orphan() noexcept;
     void give_back(Block* block) noexcept;
     void forget(std::size_t blocks) noexcept;
@@ -91,11 +93,11 @@ private:
     Shape shape_;
     unsigned reserve_;
     std::byte* memory_;
-    void* entries_; ///< what the kernel reads: which blocks are offered
-    std::vector<std::unique_ptr<Block>> blocks_;
-    std::vector<Block*> spares_; ///< neither offered nor pinned; a stack with room for all blocks
-    std::size_t spares_unused_;  ///< at its bottom, since the last trim()
-    std::size_t spares_freed_;   ///< those of them that have no memory
+    void* entries_;                              ///< what the kernel reads: which blocks are offered
+    std::vector<std::unique_ptr<Block>> blocks_; ///< by index; null where none is mapped
+    std::vector<Block*> spares_;    ///< neither offered nor pinned; a stack with room for all blocks
+    std::size_t spares_unused_ = 0; ///< at its bottom, since the last trim()
+    bool is_exhausted_ = false;     ///< add_spare() has failed since then
     std::uint16_t tail_ = 0;
     unsigned available_;
     /// Blocks given back, newest first. closed() on top means that the loop is gone and nobody collects.

@@ -173,6 +173,17 @@ TEST_F(Uring, RetainedSlicesStallNobodyAndLoseNothing) {
     }
 }
 
+TEST_F(Uring, SpareBuffersTakeNoAddressSpaceBeforeTheyAreNeeded) {
+    const auto mapped_bytes = [] {
+        std::int64_t pages = 0;
+        std::ifstream{"/proc/self/statm"} >> pages;
+        return pages * getpagesize();
+    };
+    const std::int64_t before = mapped_bytes();
+    if (!make()) return;
+    EXPECT_LT(mapped_bytes() - before, 32 << 20);
+}
+
 TEST_F(Uring, SpareBuffersReplaceRetainedOnesUpToALimitAndAreFreedLater) {
     if (!make()) return;
     const std::string text = pattern(64U << 10);
