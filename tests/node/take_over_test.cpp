@@ -57,6 +57,20 @@ TEST_F(TakeOverAfterRemoval, NotOnANodeThatHasLeft) {
     expect_only_survivors_take_over(1);
 }
 
+TEST_F(TakeOverAfterRemoval, AlsoInTheShutdownOfTheLastMember) {
+    for (const std::size_t node : {3U, 2U, 1U, 0U}) {
+        world.leave(node);
+        world.run_for(20s);
+    }
+    ASSERT_TRUE(world[0].running());
+    taken_over[0] = 0;
+    world[0].daemon().on_removals_settled([this] { ++taken_over[0]; });
+    world.run_for(1s);
+    EXPECT_EQ(taken_over[0], 1);
+    EXPECT_TRUE(world[0].daemon().are_removals_settled());
+    EXPECT_FALSE(world[1].daemon().are_removals_settled());
+}
+
 TEST_F(TakeOverAfterRemoval, NotOnADownedNodeThatHasEnded) {
     const auto settled = std::make_shared<std::optional<bool>>();
     // The application is destroyed after the node has ended, and before its handle.

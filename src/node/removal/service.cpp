@@ -3,6 +3,7 @@
 
 #include "base/byte_order.hpp"
 #include "wire/shortage_fields.hpp"
+#include <algorithm>
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
 #include <string>
 #include <utility>
@@ -159,7 +160,12 @@ std::vector<std::shared_ptr<const SbrDecisionRecord>> Service::decisions() const
 // --- the margin (protocol.md §15.7)
 
 void Service::start_margins(effect::Publish& published) {
-    may_take_over_ = !is_down_or_stopped();
+    const MembershipState& state = *published.state;
+    if (!core_.is_stopped())
+        has_other_members_ = std::ranges::any_of(state.members(), [&state](const Member& member) {
+            return member.unique_address() != state.self && member.status() != MemberStatus::Exiting;
+        });
+    may_take_over_ = !do_others_go_on_alone();
     resolver_.start_margins(published, runtime_.now());
     report_margin();
 }
@@ -181,12 +187,12 @@ void Service::check_removals_settled() {
     if (runtime_.monotonic_now() < settled_at_)
         return settle_timer_.set(runtime_, settled_at_, weak_from_this(), &Service::check_removals_settled);
     for (auto& callback : std::exchange(settle_waiters_, {}))
-        if (!is_down_or_stopped()) callback();
+        if (!do_others_go_on_alone()) callback();
 }
 
-/// The other members go on without this node. A core that stops even reports them all as removed.
-bool Service::is_down_or_stopped() const {
-    return core_.is_stopped() || core_.state()->self_status() == MemberStatus::Down;
+/// A core that stops reports all members as removed, although they may run on.
+bool Service::do_others_go_on_alone() const {
+    return has_other_members_ && (core_.is_stopped() || core_.state()->self_status() == MemberStatus::Down);
 }
 
 // --- an operator's Down (protocol.md §5.11)

@@ -74,7 +74,7 @@ public:
     void down_by_operator(const Address& node);
     bool is_downed_by_operator() const noexcept { return operator_downs_.includes_self(); }
     void on_removals_settled(UniqueFunction<void()> callback);
-    /// Any thread. False once this node is Down, or its membership has stopped.
+    /// Any thread. False once this node is Down or its membership has stopped, unless it was the last member.
     bool may_take_over() const noexcept { return may_take_over_; }
     void add_quorum_observer(std::shared_ptr<QuorumObserver> observer);
     void remove_quorum_observer(const std::shared_ptr<QuorumObserver>& observer);
@@ -101,7 +101,7 @@ private:
     void feed(const Input& input);
     void report_margin();
     void check_removals_settled();
-    bool is_down_or_stopped() const;
+    bool do_others_go_on_alone() const;
     void send_votes_when_due();
     void send_down_notices(std::span<const DownNotice> notices);
     void on_down_notice(const UniqueAddress& peer, std::span<const std::byte> fields);
@@ -121,6 +121,7 @@ private:
     Receiver shortage_notices_{*this, &Service::on_shortage_notice};
     bool is_transport_closing_ = false;
     bool is_stopped_ = false;
+    bool has_other_members_ = false; ///< that are not Exiting, as of the last state before the core stopped
     std::atomic<bool> may_take_over_{true};
 
     VotePacer vote_pacer_;
