@@ -30,6 +30,7 @@ Notifier::~Notifier() {
 void Notifier::notify() noexcept {
     State& state = *state_;
     if (state.resuming) return;
+    const WakingReader waking;
     if (state.waiter.complete({}))
         state.resuming = true;
     else

@@ -15,4 +15,16 @@ Task<void> suspend_before_read();
 /// Counts the reads that this thread has started and that may be operands of `||`.
 std::uint64_t& started_reads() noexcept;
 
+/// While it lives, what this thread posts is the completion of a read. The executor of an entity's turn could
+/// not otherwise tell that from the turn's own posts, whose order it must keep.
+class WakingReader {
+public:
+    WakingReader() noexcept;
+    ~WakingReader();
+    WakingReader(const WakingReader&) = delete;
+    WakingReader& operator=(const WakingReader&) = delete;
+
+    static bool is_active() noexcept;
+};
+
 } // namespace muster::net

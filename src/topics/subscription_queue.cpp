@@ -5,6 +5,17 @@
 #include "net/reads.hpp"
 #include <muster/ensure.hpp>
 
+namespace muster::detail {
+
+template <>
+CancelledReads<boost::asio::any_io_executor>*&
+CancelledReads<boost::asio::any_io_executor>::current() noexcept {
+    static thread_local CancelledReads* innermost = nullptr;
+    return innermost;
+}
+
+} // namespace muster::detail
+
 namespace muster::topics {
 
 SubscriptionQueue::SubscriptionQueue(NodeServices services, std::string_view topic, std::size_t messages_max)
@@ -89,6 +100,7 @@ Slice SubscriptionQueue::pop() {
 void SubscriptionQueue::wake(std::unique_lock<std::mutex>& lock) {
     const Waiting woken = std::exchange(waiting_, {});
     lock.unlock();
+    const net::WakingReader waking;
     if (woken.reader) woken.reader->complete({});
 }
 

@@ -8,6 +8,7 @@
 #include <boost/asio/experimental/awaitable_operators.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/strand.hpp>
+#include <muster/net/task_group.hpp>
 #include <muster/sharding/actors.hpp>
 #include <set>
 
@@ -213,6 +214,21 @@ protected:
         }
     }
 
+    void run_in_turn(const std::function<Race()>& steps) {
+        bool is_done = false;
+        const std::function<Race()> body = [&]() -> Race {
+            co_await steps();
+            is_done = true;
+        };
+        const auto runners = Actors<Runner>::start(world[1].daemon(), {.name = "runners"}, body).value();
+        const auto proxy = Actors<Runner>::start_proxy(world[0].daemon(), {.name = "runners"}).value();
+        runners.tell("a", Run{}).value();
+        ASSERT_TRUE(world.run_until([&] { return is_done; }));
+    }
+    static Race yield_times(int times) {
+        for (int i = 0; i < times; ++i) co_await yield();
+    }
+
     std::optional<TopicSubscription<Quote>> quiet, copies;
     long cents = 0;
 };
@@ -233,6 +249,76 @@ TEST_F(RacingReads, LoseNothingInParenthesesAfterATimer) {
 
 TEST_F(RacingReads, LoseNothingInAChain) {
     expect_no_loss([this] { return quotes->next() || quiet->next() || copies->next() || yield(); });
+}
+
+TEST_F(RacingReads, LoseNothingInAChainOfReads) {
+    expect_no_loss([this] { return quotes->next() || copies->next() || quiet->next(); });
+}
+
+TEST_F(RacingReads, LoseNothingInATurnWheneverTheLastOperandCompletes) {
+    constexpr int rounds = 20;
+    quiet.emplace(receiver->subscribe<Quote>("quiet").value());
+    copies.emplace(receiver->subscribe<Quote>("quotes", rounds).value());
+    for (int round = 0; round < rounds; ++round) publish(Quote{1});
+    run_in_turn([this]() -> Race {
+        for (int round = 0; round < rounds; ++round) {
+            const auto alarm = std::make_shared<net::Notifier>(*world[1].runtime);
+            boost::asio::co_spawn(world[1].runtime->executor(), yield_times(round),
+                                  [alarm](const std::exception_ptr& /*thrown*/) { alarm->notify(); });
+            auto raced = copies->next() || quiet->next() || alarm->wait();
+            const auto first = co_await std::move(raced);
+            if (first.index() == 0) note(std::get<0>(first));
+        }
+        for (auto quote = co_await copies->next(1ms); quote; quote = co_await copies->next(1ms)) note(quote);
+    });
+    EXPECT_EQ(cents, rounds);
+}
+
+TEST_F(RacingReads, LoseNoNotificationInATurn) {
+    run_in_turn([this]() -> Race {
+        net::Notifier left{*world[1].runtime};
+        net::Notifier right{*world[1].runtime};
+        left.notify();
+        right.notify();
+        auto raced = left.wait() || right.wait();
+        co_await std::move(raced);
+        const auto kept = co_await right.wait_until(world[1].runtime->monotonic_now());
+        EXPECT_TRUE(kept);
+    });
+}
+
+TEST_F(RacingReads, LeaveTheDispatchesOfATurnQueuedInTheirOrder) {
+    std::string order;
+    const auto spawned = [&]() -> Race {
+        order += " spawn";
+        co_return;
+    };
+    publish(Quote{1});
+    run_in_turn([&]() -> Race {
+        auto raced = quotes->next() || world[1].runtime->sleep_for(1h);
+        co_await std::move(raced);
+        const auto executor = co_await boost::asio::this_coro::executor;
+        boost::asio::post(executor, [&] { order += " post"; });
+        boost::asio::dispatch(executor, [&] { order += " dispatch"; });
+        boost::asio::co_spawn(executor, spawned(), boost::asio::detached);
+        order += "turn";
+        co_await yield();
+    });
+    EXPECT_EQ(order, "turn post dispatch spawn");
+}
+
+TEST_F(RacingReads, CompleteInATurnThatKeepsDispatching) {
+    const auto spin = [this]() -> Race {
+        for (int round = 0; round < 1000 && cents == 0; ++round)
+            co_await boost::asio::dispatch(boost::asio::use_awaitable);
+        EXPECT_EQ(cents, 1);
+    };
+    const auto take = [this]() -> Race {
+        const auto quote = co_await quotes->next();
+        note(quote);
+    };
+    publish(Quote{1});
+    run_in_turn([&] { return take() && spin(); });
 }
 
 } // namespace

@@ -50,8 +50,8 @@ struct TopicReader {
     Handler handler;
 };
 
-/// While it lives, a read completes on this thread. It collects the reads of the same executor that are
-/// cancelled meanwhile, so that they complete next, ahead of the executor's queue.
+/// While it lives, a read completes on this thread, or a turn runs a dispatch. It collects the reads of the
+/// same executor that are cancelled meanwhile, so that they complete next, ahead of the executor's queue.
 ///
 /// `a || b || c` means `(a || b) || c`, and `a || b` ends only when both have. If the cancelled `b` waited in
 /// the queue, `c` could win and discard the message that `a` has taken.
@@ -79,6 +79,11 @@ private:
     CancelledReads* const outer_;
     std::vector<UniqueFunction<void()>> completions_;
 };
+
+/// In the library, because the turns of entities share it with programs that hide their symbols.
+template <>
+CancelledReads<boost::asio::any_io_executor>*&
+CancelledReads<boost::asio::any_io_executor>::current() noexcept;
 
 /// The completion of a TopicReader. A cancellation also wins over a success that is posted already.
 template <class T, class Reader>

@@ -7,6 +7,7 @@
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/this_coro.hpp>
 #include <muster/ensure.hpp>
+#include <muster/sharding/topic_subscription.hpp>
 #include <new>
 
 namespace muster::sharding {
@@ -29,19 +30,13 @@ struct ServeHandler {
     cancellation_slot_type slot;
 };
 
-void run_step_once(UniqueFunction<void()>& step) {
-    if (step) std::exchange(step, {})();
-}
-
 } // namespace
 
-/// Posts everything to the turn's loop, but for the first step of its coroutine. A running turn that has
-/// started a read also dispatches in place: the winner of `||` must cancel that read before it takes
-/// anything.
+/// Posts everything to the turn's loop, but for the first step of its coroutine.
 class Turns::Executor {
 public:
-    Executor(std::shared_ptr<Turn> turn, bool may_block) noexcept
-        : turn_(std::move(turn)), may_block_(may_block) {}
+    Executor(std::shared_ptr<Turn> turn, bool is_dispatch) noexcept
+        : turn_(std::move(turn)), is_dispatch_(is_dispatch) {}
 
     boost::asio::execution_context& query(boost::asio::execution::context_t /*property*/) const noexcept {
         return turn_->loop_->context();
@@ -57,18 +52,40 @@ public:
             turn_->is_launching_ = false;
             return function();
         }
-        if (!may_block_ || Call::current() != turn_.get()) return post(std::move(function));
-        if (turn_->has_read_) return function();
-        auto step = std::make_shared<UniqueFunction<void()>>(std::move(function));
-        auto& dispatched = turn_->dispatched_;
-        while (!dispatched.empty() && dispatched.front().expired()) dispatched.pop_front();
-        dispatched.push_back(step);
-        post([step = std::move(step)] { run_step_once(*step); });
+        if (Call::current() != turn_.get() || net::WakingReader::is_active())
+            post_completion(std::move(function));
+        else if (is_dispatch_)
+            post_dispatch(std::move(function));
+        else
+            post(std::move(function));
     }
     Turn* turn() const noexcept { return turn_.get(); }
     bool operator==(const Executor& other) const noexcept { return turn_ == other.turn_; }
 
 private:
+    template <class Function>
+    void post_completion(Function function) const {
+        post([turn = turn_.get(), function = std::move(function)]() mutable {
+            // The cancellation of an overdue turn refers to a coroutine that a later dispatch may end.
+            if (!turn->order_.must_completion_wait() || turn->is_overdue || !turn->self_) [[likely]]
+                return function();
+            const Executor own{turn->self_, false};
+            turn->order_.defer(std::move(function),
+                               [own](UniqueFunction<void()> step) { own.post(std::move(step)); });
+        });
+    }
+    template <class Function>
+    void post_dispatch(Function function) const {
+        post([turn = turn_.get(), function = std::move(function)]() mutable {
+            const auto finish = [](StepOrder* order) { order->on_dispatch_done(); };
+            const std::unique_ptr<StepOrder, decltype(finish)> running{&turn->order_, finish};
+            if (!turn->order_.has_read() || !turn->self_) return function();
+            detail::CancelledReads<boost::asio::any_io_executor> losers{Executor{turn->self_, true}};
+            function();
+            losers.complete_all();
+        });
+        turn_->order_.on_dispatch_queued();
+    }
     template <class Function>
     void post(Function function) const {
         turn_->loop_->post([turn = turn_, function = std::move(function)]() mutable {
@@ -79,7 +96,7 @@ private:
     }
 
     std::shared_ptr<Turn> turn_;
-    bool may_block_;
+    bool is_dispatch_;
 };
 
 struct Turns::Park {
@@ -177,8 +194,7 @@ Turn& Turns::open(TurnOwner& owner, const TurnPlan& plan, const Incoming& messag
     turn.timing = {};
     turn.access = detail::StateAccess::MayChange;
     turn.is_from_sender = false;
-    turn.has_read_ = false;
-    turn.dispatched_.clear();
+    turn.order_.set_has_read(false);
     turn.id_ = ++last_id_;
     turn.key_ = owner.key();
     turn.message_ = message;
@@ -261,20 +277,10 @@ bool Turns::resume(Turn& turn, Function& function) {
         const std::uint64_t& reads = net::started_reads();
         const std::uint64_t reads_before = reads;
         function();
-        if (reads != reads_before) begin_dispatching_in_place(turn);
+        if (reads != reads_before) turn.order_.set_has_read(true);
     }
     if (turn.owner && turn.has_ended_ && turn.parked_.release) turn.owner->on_resumed_to_end(turn);
     return true;
-}
-
-/// Earlier dispatches go first. If a cancellation overtook the start of an operand, co_spawn would throw.
-void Turns::begin_dispatching_in_place(Turn& turn) {
-    while (!turn.dispatched_.empty()) {
-        const auto step = turn.dispatched_.front().lock();
-        turn.dispatched_.pop_front();
-        if (step) run_step_once(*step);
-    }
-    turn.has_read_ = true;
 }
 
 Turn* Turns::current_on(const boost::asio::any_io_executor& executor) noexcept {
@@ -286,7 +292,7 @@ Turn* Turns::current_on(const boost::asio::any_io_executor& executor) noexcept {
 bool Turns::try_resume(Turn& turn, const std::function<void()>& step) {
     std::shared_ptr<Turn> kept; // with its loop, until the guard has ended
     const GateGuard guard{turn.loop_->calls()};
-    if (!guard || !turn.self_) return false;
+    if (!guard || !turn.self_ || turn.order_.must_completion_wait()) return false;
     Turns& turns = *turn.turns_;
     if (!turns.held_.empty() || !turns.loop_->has_lease() || is_in_doubt(turn)) return false;
     kept = turn.self_;

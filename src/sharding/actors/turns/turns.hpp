@@ -4,13 +4,13 @@
 #include "call.hpp"
 #include "sharding/actors/common/actor_loop.hpp"
 #include "sharding/actors/common/loop_memory.hpp"
+#include "step_order.hpp"
 #include "turn_meter.hpp"
 #include "turn_owner.hpp"
 #include <array>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/intrusive/list.hpp>
 #include <deque>
-#include <list>
 #include <map>
 
 namespace muster::sharding {
@@ -66,10 +66,8 @@ private:
     bool is_launching_ = false;
     bool has_suspended_ = false;
     bool has_ended_ = false;
-    bool has_read_ = false;             ///< a step that its executor has run has started a read
     ForeignResumes* foreign_ = nullptr; ///< null except in sim::EntityKit; the turn's owners keep it alive
-    /// What it has dispatched before has_read_, oldest first. The loop's queue owns these steps.
-    std::list<std::weak_ptr<UniqueFunction<void()>>> dispatched_;
+    StepOrder order_;
 };
 
 /// Every resumption goes through the loop's gate, and waits while the node has no lease.
@@ -115,7 +113,6 @@ private:
     /// False if the turn must never resume.
     template <class Function>
     bool resume(Turn& turn, Function& function);
-    static void begin_dispatching_in_place(Turn& turn);
     static bool is_in_doubt(const Turn& turn) noexcept;
     void hold(Held step);
     void resume_held();
