@@ -307,6 +307,20 @@ TEST_F(RacingReads, LeaveTheDispatchesOfATurnQueuedInTheirOrder) {
     EXPECT_EQ(order, "turn post dispatch spawn");
 }
 
+TEST_F(RacingReads, LetNoDispatchOfATurnOvertakeOneFromOutside) {
+    std::string order;
+    publish(Quote{1});
+    run_in_turn([&]() -> Race {
+        co_await quotes->next();
+        const auto executor = co_await boost::asio::this_coro::executor;
+        world[1].runtime->post([&] { boost::asio::dispatch(executor, [&] { order += "outside "; }); });
+        co_await yield();
+        boost::asio::dispatch(executor, [&] { order += "own "; });
+        co_await yield_times(5);
+    });
+    EXPECT_EQ(order, "outside own ");
+}
+
 TEST_F(RacingReads, CompleteInATurnThatKeepsDispatching) {
     const auto spin = [this]() -> Race {
         for (int round = 0; round < 1000 && cents == 0; ++round)

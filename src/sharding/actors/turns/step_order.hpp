@@ -5,7 +5,8 @@
 ///
 /// A turn's executor queues what the turn posts or dispatches, and runs it in that order. So the result of
 /// the winning operand needs several steps to cancel the others. Once a turn has started a read, the
-/// completions of its operations therefore wait until it has no dispatch queued. They keep their own order.
+/// posted completions of its operations therefore wait until it has no dispatch queued. They keep their own
+/// order.
 #include <cstddef>
 #include <deque>
 #include <memory>

@@ -52,9 +52,12 @@ public:
             turn_->is_launching_ = false;
             return function();
         }
-        if (Call::current() != turn_.get() || net::WakingReader::is_active())
+        // A dispatch from outside keeps its place. It may be co_spawn's cancellation of a coroutine that a
+        // later dispatch would free.
+        const bool is_own = Call::current() == turn_.get();
+        if (net::WakingReader::is_active() || (!is_own && !is_dispatch_))
             post_completion(std::move(function));
-        else if (is_dispatch_)
+        else if (is_own && is_dispatch_)
             post_dispatch(std::move(function));
         else
             post(std::move(function));
@@ -66,8 +69,7 @@ private:
     template <class Function>
     void post_completion(Function function) const {
         post([turn = turn_.get(), function = std::move(function)]() mutable {
-            // The cancellation of an overdue turn refers to a coroutine that a later dispatch may end.
-            if (!turn->order_.must_completion_wait() || turn->is_overdue || !turn->self_) [[likely]]
+            if (!turn->order_.must_completion_wait() || !turn->self_) [[likely]]
                 return function();
             const Executor own{turn->self_, false};
             turn->order_.defer(std::move(function),
