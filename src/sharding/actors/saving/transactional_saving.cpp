@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "transactional_saving.hpp"
 
+#include "base/invariants.hpp"
 #include "entity_state.hpp"
 #include "entity_store/call.hpp"
 #include "entity_store/row_names.hpp"
@@ -9,6 +10,7 @@
 #include "sharding/actors/turns/call_chain.hpp"
 #include <boost/core/demangle.hpp>
 #include <muster/ensure.hpp>
+#include <span>
 
 namespace muster::sharding {
 namespace {
@@ -51,6 +53,11 @@ TurnKind kind_of(const detail::ActorHandler* handler) noexcept {
     return handler && handler->is_coroutine ? TurnKind::MayAwait : TurnKind::Plain;
 }
 
+template <class Item>
+std::span<const Item> checked_tail_of(const std::vector<Item>& items) noexcept {
+    return std::span{items}.last(std::min(items.size(), checked_items_max));
+}
+
 } // namespace
 
 TransactionalSaving::~TransactionalSaving() {
@@ -65,6 +72,7 @@ TransactionalSaving::~TransactionalSaving() {
 
 void TransactionalSaving::adopt(EntityPort& entity, const StartingState& start,
                                 const Inheritance& inheritance) {
+    const CheckOnReturn checked{[this] { check(); }};
     // An Actor that this type has replaced may hand over more than it has saved. Then on_start commits that.
     const bool is_inherited = start.source == StartingState::Source::Inheritance;
     if (is_inherited) state_ = start.stored ? *start.stored : encode_state();
@@ -87,6 +95,7 @@ boost::asio::awaitable<void> TransactionalSaving::set_start_reminders() {
     StartRows rows = co_await std::move(reconciling);
     for (const ReminderChange& change : rows.replaced) turn_->own_rows.insert_or_assign(change.name, change);
     turn_->due_rows = std::move(rows.due);
+    if (checks_invariants) check();
 }
 
 // --- which turn runs next
@@ -141,6 +150,11 @@ std::optional<Instant> TransactionalSaving::paused_until() const noexcept {
     return paused_until_;
 }
 
+void TransactionalSaving::begin_turn(Call& call) {
+    if (checks_invariants) check_turn_may_begin();
+    call.transaction = this;
+}
+
 // --- what a turn asks for
 
 Batch& TransactionalSaving::running_turn() {
@@ -169,6 +183,7 @@ boost::asio::awaitable<void> TransactionalSaving::save(EntityPort& /*entity*/) {
 }
 
 boost::asio::awaitable<void> TransactionalSaving::erase(EntityPort& entity) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (entity.life().is_activating())
         throw ErrorException{{Errc::invalid_argument, {}, "on_start cannot erase; reset the state"}};
     running_turn().erases = true;
@@ -176,6 +191,7 @@ boost::asio::awaitable<void> TransactionalSaving::erase(EntityPort& entity) {
 }
 
 void TransactionalSaving::erase_all() {
+    const CheckOnReturn checked{[this] { check(); }};
     static_cast<void>(erase(entity()));
     running_turn().erase_all();
 }
@@ -187,6 +203,7 @@ boost::asio::awaitable<void> TransactionalSaving::set_reminder(EntityPort& /*ent
 }
 
 void TransactionalSaving::set_reminder_in_turn(ReminderMessage reminder) {
+    const CheckOnReturn checked{[this] { check(); }};
     Batch& turn = running_turn();
     const std::string name = reminder.name;
     const bool is_first_change = !turn.own_rows.contains(name);
@@ -200,6 +217,7 @@ void TransactionalSaving::set_reminder_in_turn(ReminderMessage reminder) {
 }
 
 boost::asio::awaitable<void> TransactionalSaving::cancel_reminder(EntityPort& /*entity*/, std::string name) {
+    const CheckOnReturn checked{[this] { check(); }};
     Batch& turn = running_turn();
     turn.start_reminders.erase(name);
     turn.own_rows.insert_or_assign(name, removal_of(name));
@@ -208,6 +226,7 @@ boost::asio::awaitable<void> TransactionalSaving::cancel_reminder(EntityPort& /*
 
 void TransactionalSaving::send(const detail::ActorLink& to, std::string_view key,
                                const detail::ActorMessage& message) {
+    const CheckOnReturn checked{[this] { check(); }};
     Batch& turn = running_turn();
     const WallTime now = entity().wall_now();
     SentMessage send{{.manifest = std::string{message.manifest},
@@ -252,6 +271,7 @@ boost::asio::awaitable<void> TransactionalSaving::read_replies(std::string first
 }
 
 bool TransactionalSaving::answers_repetition(const Incoming& ask, std::string_view idempotency_key) {
+    const CheckOnReturn checked{[this] { check(); }};
     std::string name = reply_name(idempotency_key);
     MUSTER_ENSURE(replies_ && replies_->knows(name),
                   "an ask with an idempotency key waits for its kept reply");
@@ -298,6 +318,7 @@ void TransactionalSaving::keep_reply(std::string name, std::string_view manifest
 
 void TransactionalSaving::end_turn(Call& call, detail::StateAccess access, bool has_thrown,
                                    bool is_from_sender) {
+    const CheckOnReturn checked{[this] { check(); }};
     const bool has_returned = !has_thrown && (!outcome_ || *outcome_);
     if (const auto taken = has_returned ? take_state(access) : result<void>{}; !taken) {
         outcome_.reset();
@@ -387,11 +408,13 @@ void TransactionalSaving::merge_turn() {
 // --- the rows of stored messages
 
 void TransactionalSaving::write_before_turn(ReminderChange change, TurnCompletion completion) {
+    const CheckOnReturn checked{[this] { check(); }};
     open_batch().add(std::move(change));
     next_turn_ = std::make_unique<TurnCompletion>(std::move(completion));
 }
 
 void TransactionalSaving::write_after_turn(std::optional<ReminderChange> change, bool /*has_succeeded*/) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (change) open_batch().add(*std::move(change));
     stored_turn_.reset();
 }
@@ -424,6 +447,7 @@ void TransactionalSaving::when_committed(Output output) {
 }
 
 void TransactionalSaving::begin_write() {
+    const CheckOnReturn checked{[this] { check(); }};
     MUSTER_ENSURE(!writing_, "one batch at a time is being written, so versions rise in order");
     writing_ = std::move(open_);
     CheckedTurnChanges changes = writing_->prepare_commit(entity(), row());
@@ -442,6 +466,7 @@ boost::asio::awaitable<void> TransactionalSaving::commit(CheckedTurnChanges chan
 }
 
 void TransactionalSaving::on_commit_ended(const std::optional<Error>& failure) {
+    const CheckOnReturn checked{[this] { check(); }};
     const ActorContext& context = entity().context();
     if (failure) {
         has_failed_ = true;
@@ -474,6 +499,55 @@ void TransactionalSaving::release(std::unique_ptr<Batch> batch, const Error* fai
     if (failure && batch->tells > 0)
         entity().context().node.count("sharding.tells.uncommitted", batch->tells);
     for (Output& output : batch->outputs) output(failure);
+}
+
+// --- invariants
+
+void TransactionalSaving::check() const noexcept {
+    MUSTER_ENSURE(!has_failed_ || (!newest_batch() && entity().life().is_discarded()),
+                  "a failed commit ends all batches, and its entity");
+    MUSTER_ENSURE(!next_turn_ || (newest_batch() && !turn_ && !stored_turn_),
+                  "an attempt that is counted first waits for a commit, and no turn passes it");
+    MUSTER_ENSURE(reply_name_.empty() || replies_, "a turn with an idempotency key can keep its reply");
+    if (turn_) {
+        MUSTER_ENSURE(turn_->sends.size() <= turn_rows_max && turn_->bytes <= turn_bytes_max,
+                      "a turn stays within its limits");
+        MUSTER_ENSURE(turn_->start_reminders.empty() || entity().life().is_activating(),
+                      "only the reminders of on_start wait for a comparison with the stored ones");
+    }
+    if (writing_) check_batch(*writing_);
+    if (!open_) return;
+
+    check_batch(*open_);
+    const bool may_be_refused =
+        stored_turn_ == TurnKind::Speculative || (writing_ && writing_->is_speculative);
+    MUSTER_ENSURE(!may_be_refused || open_->is_speculative, "only carried sends depend on a carried send");
+}
+
+void TransactionalSaving::check_batch(const Batch& batch) const noexcept {
+    MUSTER_ENSURE(!batch.has_state || has_stored_state_, "a state in a batch counts as stored");
+    MUSTER_ENSURE(!batch.erases_all || batch.erases, "erase_all() also erases the state");
+    MUSTER_ENSURE(!batch.erases || entity().life().ending >= LifeCycle::Ending::Erase,
+                  "an erased entity handles nothing more");
+    for (const SendWakes::Send& send : checked_tail_of(batch.sends))
+        MUSTER_ENSURE(send.row.name.empty() == (&batch == open_.get()),
+                      "a send gets its name when its commit begins");
+
+    if (batch.is_speculative) {
+        MUSTER_ENSURE(batch.tells == 0 && batch.archived_replies.empty(),
+                      "a batch of carried sends has no other turn");
+    } else if (const auto consumed = checked_tail_of(batch.consumed_sends); !consumed.empty()) {
+        MUSTER_ENSURE(std::ranges::count(consumed, consumed.back()) == 1, "a batch consumes a send once");
+    }
+}
+
+void TransactionalSaving::check_turn_may_begin() const noexcept {
+    MUSTER_ENSURE(!turn_ && !outcome_, "a turn begins with nothing left of the previous one");
+    MUSTER_ENSURE(!has_failed_, "no turn begins after a failed commit");
+    MUSTER_ENSURE(!next_turn_, "no turn passes an attempt that is counted first");
+    const Batch* const newest = newest_batch();
+    MUSTER_ENSURE(!newest || !newest->is_speculative || stored_turn_ == TurnKind::Speculative,
+                  "only a carried send sees a state that the store may refuse");
 }
 
 } // namespace muster::sharding

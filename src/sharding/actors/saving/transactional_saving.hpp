@@ -2,14 +2,22 @@
 #pragma once
 /// TransactionalSaving: the Saving of a DurableActor, in which each turn is a transaction
 /// (internals/actors.md, Durable turns).
+///
+/// A turn's changes join the *open* batch when it succeeds. One batch at a time is being written, and an
+/// output waits for the newest batch that its turn has seen. So nothing is acknowledged before it is
+/// committed. The invariants:
+/// - A turn begins with nothing left of the previous one, and stays within the limits of a turn.
+/// - After a failed commit no batch is left, no turn begins, and the entity is discarded.
+/// - The store may refuse a batch of carried sends, so no other turn joins or follows it before its commit.
+/// - An attempt that is counted first waits for a commit, and no turn passes it.
+/// - A batch consumes a send that it has read only once. Its own sends get their names with its commit.
+/// - An entity whose erasure is in a batch is ending.
 #include "batch.hpp"
 #include "kept_replies.hpp"
 #include "row_saving.hpp"
 
 namespace muster::sharding {
 
-/// A turn's changes join the *open* batch when it succeeds. One batch at a time is being written, and an
-/// output waits for the newest batch that its turn has seen.
 class TransactionalSaving final : public RowSaving, private Transaction {
 public:
     TransactionalSaving(EntityPort& entity, SavingServices& services) noexcept
@@ -26,7 +34,7 @@ public:
     bool is_slowed() const noexcept override;
 
     bool answers_repetition(const Incoming& ask, std::string_view idempotency_key) override;
-    void begin_turn(Call& call) override { call.transaction = this; }
+    void begin_turn(Call& call) override;
     void end_turn(Call& call, detail::StateAccess access, bool has_thrown, bool is_from_sender) override;
     void note_turn(bool is_use) override;
 
@@ -85,6 +93,11 @@ private:
     boost::asio::awaitable<void> commit(CheckedTurnChanges changes);
     void on_commit_ended(const std::optional<Error>& failure);
     void release(std::unique_ptr<Batch> batch, const Error* failure) const noexcept;
+
+    /// Invariants (ENSURE), at the end of an input. They read only the last few sends of a batch.
+    void check() const noexcept;
+    void check_batch(const Batch& batch) const noexcept;
+    void check_turn_may_begin() const noexcept;
 
     std::string state_; ///< after the last turn that has succeeded
     std::unique_ptr<Batch> turn_;

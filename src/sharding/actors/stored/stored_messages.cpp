@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "stored_messages.hpp"
 
+#include "base/invariants.hpp"
 #include "entity_store/row_names.hpp"
+#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 namespace {
@@ -63,6 +65,7 @@ void StoredMessages::want_senders(const Senders& senders) {
 }
 
 void StoredMessages::wake(Wake wake, Responder waker) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (entity_.life().is_activating()) note_starting_senders(wake);
     if (!wake.is_from_sender()) {
         if (wake.due_senders)
@@ -111,6 +114,7 @@ void StoredMessages::reply_to_held_senders() {
 }
 
 void StoredMessages::submit(Resolution resolution) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (resolutions_.size() >= resolutions_max)
         return resolution.done(Error{Errc::limit_reached, {}, "earlier commands for this key are under way"});
     resolutions_.push_back(std::move(resolution));
@@ -150,6 +154,7 @@ std::optional<SenderSet> StoredMessages::senders_to_postpone() const {
 }
 
 boost::asio::awaitable<void> StoredMessages::end_without_entity() {
+    const CheckOnReturn checked{[this] { check(); }};
     if (pass_) end_pass();
     reply_to_held_senders();
     if (!std::exchange(wants_sweep_, false)) return {};
@@ -159,6 +164,7 @@ boost::asio::awaitable<void> StoredMessages::end_without_entity() {
 // --- the entity's own changes
 
 void StoredMessages::note_changed(const std::string& name) {
+    const CheckOnReturn checked{[this] { check(); }};
     if (pass_) pass_->rows.note_changed(name);
     successors_.erase(name);
     if (entity_.life().is_activating()) changed_in_start_.insert(name);
@@ -166,6 +172,7 @@ void StoredMessages::note_changed(const std::string& name) {
 }
 
 void StoredMessages::note_all_changed() {
+    const CheckOnReturn checked{[this] { check(); }};
     if (pass_) pass_->rows.note_all_changed();
     is_attempted_changed_ = is_attempted_changed_ || (attempt_ && !attempt_->send());
 }
@@ -176,6 +183,7 @@ bool StoredMessages::has_changed(const std::string& name) const {
 }
 
 void StoredMessages::note_successor(const ReminderMessage& due) {
+    const CheckOnReturn checked{[this] { check(); }};
     successors_.insert_or_assign(due.name, due.successor);
     wants_pass_ = true;
 }
@@ -226,6 +234,7 @@ boost::asio::awaitable<void> StoredMessages::read(WaitingRowQuery query) {
     pass_->rows.take(query, std::move(page), entity_.wall_now());
     if (query.senders.senders_max > 0 || (pass_->restricted_to && !pass_->has_attempts))
         pass_->survey_time = entity_.loop().now() - pass_->began_at;
+    if (checks_invariants) check();
 }
 
 bool StoredMessages::is_pass_outdated() const {
@@ -285,6 +294,7 @@ void StoredMessages::end_restricted_pass(const RunningPass& ended) {
 
 /// The store offers the rows again after a pause.
 void StoredMessages::fail_pass() {
+    const CheckOnReturn checked{[this] { check(); }};
     intake_.fail_pass();
     const std::unique_ptr<RunningPass> failed = std::move(pass_);
     for (Responder& waker : failed->wakers) waker.reply({.manifest = reply_manifest});
@@ -311,6 +321,7 @@ bool StoredMessages::is_empty() const noexcept {
 }
 
 StoredMessages::Step StoredMessages::advance(std::size_t waiting) {
+    const CheckOnReturn checked{[this] { check(); }};
     changed_in_start_.clear();
     starting_senders_.clear();
     reply_to_held_senders();
@@ -444,6 +455,7 @@ void StoredMessages::begin_attempt(bool is_send, bool is_suspect) {
 }
 
 void StoredMessages::run_attempt(TurnKind kind) {
+    if (checks_invariants) check();
     writer_.expect_stored_turn(kind);
     attempt_->run([this, kind](const TurnOutcome& outcome) {
         const std::optional<Error> failure = failure_of(outcome, entity_.life());
@@ -467,6 +479,7 @@ void StoredMessages::end_attempt(const std::optional<Error>& failure) {
 
 /// The wakers get their reply also if this turn has ended the entity.
 void StoredMessages::forget_attempt() {
+    const CheckOnReturn checked{[this] { check(); }};
     attempt_.reset();
     if (pass_->rows.is_over()) end_pass();
 }
@@ -502,6 +515,7 @@ StoredMessages::Step StoredMessages::run_carried(std::size_t waiting) {
 }
 
 void StoredMessages::end_carried_attempt(const std::optional<Error>& failure) {
+    const CheckOnReturn checked{[this] { check(); }};
     const std::unique_ptr<Attempt> ended = std::move(attempt_);
     if (failure) {
         carried_failure_ = {ended->message().name, *failure};
@@ -510,6 +524,42 @@ void StoredMessages::end_carried_attempt(const std::optional<Error>& failure) {
     }
     intake_.note_handled(*ended->send());
     writer_.write_after_turn(ended->note_success(), true);
+}
+
+// --- invariants
+
+void StoredMessages::check() const {
+    MUSTER_ENSURE(!is_reading_ || (pass_ && !attempt_), "a read belongs to a pass, and excludes an attempt");
+    MUSTER_ENSURE(!attempt_ || pass_ || attempt_->send(), "only a carried send runs outside of a pass");
+    MUSTER_ENSURE(!attempt_ || (!entity_.life().is_activating() && held_senders_.empty()),
+                  "a stored message runs only after the start, and after the replies that waited for it");
+    MUSTER_ENSURE(next_wakers_.empty() || wants_any_pass(), "a poller that waits has a pass coming");
+    MUSTER_ENSURE(!was_polled_ || wants_pass_, "a poll that names no senders leads to a survey");
+
+    MUSTER_ENSURE(next_wakers_.size() <= wakers_max && held_senders_.size() <= wakers_max &&
+                      resolutions_.size() <= resolutions_max,
+                  "the wakers and commands that wait are within their limits");
+    MUSTER_ENSURE(starting_senders_.size() <= SendQueue::senders_max &&
+                      (!wanted_senders_ || wanted_senders_->size() <= SendQueue::senders_max),
+                  "the senders that Wakes have named are within their limit");
+    if (pass_) check_pass();
+}
+
+void StoredMessages::check_pass() const {
+    const Pass& rows = pass_->rows;
+    MUSTER_ENSURE(next_pass_after_.empty() && !(pass_->is_partial && pass_->restricted_to),
+                  "the pass after an incomplete survey continues that survey");
+    if (const ReminderMessage* const next = rows.next_reminder())
+        MUSTER_ENSURE(!rows.has_changed(next->name), "a changed reminder does not run as it was read");
+    if (const SentMessage* const next = rows.sends().next())
+        MUSTER_ENSURE(!rows.sends().blocked_senders().contains(next->sender()),
+                      "no send passes a failed one of its sender");
+    if (!attempt_) return;
+
+    MUSTER_ENSURE(pass_->has_attempts && attempt_->message().name == attempted_name_,
+                  "an attempt during a pass belongs to that pass");
+    MUSTER_ENSURE(attempt_->send() || is_attempted_changed_ || !rows.has_changed(attempted_name_),
+                  "an attempt does not overwrite a reminder that the entity has changed");
 }
 
 } // namespace muster::sharding

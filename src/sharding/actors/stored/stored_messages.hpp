@@ -2,6 +2,15 @@
 #pragma once
 /// StoredMessages: handles the due reminders and the sends of one active entity, each in a turn of its own
 /// (internals/actors.md, Stored messages).
+///
+/// A message stays in the store until the writer removes its row, no earlier than the effects of its turn. So
+/// this object may end at any time and lose nothing. Its invariants:
+/// - It has one read or one attempt at a time. Either belongs to the pass, unless its send was carried.
+/// - No message runs before the entity has started.
+/// - A reminder that the entity has changed does not run as it was read, and its attempt keeps that change.
+/// - No send runs while an earlier one of its sender has failed in this pass.
+/// - A poller that waits has a pass coming.
+/// - The lists of wakers, senders and commands stay within their limits.
 #include "attempt.hpp"
 #include "send_intake.hpp"
 #include "stored_row_writer.hpp"
@@ -117,6 +126,10 @@ private:
     void end_attempt(const std::optional<Error>& failure);
     void end_carried_attempt(const std::optional<Error>& failure);
     void forget_attempt();
+
+    /// Invariants (ENSURE), at the end of an input. They walk no queue.
+    void check() const;
+    void check_pass() const;
 
     EntityPort& entity_;
     Row& row_;
