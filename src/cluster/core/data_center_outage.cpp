@@ -81,6 +81,12 @@ bool joins_old_members(const MembershipState& state) {
            });
 }
 
+Error downing_refused_for(const Member& member, const std::string& reason, Errc code = Errc::mismatch) {
+    const std::string text =
+        "no member of data center " + std::string{member.data_center()} + " was downed: ";
+    return {code, {}, text + member.address().host_port() + ' ' + reason};
+}
+
 } // namespace
 
 std::string DataCenterOutage::advice() const {
@@ -93,15 +99,6 @@ std::string DataCenterOutage::advice() const {
 
 bool is_old_member(const Member& member) noexcept {
     return member.is_voting() && member.up_number() != Member::never_up;
-}
-
-const Member* running_old_member(const MembershipState& state, std::string_view data_center) {
-    const OutsideReports reports{state, data_center};
-    for (const Member& member : state.latest().members())
-        if (member.data_center() == data_center && is_old_member(member) &&
-            is_known_to_run(member, state, reports))
-            return &member;
-    return nullptr;
 }
 
 std::vector<DataCenterOutage> data_center_outages(const MembershipState& state) {
@@ -118,6 +115,55 @@ std::vector<DataCenterOutage> data_center_outages(const MembershipState& state) 
 std::optional<DataCenterOutage> outage_of_joiner(const MembershipState& state) {
     if (!joins_old_members(state)) return std::nullopt;
     return outage_of(state, state.self_data_center);
+}
+
+std::optional<Error> DataCenterDowning::refusal_by(const MembershipState& state) const {
+    if (std::ranges::count(state.latest().members(), data_center_, &Member::data_center) == 0)
+        return Error{Errc::not_found, {}, "data center '" + data_center_ + "' has no members"};
+    const Member* const self = state.latest().find(state.self);
+    if (self == nullptr || !self->is_voting() || self->status() == MemberStatus::Down)
+        return Error{Errc::mismatch,
+                     {},
+                     "this node does not vote, so it cannot down a data center; ask a voting member"};
+
+    const OutsideReports reports{state, data_center_};
+    for (const Member& member : state.latest().members())
+        if (member.data_center() == data_center_ && is_old_member(member) &&
+            is_known_to_run(member, state, reports))
+            return downing_refused_for(member, "is still reachable; if it has just stopped, try again later");
+    return std::nullopt;
+}
+
+result<std::vector<Member>> DataCenterDowning::members_to_probe(const MembershipState& state) const {
+    if (auto refusal = refusal_by(state)) return *std::move(refusal);
+    std::vector<Member> members;
+    for (const Member& member : state.members())
+        if (member.data_center() == data_center_ && member.unique_address() != state.self)
+            members.push_back(member);
+    return members;
+}
+
+void DataCenterDowning::on_reply(const Member& member, const UniqueAddress& from) {
+    if (from != member.unique_address())
+        silent_.push_back(member.unique_address());
+    else if (is_old_member(member))
+        refusal_ = downing_refused_for(member, "has replied to a probe, so it still runs");
+}
+
+void DataCenterDowning::on_failed_probe(const Member& member, const Error& why) {
+    if (why == Errc::timed_out || why == Errc::reset || why == Errc::not_found || why == Errc::unreachable)
+        silent_.push_back(member.unique_address());
+    else
+        refusal_ = downing_refused_for(member, "could not be probed: " + why.message(), Errc::io);
+}
+
+result<std::vector<UniqueAddress>> DataCenterDowning::members_to_down(const MembershipState& state) const {
+    if (auto refusal = refusal_ ? refusal_ : refusal_by(state)) return *std::move(refusal);
+    std::vector<UniqueAddress> nodes = silent_;
+    // The address of a removed member may have a new one by now.
+    std::erase_if(nodes, [&state](const UniqueAddress& node) { return !state.latest().has_member(node); });
+    std::ranges::sort(nodes);
+    return nodes;
 }
 
 bool OutageWait::is_waiting(const MembershipState& state, Instant now) const {

@@ -2,11 +2,12 @@
 #pragma once
 /// A data center that no other one can reach, and the wait of the nodes that join it (protocol.md §13).
 ///
-/// Its old members, those that have been Up, may only be cut off, so nothing here downs them. Its joiners
-/// have no quorum and own nothing, so they may keep running until an operator decides.
+/// Its old members, those that have been Up, may only be cut off, so only an operator downs them. Its
+/// joiners have no quorum and own nothing, so they may keep running until the operator decides.
 #include <muster/cluster/protocol/effects.hpp>
 #include <muster/cluster/protocol/settings.hpp>
 #include <muster/cluster/state/membership.hpp>
+#include <muster/error.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -25,15 +26,37 @@ struct DataCenterOutage {
 /// Whether `member` votes and has been Up.
 bool is_old_member(const Member& member) noexcept;
 
-/// An old member of `data_center` that runs as far as `state` shows, and is neither Down nor Exiting.
-/// Null if there is none.
-const Member* running_old_member(const MembershipState& state, std::string_view data_center);
-
 /// In the order of their names.
 std::vector<DataCenterOutage> data_center_outages(const MembershipState& state);
 
 /// The outage of this node's data center, if this node has never been Up and is not Down.
 std::optional<DataCenterOutage> outage_of_joiner(const MembershipState& state);
+
+/// Decides which members an operator's request to down a data center may down. Other data centers monitor
+/// only its oldest members, so each member is probed first. The silent ones are downed, joiners too, unless
+/// an old member still runs.
+///
+/// A refusal has its whole text in `advice`. Its code is not_found for a data center without members, io if
+/// a probe has failed for another reason than silence, and otherwise mismatch.
+class DataCenterDowning {
+public:
+    explicit DataCenterDowning(std::string data_center) noexcept : data_center_(std::move(data_center)) {}
+    const std::string& data_center() const noexcept { return data_center_; }
+
+    result<std::vector<Member>> members_to_probe(const MembershipState& state) const;
+    /// `from` is the incarnation that has replied at the address of `member`.
+    void on_reply(const Member& member, const UniqueAddress& from);
+    void on_failed_probe(const Member& member, const Error& why);
+    /// After the last probe, with the state of that moment: a link may have returned. In address order.
+    result<std::vector<UniqueAddress>> members_to_down(const MembershipState& state) const;
+
+private:
+    std::optional<Error> refusal_by(const MembershipState& state) const;
+
+    std::string data_center_;
+    std::vector<UniqueAddress> silent_;
+    std::optional<Error> refusal_; ///< because of a probe
+};
 
 /// Decides whether a joiner's resolver pauses, and logs why.
 class OutageWait {
