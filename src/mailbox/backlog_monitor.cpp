@@ -52,6 +52,11 @@ std::string backlog_json_string(std::string_view text) {
     return quoted + '"';
 }
 
+/// The names of the other kinds have a path or a topic, which are users' data.
+bool has_public_name(Backlog::Kind kind) noexcept {
+    return kind == Backlog::Kind::Shard || kind == Backlog::Kind::Lane || kind == Backlog::Kind::Deadlock;
+}
+
 /// One row of the table "problems". `backlog` is one queue, or the sum of several.
 std::string backlog_problem(const Backlog& backlog, std::string_view where, double weight) {
     const BacklogWords& words = words_of(backlog.kind);
@@ -59,10 +64,11 @@ std::string backlog_problem(const Backlog& backlog, std::string_view where, doub
     const std::string loss = words.loss.empty() ? "" : fmt::format(", {} {}", backlog.dropped, words.loss);
     const std::string text =
         fmt::format("{}: {}{} KiB waiting{}", where, count, (backlog.bytes + 1023) / 1024, loss);
-    return fmt::format(
-        R"({{"cause":"{} {}","weight":{},"name":{},"text":{},"waitingBytes":{},"dropped":{}}})", words.state,
-        words.noun, weight, backlog_json_string(backlog.name), backlog_json_string(text), backlog.bytes,
-        backlog.dropped);
+    return fmt::format(R"({{"cause":"{} {}","weight":{},"name":{},"text":{},)"
+                       R"("waitingBytes":{},"dropped":{},"publicName":{:d}}})",
+                       words.state, words.noun, weight, backlog_json_string(backlog.name),
+                       backlog_json_string(text), backlog.bytes, backlog.dropped,
+                       has_public_name(backlog.kind));
 }
 
 bool is_deadlock(const BacklogTable::Entry& entry) noexcept {
@@ -78,9 +84,10 @@ std::string deadlock_problem(const BacklogTable::Entry& entry, std::string_view 
     const std::string text =
         fmt::format("{} has held this peer's lane for {} s, while {} KiB wait for the peer; {}", holder,
                     deadlock_seconds(entry), (entry.backlog.bytes + 1023) / 1024, deadlock_advice);
-    return fmt::format(R"({{"cause":"Likely deadlock","weight":1e9,"name":{},"text":{},"waitingBytes":{}}})",
+    return fmt::format(R"({{"cause":"Likely deadlock","weight":1e9,"name":{},"text":{},)"
+                       R"("waitingBytes":{},"publicName":{:d}}})",
                        backlog_json_string(entry.backlog.name), backlog_json_string(text),
-                       entry.backlog.bytes);
+                       entry.backlog.bytes, has_public_name(entry.backlog.kind));
 }
 
 void log_backlog_due(net::Runtime& runtime, const BacklogTable::Entry& entry) {

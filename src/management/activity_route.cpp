@@ -11,6 +11,10 @@ namespace {
 
 using ActivityRows = std::vector<boost::json::object>;
 
+/// In a member's report of a queue: 1 if its name has no users' data. Release 0.10.0 does not send it, and
+/// copies it into its replies, whose schema allows only numbers as further fields.
+constexpr std::string_view public_name_field = "publicName";
+
 double figure_of(const boost::json::value* value) {
     return value && value->is_number() ? value->to_number<double>() : 0;
 }
@@ -47,7 +51,7 @@ boost::json::array highest(ActivityRows rows, std::string_view field) {
     return listed;
 }
 
-boost::json::object merge_activity(const Address& /*self*/, const std::vector<MemberReport>& reports) {
+boost::json::object merge_activity(const std::vector<MemberReport>& reports) {
     std::map<std::string, ActivityRows> tables;
     boost::json::array unanswered;
     for (const auto& [member, text] : reports) {
@@ -72,16 +76,23 @@ boost::json::object merge_activity(const Address& /*self*/, const std::vector<Me
             {"unanswered", std::move(unanswered)}};
 }
 
-/// Keys and the errors of turns are users' data, and so are the names of mailboxes and topics.
-boost::json::object merge_without_keys(const Address& self, const std::vector<MemberReport>& reports) {
-    boost::json::object all = merge_activity(self, reports);
+boost::json::object merge_with_keys(const Address& /*self*/, const std::vector<MemberReport>& reports) {
+    boost::json::object all = merge_activity(reports);
+    for (boost::json::value& problem : all["problems"].as_array())
+        problem.as_object().erase(public_name_field);
+    return all;
+}
+
+/// Keys and the errors of turns are users' data. So is the name of a queue, unless its node says otherwise.
+boost::json::object merge_without_keys(const Address& /*self*/, const std::vector<MemberReport>& reports) {
+    boost::json::object all = merge_activity(reports);
     for (boost::json::value& problem : all["problems"].as_array()) {
         boost::json::object& row = problem.as_object();
         if (!row.contains("waitingBytes"))
             row["text"] = "details need a token";
-        else if (row["cause"] != "Full lane" && row["cause"] != "Full shard" &&
-                 row["cause"] != "Likely deadlock")
+        else if (figure_of(row.if_contains(public_name_field)) != 1)
             row["name"] = "(its name needs a token)";
+        row.erase(public_name_field);
     }
     all["busiest"].emplace_array();
     all["slowest"].emplace_array();
@@ -92,13 +103,14 @@ boost::json::object merge_without_keys(const Address& self, const std::vector<Me
 } // namespace
 
 void add_activity_route(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon, Access& access) {
-    const auto handler =
-        [&daemon, &access, whole = std::make_shared<Survey>(runtime, sharding::activity_path, merge_activity),
-         keyless = std::make_shared<Survey>(runtime, sharding::activity_path, merge_without_keys)](
-            const Request& request, const std::string&, Responder answer) {
-            const bool shows_keys = !access.has_tokens() || !request.authorization.empty();
-            (shows_keys ? whole : keyless)->answer(daemon, std::move(answer));
-        };
+    const auto handler = [&daemon, &access,
+                          whole = std::make_shared<Survey>(runtime, sharding::activity_path, merge_with_keys),
+                          keyless =
+                              std::make_shared<Survey>(runtime, sharding::activity_path, merge_without_keys)](
+                             const Request& request, const std::string&, Responder answer) {
+        const bool shows_keys = !access.has_tokens() || !request.authorization.empty();
+        (shows_keys ? whole : keyless)->answer(daemon, std::move(answer));
+    };
     router.add({Method::Get,
                 "/cluster/activity",
                 Permission::PartlyUserData,

@@ -2,9 +2,12 @@
 /// The queues that stay full, as /cluster/activity and /metrics show them.
 #include "http_client.hpp"
 
+#include "mailbox/backlog_monitor.hpp"
+#include "wire/service_path.hpp"
 #include <boost/asio/io_context.hpp>
 #include <boost/json/parse.hpp>
 #include <gmock/gmock.h>
+#include <muster/node/services.hpp>
 #include <muster/sharding/entities.hpp>
 #include <muster/sharding/topics.hpp>
 
@@ -58,6 +61,40 @@ TEST_F(BacklogReport, NamesAMailboxOfAMemberWithoutEntitiesOnlyWithAToken) {
     handler.end();
     pass(5s);
     EXPECT_EQ(problems(), "");
+}
+
+TEST_F(BacklogReport, NamesOnlyShardsLanesAndDeadlocksWithoutAToken) {
+    using Kind = muster::detail::Backlog::Kind;
+    const NodeServices services{node(1)};
+    for (int second = 0; second < 7; ++second) {
+        for (const Kind kind :
+             {Kind::Deadlock, Kind::Mailbox, Kind::Topic, Kind::Shard, Kind::Lane, Kind::Recipient})
+            services.messenger().backlogs().add({.kind = kind, .name = "queue"});
+        pass(1s);
+    }
+    for (const std::string cause : {"Full shard", "Full lane", "Likely deadlock"})
+        EXPECT_THAT(problems(false), testing::HasSubstr(cause + ": queue "));
+    for (const std::string cause : {"Full mailbox", "Full topic", "Paused recipient"}) {
+        EXPECT_THAT(problems(false), testing::HasSubstr(cause + ": (its name needs a token) "));
+        EXPECT_THAT(problems(), testing::HasSubstr(cause + ": queue "));
+    }
+    for (const std::string_view token : {ManagedWorld::write_token, std::string_view{}})
+        EXPECT_THAT(world.ask(get("/cluster/activity", token)).second,
+                    testing::Not(testing::HasSubstr("publicName")));
+}
+
+TEST_F(BacklogReport, ShowsANameWithoutATokenOnlyIfItsNodeCallsItPublic) {
+    const auto report = [](const Delivery& ask) {
+        ask.reply(text(R"({"problems":[
+            {"cause":"Full mailbox","name":"/of/0.10.0","text":"a","waitingBytes":1},
+            {"cause":"Full lane","name":"/user/alice","text":"b","waitingBytes":1,"publicName":0},
+            {"cause":"New cause","name":"network","text":"c","waitingBytes":1,"publicName":1}]})"));
+    };
+    const Registration peer = node(1).receive(std::string{activity_path}, report).value();
+    EXPECT_EQ(problems(false), "Full mailbox: (its name needs a token) a\n"
+                               "Full lane: (its name needs a token) b\n"
+                               "New cause: network c\n");
+    EXPECT_EQ(problems(), "Full mailbox: /of/0.10.0 a\nFull lane: /user/alice b\nNew cause: network c\n");
 }
 
 TEST_F(BacklogReport, SumsUpWhatItDoesNotNameAndHasMetricsForAll) {
