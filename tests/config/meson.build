@@ -9,4 +9,4 @@ test('config', config_tests, protocol: 'gtest', timeout: 60)
 test('run-service', executable('muster-run-service-tests', files('run_service_test.cpp', '../tls/pki.cpp'),
     objects: muster_objects + muster_config_objects + [muster_management_objects, muster_platform_objects],
     cpp_args: test_args, dependencies: [muster_config, boost_json, openssl, gtest, gmock, threads]),
-  protocol: 'gtest', suite: 'config', timeout: 600, priority: 40)
+  protocol: 'gtest', suite: ['config', 'waits'], timeout: 600, priority: 40)
