@@ -3,6 +3,7 @@
 """guarantees_in_ci_test.py BUILD: takes tests out of a copy of CI, and expects guarantees_in_ci.py to notice."""
 import pathlib
 import re
+import subprocess
 import sys
 import unittest
 
@@ -48,6 +49,21 @@ class GuaranteesInCi(unittest.TestCase):
         self.assertIn('tests/sim/muster-sim-world-tests', plain - sanitized)
         self.assertIn('tests/node/muster-node-tests', sanitized - plain)
         self.assertEqual(programs_of('--full', '--only', 'sanitizers'), plain | sanitized)
+
+    def test_a_plain_run_leaves_to_ci_exactly_the_programs_that_it_does_not_build(self):
+        script = 'source tests/stages/builds.sh; printf %s "$simulation_programs"'
+        pattern = subprocess.check_output(['bash', '-c', script], cwd=check.ROOT, text=True)
+        every = programs_of('--only', 'unit')
+        unbuilt = {program for program in every if re.fullmatch(pattern, program)}
+        self.assertIn('tests/sim/muster-sim-world-tests', unbuilt)
+        self.assertEqual(programs_of(), every - unbuilt)
+        self.assertLessEqual(unbuilt, programs_of('--ci', '--only', 'unit'))
+
+    def test_only_a_plain_run_leaves_out_the_long_seeds_the_checks_and_the_releases(self):
+        moved = {'combined', 'survival', 'tests/checks/citations.py', 'tests/compat/run'}
+        for arguments, expected in ([], set()), (['--ci'], moved), (['--only', 'checks,seeds,compat'], moved):
+            words = {word for command in check.recorded_commands(*arguments) for word in command}
+            self.assertEqual(words & moved, expected)
 
 
 if __name__ == '__main__':

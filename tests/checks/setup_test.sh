@@ -113,6 +113,7 @@ expect "it touches nothing then" silent
 fresh_machine
 expect "tests/run gets its compiler and test libraries" eval 'run_setup unit && called " clang-16 .* libgtest-dev"'
 expect "but no browser, linter or benchmark library" eval '! called "chromium\|tidy\|mypy\|benchmark\|doxygen"'
+expect "the tools of checks and compat are a group of their own" eval 'run_setup checks && called "install clang-format-16 git make$"'
 expect "docs has doxygen" eval 'run_setup docs && called "install doxygen$"'
 
 fresh_machine

@@ -66,6 +66,9 @@ class Stages(unittest.TestCase):
 
     def test_each_tier_installs_only_its_groups(self):
         self.assertIn('groups: unit.', self.output('--only', 'setup'))
+        self.stages('stage_checks() { pass; }; stage_compat() { pass; }')
+        for stage in 'checks', 'compat':
+            self.assertIn('groups: unit checks.', self.output('--serial', '--only', f'setup,{stage}'))
         self.assertIn('groups: test.', self.output('--ci', '--only', 'setup'))
         self.assertIn('groups: test bench docs roots protobuf.', self.output('--ci', '--full', '--only', 'setup'))
 

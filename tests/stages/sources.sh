@@ -6,7 +6,7 @@ stage_checks() {
     counted_beside include-layers-self-test "$checks/include_layers.py" --self-test
     counted_beside include-layers "$checks/include_layers.py" "$root"
     counted_beside tidy-self-test "$checks/tidy.py" --self-test
-    if command -v clang-format-16 >/dev/null || [[ $(src/tools/setup --list unit) == *clang-format-16* ]]; then
+    if command -v clang-format-16 >/dev/null || [[ $(src/tools/setup --list checks) == *clang-format-16* ]]; then
         counted_beside tidy "$checks/tidy.py" "$root"
     else
         not_run tidy clang-format "this distribution lacks version 16"

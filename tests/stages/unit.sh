@@ -6,10 +6,12 @@ stage_build() { need default; }
 
 # Programs that must not compile, and the tests that the stage threads is for.
 long_suites='.*-refused.*|threads'
+# The long simulations. builds.sh names their programs.
+simulation_suites='sim-world-.*|sim-failures|sim-actors|outages'
 
 # CI runs these suites in the stage unit, and leaves all others to the stage sanitizers.
 # The simulations take too long under ASan, and faults-checker is a Python script.
-ci_plain_suites='sim-world-.*|sim-failures|sim-actors|outages|faults-checker'
+ci_plain_suites="$simulation_suites|faults-checker"
 # These run in both stages, because they count copies and memory only without a sanitizer.
 ci_repeated_suites='large-payloads|tls'
 divides_suites() { [ "$tier" = ci ] && [ -z "$layers" ]; }
@@ -26,6 +28,7 @@ stage_unit() {
         return
     fi
     [ -n "$layers" ] || skipped+="|$model_suites|$long_suites"
+    if is_plain_run; then skipped+="|$simulation_suites"; fi
     suites unit build-test --skip "$skipped" --layers "$layers"
 }
 
@@ -74,8 +77,10 @@ stage_browser() {
 stage_seeds() {
     need default || return
     counted seeds build-test/src/tools/muster-sim --seeds 1..16 --shrink 0 --out "$logs"
-    counted combined-seeds build-test/src/tools/muster-sim --scenario combined --nodes 30 --seeds 1..60 --shrink 0 --out "$logs"
-    counted survival-seeds build-test/src/tools/muster-sim --scenario survival --nodes 30 --seeds 1..24 --shrink 0 --out "$logs"
+    if ! is_plain_run; then
+        counted combined-seeds build-test/src/tools/muster-sim --scenario combined --nodes 30 --seeds 1..60 --shrink 0 --out "$logs"
+        counted survival-seeds build-test/src/tools/muster-sim --scenario survival --nodes 30 --seeds 1..24 --shrink 0 --out "$logs"
+    fi
     counted load-seeds build-test/src/tools/muster-sim --scenario saturated-links --nodes 3 --seeds 1..12 --shrink 0 --out "$logs"
     counted shard-seeds build-test/src/tools/muster-sim --scenario shards --seeds 1..24 --shrink 0 --out "$logs"
     counted move-seeds build-test/src/tools/muster-sim --scenario shard-moves --seeds 1..24 --shrink 0 --out "$logs"
