@@ -79,6 +79,8 @@ stage_seeds() {
     counted seeds build-test/src/tools/muster-sim --seeds 1..16 --shrink 0 --out "$logs"
     if ! is_plain_run; then
         counted combined-seeds build-test/src/tools/muster-sim --scenario combined --nodes 30 --seeds 1..60 --shrink 0 --out "$logs"
+        counted shortage-seeds build-test/src/tools/muster-sim --scenario combined:starved-cluster,starved-nodes --nodes 12 --seeds 1..12 \
+            --shrink 0 --out "$logs"
         counted survival-seeds build-test/src/tools/muster-sim --scenario survival --nodes 30 --seeds 1..24 --shrink 0 --out "$logs"
     fi
     counted load-seeds build-test/src/tools/muster-sim --scenario saturated-links --nodes 3 --seeds 1..12 --shrink 0 --out "$logs"
@@ -116,6 +118,7 @@ stage_simulation() {
     local sim=build-release/src/tools/muster-sim name seeds=1..5
     counted sim-seeds "$sim" --seeds 1..160 --shrink 60 --out "$logs"
     counted sim-combined-seeds "$sim" --scenario combined --nodes 30 --seeds 1..1000 --shrink 60 --out "$logs"
+    counted sim-shortage-seeds "$sim" --scenario combined:starved-cluster,starved-nodes --nodes 12 --seeds 1..60 --shrink 60 --out "$logs"
     counted sim-survival-seeds "$sim" --scenario survival --nodes 30 --seeds 1..2000 --shrink 60 --out "$logs"
     counted sim-flapping-seeds "$sim" --scenario flapping-minority --nodes 30 --seeds 1..300 --shrink 60 --out "$logs"
     counted sim-shard-seeds "$sim" --scenario shards --seeds 1..3000 --shrink 60 --out "$logs"

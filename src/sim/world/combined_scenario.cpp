@@ -95,6 +95,15 @@ public:
         add(Kind::Overload, pick(s_.nodes), length).amount =
             broadcast.count() / static_cast<std::int64_t>(s_.nodes);
     }
+    /// Members with more work may stall many times as long as their monitors.
+    void starved_cluster() {
+        if (random_.chance(1, 3)) {
+            const Duration longest = time({30s, 60s});
+            add(Kind::Starve, minority(0), {1min, 2min}).amount = longest.count();
+        }
+        starve(pick(s_.nodes));
+    }
+    void starved_nodes() { starve(random_.chance(3, 4) ? minority(0) : pick(s_.nodes / 2 + 1)); }
     void degraded_link() {
         const bool is_lossy = random_.chance(1, 2);
         Fault& fault = add_lasting(is_lossy ? Kind::Lossy : Kind::Slow, pick(1));
@@ -371,6 +380,24 @@ private:
         return nodes;
     }
 
+    /// In half of the runs, a member dies or a minority is cut off meanwhile. The run outlasts its excuses,
+    /// so the service has to return in time.
+    void starve(const Nodes& nodes) {
+        s_.singleton = true;
+        const Duration longest = time(random_.chance(1, 2) ? Times{5s, 8s} : Times{8s, 30s});
+        add(Kind::Starve, nodes, {1min, 3min}).amount = longest.count();
+
+        at_ += time({5s, 50s});
+        const bool is_minority = 2 * nodes.size() < s_.nodes;
+        if (random_.chance(1, 4)) {
+            const Kind kind = death();
+            add(kind, pick(1), {30s, 60s});
+        } else if (random_.chance(1, 3)) {
+            add(Kind::Partition, is_minority ? nodes : minority(0), until_after_rejoin());
+        }
+        s_.fault_time += recovery_time(s_) + 10s;
+    }
+
     void keep_only_singleton() {
         s_.singleton = true;
         s_.feed = false;
@@ -442,6 +469,7 @@ struct Condition {
     bool is_last = false;        ///< it takes nodes or seeds away, so no other condition follows
     bool prefers_fewest = false; ///< a cluster with nodes to spare hardly notices it
     bool needs_pods = false;
+    bool needs_bootstrap_rule = false; ///< so that a second cluster is a violation
 };
 
 constexpr std::array all_conditions{
@@ -589,6 +617,22 @@ constexpr std::array large_site_conditions{
 };
 
 bool has_large_sites(const Scenario& s) { return s.nodes >= large_sites_nodes_min && s.seed % 50 == 48; }
+
+/// The stages of tests/run use the seeds up to 1000 for the conditions above, and run these by name.
+constexpr std::array high_seed_conditions{
+    Condition{.name = "starved-cluster",
+              .draw = &ConditionDrawing::starved_cluster,
+              .sites = Sites::One,
+              .is_last = true,
+              .needs_bootstrap_rule = true},
+    Condition{.name = "starved-nodes",
+              .draw = &ConditionDrawing::starved_nodes,
+              .sites = Sites::One,
+              .is_last = true,
+              .needs_bootstrap_rule = true},
+};
+
+bool has_high_seed_condition(const Scenario& s) { return s.seed > 1000 && s.seed % 13 == 0; }
 
 bool follows_guide(const Scenario& s) { return s.seed % 3 == 1; }
 
@@ -740,7 +784,8 @@ void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
     s.quiet = 1s;
 
     if (s.discovery && s.data_centers == 1 && random.chance(1, 2)) reverse_addresses(s);
-    if (!s.pods && (follows_guide(s) || s.discovery)) use_guide_bootstrap(s, first_nodes);
+    const bool needs_rule = std::ranges::any_of(sequence, &Condition::needs_bootstrap_rule);
+    if (!s.pods && (follows_guide(s) || s.discovery || needs_rule)) use_guide_bootstrap(s, first_nodes);
     if (s.data_centers > 1) { // their checkers know only one data center
         s.shards = 0;
         s.actors.reset();
@@ -752,12 +797,14 @@ void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
 
 void draw_combined(Scenario& scenario) {
     if (has_large_sites(scenario)) return draw_combined_from(scenario, large_site_conditions);
+    if (has_high_seed_condition(scenario)) return draw_combined_from(scenario, high_seed_conditions);
     draw_combined_from(scenario, all_conditions);
 }
 
 result<Scenario> with_combined_conditions(Scenario scenario, std::string_view list) {
     std::vector<Condition> known(all_conditions.begin(), all_conditions.end());
     known.insert(known.end(), large_site_conditions.begin(), large_site_conditions.end());
+    known.insert(known.end(), high_seed_conditions.begin(), high_seed_conditions.end());
     std::vector<Condition> allowed;
     for (std::size_t from = 0; from <= list.size();) {
         const std::string_view name = list.substr(from, list.find(',', from) - from);

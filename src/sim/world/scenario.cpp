@@ -66,6 +66,7 @@ constexpr std::array kind_names = {
     std::pair{Kind::CrashLoop, std::string_view("crash-loop")},
     std::pair{Kind::Rollout, std::string_view("rollout")},
     std::pair{Kind::ScaleIn, std::string_view("scale-in")},
+    std::pair{Kind::Starve, std::string_view("starve")},
 };
 
 /// No silence shorter than this leads to a decision. The classic detectors accept three seconds. The others
@@ -468,7 +469,8 @@ result<void> Scenario::validate() const {
         const bool two = m.kind == Kind::Down || m.kind == Kind::Flood || m.kind == Kind::Stuck;
         if (two && m.nodes.size() != 2) return wrong(subject, "name two nodes: the source and the target");
         const bool periodic = m.kind == Kind::Stutter || m.kind == Kind::FlipFlop ||
-                              m.kind == Kind::ForgedReset || m.kind == Kind::CrashLoop;
+                              m.kind == Kind::ForgedReset || m.kind == Kind::CrashLoop ||
+                              m.kind == Kind::Starve;
         const bool is_strange = m.kind == Kind::WrongAddress;
         if (is_strange && (m.amount < 1 || m.amount > 64))
             return wrong(subject, "use an amount of 1 to 64 processes");

@@ -209,6 +209,7 @@ std::string describe(const Fault& m) {
         return m.io_loop ? fmt::format("stalled I/O loop: {}; loop {}", who, *m.io_loop) : "pause: " + who;
     case Kind::Stutter:
         return fmt::format("stutter: {}; alternately paused and running for {}", who, short_time(amount));
+    case Kind::Starve: return fmt::format("shortage of CPU: {}; stalls of up to {}", who, short_time(amount));
     case Kind::ClockDrift: return fmt::format("clock drift: {}; {}", who, clock_rate(m.amount));
     case Kind::Partition: return fmt::format("partition: {} and {}", who, name_others(m, "all others"));
     case Kind::OneWay:

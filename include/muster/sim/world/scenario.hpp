@@ -80,6 +80,10 @@ struct Fault {
         NoDescriptors, ///< each dial and accept on nodes fails with Errc::no_descriptors, for `length`
         CompetingFlow, ///< another program fills a queue of `amount` ns on the way to nodes, for `length`
         NarrowHost,    ///< as Narrow, but all connections of a node share the `amount`, in each direction
+        /// A shortage of CPU, for `length`: each of nodes keeps stalling, and runs for 20 to 200 ms in
+        /// between. Four stalls in five last an eighth to a quarter of `amount` ns, and the others up to all
+        /// of it.
+        Starve,
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};

@@ -122,6 +122,9 @@ void FaultInjector::execute(const Fault& m) {
     case Kind::Stutter:
         for (const std::size_t n : m.nodes) stutter(n, Duration(m.amount), world_.now() + m.length);
         break;
+    case Kind::Starve:
+        for (const std::size_t n : m.nodes) starve(n, Duration(m.amount), world_.now() + m.length);
+        break;
     case Kind::ClockDrift:
         for (const std::size_t n : m.nodes) world_.set_clock(n, {.drift_ppb = m.amount, .wall_offset = {}});
         break;
@@ -182,6 +185,19 @@ void FaultInjector::stutter(std::size_t node, Duration beat, Instant until) {
     if (world_.now() >= until || is_calm_) return;
     world_.pause(node, beat);
     world_.after(2 * beat, [this, node, beat, until] { stutter(node, beat, until); });
+}
+
+/// The stalls are uneven, as on a shared host, so a node wakes several times within a long stall of its peer.
+void FaultInjector::starve(std::size_t node, Duration longest, Instant until) {
+    if (world_.now() >= until || is_calm_) return;
+    const std::int64_t quarter = longest.count() / 4;
+    const Duration drawn{stalls_.chance(1, 5) ? stalls_.between(quarter, longest.count())
+                                              : stalls_.between(quarter / 2, quarter)};
+    const Duration stall = std::min(drawn, until - world_.now());
+    world_.pause(node, stall);
+
+    const Duration runs = 1ms * stalls_.between(20, 200);
+    world_.after(stall + runs, [this, node, longest, until] { starve(node, longest, until); });
 }
 
 void FaultInjector::overload(const Fault& m) {

@@ -7,6 +7,7 @@
 #include "orchestrator.hpp"
 #include "proxy_faults.hpp"
 #include <deque>
+#include <muster/sim/random.hpp>
 
 namespace muster::sim {
 
@@ -35,6 +36,7 @@ private:
     void note(const Fault& m);
     void kill(const Fault& m);
     void stutter(std::size_t node, Duration beat, Instant until);
+    void starve(std::size_t node, Duration longest, Instant until);
     void overload(const Fault& m);
     void down(std::size_t by, std::size_t whom);
     void flood(std::size_t from, std::size_t to, std::int64_t per_second, Instant until);
@@ -63,6 +65,7 @@ private:
     NetworkFaults network_{world_, s_, hosts_};
     ProxyFaults proxies_{world_, s_, supervisor_};
     Orchestrator orchestrator_{world_, s_, replicas_, supervisor_, network_};
+    Random stalls_{s_.seed ^ 0x737461727665ULL};
     std::deque<Fault> begun_; ///< with machines in place of replicas
     std::deque<Fault> aimed_; ///< those that a step has set off
     bool is_calm_ = false;

@@ -3,6 +3,7 @@
 
 #include "../promises.hpp"
 #include <algorithm>
+#include <muster/cluster/sbr/settings.hpp>
 
 namespace muster::sim {
 namespace {
@@ -16,6 +17,16 @@ constexpr Duration early_takeover_max = 6500ms;
 constexpr Duration takeover_after_restart_max = 10s;
 constexpr std::int64_t harmless_loss_permille = 50;
 constexpr Duration harmless_delay = 100ms;
+constexpr Duration harmless_stall = 8s;
+/// From this failover-after on, such stalls lead to no early verdict if the monitors stall too.
+constexpr Duration patient_failover_min = 3s;
+
+bool is_tolerated_shortage(const Scenario& s, const Fault& fault) {
+    const bool hits_all = fault.nodes.size() == s.nodes;
+    if (s.failover_after != 0s && (!hits_all || s.failover_after < patient_failover_min)) return false;
+    return Duration{fault.amount} <= harmless_stall && s.strategy == "keep-majority" && !s.classic &&
+           s.role.empty() && s.stable_after >= SbrSettings{}.stable_after;
+}
 
 } // namespace
 
@@ -38,6 +49,7 @@ bool Excuses::costs_no_member(const Fault& fault) const {
     case Fault::Kind::ProxyRestart: return fault.length <= std::min(tolerated, tolerated_refusals(fault));
     case Fault::Kind::Lossy: return fault.amount <= harmless_loss_permille;
     case Fault::Kind::Slow: return Duration{fault.amount} <= harmless_delay;
+    case Fault::Kind::Starve: return is_tolerated_shortage(s_, fault);
     default: return false;
     }
 }
@@ -85,6 +97,7 @@ void Excuses::meet(const Fault& fault) {
     case Reject:
     case ProxyRestart:
     case Blackout: return meet_outage(fault);
+    case Starve: return meet_shortage(fault);
     case Lossy:
     case Slow: return meet_degraded_links(fault);
     default: return lose_all_quorums(fault.length);
@@ -96,6 +109,12 @@ void Excuses::meet_degraded_links(const Fault& fault) {
     extend(at_risk_, fault.nodes, fault.length);
     if (is_harmless_) return extend(absent_, fault.nodes, fault.length);
     extend(degraded_, fault.nodes, fault.length);
+    lose(fault.nodes, fault.length);
+}
+
+/// Even a shortage that costs no member lets leases lapse.
+void Excuses::meet_shortage(const Fault& fault) {
+    meet_degraded_links(fault);
     lose(fault.nodes, fault.length);
 }
 

@@ -54,6 +54,7 @@ private:
     bool costs_no_member(const Fault& fault) const;
     void meet_outage(const Fault& fault);
     void meet_degraded_links(const Fault& fault);
+    void meet_shortage(const Fault& fault);
     void lose_all_quorums(Duration fault_length);
     void lose(const std::vector<std::size_t>& nodes, Duration fault_length);
     void lose_quorum(std::size_t center, Duration fault_length);
