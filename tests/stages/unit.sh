@@ -81,6 +81,7 @@ stage_seeds() {
         counted combined-seeds build-test/src/tools/muster-sim --scenario combined --nodes 30 --seeds 1..60 --shrink 0 --out "$logs"
         counted shortage-seeds build-test/src/tools/muster-sim --scenario combined:starved-cluster,starved-nodes --nodes 12 --seeds 1..12 \
             --shrink 0 --out "$logs"
+        counted flush-seeds build-test/src/tools/muster-sim --scenario combined:leave-over-narrow-link --seeds 2..3 --shrink 0 --out "$logs"
         counted survival-seeds build-test/src/tools/muster-sim --scenario survival --nodes 30 --seeds 1..24 --shrink 0 --out "$logs"
     fi
     counted load-seeds build-test/src/tools/muster-sim --scenario saturated-links --nodes 3 --seeds 1..12 --shrink 0 --out "$logs"

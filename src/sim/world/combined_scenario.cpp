@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "combined_scenario.hpp"
 
+#include "defaults/scenario_defaults.hpp"
 #include "fair_queues/drawing.hpp"
 #include "node/common/restart_policy.hpp"
 #include "promises.hpp"
@@ -118,6 +119,14 @@ public:
     void rollout_without_leaves() {
         add_rollout(first_movable()).new_address = true;
         s_.faults.back().amount = random_.between(1, 2);
+    }
+    /// The tells that a leaver with flush-on-leave has queued take 4 to 13 s.
+    void leave_over_narrow_link() {
+        const Nodes leaver = pick(1);
+        const std::int64_t rate = random_.between(20'000, 60'000);
+        add(Kind::Narrow, leaver, {20s, 20s}).amount = rate;
+        at_ += time({100ms, 2s});
+        add(Kind::Leave, leaver, {100ms, 2s});
     }
     void scale_out() {
         add(Kind::Start, newcomers(), {});
@@ -630,6 +639,8 @@ constexpr std::array high_seed_conditions{
               .sites = Sites::One,
               .is_last = true,
               .needs_bootstrap_rule = true},
+    Condition{
+        .name = "leave-over-narrow-link", .draw = &ConditionDrawing::leave_over_narrow_link, .weight = rare},
 };
 
 bool has_high_seed_condition(const Scenario& s) { return s.seed > 1000 && s.seed % 13 == 0; }
@@ -762,6 +773,12 @@ void reverse_addresses(Scenario& s) {
             for (std::size_t& node : *nodes) node = s.nodes - 1 - node;
 }
 
+/// A node without fair queues would hold back the other workloads, and an Overload charges for each tell.
+bool allows_slow_recipients(const Scenario& s) {
+    return !s.defaults.empty() && !s.defaults_mixed &&
+           std::ranges::count(s.faults, Kind::Overload, &Fault::kind) == 0;
+}
+
 void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
     Random random(s.seed ^ combined_salt);
     Random for_settings = random.fork();
@@ -769,6 +786,7 @@ void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
 
     const std::vector<Condition> sequence = draw_sequence(s, allowed, random);
     draw_combined_settings(s, for_settings);
+    draw_defaults(s);
     if (!s.pods && std::ranges::any_of(sequence, &Condition::needs_pods)) use_pods(s);
     draw_size(s, sequence, random);
     draw_combined_workloads(s, for_workloads);
@@ -791,6 +809,7 @@ void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
         s.actors.reset();
     }
     draw_fair_queues(s);
+    if (allows_slow_recipients(s) && for_workloads.chance(1, 4)) draw_slow_recipients(s);
 }
 
 } // namespace

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "promises.hpp"
 #include "text.hpp"
 #include <algorithm>
 #include <array>
@@ -51,6 +52,9 @@ json::object to_object(const Scenario& s) {
     o["seed_nodes"] = s.seed_nodes;
     if (s.non_voting != 0) o["non_voting"] = s.non_voting;
     o["data_centers"] = s.data_centers;
+    const bool has_defaults = !s.defaults.empty(); // an absent key then does not mean off
+    if (has_defaults) o["defaults"] = s.defaults;
+    if (s.defaults_mixed) o["defaults_mixed"] = true;
     o["strategy"] = s.strategy;
     if (!s.role.empty()) o["role"] = s.role;
     o["stable_after_ms"] = to_ms(s.stable_after);
@@ -58,9 +62,9 @@ json::object to_object(const Scenario& s) {
     o["classic"] = s.classic;
     o["detection"] = s.detection;
     if (s.fast_failover) o["fast_failover"] = true;
-    if (s.failover_after != Duration{}) o["failover_after_ms"] = to_ms(s.failover_after);
+    if (has_defaults || s.failover_after != Duration{}) o["failover_after_ms"] = to_ms(s.failover_after);
     if (s.failover_mixed) o["failover_mixed"] = true;
-    if (s.crash_after != Duration{}) o["crash_after_ms"] = to_ms(s.crash_after);
+    if (has_defaults || s.crash_after != Duration{}) o["crash_after_ms"] = to_ms(s.crash_after);
     if (s.crash_mixed) o["crash_mixed"] = true;
     for (const auto& [value, name] : distance_names)
         if (value == s.distance) o["distance"] = name;
@@ -127,7 +131,7 @@ json::object to_object(const Scenario& s) {
     if (s.bootstrap_expect_all) o["bootstrap_expect_all"] = true;
     if (s.forced_bootstrap) o["forced_bootstrap"] = true;
     if (s.pace_bursts) o["pace_bursts"] = true;
-    if (s.fair_queues) o["fair_queues"] = true;
+    if (has_defaults || s.fair_queues) o["fair_queues"] = s.fair_queues;
     if (s.fair_queues_mixed) o["fair_queues_mixed"] = true;
     if (s.slow_recipients) o["slow_recipients"] = true;
     o["fault_time_ms"] = to_ms(s.fault_time);
@@ -341,6 +345,20 @@ Scenario::Bank bank_from(const json::value& value) {
     return settings;
 }
 
+void fill_in_defaults(Scenario& s, const json::object& given) {
+    Scenario recommended = s;
+    if (auto ok = recommended.apply_defaults(s.defaults); !ok) throw BadField{ok.error()};
+    if (!given.contains("fair_queues")) s.fair_queues = recommended.fair_queues;
+    if (!given.contains("unstable_guard")) s.unstable_guard = recommended.unstable_guard;
+    if (!given.contains("stable_after_ms")) s.stable_after = recommended.stable_after;
+
+    recommended.stable_after = s.stable_after;
+    if (!given.contains("failover_after_ms") && allows_failover_after(recommended))
+        s.failover_after = recommended.failover_after;
+    if (!given.contains("crash_after_ms") && allows_crash_after(recommended))
+        s.crash_after = recommended.crash_after;
+}
+
 Scenario scenario_from(const json::value& value) {
     Scenario s;
     std::string distance = "lan";
@@ -405,6 +423,8 @@ Scenario scenario_from(const json::value& value) {
     fields.boolean("fair_queues", s.fair_queues);
     fields.boolean("fair_queues_mixed", s.fair_queues_mixed);
     fields.boolean("slow_recipients", s.slow_recipients);
+    fields.text("defaults", s.defaults);
+    fields.boolean("defaults_mixed", s.defaults_mixed);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =
@@ -416,6 +436,7 @@ Scenario scenario_from(const json::value& value) {
         for (std::size_t i = 0; i < list->size(); ++i)
             s.faults.push_back(fault_from((*list)[i], fmt::format("{}[{}]", faults_key, i)));
     fields.done();
+    if (!s.defaults.empty()) fill_in_defaults(s, value.get_object());
     std::ranges::stable_sort(s.faults, {}, &Fault::at);
     return s;
 }

@@ -135,6 +135,8 @@ private:
         with([](Scenario& s) { s.large_tells = false; });
         with([](Scenario& s) { s.pace_bursts = false; });
         with([](Scenario& s) { s.slow_recipients = false; });
+        with([](Scenario& s) { s.defaults_mixed = false; });
+        with([](Scenario& s) { s.defaults.clear(); });
         with([](Scenario& s) { s.fair_queues = s.fair_queues_mixed = false; });
         with([](Scenario& s) { s.certificates = false; });
         with([](Scenario& s) { s.tls = false; });

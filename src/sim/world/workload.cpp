@@ -2,6 +2,8 @@
 #include "workload.hpp"
 
 #include "actors/actor_workload.hpp"
+#include "defaults/ask_expiry_workload.hpp"
+#include "defaults/leave_flush_workload.hpp"
 #include "fair_queues/bystander_workload.hpp"
 #include "fair_queues/slow_recipient_workload.hpp"
 #include "fleet_workload.hpp"
@@ -30,6 +32,10 @@ Workloads make_workloads(World& world, const Scenario& scenario, const Replicas&
     if (scenario.slow_recipients) all.push_back(make_slow_recipient_workload(world, scenario));
     if (!scenario.orchestrated) return all;
 
+    if (!scenario.defaults.empty()) {
+        all.push_back(make_ask_expiry_workload(world, scenario));
+        all.push_back(make_leave_flush_workload(world, scenario));
+    }
     auto members = std::make_unique<MemberWorkload>(world, scenario, replicas);
     if (scenario.bank) all.push_back(make_bank_workload(world, scenario, members->excuses()));
     if (scenario.feed) all.push_back(make_feed_workload(world, members->excuses()));

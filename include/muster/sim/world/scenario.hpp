@@ -282,6 +282,11 @@ struct Scenario {
     bool fair_queues = false;
     bool fair_queues_mixed = false; ///< one process in three runs without it
     bool slow_recipients = false;   ///< the first two nodes flood mailboxes that hang for 11 s at a time
+    /// The release whose recommended values each process starts from; empty: none. The fields above win, so
+    /// set it with apply_defaults().
+    std::string defaults{};
+    /// One process in three runs without `defaults`, `fair_queues` and `failover_after`.
+    bool defaults_mixed = false;
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
@@ -294,6 +299,11 @@ struct Scenario {
     /// "combined:a,b" draws only the conditions a and b, and "combined:all" any.
     static result<Scenario> named(std::string_view name, std::size_t nodes, std::uint64_t seed);
     static std::vector<std::string_view> names();
+    /// Sets `defaults`, and gives stable_after, unstable_guard, fair_queues, failover_after and crash_after
+    /// the values of muster::release_defaults(). The last two are off unless the other fields allow them.
+    /// What you assign afterwards wins. Errors: invalid_argument for an unknown release, which changes
+    /// nothing.
+    result<void> apply_defaults(std::string_view release);
     std::string to_json() const;
     /// Errors: malformed or invalid_argument, with the field as subject.
     static result<Scenario> from_json(std::string_view text);

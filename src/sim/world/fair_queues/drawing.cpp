@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "drawing.hpp"
 
+#include "../defaults/scenario_defaults.hpp"
 #include <algorithm>
 #include <muster/sim/random.hpp>
 
@@ -18,6 +19,7 @@ bool has_backlog(const Scenario& s) {
 }
 
 void draw_fair_queues(Scenario& s) {
+    if (!s.defaults.empty()) return;
     Random random(s.seed ^ fair_queues_salt);
     s.fair_queues = random.chance(has_backlog(s) ? 8 : 1, 16);
     s.fair_queues_mixed = s.fair_queues && random.chance(1, 3);
@@ -32,7 +34,8 @@ void draw_slow_recipients(Scenario& s) {
 }
 
 bool has_fair_queues(const Scenario& s, const World::Node& node) {
-    return s.fair_queues && (!s.fair_queues_mixed || (s.seed + node.index + node.lives) % 3 != 0);
+    return s.fair_queues && !omits_defaults(s, node) &&
+           (!s.fair_queues_mixed || (s.seed + node.index + node.lives) % 3 != 0);
 }
 
 } // namespace muster::sim

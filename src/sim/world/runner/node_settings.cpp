@@ -2,6 +2,7 @@
 #include "node_settings.hpp"
 
 #include "../actors/share_drills.hpp"
+#include "../defaults/scenario_defaults.hpp"
 #include "../discovery_scenario.hpp"
 #include "../fair_queues/drawing.hpp"
 #include "../promises.hpp"
@@ -36,6 +37,7 @@ NodeSettings::NodeSettings(World& world, const Scenario& scenario, const Replica
       authority_(authority_if(s_.certificates)), foreign_authority_(authority_if(s_.certificates)) {}
 
 void NodeSettings::configure(std::size_t node, RemoteAdapterConfig& config) {
+    apply_defaults_of(s_, world_[node], config);
     auto& cluster = config.daemon.cluster;
     if (s_.classic) {
         const auto classic = ClusterSettings::classic();
@@ -120,8 +122,10 @@ void NodeSettings::configure_resolver(std::size_t node, RemoteAdapterConfig& con
         s_.unstable_guard ? SbrSettings::Unstable::on() : SbrSettings::Unstable::off();
     sbr->fast_failover = s_.fast_failover;
     const auto process = static_cast<std::uint64_t>(world_.elapsed().count()) + node;
-    if (!s_.failover_mixed || Random(s_.seed ^ process).chance(4, 5))
-        sbr->failover_after = std::chrono::duration_cast<std::chrono::milliseconds>(s_.failover_after);
+    const bool has_failover =
+        !omits_defaults(s_, world_[node]) && (!s_.failover_mixed || Random(s_.seed ^ process).chance(4, 5));
+    sbr->failover_after =
+        has_failover ? std::chrono::duration_cast<std::chrono::milliseconds>(s_.failover_after) : 0ms;
     sbr->crash_after =
         std::chrono::duration_cast<std::chrono::milliseconds>(crash_after_of(s_, replicas_.replica_on(node)));
     sbr->quorum_size = counted_in_center(replicas_.replica_on(node) % s_.data_centers) / 2 + 1;

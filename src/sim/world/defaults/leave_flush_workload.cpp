@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "leave_flush_workload.hpp"
+
+#include "scenario_defaults.hpp"
+#include <fmt/format.h>
+#include <map>
+#include <muster/sim/world/checker.hpp>
+
+namespace muster::sim {
+namespace {
+
+class LeaveFlushWorkload final : public Workload {
+public:
+    LeaveFlushWorkload(World& world, const Scenario& scenario) : world_(world), s_(scenario) {}
+
+    std::shared_ptr<void> start(std::size_t node) override {
+        const auto count = [this](const Delivery& tell) { ++delivered_[*tell.from()]; };
+        return std::make_shared<Registration>(world_[node].daemon().receive(path, count).value());
+    }
+
+    void leaves(std::size_t node) override {
+        RemoteAdapterConfig config;
+        apply_defaults_of(s_, world_[node], config);
+        if (!config.daemon.flush_on_leave || !is_up(node) || world_[node].is_frozen()) return;
+        for (std::size_t step = 1; step < world_.size(); ++step)
+            if (const std::size_t to = (node + step) % world_.size(); is_up(to)) return queue_tells(node, to);
+    }
+
+    void finish() override {}
+
+private:
+    static constexpr const char* path = "/user/flushed";
+    static constexpr std::size_t tell_count = 64;
+    static constexpr std::size_t tell_bytes = 4096;
+
+    bool is_up(std::size_t node) const {
+        if (!world_[node].running()) return false;
+        const DaemonSnapshot snapshot = world_[node].snapshot();
+        return snapshot.self_status() == MemberStatus::Up && !snapshot.shutdown_reason;
+    }
+
+    void queue_tells(std::size_t from, std::size_t to) {
+        auto& leaver = world_[from].daemon();
+        const std::string payload(tell_bytes, 'x');
+        std::size_t queued = 0;
+        while (queued < tell_count &&
+               leaver.tell(world_[to].node->actor(path), text(payload)) == TellResult::Queued)
+            ++queued;
+
+        leaver.async_leave(
+            [this, from, to, queued, self = leaver.unique_address()](const result<void>& left) {
+                if (left && delivered_[self] < queued)
+                    world_.checker().report(
+                        "leave-loses-tells",
+                        fmt::format("node {} has left without an error, but node {} got {} of its {} tells",
+                                    from, to, delivered_[self], queued));
+            });
+    }
+
+    World& world_;
+    const Scenario& s_;
+    std::map<UniqueAddress, std::size_t> delivered_; ///< by leaver
+};
+
+} // namespace
+
+std::unique_ptr<Workload> make_leave_flush_workload(World& world, const Scenario& scenario) {
+    return std::make_unique<LeaveFlushWorkload>(world, scenario);
+}
+
+} // namespace muster::sim
