@@ -5,6 +5,7 @@
 #include <deque>
 #include <gmock/gmock.h>
 #include <malloc.h>
+#include <muster/node/services.hpp>
 #include <muster/sim/world.hpp>
 #include <set>
 
@@ -542,6 +543,37 @@ TEST_F(PausedRecipient, GetsTheWaitingTellsOfASenderThatFlushesOnLeave) {
     world->leave(0);
     EXPECT_TRUE(world->run_until([&] { return !(*world)[0].running(); }, 2500ms));
     catch_up(slow);
+}
+
+TEST_F(PausedRecipient, GetsTheLocalTellsOfAWorkerAfterTheCallbackOfOneHasThrown) {
+    sender = 1;
+    sends_on_worker = true;
+    start();
+    Slow& slow = add_slow("/slow");
+    ASSERT_TRUE(fill(slow));
+    bool has_thrown = false;
+    as_sender([&] {
+        const std::string payload = slow.next();
+        const Tell waiting{.target_path = slow.path, .payload = payload_of(payload)};
+        NodeServices{node(1)}.messenger().tell_when_room((*world)[1].address, waiting,
+                                                         [&](const result<void>&) {
+                                                             has_thrown = true;
+                                                             throw std::domain_error{"from the callback"};
+                                                         });
+    });
+    ++slow.sent;
+    ASSERT_FALSE(has_thrown);
+    try {
+        catch_up(slow);
+    } catch (const std::domain_error&) {
+        catch_up(slow);
+    }
+    ASSERT_TRUE(has_thrown);
+
+    ASSERT_TRUE(fill(slow));
+    async_tell(slow);
+    catch_up(slow);
+    EXPECT_EQ(slow.completions, std::vector<Errc>(1));
 }
 
 TEST_F(PausedRecipient, DoesNotDelayTheLeaveOfItsSender) {

@@ -110,7 +110,7 @@ void Outlet::schedule_retry() {
                      [self = shared_from_this()] { self->retry_waiting(); });
 }
 
-void Outlet::retry_waiting() {
+void Outlet::retry_waiting() try {
     for (std::size_t left = std::min(turns_.size(), retried_lines_max); left != 0; --left) {
         const NamedParty line = turns_.front();
         if (send_waiting(waiting_.at(line)))
@@ -120,6 +120,9 @@ void Outlet::retry_waiting() {
         turns_.pop_front();
     }
     if (!turns_.empty()) schedule_retry();
+} catch (...) {
+    schedule_retry(); // a callback has thrown, and its line is still in turns_
+    throw;
 }
 
 bool Outlet::send_waiting(std::list<Waiting>& line) {
