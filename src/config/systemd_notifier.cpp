@@ -7,7 +7,6 @@
 #include "base/own_thread.hpp"
 #include "management/probes.hpp"
 #include <algorithm>
-#include <atomic>
 #include <boost/asio/query.hpp>
 #include <cerrno>
 #include <cstddef>
@@ -16,12 +15,6 @@
 #include <unistd.h>
 
 namespace muster::config {
-namespace {
-
-/// systemd keeps a raised limit until the process ends, so a further Service has to restore the unit's.
-std::atomic<bool> is_watchdog_limit_raised{false};
-
-} // namespace
 
 /// Repeats the checks of /alive on the node's loop, whose timers own it.
 class SystemdNotifier::AliveCheck : public std::enable_shared_from_this<AliveCheck> {
@@ -131,8 +124,10 @@ void SystemdNotifier::run() {
     if (limit_us_ != 0) raise_limit();
 }
 
+/// systemd keeps a raised limit until the process ends, also across exec. So each Service restores the
+/// unit's.
 void SystemdNotifier::feed() {
-    if (is_watchdog_limit_raised.exchange(false) && !send_limit(limit_us_)) is_watchdog_limit_raised = true;
+    is_limit_restored_ = is_limit_restored_ || send_limit(limit_us_);
     send("WATCHDOG=1");
 }
 
@@ -141,8 +136,7 @@ void SystemdNotifier::raise_limit() {
     const auto left = std::chrono::duration_cast<std::chrono::microseconds>(feed_until_ - Clock::now());
     if (left.count() <= 0) return;
     const bool is_unlimited = feed_until_ == Clock::time_point::max();
-    if (send_limit(is_unlimited ? 0 : limit_us_ + static_cast<std::uint64_t>(left.count())))
-        is_watchdog_limit_raised = true;
+    send_limit(is_unlimited ? 0 : limit_us_ + static_cast<std::uint64_t>(left.count()));
 }
 
 /// It also restarts the watchdog's timer. 0 turns the watchdog off.

@@ -53,6 +53,7 @@ private:
     socklen_t address_bytes_ = 0;
     std::uint64_t limit_us_ = 0; ///< the unit's WatchdogSec; 0: it has no watchdog for this process
     Duration interval_ = std::chrono::seconds{1};
+    bool is_limit_restored_ = false;
     bool is_send_failing_ = false;
 
     std::mutex mutex_;

@@ -110,9 +110,9 @@ TEST(Systemd, WatchdogLeavesTheExitDeadlineToAProgramThatOutlivesItsService) {
 }
 
 TEST(Systemd, WatchdogIsOffAfterAServiceWithoutAnExitDeadlineUntilTheNextOneStarts) {
-    watchdog_limits_with({});
     const std::vector<std::chrono::microseconds> restored_then_off{std::chrono::seconds{300},
                                                                    std::chrono::seconds{0}};
+    EXPECT_EQ(watchdog_limits_with({}), restored_then_off) << "the process may have had one before an exec";
     EXPECT_EQ(watchdog_limits_with({}), restored_then_off);
 }
 
