@@ -5,6 +5,7 @@
 #include "link/handshake.hpp"
 #include "transport/association/association.hpp"
 #include "transport/connecting/live_link.hpp"
+#include "transport/flush_report.hpp"
 #include <algorithm>
 #include <array>
 #include <boost/asio/co_spawn.hpp>
