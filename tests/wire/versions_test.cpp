@@ -90,6 +90,7 @@ TEST(FramesOfVersion1, KeepTheirReasons) {
 constexpr Agreement with_0_8_0{1, features_known&(feature_release_0_9 - 1)};
 constexpr Agreement with_0_9_0{1, features_known&(feature_release_0_10 - 1)};
 constexpr Agreement with_0_10_0{1, features_known&(feature_release_0_11 - 1)};
+constexpr Agreement with_0_11_0{1, features_known&(feature_release_0_12 - 1)};
 
 void expect_read_and_written(const boost::json::array& recorded, std::size_t count, Agreement agreement) {
     EXPECT_EQ(recorded.size(), count);
@@ -104,7 +105,8 @@ void expect_read_and_written(const boost::json::array& recorded, std::size_t cou
 
 constexpr std::array released_recordings{std::pair{"frames_3718619b.json", with_0_8_0},
                                          std::pair{"frames_ad02fc0d.json", with_0_9_0},
-                                         std::pair{"frames_ad02fc0d.json", with_0_10_0}};
+                                         std::pair{"frames_ad02fc0d.json", with_0_10_0},
+                                         std::pair{"frames_ad02fc0d.json", with_0_11_0}};
 
 TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
     for (const auto& [file, agreement] : released_recordings) {
@@ -112,7 +114,7 @@ TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
         expect_read_and_written(recorded_frames(file, "own_frames"), 44, agreement);
         expect_read_and_written(recorded_frames(file, "votes_with_an_electorate"), 2, agreement);
     }
-    for (const Agreement agreement : {with_0_9_0, with_0_10_0})
+    for (const Agreement agreement : {with_0_9_0, with_0_10_0, with_0_11_0})
         expect_read_and_written(recorded_frames("frames_ad02fc0d.json", "bootstrap_with_last_fields"), 11,
                                 agreement);
 }
