@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Upgrades a cluster of the previous release node by node, with default settings.
+"""Upgrades a cluster of the previous release node by node, with default settings and with the recommended ones.
 
 The release is built from git history, into build-releases beside OUT, unless
 MUSTER_RELEASED_PREFIX_0_11_0 names an installation of it.
@@ -18,6 +18,7 @@ from release_cluster import TIMEOUT, Cluster, build_node
 from shards_upgrade import upgrade_shards
 
 NODES = 3
+RECOMMENDED = '--defaults=0.11', f'--bootstrap-expect={NODES}'
 
 
 def node_arguments(cluster, _name, port, _seed_port):
@@ -76,7 +77,8 @@ def upgrade_from(version, report, new, out, io_loops):
     sides = (('old', old, 0), ('new', new, io_loops))
     secrets = shutil.copy(HERE / 'fafd130' / 'secrets.txt', out)
     os.chmod(secrets, 0o600)
-    for name, flags in (('defaults', []), ('TCP', ['--same-host', 'off']), ('TLS', ['--tls-secret', secrets])):
+    for name, flags in (('defaults', []), ('TCP', ['--same-host', 'off']), ('TLS', ['--tls-secret', secrets]),
+                        ('recommended', RECOMMENDED)):
         commands = {release: [*using(prefix), prefix / 'bin/muster-node', f'--io-loops={loops}', *flags]
                     for release, prefix, loops in sides}
         with Cluster(out / name, NODES, commands, node_arguments) as cluster:

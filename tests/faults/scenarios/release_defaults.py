@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A running cluster adopts the setting `defaults` node by node and drops it again, also beside the previous release."""
+"""A running cluster adopts the setting `defaults` node by node, keeps it through a change of release, and drops it."""
 
 import collections
 import signal
@@ -28,6 +28,7 @@ class Rollout(StoredLists):
         self.previous = Version(released.load_program(c.options.build, folder="actor_load"), ())
         self.plain = Version(c.options.actor_load, ("--run-service",))
         self.with_defaults = Version(c.options.actor_load, (*self.plain.flags, *DEFAULTS, "--no-bootstrap"))
+        self.previous_with_defaults = Version(self.previous.program, self.with_defaults.flags)
         # The stable-after of the short set would rule out failover-after.
         super().__init__(c, database, entity_type="reminded-lists", program=self.previous.program, stable_after="20s")
 
@@ -43,9 +44,8 @@ class Rollout(StoredLists):
         reports = ([f"not in effect: {node.address} runs without failover-after" for node in without]
                    or [f"in effect, after {FAILOVER_SECONDS * 1000} ms"])
         for node in self.c.live():
-            if node.program != self.previous.program:
-                report = node.call("why")["failover_after"]
-                assert report in ([""] if node in without else reports), f"{node.name} reports '{report}'"
+            report = node.call("why")["failover_after"]
+            assert report in ([""] if node in without else reports), f"{node.name} reports '{report}'"
 
     def nodes_that_logged(self, text):
         return [node.name for node in self.c.nodes if text in (self.c.log_dir / f"{node.name}.log").read_text()]
@@ -59,9 +59,12 @@ def adopt_and_drop(c, database):
     lists = Rollout(c, database)
     # Host 0 has the leader and host 3 the client. Each of them changes first in one round, and last in another.
     lists.replace(lists.with_defaults, 0, 2, 1, 3)
-    lists.replace(lists.plain, 3, 1, 2, 0)
+    lists.replace(lists.previous_with_defaults, 1, 0, 3, 2)
     lists.replace(lists.with_defaults, 2, 3, 0, 1)
-    lists.replace(lists.previous, 1, 0, 3, 2)
+    lists.replace(lists.plain, 3, 1, 2, 0)
+    if c.options.long:
+        lists.replace(lists.with_defaults, 2, 3, 0, 1)
+        lists.replace(lists.previous, 1, 0, 3, 2)
 
     for group in GROUPS:
         lists.client.call("stop", group=group)
