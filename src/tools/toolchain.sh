@@ -5,10 +5,9 @@
 
 build_jobs() { "$root/src/tools/build_jobs" "$@"; }
 
-# A few cores finish soonest with one unit for each layer and test program. Many cores need smaller units to stay busy.
-# The available memory must not decide this: it varies between runs, which would then share no objects.
-whole_layers=(-Dwhole_layers=true)
-if [ "$(build_jobs --cpus)" -le 4 ]; then whole_layers+=(-Dunit_sources=256); fi
+# One unit for each layer and test program takes the least CPU time. The units must not depend on the host: the sources of a
+# unit see each other's includes and names, so other units would be a build that CI has never compiled.
+whole_layers=(-Dwhole_layers=true -Dunit_sources=256)
 
 # Tuned for compile time: -O1 for the library, -O0 for the rest, and no debug information.
 quick_build=("${whole_layers[@]}" -Dprecompiled=true -Doptimization=0 -Doptimize_layers=true -Ddebug=false -Dinvariants=enabled)
