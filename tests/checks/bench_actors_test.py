@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 from xml.etree import ElementTree
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -17,7 +18,7 @@ sys.dont_write_bytecode = True
 
 from suite import actor_report, actors, callgrind, io_loops, markdown, patterns, published  # noqa: E402
 from suite import baselines, bulk, floods, paired, round_trips, series, spread, workers  # noqa: E402
-from suite import ask_timeouts, busy_peers  # noqa: E402
+from suite import ask_timeouts, builds, busy_peers  # noqa: E402
 from suite.rounds import Failed  # noqa: E402
 
 PAGES = ('README.md', 'src/doc/performance.md', 'bench/results.md', 'bench/README.md', 'bench/clusters.md')
@@ -405,6 +406,21 @@ class Suite(unittest.TestCase):
     def test_another_json_file_is_not_published(self):
         self.json.write_text('{}')
         self.assert_refused('not a result of bench/run')
+
+
+class Builds(unittest.TestCase):
+    def options_for(self, declared):
+        with tempfile.TemporaryDirectory() as scratch, unittest.mock.patch('subprocess.run') as run:
+            source = pathlib.Path(scratch)
+            (source / 'meson_options.txt').write_text(declared)
+            builds.configure(source, source / 'build')
+        return set(run.call_args.args[0])
+
+    def test_a_benchmark_has_the_units_of_the_tests_unless_its_release_lacks_the_option(self):
+        script = 'source src/tools/toolchain.sh; echo "${whole_layers[@]}"'
+        units = set(subprocess.check_output(['bash', '-c', script], cwd=baselines.ROOT, text=True).split())
+        self.assertLessEqual(units, self.options_for((baselines.ROOT / 'meson_options.txt').read_text()))
+        self.assertEqual(units - self.options_for(''), {'-Dunit_sources=256'})
 
 
 class Spread(unittest.TestCase):
