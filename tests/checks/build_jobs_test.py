@@ -3,6 +3,7 @@
 """Tests src/tools/build_jobs with the /proc and /sys of other machines, which have 16 cores."""
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -72,6 +73,7 @@ class BuildJobs(unittest.TestCase):
 
     def test_the_affinity_applies_and_the_variables_of_openmp_do_not(self):
         (self.root / 'bin/nproc').unlink()
+        (self.root / 'bin/nproc').symlink_to(shutil.which('nproc', path=os.defpath) or shutil.which('nproc'))
         allowed = os.sched_getaffinity(0)
         self.addCleanup(os.sched_setaffinity, 0, allowed)
         os.sched_setaffinity(0, {min(allowed)})

@@ -31,7 +31,9 @@ import standard_environment
 from not_run import CAUSES
 
 WAITING_SHARDS_PER_CORE = 6
-WAITING_SHARDS_MAX = 24
+# The same on every host, so that the same cases share a process. No more than these run at a time, because the io_uring
+# rings of all shards count against one user's limit of locked memory.
+WAITING_SHARDS = 12
 # Ways to give a command its own network. The second needs no root, and takes the namespace's capabilities away again.
 NAMESPACE_WRAPPERS = (
     ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', '_'],
@@ -250,13 +252,15 @@ def run_programs(programs, timeout, required):
     waiting = [program for program in programs if program[4]]
     others = [program for program in programs if not program[4]]
     wrapper = namespace_wrapper() if waiting else []
-    shards = min(cores * WAITING_SHARDS_PER_CORE if wrapper else cores, WAITING_SHARDS_MAX)
-    phases = [(waiting, shards, wrapper), (others, cores, [])] if wrapper else [(waiting + others, cores, [])]
+    if wrapper:
+        phases = [(waiting, min(cores * WAITING_SHARDS_PER_CORE, WAITING_SHARDS), wrapper), (others, cores, [])]
+    else:
+        phases = [(waiting + others, min(cores, WAITING_SHARDS), [])]
     for chosen, at_once, prefix in phases:
         with concurrent.futures.ThreadPoolExecutor(at_once) as pool:
             started = []
             for name, command, directory, environment, waits in chosen:
-                count, futures = shards if waits else 1, []
+                count, futures = WAITING_SHARDS if waits else 1, []
                 for index in range(count):
                     shard = {'GTEST_TOTAL_SHARDS': str(count), 'GTEST_SHARD_INDEX': str(index)} if count > 1 else {}
                     # What the caller's environment says wins over the build's.

@@ -128,13 +128,13 @@ class Shards(unittest.TestCase):
         [ "$GTEST_SHARD_INDEX" != "${DIES:-}" ] || kill -SEGV $$
         echo "[       OK ] Suite.Case$GTEST_SHARD_INDEX (0 ms)"'''
 
-    def run_build(self, unshare=None, **environment):
+    def run_build(self, unshare=None, cores=2, **environment):
         """Returns the recorded lines, and (index, total, namespace) of each shard."""
         with tempfile.TemporaryDirectory() as directory:
             folder = pathlib.Path(directory)
             tests = [{'name': 'it', 'cmd': ['bash', '-c', self.PROGRAM], 'workdir': directory, 'suite': ['muster:waits']}]
             (folder / 'tests.json').write_text(json.dumps(tests))
-            for name, body in {'meson': f'cat {folder}/tests.json', 'unshare': unshare}.items():
+            for name, body in {'meson': f'cat {folder}/tests.json', 'unshare': unshare, 'nproc': f'echo {cores}'}.items():
                 if body:
                     (folder / name).write_text(f'#!/bin/sh\n{body}\n')
                     (folder / name).chmod(0o755)
@@ -144,8 +144,7 @@ class Shards(unittest.TestCase):
 
     def setUp(self):
         self.WRAPPED = 'shift 5; exec "$@"'  # an unshare that is allowed, and does nothing
-        self.cores = run_tests.usable_cores()
-        self.count = min(6 * self.cores, 24)
+        self.count = run_tests.WAITING_SHARDS
 
     def test_every_shard_runs_once_and_an_empty_one_counts_for_nothing(self):
         lines, shards = self.run_build(self.WRAPPED)
@@ -156,14 +155,15 @@ class Shards(unittest.TestCase):
         lines, _ = self.run_build(self.WRAPPED, DIES='3')
         self.assertEqual(lines, ['failed unit/it: Suite.Case3: died (signal SIGSEGV)', f'passed {self.count - 2}'])
 
-    def test_without_namespaces_a_core_has_one_shard(self):
-        if 1 < self.cores <= 24:
-            lines, shards = self.run_build('exit 1')
-            self.assertEqual((lines, len(shards)), ([f'passed {self.cores - 1}'], self.cores))
+    def test_the_shards_depend_neither_on_the_cores_nor_on_namespaces(self):
+        for unshare in self.WRAPPED, 'exit 1':
+            for cores in 1, 2, 64:
+                lines, shards = self.run_build(unshare, cores)
+                self.assertEqual((lines, len(shards)), ([f'passed {self.count - 1}'], self.count))
 
     def test_no_shard_uses_the_callers_network_where_namespaces_are_allowed(self):
         _, shards = self.run_build()
-        if len(shards) == self.count:
+        if run_tests.namespace_wrapper():
             self.assertNotIn(os.readlink('/proc/self/ns/net'), [namespace for *_, namespace in shards])
 
     def test_a_filter_that_matches_nothing_is_a_failure(self):

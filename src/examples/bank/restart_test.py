@@ -27,7 +27,7 @@ SETTINGS = pathlib.Path(__file__).resolve().parent / 'deploy/bank.toml'
 HOST = '127.0.0.1'
 TIMEOUT = 60
 # Below Linux's ephemeral ports, so that no client takes the port of a node while that restarts.
-UNTRIED_PORTS = random.sample(range(10_000, 30_000), 1000)
+UNTRIED_PORTS = random.sample(range(10_000, 17_000), 1000)
 
 
 def free_port() -> int:

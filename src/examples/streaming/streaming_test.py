@@ -29,7 +29,7 @@ HOST = '127.0.0.1'
 TIMEOUT = 60
 MIB = 1 << 20
 # Below Linux's ephemeral ports, so that no client takes the port of a node while that restarts.
-UNTRIED_PORTS = random.sample(range(10_000, 30_000), 1000)
+UNTRIED_PORTS = random.sample(range(20_000, 25_000), 1000)
 
 
 def free_port() -> int:
