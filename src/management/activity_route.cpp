@@ -11,8 +11,7 @@ namespace {
 
 using ActivityRows = std::vector<boost::json::object>;
 
-/// In a member's report of a queue: 1 if its name has no users' data. Release 0.10.0 does not send it, and
-/// copies it into its replies, whose schema allows only numbers as further fields.
+/// In a member's report of a queue: 1 if its name has no users' data. Release 0.11.0 reads it as a number.
 constexpr std::string_view public_name_field = "publicName";
 
 double figure_of(const boost::json::value* value) {
