@@ -41,14 +41,13 @@ class GuaranteesInCi(unittest.TestCase):
         self.expect(without_stages(' (models|faults|processes|seeds)'), 'model', 'fault', 'process', 'scenario')
 
     def test_a_suite_that_no_stage_selects_is_noticed(self):
-        self.expect(lambda text: text.replace('--only "$ci_plain_suites|', '--only "'), 'also filtered', 'source')
+        self.expect(lambda text: text.replace('if is_plain_run;', 'if true;'), 'also filtered', 'source')
 
-    def test_ci_divides_the_unit_test_programs_and_loses_none(self):
-        plain, sanitized = (programs_of('--ci', '--only', stage) for stage in ('unit', 'sanitizers'))
-        self.assertLessEqual(programs_of('--only', 'unit'), plain | sanitized)
-        self.assertIn('tests/sim/muster-sim-world-tests', plain - sanitized)
-        self.assertIn('tests/node/muster-node-tests', sanitized - plain)
-        self.assertEqual(programs_of('--full', '--only', 'sanitizers'), plain | sanitized)
+    def test_ci_runs_every_unit_test_program_and_the_sanitizers_do_too(self):
+        every = programs_of('--only', 'unit')
+        self.assertLessEqual({'tests/sim/muster-sim-world-tests', 'tests/node/muster-node-tests'}, every)
+        self.assertLessEqual(every, programs_of('--ci'))
+        self.assertLessEqual(every, programs_of('--only', 'sanitizers'))
 
     def test_a_plain_run_leaves_to_ci_exactly_the_programs_that_it_does_not_build(self):
         script = 'source tests/stages/builds.sh; printf %s "$simulation_programs"'

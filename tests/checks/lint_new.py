@@ -31,6 +31,10 @@ TSC = ('tsc --allowJs --checkJs --noEmit --strict --noUnusedLocals --noUnusedPar
        '--allowUnreachableCode false --skipLibCheck --target es2022').split()
 
 
+def has_commit(root, commit):
+    return not findings_of(root, 'git', 'cat-file', '-e', commit)
+
+
 def differing_files(root, commit, *filters):
     """Includes uncommitted files. A scratch index lets git see moves that are not staged."""
     with tempfile.TemporaryDirectory() as scratch:
@@ -48,7 +52,7 @@ def added_files(root, baseline):
 
 
 def without_linted_cpp(root, commit, files):
-    if findings_of(root, 'git', 'cat-file', '-e', commit):
+    if not has_commit(root, commit):
         return files
     changed = set(differing_files(root, commit, '--no-renames'))
     if any(file.name == '.clang-tidy' for file in changed):
@@ -97,6 +101,15 @@ def unbuilt_peers(root, build, files):
     return [file for file in files
             if (file.parent == root / 'bench/peers' and file.suffix == '.cpp' and file not in built)
             or (file.parent == caf and file.suffix in ('.cpp', '.hpp') and not has_caf)]
+
+
+def with_installed_headers(root, build, files, check):
+    """Leaves out the files that need headers which this host lacks, and reports `check` as not run for a peer."""
+    peers = unbuilt_peers(root, build, files)
+    for peer in peers:
+        not_run.report(f'{check} {peer.relative_to(root)}', not_run.Cause.PEER, 'its library is missing')
+    # This test includes what protoc generates, so the stage protobuf compiles and lints it.
+    return [file for file in files if file not in (*peers, root / 'tests/protobuf/protobuf_test.cpp')]
 
 
 def clang_tidy(root, build, unit, flags, files):
@@ -152,18 +165,14 @@ def main():
     for file in files:
         if not file.is_file() or not file.is_relative_to(root):
             parser.error(f'{file} is not a file of the checkout')
-    if not files and findings_of(root, 'git', 'cat-file', '-e', options.baseline):
+    if not files and not has_commit(root, options.baseline):
         not_run.report('lint', not_run.Cause.HISTORY, f'commit {options.baseline} is missing')
         return 0
     if not files:
         files = added_files(root, options.baseline)
         if not options.all:
             files = without_linted_cpp(root, options.linted, files)
-    # It includes what protoc generates, so the stage protobuf lints it.
-    files = [file for file in files if file != root / 'tests/protobuf/protobuf_test.cpp']
-    for peer in unbuilt_peers(root, options.build.resolve(), files):
-        not_run.report(f'clang-tidy {peer.relative_to(root)}', not_run.Cause.PEER, 'its library is missing')
-        files.remove(peer)
+    files = with_installed_headers(root, options.build.resolve(), files, 'clang-tidy')
     failed = 0
     with concurrent.futures.ThreadPoolExecutor(compilers.count()) as pool:
         work = list(start_linters(pool, root, options.build.resolve(), files))

@@ -54,6 +54,22 @@ class Stages(unittest.TestCase):
         self.output('--only', 'build')
         self.assertEqual((self.root / 'compiler').read_text(), f'{self.root}/src/tools/compile g++\n')
 
+    def test_the_number_of_cpus_changes_no_option_of_a_build(self):
+        self.script('bin/meson', '[ "$1" != setup ] || { mkdir "$2"; echo "$*" >>options; }')
+        for cpus in 1, 2, 16, 256:
+            self.script('src/tools/build_jobs', f'echo {cpus}')
+            self.output('--only', 'build')
+        options = (self.root / 'options').read_text().splitlines()
+        self.assertEqual(options, [options[0]] * 4)
+
+    def test_ci_parses_a_build_with_gxx_and_the_default_options(self):
+        self.script('bin/clang++', 'echo 16.0.6')
+        self.script('bin/meson', 'mkdir "$2"; echo "${CXX##* } $*" >"$2.command"')
+        self.stages('counted() { echo "$*"; pass; }')
+        self.assertIn('/includes.py build-plain\n', self.output('--ci', '--only', 'includes'))
+        self.assertRegex((self.root / 'build-plain.command').read_text(),
+                         r"^g\+\+ setup build-plain -Dcpp_args='-fmacro-prefix-map=[^']*'$")
+
     def test_a_failed_build_is_one_failure_and_its_stages_do_not_run(self):
         self.script('bin/ninja', 'false')
         output = self.output('--only', 'build,unit,seeds,readme,processes', status=1)
@@ -76,7 +92,7 @@ class Stages(unittest.TestCase):
         """Replaces stages. `await FILE` waits for another process to create that file."""
         with (self.root / 'tests/stages/portability.sh').open('a') as last:
             last.write('await() { until [ -e "$1" ] || [ $SECONDS -gt 300 ]; do sleep 0.02; done; }\n'
-                       f'stage_unit() {{ pass; }}; stage_fuzz() {{ pass; }}; stage_lint() {{ pass; }}\n{text}\n')
+                       f'stage_unit() {{ pass; }}; stage_stores() {{ pass; }}; stage_lint() {{ pass; }}\n{text}\n')
 
     def need_idle_priority(self):
         probe = [sys.executable, TESTS / 'stages/idle_jobs.py', '0', self.root, 'probe', 'true']
@@ -89,11 +105,11 @@ class Stages(unittest.TestCase):
         self.need_idle_priority()
         self.script('src/tools/setup', ': >installed')
         self.stages("""
-            ahead_fuzz() { pass; fail early why; exit 1; }
+            ahead_stores() { pass; fail early why; exit 1; }
             ahead_lint() { cat installed && cat /proc/self/stat >stat; cat /proc/self/autogroup >group; : >worked; }
             stage_unit() { await worked; pass; }""")
-        output = self.output('--only', 'setup,unit,fuzz,lint')
-        self.assertRegex(output, r'  unit +\d+ s .*\n  fuzz +\d+ s .*\n  lint +\d+ s .*\n  total .*\n'
+        output = self.output('--only', 'setup,unit,stores,lint')
+        self.assertRegex(output, r'  unit +\d+ s .*\n  stores +\d+ s .*\n  lint +\d+ s .*\n  total .*\n'
                                  r'4 passed, 0 failed\n$')
         self.assertEqual(int((self.root / 'stat').read_text().split()[40]), os.SCHED_IDLE)
         self.assertRegex((self.root / 'group').read_text(), r'^$|nice 19')
@@ -106,20 +122,20 @@ class Stages(unittest.TestCase):
             compute() { python3 -c 'while __import__("time").process_time() < 2: pass'; }
             ahead_lint() { compute; }
             stage_unit() { until [ -e "$logs/ahead/lint.cpu" ]; do sleep 1; done; pass; } # await would use CPU time
-            stage_fuzz() { compute; pass; }""")
-        cpu = dict(re.findall(r'(?m)^  (\w+) +\d+ s +(\d+) CPU-s$', self.output('--only', 'unit,fuzz,lint')))
+            stage_stores() { compute; pass; }""")
+        cpu = dict(re.findall(r'(?m)^  (\w+) +\d+ s +(\d+) CPU-s$', self.output('--only', 'unit,stores,lint')))
         self.assertLess(int(cpu['unit']), 2)
-        self.assertGreaterEqual(min(int(cpu['fuzz']), int(cpu['lint'])), 2)
+        self.assertGreaterEqual(min(int(cpu['stores']), int(cpu['lint'])), 2)
 
     def test_a_stage_stops_its_work_ahead_and_waits_for_all_its_processes(self):
         self.need_idle_priority()
         self.stages("""
-            ahead_fuzz() { (trap 'sleep 0.5; : >cleaned; exit' TERM; : >begun; await never) & wait; }
+            ahead_stores() { (trap 'sleep 0.5; : >cleaned; exit' TERM; : >begun; await never) & wait; }
             ahead_lint() { : >next; }
             stage_unit() { await begun; jobs=1 wait_for_core; wait; [ ! -e next ] && pass; }
-            stage_fuzz() { [ -e cleaned ] && await next && pass; }""")
-        output = self.output('--only', 'unit,fuzz,lint')
-        self.assertIn('== fuzz\n  the work ahead stopped', output)
+            stage_stores() { [ -e cleaned ] && await next && pass; }""")
+        output = self.output('--only', 'unit,stores,lint')
+        self.assertIn('== stores\n  the work ahead stopped', output)
         self.assertIn('\n3 passed, 0 failed', output)
 
     def test_work_ahead_ends_with_a_killed_run(self):
@@ -132,7 +148,7 @@ class Stages(unittest.TestCase):
     def test_stages_run_when_no_work_ahead_is_possible(self):
         (self.root / 'tests/stages/idle_jobs.py').unlink()
         self.stages('')
-        self.assertIn('\n3 passed, 0 failed', self.output('--only', 'unit,fuzz,lint'))
+        self.assertIn('\n3 passed, 0 failed', self.output('--only', 'unit,stores,lint'))
 
     def test_work_ahead_gets_only_the_spare_compilers(self):
         self.need_idle_priority()

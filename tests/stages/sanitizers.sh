@@ -7,7 +7,6 @@ stage_sanitizers() {
     need asan || return
     # What is left out tests a web page, the compiler's messages and a Python script. A sanitized build has no models.
     local skipped="timeline-browser|.*-refused.*|faults-checker|$model_suites"
-    if divides_suites; then skipped+="|$ci_plain_suites"; fi
     suites asan build-asan --skip "$skipped" --layers "$layers"
     [ -n "$layers" ] || counted asan/postgres tests/store/postgres.py "$root/build-asan/tests/store/muster-postgres-tests"
 }
@@ -29,7 +28,7 @@ stage_worlds() {
 
 # ThreadSanitizer of older compilers cannot map its memory where the kernel randomises addresses by more bits than they knew;
 # without randomisation (setarch -R) it can. Prints the compiler and the wrapper that work here. g++ comes first, because
-# the stage includes needs this build.
+# no other stage of CI runs the library as g++ compiles it.
 pick_tsan() {
     local dir=$logs/tsan-probe cxx wrapper
     mkdir -p "$dir"
@@ -57,16 +56,16 @@ PROBE
     return 1
 }
 
-# Sets tsan_cxx and tsan_wrapper. Where ThreadSanitizer cannot run, it fails and chooses g++, whose build other stages still use.
+# Sets tsan_cxx and tsan_wrapper. Fails where ThreadSanitizer cannot run.
 choose_tsan() {
     local picked
-    tsan_cxx=$gxx tsan_wrapper=''
+    tsan_cxx=$gxx
     picked=$(pick_tsan) || return
     [ "${picked%%|*}" = g++ ] || tsan_cxx=$clangxx
     tsan_wrapper=${picked#*|}
 }
 
-ahead_threads() { choose_tsan; make_tsan; }
+ahead_threads() { choose_tsan && make_tsan; }
 stage_threads() {
     if ! choose_tsan; then
         not_run threads tsan "ThreadSanitizer cannot map its memory here"

@@ -38,13 +38,18 @@ stage_checks() {
     wait
 }
 
-# The default build has precompiled headers, which hide missing includes. The build of the stage threads has none.
+sources_alone=("$checks/sources_alone.py" "$root" build-alone)
+if [ "$tier" = full ]; then sources_alone+=(--all); fi
+
+# ccache keeps the results of the work ahead.
+ahead_includes() {
+    make_plain && "$checks/includes.py" build-plain
+    make_alone && "${sources_alone[@]}"
+}
 stage_includes() {
-    choose_tsan
-    need tsan || return
-    local folders=()
-    [ "$tier" != ci ] || folders=(src/config src/management src/platform src/store) # what a service links besides libmuster
-    counted includes "$checks/includes.py" "$root" build-tsan "${folders[@]}"
+    counted includes-self-test "$checks/includes_test.py"
+    need plain && counted includes "$checks/includes.py" build-plain
+    need alone && counted sources-alone "${sources_alone[@]}"
 }
 
 stage_declarations() {

@@ -9,12 +9,8 @@ long_suites='.*-refused.*|threads'
 # The long simulations. builds.sh names their programs.
 simulation_suites='sim-world-.*|sim-failures|sim-actors|outages'
 
-# CI runs these suites in the stage unit, and leaves all others to the stage sanitizers.
-# The simulations take too long under ASan, and faults-checker is a Python script.
-ci_plain_suites="$simulation_suites|faults-checker"
-# These run in both stages, because they count copies and memory only without a sanitizer.
-ci_repeated_suites='large-payloads|tls'
-divides_suites() { [ "$tier" = ci ] && [ -z "$layers" ]; }
+# Options for a run of many seeds. By itself muster-sim starts a job for each core of the host, whatever a container's quota.
+sweep=(--jobs "$jobs" --out "$logs")
 
 stage_unit() {
     local skipped=timeline-browser
@@ -23,10 +19,6 @@ stage_unit() {
         return
     fi
     need default || return
-    if divides_suites; then
-        suites unit build-test --only "$ci_plain_suites|$ci_repeated_suites"
-        return
-    fi
     [ -n "$layers" ] || skipped+="|$model_suites|$long_suites"
     if is_plain_run; then skipped+="|$simulation_suites"; fi
     suites unit build-test --skip "$skipped" --layers "$layers"
@@ -63,7 +55,7 @@ stage_io-loops() {
     counted io-loops/guarantees "$checks/io_loops_run.py" cited "$had_loops"
     for scenario in shards-on-workers shard-moves actors topics; do
         counted "io-loops/$scenario-seeds" build-test/src/tools/muster-sim --scenario "$scenario" --io-loops 3 --seeds 29..38 \
-            --shrink 0 --out "$logs"
+            --shrink 0 "${sweep[@]}"
     done
 }
 
@@ -76,22 +68,22 @@ stage_browser() {
 
 stage_seeds() {
     need default || return
-    counted seeds build-test/src/tools/muster-sim --seeds 1..16 --shrink 0 --out "$logs"
+    counted seeds build-test/src/tools/muster-sim --seeds 1..16 --shrink 0 "${sweep[@]}"
     if ! is_plain_run; then
-        counted combined-seeds build-test/src/tools/muster-sim --scenario combined --nodes 30 --seeds 1..60 --shrink 0 --out "$logs"
+        counted combined-seeds build-test/src/tools/muster-sim --scenario combined --nodes 30 --seeds 1..60 --shrink 0 "${sweep[@]}"
         counted shortage-seeds build-test/src/tools/muster-sim --scenario combined:starved-cluster,starved-nodes --nodes 12 --seeds 1..12 \
-            --shrink 0 --out "$logs"
-        counted flush-seeds build-test/src/tools/muster-sim --scenario combined:leave-over-narrow-link --seeds 2..3 --shrink 0 --out "$logs"
-        counted survival-seeds build-test/src/tools/muster-sim --scenario survival --nodes 30 --seeds 1..24 --shrink 0 --out "$logs"
+            --shrink 0 "${sweep[@]}"
+        counted flush-seeds build-test/src/tools/muster-sim --scenario combined:leave-over-narrow-link --seeds 2..3 --shrink 0 "${sweep[@]}"
+        counted survival-seeds build-test/src/tools/muster-sim --scenario survival --nodes 30 --seeds 1..24 --shrink 0 "${sweep[@]}"
     fi
-    counted load-seeds build-test/src/tools/muster-sim --scenario saturated-links --nodes 3 --seeds 1..12 --shrink 0 --out "$logs"
-    counted shard-seeds build-test/src/tools/muster-sim --scenario shards --seeds 1..24 --shrink 0 --out "$logs"
-    counted move-seeds build-test/src/tools/muster-sim --scenario shard-moves --seeds 1..24 --shrink 0 --out "$logs"
-    counted failover-seeds build-test/src/tools/muster-sim --scenario rolling-failover --seeds 1..24 --shrink 0 --out "$logs"
-    counted metadata-seeds build-test/src/tools/muster-sim --scenario metadata --nodes 20 --seeds 1..8 --shrink 0 --out "$logs"
-    counted topic-seeds build-test/src/tools/muster-sim --scenario topics --nodes 8 --seeds 1..6 --shrink 0 --out "$logs"
-    counted actor-seeds build-test/src/tools/muster-sim --scenario actors --seeds 1..24 --shrink 0 --out "$logs"
-    counted fleet-seeds build-test/src/tools/muster-sim --scenario fleet --nodes 24 --seeds 1..6 --shrink 0 --out "$logs"
+    counted load-seeds build-test/src/tools/muster-sim --scenario saturated-links --nodes 3 --seeds 1..12 --shrink 0 "${sweep[@]}"
+    counted shard-seeds build-test/src/tools/muster-sim --scenario shards --seeds 1..24 --shrink 0 "${sweep[@]}"
+    counted move-seeds build-test/src/tools/muster-sim --scenario shard-moves --seeds 1..24 --shrink 0 "${sweep[@]}"
+    counted failover-seeds build-test/src/tools/muster-sim --scenario rolling-failover --seeds 1..24 --shrink 0 "${sweep[@]}"
+    counted metadata-seeds build-test/src/tools/muster-sim --scenario metadata --nodes 20 --seeds 1..8 --shrink 0 "${sweep[@]}"
+    counted topic-seeds build-test/src/tools/muster-sim --scenario topics --nodes 8 --seeds 1..6 --shrink 0 "${sweep[@]}"
+    counted actor-seeds build-test/src/tools/muster-sim --scenario actors --seeds 1..24 --shrink 0 "${sweep[@]}"
+    counted fleet-seeds build-test/src/tools/muster-sim --scenario fleet --nodes 24 --seeds 1..6 --shrink 0 "${sweep[@]}"
 }
 
 stage_release() {
@@ -117,19 +109,19 @@ stage_bench() {
 stage_simulation() {
     need release || return
     local sim=build-release/src/tools/muster-sim name seeds=1..5
-    counted sim-seeds "$sim" --seeds 1..160 --shrink 60 --out "$logs"
-    counted sim-combined-seeds "$sim" --scenario combined --nodes 30 --seeds 1..1000 --shrink 60 --out "$logs"
-    counted sim-shortage-seeds "$sim" --scenario combined:starved-cluster,starved-nodes --nodes 12 --seeds 1..60 --shrink 60 --out "$logs"
-    counted sim-survival-seeds "$sim" --scenario survival --nodes 30 --seeds 1..2000 --shrink 60 --out "$logs"
-    counted sim-flapping-seeds "$sim" --scenario flapping-minority --nodes 30 --seeds 1..300 --shrink 60 --out "$logs"
-    counted sim-shard-seeds "$sim" --scenario shards --seeds 1..3000 --shrink 60 --out "$logs"
-    counted sim-move-seeds "$sim" --scenario shard-moves --seeds 1..3000 --shrink 60 --out "$logs"
-    counted sim-failover-seeds "$sim" --scenario rolling-failover --seeds 1..3000 --shrink 60 --out "$logs"
-    counted sim-actor-seeds "$sim" --scenario actors --seeds 1..3000 --shrink 60 --out "$logs"
-    counted sim-fleet-seeds "$sim" --scenario fleet --nodes 40 --seeds 1..20 --shrink 0 --out "$logs"
-    counted sim-topic-seeds "$sim" --scenario topics --nodes 8 --seeds 1..100 --shrink 60 --out "$logs"
-    counted sim-metadata-seeds "$sim" --scenario metadata --nodes 30 --seeds 1..200 --shrink 60 --out "$logs"
-    counted sim-worker-seeds "$sim" --scenario shards-on-workers --seeds 1..300 --shrink 60 --out "$logs"
+    counted sim-seeds "$sim" --seeds 1..160 --shrink 60 "${sweep[@]}"
+    counted sim-combined-seeds "$sim" --scenario combined --nodes 30 --seeds 1..1000 --shrink 60 "${sweep[@]}"
+    counted sim-shortage-seeds "$sim" --scenario combined:starved-cluster,starved-nodes --nodes 12 --seeds 1..60 --shrink 60 "${sweep[@]}"
+    counted sim-survival-seeds "$sim" --scenario survival --nodes 30 --seeds 1..2000 --shrink 60 "${sweep[@]}"
+    counted sim-flapping-seeds "$sim" --scenario flapping-minority --nodes 30 --seeds 1..300 --shrink 60 "${sweep[@]}"
+    counted sim-shard-seeds "$sim" --scenario shards --seeds 1..3000 --shrink 60 "${sweep[@]}"
+    counted sim-move-seeds "$sim" --scenario shard-moves --seeds 1..3000 --shrink 60 "${sweep[@]}"
+    counted sim-failover-seeds "$sim" --scenario rolling-failover --seeds 1..3000 --shrink 60 "${sweep[@]}"
+    counted sim-actor-seeds "$sim" --scenario actors --seeds 1..3000 --shrink 60 "${sweep[@]}"
+    counted sim-fleet-seeds "$sim" --scenario fleet --nodes 40 --seeds 1..20 --shrink 0 "${sweep[@]}"
+    counted sim-topic-seeds "$sim" --scenario topics --nodes 8 --seeds 1..100 --shrink 60 "${sweep[@]}"
+    counted sim-metadata-seeds "$sim" --scenario metadata --nodes 30 --seeds 1..200 --shrink 60 "${sweep[@]}"
+    counted sim-worker-seeds "$sim" --scenario shards-on-workers --seeds 1..300 --shrink 60 "${sweep[@]}"
     for name in $("$sim" --list); do
         counted "sim-$name" "$sim" --scenario "$name" --shrink 0
     done
