@@ -3,6 +3,7 @@
 
 #include "net/send_budget.hpp"
 #include <cstring>
+#include <muster/wire/payload.hpp>
 
 namespace muster::detail {
 namespace {
