@@ -8,6 +8,7 @@
 #include <muster/sim/random.hpp>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace activation_test::model {
