@@ -59,8 +59,10 @@ class GuaranteesInCi(unittest.TestCase):
         self.assertLessEqual(unbuilt, programs_of('--ci', '--only', 'unit'))
 
     def test_only_a_plain_run_leaves_out_the_long_seeds_the_checks_and_the_releases(self):
-        moved = {'combined', 'survival', 'tests/checks/citations.py', 'tests/compat/run'}
-        for arguments, expected in ([], set()), (['--ci'], moved), (['--only', 'checks,seeds,compat'], moved):
+        moved = {'combined', 'survival', 'tests/checks/citations.py', 'tests/compat/run',
+                 'tests/checks/includes.py'}
+        stages = 'checks,seeds,compat,includes'
+        for arguments, expected in ([], set()), (['--ci'], moved), (['--only', stages], moved):
             words = {word for command in check.recorded_commands(*arguments) for word in command}
             self.assertEqual(words & moved, expected)
 

@@ -68,6 +68,7 @@ class Includes(unittest.TestCase):
         self.shell('meson setup build')
         command = 'sources_alone.py . build --since HEAD'
         self.expect(command, 0)
+        self.expect(f'{command} --always .', 2, ['last.cpp'])
         self.write({'first.cpp': PROJECT['first.cpp'] + 'int added;\n', 'last.cpp': 'Report renamed;\n'})
         self.expect(command, 1, ['last.cpp'])
         self.write({'last.cpp': WITH_INCLUDE})

@@ -21,6 +21,8 @@ def main():
     parser.add_argument('build', type=pathlib.Path, help='a configured build directory without unity units')
     parser.add_argument('--since', default=lint_new.LAST_LINTED, metavar='COMMIT')
     parser.add_argument('--all', action='store_true', help='also the sources that have not changed')
+    parser.add_argument('--always', action='append', default=[], metavar='FOLDER',
+                        help='also the unchanged sources of this folder, without its subfolders')
     options = parser.parse_args()
     root, build = options.root.resolve(), options.build.resolve()
 
@@ -31,7 +33,8 @@ def main():
     else:
         not_run.report('sources-alone', not_run.Cause.HISTORY, f'commit {options.since} is missing')
         return 0
-    sources = lint_new.with_installed_headers(root, build, [file for file in files if file.suffix == '.cpp'], 'parse')
+    files += [file for folder in options.always for file in (root / folder).iterdir()]
+    sources = lint_new.with_installed_headers(root, build, {file for file in files if file.suffix == '.cpp'}, 'parse')
 
     targets = json.loads((build / 'meson-info/intro-targets.json').read_text('utf-8'))
     compiler = next(part['compiler'] for target in targets for part in target['target_sources']

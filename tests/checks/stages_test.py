@@ -70,6 +70,19 @@ class Stages(unittest.TestCase):
         self.assertRegex((self.root / 'build-plain.command').read_text(),
                          r"^g\+\+ setup build-plain -Dcpp_args='-fmacro-prefix-map=[^']*'$")
 
+    def test_the_plain_build_is_configured_anew_in_each_run(self):
+        self.script('bin/meson', 'mkdir "$2"; : >"$2/build.ninja"; echo "$2" >>configured')
+        self.stages('counted() { pass; }')
+        for _ in range(2):
+            self.output('--only', 'includes')
+        self.assertEqual((self.root / 'configured').read_text().split(), ['build-plain', 'build-alone', 'build-plain'])
+
+    def test_ci_parses_the_changed_sources_alone_and_a_full_run_all(self):
+        self.stages('counted() { echo "$*"; pass; }')
+        for tier in '--ci', '--full':
+            [options] = re.findall(r'sources_alone.py \S+ build-alone(.*)', self.output(tier, '--only', 'includes'))
+            self.assertEqual('--all' in options.split(), tier == '--full')
+
     def test_a_failed_build_is_one_failure_and_its_stages_do_not_run(self):
         self.script('bin/ninja', 'false')
         output = self.output('--only', 'build,unit,seeds,readme,processes', status=1)

@@ -27,6 +27,7 @@ SETTINGS = pathlib.Path(__file__).resolve().parent / 'deploy/bank.toml'
 HOST = '127.0.0.1'
 TIMEOUT = 60
 # Below Linux's ephemeral ports, so that no client takes the port of a node while that restarts.
+# The tests of the examples run side by side, so each has its own range.
 UNTRIED_PORTS = random.sample(range(10_000, 17_000), 1000)
 
 

@@ -29,6 +29,7 @@ HOST = '127.0.0.1'
 TIMEOUT = 60
 MIB = 1 << 20
 # Below Linux's ephemeral ports, so that no client takes the port of a node while that restarts.
+# The tests of the examples run side by side, so each has its own range.
 UNTRIED_PORTS = random.sample(range(20_000, 25_000), 1000)
 
 
