@@ -74,6 +74,10 @@ class Includes(unittest.TestCase):
         self.write({'last.cpp': WITH_INCLUDE})
         self.expect(command, 2)
 
+    def test_a_source_of_a_unity_unit_is_parsed_alone_with_the_flags_of_its_unit(self):
+        self.shell('meson setup build -Dunity=on -Dunity_size=4')
+        self.expect('sources_alone.py . build --all', 2, ['last.cpp'])
+
     def test_a_new_source_outside_the_build_must_compile_alone(self):
         self.shell('meson setup build')
         self.write({'example.cpp': 'Report example;\n'})

@@ -77,8 +77,10 @@ def cpp_units(root, build, files):
     known = {}
     for entry in json.loads((build / 'compile_commands.json').read_text('utf-8')):
         source = pathlib.Path(entry['directory'], entry['file']).resolve()
-        names = re.findall(r'(?m)^#include "([^/"]+)"', source.read_text('utf-8')) if source.is_file() else []
-        for key in (source, source.parent, *(source.parent / name for name in names)):
+        text = source.read_text('utf-8') if source.is_file() else ''
+        # Some programs always have unity units, which include their sources by absolute paths.
+        names = re.findall(r'(?m)^#include "([^/"]+)"', text) + re.findall(r'(?m)^#include<(/.+)>', text)
+        for key in (source, source.parent, *((source.parent / name).resolve() for name in names)):
             known.setdefault(key, lint.flags_of(entry['command']))
     default = ('-std=c++20', f'-I{root}/include', f'-I{root}/src')
     groups = {}

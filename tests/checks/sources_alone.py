@@ -18,7 +18,7 @@ import syntax_check
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('root', type=pathlib.Path)
-    parser.add_argument('build', type=pathlib.Path, help='a configured build directory without unity units')
+    parser.add_argument('build', type=pathlib.Path, help='a configured build directory without precompiled headers')
     parser.add_argument('--since', default=lint_new.LAST_LINTED, metavar='COMMIT')
     parser.add_argument('--all', action='store_true', help='also the sources that have not changed')
     parser.add_argument('--always', action='append', default=[], metavar='FOLDER',

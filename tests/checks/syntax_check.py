@@ -5,11 +5,14 @@ import subprocess
 
 import compilers
 
+COLOUR_FLAGS = '-fdiagnostics-color=always', '-fcolor-diagnostics'
+
 
 def run(build, commands):
     """`commands` maps a name to a compiler command that runs in `build`. Returns the exit status of the check."""
     def parse(command):
-        return subprocess.run([*command, '-fsyntax-only', '-fdiagnostics-color=never'], cwd=build, text=True,
+        words = [word for word in command if word not in COLOUR_FLAGS]
+        return subprocess.run([*words, '-fsyntax-only'], cwd=build, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
     failed = 0
