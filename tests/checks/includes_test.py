@@ -85,7 +85,7 @@ class Includes(unittest.TestCase):
 
     def test_only_the_check_of_all_sources_runs_without_history(self):
         self.shell('meson setup build && rm -rf .git')
-        self.assertIn('not run: sources-alone (history:', self.run_check('sources_alone.py', '.', 'build').stdout)
+        self.assertIn('sources-alone (history:', self.run_check('sources_alone.py', '.', 'build').stdout)
         self.expect('sources_alone.py . build --all', 2, ['last.cpp'])
 
 

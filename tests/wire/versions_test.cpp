@@ -103,10 +103,9 @@ void expect_read_and_written(const boost::json::array& recorded, std::size_t cou
     }
 }
 
-constexpr std::array released_recordings{std::pair{"frames_3718619b.json", with_0_8_0},
-                                         std::pair{"frames_ad02fc0d.json", with_0_9_0},
-                                         std::pair{"frames_ad02fc0d.json", with_0_10_0},
-                                         std::pair{"frames_ad02fc0d.json", with_0_11_0}};
+constexpr std::array released_recordings{
+    std::pair{"frames_3718619b.json", with_0_8_0}, std::pair{"frames_ad02fc0d.json", with_0_9_0},
+    std::pair{"frames_ad02fc0d.json", with_0_10_0}, std::pair{"frames_ad02fc0d.json", with_0_11_0}};
 
 TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
     for (const auto& [file, agreement] : released_recordings) {
