@@ -63,4 +63,5 @@ foreach half : ['0', '1']
   test('sim-world-' + half, sim_world_tests, protocol: 'gtest', timeout: 900, priority: 20,
     env: ['GTEST_TOTAL_SHARDS=2', 'GTEST_SHARD_INDEX=' + half])
 endforeach
+subdir('histories')
 subdir('timeline_browser')

@@ -86,6 +86,11 @@ stage_seeds() {
     counted fleet-seeds build-test/src/tools/muster-sim --scenario fleet --nodes 24 --seeds 1..6 --shrink 0 "${sweep[@]}"
 }
 
+stage_histories() {
+    need default || return
+    counted histories build-test/tests/sim/histories/muster-histories --enumerate --jobs "$jobs"
+}
+
 stage_release() {
     need release || return
     suites release build-release

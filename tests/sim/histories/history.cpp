@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "history.hpp"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <stdexcept>
+
+namespace muster::histories {
+namespace {
+
+constexpr std::array<std::string_view, 7> kind_names{"leave", "crash", "off",   "start",
+                                                     "pause", "cut",   "reject"};
+constexpr std::size_t machines_max = 1000;
+
+[[noreturn]] void refuse(std::string_view text, std::string_view expected) {
+    throw std::invalid_argument{'"' + std::string{text} + "\" is not " + std::string{expected}};
+}
+
+std::vector<std::string_view> split_at(char separator, std::string_view text) {
+    std::vector<std::string_view> parts;
+    for (std::size_t begin = 0; begin <= text.size();) {
+        const std::size_t end = std::min(text.find(separator, begin), text.size());
+        parts.push_back(text.substr(begin, end - begin));
+        begin = end + 1;
+    }
+    return parts;
+}
+
+Millis parse_seconds(std::string_view text) {
+    double seconds = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seconds);
+    const bool is_in_range = seconds >= 0 && seconds <= 86'400;
+    if (error != std::errc{} || end != text.data() + text.size() || !is_in_range)
+        refuse(text, "a time of 0 to 86400 seconds");
+    return std::chrono::round<Millis>(std::chrono::duration<double>{seconds});
+}
+
+Machines parse_machines(std::string_view text) {
+    Machines machines;
+    for (const std::string_view range : split_at(',', text)) {
+        const auto bounds = split_at('-', range);
+        const std::size_t first = parse_count(bounds.front());
+        const std::size_t last = parse_count(bounds.back());
+        if (bounds.size() > 2 || first > last || last >= machines_max)
+            refuse(range, "a machine or a range of machines below " + std::to_string(machines_max));
+        for (std::size_t machine = first; machine <= last; ++machine) machines.push_back(machine);
+    }
+    return machines;
+}
+
+Event parse_event(std::string_view text) {
+    const auto fields = split_at(':', text);
+    if (fields.size() != 3 && fields.size() != 4) refuse(text, "of the form AT:KIND:MACHINES[:SECONDS]");
+    const auto* const name = std::ranges::find(kind_names, fields[1]);
+    if (name == kind_names.end()) refuse(fields[1], "leave, crash, off, start, pause, cut or reject");
+
+    Event event{parse_seconds(fields[0]), static_cast<Kind>(name - kind_names.begin()),
+                parse_machines(fields[2])};
+    if (fields.size() == 4) event.length = parse_seconds(fields[3]);
+    return event;
+}
+
+void parse_setting(std::string_view name, std::string_view value, ClusterSetup& setup) {
+    if (name == "MEMBERS")
+        setup.members = parse_machines(value);
+    else if (name == "LEASE")
+        setup.has_shards = parse_count(value) != 0;
+    else if (name == "FAILOVER_MS")
+        setup.failover_after = Millis{parse_count(value)};
+    else if (name == "SEED")
+        setup.seed = parse_count(value);
+    else
+        refuse(name, "MEMBERS, LEASE, FAILOVER_MS or SEED");
+}
+
+std::string list_of(const Machines& machines) {
+    std::string text;
+    for (const std::size_t machine : machines) text += (text.empty() ? "" : ",") + std::to_string(machine);
+    return text;
+}
+
+} // namespace
+
+std::uint64_t parse_count(std::string_view text) {
+    std::uint64_t count = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
+    if (error != std::errc{} || end != text.data() + text.size()) refuse(text, "a whole number");
+    return count;
+}
+
+History parse_history(std::string_view text) {
+    History history;
+    for (const std::string_view word : split_at(' ', text)) {
+        if (const auto sides = split_at('=', word); sides.size() == 2)
+            parse_setting(sides[0], sides[1], history.setup);
+        else if (!word.empty())
+            history.events.push_back(parse_event(word));
+    }
+    std::ranges::stable_sort(history.events, {}, &Event::at);
+
+    const auto cover = [&history](const Machines& named) {
+        history.setup.machines = std::max(history.setup.machines, std::ranges::max(named) + 1);
+    };
+    cover(history.setup.members);
+    for (const Event& event : history.events) cover(event.machines);
+    return history;
+}
+
+std::string to_text(Millis time) {
+    std::array<char, 32> digits{};
+    const double seconds = std::chrono::duration<double>{time}.count();
+    return {
+        digits.data(),
+        std::to_chars(digits.data(), digits.data() + digits.size(), seconds, std::chars_format::fixed).ptr};
+}
+
+std::string to_text(const Event& event) {
+    const std::string kind{kind_names.at(static_cast<std::size_t>(event.kind))};
+    return to_text(event.at) + ':' + kind + ':' + list_of(event.machines) +
+           (event.length ? ':' + to_text(*event.length) : "");
+}
+
+std::string to_text(const History& history) {
+    const ClusterSetup& setup = history.setup;
+    std::string text = "MEMBERS=" + list_of(setup.members);
+    if (!setup.has_shards) text += " LEASE=0";
+    if (setup.failover_after) text += " FAILOVER_MS=" + std::to_string(setup.failover_after->count());
+    if (setup.seed != 1) text += " SEED=" + std::to_string(setup.seed);
+    for (const Event& event : history.events) text += ' ' + to_text(event);
+    return text;
+}
+
+} // namespace muster::histories

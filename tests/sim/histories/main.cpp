@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+// muster-histories plays one history with its log, or the enumeration (test-suite.md, Short histories).
+#include "batch.hpp"
+#include "enumeration.hpp"
+#include "player.hpp"
+#include <algorithm>
+#include <array>
+#include <bitset>
+#include <cerrno>
+#include <iostream>
+#include <memory>
+#include <stdexcept>
+#include <sys/mman.h>
+#include <system_error>
+
+namespace muster::histories {
+namespace {
+
+constexpr std::string_view usage = R"(Usage: muster-histories [--debug] [SETTING].. EVENT..
+       muster-histories --enumerate [OPTION].. [SEED=N] [FAILOVER_MS=N]
+
+  EVENT       AT:KIND:MACHINES[:SECONDS], such as 1.5:cut:0,2:13
+  KIND        leave, crash, off, start, pause, cut or reject
+  SETTING     MEMBERS=0-2, LEASE=0 (no shards), FAILOVER_MS=N or SEED=N
+  --debug     include debug records in the log
+  --every N   play one history in N
+  --events N  play only histories of up to N events
+  --jobs N    play N histories at a time
+  --verbose   also print the histories that pass
+  --list      print the histories, and play none
+)";
+
+struct Arguments {
+    History history;
+    EnumerationOptions enumeration;
+    std::size_t jobs = 1;
+    LogLevel log_level = LogLevel::Info;
+    bool enumerates = false;
+    bool is_verbose = false;
+    bool only_lists = false;
+};
+
+Arguments parse_arguments(const std::vector<std::string>& words) {
+    Arguments arguments;
+    std::string history;
+    for (std::size_t i = 0; i < words.size(); ++i) {
+        const std::string& word = words[i];
+        const auto take_count = [&] {
+            const std::size_t count = ++i < words.size() ? parse_count(words[i]) : 0;
+            if (count == 0) throw std::invalid_argument{word + " needs a number above 0"};
+            return count;
+        };
+        if (word == "--enumerate")
+            arguments.enumerates = true;
+        else if (word == "--every")
+            arguments.enumeration.every = take_count();
+        else if (word == "--events")
+            arguments.enumeration.events_max = take_count();
+        else if (word == "--jobs")
+            arguments.jobs = take_count();
+        else if (word == "--verbose")
+            arguments.is_verbose = true;
+        else if (word == "--list")
+            arguments.only_lists = true;
+        else if (word == "--debug")
+            arguments.log_level = LogLevel::Debug;
+        else
+            history += word + ' ';
+    }
+    arguments.history = parse_history(history);
+    if (arguments.enumerates != arguments.history.events.empty())
+        throw std::invalid_argument{"give either events or --enumerate"};
+    arguments.enumeration.seed = arguments.history.setup.seed;
+    arguments.enumeration.failover_after = arguments.history.setup.failover_after;
+    return arguments;
+}
+
+bool passes(const Outcome& outcome) { return outcome.has_recovered() && outcome.had_single_owners(); }
+
+struct Finding {
+    std::string_view name;
+    bool (*applies)(const Outcome&);
+};
+constexpr std::array findings{
+    Finding{"split", [](const Outcome& outcome) { return outcome.stays_split; }},
+    Finding{"stays-down", [](const Outcome& outcome) { return outcome.stays_down; }},
+    Finding{"unwritable", [](const Outcome& outcome) { return outcome.has_unwritable_key; }},
+    Finding{"lost-write", [](const Outcome& outcome) { return outcome.has_lost_write; }},
+    Finding{"second-owner", [](const Outcome& outcome) { return outcome.second_owner_for > Millis{}; }},
+    Finding{"stale-owner", [](const Outcome& outcome) { return outcome.had_stale_owner; }},
+    // These are counted, but fail no history.
+    Finding{"revived", [](const Outcome& outcome) { return outcome.had_revival; }},
+    Finding{"no-member", [](const Outcome& outcome) { return outcome.had_no_member; }},
+};
+
+/// The outcome is a shell comment, so the whole line replays the history.
+void print_outcome(const History& history, const Outcome& outcome) {
+    std::string line = to_text(history) + (passes(outcome) ? " # ok" : " # FAILED");
+    for (const Finding& finding : findings)
+        if (finding.applies(outcome)) line += ' ' + std::string{finding.name};
+    if (outcome.second_owner_for > Millis{})
+        line += ", two owners for " + to_text(outcome.second_owner_for) + " s";
+    if (outcome.serves_after) line += ", serves after " + to_text(*outcome.serves_after) + " s";
+    std::cout << line + '\n' << std::flush;
+}
+
+/// What the process of a history leaves in shared memory.
+struct Score {
+    bool is_reported = false;
+    bool has_passed = false;
+    std::bitset<findings.size()> found{};
+};
+
+/// The memory stays mapped until the program ends.
+std::span<Score> map_scores(std::size_t count) {
+    void* const memory = ::mmap(nullptr, (count + 1) * sizeof(Score), PROT_READ | PROT_WRITE,
+                                MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (memory == MAP_FAILED) throw std::system_error{errno, std::generic_category(), "mmap"};
+    const std::span scores{static_cast<Score*>(memory), count};
+    std::uninitialized_value_construct(scores.begin(), scores.end());
+    return scores;
+}
+
+bool summarize(std::span<const History> histories, std::span<const Score> scores) {
+    std::size_t passed = 0;
+    for (std::size_t i = 0; i < histories.size(); ++i) {
+        if (!scores[i].is_reported) std::cout << to_text(histories[i]) << " # FAILED aborted\n";
+        if (scores[i].has_passed) ++passed;
+    }
+    for (std::size_t kind = 0; kind < findings.size(); ++kind)
+        std::cout << findings[kind].name << ": "
+                  << std::ranges::count_if(scores, [kind](const Score& score) { return score.found[kind]; })
+                  << '\n';
+    std::cout << passed << " passed, " << histories.size() - passed << " failed\n";
+    return passed == histories.size();
+}
+
+bool play_enumeration(const Arguments& arguments) {
+    const std::vector<History> histories = enumerate_histories(arguments.enumeration);
+    if (arguments.only_lists) {
+        for (const History& history : histories) std::cout << to_text(history) << '\n';
+        return true;
+    }
+    const std::span<Score> scores = map_scores(histories.size());
+    play_batch(histories, arguments.jobs, [&](const History& history, const Outcome& outcome) {
+        const auto index = static_cast<std::size_t>(&history - histories.data());
+        Score& score = scores[index];
+        score = {.is_reported = true, .has_passed = passes(outcome)};
+        for (std::size_t kind = 0; kind < findings.size(); ++kind)
+            score.found[kind] = findings[kind].applies(outcome);
+
+        if (!score.has_passed || arguments.is_verbose) print_outcome(history, outcome);
+        // tests/run takes a silent program for hung.
+        if ((index + 1) % 1000 == 0)
+            std::cerr << "history " + std::to_string(index + 1) + " of " + std::to_string(histories.size()) +
+                             '\n';
+    });
+    return summarize(histories, scores);
+}
+
+bool play_one(const Arguments& arguments) {
+    const Outcome outcome = play(arguments.history, {.log_level = arguments.log_level});
+    std::cout << outcome.log;
+    print_outcome(arguments.history, outcome);
+    return passes(outcome);
+}
+
+} // namespace
+} // namespace muster::histories
+
+int main(int argc, char** argv) {
+    using namespace muster::histories;
+    try {
+        const Arguments arguments = parse_arguments({argv + 1, argv + argc});
+        return (arguments.enumerates ? play_enumeration(arguments) : play_one(arguments)) ? 0 : 1;
+    } catch (const std::invalid_argument& error) {
+        std::cerr << "muster-histories: " << error.what() << "\n\n" << usage;
+        return 2;
+    }
+}

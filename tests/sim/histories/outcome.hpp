@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// What a history did to the cluster. Durations are sums of samples, so a shorter state may go unnoticed.
+#include "history.hpp"
+
+namespace muster::histories {
+
+inline constexpr Millis sample_interval{50};
+
+struct Outcome {
+    // During the history.
+    Millis second_owner_for{};    ///< some shard ran on two nodes at once
+    bool had_stale_owner = false; ///< a shard ran with its old token after a later begin elsewhere
+    bool had_revival = false;     ///< a removed node saw a node become Up that started after the removal
+    bool had_no_member = false;   ///< at some moment no node was Up or Leaving
+    bool has_lost_write = false;  ///< an entity lacked a change that had been acknowledged
+
+    // At its end. Exactly one of the first three is set.
+    /// From the end of the last event until all nodes are Up in one cluster, which runs every shard.
+    std::optional<Millis> serves_after{};
+    bool stays_split = false;
+    bool stays_down = false;         ///< also if only one node stays outside, or one shard has no owner
+    bool has_unwritable_key = false; ///< one cluster serves, but a write to some stored key keeps failing
+
+    std::string log{};
+
+    /// Whether one cluster serves in the end, has every acknowledged change, and can write every key.
+    bool has_recovered() const { return serves_after && !has_unwritable_key && !has_lost_write; }
+    bool had_single_owners() const { return second_owner_for == Millis{} && !had_stale_owner; }
+};
+
+} // namespace muster::histories
