@@ -2,9 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Starts three nodes of the README's program, ./hello, with the README's own command. Each must see all three as Up, get a
 # welcome from each, lose no tell, and exit with 0 at SIGTERM. The first seed is restarted, and must form no second cluster.
+# The README's status page must belong to the first node, so that it outlasts `kill %3`.
 set -euo pipefail
 
-command=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && grep '^    for n in 1 2 3' README.md)
+readme=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && realpath README.md)
+command=$(grep '^    for n in 1 2 3' "$readme")
+page_port=$(sed -n 's|^Open .http://127.0.0.1:\([0-9]*\)/.*|\1|p' "$readme")
 output=$(mktemp)
 trap 'kill -9 $(jobs -p) 2>/dev/null || true; cat "$output"; rm "$output"' EXIT
 
@@ -24,12 +27,20 @@ await_greetings() { # COUNT, of all nodes since the start
     done
 }
 
+page_is_served() ( # a minimal installation has no HTTP client
+    exec 2>/dev/null 3<>"/dev/tcp/127.0.0.1/$page_port" || exit 1
+    printf 'GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nAccept: text/html\r\nConnection: close\r\n\r\n' >&3
+    [[ $(timeout 30 cat <&3) == 'HTTP/1.1 200 '* ]]
+)
+
 eval "$command" >>"$output" 2>&1
 mapfile -t nodes < <(jobs -p)
 await_greetings 9
+page_is_served || fail "port $page_port has no status page"
 
 kill "${nodes[0]}"
 wait "${nodes[0]}"
+if page_is_served; then fail "the status page does not belong to the first node"; fi
 eval "${command/in 1 2 3/in 1}" >>"$output" 2>&1
 nodes[0]=$!
 await_greetings $((9 + 3 + 2)) # it greets all three, and the other two greet it
