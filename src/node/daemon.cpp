@@ -311,6 +311,14 @@ void Daemon::on_quarantined_seen(const UniqueAddress& peer) {
     feed([&](const Now& now, Effects& out) { core_.on_quarantined_seen(peer, now, out); });
 }
 
+void Daemon::on_quarantine_claimed(const UniqueAddress& peer) {
+    feed([&](const Now& now, Effects& out) { core_.on_quarantine_claimed(peer, now, out); });
+}
+
+void Daemon::on_side_report(const UniqueAddress& peer, const SideReport& report) {
+    feed([&](const Now& now, Effects& out) { core_.on_side_report(peer, report, now, out); });
+}
+
 void Daemon::on_dial_lacked_resources(const Address& peer, Errc lack) {
     if (core_.is_joined()) return;
     feed([&](const Now& now, Effects& out) { core_.on_dial_lacked_resources(peer, lack, now, out); });
@@ -396,6 +404,7 @@ void Daemon::drain(Effects& added) {
         effects_.pop_front();
         std::visit([this](auto& e) { carry_out(e); }, effect);
     }
+    removal_->share_own_side();
 }
 
 void Daemon::carry_out(effect::Send& e) {

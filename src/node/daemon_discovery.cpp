@@ -144,8 +144,12 @@ net::Task<void> Daemon::discovery_ticks() {
         }
         const Instant next_lookup = runtime_.monotonic_now() + discovery_pause();
         do {
-            const Instant soon = runtime_.monotonic_now() + awaited_lookup_pause;
-            const Instant until = core_.is_joined() ? next_lookup : std::min(next_lookup, soon);
+            // A member needs a lookup soon only when it has lost others (protocol.md §5.14).
+            const bool is_calm =
+                core_.is_joined() && core_.state()->latest().reachability().is_all_reachable();
+            const Duration pause =
+                is_calm ? Duration{std::chrono::seconds{1}} : Duration{awaited_lookup_pause};
+            const Instant until = std::min(next_lookup, runtime_.monotonic_now() + pause);
             auto slept = co_await runtime_.sleep_until(until);
             if (!slept) co_return;
         } while (runtime_.monotonic_now() < next_lookup && !core_.awaits_lookup());

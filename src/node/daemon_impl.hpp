@@ -161,6 +161,8 @@ public:
     void on_asks_dropped(const detail::DroppedAsks& asks) override { messaging_.on_asks_dropped(asks); }
     void on_last_tell_delivered(const UniqueAddress& peer) override;
     void on_dial_lacked_resources(const Address& peer, Errc lack) override;
+    void on_quarantine_claimed(const UniqueAddress& peer) override;
+    void on_side_report(const UniqueAddress& peer, const SideReport& report) override;
     unsigned patience() const noexcept override;
     bool may_dial_extra(DialPriority priority) override;
     // in daemon_io_loops.cpp

@@ -35,6 +35,9 @@ Quarantined HubView::quarantine_of(const UniqueAddress& node) {
         });
     return quarantined;
 }
+std::optional<SideReport> HubView::side_report_for(const UniqueAddress& dialler, bool is_quarantined) const {
+    return hub_.budgets->side.report_for(dialler, is_quarantined, hub_.now());
+}
 bool HubView::is_claimed(const UniqueAddress& peer) {
     const auto association = hub_.table().find(peer.address());
     if (association && is_claim(peer, association->resident().known())) return true;
@@ -72,6 +75,7 @@ bool HubControl::send_frame(const wire::ServiceFrame& frame, const UniqueAddress
 std::optional<Errc> HubControl::shortage() { return hub_.shortage(); }
 
 std::shared_ptr<wire::ExcessBudget> HubControl::excess_budget() const { return hub_.budgets->excess; }
+void HubControl::set_own_side(const OwnSide& side) { hub_.budgets->side.set(side); }
 void HubControl::mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) {
     hub_.mark_tells(report, lane);
 }

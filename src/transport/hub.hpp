@@ -31,6 +31,8 @@ public:
     bool acquainted(const Address& address) const override;
     bool has_place_for_stranger() const override;
     Quarantined quarantine_of(const UniqueAddress& node) override;
+    std::optional<SideReport> side_report_for(const UniqueAddress& dialler,
+                                              bool is_quarantined) const override;
     bool is_claimed(const UniqueAddress& peer) override;
     wire::Interner& interner() override;
     MemoryBudget& text_memory() override;
@@ -52,6 +54,7 @@ public:
     bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
                     std::span<const std::byte> fields) override;
     void stop_intake() override;
+    void set_own_side(const OwnSide& side) override;
     std::optional<Errc> shortage() override;
     std::shared_ptr<wire::ExcessBudget> excess_budget() const override;
     std::span<net::Runtime* const> loops() const noexcept override { return {}; }

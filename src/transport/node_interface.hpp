@@ -6,6 +6,7 @@
 /// side works without the other, because applications have their own transports and handlers. All calls are
 /// made on the node's loop.
 #include "base/dropped_asks.hpp"
+#include "cluster/protocol/own_side.hpp"
 #include "loop_receiver.hpp"
 #include "wire/service_frames.hpp"
 #include "wire/session_frames.hpp"
@@ -51,6 +52,9 @@ public:
     /// Replies, priority tells and the node's tells to itself go on. A second call does nothing.
     virtual void stop_intake() = 0;
 
+    /// For the side reports in all later handshakes (protocol.md §5.14).
+    virtual void set_own_side(const OwnSide& side) = 0;
+
     /// What this process lacks now to open or accept a connection, apart from its reserve of descriptors. It
     /// costs two system calls.
     virtual std::optional<Errc> shortage() = 0;
@@ -92,6 +96,10 @@ public:
     virtual void on_last_tell_delivered(const UniqueAddress& /*peer*/) {}
     /// A dial has failed inside this process, with no_descriptors or no_memory.
     virtual void on_dial_lacked_resources(const Address& /*peer*/, Errc /*lack*/) {}
+    /// `peer`, which has not proven its address, says that it has quarantined this node.
+    virtual void on_quarantine_claimed(const UniqueAddress& /*peer*/) {}
+    /// `peer` was dialled and has described its side, but one of the two nodes has quarantined the other.
+    virtual void on_side_report(const UniqueAddress& /*peer*/, const SideReport& /*report*/) {}
 
     // --- local health (protocol.md §12.9)
     /// The factor by which the node stretches its waits because it is late itself. At least 1.

@@ -48,7 +48,11 @@ template <class Fields>
 void fields(Fields& f, Like<SbrElectorateInfo> auto& info) {
     f("id", info.id)("decree", info.decree)("snapshot", info.snapshot)("is_heard", info.is_heard);
     f("margin_left_ms", info.margin_left_ms)("refusing", info.refusing);
-    f.if_present("answer_ages", info.answer_ages);
+    if (info.unknown_to_silent != 0)
+        f("answer_ages", info.answer_ages);
+    else
+        f.if_present("answer_ages", info.answer_ages);
+    f.if_set({.features = feature_release_0_12}, "unknown_to_silent", info.unknown_to_silent);
 }
 
 } // namespace muster::wire::detail

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "extensions.hpp"
 
+#include "frame_codec.hpp"
 #include <algorithm>
 #include <muster/wire/archive.hpp>
 #include <utility>
@@ -17,15 +18,24 @@ std::vector<std::byte> encoded(ExtensionTag tag, Value value) {
     return {bytes.bytes().begin(), bytes.bytes().end()};
 }
 
-/// The first one with that tag, which has to have `size` bytes.
-result<std::optional<Value>> find(std::span<const std::byte> extensions, ExtensionTag tag, std::size_t size) {
+void append_extension(std::vector<std::byte>& extensions, ExtensionTag tag, Value value) {
+    Extensions all;
+    if (!extensions.empty()) all = decode<Extensions>(extensions).value();
+    all.emplace_back(static_cast<std::uint32_t>(tag), std::move(value));
+    const Slice bytes = encode(all).value();
+    extensions.assign(bytes.bytes().begin(), bytes.bytes().end());
+}
+
+/// The first one with that tag, which has to have `size` bytes if that is given.
+result<std::optional<Value>> find(std::span<const std::byte> extensions, ExtensionTag tag,
+                                  std::optional<std::size_t> size) {
     if (extensions.empty()) return std::optional<Value>{};
     auto all = decode<Extensions>(extensions);
     if (!all) return std::move(all).error();
     const auto found =
         std::ranges::find(*all, static_cast<std::uint32_t>(tag), &Extensions::value_type::first);
     if (found == all->end()) return std::optional<Value>{};
-    if (found->second.size() != size)
+    if (size && found->second.size() != *size)
         return Error{Errc::malformed, "handshake extension", "its value has the wrong length", {}};
     return std::optional{std::move(found->second)};
 }
@@ -55,13 +65,18 @@ std::vector<std::byte> extensions_with(Elsewhere /*elsewhere*/) {
 }
 
 void add_extension(std::vector<std::byte>& extensions, const IncarnationProof& proof) {
-    Extensions all;
-    if (!extensions.empty()) all = decode<Extensions>(extensions).value();
     Value value{proof.key.begin(), proof.key.end()};
     value.insert(value.end(), proof.signature.begin(), proof.signature.end());
-    all.emplace_back(static_cast<std::uint32_t>(ExtensionTag::IncarnationProof), std::move(value));
-    const Slice bytes = encode(all).value();
-    extensions.assign(bytes.bytes().begin(), bytes.bytes().end());
+    append_extension(extensions, ExtensionTag::IncarnationProof, std::move(value));
+}
+
+void add_extension(std::vector<std::byte>& extensions, const SideReport& report) {
+    constexpr std::size_t usual_bytes = 128;
+    BufferSink sink{frame_bytes_max_default, usual_bytes};
+    OArchive out{sink};
+    detail::FieldWriter{out, agreed_by_all, detail::GossipBody::Included}.put(report);
+    out.finish();
+    append_extension(extensions, ExtensionTag::SideReport, {sink.bytes().begin(), sink.bytes().end()});
 }
 
 result<std::optional<SameHostOffer>> same_host_offer(std::span<const std::byte> extensions) {
@@ -109,6 +124,22 @@ result<std::optional<IncarnationProof>> incarnation_proof(std::span<const std::b
     std::ranges::copy(bytes.first(proof.key.size()), proof.key.begin());
     std::ranges::copy(bytes.last(proof.signature.size()), proof.signature.begin());
     return std::optional{proof};
+}
+
+result<std::optional<SideReport>> side_report(std::span<const std::byte> extensions) {
+    const auto value = find(extensions, ExtensionTag::SideReport, std::nullopt);
+    if (!value) return value.error();
+    if (!*value) return std::optional<SideReport>{};
+    const Slice bytes = Slice::copy_of(**value);
+    IArchive in{bytes.bytes(), detail::frame_limits};
+    detail::FieldReader reader{in, bytes, agreed_by_all, nullptr};
+    try {
+        SideReport report;
+        reader.get(report); // a later release may append fields
+        return std::optional{std::move(report)};
+    } catch (...) {
+        return detail::decode_error("side report", reader.field());
+    }
 }
 
 result<bool> is_elsewhere(std::span<const std::byte> extensions) {

@@ -2,6 +2,7 @@
 #pragma once
 /// What Hello and HelloReply carry behind their fixed fields (wire.md, Extensions): a list of tags with
 /// bytes, of which everybody skips what he does not know.
+#include "cluster/protocol/side_report.hpp"
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -20,6 +21,7 @@ enum class ExtensionTag : std::uint32_t {
     Pairing = 3,          ///< in a Hello
     Elsewhere = 4,        ///< in a HelloReply
     IncarnationProof = 5, ///< in both, over TLS
+    SideReport = 6,       ///< in a HelloReply
 };
 
 /// Drawn anew for each HelloReply; good for one Hello.
@@ -57,6 +59,7 @@ std::vector<std::byte> extensions_with(const Pairing& pairing);
 std::vector<std::byte> extensions_with(Elsewhere elsewhere);
 /// Behind those that are there, which this build has written.
 void add_extension(std::vector<std::byte>& extensions, const IncarnationProof& proof);
+void add_extension(std::vector<std::byte>& extensions, const SideReport& report);
 
 /// Nothing when it is not there. Errors: malformed, for the list or for the extension itself.
 result<std::optional<SameHostOffer>> same_host_offer(std::span<const std::byte> extensions);
@@ -64,6 +67,7 @@ result<std::optional<SameHostToken>> same_host_token(std::span<const std::byte> 
 
 result<std::optional<Pairing>> pairing(std::span<const std::byte> extensions);
 result<std::optional<IncarnationProof>> incarnation_proof(std::span<const std::byte> extensions);
+result<std::optional<SideReport>> side_report(std::span<const std::byte> extensions);
 result<bool> is_elsewhere(std::span<const std::byte> extensions);
 
 /// Takes as long whatever the difference is.

@@ -65,6 +65,11 @@ public:
     void if_present(const char* /*name*/, const std::vector<T>& elements) {
         if (!elements.empty()) put(elements);
     }
+    /// A last field that takes no byte if it has its default value, or if the peer lacks `needs`.
+    template <class T>
+    void if_set(const Needs& needs, const char* name, const T& value) {
+        if (value != T{}) when(needs, name, value);
+    }
     /// Whether every peer gets these bytes.
     bool same_for_all() const noexcept { return same_for_all_; }
 
@@ -179,6 +184,10 @@ public:
     template <class T>
     void if_present(const char* name, std::vector<T>& elements) {
         if (in_.remaining() != 0) (*this)(name, elements);
+    }
+    template <class T>
+    void if_set(const Needs& needs, const char* name, T& value) {
+        if (in_.remaining() != 0) when(needs, name, value);
     }
     template <class T>
     void archived(const char* name, T& value) {

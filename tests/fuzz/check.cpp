@@ -96,6 +96,7 @@ void check_extensions(const std::vector<std::byte>& extensions) {
     check(pairing(extensions));
     check(incarnation_proof(extensions));
     check(is_elsewhere(extensions));
+    check(side_report(extensions));
 }
 
 std::vector<std::byte> evolving_bytes(const Everything& value) {

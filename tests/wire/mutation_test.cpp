@@ -8,6 +8,7 @@
 #include "cluster/protocol/electorate.hpp"
 #include "golden_case.hpp"
 #include "samples.hpp"
+#include "wire/extensions.hpp"
 
 #include <boost/json/parse.hpp>
 #include <fstream>
@@ -150,6 +151,52 @@ TEST(Mutation, AwaitedVotersComeBackWholeAndMustBeRemoteAndInOrder) {
 
     EXPECT_FALSE(decode_frame(Slice::copy_of(info_with({voters[1], voters[0]}))));
     EXPECT_FALSE(decode_frame(Slice::copy_of(info_with({Address::local("akka", "shop")}))));
+}
+
+SideReport sample_side() {
+    return {ClusterId{5, 9},  "west", true, SideReport::Receiver::Removed, 3, true, {7, 8}, 1'700'000'000'000,
+            samples::node(3), true,   true};
+}
+
+TEST(Mutation, ASideReportComesBackWholeFromAHelloReply) {
+    HelloReply reply{.cluster_name = "shop", .from = samples::node(1)};
+    add_extension(reply.extensions, sample_side());
+    add_extension(reply.extensions, IncarnationProof{});
+    EXPECT_EQ(side_report(reply.extensions).value(), sample_side());
+    mutate_all({body_of(encode_frame(reply)->bytes())}, 500, fuzz::check_frame_body);
+
+    SideReport wrong = sample_side();
+    wrong.receiver = static_cast<SideReport::Receiver>(3);
+    Bytes extensions;
+    add_extension(extensions, wrong);
+    EXPECT_FALSE(side_report(extensions));
+}
+
+TEST(Mutation, ASideReportAndItsRequestGoOnlyToPeersThatReadThem) {
+    const auto probe_with = [](bool wants_side) {
+        const auto query = std::make_shared<const ClusterProbeQuery>(ClusterProbeQuery{{}, wants_side});
+        return ClusterMessage{ClusterProbe{samples::node(1), 77, {}, query}};
+    };
+    const auto reply_with = [](std::optional<SideReport> side) {
+        const auto detail =
+            std::make_shared<const ClusterInfoDetail>(ClusterInfoDetail{{}, {}, std::move(side)});
+        return ClusterMessage{ClusterInfo{samples::node(1), samples::node(2), 77, {}, detail}};
+    };
+    const auto body_for = [](const Agreement& peer, const ClusterMessage& message) {
+        return body_of(encode_frame(message, frame_bytes_max_default, peer)->bytes());
+    };
+    const Agreement older{.features = features_known & ~std::uint64_t{feature_release_0_12}};
+    EXPECT_EQ(body_for(older, probe_with(true)), body_for({}, probe_with(false)));
+    EXPECT_EQ(body_for(older, reply_with(sample_side())), body_for({}, reply_with(std::nullopt)));
+
+    const Bytes probe = body_for({}, probe_with(true));
+    const Bytes reply = body_for({}, reply_with(sample_side()));
+    const auto decoded = [](const Bytes& body) {
+        return std::get<ClusterMessage>(decode_frame(Slice::copy_of(body)).value());
+    };
+    EXPECT_TRUE(std::get<ClusterProbe>(decoded(probe)).query->wants_side);
+    EXPECT_EQ(std::get<ClusterInfo>(decoded(reply)).detail->side, sample_side());
+    mutate_all({probe, reply}, 500, fuzz::check_frame_body);
 }
 
 Bytes request_with(BootstrapTerms terms) {

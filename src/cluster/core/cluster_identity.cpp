@@ -2,6 +2,7 @@
 #include "cluster_identity.hpp"
 
 #include "emit.hpp"
+#include "side_probe.hpp"
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -35,8 +36,24 @@ void ClusterIdentity::on_bootstrapped(const Now& now) {
 }
 
 void ClusterIdentity::on_welcomed(const UniqueAddress& by) {
-    if (const auto offer = std::exchange(offer_, std::nullopt); offer && offer->from == by)
-        id_ = offer->claim.cluster;
+    const auto offer = std::exchange(offer_, std::nullopt);
+    if (!offer || offer->from != by) return;
+    id_ = offer->claim.cluster;
+    const SideReport* const side = side_report_in(*offer);
+    if (side != nullptr && side->data_center == core_.settings().multi_dc.self_data_center)
+        unanimous_at_ms_ = side->unanimous_at_ms;
+}
+
+void ClusterIdentity::on_unanimous_decree(WallTime now) noexcept {
+    unanimous_at_ms_ = std::max({unanimous_at_ms_, now.ms, std::int64_t{1}});
+}
+
+void ClusterIdentity::learn_unanimity(const ClusterInfo& m) {
+    const SideReport* const side = side_report_in(m);
+    const Member* const sender = core_.gossip().find(m.from);
+    if (side != nullptr && side->receiver == SideReport::Receiver::Member && sender != nullptr &&
+        core_.membership()->is_own_dc(*sender))
+        unanimous_at_ms_ = std::max(unanimous_at_ms_, side->unanimous_at_ms);
 }
 
 void ClusterIdentity::learn(const UniqueAddress& from, const ClusterClaim& claim) {

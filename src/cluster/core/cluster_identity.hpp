@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The identity of this node's cluster, and how a member learns it (protocol.md §5.7).
+/// Holds the identity of this node's cluster (protocol.md §5.7), and the time at which its side last went on
+/// without a quorum (§5.14). They decide which of two clusters or sides yields. A joiner learns both from the
+/// member that admits it.
 #include "core_state.hpp"
 #include "seed_list.hpp"
 #include <muster/cluster/protocol/effects.hpp>
@@ -20,6 +22,8 @@ public:
 
     const std::optional<ClusterId>& id() const noexcept { return id_; }
     ClusterClaim claim() const;
+    /// As in SideReport.
+    std::int64_t unanimous_at_ms() const noexcept { return unanimous_at_ms_; }
 
     void on_bootstrapped(const Now& now);
     /// From the node that was sent the Join. It applies if that incarnation sends the Welcome.
@@ -27,6 +31,9 @@ public:
     void on_welcomed(const UniqueAddress& by);
     /// Takes the identity from `from` if that is a member and knows better.
     void learn(const UniqueAddress& from, const ClusterClaim& claim);
+    void on_unanimous_decree(WallTime now) noexcept;
+    /// Takes the time of a later unanimous decree from the side report of a member.
+    void learn_unanimity(const ClusterInfo& m);
     /// While the identity is unknown: asks members, and in the end concludes that an older release formed the
     /// cluster.
     void ask(Instant now, Effects& out);
@@ -35,6 +42,7 @@ private:
     const CoreState& core_;
     const SeedList& seeds_;
     std::optional<ClusterId> id_;
+    std::int64_t unanimous_at_ms_ = 0;
     std::optional<ClusterInfo> offer_;
     unsigned rounds_ = 0;
     Instant next_round_{};

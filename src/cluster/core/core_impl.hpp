@@ -27,6 +27,8 @@
 #include "repeated_join.hpp"
 #include "second_opinion.hpp"
 #include "settling.hpp"
+#include "side_meeting.hpp"
+#include "side_search.hpp"
 #include "split_watch.hpp"
 #include "tombstones.hpp"
 #include "upgrade_window.hpp"
@@ -95,6 +97,26 @@ struct ClusterCore::Impl {
     void on_other_address(const Address& dialled, const Address& advertised, const Now& now, Effects& out);
     /// Downs every member once they have agreed to yield to an older cluster or a larger side (§5.7).
     void yield_if_agreed(const Now& now, Effects& out);
+    void yield(const SplitWatch::Winner& winner, const std::vector<Member>& members, const Now& now,
+               Effects& out);
+
+    // --- core/wiring_sides.cpp
+    /// The number of the SeedContact timer that drives SideSearch and SideMeeting. SplitWatch has 0.
+    static constexpr std::uint64_t side_timer_number = 1;
+    OwnSide own_side() const;
+    /// This node's side report for `node`. The report for this node itself fits every member that is not
+    /// Down.
+    std::shared_ptr<const ClusterInfoDetail> side_detail_for(const UniqueAddress& node, const Now& now) const;
+    /// Asks `node` for its side report, if it claims this cluster's identity and is no member.
+    void suspect_side_of(const UniqueAddress& node, const ClusterClaim& claim, const Now& now, Effects& out);
+    void on_quarantine_claimed(const UniqueAddress& peer, const Now& now, Effects& out);
+    /// False if `m` is no reply to a request for a side report.
+    bool on_side_info(const ClusterInfo& m, const Now& now, Effects& out);
+    void on_side_report(const UniqueAddress& peer, const SideReport& report, const Now& now, Effects& out);
+    void look_at_sides(Effects& out);
+    void on_side_timer(const Now& now, Effects& out);
+    void announce_unanimity(const Now& now, Effects& out);
+    void act_on_sides(const Now& now, Effects& out);
 
     // --- core/wiring_exchange.cpp
     void on_envelope(const GossipEnvelope& m, Instant received, const Now& now, Effects& out);
@@ -118,7 +140,7 @@ struct ClusterCore::Impl {
     std::vector<UniqueAddress> excused() const;
     ConvergenceReport report() const;
     void tick_leader_actions(const Now& now, Effects& out);
-    void follow_mandate(const LeaderMandate& mandate);
+    void follow_mandate(const LeaderMandate& mandate, const Now& now, Effects& out);
     void lead_without_convergence(const Now& now, Effects& out);
     /// §9.3. True when something changed; it is published then.
     bool actions_on_convergence(const Now& now, Effects& out);
@@ -229,6 +251,9 @@ struct ClusterCore::Impl {
     Leaving leaving{core, links, sender};
     ClusterIdentity identity{core, joining.seeds()};
     SplitWatch split_watch{core, joining.seeds(), links, identity};
+    SideSearch side_search{core, joining.seeds(), identity};
+    SideMeeting side_meeting{core, identity};
+    bool is_side_timer_set = false;
     std::optional<Address> yielded_to; ///< a member of the cluster for whose sake this one downs itself
     bool was_leaving = false;          ///< stays set when this member is downed
     std::shared_ptr<const FormerCluster> former_cluster;

@@ -149,8 +149,11 @@ std::optional<UniqueAddress> RivalSide::contact_for_newcomers() const {
 }
 
 std::optional<UniqueAddress> RivalSide::winner(Instant now) const {
-    if (!met_at_ || now - *met_at_ < rival_yields_after || sightings_.empty()) return std::nullopt;
-    const UniqueAddress& theirs = sightings_.begin()->first;
+    if (!met_at_ || now - *met_at_ < rival_yields_after) return std::nullopt;
+    const auto counts = [this](const auto& item) { return item.second.at >= counts_from_; };
+    const auto seen = static_cast<std::size_t>(std::ranges::count_if(sightings_, counts));
+    if (seen == 0) return std::nullopt;
+    const UniqueAddress& theirs = std::ranges::find_if(sightings_, counts)->first;
     std::size_t own = 0;
     bool has_lowest = false;
     for (const Member& member : core_.gossip().members()) {
@@ -158,7 +161,7 @@ std::optional<UniqueAddress> RivalSide::winner(Instant now) const {
         ++own;
         has_lowest = has_lowest || member.unique_address() < theirs;
     }
-    if (sightings_.size() > own || (sightings_.size() == own && !has_lowest)) return theirs;
+    if (seen > own || (seen == own && !has_lowest)) return theirs;
     return std::nullopt;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The other side of this cluster, after two sides have removed each other (protocol.md §5.7).
+/// Searches for the members that this side has removed, and counts them if they run on as a side that has
+/// removed this one (protocol.md §5.7). An operator's Downs can cause that, and the smaller side must yield.
 #include "core_state.hpp"
 #include <cstddef>
 #include <deque>
@@ -31,6 +32,8 @@ public:
     /// `node` runs at its address, so its predecessors there have ended.
     void on_answered(const UniqueAddress& node);
     void expire(Instant now);
+    /// Nodes that are seen before `time` do not count, because their side may yield until then.
+    void count_from(Instant time) noexcept { counts_from_ = time; }
 
     /// Whether a removed member has recently shown that it has removed this node too.
     bool is_met() const noexcept { return met_at_.has_value(); }
@@ -67,6 +70,7 @@ private:
     std::map<UniqueAddress, Sighting> sightings_;
     std::deque<UniqueAddress> non_voting_; ///< the latest nodes_max that were removed
     std::optional<Instant> met_at_;
+    Instant counts_from_ = Instant::min();
     Instant next_round_{};
 };
 

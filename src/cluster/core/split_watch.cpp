@@ -2,6 +2,7 @@
 #include "split_watch.hpp"
 
 #include "emit.hpp"
+#include "side_census.hpp"
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -231,12 +232,14 @@ void SplitWatch::on_undecided(const Address& node, Instant now, Effects& out) {
     Sighting& sighting = undecided_.try_emplace(node, Sighting{now, now}).first->second;
     if (now - std::exchange(sighting.last, now) >= alarm_lasts) sighting.first = now;
     if (now - sighting.first >= undecided_alarm_after)
-        raise_alarm(node, std::nullopt, "neither cluster is known to be older; stop one of them", now, out);
+        raise_alarm(node, std::nullopt,
+                    "neither cluster is known to be older; stop one of them if neither yields", now, out);
 }
 
 void SplitWatch::raise_alarm(const Address& node, const std::optional<ClusterId>& theirs, const char* next,
                              Instant now, Effects& out) {
     alarm_until_ = now + alarm_lasts;
+    idle_at_.reset(); // the timer has to end the alarm
     if (alarm_logged_at_ && now - *alarm_logged_at_ < alarm_log_interval) return;
     if (!alarm_logged_at_) count(out, "cluster.split.detected");
     alarm_logged_at_ = now;
@@ -262,6 +265,10 @@ void SplitWatch::on_published(std::span<const ClusterEvent> events, Instant now)
     if (is_on_) rival_.on_published(events, now);
 }
 
+void SplitWatch::on_census(Instant now) noexcept {
+    if (!rival_.is_met()) rival_.count_from(now + SideCensus::reply_counts_for + recheck_interval);
+}
+
 bool SplitWatch::is_of_rival(const ClusterClaim& claim) const {
     return rival_.is_met() && claim.cluster && claim.cluster == identity_.id();
 }
@@ -282,7 +289,6 @@ void SplitWatch::on_quarantined_by(const UniqueAddress& node, Instant now, Effec
         rival_.was_non_voting(node))
         return;
     rival_.on_refusal(node, now);
-    idle_at_.reset();
     raise_alarm(node.address(), identity_.id(),
                 "two sides of this cluster have removed each other; the smaller one yields, unless a member "
                 "of it has yield-to-older-cluster off",

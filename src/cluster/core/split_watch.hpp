@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Finds other clusters of this deployment, and other sides of this cluster, and decides whether this one
-/// yields (protocol.md §5.7).
+/// Probes the seeds that are no members, so that they join this cluster, and so that a second cluster of this
+/// deployment is found (protocol.md §5.7). It keeps the alarm, and decides whether this cluster yields to an
+/// older one, or to a larger side after the two sides have removed each other.
 #include "cluster_identity.hpp"
 #include "core_state.hpp"
 #include "data_center_reunion.hpp"
@@ -65,6 +66,14 @@ public:
         return !rival_.is_met() && reunion_.accepts(from, remote, now);
     }
 
+    /// Whether this node has met a side that has removed this one, and was removed by it.
+    bool counts_rival() const noexcept { return rival_.is_met(); }
+    /// This node has taken part in a census, on which another side may yield (protocol.md §5.14).
+    void on_census(Instant now) noexcept;
+
+    /// `next` says what follows, and what the operator can do.
+    void raise_alarm(const Address& node, const std::optional<ClusterId>& theirs, const char* next,
+                     Instant now, Effects& out);
     bool is_alarmed() const noexcept { return alarm_logged_at_.has_value(); }
     /// Set when an older cluster or a larger side is verified and every reachable member has agreed to yield.
     std::optional<Winner> winner() const;
@@ -109,8 +118,6 @@ private:
     bool is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const;
     void on_foreign(const UniqueAddress& node, const ClusterClaim& claim, Instant now, Effects& out);
     void on_undecided(const Address& node, Instant now, Effects& out);
-    void raise_alarm(const Address& node, const std::optional<ClusterId>& theirs, const char* next,
-                     Instant now, Effects& out);
     bool is_of_rival(const ClusterClaim& claim) const;
     void tend_reunion(Instant now, Effects& out);
     void tend_rival(Instant now, Effects& out);

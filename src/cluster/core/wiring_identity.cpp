@@ -12,8 +12,8 @@ void log_yield(const UniqueAddress& witness, const ClusterId& theirs, const std:
     count(out, "cluster.split.yielded");
     log(out, LogLevel::Error, "cluster.split.yielded", witness.to_string(),
         {{"reason", is_side
-                        ? "two sides have removed each other; this one has fewer members, or as many "
-                          "without the lowest address, so it downs itself"
+                        ? "this cluster has two sides; this one has fewer members, or as many and loses the "
+                          "tie, so it downs itself"
                         : "an older cluster with the same name and seeds exists, so this one downs itself"},
          {"their_cluster", to_string(theirs)},
          {"advice", is_side ? "restart this node to join the other side (run_service does that itself); down "
@@ -27,7 +27,11 @@ void log_yield(const UniqueAddress& witness, const ClusterId& theirs, const std:
 void ClusterCore::Impl::on(const ClusterProbe& m, const Now& now, Effects& out) {
     if (m.from.address() == self.address()) return;
     identity.learn(m.from, m.claim);
-    send(out, m.from, ClusterInfo{self, m.from, m.nonce, identity.claim(), joining.detail_for(m)});
+    const bool wants_side = m.query && m.query->wants_side && is_initialized();
+    const auto detail = wants_side ? side_detail_for(m.from, now) : joining.detail_for(m);
+    send(out, m.from, ClusterInfo{self, m.from, m.nonce, identity.claim(), detail});
+    if (wants_side && is_member(m.from)) split_watch.on_census(now.monotonic);
+    suspect_side_of(m.from, m.claim, now, out);
     joining.on_probe(m, now, out);
     split_watch.on_probe(m, now.monotonic, out);
 }
@@ -36,6 +40,9 @@ void ClusterCore::Impl::on(const ClusterInfo& m, const Now& now, Effects& out) {
     if (m.to != self) return;
     if (joining.is_from_target(m.from, m.to)) identity.on_offer(m);
     identity.learn(m.from, m.claim);
+    identity.learn_unanimity(m);
+    if (on_side_info(m, now, out)) return;
+    suspect_side_of(m.from, m.claim, now, out);
     split_watch.on_info(m, now.monotonic, out);
     yield_if_agreed(now, out);
     found_cluster_if(joining.on_info(m, now, out), now, out);
@@ -51,18 +58,22 @@ void ClusterCore::Impl::on_other_address(const Address& dialled, const Address& 
                                          Effects& out) {
     if (split_watch.is_on()) split_watch.on_other_address(dialled, advertised, now.monotonic, out);
     found_cluster_if(joining.on_other_address(dialled, advertised, now, out), now, out);
+    side_search.on_other_address(dialled, advertised, out);
 }
 
 void ClusterCore::Impl::yield_if_agreed(const Now& now, Effects& out) {
-    const auto winner = split_watch.winner();
-    if (!winner) return;
-    log_yield(winner->witness, winner->id, identity.id(), out);
-    yielded_to = winner->witness.address();
-    const std::vector<Member> everybody(gossip().members().begin(), gossip().members().end());
-    for (const Member& member : everybody)
+    if (const auto winner = split_watch.winner())
+        yield(*winner, {gossip().members().begin(), gossip().members().end()}, now, out);
+}
+
+void ClusterCore::Impl::yield(const SplitWatch::Winner& winner, const std::vector<Member>& members,
+                              const Now& now, Effects& out) {
+    log_yield(winner.witness, winner.id, identity.id(), out);
+    yielded_to = winner.witness.address();
+    for (const Member& member : members)
         if (const UniqueAddress& node = member.unique_address(); node != self)
-            send(out, node, ClusterYield{self, node, winner->witness, winner->id});
-    down(everybody, now, out);
+            send(out, node, ClusterYield{self, node, winner.witness, winner.id});
+    down(members, now, out);
 }
 
 } // namespace muster

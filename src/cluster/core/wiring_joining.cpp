@@ -25,6 +25,8 @@ void ClusterCore::Impl::on_discovered(std::vector<Address> nodes, std::vector<Ad
                                       const Now& now, Effects& out) {
     split_watch.on_seeds_changed();
     found_cluster_if(joining.on_discovered(std::move(nodes), std::move(terminating), now, out), now, out);
+    side_search.on_discovered(out);
+    act_on_sides(now, out);
 }
 
 void ClusterCore::Impl::on(const InitJoin& m, const Now& now, Effects& out) {
@@ -146,9 +148,10 @@ void ClusterCore::Impl::admit(const std::vector<Join>& joins, const Now& now, Ef
         // The founder numbers itself at once, so that it is the oldest whoever comes next.
         if (state->is_leader(self) && state->convergence(excused())) actions_on_convergence(now, out);
     } else {
+        const auto side = identity.unanimous_at_ms() != 0 ? side_detail_for(self, now) : nullptr;
         for (const Join& m : joins) {
             if (m.node == self) continue;
-            if (split_watch.is_on()) send(out, m.node, ClusterInfo{self, m.node, 0, identity.claim()});
+            if (split_watch.is_on()) send(out, m.node, ClusterInfo{self, m.node, 0, identity.claim(), side});
             if (settings.eager.eager_gossip) {
                 admission.welcome_later(m.node);
             } else {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the leader's work needs of the others (protocol.md §8, §9).
 #include "core_impl.hpp"
+#include "listed.hpp"
 #include <algorithm>
 #include <muster/cluster/core/gossip_targets.hpp>
 
@@ -27,6 +28,10 @@ ConvergenceReport ClusterCore::Impl::report() const {
     for (const UniqueAddress& monitor : introduction.awaited())
         r.leader_waits_for.push_back("this node must reach " + monitor.address().host_port() +
                                      " to become Up");
+    if (const std::vector<Address> nodes = side_search.awaited(); !nodes.empty())
+        r.leader_waits_for.push_back("no quorum is left, so this node first asks " +
+                                     listed(nodes, [](const Address& node) { return node.host_port(); }) +
+                                     " for up to 3 s whether the cluster has gone on without it");
     return r;
 }
 
@@ -54,8 +59,11 @@ void ClusterCore::Impl::tick_leader_actions(const Now& now, Effects& out) {
     shutdown_self_when_down(out);
 }
 
-void ClusterCore::Impl::follow_mandate(const LeaderMandate& mandate) {
+void ClusterCore::Impl::follow_mandate(const LeaderMandate& mandate, const Now& now, Effects& out) {
     leadership.follow(mandate);
+    if (split_watch.is_on()) side_search.follow(mandate, out);
+    for (const Address& node : side_meeting.contacts()) side_search.include(node, out);
+    if (side_search.take_clearance()) announce_unanimity(now, out);
     if (MutualHeartbeats* const mutual = heartbeats.mutual()) mutual->on_electorate(mandate.electorate);
     non_voting.set_has_electorate(leadership.has_electorate());
     if (is_initialized() && eager.is_leader()) eager.look_again();

@@ -82,10 +82,13 @@ void ClusterCore::Impl::shutdown_self_when_down(Effects& out) {
 void ClusterCore::Impl::on_quarantined_by(const UniqueAddress& peer, const Now& now, Effects& out) {
     if (!is_initialized()) return;
     const Member* const member = gossip().find(peer);
-    if (member == nullptr)
+    if (member == nullptr) {
         split_watch.on_quarantined_by(peer, now.monotonic, out);
-    else if (member->status() != MemberStatus::Down && (member->is_voting() || !settings.voting))
+        side_search.on_quarantined_by(peer);
+        on_quarantine_claimed(peer, now, out);
+    } else if (member->status() != MemberStatus::Down && (member->is_voting() || !settings.voting)) {
         stop_as_removed(peer, now, out);
+    }
 }
 
 void ClusterCore::Impl::stop_as_removed(const UniqueAddress& witness, const Now& now, Effects& out) {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The optional last fields of the messages with which nodes agree on a bootstrap. Release 0.8.0 neither
-/// sends nor reads them.
+/// The optional last fields of the messages with which nodes agree on a bootstrap, and probe each other's
+/// clusters. They are apart from those messages, so that they can change without an installed header.
+#include "side_report.hpp"
 #include <cstdint>
 #include <muster/address.hpp>
 #include <muster/cluster/protocol/messages.hpp>
@@ -11,10 +12,11 @@
 
 namespace muster {
 
-/// Ends the ClusterProbe of a node that is in no cluster, and asks for a ClusterInfoDetail.
+/// Ends a ClusterProbe, and asks for a ClusterInfoDetail.
 struct ClusterProbeQuery {
     /// Of the sender and the voters that it waits for (protocol.md §5.11). Absent: it wants no list.
     std::optional<Hash128> voters_digest;
+    bool wants_side = false; ///< protocol.md §5.14
 };
 
 /// How far a node has come on its way into a cluster.
@@ -31,6 +33,7 @@ struct ClusterInfoDetail {
     /// for the same ones.
     std::vector<Address> voters;
     JoinStanding standing = JoinStanding::Waiting;
+    std::optional<SideReport> side{}; ///< only from a node that is in a cluster
 };
 
 /// When an attempt to bootstrap succeeds. Of two attempts, the one with the later rule goes on.

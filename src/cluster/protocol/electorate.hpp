@@ -85,6 +85,8 @@ struct SbrElectorateInfo {
     /// In the reply to a roll call: for each entry of version `id`, an upper bound on the time since that
     /// member answered, or 0 if no answer is known (protocol.md §15.5).
     std::vector<std::uint16_t> answer_ages{};
+    /// In the reply to a poll: the most Up members that one silent member does not know (protocol.md §15.11).
+    std::uint64_t unknown_to_silent = 0;
 
     bool operator==(const SbrElectorateInfo&) const = default;
 };
@@ -102,6 +104,9 @@ struct LeaderMandate {
     bool has_quorum = false;
     /// A quorum of `electorate` holds it, and so no longer needs the members with a Leaving entry.
     bool lets_leavers_exit = false;
+    /// Not empty: these members are to vote in place of electors that have ended, once the core has found no
+    /// newer side (§5.14). Sorted.
+    std::vector<UniqueAddress> unanimous{};
 
     bool operator==(const LeaderMandate&) const = default;
 };

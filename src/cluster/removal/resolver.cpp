@@ -168,10 +168,16 @@ void Resolver::on_lease(std::uint64_t generation, const LeaseAnswer& answer, con
 // --- the electorate
 
 bool Resolver::is_reconfiguration_due() const {
-    return follows_electorate() && sbr_->is_reconfiguration_due(core_.is_heard_by_monitors());
+    return follows_electorate() && !sbr_->is_stopped() &&
+           (sbr_->is_reconfiguration_due(core_.is_heard_by_monitors()) ||
+            allows_unanimity_ != core_.has_found_no_newer_side());
 }
 
 void Resolver::reconfigure(const Now& now, Effects& out) {
+    // The core's search holds only for the version of the mandate that it has.
+    allows_unanimity_ =
+        core_.has_found_no_newer_side() && mandate_ && mandate_->electorate == sbr_->mandate().electorate;
+    sbr_->allow_unanimity(allows_unanimity_);
     sbr_->reconfigure(*core_.state(), core_.is_heard_by_monitors(), now, out);
 }
 

@@ -36,6 +36,20 @@ bool has_released_leaver(const DecreeBasis& basis) {
     });
 }
 
+/// Whether `voters` would go on in place of electors that have ended, and may have removed them before.
+bool outlive_their_quorum(const DecreeBasis& basis, std::span<const UniqueAddress> voters) {
+    const auto stays = [&](const UniqueAddress& node) {
+        return basis.model.find(node)->status() != MemberStatus::Leaving;
+    };
+    if (std::ranges::none_of(voters, stays)) return false;
+    if (basis.electorate.is_in_force)
+        return !std::ranges::includes(voters, basis.electorate.nodes_with(ElectorStatus::Voting));
+    // Joiners may have lost all members before any of those sent them the electorate.
+    return basis.electorate.id.version == 0 && voters.size() < basis.model.all_members().size() &&
+           std::ranges::all_of(voters,
+                               [&](const UniqueAddress& node) { return is_joiner(*basis.model.find(node)); });
+}
+
 /// Whether the version would outlive the leavers, from whom nobody learns it once they are Exiting.
 bool is_held_by_quorum(const DecreeBasis& basis, std::span<const UniqueAddress> holders) {
     return std::ranges::includes(holders, basis.electorate.nodes_with(ElectorStatus::Voting)) ||
@@ -95,6 +109,7 @@ void Reconfiguration::look(const Situation& at, Effects& out) {
     const SbrElectorate& electorate = *sync_.electorate();
     std::erase_if(removed_, [&](const UniqueAddress& node) { return electorate.find(node) == nullptr; });
     note_unlisted_leaders(at, out);
+    unknown_electors_.look(at.strategy, at.model, at.state.latest(), removed_, at.now);
 
     const Member* const self = at.model.find(at.state.self);
     if (self != nullptr && self->status() != MemberStatus::Down && leader_) {
@@ -200,6 +215,10 @@ void Reconfiguration::lead(const Situation& at, Effects& out) {
     plan_.has_quorum = electorate.is_in_force && is_quorum(at.strategy, at.model, live_members(basis));
     if (!plan_.has_quorum && (electorate.is_in_force ? census.is_complete : census.is_current))
         plan_.unanimous = unanimous_voters(basis);
+    if (outlive_their_quorum(basis, plan_.unanimous)) {
+        plan_.survivors = plan_.unanimous;
+        if (!allows_unanimity_) plan_.unanimous.clear();
+    }
     if (plan_.has_quorum || !plan_.unanimous.empty()) plan_.decree = next_decree(basis);
 }
 

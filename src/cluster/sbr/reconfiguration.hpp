@@ -12,6 +12,7 @@
 /// what the decree contains. Nothing here affects which decree is chosen; Vote does that.
 #include "decrees.hpp"
 #include "electorate_sync.hpp"
+#include "unknown_electors.hpp"
 #include <muster/time.hpp>
 
 namespace muster {
@@ -38,6 +39,8 @@ public:
         bool has_quorum = false;        ///< likewise
         bool lets_leavers_exit = false; ///< likewise
         bool awaits_reports = false;    ///< of the electors, before the leavers may exit
+        /// As LeaderMandate::unanimous. `unanimous` stays empty until allow_unanimity().
+        std::vector<UniqueAddress> survivors{};
     };
 
     explicit Reconfiguration(const UniqueAddress& self) : sync_(self) {}
@@ -45,13 +48,22 @@ public:
     ElectorateSync& sync() noexcept { return sync_; }
     const ElectorateSync& sync() const noexcept { return sync_; }
     const Plan& plan() const noexcept { return plan_; }
+    UnknownElectors& unknown_electors() noexcept { return unknown_electors_; }
+    const UnknownElectors& unknown_electors() const noexcept { return unknown_electors_; }
     /// Whether a member that keeps no electorate may have led, and made members Up that count by statuses.
     bool may_be_bypassed() const noexcept { return !unlisted_leaders_.empty(); }
 
     void on_events(std::span<const ClusterEvent> events);
     void on_tick() noexcept;
+    /// Whether the next look() may plan a unanimous vote in place of electors that have ended.
+    void allow_unanimity(bool is_allowed) noexcept { allows_unanimity_ = is_allowed; }
     /// Something that the plan rests on has changed.
     void invalidate() noexcept { is_due_ = true; }
+    /// The electorate has a new version, to which the plan's survivors do not apply.
+    void on_new_version() noexcept {
+        plan_.survivors.clear();
+        invalidate();
+    }
     /// A member has reported its version. A look costs O(members), so it waits for an eighth of the reports
     /// that are missing, or for the next tick.
     void on_report() noexcept { is_due_ = is_due_ || ++reports_ > reports_missing_ / 8; }
@@ -87,6 +99,7 @@ private:
 
     ElectorateSync sync_;
     Plan plan_;
+    UnknownElectors unknown_electors_;
     std::optional<UniqueAddress> leader_;
     std::optional<Report> reported_;
     std::vector<UniqueAddress> removed_;          ///< sorted; only those that the electorate still lists
@@ -98,6 +111,7 @@ private:
     bool is_due_ = true;
     bool has_ticked_ = false; ///< since the last look
     bool needs_ticks_ = false;
+    bool allows_unanimity_ = true;
 };
 
 } // namespace muster

@@ -162,4 +162,24 @@ SbrAction SbrRuntime::call_roll(const Now& now, Effects& out) {
     return carry_out(SbrResolution{std::move(verdict), SbrTrigger::NoQuorum, {self_}}, now, out);
 }
 
+SbrAction SbrRuntime::give_up_unknown_electors(const Now& now, Effects& out) {
+    Consultation& members = *consultation();
+    UnknownElectors& unknown = members.reconfiguration()->unknown_electors();
+    // Until the members have converged, one of them may still send the gossip that has those electors.
+    if (unknown.awaited_for(now.monotonic) <= settings_.stable_after || !converged_ ||
+        members.is_listening(now.monotonic))
+        return sbr_action::None{};
+
+    // Both settings require that a downed node rejoins, or is restarted.
+    if (settings_.crash_after.value_or(std::chrono::milliseconds{}).count() <= 0 &&
+        settings_.failover_after.count() <= 0) {
+        unknown.warn(now.monotonic, out);
+        return sbr_action::None{};
+    }
+    DowningVerdict verdict;
+    verdict.decision = DowningDecision::DownSelf;
+    verdict.rule = "no quorum is left, and no member knows what became of an elector, so this node stops";
+    return carry_out(SbrResolution{std::move(verdict), SbrTrigger::NoQuorum, {self_}}, now, out);
+}
+
 } // namespace muster

@@ -104,6 +104,12 @@ bool Service::follow_electorate() {
     return true;
 }
 
+void Service::share_own_side() {
+    if (control_ == nullptr || is_transport_closing_) return;
+    if (OwnSide side = core_.own_side(); side != shared_side_)
+        control_->set_own_side(shared_side_.emplace(std::move(side)));
+}
+
 void Service::add_quorum_observer(std::shared_ptr<QuorumObserver> observer) {
     if (!is_stopped_) resolver_.add_quorum_observer(std::move(observer));
 }

@@ -57,6 +57,8 @@ public:
     void note_without_votes(const UniqueAddress& member);
     void on_quarantined_by(const UniqueAddress& peer);
     void on_lease(std::uint64_t generation, const LeaseAnswer& answer);
+    /// After each input: passes the core's side on to the transport, if it has changed.
+    void share_own_side();
     /// Once a second.
     void tick_shortages();
     /// One step of the exchange between resolver, core and ownership lease, for which no effect may be
@@ -117,6 +119,7 @@ private:
         provider_strategy_; ///< of DaemonConfig::downing_provider, or null
     Resolver resolver_;
     OperatorDowns operator_downs_;
+    std::optional<OwnSide> shared_side_; ///< as the transport has it
     Receiver down_notices_{*this, &Service::on_down_notice};
     Receiver shortage_notices_{*this, &Service::on_shortage_notice};
     bool is_transport_closing_ = false;

@@ -2,6 +2,7 @@
 #include "message_routes.hpp"
 
 #include "association.hpp"
+#include "cluster/protocol/bootstrap_messages.hpp"
 #include <array>
 #include <string>
 #include <utility>
@@ -16,8 +17,10 @@ constexpr bool is_answer(MessageLane lane) noexcept {
 
 Dialling::Purpose purpose_of(const ClusterMessage& message) noexcept {
     if (std::holds_alternative<InitJoin>(message)) return Dialling::Purpose::Join;
-    return std::holds_alternative<ClusterProbe>(message) ? Dialling::Purpose::SeedContact
-                                                         : Dialling::Purpose::Other;
+    const auto* const probe = std::get_if<ClusterProbe>(&message);
+    if (probe == nullptr) return Dialling::Purpose::Other;
+    return probe->query && probe->query->wants_side ? Dialling::Purpose::SideProbe
+                                                    : Dialling::Purpose::SeedContact;
 }
 
 LateMessage service_message(const wire::ServiceFrame& type, std::span<const std::byte> fields) {

@@ -229,6 +229,12 @@ struct NodeCarrier {
     void operator()(action::ReportQuarantinedBy& a) const {
         context.reporter.report(event::QuarantinedBy{a.peer});
     }
+    void operator()(action::ReportQuarantineClaimed& a) const {
+        context.reporter.report(event::QuarantineClaimed{a.peer});
+    }
+    void operator()(action::ReportSide& a) const {
+        context.reporter.report(event::SideReported{a.peer, std::move(a.report)});
+    }
 };
 
 } // namespace muster::transport

@@ -95,6 +95,15 @@ struct QuarantinedSeen {
     static constexpr Kind kind = Kind::Notice;
     UniqueAddress peer;
 };
+struct QuarantineClaimed {
+    static constexpr Kind kind = Kind::Notice;
+    UniqueAddress peer;
+};
+struct SideReported {
+    static constexpr Kind kind = Kind::Notice;
+    UniqueAddress peer;
+    std::shared_ptr<const SideReport> report;
+};
 struct FeaturesMissing {
     static constexpr Kind kind = Kind::Notice;
     UniqueAddress peer;
@@ -111,12 +120,12 @@ struct LaneBacklog {
 
 } // namespace event
 
-using Event =
-    std::variant<event::Message, event::FrameReceived, event::FrameUnsent, event::LinkChanged,
-                 event::FeaturesAgreed, event::SessionEnded, event::AsksDropped, event::StallEnded,
-                 event::ConnectRefused, event::HandshakeRefused, event::DialLackedResources,
-                 event::OtherAddress, event::LookupDelayed, event::QuarantinedBy, event::QuarantinedSeen,
-                 event::FeaturesMissing, event::Stalled, event::LaneBacklog, event::LastTellDelivered>;
+using Event = std::variant<event::Message, event::FrameReceived, event::FrameUnsent, event::LinkChanged,
+                           event::FeaturesAgreed, event::SessionEnded, event::AsksDropped, event::StallEnded,
+                           event::ConnectRefused, event::HandshakeRefused, event::DialLackedResources,
+                           event::OtherAddress, event::LookupDelayed, event::QuarantinedBy,
+                           event::QuarantinedSeen, event::FeaturesMissing, event::Stalled, event::LaneBacklog,
+                           event::LastTellDelivered, event::QuarantineClaimed, event::SideReported>;
 
 inline event::Kind kind_of(const Event& event) {
     return std::visit([]<class One>(const One&) { return One::kind; }, event);

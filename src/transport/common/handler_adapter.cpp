@@ -30,6 +30,8 @@ struct CallHandler {
     void operator()(event::LookupDelayed& e) const { handler.on_lookup_delayed(e.peer); }
     void operator()(event::QuarantinedBy& e) const { handler.on_quarantined_by(e.peer); }
     void operator()(event::QuarantinedSeen& e) const { handler.on_quarantined_seen(e.peer); }
+    void operator()(event::QuarantineClaimed& e) const { hooks.on_quarantine_claimed(e.peer); }
+    void operator()(event::SideReported& e) const { hooks.on_side_report(e.peer, *e.report); }
     void operator()(event::FeaturesMissing& e) const {
         for (const auto& [frame, service] : services.entries())
             if ((e.features & frame.feature) != 0) service->on_link(e.peer, false);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The limits that hold for a whole node, however many loops serve its peers (io-loops.md, Budgets).
+/// The limits and the state that belong to a whole node, however many loops serve its peers (io-loops.md,
+/// Budgets).
 #include "retained.hpp"
+#include "side_source.hpp"
 #include "transport/link/block_pool.hpp"
 #include "transport/link/memory_budget.hpp"
 #include "transport/session/uplink.hpp"
@@ -53,6 +55,7 @@ struct NodeBudgets {
     std::atomic<std::size_t> associations{0};
 
     const std::shared_ptr<Uplink> uplink = std::make_shared<Uplink>();
+    SideSource side;
 };
 
 /// One owner's part of a sum in NodeBudgets, which it gives back at its end. Loops check a sum and then add

@@ -2,8 +2,10 @@
 #pragma once
 /// What the values of this room want done. Whoever drives one carries its actions out in order, and drives no
 /// other input of it from inside but those that the action itself calls for.
+#include "cluster/protocol/side_report.hpp"
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <muster/address.hpp>
 #include <muster/buffer.hpp>
 #include <muster/cluster/protocol/messages.hpp>
@@ -84,6 +86,15 @@ struct ReportConnectRefused {};
 /// The peer has quarantined this incarnation.
 struct ReportQuarantinedBy {
     UniqueAddress peer;
+};
+/// The same, from a peer that has not proven its address.
+struct ReportQuarantineClaimed {
+    UniqueAddress peer;
+};
+/// The dialled peer has described its side of the cluster.
+struct ReportSide {
+    UniqueAddress peer;
+    std::shared_ptr<const SideReport> report;
 };
 
 /// `peer` says that it stops.
@@ -172,7 +183,7 @@ using LinkAction =
     std::variant<action::Count, action::Log, action::Report, action::ReportQuarantinedBy, action::PeerStops,
                  action::Write, action::CloseStream, action::Deliver, action::Answer, action::Grant,
                  action::Assembled, action::Opened, action::AskVerdict, action::Credited, action::Proven,
-                 action::Shaken, action::Leave>;
+                 action::Shaken, action::Leave, action::ReportQuarantineClaimed, action::ReportSide>;
 using LinkActions = std::vector<LinkAction>;
 
 } // namespace muster::transport

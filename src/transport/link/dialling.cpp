@@ -211,10 +211,10 @@ void Dialling::queued(Purpose purpose) noexcept {
     const bool is_contact = purpose == Purpose::SeedContact;
     if (is_contact && last_failure_ == Failure::ForGood) return;
     // A refused connection costs little, and a restarted first seed listens only briefly before it
-    // bootstraps.
-    const Instant due =
-        failed_at_ + (is_contact && last_failure_ == Failure::Refused ? Duration{} : seed_backoff_max);
-    next_attempt_ = std::min(next_attempt_, due);
+    // bootstraps. A proposer waits only 3 s for a side report.
+    const bool is_urgent = (is_contact && last_failure_ == Failure::Refused) ||
+                           (purpose == Purpose::SideProbe && last_failure_ != Failure::ForGood);
+    next_attempt_ = std::min(next_attempt_, failed_at_ + (is_urgent ? Duration{} : seed_backoff_max));
 }
 
 void Dialling::dial_once(Instant until, DiallingActions& out) {

@@ -42,6 +42,7 @@ public:
         Other,
         Join,        ///< InitJoin
         SeedContact, ///< a member's routine probe of a seed that may be down for long
+        SideProbe,   ///< a request for a side report, which may come only with a refusal (protocol.md §5.14)
     };
     /// The longest backoff while a seed is asked.
     static constexpr Duration seed_backoff_max = std::chrono::seconds{1};
@@ -121,7 +122,9 @@ public:
 
 private:
     enum class Failure : std::uint8_t { Other, Refused, ForGood };
-    bool is_routine() const noexcept { return purpose_ == Purpose::SeedContact && failures_ > 0; }
+    bool is_routine() const noexcept {
+        return (purpose_ == Purpose::SeedContact || purpose_ == Purpose::SideProbe) && failures_ > 0;
+    }
     LogLevel level_of_connect_failure(Instant now) noexcept;
     void ended(Duration life_min, Instant now) noexcept;
     void opened(const UniqueAddress& peer, LinkEvent as, Instant now, DiallingActions& out);

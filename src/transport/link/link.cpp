@@ -193,9 +193,11 @@ bool Link::on_goodbye(const wire::Goodbye& goodbye, Instant now, LinkActions& ou
                         "transport.address.denied",
                         {{"self", node_.identity().self.to_string()}, {"detail", goodbye.detail}}});
     // Whoever has not proven where it lives may call itself anybody: its Goodbye{quarantined} ends the link
-    // and nothing else. A peer that means it refuses the next connection.
+    // and leads to a dial. A peer that means it refuses that connection.
     if (is_at_its_address() && goodbye.reason == GoodbyeReason::Quarantined)
         out.emplace_back(action::ReportQuarantinedBy{about_.peer});
+    else if (goodbye.reason == GoodbyeReason::Quarantined)
+        out.emplace_back(action::ReportQuarantineClaimed{about_.peer});
     if (phase_ == Phase::Broken) {
         abort(out);
         return false;

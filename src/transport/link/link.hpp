@@ -38,6 +38,11 @@ public:
     /// Whether one more link of somebody who is neither may stay.
     virtual bool has_place_for_stranger() const = 0;
     virtual Quarantined quarantine_of(const UniqueAddress& node) = 0;
+    /// For the HelloReply to `dialler`; nothing if that needs none (protocol.md §5.14).
+    virtual std::optional<SideReport> side_report_for(const UniqueAddress& /*dialler*/,
+                                                      bool /*is_quarantined*/) const {
+        return std::nullopt;
+    }
     /// Whether `peer` names an address that is another incarnation's as far as this node knows.
     virtual bool is_claimed(const UniqueAddress& peer) = 0;
     virtual wire::Interner& interner() = 0;
@@ -244,6 +249,7 @@ private:
     void agree(const wire::Agreement& agreement);
     bool is_elsewhere(const wire::Hello& hello);
     void offer_same_host(wire::HelloReply& reply);
+    void report_side(const wire::HelloReply& reply, LinkActions& out);
     void take_offer(const wire::HelloReply& reply, LinkActions& out);
     void replied(Instant now, LinkActions& out);
     void open(Instant now, LinkActions& out);

@@ -61,12 +61,15 @@ void Link::judge_hello(const FrameReader::Frame& frame, LinkActions& out) {
                             "the remaining inbound connections are reserved for members"),
                      out);
     }
-    wire::HelloReply answer = answer_hello(mine, *hello, node_.quarantine_of(hello->from) != Quarantined::No);
+    const bool is_quarantined = node_.quarantine_of(hello->from) != Quarantined::No;
+    wire::HelloReply answer = answer_hello(mine, *hello, is_quarantined);
     elsewhere_ = std::holds_alternative<wire::HelloAccepted>(answer.answer) && is_elsewhere(*hello);
     if (elsewhere_)
         answer.extensions = wire::extensions_with(wire::Elsewhere{});
     else
         offer_same_host(answer);
+    if (const auto side = node_.side_report_for(hello->from, is_quarantined))
+        wire::add_extension(answer.extensions, *side);
     reply(std::move(answer), out);
 }
 
@@ -241,10 +244,12 @@ void Link::judge_reply(const FrameReader::Frame& frame, Instant now, LinkActions
     }
     if (self_ != mine.self) // renewed meanwhile: that Hello was of another incarnation
         return leave(Outcome::Renewed, GoodbyeReason::Incarnation, {}, reply->from, out);
-    if (const Quarantined here = node_.quarantine_of(reply->from); here != Quarantined::No)
-        return leave(Outcome::Quarantined,
-                     here == Quarantined::Harmless ? GoodbyeReason::Link : GoodbyeReason::Quarantined, {},
-                     reply->from, out);
+    if (const Quarantined here = node_.quarantine_of(reply->from); here != Quarantined::No) {
+        leave(Outcome::Quarantined,
+              here == Quarantined::Harmless ? GoodbyeReason::Link : GoodbyeReason::Quarantined, {},
+              reply->from, out);
+        return report_side(*reply, out);
+    }
     about_.peer = reply->from;
     peer_is_newer_ = reply->version_max > mine.offer.version_max;
     agree(agreement_of(mine, std::get<wire::HelloAccepted>(reply->answer)));
@@ -292,8 +297,15 @@ void Link::refused(const wire::HelloReply& reply, const wire::HelloRefused& refu
     if (has_same_name && !shaken.has_other_address)
         shaken.refusal = Error{Errc::mismatch, wire::to_string(refused.reason), refused.detail, {}};
     out.emplace_back(std::move(shaken));
-    if (reason == RefusalReason::Quarantined && speaks_for_itself && has_same_name)
-        out.emplace_back(action::ReportQuarantinedBy{reply.from});
+    if (reason != RefusalReason::Quarantined || !speaks_for_itself || !has_same_name) return;
+    report_side(reply, out);
+    out.emplace_back(action::ReportQuarantinedBy{reply.from});
+}
+
+void Link::report_side(const wire::HelloReply& reply, LinkActions& out) {
+    const auto side = wire::side_report(reply.extensions);
+    if (!side) return count(Counted::frames_malformed, out);
+    if (*side) out.emplace_back(action::ReportSide{reply.from, std::make_shared<const SideReport>(**side)});
 }
 
 /// Nothing in an untrusted reply takes effect.

@@ -59,6 +59,7 @@ public:
     void mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) override;
     std::optional<Errc> shortage() override { return home_.shortage(); }
     std::shared_ptr<wire::ExcessBudget> excess_budget() const override { return home_.budgets->excess; }
+    void set_own_side(const OwnSide& side) override { home_.budgets->side.set(side); }
     std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }
     bool owes_reply(std::size_t loop) const override { return probes_.at(loop).is_pending(); }
     void when_settled(UniqueFunction<void()> action) override;

@@ -10,7 +10,9 @@ void NodeSide::deliver(Event&& event, std::uint64_t loop_renewals) {
     }
 
     const bool is_for_former_uid = loop_renewals != renewals;
-    if (is_for_former_uid && std::holds_alternative<event::QuarantinedBy>(event)) return;
+    if (is_for_former_uid && (std::holds_alternative<event::QuarantinedBy>(event) ||
+                              std::holds_alternative<event::SideReported>(event)))
+        return;
     if (kind_of(event) == event::Kind::Traffic) {
         if (!context.reporter.is_open()) return context.counters.messages_shutdown.add();
         if (is_for_former_uid) return context.counters.messages_other_incarnation.add();

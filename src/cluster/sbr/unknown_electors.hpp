@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Notices when no quorum is left without electors that this node's gossip has never had (protocol.md §15.12,
+/// Unknown electors).
+///
+/// A decree can reach a member before the gossip that has the new elector. If all members that know that
+/// elector then end, nobody can accuse or down it, so neither the resolver nor unanimity ends the wait.
+#include <muster/cluster/protocol/effects.hpp>
+#include <muster/cluster/sbr/strategy.hpp>
+#include <muster/cluster/state/gossip.hpp>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace muster {
+
+class UnknownElectors {
+public:
+    /// `removed` is as in DecreeBasis.
+    void look(const DowningStrategy& strategy, const SbrModel& model, const Gossip& gossip,
+              std::span<const UniqueAddress> removed, Instant now);
+
+    /// 0 while a quorum is left, or all electors are known.
+    Duration awaited_for(Instant now) const noexcept { return now - since_.value_or(now); }
+    /// What this node waits for, and what ends the wait. Empty if it does not wait.
+    std::string describe() const;
+    /// Logs describe(), at most once a minute.
+    void warn(Instant now, Effects& out);
+
+private:
+    std::vector<UniqueAddress> nodes_; ///< empty while a quorum is left
+    std::optional<Instant> since_;
+    Instant next_warning_ = Instant::min();
+};
+
+} // namespace muster
