@@ -35,6 +35,16 @@ TEST(ActorRecords, AStoredLifeKeepsItsBytes) {
     EXPECT_EQ(decode_record<LifeRecord>(bytes).value().identity, "id");
 }
 
+TEST(ActorRecords, ABeatAndALifeReadEachOthersBytes) {
+    const std::string bytes{"\xff\x11\x01\x07\x02id\x03\x05\x01"};
+    EXPECT_EQ(encode_record(BeatRecord{7, "id", 3, 5, true}), bytes);
+    EXPECT_EQ(decode_record<LifeRecord>(bytes).value().generation, 7U);
+    EXPECT_EQ(decode_record<LifeRecord>(bytes).value().identity, "id");
+    const BeatRecord unnamed = decode_record<BeatRecord>(encode_record(LifeRecord{7, "id"})).value();
+    EXPECT_EQ(unnamed.identity, "id");
+    EXPECT_EQ(unnamed.writer, 0U);
+}
+
 TEST(ActorRecords, ADamagedKeyRecordIsRefusedOrReadsAsItIsWrittenAgain) {
     KeyRecord record{
         Inheritance{true, "state", 7}, Borrow{{"holder", 1, 2}}, {{"m", "payload", "", "", {"asker"}}}};

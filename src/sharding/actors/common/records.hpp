@@ -283,6 +283,22 @@ struct LifeRecord {
     MUSTER_RECORD_FIELDS(generation, identity)
 };
 
+/// The same row from a generation's first beat on. Each of the two records reads the bytes of the other, and
+/// a host of 0.11.0 beats with a LifeRecord.
+struct BeatRecord {
+    std::uint64_t generation = 0;
+    std::string identity{};
+    std::uint64_t writer = 0;     ///< the NodeId of the last beat's host, or 0
+    std::uint64_t non_member = 0; ///< the last earlier writer that was no member for its successor, or 0
+    bool is_shared = false;       ///< two sides of the cluster have used this generation
+
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, generation, identity);
+        if (format >= 1) serialize_fields(archive, writer, non_member, is_shared);
+    }
+};
+
 /// The state in a type's row of "muster.shapes".
 struct ShapeRecord {
     /// In the order of their first use. Untagged rows count as the first one, so an operator may move one
@@ -315,6 +331,7 @@ result<Record> decode_record(std::string_view bytes);
 
 BOOST_CLASS_VERSION(muster::sharding::Inheritance, 2)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 3)
+BOOST_CLASS_VERSION(muster::sharding::BeatRecord, 1)
 BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)
 // The previous release reads the later fields of these three only if their numbers announce them.
 BOOST_CLASS_VERSION(muster::sharding::Wake, 2)

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "generation.hpp"
 
+#include "sharding/activity/type_meter.hpp"
+#include "sharding/group/hosting.hpp"
+#include <algorithm>
 #include <fmt/format.h>
 #include <muster/cluster/protocol/messages.hpp>
 
@@ -15,6 +18,9 @@ constexpr std::chrono::seconds rival_silence_max{33};
 static_assert(life_beat_interval + rival_silence_max + 2 * outranked_watch_interval <=
                   std::chrono::seconds{40},
               "the time in reference/behaviour.md");
+static_assert(life_beat_interval * SideWatch::lone_beats_min >= rival_silence_max);
+/// Several calls of watch(). A host that has stalled for longer may have been removed.
+constexpr std::chrono::seconds lease_sighting_lasts{1};
 
 KeyClaim life_row_of(const StoreScope& scope) {
     return {std::make_shared<const StoreScope>(StoreScope{scope.cluster, scope.data_center, "muster.lives"}),
@@ -25,7 +31,8 @@ KeyClaim life_row_of(const StoreScope& scope) {
 } // namespace
 
 Generation::Generation(NodeServices node, std::shared_ptr<Storage> storage)
-    : node_(std::move(node)), storage_(std::move(storage)), row_(life_row_of(*storage_->scope())) {}
+    : node_(std::move(node)), storage_(std::move(storage)), row_(life_row_of(*storage_->scope())),
+      sides_(id_of(node_.snapshot().self())) {}
 
 void Generation::get(EntityStore::Done<std::uint64_t> done) {
     std::unique_lock lock{mutex_};
@@ -49,20 +56,31 @@ void Generation::note_rewound(std::uint64_t generation) {
     refresh();
 }
 
+void Generation::note_refused_claim(Shard shard, const KeyFence& fence) {
+    node_.post([self = shared_from_this(), shard, fence] {
+        self->sides_.on_refused_claim(shard, fence, time_of(self->node_));
+    });
+}
+
 void Generation::stop() {
     std::unique_lock lock{mutex_};
     const auto waiting = std::exchange(waiting_, {});
     lock.unlock();
 }
 
-void Generation::watch(Instant now, bool has_lease, bool beats) {
-    has_lease_ = has_lease;
+void Generation::watch(Instant now, const Hosting& hosting, bool beats) {
+    lease_seen_at_ = hosting.has_lease() ? now : Instant::min();
+    const auto token_of = [&hosting](Shard shard) { return hosting.token(shard); };
+    // Beats measure the other side's silence, so they keep their interval.
+    if (sides_.confirm_refusal(now, token_of) && !beats && !is_outranked_)
+        watched_at_ = now - life_beat_interval;
+
     if (!is_rewound() && now < watched_at_ + (is_outranked_ ? outranked_watch_interval : life_beat_interval))
         return;
     if (const std::scoped_lock lock{mutex_}; std::exchange(is_busy_, true)) return;
     // The other cluster cannot write either while the database is away.
     watched_for_ = std::min<Duration>(now - std::exchange(watched_at_, now), 2 * outranked_watch_interval);
-    must_write_ = beats;
+    beat_ = beats ? Beat::Due : Beat::None;
     start();
 }
 
@@ -139,13 +157,14 @@ void Generation::read() {
 }
 
 void Generation::on_read(const StoredState& row) {
-    const auto decoded = decode_record<LifeRecord>(row.state.value_or(""));
-    const LifeRecord newest = decoded ? *decoded : LifeRecord{};
+    const auto decoded = decode_record<BeatRecord>(row.state.value_or(""));
+    const BeatRecord newest = decoded ? *decoded : BeatRecord{};
     if (row.version < seen_version_ && newest.generation <= number_) {
         storage_->alarms().note_rewound(row_.key, number_);
         return take_number_after_rewind(0);
     }
-    const bool is_beat = std::exchange(must_write_, false);
+    const Beat beat = std::exchange(beat_, Beat::None);
+    sides_.on_read(newest, beat == Beat::Written || beat == Beat::Repeated);
     silent_for_ += std::exchange(watched_for_, {});
     if (std::exchange(seen_version_, row.version) != row.version) silent_for_ = {};
     newest_ = newest.generation;
@@ -153,20 +172,60 @@ void Generation::on_read(const StoredState& row) {
     if (newest.identity == identity_) number_ = std::max(number_, newest.generation);
     is_outranked_ = newest.generation > number_;
     if (is_outranked_) {
-        if (!has_lease_ || silent_for_ < rival_silence_max) return finish(number_);
+        if (!has_lease() || silent_for_ < rival_silence_max) return finish(number_);
         silent_for_ = {};
-        node_.log(LogLevel::Warning, "sharding.store.regained", {{"name", row_.key}});
-        return take_number('#' + std::to_string(newest.generation));
+        return outrank(newest.generation);
     }
-    if (newest.generation == number_ && !is_beat) return finish(number_);
-    // Of two writes with one version the first counts, so the row is read again.
+    if (newest.generation < number_) return write(encode_record(LifeRecord{number_, identity_}));
+    tend_own_row(newest, beat);
+}
+
+/// The row has this host's generation.
+void Generation::tend_own_row(BeatRecord row, Beat beat) {
+    const bool is_leased = has_lease();
+    if (beat == Beat::Due && is_leased && sides_.has_outlived_other_side(row)) {
+        // The entities verify their rows, and those that are loaded again wait for the new number.
+        known_ = 0;
+        ++findings_;
+        return outrank(number_);
+    }
+
+    // Of two sides that beat in step, one could lose every write and seem to have stopped.
+    const bool beats = beat == Beat::Due || (beat == Beat::Written && !sides_.is_own(row));
+    if (sides_.must_mark(row))
+        row.is_shared = true;
+    else if (!beats)
+        return finish(number_);
+    if (!beats) return write(encode_record(row));
+
+    beat_ = beat == Beat::Due ? Beat::Written : Beat::Repeated;
+    row.identity = identity_;
+    const auto state = node_.snapshot().state;
+    // A host without a lease may have missed joins, so it calls nobody a non-member.
+    const auto is_member = [&state, is_leased](NodeId node) {
+        return !is_leased || std::ranges::any_of(state->latest().members(), [node](const Member& member) {
+            return id_of(member.unique_address()) == node;
+        });
+    };
+    write(encode_record(sides_.next_beat(std::move(row), is_member)));
+}
+
+bool Generation::has_lease() const { return time_of(node_) < lease_seen_at_ + lease_sighting_lasts; }
+
+void Generation::outrank(std::uint64_t generation) {
+    node_.log(LogLevel::Warning, "sharding.store.regained", {{"name", row_.key}});
+    take_number('#' + std::to_string(generation));
+}
+
+/// Of two writes with one version the first counts, so the row is read again.
+void Generation::write(std::string record) {
     if (const auto store = storage_->store())
-        store->save(row_, row.version + 1, encode_record(LifeRecord{number_, identity_}),
+        store->save(row_, seen_version_ + 1, std::move(record),
                     then<void>([](Generation& self, const result<void>&) { self.read(); }));
 }
 
 void Generation::finish(const result<std::uint64_t>& outcome) {
-    must_write_ = false;
+    beat_ = Beat::None;
     std::unique_lock lock{mutex_};
     if (outcome && must_repeat_) {
         lock.unlock();

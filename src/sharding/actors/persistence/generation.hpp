@@ -1,13 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Generation: the number by which a store orders the lives of a cluster (internals/actors.md, The fence).
+/// Generation: one host's copy of the first part of every fence (internals/actors.md, The fence). Shard
+/// tokens order only the owners within one cluster, so the store numbers the clusters that use it, and a
+/// later cluster outranks an earlier one.
+///
+/// A second cluster, or a second side of this cluster, may stop and leave claims that fence this host. So
+/// clusters show with beats in the store that they run, and the survivor takes a new generation.
 #include "sharding/actors/common/records.hpp"
+#include "side_watch.hpp"
 #include "storage.hpp"
 
 namespace muster::sharding {
 
-/// A cluster that reaches the store later outranks this one. If that was a short-lived second cluster, this
-/// one takes a new number once the other has been silent for a while.
+class Hosting;
+
 class Generation : public std::enable_shared_from_this<Generation> {
 public:
     Generation(NodeServices node, std::shared_ptr<Storage> storage);
@@ -26,12 +32,14 @@ public:
     /// The database has lost a commit of a claim with this generation. It may have lost the generation too,
     /// so all hosts take a higher one, and their entities verify their rows.
     void note_rewound(std::uint64_t generation);
+    /// The store has fenced the first claim of an activation.
+    void note_refused_claim(Shard shard, const KeyFence& fence);
     /// Fails the waiting calls.
     void stop();
 
-    /// Call it often on the node's loop. It looks for a second cluster. One host of the type `beats`, which
-    /// shows that this cluster is alive.
-    void watch(Instant now, bool has_lease, bool beats);
+    /// Call it often on the node's loop. It looks for a second cluster or side. One host of the type `beats`,
+    /// which shows that this cluster is alive.
+    void watch(Instant now, const Hosting& hosting, bool beats);
     /// On the node's loop: the highest number that this host has read.
     std::uint64_t newest() const noexcept { return newest_; }
     /// On the node's loop, with newest() of the beating host. While they agree, watch() reads nothing.
@@ -39,6 +47,9 @@ public:
     const KeyClaim& row() const noexcept { return row_; }
 
 private:
+    /// What the read under way has to do with this host's beat.
+    enum class Beat : std::uint8_t { None, Due, Written, Repeated };
+
     template <class T, class Next>
     EntityStore::Done<T> then(Next next);
     // The node's loop.
@@ -48,6 +59,10 @@ private:
     void take_number_after_rewind(std::uint64_t attempt);
     void read();
     void on_read(const StoredState& row);
+    void tend_own_row(BeatRecord row, Beat beat);
+    void outrank(std::uint64_t generation);
+    void write(std::string record);
+    bool has_lease() const;
     void finish(const result<std::uint64_t>& outcome);
 
     const NodeServices node_;
@@ -65,9 +80,10 @@ private:
     std::string identity_;
     std::uint64_t number_ = 0;
     std::uint64_t newest_ = 0;
-    bool must_write_ = false;
+    SideWatch sides_;
+    Beat beat_ = Beat::None;
     bool is_outranked_ = false;
-    bool has_lease_ = false;
+    Instant lease_seen_at_ = Instant::min(); ///< by the last watch(); the minimum if that saw no lease
     Instant watched_at_{};
     Duration watched_for_{}; ///< what the read under way adds to silent_for_
     std::uint64_t seen_version_ = 0;

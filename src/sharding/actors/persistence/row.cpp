@@ -83,6 +83,7 @@ boost::asio::awaitable<StoredEntityRow> Row::load(std::uint64_t known_version) {
     findings_ = generations.findings();
     auto claiming = read_state();
     auto outcome = co_await std::move(claiming);
+    if (!outcome && outcome.error() == Errc::fenced) generations.note_refused_claim(entity_.shard(), fence_);
     StoredEntityRow row = check(std::move(outcome));
     acknowledged_version_ = row.stored.version;
     version_ = std::max(known_version, row.stored.version);

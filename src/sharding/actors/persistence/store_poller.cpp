@@ -70,7 +70,7 @@ void StorePoller::tick() {
         duty_.resign(now);
     else if (duty_.volunteers(now))
         send(peers_, {});
-    generation_->watch(now, has_lease, duty_.is_on_duty());
+    generation_->watch(now, group_->hosting(), duty_.is_on_duty());
     check_health(now);
     look_for_stranded_types(now);
     fetch(0);

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Two sides of one cluster on one store (internals/actors.md, Two sides with one generation).
+#include "probe_nodes.hpp"
+#include "sharding/actors/persistence/side_watch.hpp"
+#include <muster/sharding/memory_entity_store.hpp>
+#include <set>
+
+namespace muster::test {
+namespace {
+
+class TwoSides : public ProbeNodes {
+protected:
+    using Call = MemoryEntityStore::Call;
+    using Fault = MemoryEntityStore::Fault;
+
+    TwoSides() {
+        scripts.by_name["save"] = [](Probe& self) -> awaitable<result<std::string>> {
+            self.state += 's';
+            co_await self.save();
+            co_return self.state;
+        };
+    }
+    ~TwoSides() override { types.clear(); }
+
+    void SetUp() override {
+        for (int i = 0; i < 3; ++i) add_client();
+        run_for(10s);
+        for (std::size_t node = 0; node < 3; ++node) {
+            keys.push_back(key_on(node));
+            ASSERT_TRUE(save(keys.back(), node));
+        }
+    }
+    void add_client() {
+        options.store = clients.emplace_back(database.another_client());
+        add_host();
+        ASSERT_TRUE(settle());
+    }
+    /// Node 2 becomes a side of its own. Each side creates the other's shards anew, and claims their keys.
+    void split() {
+        isolate(2);
+        run_for(2s);
+        for (const std::size_t node : {0, 1}) world[2].daemon().down(world[node].address());
+        run_for(40s);
+        for (std::size_t owner = 0; owner < 3; ++owner)
+            ASSERT_EQ(save(keys[owner], owner == 2 ? 0 : 2).value(), "ss");
+    }
+    void fail_beats_of(std::size_t node) {
+        clients[node]->set_hooks(
+            {.fault = [](const Call& call) { return is_beat(call) ? Fault::DiskFull : Fault::None; }});
+    }
+    void expect_all_keys_on(std::size_t node) {
+        for (const std::string& key : keys) {
+            const auto saved = save(key, node);
+            EXPECT_EQ(saved ? *saved : saved.error().message(), "sss") << key;
+        }
+        run_for(90s);
+        EXPECT_EQ(life().generation, 2U);
+    }
+    /// The first save ends the entity in memory, and the second one fails to claim its row.
+    void expect_fenced(std::size_t owner) {
+        for (int i = 0; i < 2; ++i)
+            EXPECT_THAT(save(keys[owner], owner), FailsWith(Errc::fenced, testing::_));
+    }
+
+    static bool is_beat(const Call& call) {
+        return call.kind == MemoryEntityStore::CallKind::Save && call.claim.scope->type == "muster.lives";
+    }
+    result<std::string> save(const std::string& key, std::size_t from) {
+        return await(send(key, with<Do>("save"), from));
+    }
+    StoredState life_row() const { return database.row(*lives.scope, lives.key).value().stored; }
+    sharding::BeatRecord life() const {
+        return sharding::decode_record<sharding::BeatRecord>(life_row().state.value()).value();
+    }
+    void beat_as_previous_release() {
+        database.save(lives, life_row().version + 1,
+                      sharding::encode_record(sharding::LifeRecord{life().generation, life().identity}),
+                      [](const result<void>& saved) { saved.value(); });
+    }
+    std::size_t poller() {
+        for (const auto& [node, type] : types)
+            if (sharding::id_of(world[node].snapshot().self()) == sharding::NodeId{life().writer})
+                return node;
+        throw std::runtime_error{"no running host has written the last beat"};
+    }
+
+    MemoryEntityStore database;
+    const KeyClaim lives{
+        std::make_shared<const StoreScope>(StoreScope{"test", "default", "muster.lives"}), "probes", {}};
+    std::vector<std::shared_ptr<MemoryEntityStore>> clients; ///< by node
+    std::vector<std::string> keys;                           ///< by their owner before the split
+};
+
+TEST_F(TwoSides, TheSideThatRemainsAfterAMeetingWritesEveryKey) {
+    split();
+    world.heal();
+    ASSERT_TRUE(world.run_until([&] { return world[2].stopped.has_value(); }));
+    run_for(45s);
+    expect_all_keys_on(0);
+    EXPECT_EQ(logged("sharding.store.regained"), "name=probes ");
+}
+
+TEST_F(TwoSides, TheSmallerSideWritesEveryKeyIfTheLargerOneDies) {
+    split();
+    crash(0);
+    crash(1);
+    run_for(29s); // a beat and a failover
+    EXPECT_EQ(life().generation, 1U);
+    run_for(16s);
+    expect_all_keys_on(2);
+}
+
+TEST_F(TwoSides, AKeyIsCurrentAtItsFirstUseLongAfterwardsAlthoughThePollerHasLeft) {
+    split();
+    crash(2);
+    run_for(10s);
+    ASSERT_TRUE(leave(poller()));
+    run_for(10min);
+    expect_all_keys_on(types.begin()->first);
+}
+
+TEST_F(TwoSides, NeitherOutranksTheOtherWhileBothRun) {
+    split();
+    for (int round = 0; round < 4; ++round) {
+        for (std::size_t owner = 0; owner < 3; ++owner) expect_fenced(owner);
+        run_for(30s);
+    }
+    EXPECT_EQ(life().generation, 1U);
+}
+
+TEST_F(TwoSides, ABeatThatLosesAgainstAnotherWriteIsRepeated) {
+    const std::size_t node = poller();
+    int beats = 0;
+    clients[node]->set_hooks({.fault = [&](const Call& call) {
+        if (is_beat(call) && ++beats == 1) beat_as_previous_release();
+        return Fault::None;
+    }});
+    EXPECT_TRUE(world.run_until([&] { return beats > 0; }));
+    run_for(1s);
+    clients[node]->set_hooks({});
+    EXPECT_EQ(poller(), node);
+}
+
+TEST_F(TwoSides, TimeInWhichNoBeatCanBeWrittenIsNoSilence) {
+    split();
+    for (std::size_t node = 0; node < 3; ++node) fail_beats_of(node);
+    run_for(90s);
+    EXPECT_EQ(logged("sharding.store.regained"), "");
+}
+
+TEST_F(TwoSides, ABeatOfThePreviousReleaseMayBeThatOfTheOtherSide) {
+    fail_beats_of(2);
+    split();
+    for (int beat = 0; beat < 12; ++beat) {
+        beat_as_previous_release();
+        expect_fenced(0);
+        run_for(5s);
+    }
+    crash(2);
+    run_for(45s);
+    expect_all_keys_on(0);
+}
+
+/// The parameter says whether the poller makes the refused claim.
+class UnnoticedSide : public TwoSides, public testing::WithParamInterface<bool> {};
+INSTANTIATE_TEST_SUITE_P(TwoSides, UnnoticedSide, testing::Bool());
+
+TEST_P(UnnoticedSide, OneRefusedClaimLongAfterwardsFreesEveryKey) {
+    fail_beats_of(2);
+    split();
+    crash(2);
+    run_for(5min);
+    const std::size_t owner = GetParam() ? poller() : 1 - poller();
+    expect_fenced(owner);
+    run_for(12s);
+    expect_all_keys_on(0);
+}
+
+TEST_F(TwoSides, PollersThatLeaveCrashOrAreCutOffCauseNoNewGeneration) {
+    for (int round = 0; round < 6; ++round) {
+        const std::size_t node = poller();
+        if (round < 2)
+            ASSERT_TRUE(leave(node));
+        else if (round < 4)
+            crash(node);
+        else
+            isolate(node);
+        run_for(30s);
+        types.erase(node);
+        add_client();
+        for (const std::string& key : keys) EXPECT_TRUE(save(key, types.begin()->first));
+        EXPECT_FALSE(life().is_shared) << round;
+        if (round % 2 == 1) beat_as_previous_release();
+        run_for(10s);
+    }
+    run_for(60s);
+    EXPECT_EQ(life().generation, 1U);
+}
+
+TEST(SideWatch, ARefusedClaimCountsOnlyIfItsTenureOutlastsALease) {
+    const KeyFence fence{.generation = 1, .token = {2, 3}};
+    using Token = std::optional<FencingToken>;
+    for (const Token& later : {Token{}, Token{FencingToken{2, 5}}, Token{fence.token}}) {
+        sharding::SideWatch watch{sharding::NodeId{1}};
+        watch.on_refused_claim(0, fence, Instant{});
+        EXPECT_FALSE(watch.confirm_refusal(Instant{} + 5s, [&](sharding::Shard) { return fence.token; }));
+        watch.confirm_refusal(Instant{} + 6s, [&](sharding::Shard) { return later; });
+        EXPECT_EQ(watch.must_mark({.generation = 1}), later == fence.token);
+        EXPECT_FALSE(watch.must_mark({.generation = 2}));
+    }
+}
+
+TEST(SideWatch, OnlyWritersThatAreNonMembersForEachOtherAreTwoSides) {
+    const auto beat = [](std::uint64_t writer, const std::set<std::uint64_t>& members,
+                         const sharding::BeatRecord& row) {
+        return sharding::SideWatch{sharding::NodeId{writer}}.next_beat(
+            row, [&](sharding::NodeId node) { return members.contains(static_cast<std::uint64_t>(node)); });
+    };
+    const sharding::BeatRecord first = beat(1, {1}, {});
+    const sharding::BeatRecord of_other_side = beat(3, {3}, first);
+    EXPECT_FALSE(of_other_side.is_shared);
+    EXPECT_TRUE(beat(1, {1}, of_other_side).is_shared);
+    EXPECT_TRUE(beat(5, {1, 5}, beat(3, {3}, of_other_side)).is_shared);
+    EXPECT_FALSE(beat(1, {1}, beat(3, {1, 3}, first)).is_shared) << "the late beat of a removed poller";
+    EXPECT_FALSE(beat(1, {1}, beat(3, {1, 3}, of_other_side)).is_shared) << "3 has learned of the joiner 1";
+}
+
+} // namespace
+} // namespace muster::test
