@@ -31,8 +31,7 @@ KeyClaim life_row_of(const StoreScope& scope) {
 } // namespace
 
 Generation::Generation(NodeServices node, std::shared_ptr<Storage> storage)
-    : node_(std::move(node)), storage_(std::move(storage)), row_(life_row_of(*storage_->scope())),
-      sides_(id_of(node_.snapshot().self())) {}
+    : node_(std::move(node)), storage_(std::move(storage)), row_(life_row_of(*storage_->scope())) {}
 
 void Generation::get(EntityStore::Done<std::uint64_t> done) {
     std::unique_lock lock{mutex_};
@@ -114,7 +113,10 @@ void Generation::start() {
         const std::scoped_lock lock{mutex_};
         must_repeat_ = false;
     }
-    if (number_ == 0) return take_number({});
+    if (number_ == 0) {
+        sides_ = SideWatch{id_of(node_.snapshot().self())}; // the uid may change until the node has joined
+        return take_number({});
+    }
     if (is_rewound()) return take_number_after_rewind(0);
     read();
 }

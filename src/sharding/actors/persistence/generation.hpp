@@ -80,7 +80,7 @@ private:
     std::string identity_;
     std::uint64_t number_ = 0;
     std::uint64_t newest_ = 0;
-    SideWatch sides_;
+    SideWatch sides_{NodeId::None};
     Beat beat_ = Beat::None;
     bool is_outranked_ = false;
     Instant lease_seen_at_ = Instant::min(); ///< by the last watch(); the minimum if that saw no lease
