@@ -128,6 +128,38 @@ TEST_F(TwoSides, NeitherOutranksTheOtherWhileBothRun) {
     EXPECT_EQ(life().generation, 1U);
 }
 
+TEST_F(TwoSides, AStreamOfFencedClaimsDoesNotHoldUpTheBeats) {
+    std::vector<std::string> fenced;
+    for (int key = 1000; fenced.size() < 450; ++key)
+        if (owner_of(std::to_string(key)) == 2U) fenced.push_back(std::to_string(key));
+    split();
+    for (const std::string& key : fenced) ASSERT_TRUE(save(key, 0));
+    crash(0);
+    crash(1);
+
+    // Each fenced claim causes a read of the beats' row, during which the next claim arrives.
+    clients[2]->set_hooks({.schedule = [this](const Call& call, auto, UniqueFunction<void()> step) {
+        auto& clock = *world[2].runtime;
+        const auto delay = call.claim.scope->type == lives.scope->type ? 75ms : 0ms;
+        clock.schedule(clock.monotonic_now() + delay, std::move(step));
+    }});
+    for (const std::string& key : fenced) { // for 45 s
+        send(key, with<Do>("save"), 2);
+        run_for(100ms);
+    }
+    clients[2]->set_hooks({});
+    EXPECT_GT(database.fenced_calls(), 300U);
+    EXPECT_EQ(life().generation, 2U);
+    expect_all_keys_on(2);
+}
+
+TEST_F(TwoSides, ANewPollerBeatsAtOnce) {
+    const std::uint64_t former = life().writer;
+    crash(poller());
+    run_for(3s);
+    EXPECT_NE(life().writer, former);
+}
+
 TEST_F(TwoSides, ABeatThatLosesAgainstAnotherWriteIsRepeated) {
     const std::size_t node = poller();
     int beats = 0;
@@ -172,6 +204,16 @@ TEST_P(UnnoticedSide, OneRefusedClaimLongAfterwardsFreesEveryKey) {
     run_for(5min);
     const std::size_t owner = GetParam() ? poller() : 1 - poller();
     expect_fenced(owner);
+    run_for(12s);
+    expect_all_keys_on(0);
+}
+
+TEST_P(UnnoticedSide, OneRefusedWriteFreesEveryKey) {
+    fail_beats_of(2);
+    split();
+    crash(2);
+    const std::size_t owner = GetParam() ? poller() : 1 - poller();
+    EXPECT_THAT(save(keys[owner], owner), FailsWith(Errc::fenced, testing::Not(HasSubstr("did not start"))));
     run_for(12s);
     expect_all_keys_on(0);
 }

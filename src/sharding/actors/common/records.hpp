@@ -283,14 +283,16 @@ struct LifeRecord {
     MUSTER_RECORD_FIELDS(generation, identity)
 };
 
-/// The same row from a generation's first beat on. Each of the two records reads the bytes of the other, and
-/// a host of 0.11.0 beats with a LifeRecord.
+/// The state in a type's row of "muster.lives" from a generation's first beat on. BeatRecord and LifeRecord
+/// read each other's bytes, because a host of 0.11.0 beats with a LifeRecord.
 struct BeatRecord {
     std::uint64_t generation = 0;
     std::string identity{};
-    std::uint64_t writer = 0;     ///< the NodeId of the last beat's host, or 0
-    std::uint64_t non_member = 0; ///< the last earlier writer that was no member for its successor, or 0
-    bool is_shared = false;       ///< two sides of the cluster have used this generation
+    std::uint64_t writer = 0; ///< the NodeId of the last beat's host, or 0
+    /// The NodeId of the last host whose beat was overwritten by a host that did not list it as a member, or
+    /// 0.
+    std::uint64_t non_member = 0;
+    bool is_shared = false; ///< two sides of the cluster have used this generation
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {

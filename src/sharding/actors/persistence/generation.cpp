@@ -19,7 +19,8 @@ static_assert(life_beat_interval + rival_silence_max + 2 * outranked_watch_inter
                   std::chrono::seconds{40},
               "the time in reference/behaviour.md");
 static_assert(life_beat_interval * SideWatch::lone_beats_min >= rival_silence_max);
-/// Several calls of watch(). A host that has stalled for longer may have been removed.
+/// How long a lease that watch() has seen counts as held. watch() runs several times a second, so an older
+/// sighting means that this host has stalled, and may have been removed.
 constexpr std::chrono::seconds lease_sighting_lasts{1};
 
 KeyClaim life_row_of(const StoreScope& scope) {
@@ -70,17 +71,29 @@ void Generation::stop() {
 void Generation::watch(Instant now, const Hosting& hosting, bool beats) {
     lease_seen_at_ = hosting.has_lease() ? now : Instant::min();
     const auto token_of = [&hosting](Shard shard) { return hosting.token(shard); };
-    // Beats measure the other side's silence, so they keep their interval.
+    // A host that does not beat reads the row at once, to mark it. The poller waits for its next beat.
     if (sides_.confirm_refusal(now, token_of) && !beats && !is_outranked_)
         watched_at_ = now - life_beat_interval;
 
-    if (!is_rewound() && now < watched_at_ + (is_outranked_ ? outranked_watch_interval : life_beat_interval))
-        return;
+    // A new poller beats at once, so that a short-lived side is noticed. Beats also measure the other side's
+    // silence, so a host that loses and regains the duty keeps their interval.
+    is_poller_ = beats;
+    is_watch_due_ = is_rewound() || (beats && now >= last_beat_at_ + life_beat_interval) ||
+                    now >= watched_at_ + (is_outranked_ ? outranked_watch_interval : life_beat_interval);
+    if (!is_watch_due_) return;
     if (const std::scoped_lock lock{mutex_}; std::exchange(is_busy_, true)) return;
+    start();
+}
+
+/// Makes the next read the periodic one, whoever has asked for that read. Under load, fenced calls can cause
+/// one refresh() after another, so that watch() never finds this object idle.
+void Generation::begin_watch() {
+    const Instant now = time_of(node_);
     // The other cluster cannot write either while the database is away.
     watched_for_ = std::min<Duration>(now - std::exchange(watched_at_, now), 2 * outranked_watch_interval);
-    beat_ = beats ? Beat::Due : Beat::None;
-    start();
+    if (!is_poller_) return;
+    beat_ = Beat::Due;
+    last_beat_at_ = now;
 }
 
 void Generation::compare(std::uint64_t theirs, Instant now) noexcept {
@@ -113,6 +126,7 @@ void Generation::start() {
         const std::scoped_lock lock{mutex_};
         must_repeat_ = false;
     }
+    if (std::exchange(is_watch_due_, false)) begin_watch();
     if (number_ == 0) {
         sides_ = SideWatch{id_of(node_.snapshot().self())}; // the uid may change until the node has joined
         return take_number({});
@@ -182,7 +196,8 @@ void Generation::on_read(const StoredState& row) {
     tend_own_row(newest, beat);
 }
 
-/// The row has this host's generation.
+/// Handles a row that has this host's generation: replaces a shared generation if the other side has stopped,
+/// and otherwise writes the beat or the mark that is due.
 void Generation::tend_own_row(BeatRecord row, Beat beat) {
     const bool is_leased = has_lease();
     if (beat == Beat::Due && is_leased && sides_.has_outlived_other_side(row)) {
@@ -194,10 +209,9 @@ void Generation::tend_own_row(BeatRecord row, Beat beat) {
 
     // Of two sides that beat in step, one could lose every write and seem to have stopped.
     const bool beats = beat == Beat::Due || (beat == Beat::Written && !sides_.is_own(row));
-    if (sides_.must_mark(row))
-        row.is_shared = true;
-    else if (!beats)
-        return finish(number_);
+    const bool marks = sides_.must_mark(row);
+    if (!beats && !marks) return finish(number_);
+    if (marks) row.is_shared = true;
     if (!beats) return write(encode_record(row));
 
     beat_ = beat == Beat::Due ? Beat::Written : Beat::Repeated;

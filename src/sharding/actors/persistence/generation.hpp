@@ -32,7 +32,7 @@ public:
     /// The database has lost a commit of a claim with this generation. It may have lost the generation too,
     /// so all hosts take a higher one, and their entities verify their rows.
     void note_rewound(std::uint64_t generation);
-    /// The store has fenced the first claim of an activation.
+    /// The store has fenced the claim of an activation, at its load or at a later call.
     void note_refused_claim(Shard shard, const KeyFence& fence);
     /// Fails the waiting calls.
     void stop();
@@ -48,12 +48,18 @@ public:
 
 private:
     /// What the read under way has to do with this host's beat.
-    enum class Beat : std::uint8_t { None, Due, Written, Repeated };
+    enum class Beat : std::uint8_t {
+        None,
+        Due,      ///< a beat is written after the read
+        Written,  ///< the read checks a beat, which is repeated if another write has won
+        Repeated, ///< the read checks the second and last attempt
+    };
 
     template <class T, class Next>
     EntityStore::Done<T> then(Next next);
     // The node's loop.
     void start();
+    void begin_watch();
     void take_number(const std::string& suffix);
     bool is_rewound() const noexcept;
     void take_number_after_rewind(std::uint64_t attempt);
@@ -82,6 +88,9 @@ private:
     std::uint64_t newest_ = 0;
     SideWatch sides_{NodeId::None};
     Beat beat_ = Beat::None;
+    Instant last_beat_at_{};
+    bool is_poller_ = false;
+    bool is_watch_due_ = false; ///< the next start() makes the periodic read
     bool is_outranked_ = false;
     Instant lease_seen_at_ = Instant::min(); ///< by the last watch(); the minimum if that saw no lease
     Instant watched_at_{};

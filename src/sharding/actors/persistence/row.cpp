@@ -20,9 +20,11 @@ T Row::check(result<T> outcome) {
                      outcome.error() == Errc::limit_reached))
         is_unavailable_ = true;
     if (!outcome && outcome.error() == Errc::fenced) {
+        Generation& generation = *entity_.context().generation;
+        if (entity_.life().ending != LifeCycle::Ending::Fence)
+            generation.note_refused_claim(entity_.shard(), fence_);
         entity_.request(LifeEvent::Fence);
-        if (Generation& generation = *entity_.context().generation; generation.known() != 0)
-            generation.refresh();
+        if (generation.known() != 0) generation.refresh();
     }
     return std::move(outcome).value();
 }
@@ -83,7 +85,6 @@ boost::asio::awaitable<StoredEntityRow> Row::load(std::uint64_t known_version) {
     findings_ = generations.findings();
     auto claiming = read_state();
     auto outcome = co_await std::move(claiming);
-    if (!outcome && outcome.error() == Errc::fenced) generations.note_refused_claim(entity_.shard(), fence_);
     StoredEntityRow row = check(std::move(outcome));
     acknowledged_version_ = row.stored.version;
     version_ = std::max(known_version, row.stored.version);

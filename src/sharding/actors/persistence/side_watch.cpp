@@ -7,7 +7,8 @@
 namespace muster::sharding {
 namespace {
 
-/// Longer than any ownership lease. A former owner whose clock was stopped has lost its lease by then.
+/// Longer than ownership::lease_length, so a former owner whose clock was stopped has lost its lease by then.
+/// Under a strategy without that lease, a cut-off host keeps its shards, and counts as a second side.
 constexpr std::chrono::seconds refusal_confirmed_after{6};
 
 } // namespace

@@ -14,7 +14,7 @@
 
 namespace muster::sharding {
 
-/// It does no I/O.
+/// SideWatch only decides. Generation reads and writes the row.
 class SideWatch {
 public:
     /// The other side counts as stopped after this many beats of this host in a row.
@@ -22,7 +22,7 @@ public:
 
     explicit SideWatch(NodeId self) noexcept : self_(self) {}
 
-    /// The store has refused the first claim of an activation. Ignored while an earlier refusal is checked.
+    /// The store has refused the claim of an activation. Ignored while an earlier refusal is checked.
     void on_refused_claim(Shard shard, const KeyFence& fence, Instant now);
     /// True if the refusal has just turned out to be the work of another side. `token_of` gives a shard's
     /// token while this host runs the shard and holds its lease.
