@@ -7,7 +7,7 @@ stage_build() { need default; }
 # Programs that must not compile, and the tests that the stage threads is for.
 long_suites='.*-refused.*|threads'
 # The long simulations. builds.sh names their programs.
-simulation_suites='sim-world-.*|sim-failures|sim-actors|outages'
+simulation_suites='sim-world-.*|sim-failures|sim-actors|sim-histories|outages'
 
 # Options for a run of many seeds. By itself muster-sim starts a job for each core of the host, whatever a container's quota.
 sweep=(--jobs "$jobs" --out "$logs")
