@@ -2,7 +2,6 @@
 #include <muster/transport/tcp.hpp>
 
 #include "base/fork.hpp"
-#include "base/incarnation_path.hpp"
 #include "base/setting_limits.hpp"
 #include "base/utf8.hpp"
 #include "hub.hpp"
@@ -129,7 +128,7 @@ bool is_own_tell(std::string_view path, const Tell& tell) noexcept {
     if (!tell.priority && !has_own_manifest) [[likely]]
         return false;
     return tell.payload.size() <= own_payload_bytes_max &&
-           without_incarnation(wire::path_of(path)).starts_with(wire::ask_path_front) &&
+           wire::handler_path_of(path).starts_with(wire::ask_path_front) &&
            (has_own_manifest || !wire::is_ask_path(path));
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The paths to which answers go (wire.md, Questions): "/temp/ask/NUMBER", each used once.
+#include "base/incarnation_path.hpp"
 #include <bit>
 #include <charconv>
 #include <cstddef>
@@ -21,6 +22,12 @@ inline std::string_view path_of(std::string_view text) noexcept {
     if (scheme_end == std::string_view::npos) return text;
     const auto path_at = text.find('/', scheme_end + 3);
     return path_at == std::string_view::npos ? std::string_view{} : text.substr(path_at);
+}
+
+/// The recipient of a tell to `target`: the path without an address or an incarnation in front. Every queue
+/// that keeps an order per recipient compares this path.
+inline std::string_view handler_path_of(std::string_view target) noexcept {
+    return without_incarnation(path_of(target));
 }
 
 /// A text that ends as a question's path does, taken apart.

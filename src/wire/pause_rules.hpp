@@ -41,11 +41,6 @@ using PauseRules = PatternMap<bool>;
 /// Of one session.
 inline constexpr std::size_t pause_rules_max = 4096;
 
-/// The same for all spellings of a target.
-inline std::string_view handler_path_of(std::string_view target) noexcept {
-    return without_incarnation(path_of(target));
-}
-
 inline std::shared_ptr<const RecipientPaths> paths_of_target(std::string_view target) {
     return std::make_shared<const RecipientPaths>(RecipientPaths{{std::string{handler_path_of(target)}}});
 }

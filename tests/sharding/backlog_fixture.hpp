@@ -23,7 +23,7 @@ protected:
         sim::WorldOptions options{.nodes = 2};
         options.config.daemon.workers = 1;
         options.config.daemon.sbr->stable_after = 20s;
-        options.config.transport.association_bytes_max = queue_bytes;
+        options.config.transport.association_bytes_max = association_bytes_max;
         options.config.transport.pace_bursts = paces_bursts;
         options.configure = [this](std::size_t node, RemoteAdapterConfig& config) {
             config.transport.fair_queues = is_fair.at(node);
@@ -68,14 +68,17 @@ protected:
     }
     void await_tell(
         const std::string& path, std::size_t bytes, const std::function<void()>& then = [] {}) {
-        offer(path, bytes, [&](const Tell& one) {
+        offer(path, bytes, awaited(then));
+    }
+    std::function<bool(const Tell&)> awaited(const std::function<void()>& then = [] {}) {
+        return [this, then](const Tell& one) {
             sender().async_tell(peer(), one, [this, then](const result<void>& outcome) {
                 if (!is_streaming) return;
                 EXPECT_TRUE(outcome) << outcome.error().message();
                 then();
             });
             return true;
-        });
+        };
     }
 
     void fill(std::size_t bytes = 1000, std::size_t recipients = 1) {
@@ -98,6 +101,7 @@ protected:
     }
 
     std::array<bool, 2> is_fair{true, true};
+    std::size_t association_bytes_max = queue_bytes;
     bool paces_bursts = false;
     bool waits_for_cluster = true;
     bool is_streaming = true;

@@ -17,6 +17,7 @@ struct QuietEntity final : Entity {
 class FairQueues : public BacklogOnALink {
 protected:
     using Send = std::function<bool(const Tell&)>;
+    static constexpr std::size_t spellings = 4;
 
     static bool is_queued(TellResult told) { return told == TellResult::Queued; }
     Send plain() {
@@ -57,6 +58,27 @@ protected:
                     };
                     return flushed(teller->tell_in_place(one, one.payload.size(), write));
                 }};
+    }
+    /// Sends to one of the forms of the tell's path: with or without the incarnation, and the address.
+    Send spelled(std::size_t spelling, const Send& send) {
+        return [this, spelling, send](Tell one) {
+            const ActorAddress to =
+                spelling % 2 == 0
+                    ? actor(one.target_path)
+                    : ActorAddress::of_incarnation(receiver().unique_address(), one.target_path).value();
+            const std::string target{spelling < 2 ? to.path() : to.text()};
+            one.target_path = target;
+            return send(one);
+        };
+    }
+    void expect_one_order_behind_fragmented_tells() {
+        for (std::size_t of_large = 0; of_large < spellings; ++of_large)
+            for (const Send& send : {plain(), awaited()}) {
+                ASSERT_TRUE(offer("/user/file", 300'000, spelled(of_large, send)));
+                for (std::size_t of_small = 0; of_small < spellings; ++of_small)
+                    ASSERT_TRUE(offer("/user/file", 0, spelled(of_small, send)));
+                ASSERT_TRUE(has_arrived_within("/user/file", 10s));
+            }
     }
     void expect_prompt(const Send& send, int count = 10, std::size_t bytes = 0) {
         for (int i = 0; i < count; ++i) {
@@ -236,21 +258,36 @@ TEST_F(FairQueues, AllSpellingsOfAPathKeepOneOrder) {
             one.target_path = spelling;
             return plain()(one);
         }));
+    expect_one_order_behind_fragmented_tells();
     expect_no_loss();
 }
 
-/// The names are interned in the backlog, and spelled out in front of it.
-TEST_F(FairQueues, RandomTrafficKeepsEachRecipientsOrderAcrossReconnects) {
+TEST_F(FairQueues, AllSpellingsOfAPathKeepOneOrderWithoutTheSettingToo) {
+    is_fair = {false, false};
     start();
-    const std::vector<Send> ways = ways_to_tell();
-    std::mt19937 random{1};
+    expect_one_order_behind_fragmented_tells();
+}
+
+class SeededFairQueues : public FairQueues, public testing::WithParamInterface<unsigned> {};
+INSTANTIATE_TEST_SUITE_P(Seeds, SeededFairQueues, testing::Range(1U, 21U), testing::PrintToStringParamName());
+
+/// The names are interned in the backlog, and spelled out in front of it.
+TEST_P(SeededFairQueues, RandomTrafficKeepsEachRecipientsOrderAcrossReconnects) {
+    std::mt19937 random{GetParam()};
+    association_bytes_max = queue_bytes >> random() % 6;
+    const std::size_t steps_per_awaited_tell = 2 + random() % 19;
+    start();
+    std::vector<Send> ways = ways_to_tell();
+    for (std::size_t spelling = 1; spelling < spellings; ++spelling)
+        ways.push_back(spelled(spelling, plain()));
     for (int step = 0; step < 1500; ++step) {
         const std::size_t recipients = 1 + random() % 40;
         const std::string path = "/user/" + std::to_string(random() % recipients);
         const std::size_t bytes = random() % 100 == 0 ? 280'000 : std::size_t{20} << random() % 12;
         const std::size_t burst = bytes < 3000 && random() % 10 == 0 ? random() % 150 : 1;
         for (std::size_t i = 0; i < burst; ++i) offer(path, bytes, ways[random() % ways.size()]);
-        if (random() % 20 == 0) await_tell(path, bytes);
+        if (random() % steps_per_awaited_tell == 0)
+            offer(path, bytes, spelled(random() % spellings, awaited()));
         if (random() % 200 == 0) world->reset_connections(0, 1);
         world->run_for(random() % 300 == 0 ? queue_time : 1ms * static_cast<int>(random() % 6));
     }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "outlet.hpp"
 
-#include "base/incarnation_path.hpp"
 #include "wire/ask_path.hpp"
 #include <utility>
 
@@ -45,7 +44,7 @@ Outlet::Peer& Outlet::peer_at(const Address& address) {
 }
 
 NamedParty Outlet::recipient_of(const Tell& tell) noexcept {
-    return party_named(without_incarnation(wire::path_of(tell.target_path)));
+    return party_named(wire::handler_path_of(tell.target_path));
 }
 
 bool Outlet::passes_waiting(const Tell& tell) const noexcept {

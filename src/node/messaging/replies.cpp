@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "replies.hpp"
 
-#include "base/incarnation_path.hpp"
 #include "outlet.hpp"
 #include "transport/route_queues.hpp"
 #include "via_path.hpp"
@@ -53,7 +52,7 @@ unsigned own_class_of(NamedParty recipient) noexcept {
 }
 
 NamedParty recipient_of_reply(const Tell& reply) noexcept {
-    return party_named(without_incarnation(wire::path_of(reply.target_path)));
+    return party_named(wire::handler_path_of(reply.target_path));
 }
 
 } // namespace

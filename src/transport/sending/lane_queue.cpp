@@ -2,7 +2,6 @@
 #include "lane_queue.hpp"
 
 #include "base/first_attempt.hpp"
-#include "base/incarnation_path.hpp"
 #include "base/invariants.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/shard_segment.hpp"
@@ -14,7 +13,7 @@ namespace muster::transport {
 namespace {
 
 NamedParty recipient_party(const Tell& tell) noexcept {
-    return party_named(without_incarnation(wire::path_of(tell.target_path)));
+    return party_named(wire::handler_path_of(tell.target_path));
 }
 
 } // namespace

@@ -16,7 +16,8 @@ namespace muster::transport {
 
 /// Sends one large tell at a time, in parts that go out between the outbox's tells. Later tells to the same
 /// recipient wait here behind it; tells to other recipients go through the outbox. So each recipient's order
-/// is kept, and only large tells wait for the large tells of other recipients.
+/// is kept, and only large tells wait for the large tells of other recipients. A recipient is a handler's
+/// path, whether or not a tell names an address or an incarnation in front of that path.
 ///
 /// Thread-safe. Takes only some words of memory until there is a large tell. A large tell keeps its frame, or
 /// the caller's payload if that has an owner, until its last part is written.
