@@ -3,6 +3,7 @@
 /// Lets a worker write to a socket of an idle loop, and so saves a hand-off (workers.md, Direct
 /// sends).
 #include <atomic>
+#include <cstdint>
 #include <memory>
 #include <muster/net/runtime.hpp>
 #include <span>
@@ -100,6 +101,9 @@ public:
     virtual bool post_sender(ReusableTask& /*sender*/) noexcept { return false; }
     /// False if only the loop's own thread may call send_directly().
     virtual bool admits_borrowers() const noexcept { return true; }
+    /// Changes ConnectOptions::notsent_lowat of an open connection. Only TCP has that limit. The loop's
+    /// thread.
+    virtual void set_notsent_lowat(std::uint32_t /*bytes*/) noexcept {}
 
 protected:
     ~DirectSender() = default;

@@ -485,6 +485,10 @@ bool Connection::post_sender(net::ReusableTask& sender) noexcept {
     return state_->can_send_directly() && state_->inner_sender->post_sender(sender);
 }
 
+void Connection::set_notsent_lowat(std::uint32_t bytes) noexcept {
+    if (state_->inner && state_->inner_sender != nullptr) state_->inner_sender->set_notsent_lowat(bytes);
+}
+
 /// Says close_notify, and closes what is below.
 net::Task<void> Connection::State::finish(Self self) {
     self->session->finish();

@@ -83,6 +83,7 @@ public:
     std::size_t send_directly(std::span<const Slice> parts) noexcept override;
     bool post_sender(net::ReusableTask& sender) noexcept override;
     bool admits_borrowers() const noexcept override { return false; }
+    void set_notsent_lowat(std::uint32_t bytes) noexcept override;
     void close(net::Close how) override;
     const net::Endpoint& local() const noexcept override { return local_; }
     const net::Endpoint& remote() const noexcept override { return remote_; }

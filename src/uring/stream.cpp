@@ -62,6 +62,12 @@ Stream::Stream(Context& context, int descriptor, const net::Endpoint& local, con
 
 Stream::~Stream() { close_descriptor(); }
 
+void Stream::set_notsent_lowat(std::uint32_t bytes) noexcept {
+    if (descriptor_ < 0 || remote_.family == net::Endpoint::Family::Unix) return;
+    // A failure costs only time.
+    ::setsockopt(descriptor_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
+}
+
 bool Stream::same_user() const noexcept {
     return remote_.family == net::Endpoint::Family::Unix && descriptor_ >= 0 &&
            net::is_own_users(descriptor_);

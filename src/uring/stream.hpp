@@ -60,6 +60,8 @@ public:
     std::size_t send_directly(std::span<const Slice> parts) noexcept;
     /// As net::DirectSender::post_sender.
     bool post_sender(net::ReusableTask& sender) noexcept;
+    /// As net::DirectSender::set_notsent_lowat.
+    void set_notsent_lowat(std::uint32_t bytes) noexcept;
     void cancel_send();
     net::Waiter<void>& sender() noexcept { return sender_; }
 
@@ -200,6 +202,7 @@ public:
     std::size_t send_directly(std::span<const Slice> parts) noexcept override {
         return stream_->send_directly(parts);
     }
+    void set_notsent_lowat(std::uint32_t bytes) noexcept override { stream_->set_notsent_lowat(bytes); }
     void close(net::Close how) override { stream_->close(how); }
     const net::Endpoint& local() const noexcept override { return stream_->local(); }
     const net::Endpoint& remote() const noexcept override { return stream_->remote(); }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the transport asks of TCP holds at both ends of every connection.
 #include "../net/descriptors.hpp"
+#include "../tls/pki.hpp"
 #include "harness.hpp"
 #include "transport/common/context.hpp"
 
+#include <algorithm>
 #include <netinet/tcp.h>
 
 namespace muster::test {
@@ -70,6 +72,39 @@ TEST_P(CongestionControl, ByDefaultDoesNotPaceBetweenTwoNodesOfOneHost) {
 TEST_P(CongestionControl, HasLittleToSendAtBothEndsOfALinkSoThatAHeartbeatIsNotHeldUp) {
     auto a = node(options());
     auto b = node(options());
+    ASSERT_EQ(a->transport->tell(b->address(), Told{}.tell()), TellResult::Queued);
+    ASSERT_TRUE(run_until([&] { return b->sink->records().size() == 1; }));
+    EXPECT_EQ(unsent_limits(), (std::vector<std::uint32_t>(2, transport::notsent_lowat)));
+}
+
+TEST_P(CongestionControl, WithFairQueuesTheLimitOfUnsentBytesFollowsTheSendQuantum) {
+    Folder folder;
+    auto options = this->options();
+    options.fair_queues = true;
+    options.tls.mode = Tls::Require; // which has to pass the limit on
+    options.tls.credentials = secrets(folder, "one " + secret_of('1'));
+    auto a = node(options);
+    auto b = node(options);
+    const auto limit_after_tell = [&](std::size_t bytes) {
+        const std::size_t before = b->sink->records().size();
+        const Told told{.text = std::string(bytes, 'x')};
+        EXPECT_EQ(a->transport->tell(b->address(), told.tell()), TellResult::Queued);
+        EXPECT_TRUE(run_until([&] { return b->sink->records().size() > before; }));
+        return std::ranges::max(unsent_limits());
+    };
+    EXPECT_EQ(limit_after_tell(10), transport::notsent_lowat_min);
+    std::uint32_t limit = limit_after_tell(250'000);
+    EXPECT_GT(limit, transport::notsent_lowat_min);
+    EXPECT_LE(limit, transport::notsent_lowat);
+    for (int i = 0; i < 5000 && limit != transport::notsent_lowat_min; ++i) limit = limit_after_tell(10);
+    EXPECT_EQ(limit, transport::notsent_lowat_min);
+}
+
+TEST_P(CongestionControl, APeerWithoutFairQueuesGetsTheUsualLimitOfUnsentBytes) {
+    auto options = this->options();
+    auto b = node(options);
+    options.fair_queues = true;
+    auto a = node(options);
     ASSERT_EQ(a->transport->tell(b->address(), Told{}.tell()), TellResult::Queued);
     ASSERT_TRUE(run_until([&] { return b->sink->records().size() == 1; }));
     EXPECT_EQ(unsent_limits(), (std::vector<std::uint32_t>(2, transport::notsent_lowat)));

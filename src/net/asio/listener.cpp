@@ -37,6 +37,7 @@ public:
     std::size_t send_directly(std::span<const Slice> parts) noexcept override {
         return stream_->send_directly(parts);
     }
+    void set_notsent_lowat(std::uint32_t bytes) noexcept override { stream_->set_notsent_lowat(bytes); }
     void close(Close how) override { stream_->close(how); }
     const Endpoint& local() const noexcept override { return stream_->local(); }
     const Endpoint& remote() const noexcept override { return stream_->remote(); }

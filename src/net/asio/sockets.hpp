@@ -71,6 +71,8 @@ public:
     std::size_t send_directly(std::span<const Slice> parts) noexcept;
     /// As DirectSender::post_sender.
     bool post_sender(ReusableTask& sender) noexcept;
+    /// As DirectSender::set_notsent_lowat.
+    void set_notsent_lowat(std::uint32_t bytes) noexcept;
     void close(Close how);
     /// The handle is gone.
     void abandon();

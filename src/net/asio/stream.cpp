@@ -320,6 +320,11 @@ bool Stream::post_sender(ReusableTask& sender) noexcept {
     return true;
 }
 
+void Stream::set_notsent_lowat(std::uint32_t bytes) noexcept {
+    if (!fd_ || remote_.family == Endpoint::Family::Unix) return;
+    setsockopt(fd_.get(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)); // a failure costs only time
+}
+
 /// Sends FIN, once no send is in progress.
 void Stream::finish_sending() noexcept {
     if (send_closed_ && !sending_ && !shut_ && !made_.is_foreign()) ::shutdown(fd_.get(), SHUT_WR);

@@ -193,7 +193,15 @@ Traffic LinkWriter::collect() {
     const std::size_t before = batch_.bytes();
     tells_ = outgoing_.session.collect(batch_, link_->ticket());
     watch_.arm();
-    return batch_.bytes() == before ? what : Traffic::Needed;
+    if (batch_.bytes() == before) return what;
+    if (context_.options.fair_queues) update_notsent_lowat();
+    return Traffic::Needed;
+}
+
+void LinkWriter::update_notsent_lowat() noexcept {
+    const std::uint32_t wanted = outgoing_.session.wanted_notsent_lowat();
+    if (std::exchange(notsent_lowat_, wanted) != wanted && socket_ != nullptr)
+        socket_->set_notsent_lowat(wanted);
 }
 
 /// The part of collect() that a borrower may do.

@@ -25,11 +25,12 @@ struct Outgoing {
     LinkWriter* idle_writer = nullptr; ///< while it waits for work
 };
 
-/// Each send has the link's control frames first, then membership messages, then tells. Runtime's thread.
+/// The one sender on a link while an association uses the link, so that frames never interleave. Each send
+/// has the link's control frames first, then membership messages, then tells. Runtime's thread.
 ///
-/// The writer is *idle* while its coroutine, run(), waits for work. Then a task of the loop or a borrower may
-/// send in its place. What either leaves in the batch is the coroutine's next send, and nobody else sends
-/// before that has completed.
+/// The writer is *idle* while its coroutine, run(), waits for work. Then a task of the loop, or a worker that
+/// borrows the loop, may send without waking the coroutine. The bytes that the socket refuses are the
+/// coroutine's next send, and nobody else sends before that send has completed.
 class LinkWriter final : private LinkSender {
 public:
     LinkWriter(Context& context, std::shared_ptr<LiveLink> link, Outgoing& outgoing, Pair& pair,
@@ -58,6 +59,7 @@ private:
     AckPacing ack_pacing() const noexcept;
     Traffic collect();
     Traffic collect_tells();
+    void update_notsent_lowat() noexcept;
     void refuse_tells();
     bool written(const result<void>& sent);
     std::optional<Instant> wait_deadline();
@@ -76,6 +78,7 @@ private:
     SendBatch batch_;
     std::size_t messages_ = 0; ///< in the batch
     std::size_t tells_ = 0;
+    std::uint32_t notsent_lowat_ = 0; ///< as this writer has last set it
     bool said_stopping_ = false;
     bool lacked_memory_ = false; ///< while the writer was idle
 };

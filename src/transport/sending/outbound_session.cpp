@@ -6,6 +6,8 @@
 #include "link_pace.hpp"
 #include "send_quantum.hpp"
 #include "session_flush.hpp"
+#include <algorithm>
+#include <bit>
 #include <fmt/format.h>
 #include <muster/ensure.hpp>
 
@@ -165,6 +167,14 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
         stream_->pace.refilled(queue.pacer(), context_.now());
     context_.counters.tells_sent.add(taken.tells);
     return taken.tells;
+}
+
+/// A busy loop refills the socket only once per iteration, so the socket has to take a whole quantum. Powers
+/// of two keep the system calls rare.
+std::uint32_t OutboundSession::wanted_notsent_lowat() const noexcept {
+    if (!stream_ || !stream_->quantum) return notsent_lowat; // no tell is express
+    const auto bytes = static_cast<std::uint32_t>(stream_->quantum->bytes());
+    return std::bit_ceil(std::clamp(bytes, notsent_lowat_min, notsent_lowat));
 }
 
 void OutboundSession::add_segment(wire::Lane lane, SendBatch& batch) {

@@ -2,12 +2,12 @@
 #pragma once
 /// Drives the sending end of the sessions to one address, and accounts for their tells (sessions.md).
 ///
-/// The LaneQueues know tells and room, and the SessionSender knows only positions in a stream. This class
-/// connects them: what it takes from a queue is *pending* until the peer has consumed the stream up to its
-/// end, and is released then. If the session ends first, the pending tells are released and reported as
-/// unconfirmed.
+/// A tell keeps its room in a LaneQueue until the peer confirms the tell. But the peer confirms positions in
+/// a byte stream, which only the SessionSender knows. The OutboundSession connects the two: bytes taken from
+/// a queue are *pending* until the peer has consumed the stream up to their end, and are released then. If
+/// the session ends first, the pending tells are released and reported as unconfirmed.
 ///
-/// So the pending bytes of a lane are exactly those that its queue has given out and not got back.
+/// So the pending bytes of a lane are exactly the bytes that the lane's queue has given out and not got back.
 #include "tell_queues.hpp"
 #include "transport/common/send_batch.hpp"
 #include "transport/session/session_sender.hpp"
@@ -35,6 +35,8 @@ public:
     /// Adds what may be sent now. Returns how many tells it took from the queues.
     /// `ticket`: the number of the connection's SessionTicket, or 0.
     std::size_t collect(SendBatch& batch, std::uint64_t ticket);
+    /// How many unsent bytes the socket should take, after collect() has added something.
+    std::uint32_t wanted_notsent_lowat() const noexcept;
     /// False if collect() has more. Otherwise a new tell that can be sent wakes the writer.
     bool sleep();
     /// Until when a Goodbye has to wait for tells. Empty: it need not.
