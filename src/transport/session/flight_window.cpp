@@ -12,6 +12,8 @@ namespace {
 constexpr std::size_t large_window_bytes = 16 * 1024;
 /// On a shorter path, the time that the two loops need counts for more than the round trip.
 constexpr Duration path_time_min = std::chrono::milliseconds{1};
+/// Two such round trips are half of the smallest margin, at which a window in use aims.
+constexpr Duration busy_round_trip_max = FlightWindow::margin_min / 4;
 /// While a window doubles, the largest flight of a message is at least a third of that message.
 constexpr std::size_t carried_factor = 3;
 /// A sample counts for at most this many round trips, which keep the uplink busy while other windows grow.
@@ -48,11 +50,12 @@ Duration FlightWindow::margin() const noexcept {
 }
 
 void FlightWindow::measured(std::size_t flight, Duration took, Instant now, std::optional<Instant> peer_time,
-                            const UplinkLoad& others) noexcept {
+                            const UplinkLoad& others, std::optional<std::size_t> requested_behind) noexcept {
     const CheckOnReturn checked{[this] { check(); }};
     Sample sample{flight, took, now - peer_time.value_or(now)};
     round_trip_min_ = std::min(round_trip_min_, took);
     lower_base_delay(sample);
+    note_quickest(took, requested_behind);
     note_path(sample, others);
     note_use(sample, others, now);
     note_carried(sample, others);
@@ -107,12 +110,29 @@ std::size_t FlightWindow::share_beside(const UplinkLoad& others) const noexcept 
     return std::min(std::max(bytes, bytes_initial), measured_bytes_);
 }
 
+void FlightWindow::note_quickest(Duration took, std::optional<std::size_t> requested_behind) noexcept {
+    took_min_ = is_idle_ ? took : std::min(took_min_, took);
+    if (is_idle_) quickest_request_ = {};
+    if (requested_behind && (quickest_request_.bytes_ahead == 0 || took < quickest_request_.took))
+        quickest_request_ = {*requested_behind, took};
+}
+
+/// A thin link delays a request in proportion to the bytes ahead of it, while a busy loop delays all bytes
+/// alike. The link has at least the rate of `sample`, so the time that this rate does not explain was no
+/// transmission. Between idle loops that time is at most the base delay.
+Duration FlightWindow::round_trip_with_loops(const Sample& sample) const noexcept {
+    const auto& [bytes_ahead, took] = quickest_request_;
+    if (took <= base_delay_ || bytes_ahead >= sample.flight) return base_delay_;
+    const double part = static_cast<double>(bytes_ahead) / static_cast<double>(sample.flight);
+    const Duration unexplained = took - std::chrono::duration_cast<Duration>(part * sample.took);
+    return std::max(base_delay_, std::min(unexplained, busy_round_trip_max));
+}
+
 /// A burst that just fills the path takes two round trips until its end is acknowledged. A probe can take a
 /// queue for base delay, so the round trip is the shortest since the window woke.
 void FlightWindow::note_path(const Sample& sample, const UplinkLoad& others) noexcept {
-    took_min_ = is_idle_ ? sample.took : std::min(took_min_, sample.took);
-    const std::size_t bytes =
-        sample.bytes_within(std::max(2 * std::min(base_delay_, took_min_), path_time_min));
+    const Duration round_trip = std::min(round_trip_with_loops(sample), took_min_);
+    const std::size_t bytes = sample.bytes_within(std::max(2 * round_trip, path_time_min));
     // Acks that wait in a queue arrive together and overstate the rate, so their samples are averaged.
     const bool has_queue = late_at_ || bytes < sample.flight;
     if (bytes >= path_bytes_)

@@ -13,9 +13,10 @@
 /// Two floods in opposite directions would each take the other's queue for base delay, and outbid each other
 /// without end. So the base delay is the sum of two one-way delays, each with a minimum of its own.
 ///
-/// A window that is not in use becomes *idle*. What it has measured may no longer hold, so it keeps only what
-/// fills the path. It may have measured that with the node's uplink to itself, so sessions that wake together
-/// divide it, unless the uplink has carried as much of theirs before (flow-control.md, Idle windows).
+/// A window that is not in use becomes *idle*. Old measurements may no longer hold, so an idle window keeps
+/// only the bytes that fill the path. The wait for a busy loop at either end counts as a part of that path.
+/// A session may have measured the path with the node's uplink to itself, so sessions that wake together
+/// divide those bytes, unless the uplink has carried as much for them before (flow-control.md, Idle windows).
 #include "base/delay_budgets.hpp"
 #include "uplink.hpp"
 #include <cstddef>
@@ -46,9 +47,10 @@ public:
     /// Before a send, with `flight` bytes in flight. `others`: the node's other sessions.
     void share(std::size_t flight, const UplinkLoad& others, Instant now) noexcept;
     /// `flight` bytes were in flight, and the last of them was acknowledged after `took`. The peer sent that
-    /// acknowledgement at `peer_time`, by its own clock.
+    /// acknowledgement at `peer_time`, by its own clock. If the acknowledgement was requested,
+    /// `requested_behind` is what all sessions had in flight up to the earliest such request.
     void measured(std::size_t flight, Duration took, Instant now, std::optional<Instant> peer_time = {},
-                  const UplinkLoad& others = {}) noexcept;
+                  const UplinkLoad& others = {}, std::optional<std::size_t> requested_behind = {}) noexcept;
 
 private:
     struct Sample {
@@ -64,6 +66,11 @@ private:
         std::size_t bytes = 0; ///< the window meanwhile
         Sample loaded;         ///< the newest sample of bytes that were sent before the probe
     };
+    /// A request for an immediate acknowledgement.
+    struct Request {
+        std::size_t bytes_ahead = 0; ///< of all sessions; 0 if there was no request
+        Duration took{};
+    };
     /// What the uplink can take at once, judging by what it has carried in time for several sessions.
     struct Carried {
         std::size_t own = 0;
@@ -77,6 +84,8 @@ private:
     void lower_base_delay(const Sample& sample) noexcept;
     std::size_t whole_bytes() const noexcept;
     std::size_t share_beside(const UplinkLoad& others) const noexcept;
+    void note_quickest(Duration took, std::optional<std::size_t> requested_behind) noexcept;
+    Duration round_trip_with_loops(const Sample& sample) const noexcept;
     void note_path(const Sample& sample, const UplinkLoad& others) noexcept;
     void note_use(const Sample& sample, const UplinkLoad& others, Instant now) noexcept;
     void note_carried(const Sample& sample, const UplinkLoad& others) noexcept;
@@ -101,6 +110,7 @@ private:
     std::size_t path_bytes_ = 0;                 ///< what fills the path
     std::size_t grown_bytes_ = 0;                ///< what the samples since the last pause allow
     Duration took_min_{};                        ///< since the window was last idle
+    Request quickest_request_;                   ///< likewise
     Carried carried_;
     Instant used_at_{};
     bool is_idle_ = true;

@@ -107,12 +107,18 @@ void SessionSender::measure(LaneState& lane, const wire::Ack& ack, Instant now) 
     const std::uint64_t received = ack.position.received;
     Fifo<InFlight>& segments = lane.segments;
     if (received > lane.acked.received) {
-        while (segments.front().end < received) segments.pop_front();
+        std::optional<std::size_t> requested_behind;
+        for (;; segments.pop_front()) {
+            const InFlight& oldest = segments.front();
+            if (oldest.requests_ack && oldest.end <= received && !requested_behind)
+                requested_behind = oldest.flight + oldest.flight_of_others;
+            if (oldest.end >= received) break;
+        }
         const InFlight& newest = segments.front();
         UplinkLoad others = uplink_.of_others();
         others.bytes = std::max(others.bytes, newest.flight_of_others);
         window_.measured(newest.flight - (newest.end - received), now - newest.sent_at, now, time_of(ack),
-                         others);
+                         others, requested_behind);
     }
     while (!segments.empty() && segments.front().end <= received) segments.pop_front();
 }
@@ -167,7 +173,7 @@ wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant
     const bool ack_now = bytes == 0 || room(id) == 0 || queue_fills || lane.bytes.sent() == lane.ack_at ||
                          lane.unrequested >= std::min(window_.bytes() / 4, unrequested_bytes_max);
     if (ack_now) lane.unrequested = 0;
-    lane.segments.push_back({lane.bytes.sent(), now, flight(), uplink_.of_others().bytes});
+    lane.segments.push_back({lane.bytes.sent(), now, flight(), uplink_.of_others().bytes, ack_now});
     publish_load(flight() >= window_.bytes() / 4 * 3);
     return {id, ack_now, lane.bytes.sent() == lane.acked.limit, static_cast<std::uint32_t>(bytes)};
 }

@@ -99,6 +99,7 @@ private:
         Instant sent_at;
         std::size_t flight = 0;           ///< of all lanes, including this segment
         std::size_t flight_of_others = 0; ///< of the node's other sessions
+        bool requests_ack = false;
     };
     struct LaneState {
         ReplayBuffer bytes;

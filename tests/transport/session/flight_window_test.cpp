@@ -4,6 +4,7 @@
 #include <array>
 #include <deque>
 #include <gtest/gtest.h>
+#include <optional>
 
 namespace muster::transport {
 namespace {
@@ -195,6 +196,101 @@ TEST(SessionFlightWindow, OnlyDoublesAfterAFastFlight) {
         window.measured(window.bytes(), round_trip, Instant{1h});
         EXPECT_EQ(window.bytes(), 2 * FlightWindow::bytes_initial);
     }
+}
+
+/// A window that is given single samples, with pauses in between.
+class IdleFlightWindow : public testing::Test {
+protected:
+    static constexpr UplinkLoad ten_floods{.bytes = 500'000, .full_windows = 10};
+
+    static UplinkLoad waking(std::size_t bytes) { return {.bytes = bytes, .waking_bytes = bytes}; }
+    /// Alone, the session finds that `bytes` fill its path.
+    void measure_path(Duration round_trip, std::size_t bytes) {
+        window = FlightWindow{round_trip};
+        acknowledge(bytes, 2 * round_trip);
+        ASSERT_EQ(wake_after_pause(), bytes);
+    }
+    void acknowledge(std::size_t flight, Duration took, const UplinkLoad& others = {},
+                     std::optional<std::size_t> requested_behind = {}) {
+        window.measured(flight, took, now += took, {}, others, requested_behind);
+    }
+    std::size_t wake_after_pause(const UplinkLoad& others = {}) {
+        window.share(0, others, now += 10s);
+        return window.bytes();
+    }
+
+    Instant now{1h};
+    FlightWindow window;
+};
+
+TEST_F(IdleFlightWindow, KeepsWhatItHasGrownToBetweenTwoMessagesOfAnExchange) {
+    measure_path(30ms, 1'000'000);
+    acknowledge(wake_after_pause(waking(300'000)), 30ms, waking(300'000));
+    window.share(0, waking(1'000'000), now);
+    EXPECT_TRUE(window.is_idle());
+    EXPECT_EQ(window.bytes(), 2 * FlightWindow::bytes_initial);
+}
+
+TEST_F(IdleFlightWindow, DoesNotTrustOneFastSampleBehindAQueue) {
+    measure_path(2ms, 50'000);
+    acknowledge(1'000'000, 20ms); // four times the rate
+    EXPECT_LT(wake_after_pause(), 75'000U);
+}
+
+TEST_F(IdleFlightWindow, FollowsALinkThatSlowsDownTooLittleForAProbe) {
+    measure_path(2ms, 50'000);
+    for (int burst = 0; burst < 30; ++burst) acknowledge(50'000, 20ms);
+    EXPECT_LT(wake_after_pause(), 12'000U);
+}
+
+TEST_F(IdleFlightWindow, DividesThePathAgainAfterABroadcastWasLate) {
+    measure_path(2ms, 100'000);
+    acknowledge(100'000, 4ms, waking(1'000'000));
+    ASSERT_GE(wake_after_pause(waking(500'000)), 100'000U);
+    acknowledge(100'000, 400ms, waking(1'000'000));
+    EXPECT_EQ(wake_after_pause(waking(500'000)), FlightWindow::bytes_initial);
+}
+
+TEST_F(IdleFlightWindow, GetsNoMoreBesideABystanderThanAlone) {
+    measure_path(2ms, 50'000);
+    acknowledge(250'000, 20ms, waking(3000));
+    EXPECT_LE(wake_after_pause(waking(3000)), 50'000U);
+}
+
+TEST_F(IdleFlightWindow, DoesNotGrowForTheBytesThatLeftBeforeOthersWoke) {
+    measure_path(30ms, 1'000'000);
+    acknowledge(500'000, 45ms, ten_floods);
+    EXPECT_LT(window.bytes(), 100'000U);
+}
+
+// The probe of one session does not empty that queue, and so takes it for base delay.
+TEST_F(IdleFlightWindow, GrowsSlowlyBehindTheQueueOfItsOwnNode) {
+    measure_path(30ms, 1'000'000);
+    const std::size_t share = wake_after_pause(ten_floods);
+    for (int round = 0; round < 8; ++round) acknowledge(window.bytes(), 200ms, ten_floods);
+    EXPECT_GT(window.bytes(), share);
+    EXPECT_LT(window.bytes(), share + share / 8);
+}
+
+TEST_F(IdleFlightWindow, GrowsIfABusyLoopAcknowledgesAllItsQuartersAtOnce) {
+    measure_path(500us, 40'000);
+    acknowledge(40'000, 5ms, {}, 10'000);
+    EXPECT_GT(wake_after_pause(), 50'000U);
+}
+
+TEST_F(IdleFlightWindow, ShrinksIfAThinLinkTakesAsLongAndSpreadsTheQuarters) {
+    measure_path(500us, 40'000);
+    for (const int quarters : {1, 2, 3, 4}) {
+        const std::size_t bytes = 10'000 * static_cast<std::size_t>(quarters);
+        acknowledge(bytes, 500us + quarters * 1125us, {}, bytes);
+    }
+    EXPECT_LT(wake_after_pause(), 40'000U);
+}
+
+TEST_F(IdleFlightWindow, DoesNotTakeAStallForABusyLoop) {
+    measure_path(500us, 40'000);
+    acknowledge(40'000, 100ms, {}, 10'000);
+    EXPECT_LE(wake_after_pause(), 40'000U);
 }
 
 } // namespace
