@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+// The order of one recipient's tells across the queues of a fair lane. The test acts as the lane's writer.
+#include "transport/sending/express_queue.hpp"
+
+#include "transport/sending/asks_in_frames.hpp"
+#include "transport/sending/large_tells.hpp"
+#include "transport/sending/outbox.hpp"
+#include <gtest/gtest.h>
+#include <muster/wire/frame.hpp>
+#include <string>
+#include <vector>
+
+namespace muster::transport {
+namespace {
+
+class FairLane : public testing::Test {
+protected:
+    static constexpr std::size_t lane_bytes = std::size_t{1} << 20;
+
+    FairLane() { outbox.set_fairness(Fairness::Agreed); }
+
+    static Tell tell_of(std::string_view path, std::string_view payload) {
+        return {.target_path = path, .payload = std::as_bytes(std::span{payload})};
+    }
+    bool put_express(const Tell& tell) { return outbox.put_express(tell, outbox.flow_for(tell)).has_value(); }
+    bool put_large(std::string_view path) {
+        const Tell tell = tell_of(path, large_payload);
+        return large.put(tell, wire::tell_frame_bytes(tell)) != Outbox::Put::Full;
+    }
+    void fill_outbox() {
+        while (outbox.put(Slice::copy_of(stream_frame), flow_of("/stream")) != Outbox::Put::Full) continue;
+    }
+    void wait_for_room(std::string_view path) {
+        Outbox::Done done = [](TellResult) {};
+        outbox.put_when_room(Slice::copy_of(stream_frame), done, party_named(path), flow_of(path));
+        ASSERT_FALSE(done);
+    }
+    std::string take(std::size_t bytes_max = 2 * lane_bytes) {
+        std::vector<Slice> parts;
+        outbox.take(parts, bytes_max);
+        std::string all;
+        for (const Slice& part : parts) all += part.text();
+        return all;
+    }
+    LargeTells::Taken take_large() {
+        std::vector<Slice> parts;
+        return large.take(parts, large_payload.size() / 2);
+    }
+
+    const std::string stream_frame = std::string(1000, 's');
+    const std::string large_payload = std::string(300'000, 'l');
+    Outbox outbox{ChunkPool::create(),
+                  {.bytes_max = lane_bytes,
+                   .waiting_max = 100,
+                   .waiting_bytes_max = lane_bytes,
+                   .body_bytes_max = lane_bytes}};
+    LargeTells large{outbox, lane_bytes};
+};
+
+TEST_F(FairLane, AnExpressTellPassesNoWaitingTellOfItsOwnFlow) {
+    fill_outbox();
+    wait_for_room("/quiet");
+    EXPECT_FALSE(put_express(tell_of("/quiet", "later")));
+    EXPECT_TRUE(put_express(tell_of("/other", "later")));
+}
+
+TEST_F(FairLane, ALargeTellFollowsTheExpressTellsThatAreDue) {
+    fill_outbox();
+    take(lane_bytes / 4);
+    ASSERT_TRUE(put_express(tell_of("/quiet", "earlier")));
+    ASSERT_TRUE(put_large("/quiet"));
+    EXPECT_EQ(take_large().bytes, 0U);
+    EXPECT_NE(take(1000).find("earlier"), std::string::npos);
+    EXPECT_GT(take_large().bytes, 0U);
+}
+
+TEST_F(FairLane, ALargeTellFollowsTheWaitingTellsOfItsFlow) {
+    fill_outbox();
+    const std::size_t taken = take().size();
+    wait_for_room("/quiet");
+    ASSERT_TRUE(put_large("/quiet"));
+    EXPECT_EQ(take_large().bytes, 0U);
+    ASSERT_TRUE(outbox.sent(taken));
+    EXPECT_EQ(take_large().bytes, 0U);
+    take();
+    EXPECT_GT(take_large().bytes, 0U);
+}
+
+TEST_F(FairLane, KeepsTheOrderIfThePeerLacksTheSettingAndRestartsWithIt) {
+    outbox.set_fairness(Fairness::Expected);
+    fill_outbox();
+    ASSERT_TRUE(put_express(tell_of("/quiet", "earlier")));
+    outbox.set_fairness(Fairness::Off);
+    outbox.set_fairness(Fairness::Agreed);
+    ASSERT_TRUE(put_express(tell_of("/quiet", "later")));
+    const std::string all = take();
+    EXPECT_LT(all.find("earlier"), all.find("later"));
+}
+
+TEST_F(FairLane, ReportsTheExpressAsksThatItDrops) {
+    fill_outbox();
+    take();
+    Tell ask = tell_of("/quiet", stream_frame);
+    ask.sender_path = "/temp/ask/7";
+    ASSERT_TRUE(put_express(ask));
+    std::vector<Outbox::Done> failed;
+    std::vector<Slice> frames;
+    EXPECT_EQ(outbox.drop_all(failed, &frames).frames, 1U);
+    EXPECT_EQ(asks_in_frames(frames), std::vector<std::uint64_t>{7});
+}
+
+TEST_F(FairLane, AWaitingLargeTellDoesNotStarveBehindEverNewRecipients) {
+    while (put_large("/stream")) continue;
+    const Tell waiting = tell_of("/stream", large_payload);
+    Outbox::Done done = [](TellResult) {};
+    large.put_when_room(waiting, wire::tell_frame_bytes(waiting), done);
+    ASSERT_FALSE(done);
+
+    bool is_granted = false;
+    for (int round = 0; round < 40 && !is_granted; ++round) {
+        put_large("/new/" + std::to_string(round));
+        is_granted = large.sent(take_large().held);
+    }
+    EXPECT_TRUE(is_granted);
+}
+
+TEST(ExpressFlows, StayBehindTheirBacklogWhenTheirTableOverflows) {
+    constexpr std::size_t flows = 300;
+    constexpr std::size_t tell_bytes = 10;
+    const auto flow = [](std::size_t number) { return flow_of("/user/" + std::to_string(number)); };
+    ExpressQueue queue{flows * tell_bytes};
+    for (std::size_t i = 0; i < flows; ++i) queue.note_in_outbox(flow(i), tell_bytes, 1, {0, i * tell_bytes});
+    for (std::size_t i = 0; i < flows; ++i)
+        ASSERT_GE(queue.end_of(flow(i), {0, flows * tell_bytes}), (i + 1) * tell_bytes) << i;
+}
+
+} // namespace
+} // namespace muster::transport
