@@ -50,6 +50,8 @@ def parse_options():
                         help="only the scenarios that support workers, with N of them in each node")
     parser.add_argument("--io-loops", type=int, default=0, metavar="N",
                         help="give N I/O loops to each node, except those of a release")
+    parser.add_argument("--fair-queues", action="store_true",
+                        help="give fair-queues to the nodes in the scenarios of resets and overload")
     parser.add_argument("--only", default="", metavar="TEXT[,TEXT..]", help="only cases whose name contains a TEXT")
     parser.add_argument("--part", choices=("cluster", "actors", "upgrade"), help="only this part of the suite")
     parser.add_argument("--build-release", action="store_true", help="build what the part 'upgrade' needs, and exit")
@@ -80,6 +82,10 @@ def parse_options():
     return options
 
 
+def has_fair_queues(options, scenario):
+    return options.fair_queues and scenario.run.__module__ in (overload.__name__, resets.__name__)
+
+
 def all_cases(options):
     """Maps the name of each case to its scenario, whether it uses TLS, and its number of workers."""
     cases = {}
@@ -94,6 +100,8 @@ def all_cases(options):
             workers = options.workers or (WORKERS if variant == "workers" else 0)
             label = ("tls-workers" if tls else "workers") if workers else ("tls" if tls else "plain")
             backend = f"{options.backend}-io-loops" if options.io_loops else options.backend
+            if has_fair_queues(options, scenario):
+                backend += "-fair-queues"
             cases[f"faults/{backend}/{label}/{scenario.name}"] = scenario, tls, workers
     return cases
 
@@ -105,6 +113,8 @@ def run_case(options, name, scenario, tls, workers):
     log_dir = pathlib.Path(tempfile.mkdtemp(prefix=f"{scenario.name}-", dir=logs))
     began = time.monotonic()
     with contextlib.closing(Cluster(options, log_dir, tls, workers)) as cluster:
+        if has_fair_queues(options, scenario):
+            cluster.settings["fair_queues"] = True
         try:
             scenario.run(cluster)
         except NotRun as cause:

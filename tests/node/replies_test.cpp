@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Replies that meet a full queue wait within bounds, or fail their asks with the cause.
+#include "../support/io_loops_switch.hpp"
 #include "node_pair.hpp"
 #include <algorithm>
 #include <boost/asio/bind_cancellation_slot.hpp>
@@ -65,7 +66,12 @@ public:
 
 TEST_P(ReplyBursts, AreAnsweredInBothDirectionsWithinBoundedMemory) {
     const ReplyLoad load = GetParam();
-    start();
+    // With fair queues, a peer's asks stop only when its replies take half of the limit. The default limit
+    // would have room for all of them.
+    const std::size_t share = has_forced_fair_queues() ? 32 * mib : 0;
+    start([share](RemoteAdapterConfig& config) {
+        if (share != 0) config.daemon.waiting_reply_bytes_max = 2 * share;
+    });
     const std::array handlers{serve(0), serve(1)};
     for (const std::size_t from : {0U, 1U}) {
         const std::size_t to = load.to_self ? from : 1 - from;
@@ -77,7 +83,7 @@ TEST_P(ReplyBursts, AreAnsweredInBothDirectionsWithinBoundedMemory) {
     ASSERT_TRUE(wait_for(asks, 2 * load.asks, 120s)) << asks.ended;
     EXPECT_EQ(asks.succeeded, 2 * load.asks) << asks.last_error;
     EXPECT_TRUE(load.to_self || metric(1, "node.replies.waited") > 0);
-    EXPECT_LE(static_cast<std::size_t>(peak), (load.mailbox ? 1 : 16) * (load.bytes + kib));
+    EXPECT_LE(static_cast<std::size_t>(peak), share + (load.mailbox ? 1 : 16) * (load.bytes + kib));
     EXPECT_TRUE(world.run_until([&] { return metric(1, "node.replies.waiting_bytes") == 0; }, 1s));
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Handlers, asks and timers on simulated workers.
+#include "../support/io_loops_switch.hpp"
 #include "node/available_workers.hpp"
 #include "node_pair.hpp"
 #include <boost/asio/co_spawn.hpp>
@@ -132,7 +133,13 @@ TEST_F(Workers, AStalledOneHoldsUpNoOtherUntilItsRecipientIsFull) {
 }
 
 TEST_F(Workers, ManyRecipientsOfAStalledOneShareABound) {
-    start_workers();
+    // With fair queues, the budget of held recipients adds to the inbox. The default budget would have room
+    // for all tells.
+    const std::size_t budget = has_forced_fair_queues() ? 32 * mib : 0;
+    start([budget](RemoteAdapterConfig& config) {
+        config.daemon.workers = 3;
+        if (budget != 0) config.transport.retained_bytes_max = budget / 4;
+    });
     for (int i = 0; i < 100; ++i) record("/user/" + std::to_string(i), on_worker(0));
     loop(1, 0).pause();
     const std::string payload(8 * kib, 'x');
@@ -144,7 +151,7 @@ TEST_F(Workers, ManyRecipientsOfAStalledOneShareABound) {
         world.network.run_for(50ms);
     }
     EXPECT_THAT(node(1).worker_statuses()[0].waiting_bytes,
-                testing::AllOf(testing::Ge(16 * mib), testing::Le(17 * mib)));
+                testing::AllOf(testing::Ge(16 * mib), testing::Le(17 * mib + budget)));
     loop(1, 0).resume();
     world.network.run_for(2s);
     EXPECT_EQ(node(1).worker_statuses()[0].handled, accepted);

@@ -40,11 +40,13 @@ if [ "$tier" = full ]; then
 fi
 
 stage_faults() {
-    local backend
+    local backend queues
     need ci-programs || return
     # These flood the cores and forbid false alarms, so they run alone.
     for backend in epoll uring; do
-        counted "faults-$backend" "${fault_suite[@]}" --part cluster --backend "$backend"
+        queues=()
+        [ "$backend" != epoll ] || queues=(--fair-queues)
+        counted "faults-$backend" "${fault_suite[@]}" --part cluster --backend "$backend" "${queues[@]}"
         [ "$tier" = full ] || [ "$backend" = uring ] || continue # the stage upgrade has loops on epoll
         counted "faults-io-loops-$backend" "${fault_suite[@]}" --part cluster --backend "$backend" "${faults_with_io_loops[@]}"
     done

@@ -59,6 +59,17 @@ stage_io-loops() {
     done
 }
 
+# Every transport of the command's test programs gets fair-queues, except in the tests of fair_queues_exceptions.hpp.
+with_fair_queues() { # COMMAND..
+    local -x MUSTER_TEST_FAIR_QUEUES=1
+    "$@"
+}
+
+stage_fair-queues() {
+    need default || return
+    with_fair_queues suites fair-queues build-test --only 'transport|node'
+}
+
 stage_browser() {
     need ci-programs || return
     suites browser build-test --only timeline-browser

@@ -61,6 +61,8 @@ muster::RemoteAdapterConfig config_of(const json::value& options) {
         config.daemon.workers = json::value_to<std::size_t>(*workers);
     if (const auto* loops = options.as_object().if_contains("io_loops"))
         config.transport.io_loops = json::value_to<std::size_t>(*loops);
+    if (const auto* fair = options.as_object().if_contains("fair_queues"))
+        config.transport.fair_queues = fair->as_bool();
     for (const auto& seed : options.at("seeds").as_array())
         config.daemon.cluster.seed_nodes.push_back(address_of(seed));
     if (!field<bool>(options, "same_host")) config.transport.same_host = muster::SameHost::Off;
