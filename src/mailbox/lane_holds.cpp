@@ -14,28 +14,44 @@ bool LaneHolds::Lane::hold_whole() {
 
 void LaneHolds::Lane::hold(const PrefixPaths& paths, const Mailbox& holder) {
     if (std::shared_ptr<void> held = origin->recipient_gate->try_hold(paths))
-        recipients.emplace(paths->pattern.path, Recipient{&holder, std::move(held)});
+        recipients.emplace(paths->pattern.path, Recipient{&holder, std::move(held), position});
     else
         hold_whole();
 }
 
-LaneHolds::Lane& LaneHolds::lane_of(const Origin& origin) {
+LaneHolds::Lane& LaneHolds::lane_at(const Origin& origin, Position position) {
     const auto is_same = [&](const Lane& lane) { return lane.origin->gate == origin.gate; };
     const auto found = std::find_if(lanes_.rbegin(), lanes_.rend(), is_same);
-    return found != lanes_.rend() ? *found : lanes_.emplace_back(Lane{origin.shared_from_this()});
+    Lane& lane = found != lanes_.rend() ? *found : lanes_.emplace_back(Lane{origin.shared_from_this()});
+    lane.position = position;
+    return lane;
 }
 
-bool LaneHolds::hold_lane(const Origin& origin) { return lane_of(origin).hold_whole(); }
+bool LaneHolds::hold_lane(const Origin& origin, Position position) {
+    return lane_at(origin, position).hold_whole();
+}
 
 bool LaneHolds::hold_recipient(const Origin& origin, std::string_view target, const PrefixPaths& prefix,
-                               const Mailbox& holder) {
-    Lane& lane = lane_of(origin);
+                               const Mailbox& holder, Position position) {
+    Lane& lane = lane_at(origin, position);
     if (lane.whole || origin.recipient_gate == nullptr) return lane.hold_whole();
     const auto [first, last] = lane.recipients.equal_range(prefix ? std::string_view{prefix->pattern.path}
                                                                   : wire::handler_path_of(target));
-    if (std::any_of(first, last, [&](const auto& one) { return one.second.holder == &holder; })) return false;
+    const auto own = std::find_if(first, last, [&](const auto& one) { return one.second.holder == &holder; });
+    if (own != last) {
+        own->second.position = position;
+        return false;
+    }
     lane.hold(prefix ? prefix : wire::paths_of_target(target), holder);
     return true;
+}
+
+void LaneHolds::postpone(const Address& peer, Position position) noexcept {
+    for (Lane& lane : lanes_) {
+        if (!lane.origin->from || lane.origin->from->address() != peer) continue;
+        lane.position = position;
+        for (auto& [path, recipient] : lane.recipients) recipient.position = position;
+    }
 }
 
 void LaneHolds::replace_recipients(const Mailbox& holder, const PrefixPaths& prefix) {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// LaneHolds: what one full queue holds of the lanes that feed it (flow-control.md, Paused recipients).
+/// LaneHolds: the holds with which one full queue slows down the lanes that feed it (flow-control.md, Paused
+/// recipients). Each hold remembers where in the queue its latest tell is, so that the hold can end although
+/// other lanes keep the queue full.
 #include "letters.hpp"
 #include <map>
 #include <memory>
@@ -19,11 +21,14 @@ using PrefixPaths = std::shared_ptr<const wire::RecipientPaths>;
 /// Holds each lane as a whole, or some of its recipients, whose number its gate limits. Not thread-safe.
 class LaneHolds {
 public:
+    /// A place in the queue, in the queue's own unit.
+    using Position = std::uint64_t;
+
     // These need an origin with a gate. They return true if they have added a hold.
-    bool hold_lane(const Origin& origin);
+    bool hold_lane(const Origin& origin, Position position = 0);
     /// Holds `prefix`, or else the path of `target`, for `holder`. It holds the lane if the gate cannot.
     bool hold_recipient(const Origin& origin, std::string_view target, const PrefixPaths& prefix,
-                        const Mailbox& holder);
+                        const Mailbox& holder, Position position = 0);
     /// Replaces the recipients that `holder` holds by `prefix`, without a gap. Null only ends those holds.
     void replace_recipients(const Mailbox& holder, const PrefixPaths& prefix);
 
@@ -31,6 +36,20 @@ public:
     void release_if(const IsReleased& is_released) {
         std::erase_if(lanes_, [&](const Lane& lane) { return is_released(*lane.origin); });
     }
+    /// Ends the holds for which `is_passed(origin, position)` is true. Returns how many are left.
+    template <class IsPassed>
+    std::size_t release_passed(const IsPassed& is_passed) {
+        std::erase_if(lanes_, [&](const Lane& lane) { return is_passed(*lane.origin, lane.position); });
+        std::size_t left = lanes_.size();
+        for (Lane& lane : lanes_) {
+            std::erase_if(lane.recipients,
+                          [&](const auto& one) { return is_passed(*lane.origin, one.second.position); });
+            left += lane.recipients.size();
+        }
+        return left;
+    }
+    /// Moves all holds on the lanes of `peer` to `position`.
+    void postpone(const Address& peer, Position position) noexcept;
     void clear() noexcept { lanes_.clear(); }
     bool empty() const noexcept { return lanes_.empty(); }
     /// The number of lanes.
@@ -40,6 +59,7 @@ private:
     struct Recipient {
         const Mailbox* holder = nullptr; ///< only compared
         std::shared_ptr<void> hold;
+        Position position = 0;
     };
     struct Lane {
         bool hold_whole();
@@ -48,8 +68,9 @@ private:
         std::shared_ptr<const Origin> origin;
         std::optional<std::shared_ptr<void>> whole{};
         std::multimap<std::string, Recipient, std::less<>> recipients{}; ///< by path
+        Position position = 0;                                           ///< the latest of all its holds
     };
-    Lane& lane_of(const Origin& origin);
+    Lane& lane_at(const Origin& origin, Position position);
 
     std::vector<Lane> lanes_;
 };

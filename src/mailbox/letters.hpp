@@ -225,6 +225,15 @@ public:
     /// Moves the first letter, if there is one, to the empty `out`. That letter keeps its address.
     void split_off_front(LetterQueue& out);
     void swap(LetterQueue& other) noexcept { blocks_.swap(other.blocks_); }
+    /// Visits every letter.
+    template <class Predicate>
+    std::size_t count_if(const Predicate& predicate) {
+        std::size_t count = 0;
+        for (Block& block : blocks_)
+            for (std::size_t offset = block.begin(); offset < block.used(); offset += block.at(offset).size)
+                if (predicate(block.at(offset))) ++count;
+        return count;
+    }
 
 private:
     Blocks blocks_; ///< only a single block may be empty

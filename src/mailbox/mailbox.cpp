@@ -4,7 +4,9 @@
 #include "backlog_monitor.hpp"
 #include "executor_runner.hpp"
 #include "inbox.hpp"
+#include "progress_report.hpp"
 #include "wire/recipient_gate.hpp"
+#include "worker_share.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 #include <thread>
@@ -18,6 +20,8 @@ constexpr std::size_t mailbox_lanes_max = 4096;
 /// Half of what Mailbox::Load can count.
 constexpr std::size_t countable_tells_max = std::size_t{1} << 26U;
 constexpr std::size_t countable_bytes_max = std::size_t{1} << 36U;
+/// A load that has wrapped below zero shows as more tells than any limit and reserve allow.
+constexpr std::size_t wrapped_tells_min = 7 * countable_tells_max / 4;
 
 const void* this_thread_mark() noexcept {
     static thread_local const char mark = 0;
@@ -31,6 +35,18 @@ std::shared_ptr<Runner> take_runner(Place& place) noexcept {
 }
 
 } // namespace
+
+/// What a mailbox needs only while lanes go on although it is full.
+struct Mailbox::Overload {
+    Overload(std::size_t tells_max, std::size_t bytes_max) noexcept : workers(tells_max, bytes_max) {}
+
+    std::size_t excess_bytes = 0; ///< accepted beyond the limits from those lanes
+    Load beside = 0;              ///< accepted meanwhile from lanes that can be held only as a whole
+    Load beside_from = 0;         ///< progress() before the first of those
+    WorkerShare workers;
+    ProgressReport report;
+    std::size_t tells_until_check = 0; ///< of the holds' positions
+};
 
 Caller::Caller(const boost::asio::any_io_executor& on) noexcept : executor(on), thread(this_thread_mark()) {}
 
@@ -62,6 +78,11 @@ void Mailbox::retire(Mailbox* mailbox) noexcept {
 Mailbox::Load Mailbox::load() const noexcept {
     const Load left = taken_.load(std::memory_order_acquire) + dropped_.load(std::memory_order_acquire);
     return queued() - left;
+}
+
+Mailbox::Load Mailbox::load_before(Load position) const noexcept {
+    const Load ahead = position - progress();
+    return tells_of(ahead) < wrapped_tells_min ? ahead : 0;
 }
 
 /// Reads the recipient's cache line only when the count that it has seen suggests a full mailbox.
@@ -113,12 +134,22 @@ bool Mailbox::offer(const ReceivedTell& tell, const Origin& origin, LetterBatch&
     if (!has_room_for(0)) [[unlikely]] {
         note_full(origin, rejects_ ? std::optional{Drop::Full} : std::nullopt);
         if (rejects_) drop(tell, origin, Drop::Full);
-        return rejects_;
+        return rejects_ || offer_beside_excess(tell, origin, batch);
     }
     if (!rejects_ && (inbox_->is_crowded() || pauses_lanes_.load(std::memory_order_relaxed))) [[unlikely]]
-        return false;
+        return offer_beside_excess(tell, origin, batch);
     batch.add(this, tell, origin);
     queued_.fetch_add(cost_of(tell), std::memory_order_relaxed);
+    return true;
+}
+
+[[gnu::noinline]] bool Mailbox::offer_beside_excess(const ReceivedTell& tell, const Origin& origin,
+                                                    LetterBatch& batch) {
+    if (!has_overload_.load(std::memory_order_relaxed) || inbox_->is_crowded()) return false;
+    std::unique_lock lock{mutex_};
+    if (!overload_ || !overload_->workers.try_take(bytes_of(cost_of(tell)))) return false;
+    lock.unlock();
+    put_beyond_limit(tell, origin, batch);
     return true;
 }
 
@@ -184,7 +215,8 @@ std::optional<Drop> Mailbox::refusal(const ReceivedTell& tell) const noexcept {
     const DeliveryGate* const gate = tell.gate ? tell.gate->get() : nullptr;
     const bool pauses_at_once = gate != nullptr && gate->has_session() && !gate->is_reply_lane();
     if (pauses_at_once && held_.size() <= mailbox_lanes_max) return std::nullopt;
-    const bool has_reserve = bytes_of(waiting) < bytes_max_ + excess_bytes_ + reserve_bytes_max_ &&
+    const std::size_t excess_bytes = overload_ ? overload_->excess_bytes : 0;
+    const bool has_reserve = bytes_of(waiting) < bytes_max_ + excess_bytes + reserve_bytes_max_ &&
                              tells_of(waiting) < 3 * countable_tells_max / 2;
     return has_reserve ? std::nullopt : std::optional{Drop::Full};
 }
@@ -207,7 +239,7 @@ void Mailbox::note_full(const Origin& origin, std::optional<Drop> dropped) {
 std::optional<Backlog> Mailbox::sample_backlog() {
     has_probe_ = false; // first, so that a sender who fills the mailbox after this sample adds a probe
     const Load waiting = load();
-    const bool is_behind = tells_of(waiting) > tells_max_ / 2 || bytes_of(waiting) > bytes_max_ / 2;
+    const bool is_behind = !is_half_empty(waiting);
     if (has_ended() || (!is_behind && overflow_ == 0) || has_probe_.exchange(true)) return std::nullopt;
     return Backlog{Backlog::Kind::Mailbox, name_, tells_of(waiting), bytes_of(waiting),
                    overflow_.exchange(0)};
@@ -220,24 +252,24 @@ bool Mailbox::holds_only_recipient(const Origin& origin) const noexcept {
 }
 
 /// The gate counts the excess by the targets that it has delivered. This bounds the mailbox even if a sink
-/// puts the tells under other targets.
+/// puts the tells under other targets. Half a budget more is allowed for exempt lanes and for workers.
 bool Mailbox::is_within_budget(const Origin& origin, Load load) const noexcept {
     const std::size_t counted =
         bytes_of(load) - tells_of(load) * (overhead_bytes - wire::HeldRecipients::overhead_bytes);
-    return counted < bytes_max_ + origin.recipient_gate->excess_bytes_max() &&
+    return counted < bytes_max_ + origin.recipient_gate->excess_bytes_max() / 2 * 3 &&
            tells_of(load) < countable_tells_max && bytes_of(load) < countable_bytes_max;
 }
 
 bool Mailbox::is_beside_excess(const Origin& origin) const noexcept {
-    return excess_bytes_ != 0 && !holds_only_recipient(origin) && origin.gate->has_session();
+    return overload_ && !holds_only_recipient(origin) && origin.gate->has_session();
 }
 
 /// Those lanes get half of the progress, so the excess shrinks too.
 void Mailbox::release_lanes_beside_excess() {
-    const Load handled = progress() - beside_excess_from_;
-    if (tells_of(handled) < 2 * tells_of(beside_excess_) || bytes_of(handled) < 2 * bytes_of(beside_excess_))
-        return;
-    beside_excess_ = 0;
+    const Load handled = progress() - overload_->beside_from;
+    const Load added = overload_->beside;
+    if (tells_of(handled) < 2 * tells_of(added) || bytes_of(handled) < 2 * bytes_of(added)) return;
+    overload_->beside = 0;
     held_.release_if([this](const Origin& origin) { return is_beside_excess(origin); });
 }
 
@@ -245,15 +277,20 @@ void Mailbox::release_lanes_beside_excess() {
 bool Mailbox::hold_lane(const ReceivedTell& tell, const Origin& origin, Load load) {
     if (rejects_ || !origin.gate || !is_full(load) || origin.gate->is_reply_lane()) return false;
     if (is_beside_excess(origin)) {
-        if (beside_excess_ == 0) beside_excess_from_ = progress();
-        beside_excess_ += cost_of(tell);
-        if (tells_of(beside_excess_) <= tells_max_ / 2 && bytes_of(beside_excess_) <= bytes_max_ / 2)
-            return false;
+        if (overload_->beside == 0) overload_->beside_from = progress();
+        overload_->beside += cost_of(tell);
+        if (is_half_empty(overload_->beside)) return false;
     }
     const bool goes_on = holds_only_recipient(origin) && is_within_budget(origin, load);
-    const bool is_new =
-        goes_on ? held_.hold_recipient(origin, tell.target_path, prefix_, *this) : held_.hold_lane(origin);
-    if (goes_on) excess_bytes_ = std::min(excess_bytes_ + bytes_of(cost_of(tell)), bytes_of(load));
+    if (goes_on && !overload_) {
+        overload_ = std::make_unique<Overload>(tells_max_, bytes_max_);
+        has_overload_ = true;
+    }
+    const Load position = progress() + load;
+    const bool is_new = goes_on ? held_.hold_recipient(origin, tell.target_path, prefix_, *this, position)
+                                : held_.hold_lane(origin, position);
+    if (goes_on)
+        overload_->excess_bytes = std::min(overload_->excess_bytes + bytes_of(cost_of(tell)), bytes_of(load));
     if (is_new) update_attention();
     return is_new;
 }
@@ -277,17 +314,34 @@ void Mailbox::set_prefix(const PrefixPaths& prefix) {
     if (inbox_) inbox_->replace_recipients(*this, prefix);
 }
 
+bool Mailbox::is_paused(const Origin& origin) const {
+    return origin.from && paused_.contains(origin.from->address());
+}
+
+/// With overload_, which this call may end.
+[[gnu::noinline]] void Mailbox::note_taken(const Letter& letter) {
+    if (letter.is_token()) return;
+    overload_->workers.refill(overhead_bytes + letter.content_bytes());
+    // Others wait for a crowded Inbox to become half empty, so its senders must not resume early.
+    if (holds_only_recipient(*letter.origin) && !(inbox_ && inbox_->is_crowded()))
+        overload_->report.add(letter, prefix_ != nullptr);
+
+    if (overload_->tells_until_check-- != 0) return;
+    const std::size_t holds = held_.release_passed([this](const Origin& origin, Load position) {
+        return is_half_empty(load_before(position)) && !is_paused(origin);
+    });
+    overload_->tells_until_check = holds / 4; // so the cost for each tell does not grow with the holds
+    update_attention();
+}
+
 void Mailbox::release_lanes() {
     if (held_.empty()) return;
-    if (beside_excess_ != 0) release_lanes_beside_excess();
-    const Load waiting = load();
-    if (tells_of(waiting) <= tells_max_ / 2 && bytes_of(waiting) <= bytes_max_ / 2) {
+    if (overload_ && overload_->beside != 0) release_lanes_beside_excess();
+    if (is_half_empty(load())) {
         held_.clear();
     } else if (queue_.is_empty() && !paused_.empty()) {
         // Only tells of paused peers are left. They must not block the other peers.
-        held_.release_if([this](const Origin& origin) {
-            return !origin.from || !paused_.contains(origin.from->address());
-        });
+        held_.release_if([this](const Origin& origin) { return !is_paused(origin); });
     }
     update_attention();
 }
@@ -317,6 +371,8 @@ void Mailbox::resume(const Address& peer) {
     const auto found = paused_.find(peer);
     MUSTER_ENSURE(found != paused_.end(), "each pause ends once");
     if (--found->second.pauses != 0) return;
+    // Other letters were taken in place of the skipped ones, so progress() says nothing about those.
+    if (overload_ && !found->second.skipped.is_empty()) held_.postpone(peer, end_position());
     resumed_.append(found->second.skipped);
     paused_.erase(found);
     update_attention();
@@ -340,7 +396,10 @@ void Mailbox::update_attention() noexcept {
                                                 (is_stalled_ ? has_stalled : 0) | (closed_ ? has_closed : 0));
     if (attention_.load(std::memory_order_relaxed) == bits) return;
     attention_.store(bits);
-    if (held_.empty()) excess_bytes_ = beside_excess_ = 0;
+    if (overload_ && held_.empty()) {
+        overload_.reset();
+        has_overload_ = false;
+    }
     if (pauses_lanes_.load(std::memory_order_relaxed) == held_.empty()) pauses_lanes_ = !held_.empty();
 }
 
@@ -372,6 +431,7 @@ bool Mailbox::call_directly(Letter& letter, const Caller& caller) {
         taken_.store(before + cost_of(letter.content_bytes()), std::memory_order_release);
         if (attention != 0) [[unlikely]] {
             const std::scoped_lock lock{mutex_};
+            if (overload_) note_taken(letter);
             release_lanes();
         }
         is_handled = handle(letter.view(), *letter.origin, caller);
@@ -430,7 +490,10 @@ bool Mailbox::take_turn(const Caller& caller, const std::function<bool()>& may_g
         state_ = State::Running;
         caller_.store(caller.thread, std::memory_order_release);
         taken_.store(before + cost_of(letter->content_bytes()), std::memory_order_release);
-        release_lanes();
+        if (!held_.empty()) [[unlikely]] {
+            if (overload_) note_taken(*letter);
+            release_lanes();
+        }
         lock.unlock();
         const bool is_handled = call(*letter, caller);
         goes_on = may_go_on();
@@ -460,8 +523,7 @@ bool Mailbox::take_turn(const Caller& caller, const std::function<bool()>& may_g
 }
 
 void Mailbox::check_invariants() const noexcept {
-    // A load that has wrapped below zero shows as more tells than any limit and reserve allow.
-    MUSTER_ENSURE(tells_of(load()) < 7 * countable_tells_max / 4, "no more letters leave than were counted");
+    MUSTER_ENSURE(tells_of(load()) < wrapped_tells_min, "no more letters leave than were counted");
     MUSTER_ENSURE(!closed_ || (queue_.is_empty() && resumed_.is_empty() && held_.empty() && !is_stalled_),
                   "a closed mailbox keeps no letter and holds no lane");
     MUSTER_ENSURE(!rejects_ || held_.empty(), "a mailbox that rejects holds no lane");
@@ -480,6 +542,27 @@ std::size_t Mailbox::unfinished() const noexcept {
     if (has_ended()) return 0;
     const std::size_t letters = tells_of(load()) + (caller_.load() != nullptr ? 1 : 0);
     return letters - std::min(letters, tokens_.load(std::memory_order_relaxed));
+}
+
+std::size_t Mailbox::waiting_tells() const noexcept {
+    if (has_ended()) return 0;
+    const std::size_t tokens = tokens_.load(); // first, because a token leaves the load before this count
+    const std::size_t letters = tells_of(load());
+    return letters - std::min(letters, tokens);
+}
+
+std::size_t Mailbox::waiting_tells_except(const Address& sender) {
+    if (is_empty()) return 0;
+    const std::scoped_lock lock{mutex_};
+    const Letter* const running = state_ == State::Running && !queue_.is_empty() ? &queue_.front() : nullptr;
+    const auto is_excepted = [&](const Letter& letter) {
+        return &letter != running && !letter.is_token() && letter.origin->from &&
+               letter.origin->from->address() == sender;
+    };
+    std::size_t excepted = queue_.count_if(is_excepted) + resumed_.count_if(is_excepted);
+    for (auto& [address, peer] : paused_) excepted += peer.skipped.count_if(is_excepted);
+    const std::size_t tells = waiting_tells();
+    return tells - std::min(tells, excepted);
 }
 
 void Mailbox::discard(Letter& letter, Drop reason) noexcept {

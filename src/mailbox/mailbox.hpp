@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Mailbox: the bounded queue of one recipient, on a loop or on an executor (internals/workers.md).
+/// Mailbox: the bounded queue of one recipient, on a loop or on an executor (internals/workers.md). The
+/// queue lets a slow handler run beside the network loop, and slows down the handler's senders.
 ///
 /// A *letter* is a waiting tell or token. The *load* is the number and the bytes of the letters that senders
 /// have added and that were neither taken for a call nor dropped. A sender counts a letter before the
@@ -10,7 +11,9 @@
 /// drops all. A *turn* is a series of calls from the own queue. A mailbox is *ready* while it waits for a
 /// turn, in exactly one queue of its Inbox or runner, so at most one call runs at a time.
 ///
-/// With fair-queues the mailbox of a handler holds only its own paths of a lane (flow-control.md).
+/// With fair-queues the mailbox of a handler holds only its own paths of a lane (flow-control.md). Such a
+/// lane resumes as its tells are handled, so the mailbox may stay full for ever. Nobody waits for the whole
+/// load then: a hold ends when half a mailbox is left up to its own last tell, and workers get a share.
 #include "base/backlog.hpp"
 #include "base/call_gate.hpp"
 #include "base/prefetch.hpp"
@@ -118,6 +121,13 @@ public:
     bool is_empty() const noexcept { return load() == 0; }
     /// The tells that wait or are being handled. An estimate while the recipient makes progress.
     std::size_t unfinished() const noexcept;
+    /// The tells that wait, without a running call.
+    std::size_t waiting_tells() const noexcept;
+    /// The same without those from `sender`, as far as they have reached the own queue. It reads each letter.
+    std::size_t waiting_tells_except(const Address& sender);
+    /// What progress() will be when the letters that wait now have been taken.
+    std::uint64_t end_position() const noexcept { return queued(); }
+    bool has_reached(std::uint64_t position) const noexcept { return load_before(position) == 0; }
     bool pauses_lanes() const noexcept { return (attention_.load() & holds_lanes) != 0; }
     bool is_stalled() const noexcept { return (attention_.load() & has_stalled) != 0; }
     /// Changes whenever a tell is handled.
@@ -174,6 +184,8 @@ private:
         LetterQueue skipped; ///< older than this peer's letters in queue_
     };
 
+    struct Overload;
+
     static void retire(Mailbox* mailbox) noexcept;
 
     // The sender.
@@ -184,6 +196,11 @@ private:
     bool is_full(Load load) const noexcept {
         return tells_of(load) >= tells_max_ || bytes_of(load) >= bytes_max_;
     }
+    bool is_half_empty(Load load) const noexcept {
+        return tells_of(load) <= tells_max_ / 2 && bytes_of(load) <= bytes_max_ / 2;
+    }
+    Load load_before(Load position) const noexcept;
+    bool offer_beside_excess(const ReceivedTell& tell, const Origin& origin, LetterBatch& batch);
     bool has_room_for(Load cost) noexcept;
     bool admit(const ReceivedTell& tell, const Origin& origin, Load cost);
     /// For a tell from a lane to a mailbox on a loop. False if it was dropped.
@@ -214,6 +231,8 @@ private:
     bool is_within_budget(const Origin& origin, Load load) const noexcept;
     bool is_beside_excess(const Origin& origin) const noexcept;
     void release_lanes_beside_excess();
+    void note_taken(const Letter& letter);
+    bool is_paused(const Origin& origin) const;
     void release_lanes();
     void append_token(Token token);
     Letter* next_letter();
@@ -247,6 +266,7 @@ private:
     std::atomic<bool> has_ended_{false};
     /// offer() then refuses, or local senders could keep the mailbox above half, and the lanes paused.
     std::atomic<bool> pauses_lanes_{false};
+    std::atomic<bool> has_overload_{false}; ///< whether overload_ is set
     std::atomic<bool> has_probe_{false};
     std::atomic<std::uint64_t> overflow_{0}; ///< tells dropped for lack of room since sample_backlog()
 
@@ -263,11 +283,9 @@ private:
     std::map<Address, PausedPeer> paused_;
     LaneHolds held_;
     PrefixPaths prefix_;
-    std::size_t excess_bytes_ = 0; ///< accepted beyond the limits from lanes that go on, while held_ has any
-    Load beside_excess_ = 0;       ///< accepted meanwhile from lanes that can be held only as a whole
-    Load beside_excess_from_ = 0;  ///< progress() before the first of those
-    std::optional<Load> given_up_at_;  ///< progress() at give_up_pausing()
-    std::shared_ptr<void> after_call_; ///< what close() has left for the end of the running call
+    std::unique_ptr<Overload> overload_; ///< from the first hold of a recipient until held_ is empty
+    std::optional<Load> given_up_at_;    ///< progress() at give_up_pausing()
+    std::shared_ptr<void> after_call_;   ///< what close() has left for the end of the running call
     const std::size_t reserve_bytes_max_;
     const std::string name_;
 };

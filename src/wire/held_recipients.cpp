@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "held_recipients.hpp"
 
+#include <algorithm>
 #include <muster/actor_address.hpp>
 #include <muster/ensure.hpp>
 
@@ -9,6 +10,12 @@ namespace {
 
 /// The length prefix, the frame's number and the numbers of three texts.
 constexpr std::size_t queued_head_bytes_min = 8;
+
+/// A recipient resumes a sixteenth below the limits that pause it, so that the rules do not change with each
+/// tell.
+ExcessLimits limits_for_resuming(const ExcessLimits& limits) noexcept {
+    return {limits.bytes_max - limits.bytes_max / 16, limits.burst_bytes - limits.burst_bytes / 16};
+}
 
 bool can_be_paused(const PathPattern& pattern) {
     if (pattern.is_prefix && pattern.path == "/") return true;
@@ -44,16 +51,19 @@ void HeldRecipients::release(const RecipientPaths& paths) noexcept {
     const auto found = entries_.find(paths.pattern);
     MUSTER_ENSURE(found != entries_.end() && found->second.holds != 0, "each hold ends once");
     if (Entry& entry = found->second; --entry.holds == 0) {
-        if (entry.is_paused) {
-            --paused_;
-            ++version_;
-        }
-        if (entry.is_beyond_budget) --beyond_budget_;
-        excess_ -= entry.excess;
+        resume(entry);
+        excess_ -= entry.excess();
         entry = {.uses = entry.uses};
     }
     stop_using(paths.pattern);
     for (const PathPattern& exception : paths.exceptions) stop_using(exception);
+}
+
+void HeldRecipients::resume(Entry& entry) noexcept {
+    if (std::exchange(entry.is_beyond_budget, false)) --beyond_budget_;
+    if (!std::exchange(entry.is_paused, false)) return;
+    --paused_;
+    ++version_;
 }
 
 void HeldRecipients::stop_using(const PathPattern& pattern) noexcept {
@@ -77,25 +87,51 @@ void HeldRecipients::count(std::span<const ReceivedTell> tells, const ExcessLimi
 
 void HeldRecipients::count(Entry& entry, const ReceivedTell& tell, const ExcessLimits& limits,
                            std::size_t of_other_lanes) noexcept {
-    const std::size_t bytes = overhead_bytes + tell.payload.size() + tell.target_path.size() +
-                              tell.manifest.size() + tell.sender_path.value_or("").size() +
-                              tell.trace_context.size();
-    entry.queued_bytes += queued_head_bytes_min + tell.payload.size();
-    entry.excess += bytes;
-    excess_ += bytes;
+    const bool is_exempt = excess_ < limits.exempt_bytes; // whatever the size of this tell
+    excess_ -= entry.excess();
+    ++entry.tells;
+    entry.payload_bytes += tell.payload.size();
+    entry.text_bytes += tell.target_path.size() + tell.manifest.size() +
+                        tell.sender_path.value_or("").size() + tell.trace_context.size();
+    excess_ += entry.excess();
 
-    // Bursts get only a quarter, because the rest has to take what is queued when a pause arrives.
     const std::size_t total = of_other_lanes + excess_;
-    const bool is_burst = entry.queued_bytes < limits.burst_bytes && total < limits.bytes_max / 4;
-    if (!is_burst && !std::exchange(entry.is_paused, true)) {
+    if (!is_burst(entry, limits, total) && !std::exchange(entry.is_paused, true)) {
         ++paused_;
         ++version_;
     }
-    if (total >= limits.bytes_max && !std::exchange(entry.is_beyond_budget, true)) ++beyond_budget_;
+    if (total >= limits.bytes_max && !is_exempt && !std::exchange(entry.is_beyond_budget, true))
+        ++beyond_budget_;
+}
+
+/// Bursts get half of the budget, because the rest has to take what is queued when a pause arrives. In the
+/// second quarter a burst must leave four times its size free, so the largest ones are paused first.
+bool HeldRecipients::is_burst(const Entry& entry, const ExcessLimits& limits, std::size_t total) noexcept {
+    const std::size_t queued_bytes = entry.tells * queued_head_bytes_min + entry.payload_bytes;
+    return queued_bytes < limits.burst_bytes &&
+           (total < limits.bytes_max / 4 || total + 4 * entry.excess() < limits.bytes_max / 2);
+}
+
+void HeldRecipients::subtract(std::string_view target, Handled handled, const ExcessLimits& limits,
+                              std::size_t of_other_lanes) noexcept {
+    auto* const found = match_pattern(entries_, target);
+    if (found == nullptr || found->second.holds == 0) return;
+    Entry& entry = found->second;
+
+    // A tell may pass through several queues that hold its path, and each of them reports it.
+    const std::size_t tells = std::min(entry.tells, handled.tells / entry.holds);
+    excess_ -= entry.excess();
+    entry.payload_bytes -= std::min(entry.payload_bytes, handled.payload_bytes / entry.holds);
+    entry.text_bytes -= tells == entry.tells ? entry.text_bytes : entry.text_bytes / entry.tells * tells;
+    entry.tells -= tells;
+    excess_ += entry.excess();
+
+    if (is_burst(entry, limits_for_resuming(limits), of_other_lanes + excess_)) resume(entry);
 }
 
 void HeldRecipients::reconsider(const ExcessLimits& limits, std::size_t of_other_lanes) noexcept {
-    if (!needs_lane() || of_other_lanes + excess_ >= limits.bytes_max) return;
+    if (!needs_lane()) return;
+    if (of_other_lanes + excess_ >= limits.bytes_max && excess_ >= limits.exempt_bytes) return;
     for (auto& [pattern, entry] : entries_) entry.is_beyond_budget = false;
     beyond_budget_ = 0;
 }
@@ -108,7 +144,7 @@ bool HeldRecipients::is_paused(std::string_view target) const noexcept {
 std::vector<HeldRecipients::Paused> HeldRecipients::paused(std::size_t count_max) const {
     std::vector<Paused> found;
     for (const auto& [pattern, entry] : entries_)
-        if (entry.is_paused && found.size() < count_max) found.push_back({pattern.path, entry.excess});
+        if (entry.is_paused && found.size() < count_max) found.push_back({pattern.path, entry.excess()});
     return found;
 }
 
@@ -130,11 +166,11 @@ void HeldRecipients::check() const noexcept {
     std::size_t beyond_budget = 0;
     for (const auto& [pattern, entry] : entries_) {
         MUSTER_ENSURE(entry.uses != 0 && entry.holds <= entry.uses, "an entry lasts only while it is used");
-        MUSTER_ENSURE(entry.holds != 0 || (entry.excess == 0 && !entry.is_paused),
+        MUSTER_ENSURE(entry.holds != 0 || (entry.excess() == 0 && !entry.is_paused),
                       "a pause ends with its hold");
         MUSTER_ENSURE(entry.is_paused || !entry.is_beyond_budget, "only a paused recipient needs the lane");
         path_bytes += pattern.path.size();
-        excess += entry.excess;
+        excess += entry.excess();
         paused += entry.is_paused ? 1 : 0;
         beyond_budget += entry.is_beyond_budget ? 1 : 0;
     }

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Decides what the holds on single recipients mean for one lane (flow-control.md, At the receiver). No I/O.
+/// HeldRecipients: decides when a recipient that is behind is paused at the sender of one lane, and when the
+/// whole lane has to stop (flow-control.md, At the receiver). That bounds the receiver's memory, while the
+/// lane's other recipients go on for as long as possible. No I/O.
 ///
-/// What the lane delivers to a held recipient is its *excess*, which counts until its last hold ends. A held
-/// recipient first takes a burst. Then it is paused at the sender. It needs the whole lane held if a tell
-/// arrives for it beyond the node's budget. Only a held recipient has an excess, is paused or needs the lane.
+/// The *excess* of a held recipient is what the lane has delivered to it during the hold, less what the
+/// recipient has reported as handled. The excess of all lanes of a node has one budget. A recipient is paused
+/// while its excess is more than a burst. The lane is held if a tell arrives for a held recipient beyond the
+/// budget, unless the lane itself has next to no excess. Only a held recipient has an excess.
 #include "pause_rules.hpp"
 #include <cstdint>
 #include <muster/wire/tell.hpp>
@@ -14,6 +17,8 @@ namespace muster::wire {
 struct ExcessLimits {
     std::size_t bytes_max = 0;   ///< of all lanes of the node
     std::size_t burst_bytes = 0; ///< the size of a sender's queue
+    /// A lane with less excess is not held for the excess of other lanes.
+    std::size_t exempt_bytes = 0;
 };
 
 class HeldRecipients {
@@ -28,6 +33,11 @@ public:
         std::size_t excess = 0;
     };
 
+    struct Handled {
+        std::size_t tells = 0;
+        std::size_t payload_bytes = 0;
+    };
+
     /// False, and nothing changes, if the table is full or no rule can name these paths.
     bool hold(const RecipientPaths& paths);
     /// Once for each hold() that has returned true.
@@ -35,7 +45,10 @@ public:
     /// Before `tells` are delivered. `of_other_lanes` is their excess.
     void count(std::span<const ReceivedTell> tells, const ExcessLimits& limits,
                std::size_t of_other_lanes) noexcept;
-    /// Gives the lane back if the budget has room again.
+    /// As DeliveryGate::report_progress_at().
+    void subtract(std::string_view target, Handled handled, const ExcessLimits& limits,
+                  std::size_t of_other_lanes) noexcept;
+    /// Gives the lane back if the budget has room again, or if the lane has become exempt.
     void reconsider(const ExcessLimits& limits, std::size_t of_other_lanes) noexcept;
 
     bool empty() const noexcept { return entries_.empty(); }
@@ -51,15 +64,22 @@ public:
 
 private:
     struct Entry {
+        std::size_t excess() const noexcept { return tells * overhead_bytes + payload_bytes + text_bytes; }
+
         std::size_t uses = 0; ///< its holds, and those of which it is an exception
         std::size_t holds = 0;
-        std::size_t excess = 0;
-        std::size_t queued_bytes = 0; ///< what the excess has at least taken in the sender's queue
+        // The parts of the excess.
+        std::size_t tells = 0;
+        std::size_t payload_bytes = 0;
+        std::size_t text_bytes = 0;
         bool is_paused = false;
         bool is_beyond_budget = false;
     };
     void count(Entry& entry, const ReceivedTell& tell, const ExcessLimits& limits,
                std::size_t of_other_lanes) noexcept;
+    /// `total` is the excess of all lanes.
+    static bool is_burst(const Entry& entry, const ExcessLimits& limits, std::size_t total) noexcept;
+    void resume(Entry& entry) noexcept;
     void stop_using(const PathPattern& pattern) noexcept;
 
     PatternMap<Entry> entries_; ///< at most pause_rules_max

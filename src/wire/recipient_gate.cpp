@@ -1,7 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "recipient_gate.hpp"
 
+#include <algorithm>
+
 namespace muster::wire {
+
+ExcessLimits RecipientGate::current_limits() const noexcept {
+    const bool has_exemption =
+        may_be_exempt_ && budget_->exempt_bytes.load(std::memory_order_relaxed) < budget_->exempt_bytes_max();
+    const bool accepts_bursts = budget_->accepts_bursts.load(std::memory_order_relaxed);
+    return {.bytes_max = excess_bytes_max(),
+            .burst_bytes = accepts_bursts ? budget_->limits.burst_bytes : 0,
+            .exempt_bytes = has_exemption ? budget_->exempt_bytes_per_lane() : 0};
+}
 
 /// Calls `change(limits, of_other_lanes)` under the lock, and carries out the result.
 template <class Change>
@@ -9,7 +20,7 @@ void RecipientGate::update(const Change& change) {
     decltype(lane_hold_) released; // destroyed without the lock
     std::unique_lock lock{mutex_};
     if (!budget_) return;
-    const ExcessLimits limits{excess_bytes_max(), budget_->limits.burst_bytes};
+    const ExcessLimits limits = current_limits();
     const std::uint64_t version = held_.version();
     const std::size_t excess = held_.excess();
     const std::size_t of_other_lanes = budget_->bytes.load(std::memory_order_relaxed) - excess;
@@ -19,6 +30,10 @@ void RecipientGate::update(const Change& change) {
 
     if (held_.excess() != excess)
         budget_->bytes.fetch_add(held_.excess() - excess, std::memory_order_relaxed);
+    const std::size_t exempt_before = std::min(excess, budget_->exempt_bytes_per_lane());
+    const std::size_t exempt = std::min(held_.excess(), budget_->exempt_bytes_per_lane());
+    if (exempt != exempt_before)
+        budget_->exempt_bytes.fetch_add(exempt - exempt_before, std::memory_order_relaxed);
     holds_recipients_.store(!held_.empty(), std::memory_order_relaxed);
     if (!held_.needs_lane())
         released.swap(lane_hold_);
@@ -56,6 +71,13 @@ std::shared_ptr<void> RecipientGate::hold_recipient_at(std::string_view path) {
     return held ? std::move(held) : hold();
 }
 
+void RecipientGate::report_progress_at(std::string_view path, std::size_t tells, std::size_t payload_bytes) {
+    if (!holds_recipients()) return;
+    update([&](const ExcessLimits& limits, std::size_t of_other_lanes) {
+        held_.subtract(path, {tells, payload_bytes}, limits, of_other_lanes);
+    });
+}
+
 std::shared_ptr<void> RecipientGate::try_hold(std::shared_ptr<const RecipientPaths> paths) {
     if (!can_hold_recipients()) return nullptr;
     auto held = std::make_shared<Hold>(shared_from_this(), std::move(paths));
@@ -66,6 +88,7 @@ std::shared_ptr<void> RecipientGate::try_hold(std::shared_ptr<const RecipientPat
 void RecipientGate::set_budget(std::shared_ptr<ExcessBudget> budget, bool is_of_member) {
     const std::scoped_lock lock{mutex_};
     excess_bytes_max_ = budget ? budget->limits.bytes_max / (is_of_member ? 1 : 8) : 0;
+    may_be_exempt_ = budget && is_of_member;
     if (!budget_) budget_ = std::move(budget);
 }
 

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The gate of a lane that can hold single recipients (flow-control.md, Paused recipients).
+/// RecipientGate: the DeliveryGate of a lane that can hold single recipients, so that one slow recipient does
+/// not stop the others (flow-control.md, Paused recipients).
 ///
-/// It shares a HeldRecipients among threads, and carries out what that decides. The node's ExcessBudget is
-/// the sum over all gates. A hold keeps its gate, so a gate ends without excess and the sum does not drift.
+/// The gate shares the lane's HeldRecipients among threads, and carries out the decisions of that table. The
+/// node's ExcessBudget has the sums over all gates. A hold keeps its gate alive, so a gate ends without
+/// excess and the sums do not drift.
 #include "held_recipients.hpp"
 #include <atomic>
 #include <memory>
@@ -16,14 +18,23 @@ namespace muster::wire {
 /// Gates read the sum and then add to it, so each lane may exceed the limit by one batch.
 struct ExcessBudget {
     explicit ExcessBudget(const ExcessLimits& of_node) noexcept : limits(of_node) {}
+    /// A member's lane may have so much excess even if the budget is used up: 128 KiB by default.
+    std::size_t exempt_bytes_per_lane() const noexcept { return limits.bytes_max / 2048; }
+    /// Of all lanes together. At this limit no lane is exempt.
+    std::size_t exempt_bytes_max() const noexcept { return limits.bytes_max / 8; }
+
     const ExcessLimits limits;
     std::atomic<std::size_t> bytes{0};
+    std::atomic<std::size_t> exempt_bytes{0}; ///< the first exempt_bytes_per_lane() of each lane's excess
+    /// False on a node that is about to stop, and would have no time to handle a burst.
+    std::atomic<bool> accepts_bursts{true};
 };
 
 /// Made by make_shared. Thread-safe.
 class RecipientGate : public DeliveryGate, public std::enable_shared_from_this<RecipientGate> {
 public:
     std::shared_ptr<void> hold_recipient_at(std::string_view path) final;
+    void report_progress_at(std::string_view path, std::size_t tells, std::size_t payload_bytes) final;
     /// Null if the caller has to hold the lane instead.
     [[nodiscard]] std::shared_ptr<void> try_hold(std::shared_ptr<const RecipientPaths> paths);
     /// Where the node's budget ends for this lane. It is 0 while the gate holds only the whole lane.
@@ -37,6 +48,7 @@ public:
     // --- for the lane
     /// Always the same one, or null while the sender obeys no rules. The next tell to a held recipient then
     /// holds the lane. For a non-member the budget ends at an eighth, so members keep room for their bursts.
+    /// The lane of a non-member is never exempt.
     void set_budget(std::shared_ptr<ExcessBudget> budget, bool is_of_member = true);
     /// Call it before `tells` are delivered.
     void count_excess(std::span<const ReceivedTell> tells) {
@@ -59,6 +71,8 @@ private:
     class Hold;
     template <class Change>
     void update(const Change& change);
+    /// Under mutex_, with a budget.
+    ExcessLimits current_limits() const noexcept;
     void count_each(std::span<const ReceivedTell> tells);
     bool is_paused_at(std::string_view target) const;
 
@@ -67,6 +81,7 @@ private:
 
     mutable std::mutex mutex_; ///< of everything below
     std::shared_ptr<ExcessBudget> budget_;
+    bool may_be_exempt_ = false;
     HeldRecipients held_;
     std::optional<std::shared_ptr<void>> lane_hold_; ///< while held_.needs_lane()
 };

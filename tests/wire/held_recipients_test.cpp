@@ -25,6 +25,8 @@ TEST(HeldRecipientsTable, StatesRulesThatPauseTheSamePathsAndEndsEmpty) {
         if (const std::size_t which = random() % 30; which >= recipients.size()) {
             const ReceivedTell tell{.target_path = targets.at(which % targets.size())};
             held.count({&tell, 1}, {.bytes_max = 2000, .burst_bytes = 20}, 0);
+            if (step % 5 == 0)
+                held.subtract(tell.target_path, {.tells = 3}, {.bytes_max = 2000, .burst_bytes = 20}, 0);
         } else {
             is_held[which] ? held.release(recipients[which])
                            : static_cast<void>(held.hold(recipients[which]));
@@ -88,6 +90,63 @@ TEST_F(GateWithBudget, HoldsTheLaneOnceItsSenderHasRestartedWithoutTheSetting) {
     gate->set_budget(nullptr);
     gate->count_excess(empty_tell);
     EXPECT_TRUE(gate->is_lane_held());
+}
+
+TEST_F(GateWithBudget, ResumesASixteenthBelowTheBurstAndIgnoresReportsBeyondTheExcess) {
+    gate->set_budget(budget);
+    const auto hold = gate->hold_recipient_at("/abc");
+    for (int i = 0; i < 125; ++i) gate->count_excess(empty_tell);
+    gate->report_progress_at("/other", 100, 0);
+    gate->report_progress_at("/abc", 7, 0);
+    EXPECT_EQ(budget->bytes, 11'800U);
+    EXPECT_TRUE(gate->refuses("/abc"));
+    gate->report_progress_at("/abc", 1, 0);
+    EXPECT_FALSE(gate->refuses("/abc"));
+    gate->report_progress_at("/abc", SIZE_MAX, SIZE_MAX);
+    EXPECT_EQ(budget->bytes, 0U);
+}
+
+TEST_F(GateWithBudget, SubtractsATellOnceIfTwoHoldersReportIt) {
+    gate->set_budget(budget);
+    const std::array holds{gate->hold_recipient_at("/abc"), gate->hold_recipient_at("/abc")};
+    for (int i = 0; i < 20; ++i) gate->count_excess(empty_tell);
+    for (std::size_t i = 0; i < holds.size(); ++i) gate->report_progress_at("/abc", 10, 0);
+    EXPECT_EQ(budget->bytes, 1000U);
+}
+
+TEST_F(GateWithBudget, GivesABurstAFifthOfWhatOthersLeaveOfHalfTheBudget) {
+    gate->set_budget(budget);
+    for (const auto& [of_others, burst] : {std::pair{0U, 125}, {25'000U, 30}, {35'000U, 10}, {40'000U, 1}}) {
+        budget->bytes = of_others;
+        const auto hold = gate->hold_recipient_at("/abc");
+        int tells = 0;
+        for (; tells < 1000 && !gate->refuses("/abc"); ++tells) gate->count_excess(empty_tell);
+        EXPECT_EQ(tells, burst);
+    }
+}
+
+TEST_F(GateWithBudget, ExemptsALimitedNumberOfQuietMembersFromAFullBudget) {
+    budget->bytes = bytes_max;
+    std::vector<std::shared_ptr<void>> holds;
+    const auto is_exempt = [&](bool is_of_member) {
+        gate = std::make_shared<LaneCountingGate>();
+        gate->set_budget(budget, is_of_member);
+        holds.push_back(gate->hold_recipient_at("/abc"));
+        gate->count_excess(empty_tell);
+        return !gate->is_lane_held();
+    };
+    EXPECT_FALSE(is_exempt(false));
+    EXPECT_TRUE(is_exempt(true));
+    gate->count_excess(empty_tell);
+    EXPECT_TRUE(gate->is_lane_held());
+    gate->report_progress_at("/abc", 2, 0);
+    EXPECT_FALSE(gate->is_lane_held());
+
+    int lanes = 0;
+    while (lanes < 1000 && is_exempt(true)) ++lanes;
+    EXPECT_EQ(lanes, 256);
+    holds.clear();
+    EXPECT_EQ(budget->exempt_bytes, 0U);
 }
 
 TEST(PauseRuleFrames, HaveFixedBytesAndAreValidated) {

@@ -18,6 +18,7 @@ enum class MailboxOverflow : std::uint8_t {
     /// Tells on that lane to other recipients wait, too. The rest of the current batch is still accepted:
     /// up to 16 tells per lane. A worker of this node gets Full at once.
     /// Between nodes with fair-queues only this recipient pauses, as by DeliveryGate::hold_recipient_at().
+    /// While such senders keep the mailbox full, workers may add one tell for every four that are handled.
     Backpressure,
     /// Drops new tells and counts them (node.mailbox.dropped.full). An ask fails with Errc::limit_reached.
     Reject,

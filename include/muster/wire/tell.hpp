@@ -142,6 +142,14 @@ public:
     [[nodiscard]] virtual std::shared_ptr<void> hold_recipient_at(std::string_view /*path*/) {
         return hold();
     }
+    /// Reports that the recipient which hold_recipient_at(path) holds has taken so many tells of this gate
+    /// out of its queue, with so many bytes of payload together. Only the tells that still wait then count
+    /// against the burst, and a paused sender resumes before the hold ends. Without reports, every tell
+    /// counts until the hold ends. Has no effect if the path is not held. Any thread; a call takes a lock.
+    /// With reports, one sender can keep the queue full for ever. So end each hold when the tells of its own
+    /// gate are nearly handled, and do not wait for the whole queue to shrink.
+    virtual void report_progress_at(std::string_view /*path*/, std::size_t /*tells*/,
+                                    std::size_t /*payload_bytes*/) {}
 };
 
 /// One tell that arrived. Everything in it is valid during the call that shows it.

@@ -42,25 +42,32 @@ void Cell::start() {
 
 void Cell::deliver(const muster::Delivery& delivery) {
     Message message{std::string{delivery.manifest()}, std::string{delivery.text()}, delivery.sender()};
-    const auto* const gate = delivery.raw().gate;
-    if (!admit(message, gate ? gate->get() : nullptr)) return system_.count("actors.dropped.full");
-    enqueue(std::move(message));
+    const std::shared_ptr<muster::DeliveryGate> none;
+    const auto& gate = delivery.raw().gate ? *delivery.raw().gate : none;
+    if (!admit(message, gate)) return system_.count("actors.dropped.full");
+    enqueue(Received{std::move(message), gate.get()});
 }
 
-bool Cell::admit(const Message& message, muster::DeliveryGate* gate) {
+bool Cell::admit(const Message& message, const std::shared_ptr<muster::DeliveryGate>& gate) {
     const bool can_hold = gate != nullptr && !gate->is_reply_lane();
     const std::scoped_lock lock{mutex_};
     if (!can_hold && mailbox_bytes_ >= mailbox_bytes_max) return false;
     mailbox_bytes_ += bytes_of(message);
-    if (can_hold && mailbox_bytes_ >= mailbox_bytes_full && !holds_.contains(gate))
-        holds_.emplace(gate, gate->hold_recipient_at(path_));
+    if (can_hold && mailbox_bytes_ >= mailbox_bytes_full) {
+        Hold& hold = holds_[gate.get()];
+        if (!hold.gate) hold = {gate, gate->hold_recipient_at(path_)};
+        hold.ends_at = taken_bytes_ + mailbox_bytes_ - mailbox_bytes_full / 2;
+    }
     return true;
 }
 
-void Cell::note_taken(const Message& message) {
+void Cell::note_taken(const Received& taken) {
     const std::scoped_lock lock{mutex_};
-    mailbox_bytes_ -= bytes_of(message);
-    if (mailbox_bytes_ <= mailbox_bytes_full / 2) holds_.clear();
+    mailbox_bytes_ -= bytes_of(taken.message);
+    taken_bytes_ += bytes_of(taken.message);
+    if (const auto held = holds_.find(taken.gate); held != holds_.end())
+        held->second.gate->report_progress_at(path_, 1, taken.message.body.size());
+    std::erase_if(holds_, [this](const auto& held) { return held.second.ends_at <= taken_bytes_; });
 }
 
 void Cell::stop() { enqueue(Stop{}); }
@@ -144,9 +151,9 @@ bool Cell::step() {
 }
 
 void Cell::handle(Event event) {
-    if (auto* const message = std::get_if<Message>(&event)) {
-        note_taken(*message);
-        actor_->on_message(*this, std::move(*message));
+    if (auto* const received = std::get_if<Received>(&event)) {
+        note_taken(*received);
+        actor_->on_message(*this, std::move(received->message));
     } else if (const auto* const exited = std::get_if<Exited>(&event)) {
         watches_.erase(exited->actor);
         actor_->on_exit(*this, exited->actor, exited->reason);
@@ -158,9 +165,9 @@ void Cell::handle(Event event) {
 }
 
 void Cell::discard(Event& event) {
-    const auto* const message = std::get_if<Message>(&event);
-    if (!message) return;
-    note_taken(*message);
+    const auto* const received = std::get_if<Received>(&event);
+    if (!received) return;
+    note_taken(*received);
     system_.count("actors.dropped.no_actor");
 }
 

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// One running actor: its mailbox, its outbox and its watches.
+/// Cell: runs one actor, and keeps the actor's mailbox, outbox and watches. A full mailbox holds its senders,
+/// and reports its progress to their gates, so a sender is paused only for messages that still wait.
 ///
-/// Apart from the size of its mailbox and its holds, its state belongs to its strand. Callbacks hold it only
-/// weakly, so muster may keep them for longer.
+/// Apart from the size of the mailbox and the holds, the state belongs to the cell's strand. Callbacks refer
+/// to the cell only weakly, so muster may keep them for longer.
 #include "outbox.hpp"
 #include <boost/asio/strand.hpp>
 #include <muster/node/actor_life.hpp>
@@ -16,7 +17,7 @@ class System;
 
 class Cell final : public Context, public std::enable_shared_from_this<Cell> {
 public:
-    /// From this size on the mailbox holds its senders, until half is left.
+    /// From this size on the mailbox holds a sender, until that sender's messages are in the first half.
     static constexpr std::size_t mailbox_bytes_full = std::size_t{1} << 20;
     /// From this size on it drops the messages of senders that cannot be held.
     static constexpr std::size_t mailbox_bytes_max = std::size_t{256} << 20;
@@ -44,12 +45,21 @@ private:
         ActorAddress actor;
         std::string reason;
     };
-    using Event = std::variant<Start, Stop, Message, Exited>;
+    struct Received {
+        Message message;
+        muster::DeliveryGate* gate = nullptr; ///< only a key of holds_
+    };
+    using Event = std::variant<Start, Stop, Received, Exited>;
+    struct Hold {
+        std::shared_ptr<muster::DeliveryGate> gate;
+        std::shared_ptr<void> token;
+        std::uint64_t ends_at = 0; ///< a value of taken_bytes_
+    };
 
     Outbox::Post poster();
     /// Counts a message that is about to enter the mailbox. False if it has to be dropped.
-    bool admit(const Message& message, muster::DeliveryGate* gate);
-    void note_taken(const Message& message);
+    bool admit(const Message& message, const std::shared_ptr<muster::DeliveryGate>& gate);
+    void note_taken(const Received& taken);
     void enqueue(Event event);
     void schedule();
     void run();
@@ -64,9 +74,10 @@ private:
     const boost::asio::strand<boost::asio::any_io_executor> strand_;
     const std::shared_ptr<muster::ActorLife> life_ = std::make_shared<muster::ActorLife>();
 
-    std::mutex mutex_;              ///< of the next two
+    std::mutex mutex_;              ///< of the next three
     std::size_t mailbox_bytes_ = 0; ///< includes what is on its way to the strand
-    std::unordered_map<muster::DeliveryGate*, std::shared_ptr<void>> holds_;
+    std::uint64_t taken_bytes_ = 0;
+    std::unordered_map<muster::DeliveryGate*, Hold> holds_;
 
     std::unique_ptr<Actor> actor_; ///< null once it has ended
     ActorAddress address_;

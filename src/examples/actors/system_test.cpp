@@ -134,6 +134,20 @@ TEST_F(ActorSystem, ASenderStaysSuspendedWhileItsRecipientHangs) {
     EXPECT_TRUE(run_until([&] { return handled == 1000; }));
 }
 
+TEST_F(ActorSystem, ASenderResumesWhileTheMailboxIsStillFull) {
+    is_stalled[1] = true;
+    flood(spawn_consumer(), 2000);
+    run_for(1s);
+    const std::size_t sent_at_pause = sent;
+    for (int step = 0; step < 2000 && sent == sent_at_pause; ++step) {
+        const std::size_t before = handled;
+        threads[1].poll_one();
+        if (handled != before) run_for(100ms);
+    }
+    EXPECT_GT(sent, sent_at_pause);
+    EXPECT_GT((sent_at_pause - handled) * 4096, Cell::mailbox_bytes_full);
+}
+
 TEST_F(ActorSystem, WhollyLocalPipelinesEnd) {
     start_pipelines({.items = 8000, .item_bytes = 4096}, /*are_local=*/true);
     EXPECT_EQ(log_of(2), Lines(2, "8000 done"));

@@ -18,7 +18,8 @@ constexpr const char* slow_prefix = "/user/slow/";
 constexpr std::size_t slow_tell_bytes = 1024;
 constexpr std::size_t slow_mailbox_tells = 4;
 constexpr Duration slow_tick_interval = 100ms;
-/// A mailbox hangs for all but the last second of each period.
+/// A mailbox hangs for all but the last second of each period. Then it runs one job per tick, so its senders
+/// resume while it is still full.
 constexpr Duration slow_period = 12s;
 /// Longer than the timeout of a session and a reconnect.
 constexpr Duration slow_recovery_max = 90s;
@@ -89,7 +90,7 @@ private:
             const bool goes_on = has_load && !snapshot.shutdown_reason;
             if (!goes_on || world_.elapsed() % slow_period >= slow_period - 1s) {
                 program->executor.restart();
-                program->executor.poll();
+                goes_on ? program->executor.poll_one() : program->executor.poll();
             }
             for (std::size_t to = 0; goes_on && snapshot.joined && to < nodes_; ++to) send(node, to);
         }
