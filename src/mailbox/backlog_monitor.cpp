@@ -15,7 +15,7 @@ constexpr std::string_view deadlock_advice =
 
 struct BacklogWords {
     std::string_view noun;
-    std::string_view loss; ///< what happens to a message without room; empty if only its sender counts it
+    std::string_view loss; ///< what happens to a message without room
     int weight;            ///< among the problems: above failing sends, and below a slow key
     std::string_view state = "Full";
 };
@@ -26,8 +26,13 @@ const BacklogWords& words_of(Backlog::Kind kind) noexcept {
                                                         {"topic", "dropped", 4},
                                                         {"shard", "refused", 3},
                                                         {"lane", "refused", 2}}};
-    static constexpr BacklogWords of_recipient{"recipient", {}, 2, "Paused"};
+    static constexpr BacklogWords of_recipient{"recipient", "refused", 2, "Paused"};
     return kind == Backlog::Kind::Recipient ? of_recipient : words[static_cast<std::size_t>(kind)];
+}
+
+/// Only the sender knows what a paused recipient has refused.
+bool counts_losses(const Backlog& backlog) noexcept {
+    return backlog.kind != Backlog::Kind::Recipient || backlog.dropped != 0;
 }
 
 LogFields backlog_fields(const BacklogTable::Entry& entry) {
@@ -36,8 +41,8 @@ LogFields backlog_fields(const BacklogTable::Entry& entry) {
                      {"for_s", std::to_string(entry.full_for().count())}};
     if (backlog.messages) fields.emplace_back("messages", std::to_string(*backlog.messages));
     fields.emplace_back("bytes", std::to_string(backlog.bytes));
-    if (const std::string_view loss = words_of(backlog.kind).loss; !loss.empty())
-        fields.emplace_back(std::string{loss}, std::to_string(backlog.dropped));
+    if (counts_losses(backlog))
+        fields.emplace_back(std::string{words_of(backlog.kind).loss}, std::to_string(backlog.dropped));
     return fields;
 }
 
@@ -61,7 +66,8 @@ bool has_public_name(Backlog::Kind kind) noexcept {
 std::string backlog_problem(const Backlog& backlog, std::string_view where, double weight) {
     const BacklogWords& words = words_of(backlog.kind);
     const std::string count = backlog.messages ? fmt::format("{} messages, ", *backlog.messages) : "";
-    const std::string loss = words.loss.empty() ? "" : fmt::format(", {} {}", backlog.dropped, words.loss);
+    const std::string loss =
+        counts_losses(backlog) ? fmt::format(", {} {}", backlog.dropped, words.loss) : "";
     const std::string text =
         fmt::format("{}: {}{} KiB waiting{}", where, count, (backlog.bytes + 1023) / 1024, loss);
     return fmt::format(R"({{"cause":"{} {}","weight":{},"name":{},"text":{},)"

@@ -37,7 +37,8 @@ BacklogTable::Changes BacklogTable::tick() {
     Changes changes;
     for (auto at = entries_.begin(); at != entries_.end();) {
         Entry& entry = at->second;
-        if (entry.idle_ticks > gap_ticks_max) {
+        const bool awaits_pause = entry.backlog.kind == Backlog::Kind::Recipient && !entry.is_lasting();
+        if (entry.idle_ticks > (awaits_pause ? pause_gap_ticks_max : gap_ticks_max)) {
             if (entry.is_lasting()) changes.cleared.push_back(std::move(entry));
             at = entries_.erase(at);
             continue;

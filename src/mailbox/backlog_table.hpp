@@ -6,6 +6,9 @@
 /// first sample until it has had none for `gap_ticks_max` ticks; a queue under backpressure empties halfway
 /// and fills again. An entry is *lasting* once it has had samples in `lasting_ticks` ticks. The table has at
 /// most one entry for each queue that existed in the last few ticks.
+///
+/// An overloaded recipient alternates between short pauses and longer times without one. So its samples add
+/// up across gaps of `pause_gap_ticks_max`, until the entry is lasting.
 #include "base/backlog.hpp"
 #include <map>
 #include <muster/time.hpp>
@@ -18,6 +21,7 @@ class BacklogTable {
 public:
     static constexpr unsigned lasting_ticks = 5;
     static constexpr unsigned gap_ticks_max = 2;
+    static constexpr unsigned pause_gap_ticks_max = 30;
     /// A lasting entry is reported again after so many ticks with a sample.
     static constexpr unsigned reminder_ticks = 60;
 

@@ -167,6 +167,8 @@ void Hub::state_pause_rules(const Address& peer) {
 void Hub::check_deadlines() {
     const Instant at = now();
     for (Association* association : table_.running()) association->sweep(at);
+    // The loopback does not run while it has nothing to deliver, as during a pause.
+    if (const auto loopback = table_.find(identity.address())) loopback->report_paused_refusals();
     acceptor_.sweep(at);
     sessions_.sweep(at);
     deadlocks_.sweep(table_.running(), sessions_, reporter, at);

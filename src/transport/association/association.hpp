@@ -81,6 +81,8 @@ public:
     void drop_all();
     /// Checks the deadlines of the session, of the link, and of tells that wait for room.
     void sweep(Instant now);
+    /// A part of sweep().
+    void report_paused_refusals();
 
     /// Sums over the lanes whose queue is more than half full, and so may have no room for a large tell.
     struct Backpressure {

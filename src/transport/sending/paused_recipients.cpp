@@ -75,13 +75,24 @@ bool PausedRecipients::contains(std::string_view target) const {
     return pause_of(target) != nullptr;
 }
 
-bool PausedRecipients::refuses(std::string_view target) const {
-    if (!contains(target)) return false;
-    if (!FirstAttempt::is_running()) count_refusal();
-    return true;
+bool PausedRecipients::refuses(std::string_view target) {
+    if (!filter_.may_match(target)) return false;
+    const std::scoped_lock lock{mutex_};
+    const wire::PathPattern* const pause = pause_of(target);
+    if (pause != nullptr && !FirstAttempt::is_running()) count_refusal(pause->path);
+    return pause != nullptr;
 }
 
-void PausedRecipients::count_refusal() const {
+PausedRecipients::Refusals PausedRecipients::take_refusals() {
+    const std::scoped_lock lock{mutex_};
+    return std::exchange(refusals_, {});
+}
+
+void PausedRecipients::count_refusal(std::string_view path) {
+    if (const auto known = refusals_.find(path); known != refusals_.end())
+        ++known->second;
+    else
+        ++refusals_[std::string{refusals_.size() < refused_paths_max ? path : "other paths"}];
     lifeline_.use([](net::Runtime&, Counters& counters) { counters.tells_refused_full.add(); });
 }
 
@@ -97,7 +108,7 @@ void PausedRecipients::tell_when_room(const Tell& tell, Outbox::Done done) {
     const NamedParty recipient = party_named(pause->path);
     const std::size_t bytes = wire::tell_frame_bytes(tell);
     if (!shares_->try_add(recipient, bytes, lane_.outbox().limits())) {
-        count_refusal();
+        count_refusal(pause->path);
         return lifeline_.post_callback([refuse = std::move(done)]() mutable { refuse(TellResult::Full); });
     }
     waiting.call = std::make_shared<Call>(shares_, recipient, bytes, std::move(done));

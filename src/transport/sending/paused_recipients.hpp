@@ -1,24 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The recipients that a peer has paused, and the calls that wait for them (flow-control.md, At the sender).
+/// PausedRecipients: refuses or keeps the tells to the recipients that a peer has paused, so that those tells
+/// take no room in the ordinary lane (flow-control.md, At the sender).
 ///
-/// It stands in front of the ordinary lane. A call waits here only while its recipient is paused. Waiting
-/// tells enter the lane before any thread can see that the pause has ended, so no later tell passes them. A
-/// tell counts against the limits here until its call completes, so the lane takes it beyond its own limits.
+/// A call waits here only while its recipient is paused. Waiting tells enter the lane before any thread can
+/// see that the pause has ended, so no later tell passes them. A tell counts against the limits here until
+/// its call completes, so the lane accepts the tell beyond the lane's own limits.
 #include "lane_queue.hpp"
 #include "pause_filter.hpp"
 #include <list>
+#include <map>
 
 namespace muster::transport {
 
 /// Thread-safe.
 class PausedRecipients {
 public:
+    /// The tells that were answered Full, by paused path or prefix.
+    using Refusals = std::map<std::string, std::uint64_t, std::less<>>;
+    /// Further paths share one entry.
+    static constexpr std::size_t refused_paths_max = 16;
+
     PausedRecipients(LaneQueue& lane, Lifeline& lifeline);
 
     bool contains(std::string_view target) const;
     /// The same, and counts the refusal of a tell.
-    bool refuses(std::string_view target) const;
+    bool refuses(std::string_view target);
+    /// Those since the last call.
+    Refusals take_refusals();
     // As those of LaneQueue, to which they go on unless the recipient is paused.
     void tell_when_room(const Tell& tell, Outbox::Done done);
     result<void> when_room(RoomWaiter waiter);
@@ -39,8 +48,8 @@ private:
         std::shared_ptr<Call> call;
     };
 
-    void count_refusal() const;
     // Under mutex_:
+    void count_refusal(std::string_view path);
     /// Null if `target` is not paused.
     const wire::PathPattern* pause_of(std::string_view target) const noexcept;
     void send(const Waiting& waiting);
@@ -53,6 +62,7 @@ private:
 
     mutable std::mutex mutex_; ///< of everything below
     wire::PauseRules rules_;
+    Refusals refusals_;
     std::list<Waiting> sent_; ///< by send_waiting()
     std::list<Waiting> unsent_;
     std::vector<RoomWaiter> room_waiters_; ///< at most TellRoute::room_waiters_max

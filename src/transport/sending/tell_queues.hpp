@@ -69,6 +69,10 @@ public:
     }
     /// The same, which counts as a refusal.
     bool refuses_as_paused(const Tell& tell) const;
+    /// As PausedRecipients::take_refusals(). Runtime's thread.
+    PausedRecipients::Refusals take_paused_refusals() {
+        return paused_ ? paused_->take_refusals() : PausedRecipients::Refusals{};
+    }
     /// Closed queues take no rules.
     void set_pause_rules(wire::PauseRules rules);
     /// As PausedRecipients::send_waiting().
