@@ -133,7 +133,8 @@ void Daemon::begin_shutdown(ShutdownReason reason) {
     runtime_.log().info("node.shutdown.begins", {}, {{"reason", std::string(to_string(reason))}});
     const bool is_leave = reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
     if (config_.flush_on_leave && is_leave && transport_control_ != nullptr) {
-        leave_flush_ = std::make_shared<LeaveFlush>(runtime_, *transport_control_);
+        leave_flush_ =
+            std::make_shared<LeaveFlush>(runtime_, *transport_control_, messaging_.port()->handlers);
         leave_flush_->mark(core_.state()->latest()); // a peer may be removed before the wait begins
     }
     shutdown_->start(reason);
@@ -186,8 +187,10 @@ void Daemon::flush_as_member(UniqueFunction<void()> done) {
 void Daemon::finish_leave_flush() {
     if (!leave_flush_) return;
     std::optional<Error> error = leave_flush_->finish();
+    std::optional<Error> unhandled = leave_flush_->report_unhandled(core_.self().address());
     const std::scoped_lock lock{services_.mutex};
     services_.flush_error = std::move(error);
+    services_.unhandled_error = std::move(unhandled);
 }
 
 bool Daemon::drains_as_member() const {

@@ -20,6 +20,8 @@ struct ServiceState {
     std::map<std::string, std::weak_ptr<void>, std::less<>> objects;
     std::optional<Error> leave_error;
     std::optional<Error> flush_error; ///< of LeaveFlush::finish()
+    /// Of LeaveFlush::report_unhandled(). It fails async_leave(), but changes no exit code.
+    std::optional<Error> unhandled_error;
     std::uint64_t last_number = 0;
     std::map<std::string, UniqueFunction<void()>> exit_reports;
     std::function<void()> on_silent_members;

@@ -63,6 +63,14 @@ public:
     /// As PrefixMailboxes::enable().
     virtual void enable_prefix_pauses() = 0;
 
+    /// One walk in one loop iteration, for the end of the node.
+    template <class Visit>
+    void for_each_mailbox(const Visit& visit) const {
+        for (const MailboxList* const list : {&mailboxes_on_loops, &mailboxes_on_executors})
+            for (std::size_t position = MailboxList::walk_start; position != 0;)
+                for (const auto& mailbox : list->step(position)) visit(*mailbox);
+    }
+
     // Of handlers, sinks' recipients and subscribers.
     MailboxList mailboxes_on_loops;
     MailboxList mailboxes_on_executors;

@@ -111,11 +111,9 @@ void Drain::finish() {
 }
 
 std::size_t Drain::unfinished_tells() const {
-    const std::shared_ptr<const NodeHandlers> handlers = port_.handlers.lock();
     std::size_t tells = 0;
-    for (const MailboxList* const list : {&handlers->mailboxes_on_loops, &handlers->mailboxes_on_executors})
-        for (std::size_t position = MailboxList::walk_start; position != 0;)
-            for (const auto& mailbox : list->step(position)) tells += mailbox->unfinished();
+    port_.handlers.lock()->for_each_mailbox(
+        [&](const mail::Mailbox& mailbox) { tells += mailbox.unfinished(); });
     return tells;
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "leave_flush.hpp"
 
+#include "wire/recipient_gate.hpp"
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -33,6 +35,9 @@ void LeaveFlush::start(const Gossip& gossip, Wait wait) {
     if (!wait_.has_waiting_replies()) wait_.has_waiting_replies = nullptr;
     active_at_ = runtime_.monotonic_now();
     mark(gossip);
+    mailboxes_.mark(active_at_);
+    // Otherwise the senders would replace the backlog as fast as it is handled.
+    if (const auto budget = transport_.excess_budget()) budget->accepts_bursts = false;
     poll();
 }
 
@@ -44,7 +49,7 @@ void LeaveFlush::poll() {
     }
 
     const Instant now = runtime_.monotonic_now();
-    const Instant progress = report_->last_progress();
+    const Instant progress = std::max(report_->last_progress(), mailboxes_.poll(now));
     active_at_ = std::max(active_at_, progress);
     const bool is_report_complete = pending_marks_ == 0 && !wait_.has_waiting_replies;
     if ((is_report_complete ? progress : active_at_) <= now - stall_max || !wait_.has_time())
@@ -61,6 +66,15 @@ std::optional<Error> LeaveFlush::finish() {
     runtime_.log().warning("node.leave.unconfirmed", {}, {{"tells", number}});
     return Error{Errc::timed_out, "leave",
                  number + (*tells == 1 ? " tell is" : " tells are") + " unconfirmed"};
+}
+
+std::optional<Error> LeaveFlush::report_unhandled(const Address& self) {
+    const std::size_t tells = mailboxes_.unhandled_tells(self);
+    if (tells == 0) return std::nullopt;
+    const std::string number = std::to_string(tells);
+    runtime_.log().warning("node.leave.unhandled", {}, {{"tells", number}});
+    return Error{Errc::timed_out, "leave",
+                 number + (tells == 1 ? " confirmed tell is" : " confirmed tells are") + " unhandled"};
 }
 
 } // namespace muster

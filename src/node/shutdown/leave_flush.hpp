@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// LeaveFlush: with flush-on-leave, keeps a leaving node a member while its tells are being confirmed
-/// (sessions.md, The flush of a leave).
+/// LeaveFlush: with flush-on-leave, keeps a leaving node a member while peers confirm the node's tells, and
+/// while the node's mailboxes work off their backlog (sessions.md, The flush of a leave). After its removal a
+/// node has only a few seconds for either.
 ///
 /// The wait is for marked tells only, so a stream that goes on does not prolong it. The marks outlast the
 /// wait, because the transport goes on sending until it closes. Only then is the outcome known.
+#include "mailbox_flush.hpp"
 #include "net/timer_slot.hpp"
 #include "transport/flush_report.hpp"
 #include "transport/node_interface.hpp"
@@ -18,7 +20,7 @@ namespace muster {
 /// The Runtime's thread.
 class LeaveFlush : public std::enable_shared_from_this<LeaveFlush> {
 public:
-    /// The wait ends when no lane with marked tells has made progress for this long.
+    /// The wait ends when no lane or mailbox with marked tells has made progress for this long.
     static constexpr std::chrono::seconds stall_max{3};
 
     struct Wait {
@@ -28,9 +30,10 @@ public:
         UniqueFunction<void()> done;
     };
 
-    /// `transport` must live until finish().
-    LeaveFlush(net::Runtime& runtime, transport::TransportControl& transport)
-        : runtime_(runtime), transport_(transport) {}
+    /// `transport` and `handlers` must live until finish().
+    LeaveFlush(net::Runtime& runtime, transport::TransportControl& transport,
+               std::weak_ptr<const NodeHandlers> handlers)
+        : runtime_(runtime), transport_(transport), mailboxes_(std::move(handlers)) {}
 
     /// The loss of a tell that is unconfirmed now will fail the leave. That excludes tells to a member that
     /// was removed before the first call, which would be lost without the leave too.
@@ -40,6 +43,9 @@ public:
     /// After the transport has closed. Logs and returns the error of the leave, if marked tells were given
     /// up.
     std::optional<Error> finish();
+    /// After the last drain. Logs and returns the error of the leave, if tells of other nodes than `self`
+    /// still wait in mailboxes.
+    std::optional<Error> report_unhandled(const Address& self);
 
 private:
     void mark(wire::Lane lane);
@@ -47,12 +53,13 @@ private:
 
     net::Runtime& runtime_;
     transport::TransportControl& transport_;
+    MailboxFlush mailboxes_;
     const std::shared_ptr<transport::FlushReport> report_ = std::make_shared<transport::FlushReport>();
     std::size_t pending_marks_ = 0; ///< on their way to the I/O loops
     std::set<Address> departed_;    ///< removed before the first mark, and not members again
     bool has_marked_ = false;
     Wait wait_;
-    Instant active_at_{}; ///< the start, or the latest progress of any lane
+    Instant active_at_{}; ///< the start, or the latest progress of any lane or mailbox
     net::TimerSlot timer_;
 };
 

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// MailboxFlush: follows the tells that waited in the mailboxes of a leaving node when its flush began
+/// (sessions.md, The flush of a leave). The node has confirmed those tells, so no sender would notice their
+/// loss. Later tells and a running call do not prolong the wait.
+#include "node/messaging/delivery_port.hpp"
+#include <deque>
+#include <memory>
+
+namespace muster {
+
+/// The node's loop.
+class MailboxFlush {
+public:
+    explicit MailboxFlush(std::weak_ptr<const NodeHandlers> handlers) noexcept
+        : handlers_(std::move(handlers)) {}
+
+    /// Marks the tells that wait now. Call it once.
+    void mark(Instant now);
+    /// Returns the latest progress on marked tells, or Instant::min() if none is left.
+    Instant poll(Instant now);
+    /// The waiting tells, marked or not, that have come from other nodes than `self`.
+    std::size_t unhandled_tells(const Address& self) const;
+
+private:
+    struct Mark {
+        std::weak_ptr<const mail::Mailbox> mailbox;
+        std::uint64_t position = 0;
+        std::uint64_t progress = 0; ///< of the mailbox, at the last look
+    };
+
+    const std::weak_ptr<const NodeHandlers> handlers_;
+    std::deque<Mark> marks_; ///< at most one for each mailbox, in the order of their next look
+    Instant progress_at_{};
+};
+
+} // namespace muster
