@@ -162,6 +162,7 @@ tests:
       - {series: 'muster_type_failed_asks_total{instance="a", type="t"}', values: 0 1x4 2+1x4}
       - {series: 'muster_recipient_failed_asks_total{instance="a", recipient="b:1/jobs"}', values: _ 1x4 2+1x4}
       - {series: 'muster_type_refusals_total{instance="a", type="t"}', values: 0 1x4 2+1x4}
+      - {series: 'muster_node_backlog_overflow_total{instance="b"}', values: _ 1x4 2+1x4}
       - {series: 'muster_type_failing_reminders{instance="a", type="t"}', values: 0x5 1x5}
       - {series: 'muster_type_late_reminders_total{instance="a", type="t"}', values: 0 1x4 2+1x4}
     alert_rule_test:
@@ -194,7 +195,9 @@ tests:
       - {eval_time: 3m, alertname: MusterOverloaded}
       - eval_time: 9m
         alertname: MusterOverloaded
-        exp_alerts: [{exp_labels: {severity: warning, instance: a, type: t}, exp_annotations: {summary: a refuses messages to t}}]
+        exp_alerts:
+          - {exp_labels: {severity: warning, instance: a, type: t}, exp_annotations: {summary: a refuses messages to t}}
+          - {exp_labels: {severity: warning, instance: b}, exp_annotations: {summary: b refuses messages to a full queue or a paused recipient}}
       - {eval_time: 3m, alertname: MusterRemindersFailing}
       - eval_time: 9m
         alertname: MusterRemindersFailing

@@ -233,6 +233,7 @@ def metrics_are_read_by_strict_parsers(c):
     samples |= set(re.findall(r"muster_node_(?:lease|discovery)\w+", (ROOT / "tests/compat/names/replies.txt").read_text()))
     samples.add("muster_sharding_shards_lost_total")  # appears with the first loss; the status page's test sees it
     samples.add("muster_node_backlog_queues")  # appears with the first full queue
+    samples.add("muster_node_backlog_overflow_total")  # appears when such a queue refuses a message
     samples.add("muster_node_io_loops_stalled")  # appears on a node with I/O loops
     samples.add("muster_join_wait_info")  # appears on a node in no cluster; bootstrap.py sees it
     # These appear on a node with shards.

@@ -136,10 +136,10 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "asks of {{ $labels.instance }} to {{ or $labels.recipient $labels.type }} fail"}
       - alert: MusterOverloaded
-        expr: rate(muster_type_refusals_total[2m]) > 0
+        expr: rate(muster_type_refusals_total[2m]) > 0 or rate(muster_node_backlog_overflow_total[2m]) > 0
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} refuses messages to {{ $labels.type }}"}
+        annotations: {summary: '{{ $labels.instance }} refuses messages to {{ or $labels.type "a full queue or a paused recipient" }}'}
       - alert: MusterRemindersFailing
         expr: muster_type_failing_reminders > 0
         for: 1m
