@@ -30,6 +30,7 @@ void BacklogTable::add(Backlog sample, Instant now) {
     sample.dropped += entry.backlog.dropped;
     entry.backlog = std::move(sample);
     entry.sampled_at = now;
+    if (entry.idle_ticks > gap_ticks_max + 1) entry.is_recurring = true;
     entry.idle_ticks = 0;
 }
 
@@ -37,7 +38,8 @@ BacklogTable::Changes BacklogTable::tick() {
     Changes changes;
     for (auto at = entries_.begin(); at != entries_.end();) {
         Entry& entry = at->second;
-        const bool awaits_pause = entry.backlog.kind == Backlog::Kind::Recipient && !entry.is_lasting();
+        const bool awaits_pause =
+            entry.backlog.kind == Backlog::Kind::Recipient && (entry.is_recurring || !entry.is_lasting());
         if (entry.idle_ticks > (awaits_pause ? pause_gap_ticks_max : gap_ticks_max)) {
             if (entry.is_lasting()) changes.cleared.push_back(std::move(entry));
             at = entries_.erase(at);

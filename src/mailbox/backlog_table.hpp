@@ -8,7 +8,7 @@
 /// most one entry for each queue that existed in the last few ticks.
 ///
 /// An overloaded recipient alternates between short pauses and longer times without one. So its samples add
-/// up across gaps of `pause_gap_ticks_max`, until the entry is lasting.
+/// up across gaps of `pause_gap_ticks_max`. Only a single lasting pause is cleared as soon as a queue is.
 #include "base/backlog.hpp"
 #include <map>
 #include <muster/time.hpp>
@@ -38,6 +38,7 @@ public:
         std::uint64_t full_ticks = 0;
         std::uint64_t reported_drops = 0; ///< in Changes::dropped
         unsigned idle_ticks = 0;          ///< that have ended since the last sample
+        bool is_recurring = false;        ///< it has outlasted a gap of more than gap_ticks_max
     };
     struct Changes {
         std::vector<Entry> due;     ///< they have become lasting, or need a reminder

@@ -40,7 +40,7 @@ std::shared_ptr<Runner> take_runner(Place& place) noexcept {
 struct Mailbox::Overload {
     Overload(std::size_t tells_max, std::size_t bytes_max) noexcept : workers(tells_max, bytes_max) {}
 
-    std::size_t excess_bytes = 0; ///< accepted beyond the limits from those lanes
+    std::size_t excess_bytes = 0; ///< waiting beyond the limits, without using the reserve
     Load beside = 0;              ///< accepted meanwhile from lanes that can be held only as a whole
     Load beside_from = 0;         ///< progress() before the first of those
     WorkerShare workers;
@@ -148,6 +148,7 @@ bool Mailbox::offer(const ReceivedTell& tell, const Origin& origin, LetterBatch&
     if (!has_overload_.load(std::memory_order_relaxed) || inbox_->is_crowded()) return false;
     std::unique_lock lock{mutex_};
     if (!overload_ || !overload_->workers.try_take(bytes_of(cost_of(tell)))) return false;
+    overload_->excess_bytes += bytes_of(cost_of(tell));
     lock.unlock();
     put_beyond_limit(tell, origin, batch);
     return true;
@@ -264,7 +265,7 @@ bool Mailbox::is_beside_excess(const Origin& origin) const noexcept {
     return overload_ && !holds_only_recipient(origin) && origin.gate->has_session();
 }
 
-/// Those lanes get half of the progress, so the excess shrinks too.
+/// Those lanes get half of the progress, so they at most double the load that the others cause.
 void Mailbox::release_lanes_beside_excess() {
     const Load handled = progress() - overload_->beside_from;
     const Load added = overload_->beside;
@@ -279,6 +280,7 @@ bool Mailbox::hold_lane(const ReceivedTell& tell, const Origin& origin, Load loa
     if (is_beside_excess(origin)) {
         if (overload_->beside == 0) overload_->beside_from = progress();
         overload_->beside += cost_of(tell);
+        overload_->excess_bytes += bytes_of(cost_of(tell));
         if (is_half_empty(overload_->beside)) return false;
     }
     const bool goes_on = holds_only_recipient(origin) && is_within_budget(origin, load);
@@ -321,7 +323,10 @@ bool Mailbox::is_paused(const Origin& origin) const {
 /// With overload_, which this call may end.
 [[gnu::noinline]] void Mailbox::note_taken(const Letter& letter) {
     if (letter.is_token()) return;
-    overload_->workers.refill(overhead_bytes + letter.content_bytes());
+    const std::size_t bytes = overhead_bytes + letter.content_bytes();
+    overload_->workers.refill(bytes);
+    if (!letter.origin->gate || !letter.origin->gate->is_reply_lane())
+        overload_->excess_bytes -= std::min(overload_->excess_bytes, bytes);
     // Others wait for a crowded Inbox to become half empty, so its senders must not resume early.
     if (holds_only_recipient(*letter.origin) && !(inbox_ && inbox_->is_crowded()))
         overload_->report.add(letter, prefix_ != nullptr);

@@ -119,7 +119,9 @@ void HeldRecipients::subtract(std::string_view target, Handled handled, const Ex
     Entry& entry = found->second;
 
     // A tell may pass through several queues that hold its path, and each of them reports it.
-    const std::size_t tells = std::min(entry.tells, handled.tells / entry.holds);
+    const std::size_t reported = entry.odd_reports + std::min(handled.tells, entry.tells * entry.holds);
+    const std::size_t tells = std::min(entry.tells, reported / entry.holds);
+    entry.odd_reports = reported % entry.holds;
     excess_ -= entry.excess();
     entry.payload_bytes -= std::min(entry.payload_bytes, handled.payload_bytes / entry.holds);
     entry.text_bytes -= tells == entry.tells ? entry.text_bytes : entry.text_bytes / entry.tells * tells;

@@ -68,6 +68,7 @@ private:
 
         std::size_t uses = 0; ///< its holds, and those of which it is an exception
         std::size_t holds = 0;
+        std::size_t odd_reports = 0; ///< reported tells that were left over by the division among the holds
         // The parts of the excess.
         std::size_t tells = 0;
         std::size_t payload_bytes = 0;

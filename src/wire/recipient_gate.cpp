@@ -8,7 +8,7 @@ namespace muster::wire {
 ExcessLimits RecipientGate::current_limits() const noexcept {
     const bool has_exemption =
         may_be_exempt_ && budget_->exempt_bytes.load(std::memory_order_relaxed) < budget_->exempt_bytes_max();
-    const bool accepts_bursts = budget_->accepts_bursts.load(std::memory_order_relaxed);
+    const bool accepts_bursts = is_local_ || budget_->accepts_bursts.load(std::memory_order_relaxed);
     return {.bytes_max = excess_bytes_max(),
             .burst_bytes = accepts_bursts ? budget_->limits.burst_bytes : 0,
             .exempt_bytes = has_exemption ? budget_->exempt_bytes_per_lane() : 0};
@@ -90,6 +90,12 @@ void RecipientGate::set_budget(std::shared_ptr<ExcessBudget> budget, bool is_of_
     excess_bytes_max_ = budget ? budget->limits.bytes_max / (is_of_member ? 1 : 8) : 0;
     may_be_exempt_ = budget && is_of_member;
     if (!budget_) budget_ = std::move(budget);
+}
+
+void RecipientGate::set_local_budget(std::shared_ptr<ExcessBudget> budget) {
+    set_budget(std::move(budget));
+    const std::scoped_lock lock{mutex_};
+    is_local_ = true;
 }
 
 void RecipientGate::count_each(std::span<const ReceivedTell> tells) {

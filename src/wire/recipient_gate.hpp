@@ -26,7 +26,7 @@ struct ExcessBudget {
     const ExcessLimits limits;
     std::atomic<std::size_t> bytes{0};
     std::atomic<std::size_t> exempt_bytes{0}; ///< the first exempt_bytes_per_lane() of each lane's excess
-    /// False on a node that is about to stop, and would have no time to handle a burst.
+    /// False on a node that is about to stop, and would have no time to handle the bursts of its peers.
     std::atomic<bool> accepts_bursts{true};
 };
 
@@ -50,6 +50,8 @@ public:
     /// holds the lane. For a non-member the budget ends at an eighth, so members keep room for their bursts.
     /// The lane of a non-member is never exempt.
     void set_budget(std::shared_ptr<ExcessBudget> budget, bool is_of_member = true);
+    /// For a lane from this node itself. It keeps its bursts during a leave, which waits for that work.
+    void set_local_budget(std::shared_ptr<ExcessBudget> budget);
     /// Call it before `tells` are delivered.
     void count_excess(std::span<const ReceivedTell> tells) {
         if (holds_recipients()) [[unlikely]]
@@ -82,6 +84,7 @@ private:
     mutable std::mutex mutex_; ///< of everything below
     std::shared_ptr<ExcessBudget> budget_;
     bool may_be_exempt_ = false;
+    bool is_local_ = false;
     HeldRecipients held_;
     std::optional<std::shared_ptr<void>> lane_hold_; ///< while held_.needs_lane()
 };

@@ -40,7 +40,12 @@ protected:
             loop.spend(call_time);
             ++handled;
         };
-        node(0).receive(path, work, {.tells_max = tells_max, .worker = 0}).value().detach();
+        node(0)
+            .receive(
+                path, work,
+                {.tells_max = tells_max, .bytes_max = 128 * kib, .reserve_bytes_max = 128 * kib, .worker = 0})
+            .value()
+            .detach();
         return node(0).actor(path);
     }
     /// Its executor never runs.
@@ -154,6 +159,18 @@ TEST_F(OverloadedMailbox, ReleasesTheLaneOfAPeerWithoutFairQueuesBesideAnEndless
     ASSERT_EQ(tell(2, store, 90), 90);
     EXPECT_FALSE(gets_reply(2));
     EXPECT_TRUE(gets_reply(2, 150ms));
+
+    stream(2, 2);
+    world->run_for(4s);
+    EXPECT_LT(accepted - handled, 2 * 400 + 260 + 100); // with the queue of node 2, and its turn
+}
+
+TEST_F(OverloadedMailbox, KeepsTheLimitOfItsReserveBesideAnEndlessStream) {
+    start_overloaded();
+    for (int step = 0; step < 400; ++step, world->run_for(10ms))
+        for (int i = 0; i < 10; ++i, ++accepted)
+            ASSERT_EQ(node(2).tell(store, {.payload = payload_of(body), .reply = true}), TellResult::Queued);
+    EXPECT_LT(accepted - handled - (*world)[0].runtime->metrics().value("node.mailbox.dropped.full"), 550);
 }
 
 TEST_F(OverloadedMailbox, ReleasesALaneWhoseTableIsFullBesideAnEndlessStream) {
@@ -226,9 +243,10 @@ TEST_F(OverloadedMailbox, HasItsRefusalsCountedInTheLogOfEachSender) {
 
 TEST_F(OverloadedMailbox, HasItsRefusalsLoggedAlthoughItsPausesAreShortAndFarApart) {
     start();
-    for (int pause = 0; pause < 5; ++pause, world->run_for(10s))
+    for (int pause = 0; pause < 8; ++pause, world->run_for(10s))
         while (tell(1, store, 50) != 0) world->run_for(10ms);
     EXPECT_THAT(log_of(1), testing::ContainsRegex("/store at [^\n]*refused="));
+    EXPECT_EQ((*world)[1].runtime->metrics().value("node.backlog.queues"), 1); // also between the pauses
 }
 
 TEST_F(OverloadedMailbox, IsWorkedOffByALeaveWhichPausesNoOtherRecipient) {
@@ -240,9 +258,10 @@ TEST_F(OverloadedMailbox, IsWorkedOffByALeaveWhichPausesNoOtherRecipient) {
     ASSERT_EQ(tell(1, store), 1);
     world->run_for(20ms);
     EXPECT_EQ(tell(1, store), 0);
+    for (int i = 0; i < 3; ++i, world->run_for(20ms)) EXPECT_EQ(tell(0, store), 1);
     EXPECT_TRUE(gets_reply(1));
     EXPECT_EQ(end_of_leave(), "");
-    EXPECT_EQ(handled_at_leave, 301);
+    EXPECT_EQ(handled_at_leave, 304);
 }
 
 TEST_F(OverloadedMailbox, DoesNotProlongALeaveByAStreamThatGoesOn) {

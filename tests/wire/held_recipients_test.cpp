@@ -110,7 +110,7 @@ TEST_F(GateWithBudget, SubtractsATellOnceIfTwoHoldersReportIt) {
     gate->set_budget(budget);
     const std::array holds{gate->hold_recipient_at("/abc"), gate->hold_recipient_at("/abc")};
     for (int i = 0; i < 20; ++i) gate->count_excess(empty_tell);
-    for (std::size_t i = 0; i < holds.size(); ++i) gate->report_progress_at("/abc", 10, 0);
+    for (std::size_t i = 0; i < 10 * holds.size(); ++i) gate->report_progress_at("/abc", 1, 0);
     EXPECT_EQ(budget->bytes, 1000U);
 }
 

@@ -72,7 +72,7 @@ private:
         try {
             wire::RecipientGate& gate = *origin.recipient_gate;
             if (origin.port->excess_budget && !gate.can_hold_recipients())
-                gate.set_budget(origin.port->excess_budget);
+                gate.set_local_budget(origin.port->excess_budget);
             gate.count_excess({&tell, 1});
             if (const auto handlers = origin.port->handlers.lock()) handlers->dispatch({&tell, 1});
         } catch (...) {

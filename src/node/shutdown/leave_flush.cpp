@@ -35,7 +35,6 @@ void LeaveFlush::start(const Gossip& gossip, Wait wait) {
     if (!wait_.has_waiting_replies()) wait_.has_waiting_replies = nullptr;
     active_at_ = runtime_.monotonic_now();
     mark(gossip);
-    mailboxes_.mark(active_at_);
     // Otherwise the senders would replace the backlog as fast as it is handled.
     if (const auto budget = transport_.excess_budget()) budget->accepts_bursts = false;
     poll();

@@ -15,8 +15,7 @@ public:
     explicit MailboxFlush(std::weak_ptr<const NodeHandlers> handlers) noexcept
         : handlers_(std::move(handlers)) {}
 
-    /// Marks the tells that wait now. Call it once.
-    void mark(Instant now);
+    /// The first call marks the tells that wait; with very many mailboxes the next calls go on with that.
     /// Returns the latest progress on marked tells, or Instant::min() if none is left.
     Instant poll(Instant now);
     /// The waiting tells, marked or not, that have come from other nodes than `self`.
@@ -29,7 +28,12 @@ private:
         std::uint64_t progress = 0; ///< of the mailbox, at the last look
     };
 
+    void mark_some(const MailboxList& list, std::size_t& unmarked);
+
     const std::weak_ptr<const NodeHandlers> handlers_;
+    // The positions of the walks that set the marks.
+    std::size_t unmarked_on_loops_ = MailboxList::walk_start;
+    std::size_t unmarked_on_executors_ = MailboxList::walk_start;
     std::deque<Mark> marks_; ///< at most one for each mailbox, in the order of their next look
     Instant progress_at_{};
 };
