@@ -92,7 +92,7 @@ TEST_F(FairLane, KeepsTheOrderIfThePeerLacksTheSettingAndRestartsWithIt) {
     ASSERT_TRUE(put_express(tell_of("/quiet", "earlier")));
     outbox.set_fairness(Fairness::Off);
     outbox.set_fairness(Fairness::Agreed);
-    ASSERT_TRUE(put_express(tell_of("/quiet", "later")));
+    ASSERT_TRUE(put_express(tell_of("/quiet", "later" + stream_frame))); // too large for the outbox
     const std::string all = take();
     EXPECT_LT(all.find("earlier"), all.find("later"));
 }

@@ -55,7 +55,7 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now, std:
     Sample sample{flight, took, now - peer_time.value_or(now)};
     round_trip_min_ = std::min(round_trip_min_, took);
     lower_base_delay(sample);
-    note_quickest(took, requested_behind);
+    note_request(sample, requested_behind);
     note_path(sample, others);
     note_use(sample, others, now);
     note_carried(sample, others);
@@ -110,18 +110,19 @@ std::size_t FlightWindow::share_beside(const UplinkLoad& others) const noexcept 
     return std::min(std::max(bytes, bytes_initial), measured_bytes_);
 }
 
-void FlightWindow::note_quickest(Duration took, std::optional<std::size_t> requested_behind) noexcept {
-    took_min_ = is_idle_ ? took : std::min(took_min_, took);
-    if (is_idle_) quickest_request_ = {};
-    if (requested_behind && (quickest_request_.bytes_ahead == 0 || took < quickest_request_.took))
-        quickest_request_ = {*requested_behind, took};
+void FlightWindow::note_request(const Sample& sample, std::optional<std::size_t> requested_behind) noexcept {
+    if (is_idle_) first_request_ = {};
+    if (!requested_behind || first_request_.took != Duration{}) return;
+    // An idle peer replies before many later bytes arrive. So an Ack that covers those has waited for a loop.
+    const bool has_waited = *requested_behind < sample.flight - sample.flight / 8;
+    first_request_ = {has_waited ? 0 : *requested_behind, sample.took};
 }
 
 /// A thin link delays a request in proportion to the bytes ahead of it, while a busy loop delays all bytes
 /// alike. The link has at least the rate of `sample`, so the time that this rate does not explain was no
 /// transmission. Between idle loops that time is at most the base delay.
 Duration FlightWindow::round_trip_with_loops(const Sample& sample) const noexcept {
-    const auto& [bytes_ahead, took] = quickest_request_;
+    const auto& [bytes_ahead, took] = first_request_;
     if (took <= base_delay_ || bytes_ahead >= sample.flight) return base_delay_;
     const double part = static_cast<double>(bytes_ahead) / static_cast<double>(sample.flight);
     const Duration unexplained = took - std::chrono::duration_cast<Duration>(part * sample.took);
@@ -131,6 +132,7 @@ Duration FlightWindow::round_trip_with_loops(const Sample& sample) const noexcep
 /// A burst that just fills the path takes two round trips until its end is acknowledged. A probe can take a
 /// queue for base delay, so the round trip is the shortest since the window woke.
 void FlightWindow::note_path(const Sample& sample, const UplinkLoad& others) noexcept {
+    took_min_ = is_idle_ ? sample.took : std::min(took_min_, sample.took);
     const Duration round_trip = std::min(round_trip_with_loops(sample), took_min_);
     const std::size_t bytes = sample.bytes_within(std::max(2 * round_trip, path_time_min));
     // Acks that wait in a queue arrive together and overstate the rate, so their samples are averaged.

@@ -68,8 +68,8 @@ private:
     };
     /// A request for an immediate acknowledgement.
     struct Request {
-        std::size_t bytes_ahead = 0; ///< of all sessions; 0 if there was no request
-        Duration took{};
+        std::size_t bytes_ahead = 0; ///< of all sessions, whose transmission may explain `took`
+        Duration took{};             ///< 0 if there was no request
     };
     /// What the uplink can take at once, judging by what it has carried in time for several sessions.
     struct Carried {
@@ -84,7 +84,7 @@ private:
     void lower_base_delay(const Sample& sample) noexcept;
     std::size_t whole_bytes() const noexcept;
     std::size_t share_beside(const UplinkLoad& others) const noexcept;
-    void note_quickest(Duration took, std::optional<std::size_t> requested_behind) noexcept;
+    void note_request(const Sample& sample, std::optional<std::size_t> requested_behind) noexcept;
     Duration round_trip_with_loops(const Sample& sample) const noexcept;
     void note_path(const Sample& sample, const UplinkLoad& others) noexcept;
     void note_use(const Sample& sample, const UplinkLoad& others, Instant now) noexcept;
@@ -110,7 +110,7 @@ private:
     std::size_t path_bytes_ = 0;                 ///< what fills the path
     std::size_t grown_bytes_ = 0;                ///< what the samples since the last pause allow
     Duration took_min_{};                        ///< since the window was last idle
-    Request quickest_request_;                   ///< likewise
+    Request first_request_;                      ///< likewise
     Carried carried_;
     Instant used_at_{};
     bool is_idle_ = true;

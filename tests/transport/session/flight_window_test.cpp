@@ -278,13 +278,19 @@ TEST_F(IdleFlightWindow, GrowsIfABusyLoopAcknowledgesAllItsQuartersAtOnce) {
     EXPECT_GT(wake_after_pause(), 50'000U);
 }
 
+TEST_F(IdleFlightWindow, GrowsIfABusyLoopAcknowledgesItsQuartersInOneIteration) {
+    measure_path(500us, 40'000);
+    for (const std::size_t bytes : {10'000U, 20'000U, 30'000U, 40'000U}) acknowledge(bytes, 5ms, {}, bytes);
+    EXPECT_GT(wake_after_pause(), 50'000U);
+}
+
 TEST_F(IdleFlightWindow, ShrinksIfAThinLinkTakesAsLongAndSpreadsTheQuarters) {
     measure_path(500us, 40'000);
     for (const int quarters : {1, 2, 3, 4}) {
         const std::size_t bytes = 10'000 * static_cast<std::size_t>(quarters);
         acknowledge(bytes, 500us + quarters * 1125us, {}, bytes);
     }
-    EXPECT_LT(wake_after_pause(), 40'000U);
+    EXPECT_LT(wake_after_pause(), 37'000U);
 }
 
 TEST_F(IdleFlightWindow, DoesNotTakeAStallForABusyLoop) {

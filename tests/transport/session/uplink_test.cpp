@@ -2,6 +2,8 @@
 // The sessions from one node to eleven peers, which share that node's uplink. `b` gets only heartbeats.
 #include "sessions.hpp"
 #include <deque>
+#include <muster/cluster/failure/beat_detector.hpp>
+#include <muster/cluster/protocol/settings.hpp>
 
 namespace muster::test {
 namespace {
@@ -58,6 +60,27 @@ protected:
         longest_silence(1s); // opens the connection to `b`
     }
 
+    /// The host's loop looks at its sockets only between steps of this length.
+    static void keep_busy(sim::Runtime& loop, Duration step) {
+        loop.schedule(loop.monotonic_now() + 100us, [&loop, step] {
+            loop.spend(step);
+            keep_busy(loop, step);
+        });
+    }
+    /// The silence after which the default detector suspects a node whose heartbeats were punctual.
+    static Duration suspicion_time() {
+        const FailureDetectorSettings settings = ClusterSettings{}.failure_detector;
+        BeatDetector detector{settings};
+        detector.expect(Instant{}, settings.fast_heartbeat_interval);
+        return detector.deadline() - Instant{};
+    }
+    /// As longest_silence(), which must also raise no suspicion.
+    std::int64_t harmless_silence_ms(Duration time) {
+        const Duration silence = longest_silence(time);
+        EXPECT_LT(silence / 1ms, suspicion_time() / 1ms);
+        return silence / 1ms;
+    }
+
     std::deque<Host> peers;
 };
 
@@ -65,7 +88,7 @@ TEST_F(SessionUplink, SessionsThatWakeTogetherDivideOneWindow) {
     set_uplink(100ms, 1'250'000);
     send_in_turn(1'000'000);
     broadcast(500'000);
-    EXPECT_LT(longest_silence(4s) / 1ms, 500);
+    EXPECT_LT(harmless_silence_ms(4s), 500);
     EXPECT_LT(delivery_ms(), 2300) << "the broadcast gets 70 % of the uplink";
 }
 
@@ -77,7 +100,7 @@ TEST_F(SessionUplink, SmallBroadcastsDoNotVouchForALargeOne) {
         delivery_ms();
     }
     broadcast(500'000);
-    EXPECT_LT(longest_silence(4s) / 1ms, 600);
+    EXPECT_LT(harmless_silence_ms(4s), 600);
 }
 
 TEST_F(SessionUplink, AnUplinkThatSlowsDownInAPauseGetsOnlyWhatFilledIt) {
@@ -87,7 +110,7 @@ TEST_F(SessionUplink, AnUplinkThatSlowsDownInAPauseGetsOnlyWhatFilledIt) {
     delivery_ms();
     set_uplink(2ms, 250'000);
     broadcast(500'000);
-    EXPECT_LT(longest_silence(5s) / 1ms, 600);
+    EXPECT_LT(harmless_silence_ms(5s), 600);
 }
 
 TEST_F(SessionUplink, ARepeatedBroadcastThatWasCarriedEasilyWaitsForNoAcknowledgement) {
@@ -107,7 +130,7 @@ TEST_F(SessionUplink, AnAnnouncementJustBeforeABroadcastLeavesTheWindowDivided) 
     broadcast(100); // finds no full window
     network.run_for(10ms);
     broadcast(300'000);
-    EXPECT_LT(longest_silence(3s) / 1ms, 300);
+    EXPECT_LT(harmless_silence_ms(3s), 300);
 }
 
 TEST_F(SessionUplink, ABurstBesideABystanderDoesNotCountAsABroadcast) {
@@ -125,7 +148,7 @@ TEST_F(SessionUplink, ABurstBesideABystanderDoesNotCountAsABroadcast) {
     send(peers.front(), 3000);
     network.run_for(1ms);
     send(peers.back(), 1'000'000);
-    EXPECT_LT(longest_silence(4s) / 1ms, 800);
+    EXPECT_LT(harmless_silence_ms(4s), 650);
 }
 
 TEST_F(SessionUplink, ACarriedBroadcastGivesNothingToASessionThatWakesAlone) {
@@ -138,7 +161,7 @@ TEST_F(SessionUplink, ACarriedBroadcastGivesNothingToASessionThatWakesAlone) {
     }
     set_uplink(2ms, 250'000);
     send(peers.back(), 1'000'000);
-    EXPECT_LT(longest_silence(4s) / 1ms, 600);
+    EXPECT_LT(harmless_silence_ms(4s), 600);
 }
 
 TEST_F(SessionUplink, ARepeatedBroadcastWithAShortQueueKeepsTheUplinkBusy) {
@@ -171,6 +194,31 @@ TEST_F(SessionUplink, SessionsToSilentPeersTakeNoPartOfTheWindow) {
     network.run_for(1500ms);
     send(peers.back(), 200'000);
     EXPECT_LT(delivery_ms(), 15 + 16 + 1);
+}
+
+TEST_F(SessionUplink, ABurstAfterAPauseWaitsForOneIterationOfABusyPeer) {
+    set_uplink(500us, 1'250'000'000);
+    send(peers.back(), 100);
+    delivery_ms();
+    keep_busy(*peers.back().runtime, 5ms);
+    for (int round = 0; round < 20; ++round) {
+        send(peers.back(), 200'000);
+        const double took = delivery_ms();
+        EXPECT_TRUE(round < 10 || took < 6) << took << " ms in round " << round;
+    }
+}
+
+TEST_F(SessionUplink, WindowsOfBusyPeersStaySmallEnoughForAnUplinkThatSlowsDown) {
+    set_uplink(2ms, 12'500'000);
+    broadcast(100);
+    delivery_ms();
+    for (Host& peer : peers) keep_busy(*peer.runtime, 5ms);
+    send_in_turn(2'000'000);
+    broadcast(1'000'000);
+    delivery_ms();
+    set_uplink(2ms, 250'000);
+    broadcast(500'000);
+    EXPECT_LT(harmless_silence_ms(5s), 600);
 }
 
 } // namespace
