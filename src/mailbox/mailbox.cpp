@@ -557,7 +557,7 @@ std::size_t Mailbox::waiting_tells() const noexcept {
 }
 
 std::size_t Mailbox::waiting_tells_except(const Address& sender) {
-    if (is_empty()) return 0;
+    if (!inbox_ || is_empty()) return 0;
     const std::scoped_lock lock{mutex_};
     const Letter* const running = state_ == State::Running && !queue_.is_empty() ? &queue_.front() : nullptr;
     const auto is_excepted = [&](const Letter& letter) {

@@ -48,12 +48,12 @@ protected:
             .detach();
         return node(0).actor(path);
     }
-    /// Its executor never runs.
+    /// Only the test runs its executor.
     ActorAddress add_hung_mailbox() {
         const MailboxOptions mailbox{.executor = hung.get_executor(), .tells_max = 4};
         registration = node(0)
                            .receive(
-                               "/hung", [](const Delivery&) {}, mailbox)
+                               "/hung", [this](const Delivery&) { ++handled; }, mailbox)
                            .value();
         return node(0).actor("/hung");
     }
@@ -276,21 +276,24 @@ TEST_F(OverloadedMailbox, FailsALeaveWithTheNumberOfTellsThatItHadNoTimeFor) {
     start();
     ASSERT_EQ(tell(1, store, 200), 200);
     world->run_for(100ms);
+    ASSERT_EQ(tell(0, store, 2), 2); // no peer relies on these
     begin_leave();
     const std::string error = end_of_leave();
     EXPECT_EQ(error, std::to_string(200 - handled_at_leave) + " confirmed tells are unhandled");
+    EXPECT_THAT(log_of(0), testing::HasSubstr("node.leave.unhandled"));
 }
 
-TEST_F(OverloadedMailbox, DelaysALeaveByThreeSecondsIfItHangsAndCountsOnlyTheTellsOfPeers) {
+TEST_F(OverloadedMailbox, DelaysALeaveByThreeSecondsIfItsExecutorHangsAndKeepsItsTells) {
     start();
     store = add_hung_mailbox();
-    tell(0, store, 2);
     tell(1, store, 7);
     world->run_for(100ms);
     begin_leave();
-    EXPECT_EQ(end_of_leave(), "7 confirmed tells are unhandled");
+    EXPECT_EQ(end_of_leave(), "");
+    EXPECT_GT(leave_time, 5s);
     EXPECT_LT(leave_time, 7s); // the drain takes 3 s too
-    EXPECT_THAT(log_of(0), testing::HasSubstr("node.leave.unhandled"));
+    hung.poll();
+    EXPECT_EQ(handled, 7);
 }
 
 TEST_F(OverloadedMailbox, NeitherDelaysTheFlushNorFailsTheLeaveByARunningCall) {
@@ -309,8 +312,9 @@ TEST_F(OverloadedMailbox, NeitherDelaysTheFlushNorFailsTheLeaveByARunningCall) {
 
 TEST_F(OverloadedMailbox, FailsNoLeaveWithoutFlushOnLeave) {
     options.config.daemon.flush_on_leave = false;
+    call_time = 1s;
     start();
-    tell(1, add_hung_mailbox(), 7);
+    tell(1, store, 200);
     world->run_for(100ms);
     begin_leave();
     EXPECT_EQ(end_of_leave(), "");
