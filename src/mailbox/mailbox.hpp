@@ -123,7 +123,8 @@ public:
     std::size_t unfinished() const noexcept;
     /// The tells that wait, without a running call.
     std::size_t waiting_tells() const noexcept;
-    /// The same without those from `sender`, as far as they have reached the own queue. It reads each letter.
+    /// The waiting tells that would end with the mailbox's loop, so none on an executor. It reads the own
+    /// queue, and leaves out the tells from `sender` there.
     std::size_t waiting_tells_except(const Address& sender);
     /// What progress() will be when the letters that wait now have been taken.
     std::uint64_t end_position() const noexcept { return queued(); }

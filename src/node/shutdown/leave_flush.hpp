@@ -44,7 +44,7 @@ public:
     /// up.
     std::optional<Error> finish();
     /// After the last drain. Logs and returns the error of the leave, if tells of other nodes than `self`
-    /// still wait in mailboxes.
+    /// still wait in the mailboxes of this node's loops.
     std::optional<Error> report_unhandled(const Address& self);
 
 private:

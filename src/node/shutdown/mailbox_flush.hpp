@@ -18,7 +18,8 @@ public:
     /// The first call marks the tells that wait; with very many mailboxes the next calls go on with that.
     /// Returns the latest progress on marked tells, or Instant::min() if none is left.
     Instant poll(Instant now);
-    /// The waiting tells, marked or not, that have come from other nodes than `self`.
+    /// The waiting tells, marked or not, that have come from other nodes than `self`. Those on an
+    /// application's executor do not count, because that executor may outlive the node.
     std::size_t unhandled_tells(const Address& self) const;
 
 private:
