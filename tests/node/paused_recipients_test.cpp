@@ -265,7 +265,9 @@ TEST_F(PausedRecipient, IsRefusedByEveryWayToTellAndUnderEverySpelling) {
         const std::array<std::string_view, 2> targets{"/quick", path};
         EXPECT_EQ(route.tell(batch[1]), TellResult::Full);
         EXPECT_EQ(route.teller()->tell(batch[1]), TellResult::Full);
-        EXPECT_EQ(route.teller()->tell_in_place(batch[1], 0, [](std::span<std::byte>) {}), TellResult::Full);
+        // A teller gathers only tells whose texts are interned, as those of the earlier tells are.
+        const Tell known{.target_path = path, .manifest = text("").manifest};
+        EXPECT_EQ(route.teller()->tell_in_place(known, 0, [](std::span<std::byte>) {}), TellResult::Full);
         EXPECT_EQ(route.tell_batch(batch).queued, 1U);
         EXPECT_EQ(route.tell_all({}, targets).queued, 1U);
     }
