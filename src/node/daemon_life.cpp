@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The start and the end of a daemon: it connects the lease and the shutdown to the core and the transport.
 #include "daemon_impl.hpp"
+#include "messaging/mailbox_flush.hpp"
 #include "metadata/service.hpp"
 #include "node/common/downing.hpp"
 #include "node/common/exit_deadline.hpp"
@@ -133,8 +134,7 @@ void Daemon::begin_shutdown(ShutdownReason reason) {
     runtime_.log().info("node.shutdown.begins", {}, {{"reason", std::string(to_string(reason))}});
     const bool is_leave = reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
     if (config_.flush_on_leave && is_leave && transport_control_ != nullptr) {
-        leave_flush_ =
-            std::make_shared<LeaveFlush>(runtime_, *transport_control_, messaging_.port()->handlers);
+        leave_flush_ = std::make_shared<LeaveFlush>(runtime_, *transport_control_);
         leave_flush_->mark(core_.state()->latest()); // a peer may be removed before the wait begins
     }
     shutdown_->start(reason);
@@ -180,14 +180,19 @@ void Daemon::flush_as_member(UniqueFunction<void()> done) {
     leave_flush_->mark(core_.state()->latest()); // another task may use up the phase
     // The other tasks hand work over, and so may send.
     shutdown_->after_other_tasks([this, has_time, done = std::move(done)]() mutable {
-        leave_flush_->start(core_.state()->latest(), {has_time, replies()->watch_waiting(), std::move(done)});
+        const auto mailboxes = std::make_shared<MailboxFlush>(messaging_.port()->handlers);
+        const auto poll = [mailboxes](Instant now) { return mailboxes->poll(now); };
+        leave_flush_->start(core_.state()->latest(),
+                            {has_time, replies()->watch_waiting(), poll, std::move(done)});
     });
 }
 
 void Daemon::finish_leave_flush() {
     if (!leave_flush_) return;
     std::optional<Error> error = leave_flush_->finish();
-    std::optional<Error> unhandled = leave_flush_->report_unhandled(core_.self().address());
+    const std::size_t tells =
+        MailboxFlush{messaging_.port()->handlers}.unhandled_tells(core_.self().address());
+    std::optional<Error> unhandled = leave_flush_->report_unhandled(tells);
     const std::scoped_lock lock{services_.mutex};
     services_.flush_error = std::move(error);
     services_.unhandled_error = std::move(unhandled);

@@ -48,7 +48,7 @@ void LeaveFlush::poll() {
     }
 
     const Instant now = runtime_.monotonic_now();
-    const Instant progress = std::max(report_->last_progress(), mailboxes_.poll(now));
+    const Instant progress = std::max(report_->last_progress(), wait_.poll_mailboxes(now));
     active_at_ = std::max(active_at_, progress);
     const bool is_report_complete = pending_marks_ == 0 && !wait_.has_waiting_replies;
     if ((is_report_complete ? progress : active_at_) <= now - stall_max || !wait_.has_time())
@@ -67,8 +67,7 @@ std::optional<Error> LeaveFlush::finish() {
                  number + (*tells == 1 ? " tell is" : " tells are") + " unconfirmed"};
 }
 
-std::optional<Error> LeaveFlush::report_unhandled(const Address& self) {
-    const std::size_t tells = mailboxes_.unhandled_tells(self);
+std::optional<Error> LeaveFlush::report_unhandled(std::size_t tells) {
     if (tells == 0) return std::nullopt;
     const std::string number = std::to_string(tells);
     runtime_.log().warning("node.leave.unhandled", {}, {{"tells", number}});

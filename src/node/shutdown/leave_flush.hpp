@@ -6,7 +6,6 @@
 ///
 /// The wait is for marked tells only, so a stream that goes on does not prolong it. The marks outlast the
 /// wait, because the transport goes on sending until it closes. Only then is the outcome known.
-#include "mailbox_flush.hpp"
 #include "net/timer_slot.hpp"
 #include "transport/flush_report.hpp"
 #include "transport/node_interface.hpp"
@@ -27,13 +26,13 @@ public:
         std::function<bool()> has_time;
         /// As Replies::watch_waiting(). Those replies are accepted, but the transport does not have them yet.
         std::function<bool()> has_waiting_replies;
+        std::function<Instant(Instant now)> poll_mailboxes; ///< as MailboxFlush::poll()
         UniqueFunction<void()> done;
     };
 
-    /// `transport` and `handlers` must live until finish().
-    LeaveFlush(net::Runtime& runtime, transport::TransportControl& transport,
-               std::weak_ptr<const NodeHandlers> handlers)
-        : runtime_(runtime), transport_(transport), mailboxes_(std::move(handlers)) {}
+    /// `transport` must live until finish().
+    LeaveFlush(net::Runtime& runtime, transport::TransportControl& transport)
+        : runtime_(runtime), transport_(transport) {}
 
     /// The loss of a tell that is unconfirmed now will fail the leave. That excludes tells to a member that
     /// was removed before the first call, which would be lost without the leave too.
@@ -43,9 +42,8 @@ public:
     /// After the transport has closed. Logs and returns the error of the leave, if marked tells were given
     /// up.
     std::optional<Error> finish();
-    /// After the last drain. Logs and returns the error of the leave, if tells of other nodes than `self`
-    /// still wait in the mailboxes of this node's loops.
-    std::optional<Error> report_unhandled(const Address& self);
+    /// After the last drain. Logs and returns the error of the leave, if confirmed `tells` are left.
+    std::optional<Error> report_unhandled(std::size_t tells);
 
 private:
     void mark(wire::Lane lane);
@@ -53,7 +51,6 @@ private:
 
     net::Runtime& runtime_;
     transport::TransportControl& transport_;
-    MailboxFlush mailboxes_;
     const std::shared_ptr<transport::FlushReport> report_ = std::make_shared<transport::FlushReport>();
     std::size_t pending_marks_ = 0; ///< on their way to the I/O loops
     std::set<Address> departed_;    ///< removed before the first mark, and not members again

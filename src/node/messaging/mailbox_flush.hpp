@@ -3,7 +3,7 @@
 /// MailboxFlush: follows the tells that waited in the mailboxes of a leaving node when its flush began
 /// (sessions.md, The flush of a leave). The node has confirmed those tells, so no sender would notice their
 /// loss. Later tells and a running call do not prolong the wait.
-#include "node/messaging/delivery_port.hpp"
+#include "delivery_port.hpp"
 #include <deque>
 #include <memory>
 
