@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// LeaveFlush: with flush-on-leave, keeps a leaving node a member while its tells are being confirmed
-/// (sessions.md, The flush of a leave).
+/// LeaveFlush: with flush-on-leave, keeps a leaving node a member while peers confirm the node's tells, and
+/// while the node's mailboxes work off their backlog (sessions.md, The flush of a leave). After its removal a
+/// node has only a few seconds for either.
 ///
 /// The wait is for marked tells only, so a stream that goes on does not prolong it. The marks outlast the
 /// wait, because the transport goes on sending until it closes. Only then is the outcome known.
@@ -18,13 +19,14 @@ namespace muster {
 /// The Runtime's thread.
 class LeaveFlush : public std::enable_shared_from_this<LeaveFlush> {
 public:
-    /// The wait ends when no lane with marked tells has made progress for this long.
+    /// The wait ends when no lane or mailbox with marked tells has made progress for this long.
     static constexpr std::chrono::seconds stall_max{3};
 
     struct Wait {
         std::function<bool()> has_time;
         /// As Replies::watch_waiting(). Those replies are accepted, but the transport does not have them yet.
         std::function<bool()> has_waiting_replies;
+        std::function<Instant(Instant now)> poll_mailboxes; ///< as MailboxFlush::poll()
         UniqueFunction<void()> done;
     };
 
@@ -40,6 +42,8 @@ public:
     /// After the transport has closed. Logs and returns the error of the leave, if marked tells were given
     /// up.
     std::optional<Error> finish();
+    /// After the last drain. Logs and returns the error of the leave, if confirmed `tells` are left.
+    std::optional<Error> report_unhandled(std::size_t tells);
 
 private:
     void mark(wire::Lane lane);
@@ -52,7 +56,7 @@ private:
     std::set<Address> departed_;    ///< removed before the first mark, and not members again
     bool has_marked_ = false;
     Wait wait_;
-    Instant active_at_{}; ///< the start, or the latest progress of any lane
+    Instant active_at_{}; ///< the start, or the latest progress of any lane or mailbox
     net::TimerSlot timer_;
 };
 

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// MailboxFlush: follows the tells that waited in the mailboxes of a leaving node when its flush began
+/// (sessions.md, The flush of a leave). The node has confirmed those tells, so no sender would notice their
+/// loss. Later tells and a running call do not prolong the wait.
+#include "delivery_port.hpp"
+#include <deque>
+#include <memory>
+
+namespace muster {
+
+/// The node's loop.
+class MailboxFlush {
+public:
+    explicit MailboxFlush(std::weak_ptr<const NodeHandlers> handlers) noexcept
+        : handlers_(std::move(handlers)) {}
+
+    /// The first call marks the tells that wait; with very many mailboxes the next calls go on with that.
+    /// Returns the latest progress on marked tells, or Instant::min() if none is left.
+    Instant poll(Instant now);
+    /// The waiting tells, marked or not, that have come from other nodes than `self`. Those on an
+    /// application's executor do not count, because that executor may outlive the node.
+    std::size_t unhandled_tells(const Address& self) const;
+
+private:
+    struct Mark {
+        std::weak_ptr<const mail::Mailbox> mailbox;
+        std::uint64_t position = 0;
+        std::uint64_t progress = 0; ///< of the mailbox, at the last look
+    };
+
+    void mark_some(const MailboxList& list, std::size_t& unmarked);
+
+    const std::weak_ptr<const NodeHandlers> handlers_;
+    // The positions of the walks that set the marks.
+    std::size_t unmarked_on_loops_ = MailboxList::walk_start;
+    std::size_t unmarked_on_executors_ = MailboxList::walk_start;
+    std::deque<Mark> marks_; ///< at most one for each mailbox, in the order of their next look
+    Instant progress_at_{};
+};
+
+} // namespace muster
