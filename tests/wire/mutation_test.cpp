@@ -12,6 +12,7 @@
 #include <boost/json/parse.hpp>
 #include <fstream>
 #include <gtest/gtest.h>
+#include <muster/wire/gossip_packet.hpp>
 #include <sstream>
 
 // AddressSanitizer ends the test at an allocation so large that only a claimed length can have asked for it.
@@ -102,6 +103,24 @@ TEST(Mutation, NoBytesMakeTheFrameDecoderFailOtherThanWithAnError) {
     std::erase_if(seeds, [](const Bytes& seed) { return seed.size() > long_frame; });
     ASSERT_GT(seeds.size(), 60U);
     mutate_all(seeds, 200, fuzz::check_frame_body);
+}
+
+TEST(Mutation, AnyBytesAreAnErrorOrAGossipPacketThatSurvivesARoundTrip) {
+    std::vector<Bytes> seeds;
+    for (const ClusterMessage& message : samples::messages()) {
+        const Slice packet = encode_gossip_packet(samples::node(2), message).value();
+        seeds.emplace_back(packet.bytes().begin(), packet.bytes().end());
+    }
+    std::size_t decoded = 0;
+    mutate_all(seeds, 1000, [&](const Bytes& bytes) {
+        const auto packet = decode_gossip_packet(bytes);
+        if (!packet) return;
+        ++decoded;
+        const Slice encoded = encode_gossip_packet(packet->to, packet->message).value();
+        const GossipPacket again = decode_gossip_packet(encoded.bytes()).value();
+        EXPECT_EQ(encode_gossip_packet(again.to, again.message)->text(), encoded.text());
+    });
+    EXPECT_GT(decoded, 10 * seeds.size());
 }
 
 SbrElectorateInfo sample_electorate() {
