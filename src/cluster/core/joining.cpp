@@ -26,6 +26,17 @@ constexpr Duration commit_repeat_interval = std::chrono::milliseconds{100};
 constexpr std::size_t other_members_max = 256;
 constexpr Duration forced_follow_interval = std::chrono::milliseconds{250};
 
+/// A member ignores a join command. If none of the other nodes that it names is a member, the caller expects
+/// a merge that never happens, as after join(self) and join(peer) in a program of atomr-cluster.
+void warn_of_separate_cluster(const CoreState& core, std::vector<Address> named, Effects& out) {
+    std::erase(named, core.self().address());
+    const auto is_member = [&](const Address& node) { return !core.gossip().find_all(node).empty(); };
+    if (named.empty() || std::ranges::any_of(named, is_member)) return;
+    log(out, LogLevel::Warning, "cluster.join.separate_cluster", named.front().to_string(),
+        {{"reason", "this node is already in a cluster without that node, and join() merges no clusters"},
+         {"advice", "call join() once, with the same address on every node, or set seed-nodes"}});
+}
+
 JoinStanding standing_of(const CoreState& core, const std::optional<PendingJoin>& pending) {
     if (pending && pending->expects_welcome()) return JoinStanding::SentJoin;
     if (!pending && core.phase() != CorePhase::Uninitialized) return JoinStanding::InCluster;
@@ -75,6 +86,7 @@ bool Joining::join_now(const Address& to, bool is_member, const Now& now, Effect
         return false; // the self-join goes on with the fresh uid
     if (core_.is_initialized()) {
         log(out, LogLevel::Info, "cluster.join.already_joined", to.to_string());
+        warn_of_separate_cluster(core_, {to}, out);
         return false;
     }
     if (to.protocol != core_.self().address().protocol || to.system != core_.self().address().system) {
@@ -139,6 +151,7 @@ bool Joining::join_seed_nodes(std::vector<Address> seeds, const Now& now, Effect
     if (core_.phase() == CorePhase::AwaitingIncarnation) return false;
     if (core_.is_initialized()) {
         log(out, LogLevel::Info, "cluster.join.already_joined");
+        warn_of_separate_cluster(core_, std::move(seeds), out);
         return false;
     }
     // Other seeds would bypass discovery's veto on a bootstrap.
