@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Every name of the Rust crate atomr-cluster, in namespace muster, and make_runtime to run them.
-/// atomr-cluster.md has a program, and reference.md the differences from the crate.
+/// atomr-cluster.md has programs, and the differences from the crate.
 #include <muster/language.hpp> // first
 
 #include <muster/address.hpp>
@@ -26,6 +26,7 @@
 #include <muster/node/event_bus.hpp>
 #include <muster/node/remote_adapter.hpp>
 #include <muster/runtime.hpp>
+#include <muster/transport/gossip_adapter.hpp>
 #include <muster/transport/inprocess.hpp>
 #include <muster/transport/recording_sink.hpp>
 #include <muster/transport/tcp.hpp>

@@ -209,6 +209,8 @@ private:
     void discard(Letter& letter, Drop reason) noexcept;
 
     // Under mutex_:
+    /// Whether a tell beyond the reserve is accepted, because it is an AwaitedDelivery. `load` includes it.
+    bool admits_overrun(Load load) const;
     std::optional<Drop> refusal(const ReceivedTell& tell) const noexcept;
     bool hold_lane(const ReceivedTell& tell, const Origin& origin, Load load);
     bool is_within_budget(const Origin& origin, Load load) const noexcept;

@@ -1,91 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/transport/inprocess.hpp>
 
-#include "link/quarantine_list.hpp"
+#include "base/what_of.hpp"
+#include "inprocess/endpoint.hpp"
 #include "link/room_waiters.hpp"
 #include <exception>
-#include <fmt/format.h>
 #include <muster/net/runtime.hpp>
 #include <muster/wire/frame.hpp>
 #include <string>
-#include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
 namespace muster {
 
-/// The registry's entry of a node. Outlives its transport: routes and posted deliveries hold it.
-struct InProcessRegistry::Node : std::enable_shared_from_this<Node> {
-    /// As TcpTransportOptions has it.
-    static constexpr std::chrono::hours quarantine_for{24};
-
-    Node(net::Runtime& r, UniqueAddress s) : runtime(&r), self(std::move(s)) {}
-
-    /// Runs `deliver(node)` on this node's thread once it has started. False when it is gone. Any thread.
-    /// Counts `dropped`, if that is a name, when it has ended by then.
-    template <class Deliver>
-    bool post(const char* dropped, Deliver deliver) {
-        const std::scoped_lock lock{mutex};
-        if (!runtime) return false;
-        auto action = [node = shared_from_this(), dropped, deliver = std::move(deliver)]() mutable {
-            if (node->handler)
-                deliver(*node);
-            else if (dropped)
-                node->count(dropped);
-        };
-        if (started)
-            runtime->post(std::move(action));
-        else
-            waiting.push_back(std::move(action));
-        return true;
-    }
-    /// Any thread.
-    void count(const char* metric) {
-        const std::scoped_lock lock{mutex};
-        if (runtime) runtime->metrics().counter(metric).add();
-    }
-    /// Of the sink. Any thread.
-    void log_failure(std::string_view target, std::string_view error) {
-        const std::scoped_lock lock{mutex};
-        if (runtime)
-            runtime->log().error("transport.sink.failed", {},
-                                 {{"target", std::string{target}}, {"error", std::string{error}}});
-    }
-    UniqueAddress address() const {
-        const std::scoped_lock lock{mutex};
-        return self;
-    }
-    std::optional<Instant> now() const {
-        const std::scoped_lock lock{mutex};
-        return runtime ? std::optional{runtime->monotonic_now()} : std::nullopt;
-    }
-    /// Converts a time of `sender` to this node's clock. Any thread.
-    detail::AskTime to_local(const detail::AskTime& time, const Node& sender) const {
-        const std::optional<Instant> there = sender.now();
-        const std::optional<Instant> here = now();
-        if (!there || !here) return {};
-        return {*here + (time.deadline - *there), time.timeout};
-    }
-    void quarantine(const UniqueAddress& other, bool harmless) {
-        const std::scoped_lock lock{mutex};
-        quarantined.add(other, runtime->monotonic_now() + quarantine_for, harmless);
-    }
-    /// Whether nothing goes to `other`, nor is taken from there. Any thread.
-    bool has_quarantined(const UniqueAddress& other) {
-        const std::scoped_lock lock{mutex};
-        return runtime && quarantined.find(other, runtime->monotonic_now()) != transport::Quarantined::No;
-    }
-
-    mutable std::mutex mutex;
-    net::Runtime* runtime; // null: gone
-    UniqueAddress self;
-    bool started = false;
-    std::vector<UniqueFunction<void()>> waiting; // before start()
-    transport::QuarantineList quarantined;
-
-    // This node's thread:
-    TransportHandler* handler = nullptr;
-    std::shared_ptr<RemoteMessageSink> sink;
+struct InProcessRegistry::Node : transport::InProcessEndpoint {
+    using InProcessEndpoint::InProcessEndpoint;
 };
 
 std::size_t InProcessRegistry::size() const {
@@ -101,7 +31,55 @@ std::shared_ptr<InProcessRegistry::Node> InProcessRegistry::find(const Address& 
     return found == nodes_.end() ? nullptr : found->second;
 }
 
+void InProcessRegistry::remove(const Node& node) {
+    const UniqueAddress self = node.address();
+    std::vector<std::shared_ptr<Node>> others;
+    {
+        const std::scoped_lock lock{mutex_};
+        const auto found = nodes_.find(self.address());
+        if (found != nodes_.end() && found->second.get() == &node) nodes_.erase(found);
+        others.reserve(nodes_.size());
+        for (const auto& [address, other] : nodes_) others.push_back(other);
+    }
+    for (const auto& other : others) other->withdraw_tells_of(node);
+}
+
 namespace {
+
+/// The handler of a transport without a daemon, which passes gossip to the application's function.
+class GossipInboxHandler final : public TransportHandler {
+public:
+    GossipInboxHandler(net::Runtime& runtime, UniqueFunction<void(GossipPdu)> inbox)
+        : runtime_(runtime), inbox_(std::make_shared<UniqueFunction<void(GossipPdu)>>(std::move(inbox))) {}
+
+    void on_message(const UniqueAddress& /*peer*/, ClusterMessage message, Instant /*received*/) override {
+        if (auto* const status = std::get_if<GossipStatus>(&message)) return pass(std::move(*status));
+        if (auto* const envelope = std::get_if<GossipEnvelope>(&message)) return pass(std::move(*envelope));
+        runtime_.metrics().counter("transport.messages.dropped.no_daemon").add();
+    }
+    void on_link(const UniqueAddress& /*peer*/, LinkEvent /*event*/) override {}
+    void on_connect_refused(const Address& /*peer*/) override {}
+    void on_quarantined_by(const UniqueAddress& /*peer*/) override {}
+
+private:
+    void pass(GossipPdu pdu) {
+        // The inbox may destroy the transport, and this object with it.
+        const auto inbox = inbox_;
+        Logger& log = runtime_.log();
+        try {
+            (*inbox)(std::move(pdu));
+        } catch (...) {
+            log.error("transport.sink.failed", {},
+                      {{"target", "the gossip inbox"}, {"error", what_of(std::current_exception())}});
+        }
+    }
+
+    net::Runtime& runtime_;
+    std::shared_ptr<UniqueFunction<void(GossipPdu)>> inbox_;
+};
+
+constexpr const char* daemon_starts_transport =
+    "a daemon starts its own transport: pass the sink to spawn_daemon, and do not call start_with_inbox";
 
 bool too_large(const Tell& tell) {
     return wire::tell_frame_bytes(tell) > wire::frame_bytes_max_default + wire::frame_header_bytes ||
@@ -116,56 +94,24 @@ public:
           Address to)
         : registry_(std::move(registry)), from_(std::move(from)), to_(std::move(to)) {}
 
-    TellResult tell(const Tell& tell) override {
+    TellResult tell(const Tell& tell) override { return send(tell, {}); }
+
+    /// `done` is empty for a plain tell.
+    TellResult send(const Tell& tell, UniqueFunction<void(TellResult)> done) {
         const auto from = from_.lock();
-        if (too_large(tell)) {
-            if (from) from->count("transport.tells.refused.too_large");
-            return TellResult::TooLarge;
-        }
         const auto target = registry_->find(to_);
-        if (!from) return TellResult::NoRoute;
-        const auto time = tell.time && target ? target->to_local(tell.time, *from) : detail::AskTime{};
-        auto deliver = [kept = KeptTell{tell}, sender = from->address(),
-                        time](InProcessRegistry::Node& node) {
-            const Tell& told = kept.view(); // with memory of its own, since it was moved here
-            if (node.has_quarantined(sender)) return node.count("transport.tells.dropped.quarantined");
-            if (!node.sink) return node.count("transport.tells.dropped.no_sink");
-            const ReceivedTell received{.target_path = told.target_path,
-                                        .manifest = told.manifest,
-                                        .sender_path = told.sender_path,
-                                        .payload = told.payload,
-                                        .payload_owner = told.payload_owner,
-                                        .from = &sender,
-                                        .trace_context = told.trace_context,
-                                        .time = time};
-            const std::shared_ptr<RemoteMessageSink> sink = node.sink; // it may destroy the transport
-            try {
-                sink->deliver_batch({&received, 1});
-                node.count("transport.tells.delivered");
-            } catch (const std::exception& e) {
-                node.count("transport.tells.dropped.sink_failed");
-                node.log_failure(told.target_path, e.what());
-            } catch (...) {
-                node.count("transport.tells.dropped.sink_failed");
-                node.log_failure(told.target_path, "an exception of unknown type");
-            }
-        };
-        if (target && !from->has_quarantined(target->address()) &&
-            target->post("transport.tells.dropped.shutdown", std::move(deliver))) {
-            from->count("transport.tells.sent");
-            return TellResult::Queued;
-        }
-        from->count("transport.tells.refused.no_route");
-        return TellResult::NoRoute;
+        const bool fits = !too_large(tell);
+        if (fits && from && target && !from->has_quarantined(target->address()))
+            return target->accept_tell(*from, tell, std::move(done));
+        const TellResult refusal = fits ? TellResult::NoRoute : TellResult::TooLarge;
+        if (from) from->finish_tell(refusal, std::move(done));
+        return refusal;
     }
 
-    /// There is no queue that could be full.
+    /// tell() never answers Full.
     result<void> when_room(const Tell& /*refused*/, UniqueFunction<void()> callback) override {
         const auto from = from_.lock();
-        if (!from) return transport::route_has_ended();
-        const std::scoped_lock lock{from->mutex};
-        if (!from->runtime) return transport::route_has_ended();
-        from->runtime->post(std::move(callback));
+        if (!from || !from->post(std::move(callback))) return transport::route_has_ended();
         return {};
     }
 
@@ -183,6 +129,7 @@ InProcessClusterTransport::InProcessClusterTransport(std::shared_ptr<InProcessRe
 result<std::unique_ptr<InProcessClusterTransport>>
 InProcessClusterTransport::create(std::shared_ptr<InProcessRegistry> registry, net::Runtime& runtime,
                                   UniqueAddress self) {
+    if (!registry) return Error{Errc::invalid_argument, "registry", "pass InProcessRegistry::create()"};
     auto node = std::make_shared<InProcessRegistry::Node>(runtime, self);
     {
         const std::scoped_lock lock{registry->mutex_};
@@ -197,26 +144,28 @@ InProcessClusterTransport::create(std::shared_ptr<InProcessRegistry> registry, n
 }
 
 InProcessClusterTransport::~InProcessClusterTransport() {
-    {
-        const std::scoped_lock lock{registry_->mutex_};
-        const auto found = registry_->nodes_.find(node_->self.address());
-        if (found != registry_->nodes_.end() && found->second == node_) registry_->nodes_.erase(found);
-    }
-    const std::scoped_lock lock{node_->mutex};
-    node_->runtime = nullptr;
-    node_->handler = nullptr;
-    node_->sink.reset();
-    node_->waiting.clear();
+    node_->detach();
+    registry_->remove(*node_);
 }
 
 UniqueAddress InProcessClusterTransport::self() const { return node_->address(); }
 
 void InProcessClusterTransport::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) {
-    node_->handler = &handler;
-    node_->sink = std::move(sink);
-    const std::scoped_lock lock{node_->mutex};
-    node_->started = true;
-    for (auto& action : std::exchange(node_->waiting, {})) runtime_.post(std::move(action));
+    const std::scoped_lock lock{start_mutex_};
+    if (inbox_handler_)
+        runtime_.log().error("transport.inbox.replaced", {}, {{"advice", daemon_starts_transport}});
+    node_->start(handler, std::move(sink));
+}
+
+result<void> InProcessClusterTransport::start_with_inbox(UniqueFunction<void(GossipPdu)> gossip_inbox,
+                                                         std::shared_ptr<RemoteMessageSink> sink) {
+    if (!gossip_inbox) return Error{Errc::invalid_argument, "gossip inbox", "pass a non-empty function"};
+    const std::scoped_lock lock{start_mutex_};
+    if (node_->has_started())
+        return Error{Errc::invalid_argument, "a transport that has started", daemon_starts_transport};
+    inbox_handler_ = std::make_unique<GossipInboxHandler>(runtime_, std::move(gossip_inbox));
+    node_->start(*inbox_handler_, std::move(sink));
+    return {};
 }
 
 void InProcessClusterTransport::send(const Destination& to, const ClusterMessage& message) noexcept {
@@ -225,20 +174,9 @@ void InProcessClusterTransport::send(const Destination& to, const ClusterMessage
         runtime_.metrics().counter("transport.messages.dropped.quarantined").add();
         return;
     }
-    auto deliver = [message, from = node_->self, uid = to.uid](InProcessRegistry::Node& node) {
-        Metrics& metrics = node.runtime->metrics();
-        if (uid && *uid != node.self.uid())
-            metrics.counter("transport.messages.dropped.other_incarnation").add();
-        else if (node.has_quarantined(from))
-            metrics.counter("transport.messages.dropped.quarantined").add();
-        else
-            node.handler->on_message(from, message, node.runtime->monotonic_now());
-    };
-    if (target && target->post("transport.messages.dropped.shutdown", std::move(deliver))) return;
+    if (target && target->accept_message(self(), to.uid, message)) return;
     runtime_.metrics().counter("transport.messages.dropped.no_route").add();
-    node_->post(nullptr, [address = to.address](InProcessRegistry::Node& node) {
-        node.handler->on_connect_refused(address);
-    });
+    node_->accept_refusal(to.address);
 }
 
 TellResult InProcessClusterTransport::tell(const Address& to, const Tell& tell) {
@@ -251,37 +189,20 @@ TellRoute InProcessClusterTransport::route(const Address& to) {
 
 void InProcessClusterTransport::tell_when_room(const Address& to, const Tell& tell,
                                                UniqueFunction<void(TellResult)> done) {
-    const TellResult result = this->tell(to, tell);
-    runtime_.post([done = std::move(done), result]() mutable { done(result); });
+    Route{registry_, node_, to}.send(tell, std::move(done));
 }
 
 void InProcessClusterTransport::quarantine(const UniqueAddress& node, bool harmless) {
     node_->quarantine(node, harmless);
     const auto target = registry_->find(node.address());
-    if (harmless || !target) return;
-    target->post(nullptr, [by = node_->self, node](InProcessRegistry::Node& there) {
-        if (there.self == node) there.handler->on_quarantined_by(by);
-    });
+    if (!harmless && target) target->accept_quarantine(self(), node);
 }
 
-void InProcessClusterTransport::renew_incarnation(Uid uid) {
-    UniqueAddress renewed{node_->self.address(), uid};
-    const std::scoped_lock lock{node_->mutex};
-    node_->self = std::move(renewed);
-}
+void InProcessClusterTransport::renew_incarnation(Uid uid) { node_->renew_incarnation(uid); }
 
 void InProcessClusterTransport::shutdown(Instant /*deadline*/, UniqueFunction<void()> done) {
-    {
-        const std::scoped_lock lock{registry_->mutex_};
-        const auto found = registry_->nodes_.find(node_->self.address());
-        if (found != registry_->nodes_.end() && found->second == node_) registry_->nodes_.erase(found);
-    }
-    // Behind whatever was posted before: that is still delivered.
-    runtime_.post([node = node_, done = std::move(done)]() mutable {
-        node->handler = nullptr;
-        node->sink.reset();
-        done();
-    });
+    registry_->remove(*node_);
+    node_->shutdown(std::move(done));
 }
 
 } // namespace muster

@@ -27,7 +27,10 @@ muster_transport_sources = files(
   'loops/detour_delivery.cpp', 'loops/io_loops.cpp', 'loops/loop_hub.cpp', 'loops/loop_sink.cpp',
   'loops/node_side.cpp', 'loops/peer_placement.cpp', 'loops/forwarder.cpp', 'loops/report_queue.cpp',
   'loops/peer_cache.cpp', 'loops/tell_parcel.cpp',
-  'deadlock_detector.cpp', 'hub.cpp', 'inprocess.cpp', 'recording_sink.cpp', 'tcp.cpp', 'transport.cpp')
+  'inprocess/endpoint.cpp', 'inprocess/overrun_lines.cpp',
+  'deadlock_detector.cpp', 'gossip_adapter.cpp', 'hub.cpp', 'inprocess.cpp', 'recording_sink.cpp', 'tcp.cpp', 'transport.cpp')
+# A unit's size must not divide the number of files (src/meson.build).
+transport_options = layer_options + (muster_transport_sources.length() % unit_sources == 0 ? [larger_unit_size] : [])
 muster_transport_lib = static_library('muster_transport', muster_transport_sources,
-  include_directories: includes, cpp_args: layer_args + fuzzed_args + checked_args, dependencies: [pch['layers'], muster_wire, muster_net, muster_tls], pic: true, override_options: layer_options)
+  include_directories: includes, cpp_args: layer_args + fuzzed_args + checked_args, dependencies: [pch['layers'], muster_wire, muster_net, muster_tls], pic: true, override_options: transport_options)
 muster_transport = declare_dependency(link_with: muster_transport_lib, include_directories: includes, dependencies: [muster_wire, muster_net, muster_tls])

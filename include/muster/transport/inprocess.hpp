@@ -27,16 +27,24 @@ private:
     friend class InProcessClusterTransport;
     struct Node;
     std::shared_ptr<Node> find(const Address& address) const;
+    /// Also fails the awaited tells of `node` that still wait.
+    void remove(const Node& node);
     mutable std::mutex mutex_;
     std::map<Address, std::shared_ptr<Node>> nodes_;
 };
 
 /// One node of a registry. Messages and tells reach the other node's handler and sink through its
-/// Runtime::post, in order per sending thread, at most once. There is no queue of its own to be Full, and no
-/// connection, so no LinkEvent; a message to an address where nobody is registered is a refused connection.
+/// Runtime::post, in order per sending thread, at most once. Heartbeats overtake a backlog of tells. There is
+/// no connection, so no LinkEvent; a message to an address where nobody is registered is a refused
+/// connection.
+///
+/// tell() never answers Full, and a mailbox drops such tells beyond MailboxOptions::reserve_bytes_max.
+/// tell_when_room() waits there instead, while tells to other recipients go on. It answers Full if the
+/// mailbox handles nothing for 5 s.
 class InProcessClusterTransport final : public ClusterTransport {
 public:
-    /// Registers `self`. Errors: Errc::address_in_use when that Address is registered.
+    /// Registers `self`. Errors: Errc::address_in_use when that Address is registered, invalid_argument for
+    /// a null registry.
     static result<std::unique_ptr<InProcessClusterTransport>>
     create(std::shared_ptr<InProcessRegistry> registry, net::Runtime& runtime, UniqueAddress self);
     /// Leaves the registry.
@@ -52,6 +60,16 @@ public:
     void renew_incarnation(Uid uid) override;
     void shutdown(Instant deadline, UniqueFunction<void()> done) override;
 
+    /// Starts a transport that has no daemon, as `start` does in atomr-cluster. `gossip_inbox` gets what
+    /// peers pass to send_pdu(), a GossipMerge as a GossipStatus, and `sink` gets the tells. Both are called
+    /// on the Runtime's thread, and what they throw is logged. Other membership messages are counted and
+    /// dropped. While the Runtime runs, destroy the transport only on that thread, or after shutdown() has
+    /// completed. Any thread. Errors: invalid_argument for an empty inbox, or if the transport has started.
+    result<void> start_with_inbox(UniqueFunction<void(GossipPdu)> gossip_inbox,
+                                  std::shared_ptr<RemoteMessageSink> sink);
+    /// The name of tell() in atomr-cluster.
+    TellResult send_remote(const Address& to, const Tell& message) { return tell(to, message); }
+
 private:
     class Route;
     InProcessClusterTransport(std::shared_ptr<InProcessRegistry> registry, net::Runtime& runtime,
@@ -60,6 +78,8 @@ private:
     const std::shared_ptr<InProcessRegistry> registry_;
     net::Runtime& runtime_;
     const std::shared_ptr<InProcessRegistry::Node> node_;
+    std::mutex start_mutex_;
+    std::unique_ptr<TransportHandler> inbox_handler_; ///< null without start_with_inbox()
 };
 
 } // namespace muster

@@ -34,6 +34,7 @@ struct Backlog;
 } // namespace detail
 
 /// Sends membership messages: best effort, never blocks, never throws. Used on the Runtime's thread.
+/// A daemon runs on an application's own through a GossipTransportAdapter.
 class GossipTransport {
 public:
     virtual ~GossipTransport() = default;

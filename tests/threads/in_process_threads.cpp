@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Nodes of one process, each on a thread of its own.
+#include <array>
+#include <atomic>
+#include <boost/asio/thread_pool.hpp>
+#include <boost/asio/use_future.hpp>
+#include <gtest/gtest.h>
+#include <latch>
+#include <muster/atomr_cluster.hpp>
+#include <thread>
+
+namespace muster {
+namespace {
+
+std::unique_ptr<net::Runtime> runtime_for_one_process() {
+    net::RuntimeOptions options;
+    options.log_sink = std::make_shared<MemoryLogSink>();
+    return make_runtime(Backend::Auto, options).value();
+}
+
+Address address_in_one_process(std::size_t i) {
+    return Address::remote("akka", "threads", "node", static_cast<std::uint16_t>(1 + i));
+}
+
+// Each handler's first call floods the other's mailbox, so both wait until one of them gets errors.
+TEST(InProcessThreads, HandlersThatAwaitEachOtherFinishAndLoseNoSuccessfulTell) {
+    const auto registry = InProcessRegistry::create();
+    const std::array runtimes{runtime_for_one_process(), runtime_for_one_process()};
+    std::array<ClusterDaemonHandle, 2> nodes;
+    std::atomic<int> succeeded{0};
+    std::atomic<int> handled{0};
+    std::latch begun{2};
+    std::latch finished{2};
+    std::array<boost::asio::thread_pool, 2> pools{boost::asio::thread_pool{1}, boost::asio::thread_pool{1}};
+    std::array<Registration, 2> handlers;
+
+    for (std::size_t i = 0; i < 2; ++i) {
+        const UniqueAddress self{address_in_one_process(i), Uid{1}};
+        nodes[i] = spawn_daemon(*runtimes[i],
+                                InProcessClusterTransport::create(registry, *runtimes[i], self).value(), {})
+                       .value();
+        const auto handler = [&, i](const Delivery& tell) {
+            if (tell.manifest() != "begin") return static_cast<void>(++handled);
+            begun.arrive_and_wait();
+            const Tell more{.target_path = "/user/a"};
+            for (int n = 0; n < 500; ++n)
+                if (nodes[i].async_tell(address_in_one_process(1 - i), more, boost::asio::use_future).get())
+                    ++succeeded;
+            finished.count_down();
+        };
+        const MailboxOptions small{
+            .executor = pools[i].get_executor(), .bytes_max = 1000, .reserve_bytes_max = 1000};
+        handlers[i] = nodes[i].receive("/user/a", handler, small).value();
+        runtimes[i]->start_thread();
+    }
+    for (std::size_t i = 0; i < 2; ++i)
+        nodes[i].tell(address_in_one_process(i), {.target_path = "/user/a", .manifest = "begin"});
+    finished.wait();
+
+    const auto dropped = [&](std::size_t i) {
+        return runtimes[i]->metrics().value("node.mailbox.dropped.full");
+    };
+    while (handled + dropped(0) + dropped(1) < succeeded) std::this_thread::yield();
+    EXPECT_EQ(handled.load(), succeeded.load());
+    for (Registration& handler : handlers) handler.end_and_wait();
+}
+
+TEST(InProcessThreads, AnAdapterTakesPacketsFromOtherThreadsAlsoWhileItsRuntimeEnds) {
+    struct Switchboard final : GossipTransport {
+        void send(const Destination& to, const ClusterMessage& message) noexcept override {
+            if (const auto adapter = adapters.at(*to.address.port - 1U).lock())
+                adapter->deliver({to, message});
+        }
+        std::array<std::weak_ptr<GossipTransportAdapter>, 3> adapters;
+    };
+    const auto carrier = std::make_shared<Switchboard>();
+    const std::array runtimes{runtime_for_one_process(), runtime_for_one_process(),
+                              runtime_for_one_process()};
+    std::array<ClusterDaemonHandle, 3> nodes;
+    DaemonConfig config;
+    config.cluster.seed_nodes = {address_in_one_process(0)};
+    for (std::size_t i = 0; i < 3; ++i) {
+        const auto adapter =
+            GossipTransportAdapter::create(*runtimes[i], address_in_one_process(i), carrier).value();
+        carrier->adapters[i] = adapter;
+        nodes[i] = spawn_daemon(*runtimes[i], adapter, config).value();
+    }
+    for (const auto& runtime : runtimes) runtime->start_thread();
+    for (ClusterDaemonHandle& node : nodes) EXPECT_TRUE(node.async_up(boost::asio::use_future).get());
+    EXPECT_TRUE(nodes[2].async_leave(boost::asio::use_future).get());
+}
+
+} // namespace
+} // namespace muster
