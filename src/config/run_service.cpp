@@ -11,6 +11,7 @@
 #include "net/haltable.hpp"
 #include "node/common/dependent_settings.hpp"
 #include "node/common/restart_policy.hpp"
+#include "node/common/strategy_objects.hpp"
 #include "service_impl.hpp"
 #include <algorithm>
 #include <muster/node/services.hpp>
@@ -23,6 +24,7 @@ constexpr std::chrono::hours rejoin_delay_max{1};
 void apply_rejoin_defaults(Config& config) {
     if (config.management) config.management->alive_when_stopped = true;
 
+    if (!adopt_strategy_objects(config.node.daemon)) return; // the start reports the error
     std::optional<SbrSettings>& sbr = config.node.daemon.sbr;
     // The setting works with role certificates, but programs of 0.8.0 that use them have it off by default.
     if (sbr && !sbr->crash_after && config.node.transport.tls.role_uri.empty())

@@ -5,6 +5,7 @@
 #include "metadata/pairs.hpp"
 #include "node/common/dependent_settings.hpp"
 #include "node/common/downing.hpp"
+#include "node/common/strategy_objects.hpp"
 #include <algorithm>
 #include <array>
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
@@ -91,15 +92,17 @@ result<void> DaemonConfig::validate() const {
 std::chrono::milliseconds DaemonConfig::leave_timeout_min() const {
     using std::chrono::milliseconds;
     const milliseconds detection = detection_max(cluster);
-    const auto resolver = resolver_settings(*this);
+    DaemonConfig adopted = *this;
+    static_cast<void>(adopt_strategy_objects(adopted)); // validate() reports an error
+    const auto resolver = resolver_settings(adopted);
     if (!resolver) return detection + milliseconds(10'000);
     const milliseconds stable = resolver->stable_after;
     const milliseconds unstable = resolver->down_all_when_unstable.limit(stable).value_or(milliseconds(0));
     // A check, the minority's delay, an acquisition. Watching an old grant for up to a time to live is left
     // out: it is rare, and a node that leaves meanwhile marks itself Down, which costs others nothing.
-    const milliseconds asking =
-        asks_lease(*this) ? resolver->acquire_lease_delay_for_minority + 2 * resolver->lease_operation_timeout
-                          : milliseconds(0);
+    const milliseconds asking = asks_lease(adopted) ? resolver->acquire_lease_delay_for_minority +
+                                                          2 * resolver->lease_operation_timeout
+                                                    : milliseconds(0);
     return detection + std::max(2 * stable, stable + unstable) + 2 * SbrSettings::tick_interval + asking;
 }
 

@@ -8,16 +8,18 @@
 
 namespace muster {
 
+/// What the copies of one OwnershipLease have in common. The node renews its lease while a Share exists.
 class OwnershipLease::Share {
 public:
     explicit Share(ClusterDaemonHandle::Daemon& daemon)
-        : service_(daemon.ownership()), gate_(daemon.gate()), loop_(daemon.messaging().loops().front()) {
-        service_->post([](ownership::Service& service) { service.add_share(); });
+        : service_(daemon.ownership()), gate_(daemon.gate()), loop_(daemon.messaging().loops().front()),
+          can_work_(daemon.messaging().require_tells_or_log("an OwnershipLease")) {
+        if (can_work_) service_->post([](ownership::Service& service) { service.add_share(); });
     }
     Share(const Share&) = delete;
     Share& operator=(const Share&) = delete;
     ~Share() {
-        service_->post([](ownership::Service& service) { service.remove_share(); });
+        if (can_work_) service_->post([](ownership::Service& service) { service.remove_share(); });
     }
 
     ownership::Service& service() const noexcept { return *service_; }
@@ -34,6 +36,7 @@ public:
             });
     }
     Registration claim(ownership::Claims::Call call, SyncFunction<void(Epoch)> function) const {
+        if (!can_work_) return {};
         call.floor = std::min(call.floor, floor_max);
         return register_callback(loop_, CallbackRuns::Once, std::move(function),
                                  [&](SyncFunction<void(Epoch)> done) {
@@ -57,6 +60,7 @@ private:
     const std::shared_ptr<ownership::Service> service_;
     const std::shared_ptr<RuntimeGate> gate_;
     const std::weak_ptr<LoopMessaging> loop_;
+    const bool can_work_; ///< grants and epochs travel as tells
 };
 
 OwnershipLease::OwnershipLease(const ClusterDaemonHandle& node)

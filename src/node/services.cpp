@@ -184,6 +184,10 @@ void NodeServices::fail_ask(std::uint64_t number, const ActorAddress& to, TellRe
     messaging().loops()[loop_of_ask(number)]->fail_ask(number, tell_error(refusal, to.to_string()));
 }
 
+result<void> NodeServices::require_tells(std::string_view subject) const {
+    return messaging().require_tells(subject);
+}
+
 // --- Messenger
 
 const UniqueAddress& NodeServices::Messenger::self(std::size_t loop) const {

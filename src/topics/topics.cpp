@@ -472,6 +472,7 @@ Topics::Topics(std::shared_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
 
 // NOLINTNEXTLINE(performance-unnecessary-value-param): a released signature
 result<Topics> Topics::start(ClusterDaemonHandle& node, std::optional<MailboxOptions> mailbox) {
+    if (auto ok = NodeServices{node}.require_tells("topics"); !ok) return std::move(ok).error();
     auto impl = std::make_shared<Impl>(node);
     if (auto ok = impl->start(node, mailbox); !ok) return std::move(ok).error();
     return Topics{std::move(impl)};

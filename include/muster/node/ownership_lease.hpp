@@ -12,6 +12,7 @@ namespace muster {
 /// A share in the one ownership lease of a node. The node renews the lease while a share exists. Every member
 /// grants leases, whether it holds one or not. Each data center has its own leases and epochs. Non-voting
 /// members take no part: their lease is never valid, and raise_epoch() and take_over() never call back there.
+/// The same holds on a GossipTransportAdapter, where the constructor logs an error.
 ///
 /// Exclusive work checks is_valid() before each step. A successor calls take_over() before it restarts the
 /// work of a removed member. The two never overlap if the resolver has a quorum. Without a resolver, with

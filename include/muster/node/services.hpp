@@ -186,6 +186,8 @@ public:
     bool is_silent_member(const UniqueAddress& node) const;
     /// Sets the one function that is called on the Runtime's thread after they have changed.
     void on_silent_members(SyncFunction<void()> callback) const;
+    /// Fails with not_supported, and this subject, if the transport carries membership only.
+    result<void> require_tells(std::string_view subject) const;
     /// Only the node itself knows this type.
     Messaging& messaging() const noexcept;
 

@@ -2,17 +2,11 @@
 #include "dependent_settings.hpp"
 
 #include "restart_policy.hpp"
+#include "strategy_objects.hpp"
 #include <algorithm>
 
 namespace muster {
 namespace {
-
-bool is_replaced_by_provider(const DaemonConfig& config) {
-    if (!config.downing_provider || !config.sbr || !config.sbr->yields_to_provider) return false;
-    const SbrSettings usual;
-    return config.sbr->strategy == usual.strategy && config.sbr->stable_after == usual.stable_after &&
-           config.sbr->failover_after == SbrSettings::auto_time;
-}
 
 bool has_auto_failover(const DaemonConfig& config) {
     return config.sbr && config.sbr->failover_after == SbrSettings::auto_time &&
@@ -33,6 +27,7 @@ bool needs_bootstrap_rule(const ClusterSettings& cluster) {
 } // namespace
 
 void choose_times_for_rejoining(DaemonConfig& config) {
+    if (!adopt_strategy_objects(config)) return; // the start reports the error
     if (is_replaced_by_provider(config)) config.sbr.reset();
     if (config.sbr && config.sbr->crash_after == SbrSettings::auto_time) {
         config.sbr->crash_after = RestartPolicy::default_crash_after;
@@ -43,6 +38,7 @@ void choose_times_for_rejoining(DaemonConfig& config) {
 }
 
 result<void> resolve_dependent_settings(DaemonConfig& config) {
+    if (auto ok = adopt_strategy_objects(config); !ok) return ok;
     if (is_replaced_by_provider(config)) config.sbr.reset();
     if (config.sbr && config.sbr->crash_after == SbrSettings::auto_time) config.sbr->crash_after.reset();
     if (has_auto_failover(config)) config.sbr->failover_after = {};

@@ -14,7 +14,8 @@ namespace muster {
 void choose_times_for_rejoining(DaemonConfig& config);
 
 /// Gives every dependent setting a plain value. A time that is still automatic becomes off.
-/// Errors: invalid_argument if a rule for the bootstrap is required, and none is chosen.
+/// Errors: invalid_argument if a rule for the bootstrap is required, and none is chosen; those of
+/// adopt_strategy_objects(), which comes first.
 result<void> resolve_dependent_settings(DaemonConfig& config);
 
 /// Logs why resolve_dependent_settings() will turn failover-after off, if it will.

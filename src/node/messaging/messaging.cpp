@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "messaging.hpp"
 
+#include "base/membership_only.hpp"
 #include "base/setting_limits.hpp"
 #include "local_replies.hpp"
 #include "node/common/callbacks.hpp"
@@ -123,6 +124,20 @@ bool Messaging::bind(std::function<bool(const ReceivedTell&)> take_own_tell) {
 
 // --- sending
 
+result<void> Messaging::require_tells(std::string_view subject) const {
+    if (carries_tells()) return {};
+    return Error{Errc::not_supported, std::string{subject}, detail::membership_only_advice};
+}
+
+bool Messaging::require_tells_or_log(std::string_view subject) const {
+    if (carries_tells()) return true;
+    port_->node.gate->pass([&](net::Runtime& runtime) {
+        runtime.log().error("transport.membership_only", {},
+                            {{"refused", std::string{subject}}, {"advice", detail::membership_only_advice}});
+    });
+    return false;
+}
+
 TellResult Messaging::tell(const Address& to, const Tell& tell) const {
     if (Outlet* const outlet = sender_->outlet()) return outlet->tell(to, tell);
     auto told = TellResult::NoRoute;
@@ -188,6 +203,8 @@ void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::m
     if (to.is_nobody())
         return asker->complete(Error{
             Errc::invalid_argument, "the target of the ask", "give it a path like \"/user/greeter\"", {}});
+    if (!carries_tells()) [[unlikely]]
+        return asker->complete(require_tells(to.to_string()).error());
     Outlet* const outlet = sender_->outlet();
     LoopMessaging& loop = loop_of(asker, outlet);
     const bool runs = port_->node.gate->pass_as_leaf([&](net::Runtime& runtime) {
@@ -320,6 +337,8 @@ void Messaging::publish_from_loop() const noexcept {
 
 Registration Messaging::watch(const ActorAddress& actor, ActorWatch::Callback callback) const {
     LoopMessaging& loop = current_loop();
+    if (!require_tells_or_log("a watch of an actor"))
+        return call_after(loop, {}, [callback = std::move(callback)] { callback(ActorFate::Refused, {}); });
     return register_callback(loop.weak_from_this(), CallbackRuns::Once, std::move(callback), [&](auto call) {
         return watches_->watch_actor(actor, guarded(port_->node.gate, std::move(call)), loop);
     });

@@ -30,6 +30,13 @@ public:
     /// the answers with number 0, and says whether it took one.
     bool bind(std::function<bool(const ReceivedTell&)> take_own_tell);
 
+    // --- any thread; for what cannot work if the transport carries membership only
+    bool carries_tells() const noexcept { return sender_->carries_tells(); }
+    /// Errors: not_supported, with this subject.
+    result<void> require_tells(std::string_view subject) const;
+    /// For a caller that cannot return an error: logs it, and returns false.
+    bool require_tells_or_log(std::string_view subject) const;
+
     // --- any thread; as the functions of ClusterDaemonHandle
     TellResult tell(const Address& to, const Tell& tell) const;
     TellResult tell_actor(const ActorAddress& to, const Tell& tell) const;

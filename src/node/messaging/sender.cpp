@@ -8,6 +8,7 @@
 #include "outlet.hpp"
 #include <muster/node/awaited_send.hpp>
 #include <muster/transport/atomr.hpp>
+#include <muster/transport/gossip_adapter.hpp>
 #include <muster/transport/tcp.hpp>
 #include <utility>
 #include <vector>
@@ -92,7 +93,8 @@ private:
 Sender::Sender(ClusterTransport& transport)
     : transport_(transport), self_(transport.self().address()),
       keeps_order_with_waiting_(dynamic_cast<TcpClusterTransport*>(&transport) != nullptr),
-      has_paced_routes_(keeps_order_with_waiting_ || dynamic_cast<AtomrTransport*>(&transport) != nullptr) {}
+      has_paced_routes_(keeps_order_with_waiting_ || dynamic_cast<AtomrTransport*>(&transport) != nullptr),
+      carries_tells_(dynamic_cast<GossipTransportAdapter*>(&transport) == nullptr) {}
 
 Outlet* Sender::find_outlet() const noexcept {
     const net::CurrentWorker worker = net::current_worker();

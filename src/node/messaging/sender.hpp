@@ -29,6 +29,9 @@ public:
     /// That of the calling worker; null on any other thread.
     Outlet* outlet() const noexcept { return outlets_.empty() ? nullptr : find_outlet(); }
 
+    /// False on a GossipTransportAdapter.
+    bool carries_tells() const noexcept { return carries_tells_; }
+
     // As the functions of ClusterTransport.
     TellResult tell(const Address& to, const Tell& tell) const;
     TellResult tell_actor(const ActorAddress& to, const Tell& tell) const;
@@ -48,6 +51,7 @@ private:
     const Address self_;
     const bool keeps_order_with_waiting_; ///< the transport's tell() overtakes no tell that waits for room
     const bool has_paced_routes_;
+    const bool carries_tells_;
     std::vector<std::shared_ptr<LocalReplies>> local_replies_;
     std::vector<std::shared_ptr<Outlet>> outlets_;
 };

@@ -44,6 +44,8 @@ result<std::shared_ptr<ShardGroup::Impl>> start_group(ClusterDaemonHandle& node,
         return bad_group_option(options, "give either begin or async_begin, and either end or async_end");
     if (host && host->on_workers && host->executor)
         return bad_group_option(options, "set on_workers or an executor, not both");
+    if (auto ok = NodeServices{node}.require_tells("shard group " + options.name); !ok)
+        return std::move(ok).error();
     if (node.snapshot().stopped)
         return Error{Errc::closed, "shard group " + options.name, "the node has ended"};
     Error taken = bad_group_option(options, "this node already has a group of that name");

@@ -17,6 +17,10 @@
 
 namespace muster {
 
+namespace detail {
+class StrategyParameters;
+}
+
 /// What a strategy decides (protocol.md §15.2), the reference's four first (reference.md).
 enum class DowningDecision : std::uint8_t {
     DownUnreachable, ///< this side survives
@@ -153,6 +157,7 @@ public:
     DowningVerdict decide(const SbrModel& model) const override;
 
 private:
+    friend class detail::StrategyParameters;
     bool down_if_alone_;
     std::string role_;
 };
@@ -169,6 +174,7 @@ public:
     std::string warning(const SbrModel& model) const override;
 
 private:
+    friend class detail::StrategyParameters;
     Address referee_;
     std::size_t down_all_if_less_than_nodes_;
 };
@@ -192,6 +198,7 @@ public:
     DowningVerdict decide(const SbrModel& model) const override;
 
 private:
+    friend class detail::StrategyParameters;
     std::chrono::milliseconds delay_;
     std::string role_;
 };
