@@ -120,6 +120,8 @@ check_atomr_api() {
     local page=src/doc/reference/atomr-cluster.md
     section_of $page 'Two daemons' | block_of cpp >build-manual/daemons.cpp
     run_page daemons $page 'Two daemons' && check_output daemons $page 'Two daemons'
+    section_of $page 'Your own transport' | block_of cpp >build-manual/carrier.cpp
+    run_page carrier $page 'Your own transport' && check_output carrier $page 'Your own transport'
 }
 
 # The service's test mostly waits, so it goes on in the background. The caller must `wait`.
