@@ -37,6 +37,11 @@ Destination sender_named_in(const ClusterMessage& message) {
     return std::visit(sender, message);
 }
 
+/// Such a message can take megabytes.
+bool holds_whole_state(const ClusterMessage& message) noexcept {
+    return std::holds_alternative<GossipEnvelope>(message) || std::holds_alternative<Welcome>(message);
+}
+
 std::int64_t draw_entropy(net::Runtime& runtime) {
     std::int64_t value = 0;
     runtime.fill_entropy(std::as_writable_bytes(std::span{&value, 1}));
@@ -90,8 +95,12 @@ public:
     void deliver(GossipPacket packet) {
         gate_->pass([&](net::Runtime& runtime) {
             const std::scoped_lock lock{mutex_};
+            if (holds_whole_state(packet.message)) {
+                if (waiting_states_ == waiting_states_max) return count("transport.messages.dropped.full");
+                ++waiting_states_;
+            }
             if (arrivals_.size() == waiting_packets_max) {
-                arrivals_.pop_front();
+                take_oldest();
                 count("transport.messages.dropped.full");
             }
             arrivals_.push_back({std::move(packet), runtime.monotonic_now()});
@@ -125,6 +134,8 @@ private:
     /// As TcpTransportOptions has it.
     static constexpr std::chrono::hours quarantine_for{24};
     static constexpr std::size_t packets_per_iteration = 64;
+    /// Of the waiting packets with a whole state. Further ones are dropped, and gossip repeats them.
+    static constexpr std::size_t waiting_states_max = 256;
 
     struct Arrival {
         GossipPacket packet;
@@ -144,19 +155,26 @@ private:
         if (to.address == self_.address()) return deliver({to, message});
         carrier_->send(to, message);
     }
-    void send_own(const Destination& to, const ClusterMessage& message) {
-        if (!own_rate_.take(runtime_.monotonic_now())) return count("transport.messages.dropped.rate");
+    void send_own(transport::TokenBucket& rate, const Destination& to, const ClusterMessage& message) {
+        if (!rate.take(runtime_.monotonic_now())) return count("transport.messages.dropped.rate");
         carry(to, message);
     }
     void send_notice(const UniqueAddress& node) {
         if (node.address() == self_.address()) return;
-        send_own(node, HeartbeatReply{self_, quarantine_notice_nr, node.uid().value});
+        send_own(notice_rate_, node, HeartbeatReply{self_, quarantine_notice_nr, node.uid().value});
     }
 
     UniqueFunction<void()> receiver() {
         return [weak = weak_from_this()] {
             if (const auto alive = weak.lock()) alive->receive_some();
         };
+    }
+    /// Under the lock.
+    Arrival take_oldest() {
+        Arrival oldest = std::move(arrivals_.front());
+        arrivals_.pop_front();
+        if (holds_whole_state(oldest.packet.message)) --waiting_states_;
+        return oldest;
     }
     std::optional<Arrival> next_arrival();
     void receive_some();
@@ -169,25 +187,25 @@ private:
     const std::shared_ptr<GossipTransport> carrier_;
     const TellRoute route_;
 
-    mutable std::mutex mutex_; ///< of the next three
+    mutable std::mutex mutex_; ///< of the next four
     UniqueAddress self_;       ///< only the Runtime's thread writes it, and so reads it without the lock
     std::deque<Arrival> arrivals_;
+    std::size_t waiting_states_ = 0;
     bool needs_wakeup_ = false; ///< the adapter has started, and no receive_some() is pending
 
     TransportHandler* handler_ = nullptr;
     transport::QuarantineList quarantined_;
     transport::JoinProofs joins_;
-    /// Of notices, address checks and echoes, which any packet can ask for.
-    transport::TokenBucket own_rate_{std::chrono::milliseconds{1}, 2000};
+    // Any packet can ask for one of the adapter's own messages.
+    transport::TokenBucket notice_rate_{std::chrono::milliseconds{1}, 2000};
+    transport::TokenBucket proof_rate_{std::chrono::milliseconds{1}, 2000};
 };
 
 auto GossipTransportAdapter::Impl::next_arrival() -> std::optional<Arrival> {
     const std::scoped_lock lock{mutex_};
     needs_wakeup_ = arrivals_.empty();
     if (arrivals_.empty()) return std::nullopt;
-    Arrival next = std::move(arrivals_.front());
-    arrivals_.pop_front();
-    return next;
+    return take_oldest();
 }
 
 void GossipTransportAdapter::Impl::receive_some() try {
@@ -248,12 +266,12 @@ void GossipTransportAdapter::Impl::receive(Arrival arrival) {
 std::optional<ClusterMessage> GossipTransportAdapter::Impl::check_joiners(ClusterMessage message) {
     if (const auto* const join = std::get_if<Join>(&message)) {
         const std::int64_t nonce = joins_.hold(*join, draw_entropy(runtime_), runtime_.monotonic_now());
-        send_own(join->node, Heartbeat{self_.address(), address_check_nr, nonce});
+        send_own(proof_rate_, join->node, Heartbeat{self_.address(), address_check_nr, nonce});
         return std::nullopt;
     }
     if (const auto* const check = std::get_if<Heartbeat>(&message);
         check != nullptr && check->sequence_nr == address_check_nr) {
-        send_own(check->from, HeartbeatReply{self_, address_check_nr, check->creation_time_ns});
+        send_own(proof_rate_, check->from, HeartbeatReply{self_, address_check_nr, check->creation_time_ns});
         return std::nullopt;
     }
     if (const auto* const echo = std::get_if<HeartbeatReply>(&message);

@@ -198,6 +198,10 @@ void InProcessClusterTransport::quarantine(const UniqueAddress& node, bool harml
     if (!harmless && target) target->accept_quarantine(self(), node);
 }
 
+PeerTraffic InProcessClusterTransport::traffic(const Address& peer) {
+    return {.waiting_bytes = peer == self().address() ? node_->backlog_bytes() : 0};
+}
+
 void InProcessClusterTransport::renew_incarnation(Uid uid) { node_->renew_incarnation(uid); }
 
 void InProcessClusterTransport::shutdown(Instant /*deadline*/, UniqueFunction<void()> done) {

@@ -194,7 +194,20 @@ TEST_F(InProcessNodes, ABacklogOfTellsCausesNoAlarmAndPrecedesTheSendersLeave) {
     EXPECT_EQ(nodes[1].snapshot().up_members().size(), 2U);
 }
 
-TEST(OverrunLine, WaitsWhileTheMailboxMakesProgressAndKeepsALimitedNumberOfTells) {
+TEST_F(InProcessNodes, OnOneLoopAnAwaitedTellCompletesAfterItsDelivery) {
+    const auto work = [&](const Delivery&) {
+        handled.push_back(0);
+        runtimes[1]->spend(10ms);
+    };
+    const Registration busy = nodes[1].receive("/user/busy", work).value();
+    for (int i = 0; i < 100; ++i)
+        nodes[1].async_tell(actor("/user/busy"), text("work"),
+                            [&](result<void>) { EXPECT_LE(++succeeded, std::ssize(handled)); });
+    network.run_for(5s);
+    EXPECT_EQ(succeeded, 100);
+}
+
+TEST(OverrunLine, IsLimitedInTellsBytesAndTime) {
     using Lines = transport::OverrunLines;
     Lines lines;
     const auto overrun = std::make_shared<const muster::detail::MailboxOverrun>();
@@ -205,15 +218,15 @@ TEST(OverrunLine, WaitsWhileTheMailboxMakesProgressAndKeepsALimitedNumberOfTells
         if (is_awaited) tell.done = [](TellResult) {};
         return lines.try_keep("/user/a", tell, now);
     };
-    ASSERT_TRUE(keeps(true, 1) && keeps(false, Lines::plain_bytes_max));
-    EXPECT_FALSE(keeps(false, 1));
-    for (std::size_t i = 2; i < Lines::tells_max; ++i) ASSERT_TRUE(keeps(true, 1));
-    EXPECT_FALSE(keeps(true, 1));
+    ASSERT_TRUE(keeps(true, 1) && keeps(false, Lines::bytes_max));
+    EXPECT_FALSE(keeps(false, 1) || keeps(true, 1));
+    std::size_t left = 100;
+    while (lines.update(overrun, --left, now).empty()) now += 1s;
+    EXPECT_EQ(now - Instant{}, Lines::wait_max) << "progress extends a wait, but not for ever";
 
-    for (std::size_t left = 5; left != 0; --left) {
-        now += Lines::stall_timeout - 1s;
-        EXPECT_TRUE(lines.update(overrun, left, now).empty());
-    }
+    now += Lines::refusal_time;
+    for (std::size_t i = 0; i < Lines::tells_max; ++i) ASSERT_TRUE(keeps(true, 1));
+    EXPECT_FALSE(keeps(true, 1));
     EXPECT_EQ(lines.update(overrun, 0, now).size(), Lines::tells_max);
     EXPECT_TRUE(lines.overruns().empty());
 }

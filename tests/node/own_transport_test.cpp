@@ -139,17 +139,20 @@ TEST(OwnTransport, FailoverAfterRemovesADeadNodeInAboutThatTime) {
 }
 
 TEST(OwnTransport, ANodeThatWasRemovedWhileCutOffStopsWhenTheCutHeals) {
-    CarriedCluster cluster;
-    cluster.config.sbr.reset();
-    ASSERT_TRUE(cluster.form());
-    cluster.cut_off = 2;
-    cluster.network.run_for(10s);
-    cluster[0].down(CarriedCluster::address(2));
-    ASSERT_TRUE(cluster.becomes(2));
-    cluster.network.run_for(10s);
-    cluster.cut_off.reset();
-    EXPECT_TRUE(cluster.stops(2));
-    EXPECT_TRUE(cluster.becomes(2));
+    for (const char* const detector : {"lan", "classic"}) {
+        CarriedCluster cluster;
+        cluster.config.cluster.failure_detector = FailureDetectorSettings::preset(detector).value();
+        cluster.config.sbr.reset();
+        ASSERT_TRUE(cluster.form());
+        cluster.cut_off = 2;
+        cluster.network.run_for(10s);
+        cluster[0].down(CarriedCluster::address(2));
+        ASSERT_TRUE(cluster.becomes(2));
+        cluster.network.run_for(10s);
+        cluster.cut_off.reset();
+        EXPECT_TRUE(cluster.stops(2));
+        EXPECT_TRUE(cluster.becomes(2));
+    }
 }
 
 TEST(OwnTransport, ADelayedJoinOfADeadProcessDoesNotDownItsSuccessor) {

@@ -126,6 +126,14 @@ TEST_F(PortedProgram, GetsAnErrorForANullTransportOrAnAddressWithoutAHost) {
                 testing::HasSubstr("use Address::remote"));
 }
 
+TEST_F(PortedProgram, MayUseAHostWithoutAPortInProcess) {
+    const Address self{"akka", "test", "node", std::nullopt};
+    auto daemon = spawn_daemon(*runtime, transport_at(self), {}).value();
+    daemon.join(self);
+    network.run_for(5s);
+    EXPECT_EQ(daemon.snapshot().self_status(), MemberStatus::Up);
+}
+
 TEST_F(PortedProgram, GetsAnErrorForARefereeObjectOfAnotherCluster) {
     DaemonConfig config;
     config.downing_strategy = std::make_shared<KeepReferee>(Address::remote("akka", "other", "node", 1));

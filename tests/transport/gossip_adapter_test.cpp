@@ -94,6 +94,20 @@ TEST_P(Adapters, KeepTheNewestPacketsUntilTheStartAndNoneAfterTheShutdown) {
     EXPECT_EQ(metric("transport.messages.dropped.shutdown"), 1);
 }
 
+TEST_P(Adapters, LetNoFloodOfGossipEvictAHeartbeat) {
+    const auto a = side(1);
+    const GossipEnvelope gossip{{at(2), Uid{1}}, a->self(), std::make_shared<const Gossip>()};
+    for (int round = 0; round < 2; ++round) {
+        a->handler.messages.clear();
+        a->adapter->deliver({at(1), Beat{gossip.from}});
+        for (std::size_t i = 0; i < GossipTransportAdapter::waiting_packets_max; ++i)
+            a->adapter->deliver({at(1), gossip});
+        settle();
+        ASSERT_EQ(a->handler.messages.size(), 257U);
+        EXPECT_EQ(name_of(a->handler.messages[0].message), "Beat");
+    }
+}
+
 TEST_P(Adapters, RepeatALostNoticeOfQuarantineUnlessItIsHarmless) {
     for (const bool harmless : {false, true}) {
         const auto a = side(1);

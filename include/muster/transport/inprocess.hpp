@@ -40,7 +40,7 @@ private:
 ///
 /// tell() never answers Full, and a mailbox drops such tells beyond MailboxOptions::reserve_bytes_max.
 /// tell_when_room() waits there instead, while tells to other recipients go on. It answers Full if the
-/// mailbox handles nothing for 5 s.
+/// mailbox handles nothing for 5 s, and after 30 s at the latest. atomr-cluster.md has the limits.
 class InProcessClusterTransport final : public ClusterTransport {
 public:
     /// Registers `self`. Errors: Errc::address_in_use when that Address is registered, invalid_argument for
@@ -57,6 +57,8 @@ public:
     TellRoute route(const Address& to) override;
     void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override;
     void quarantine(const UniqueAddress& node, bool harmless) override;
+    /// Reports only the backlog of this node's own address, for which a node waits before it stops.
+    PeerTraffic traffic(const Address& peer) override;
     void renew_incarnation(Uid uid) override;
     void shutdown(Instant deadline, UniqueFunction<void()> done) override;
 

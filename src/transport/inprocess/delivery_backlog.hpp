@@ -3,10 +3,12 @@
 /// DeliveryBacklog: keeps a flood of in-process tells from occupying the receiver's loop.
 ///
 /// Each delivery is a posted task, and a loop runs its tasks in order. Heartbeats would therefore wait for
-/// all handlers of a flood. So deliveries run at once only for a time budget. The later ones move into this
-/// queue, which costs little, and get the same budget in each following loop iteration. Deliveries keep their
+/// all handlers of a flood. So deliveries run at once only for first_budget. The later ones move into this
+/// queue, which costs little, and get later_budget in each following loop iteration. Deliveries keep their
 /// order. The queue holds only what was in the Runtime's queue, and like that one it has no limit.
+#include <atomic>
 #include <chrono>
+#include <cstddef>
 #include <deque>
 #include <memory>
 #include <muster/net/runtime.hpp>
@@ -19,17 +21,29 @@ namespace muster::transport {
 /// For the Runtime's thread.
 class DeliveryBacklog {
 public:
-    static constexpr std::chrono::milliseconds time_budget{10};
+    /// It is long, because programs may expect a task that they post to run after their earlier tells.
+    static constexpr std::chrono::milliseconds first_budget{200};
+    static constexpr std::chrono::milliseconds later_budget{10};
 
     explicit DeliveryBacklog(net::Runtime& runtime) noexcept : runtime_(runtime) {}
 
+    /// Nothing is deferred before this call, because no heartbeat could be late.
+    void note_heartbeat() noexcept { has_heartbeats_ = true; }
+
+    // Any thread.
+    std::size_t deferred_bytes() const noexcept { return deferred_bytes_; }
+    bool shares_loop_with(const DeliveryBacklog& other) const noexcept {
+        return &runtime_ == &other.runtime_;
+    }
+
     /// Calls `delivery` now or later. `owner` keeps this object alive.
     template <class Action>
-    void run(const std::shared_ptr<void>& owner, Action&& delivery) {
+    void run(const std::shared_ptr<void>& owner, Action&& delivery, std::size_t bytes = 0) {
+        if (!has_heartbeats_) return delivery();
         if (!budget_ends_)
-            begin_budget(owner);
+            begin_budget(owner, first_budget);
         else if (!deferred_.empty() || runtime_.monotonic_now() >= *budget_ends_)
-            return deferred_.push_back(std::forward<Action>(delivery));
+            return defer({std::forward<Action>(delivery), bytes});
         delivery();
     }
     /// Calls all deferred deliveries now.
@@ -38,14 +52,24 @@ public:
     }
 
 private:
+    struct Deferred {
+        UniqueFunction<void()> delivery;
+        std::size_t bytes = 0;
+    };
+
+    void defer(Deferred last) {
+        deferred_.push_back(std::move(last));
+        deferred_bytes_ += deferred_.back().bytes;
+    }
     void run_first() {
-        UniqueFunction<void()> first = std::move(deferred_.front());
+        Deferred first = std::move(deferred_.front());
         deferred_.pop_front();
-        first();
+        deferred_bytes_ -= first.bytes;
+        first.delivery();
     }
     /// The budget is for all tasks that are queued now, so its end is posted behind them.
-    void begin_budget(const std::shared_ptr<void>& owner) {
-        budget_ends_ = runtime_.monotonic_now() + time_budget;
+    void begin_budget(const std::shared_ptr<void>& owner, Duration budget) {
+        budget_ends_ = runtime_.monotonic_now() + budget;
         runtime_.post([this, owner] {
             if (deferred_.empty()) return budget_ends_.reset();
             // A timer, so that the other timers that are due run first.
@@ -53,13 +77,15 @@ private:
         });
     }
     void resume(const std::shared_ptr<void>& owner) {
-        begin_budget(owner);
+        begin_budget(owner, later_budget);
         while (!deferred_.empty() && runtime_.monotonic_now() < *budget_ends_) run_first();
     }
 
     net::Runtime& runtime_;
+    bool has_heartbeats_ = false;
     std::optional<Instant> budget_ends_; ///< set while the task or the timer of begin_budget() is pending
-    std::deque<UniqueFunction<void()>> deferred_;
+    std::deque<Deferred> deferred_;
+    std::atomic<std::size_t> deferred_bytes_{0};
 };
 
 } // namespace muster::transport

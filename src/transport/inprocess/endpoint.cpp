@@ -20,11 +20,12 @@ constexpr std::chrono::hours in_process_quarantine{24};
 /// A mailbox does not report room.
 constexpr std::chrono::milliseconds overrun_poll_interval{1};
 
-/// Only these messages overtake tells. Gossip does not, so a leaver's tells arrive before its removal.
-bool is_for_failure_detection(const ClusterMessage& message) noexcept {
+/// Failure detection and votes do. Gossip does not, so a leaver's tells arrive before its removal.
+bool overtakes_tells(const ClusterMessage& message) noexcept {
     return std::holds_alternative<Beat>(message) || std::holds_alternative<Heartbeat>(message) ||
            std::holds_alternative<HeartbeatReply>(message) || std::holds_alternative<SilenceCheck>(message) ||
-           std::holds_alternative<SilenceVote>(message);
+           std::holds_alternative<SilenceVote>(message) || std::holds_alternative<FailureReport>(message) ||
+           std::holds_alternative<VoteRequest>(message) || std::holds_alternative<VoteReply>(message);
 }
 
 std::string_view overrun_path_of(const Tell& tell) noexcept {
@@ -124,15 +125,15 @@ std::optional<Instant> InProcessEndpoint::now() const {
 // --- what arrives
 
 template <class Deliver>
-UniqueFunction<void()> InProcessEndpoint::in_turn(const char* dropped, Deliver deliver) {
+UniqueFunction<void()> InProcessEndpoint::in_turn(const char* dropped, Deliver deliver, std::size_t bytes) {
     auto unless_ended = [this, dropped, deliver = std::move(deliver)] {
         if (handler_ != nullptr)
             deliver();
         else if (dropped != nullptr)
             count(dropped);
     };
-    return [self = shared_from_this(), delivery = std::move(unless_ended)]() mutable {
-        self->backlog_.run(self, std::move(delivery));
+    return [self = shared_from_this(), delivery = std::move(unless_ended), bytes]() mutable {
+        self->backlog_.run(self, std::move(delivery), bytes);
     };
 }
 
@@ -158,9 +159,10 @@ bool InProcessEndpoint::accept_message(const UniqueAddress& from, std::optional<
         if (has_quarantined(from)) return count("transport.messages.dropped.quarantined");
         handler_->on_message(from, message, runtime_->monotonic_now());
     };
-    if (!is_for_failure_detection(message)) return lock_and_enqueue(in_turn(dropped, std::move(deliver)));
+    if (!overtakes_tells(message)) return lock_and_enqueue(in_turn(dropped, std::move(deliver)));
     return lock_and_enqueue([self = shared_from_this(), deliver = std::move(deliver)] {
         if (self->handler_ == nullptr) return self->count(dropped);
+        self->backlog_.note_heartbeat();
         deliver();
     });
 }
@@ -185,6 +187,18 @@ muster::detail::AskTime InProcessEndpoint::to_local(const muster::detail::AskTim
     return {*here + (time.deadline - *there), time.timeout};
 }
 
+/// On a shared loop, the completion stays behind a deferred delivery. A sender that awaits each tell then
+/// cannot outrun the handler.
+InProcessEndpoint::Done InProcessEndpoint::completion_for(InProcessEndpoint& from, Done done) {
+    if (backlog_.shares_loop_with(from.backlog_))
+        done = [self = shared_from_this(), inner = std::move(done)](TellResult told) mutable {
+            self->backlog_.run(self, [call = std::move(inner), told]() mutable { call(told); });
+        };
+    return [sender = from.shared_from_this(), call = std::move(done)](TellResult told) mutable {
+        sender->finish_tell(told, std::move(call));
+    };
+}
+
 TellResult InProcessEndpoint::accept_tell(InProcessEndpoint& from, const Tell& tell, Done done) {
     const bool is_awaited = static_cast<bool>(done);
     // `kept` gets memory of its own when the closure is moved.
@@ -193,12 +207,11 @@ TellResult InProcessEndpoint::accept_tell(InProcessEndpoint& from, const Tell& t
         if (is_awaited) return deliver_awaited(kept.view(), sender, time);
         deliver_tell(kept.view(), sender, time);
     };
-    OverrunLines::Entry entry{&from, wire::tell_frame_bytes(tell),
-                              in_turn("transport.tells.dropped.shutdown", std::move(deliver)), Done{}};
+    const std::size_t bytes = wire::tell_frame_bytes(tell);
+    OverrunLines::Entry entry{&from, bytes,
+                              in_turn("transport.tells.dropped.shutdown", std::move(deliver), bytes), Done{}};
     if (is_awaited) {
-        entry.done = [sender = from.shared_from_this(), done = std::move(done)](TellResult told) mutable {
-            sender->finish_tell(told, std::move(done));
-        };
+        entry.done = completion_for(from, std::move(done));
         update_lines();
     }
 

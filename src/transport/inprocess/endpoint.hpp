@@ -37,6 +37,7 @@ public:
     void quarantine(const UniqueAddress& other, bool harmless);
 
     UniqueAddress address() const;
+    std::size_t backlog_bytes() const noexcept { return backlog_.deferred_bytes(); }
     bool has_quarantined(const UniqueAddress& other);
     void count(const char* metric);
     /// Counts a tell of this node, and passes its outcome to `done`, if that is set, on this node's thread.
@@ -57,7 +58,7 @@ public:
 private:
     /// A task that calls `deliver` in its turn. If the node has ended by then, it counts `dropped` instead.
     template <class Deliver>
-    UniqueFunction<void()> in_turn(const char* dropped, Deliver deliver);
+    UniqueFunction<void()> in_turn(const char* dropped, Deliver deliver, std::size_t bytes = 0);
     /// Under the lock. Posts `task` once the node has started. False after detach().
     bool enqueue(UniqueFunction<void()>& task);
     bool lock_and_enqueue(UniqueFunction<void()> task);
@@ -65,6 +66,7 @@ private:
     muster::detail::AskTime to_local(const muster::detail::AskTime& time,
                                      const InProcessEndpoint& from) const;
 
+    Done completion_for(InProcessEndpoint& from, Done done);
     void deliver_tell(const Tell& tell, const UniqueAddress& from, muster::detail::AskTime time);
     void deliver_awaited(const Tell& tell, const UniqueAddress& from, muster::detail::AskTime time);
 

@@ -19,7 +19,7 @@ OverrunLines::Settled OverrunLines::Line::take_all(TellResult outcome_of_awaited
     for (Entry& tell : tells)
         if (tell.done) tell.outcome = outcome_of_awaited;
     senders.clear();
-    plain_bytes = 0;
+    bytes = 0;
     return std::exchange(tells, {});
 }
 
@@ -43,15 +43,13 @@ bool OverrunLines::try_keep(std::string_view path, Entry& tell, Instant now) {
     if (found == lines_.end()) return false;
     Line& line = **found;
 
-    if (line.tells.size() == tells_max || now < line.refuses_until) {
+    if (line.tells.size() == tells_max || line.bytes >= bytes_max || now < line.refuses_until) {
         if (tell.done) tell.outcome = TellResult::Full;
         return false;
     }
-    if (!tell.done) {
-        if (!line.senders.contains(tell.sender) || line.plain_bytes >= plain_bytes_max) return false;
-        line.plain_bytes += tell.bytes;
-    }
-    if (line.tells.empty()) line.fails_at = now + stall_timeout;
+    if (!tell.done && !line.senders.contains(tell.sender)) return false;
+    if (line.tells.empty()) line.waits_since = line.progress_at = now;
+    line.bytes += tell.bytes;
     line.senders.insert(tell.sender);
     line.tells.push_back(std::move(tell));
     return true;
@@ -71,14 +69,15 @@ OverrunLines::Settled OverrunLines::update(const Overrun& overrun, std::size_t b
 
     if (bytes_left < line.bytes_left) {
         line.bytes_left = bytes_left;
-        line.fails_at = now + stall_timeout;
+        line.progress_at = now;
     }
     if (line.bytes_left == 0) {
         Settled released = line.take_all(TellResult::Queued);
         if (now >= line.refuses_until) lines_.erase(found);
         return released;
     }
-    if (line.tells.empty() || now < line.fails_at) return {};
+    if (line.tells.empty() || now < std::min(line.progress_at + stall_timeout, line.waits_since + wait_max))
+        return {};
     line.refuses_until = now + refusal_time;
     return line.take_all(TellResult::Full);
 }
@@ -95,10 +94,8 @@ OverrunLines::Settled OverrunLines::withdraw(const void* sender) {
                 line->tells.push_back(std::move(tell));
                 continue;
             }
-            if (tell.done)
-                tell.outcome = TellResult::NoRoute;
-            else
-                line->plain_bytes -= tell.bytes;
+            if (tell.done) tell.outcome = TellResult::NoRoute;
+            line->bytes -= tell.bytes;
             line->senders.erase(tell.sender);
             withdrawn.push_back(std::move(tell));
         }

@@ -24,13 +24,14 @@ namespace muster::transport {
 class OverrunLines {
 public:
     static constexpr std::chrono::seconds stall_timeout{5};
+    /// The tells of a line also fail once the first has waited this long, whatever the progress.
+    static constexpr std::chrono::seconds wait_max{30};
     /// After a timeout, awaited tells fail for this long instead of waiting. Otherwise handlers that await
     /// each other would need a stall_timeout for each tell.
     static constexpr std::chrono::seconds refusal_time{1};
-    /// Of one line. Beyond it an awaited tell fails, and a plain tell goes on to the full mailbox.
+    /// Of one line. Beyond either an awaited tell fails, and a plain tell goes on to the full mailbox.
     static constexpr std::size_t tells_max = 65'536;
-    /// Of the plain tells of one line. Further ones go on to the full mailbox.
-    static constexpr std::size_t plain_bytes_max = std::size_t{64} << 20;
+    static constexpr std::size_t bytes_max = std::size_t{64} << 20;
     /// Of one line. Beyond it the line is for all paths with their common prefix.
     static constexpr std::size_t paths_max = 256;
     /// Further mailboxes share the last line.
@@ -72,8 +73,9 @@ private:
 
         std::vector<Entry> tells;
         std::set<const void*> senders; ///< of `tells`
-        std::size_t plain_bytes = 0;
-        Instant fails_at{}; ///< counts while tells wait
+        std::size_t bytes = 0;
+        Instant waits_since{}; ///< these two count while tells wait
+        Instant progress_at{};
         Instant refuses_until = Instant::min();
     };
 
