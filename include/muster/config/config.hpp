@@ -101,7 +101,7 @@ struct Config {
     std::shared_ptr<const Sources> sources;
 
     /// The Service reports its start to systemd, feeds the unit's watchdog, and writes priorities to the
-    /// journal (deployment.md, systemd).
+    /// journal (behaviour.md, Under systemd).
     bool systemd_notify = false;
     /// Any other value than the default is the exit code of a node that an operator has downed.
     std::uint8_t down_exit_code = static_cast<std::uint8_t>(ExitCode::Downed);

@@ -4,7 +4,8 @@
 ///
 ///     int main(int argc, char** argv) {
 ///         namespace config = muster::config;
-///         return config::run_service(config::load_or_exit(argc, argv), [](config::Service& service) {
+///         const auto settings = config::load_or_exit(argc, argv, {.release_defaults = "0.11"});
+///         return config::run_service(settings, [](config::Service& service) {
 ///             // Build the application on service.node(), in local variables.
 ///             return service.run();
 ///         });

@@ -293,7 +293,7 @@ public:
 
     // The queue calls. Implement all or none. If load_entity_row() or take_due_keys() fails with
     // not_supported, a node warns once and uses the calls above, with the limits in
-    // operations/entity-store.md. The reads need no claim, and ignore the fence.
+    // database.md, "Without the queue calls". The reads need no claim, and ignore the fence.
 
     /// As load_in_shard().
     virtual void load_entity_row(KeyClaim /*claim*/, std::uint64_t /*shard*/, Done<StoredEntityRow> done) {
