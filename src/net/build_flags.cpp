@@ -2,6 +2,7 @@
 #include <muster/net/build_flags.hpp>
 
 #include <atomic>
+#include <cstdio>
 #include <string>
 
 namespace muster::net::detail::build_flags {
@@ -10,8 +11,20 @@ namespace {
 std::atomic<bool> program_has_no_threads{false};
 std::atomic<bool> program_has_other_cache_size{false};
 std::atomic<bool> host_has_other_type_ids{false};
+std::atomic<bool> program_has_other_boost{false};
 
 } // namespace
+
+// No log exists yet, and a log's thread would not write the line before a crash.
+void compare_boost_version(int program) noexcept {
+    constexpr int library = BOOST_VERSION;
+    if (program / 100 == library / 100 || program_has_other_boost.exchange(true)) return;
+    static_cast<void>(
+        std::fprintf(stderr,
+                     "muster: this program was compiled with Boost %d.%d, but libmuster with Boost %d.%d; "
+                     "build both with the same Boost, or the program can crash\n",
+                     program / 100'000, program / 100 % 1000, library / 100'000, library / 100 % 1000));
+}
 
 void note_disabled_threads() noexcept { program_has_no_threads = true; }
 

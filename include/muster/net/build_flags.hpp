@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Compares a program's compiler flags with those of libmuster, where they change a layout that both share
-/// (shared-library.md, Compiler flags). Programs need not include it.
+/// Compares a program's compiler flags and Boost version with those of libmuster. Both sides share Asio's
+/// objects, so a difference in their layout can crash the program (shared-library.md, Compiler flags).
+/// Programs need not include this header.
 #include <boost/asio/detail/thread_info_base.hpp>
+#include <boost/version.hpp>
 #include <muster/error.hpp>
 #include <muster/log.hpp>
 
@@ -40,6 +42,17 @@ result<void> check(OfIoContext program);
 #if defined(BOOST_ASIO_HAS_IO_URING) && !defined(MUSTER_WRAPS_ASIO_CACHE) // not in muster's own build
 /// Runs before the program's static objects, which may start a Runtime.
 [[gnu::constructor(101)]] static void report_large_chunks() noexcept { allocate_large_chunks(); }
+#endif
+
+/// Writes one line to stderr, once, if the BOOST_VERSION of `program` has another minor version than the
+/// library's. Weak, so that a program that uses only headers still links without the library.
+[[gnu::weak]] void compare_boost_version(int program) noexcept;
+
+#if !defined(MUSTER_WRAPS_ASIO_CACHE)
+/// Runs before the program's static objects, whose first use of Asio may already crash.
+[[gnu::constructor(101)]] static void report_boost_version() noexcept {
+    if (&compare_boost_version != nullptr) compare_boost_version(BOOST_VERSION);
+}
 #endif
 
 // Some programs work with the following two flags, so they are not refused. A message, unlike #warning,
