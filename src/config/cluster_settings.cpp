@@ -51,8 +51,8 @@ Value number_of_nodes_or_all(ClusterSettings& cluster) {
     value.type += "|all";
     value.parse = [parse = std::move(value.parse), store](const Items& items) -> result<Parsed> {
         const std::string_view item = ascii::trimmed(items.front());
-        if (item == "all") return Parsed{{"all"}, [store] { store(0, true); }};
-        if (item == "required")
+        if (is_keyword(item, "all")) return Parsed{{"all"}, [store] { store(0, true); }};
+        if (is_keyword(item, "required"))
             return Parsed{{"required"},
                           [store] { store(ClusterSettings::bootstrap_expect_required, false); }};
         auto number = parse(items);
@@ -140,8 +140,8 @@ Value on_off_or_duration(Field& field, Field on, Field off, Field (*after)(milli
     return single(
         Value::Kind::Duration, "on|off|DURATION",
         [&field, on, off, after](const std::string& item) -> result<Parsed> {
-            if (item == "on" || item == "off")
-                return Parsed{{item}, [&field, stored = item == "on" ? on : off] { field = stored; }};
+            if (is_keyword(item, "on")) return Parsed{{"on"}, [&field, on] { field = on; }};
+            if (is_keyword(item, "off")) return Parsed{{"off"}, [&field, off] { field = off; }};
             auto parsed = parsed_duration(item, 0ms, longest_duration, "on, off",
                                           [&field, after](milliseconds time) { field = after(time); });
             if (parsed && parsed->warning.empty()) parsed->text = {item}; // as releases print it
@@ -367,8 +367,8 @@ Value auto_off_or_duration(std::optional<std::chrono::milliseconds>& field) {
     return single(
         Value::Kind::Duration, "auto|off|DURATION",
         [&field](const std::string& item) -> result<Parsed> {
-            if (item == "auto") return Parsed{{item}, [] {}};
-            if (item == "off") return Parsed{{item}, [&field] { field = 0ms; }};
+            if (is_keyword(item, "auto")) return Parsed{{"auto"}, [] {}};
+            if (is_keyword(item, "off")) return Parsed{{"off"}, [&field] { field = 0ms; }};
             return parsed_duration(item, 0ms, longest_duration, "auto, off",
                                    [&field](std::chrono::milliseconds time) { field = time; });
         },
@@ -382,8 +382,9 @@ Value auto_or_duration(milliseconds& field) {
     return single(
         Value::Kind::Duration, "auto|off|DURATION",
         [&field](const std::string& item) -> result<Parsed> {
-            if (item == "auto") return Parsed{{item}, [&field] { field = SbrSettings::auto_time; }};
-            return parsed_duration(item == "off" ? "0ms" : item, 0ms, longest_duration, "auto, off",
+            if (is_keyword(item, "auto"))
+                return Parsed{{"auto"}, [&field] { field = SbrSettings::auto_time; }};
+            return parsed_duration(is_keyword(item, "off") ? "0ms" : item, 0ms, longest_duration, "auto, off",
                                    [&field](milliseconds time) { field = time; });
         },
         [&field] { return Items{field == SbrSettings::auto_time ? "auto" : duration_text(field)}; });

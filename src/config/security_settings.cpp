@@ -2,7 +2,6 @@
 /// The descriptors of TLS and management, and the loading of their credentials.
 #include "draft.hpp"
 
-#include "base/ascii.hpp"
 #include "value_parts.hpp"
 #include <fmt/format.h>
 
@@ -19,7 +18,7 @@ Value host_port_or_off(std::string& host, std::uint16_t& port) {
     Value value = host_port(host, port);
     value.type += "|off";
     value.parse = [parse = std::move(value.parse), &host](const Items& items) -> result<Parsed> {
-        if (ascii::trimmed(items.front()) != "off") return parse(items);
+        if (!is_keyword(items.front(), "off")) return parse(items);
         return Parsed{{"off"}, [&host] { host.clear(); }};
     };
     return value;

@@ -65,7 +65,7 @@ Value whole_number(Kind kind, std::function<Items()> print, std::function<void(s
 Value or_off(Value value, std::function<void()> reset) {
     value.type += "|off";
     value.parse = [parse = std::move(value.parse), reset = std::move(reset)](const Items& items) {
-        return ascii::trimmed(items.front()) == "off" ? result<Parsed>{Parsed{{"off"}, reset}} : parse(items);
+        return is_keyword(items.front(), "off") ? result<Parsed>{Parsed{{"off"}, reset}} : parse(items);
     };
     return value;
 }
@@ -111,6 +111,10 @@ Error bad_value(std::string_view text, std::string_view problem, std::string adv
 }
 
 bool is_out_of_range(const Error& error) { return error.subject.ends_with(out_of_range_problem); }
+
+bool is_keyword(std::string_view text, std::string_view keyword) {
+    return ascii::lower(ascii::trimmed(text)) == keyword;
+}
 
 Value single(Kind kind, std::string type, std::function<result<Parsed>(const std::string&)> parse,
              std::function<Items()> print) {

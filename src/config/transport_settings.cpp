@@ -15,7 +15,7 @@ namespace {
 Value or_auto(Value value, std::function<result<Parsed>()> automatic) {
     value.type += "|auto";
     value.parse = [parse = std::move(value.parse), automatic = std::move(automatic)](const Items& items) {
-        if (ascii::lower(ascii::trimmed(items.front())) == "auto") return automatic();
+        if (is_keyword(items.front(), "auto")) return automatic();
         result<Parsed> parsed = parse(items);
         if (parsed || is_out_of_range(parsed.error())) return parsed;
         Error error = parsed.error();
@@ -30,6 +30,17 @@ Value worker_count(std::size_t& field) {
     return or_auto(count, [parse = count.parse] { return parse({std::to_string(available_workers())}); });
 }
 
+/// Any other text than the two keywords is a name of the kernel's, and keeps its case.
+Value congestion_name(std::string& field) {
+    Value value = text(field, "NAME");
+    value.parse = [parse = std::move(value.parse)](const Items& items) {
+        for (const char* const keyword : {"auto", "system"})
+            if (is_keyword(items.front(), keyword)) return parse(Items{keyword});
+        return parse(items);
+    };
+    return value;
+}
+
 /// resolve_node() turns "auto" into a number, once the workers are known.
 Value io_loop_count(Draft& draft) {
     return or_auto(integer(draft.config.node.transport.io_loops, 0, net::io_loops_max), [&draft] {
@@ -42,7 +53,7 @@ Value auto_or_boolean(std::optional<bool>& field) {
     return single(
         Value::Kind::Text, "auto|on|off",
         [&field, shown](const std::string& item) -> result<Parsed> {
-            if (ascii::lower(item) == "auto") return Parsed{{"auto"}, [&field] { field.reset(); }};
+            if (is_keyword(item, "auto")) return Parsed{{"auto"}, [&field] { field.reset(); }};
             const auto on = parse_boolean(item);
             if (!on) return bad_value(item, "is not a valid value", "use auto, on or off");
             return Parsed{shown(*on), [&field, stored = *on] { field = stored; }};
@@ -80,7 +91,7 @@ Value whole_addresses(std::vector<Address>& field) {
 void add_connections(Settings& s, TcpTransportOptions& t) {
     s.group("Connections", Level::Expert);
     s.add("protocol", text(t.protocol, "NAME"), "Scheme of all nodes' addresses.");
-    s.add("congestion-control", text(t.congestion_control, "NAME"),
+    s.add("congestion-control", congestion_name(t.congestion_control),
           "TCP congestion control: a name, system, or auto (cubic within a host, otherwise system).");
     s.add("same-host", choice(t.same_host, {"auto", "off"}), "Uses Unix sockets between nodes of one host.");
     s.add("same-host-directory", text(t.same_host_directory, "DIR"),

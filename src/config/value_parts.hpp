@@ -9,6 +9,8 @@ namespace muster::config {
 Error bad_value(std::string_view text, std::string_view problem, std::string advice = {});
 /// Whether a Value could read its text, and only its range refused it.
 bool is_out_of_range(const Error& error);
+/// Ignores the case of `text` and the blanks around it. `keyword` is in lower case.
+bool is_keyword(std::string_view text, std::string_view keyword);
 /// A Value with one item, which `parse` gets without blanks around it.
 Value single(Value::Kind kind, std::string type, std::function<result<Parsed>(const std::string&)> parse,
              std::function<Items()> print);
