@@ -9,13 +9,22 @@
 #include "net/port_wait.hpp"
 #include "node/common/exit_deadline.hpp"
 #include "service_impl.hpp"
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <fmt/format.h>
 #include <muster/node/services.hpp>
+#include <unistd.h>
 
 namespace muster::config {
 namespace {
+
+constexpr std::chrono::milliseconds stop_watch_interval{250};
+
+/// For a log without a Runtime.
+WallTime system_time() {
+    return WallTime{std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds{1}};
+}
 
 ExitCode exit_code_of(ShutdownReason reason) {
     switch (reason) {
@@ -35,6 +44,7 @@ ExitCode exit_code_of(ShutdownReason reason) {
 } // namespace
 
 Service::Impl::~Impl() {
+    on_stop_token.reset(); // waits for a request on another thread
     // Outside run_service(), the Service may end only a process that a signal or an operator was meant to
     // end.
     if (is_stop_signalled || has_down_code) static_cast<void>(start_watchdog());
@@ -44,7 +54,15 @@ Service::Impl::~Impl() {
     credentials.reset();
     server.reset();
     node.reset();
-    runtime.reset();
+
+    std::shared_ptr<net::Runtime> last; // destroyed without the lock
+    const std::scoped_lock lock{stop_mutex};
+    last.swap(runtime);
+}
+
+bool Service::Impl::logs_to_stderr() const {
+    const std::shared_ptr<LogSink>& own = config.runtime.log_sink;
+    return own ? own == stderr_log_sink() : config.log.file.empty();
 }
 
 void Service::Impl::say(const std::string& message, LogLevel level) const {
@@ -121,9 +139,12 @@ result<void> Service::Impl::start() {
     if (auto ok = start_node(); !ok) return ok;
     if (auto ok = start_management(); !ok) return ok;
     watch_credentials();
+    on_stop_token.emplace(options.stop_token, [this] {
+        if (!fork_stamp.is_inherited()) request_stop();
+    });
     auto handled = signals.start(options.handles_signals, [this](int signal) {
         if (signal == SIGHUP) return reload();
-        is_stop_signalled = true;
+        if (is_stop_signalled.exchange(true) && signal == SIGINT) is_interrupt_repeated = true;
         request_stop();
     });
     if (!handled || !config.systemd_notify) return handled;
@@ -137,7 +158,14 @@ result<void> Service::Impl::start() {
 void Service::Impl::report_failed_start(const Error& why) const {
     const bool is_logged = runtime && runtime->metrics().value("transport.listens.failed") != 0 &&
                            runtime->log().enabled(LogLevel::Error);
-    if (!is_logged) say(why.message());
+    if (is_logged) return;
+    say(why.message());
+
+    const std::shared_ptr<LogSink> sink = log_sink();
+    if (!sink || logs_to_stderr()) return;
+    Logger log{sink, system_time, {.level = config.runtime.log.level}}; // the Runtime may be what has failed
+    log.error("node.start.failed", {}, {{"cause", why.message()}});
+    sink->flush(ExitWatchdog::report_time_max);
 }
 
 void Service::Impl::halt() {
@@ -164,14 +192,10 @@ void Service::Impl::halt() {
 
 result<void> Service::Impl::start_watchdog() {
     // The Runtime's own log may be gone by then.
-    std::shared_ptr<LogSink> sink = log_output ? log_output : config.runtime.log_sink;
+    std::shared_ptr<LogSink> sink = log_sink();
     if (!runtime->log().enabled(LogLevel::Error)) sink = stderr_log_sink();
     return watchdog.start([sink](const std::string& awaited, ExitWatchdog::Limit limit) {
-        const auto wall_clock = [] {
-            return WallTime{std::chrono::system_clock::now().time_since_epoch() /
-                            std::chrono::milliseconds{1}};
-        };
-        Logger log{sink, wall_clock};
+        Logger log{sink, system_time};
         log.error("node.exit.forced", {},
                   {{"waited_for", awaited},
                    {"setting", std::string{limit.setting}},
@@ -196,7 +220,7 @@ void Service::Impl::request_stop() {
     const std::scoped_lock lock{stop_mutex};
     is_stop_requested = true;
     stop_requested.notify_one();
-    runtime->post([this] { stop_gracefully(); });
+    if (runtime) runtime->post([this] { stop_gracefully(); });
 }
 
 bool Service::Impl::wait_for_stop(Duration time) {
@@ -212,10 +236,12 @@ void Service::Impl::on_started(const result<void>& started) const {
 
 void Service::Impl::stop_gracefully() {
     if (std::exchange(stopping, true)) return;
-    if (config.exit_deadline.count() != 0) {
-        const Instant deadline = runtime->monotonic_now() + config.exit_deadline;
-        muster::detail::set_exit_deadline(*node, deadline);
-        runtime->schedule(deadline, [this] {
+    const bool has_deadline = config.exit_deadline.count() != 0;
+    stop_ends_by = runtime->monotonic_now() +
+                   (has_deadline ? config.exit_deadline : config.node.daemon.shutdown_time_max());
+    if (has_deadline) {
+        muster::detail::set_exit_deadline(*node, stop_ends_by);
+        runtime->schedule(stop_ends_by, [this] {
             say(fmt::format("not stopped within --exit-deadline ({} ms)", config.exit_deadline.count()));
             NodeServices{*node}.announce_exit();
             exit_code = ExitCode::Deadline;
@@ -223,6 +249,39 @@ void Service::Impl::stop_gracefully() {
         });
     }
     node->shutdown();
+    watch_stop();
+}
+
+void Service::Impl::watch_stop() {
+    runtime->schedule(runtime->monotonic_now() + stop_watch_interval, [this] {
+        if (node->snapshot().stopped) return;
+        node->not_converged_report([this](const ConvergenceReport& report) { explain_stop(report); });
+        watch_stop();
+    });
+}
+
+void Service::Impl::explain_stop(const ConvergenceReport& report) {
+    const auto blocking = std::ranges::count_if(report.unreachable, &UnreachableReport::blocks);
+    const bool is_news = blocking != 0 && !std::exchange(is_blocked_stop_explained, true);
+    if (!is_interrupt_repeated.exchange(false) && !is_news) return;
+
+    std::string awaited = "the leave and the shutdown tasks";
+    if (blocking != 0) {
+        const auto first = std::ranges::find_if(report.unreachable, &UnreachableReport::blocks);
+        awaited = "unreachable " + first->node.address().host_port();
+        if (blocking > 1) awaited += fmt::format(" and {} more", blocking - 1);
+        if (!report.resolver_waits_for.empty()) awaited += "; " + report.resolver_waits_for;
+    }
+    const auto left = std::chrono::ceil<std::chrono::seconds>(
+        std::max<Duration>(stop_ends_by - runtime->monotonic_now(), {}));
+    const std::string advice =
+        fmt::format("kill -KILL {} ends the process now, without a hand-over", ::getpid());
+    runtime->log().warning(
+        "node.stop.waiting", {},
+        {{"waits_for", awaited}, {"at_most_s", std::to_string(left.count())}, {"advice", advice}});
+    if (is_stop_signalled && !logs_to_stderr())
+        say(fmt::format("the stop waits at most {} s for {}; {}", left.count(), awaited, advice),
+            LogLevel::Warning);
 }
 
 Service::Service(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}

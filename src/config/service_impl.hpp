@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The state of a Service. Runtime's thread, unless a member says otherwise.
+/// The state of a Service: the node with its Runtime and management, which a rejoin replaces, and the log,
+/// signals and stop requests, which last as long as the Service. Runtime's thread, unless a member says
+/// otherwise.
 #include "base/fork.hpp"
 #include "base/thread_starter.hpp"
 #include "credential_reloader.hpp"
@@ -13,6 +15,7 @@
 #include <muster/config/service.hpp>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 
 namespace muster::config {
 
@@ -43,6 +46,12 @@ struct Service::Impl {
     bool wait_for_stop(Duration time);
     void on_started(const result<void>& started) const;
     void stop_gracefully();
+    /// Until the node has stopped, explains the wait when an unreachable member first blocks the leave, and
+    /// after each further SIGINT.
+    void watch_stop();
+    void explain_stop(const ConvergenceReport& report);
+    std::shared_ptr<LogSink> log_sink() const { return log_output ? log_output : config.runtime.log_sink; }
+    bool logs_to_stderr() const;
     /// Writes to stderr, in order with the log and without waiting for a reader. Any thread.
     void say(const std::string& message, LogLevel level = LogLevel::Error) const;
 
@@ -66,6 +75,8 @@ struct Service::Impl {
     std::unique_ptr<ThreadStarter> thread_starter; ///< null outside run_service()
     ExitCode exit_code = ExitCode::Stopped;
     bool stopping = false;
+    bool is_blocked_stop_explained = false;
+    Instant stop_ends_by{};          ///< set while stopping
     bool has_down_code = false;      ///< run() has returned a Config::down_exit_code that is not the default
     bool rejoins = false;            ///< under run_service()
     std::function<void()> after_run; ///< the last step of Service::run(); may be empty
@@ -74,6 +85,8 @@ struct Service::Impl {
     std::condition_variable stop_requested;
     bool is_stop_requested = false; ///< under stop_mutex
     std::atomic<bool> is_stop_signalled{false};
+    std::atomic<bool> is_interrupt_repeated{false}; ///< until explain_stop() has answered it
+    std::optional<std::stop_callback<std::function<void()>>> on_stop_token;
     std::mutex reload_mutex;
     std::atomic<unsigned> unfinished_reloads{0}; ///< the next node makes up for those that a halt cuts off
 };

@@ -13,6 +13,7 @@ foreach program : ['chat.cpp', 'own_loop.cpp', 'registry.cpp', 'shards.cpp']
     dependencies: [muster_sharding, muster_runtime, threads])
 endforeach
 if toml.found()
+  executable('embedded', files('programs/embedded.cpp'), cpp_args: layer_args, dependencies: [muster_config, threads])
   executable('greeter', files('programs/greeter.cpp'), cpp_args: layer_args, dependencies: [muster_config, threads])
 endif
 test('example-programs', executable('programs_test', files('programs/partition_test.cpp', 'programs/programs_test.cpp'),

@@ -16,10 +16,12 @@
 #include <boost/asio/use_future.hpp>
 #include <csignal>
 #include <filesystem>
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <latch>
 #include <muster/sharding/actors.hpp>
 #include <set>
+#include <stop_token>
 #include <sys/resource.h>
 #include <thread>
 
@@ -467,6 +469,98 @@ TEST_F(RunService, EndsOnASignalBetweenIncarnations) {
         return code;
     };
     EXPECT_EQ(run_service(joiner(), application, {.rejoin_delay = 1h}), 0);
+}
+
+TEST_F(RunService, EndsOnAStopRequestBeforeItsStartOrBetweenIncarnations) {
+    std::stop_source stop;
+    const auto stop_after_downing = [&](Service& service) {
+        if (stop.stop_requested()) return -1;
+        const int code = run_until_downed(service);
+        stop.request_stop();
+        return code;
+    };
+    ASSERT_EQ(run_service(joiner(), stop_after_downing, {.stop_token = stop.get_token()}), 0);
+    EXPECT_EQ(run_service(config_of(), &Service::run, {.stop_token = stop.get_token()}), 0);
+}
+
+TEST(StopToken, MayRaceWithTheEndOfTheServiceOrFollowIt) {
+    for (int round = 0; round < 20; ++round) {
+        std::latch has_run{1};
+        const auto application = [&](Service& service) {
+            service.stop();
+            const int code = service.run();
+            has_run.count_down();
+            return code;
+        };
+        std::jthread thread{[&](std::stop_token stop) {
+            EXPECT_EQ(run_service(config_of(), application, {.stop_token = std::move(stop)}), 0);
+        }};
+        has_run.wait();
+        if (round % 2 == 0) thread.join();
+        thread.request_stop();
+    }
+}
+
+TEST_F(RunService, LogsTheCauseOfAFailedStartOnceToTheProgramsSink) {
+    const auto logged = [](std::string flag, ServiceOptions options = {}) {
+        const auto log = std::make_shared<MemoryLogSink>();
+        Config config = config_of({"--log-level=error", std::move(flag)});
+        config.runtime.log_sink = log;
+        EXPECT_EQ(run_service(config, &Service::run, std::move(options)),
+                  static_cast<int>(ExitCode::CannotStart));
+        return log->records().size() == 1 ? log->records().front().to_line() : "";
+    };
+    const std::string taken = seed_address.address().host_port();
+    EXPECT_THAT(logged("--management-listen=" + taken), ::testing::HasSubstr(taken));
+    EXPECT_THAT(logged("--listen=" + taken), ::testing::HasSubstr(taken));
+    EXPECT_THAT(logged("--workers=0", {.rejoin_delay = 2h}), ::testing::HasSubstr("rejoin_delay"));
+}
+
+/// Stops the loop when the Service explains its wait.
+struct StopExplanation final : LogSink {
+    void write(const LogRecord& record) noexcept override {
+        if (record.code != "node.stop.waiting") return;
+        line = record.to_line();
+        runtime->stop();
+    }
+    static std::string after(Config config, const std::function<void(Service&)>& when_up) {
+        const auto log = std::make_shared<StopExplanation>();
+        config.runtime.log_sink = log;
+        config.runtime.log.level = LogLevel::Warning;
+        Service service = Service::start(std::move(config)).value();
+        log->runtime = &service.runtime();
+        service.node().on_member_up([&] { when_up(service); });
+        service.run();
+        return log->line;
+    }
+
+    net::Runtime* runtime = nullptr;
+    std::string line;
+};
+
+TEST_F(RunService, SaysWhichMemberItsStopWaitsForHowLongAndHowToEndIt) {
+    const std::string line = StopExplanation::after(joiner(), [&](Service& service) {
+        seed.runtime().post([&] {
+            seed.runtime().stop();
+            service.stop();
+        });
+    });
+    EXPECT_THAT(line,
+                ::testing::ContainsRegex("unreachable " + seed_address.address().host_port() +
+                                         ".*at_most_s=[1-9].*kill -KILL " + std::to_string(::getpid())));
+}
+
+TEST_F(RunService, AnswersARepeatedInterrupt) {
+    std::vector<UniqueFunction<void()>> unfinished;
+    const std::string line = StopExplanation::after(config_of(), [&](Service& service) {
+        service.node().add_shutdown_task(ShutdownPhase::ServiceUnbind, "slow",
+                                         [&](UniqueFunction<void()> done) {
+                                             unfinished.push_back(std::move(done));
+                                             std::raise(SIGINT);
+                                         });
+        std::raise(SIGINT);
+    });
+    EXPECT_THAT(line, ::testing::HasSubstr("shutdown tasks"));
 }
 
 TEST_F(RunService, AppliesAReloadThatCameBetweenIncarnations) {

@@ -100,6 +100,13 @@ CPP
     counted echo-burst tests/consumer/client_burst.py build-manual/echo
 }
 
+check_embedded_server() {
+    # shellcheck disable=SC2046,SC2086 # flags are words
+    check "the embedded server compiles" "$logs/embedded.build" \
+        $clangxx -std=c++20 src/examples/programs/embedded.cpp -o build-manual/embedded $(pkg-config --cflags --libs muster-config)
+    counted embedded-server tests/consumer/embedded_server.py build-manual/embedded
+}
+
 check_bank() {
     local guide=src/doc/guide out=build-manual
     program_of $guide/durable.md >$out/bank.h
@@ -147,6 +154,7 @@ stage_manual() {
         $clangxx -std=c++20 -fsyntax-only build-manual/snippets.cpp $(pkg-config --cflags muster)
     check_first_path
     check_echo_server
+    check_embedded_server
     start_service_checks routing
     start_service_checks streaming
     start_service_checks actors

@@ -18,6 +18,7 @@
 #include <muster/config/config.hpp>
 #include <muster/management/server.hpp>
 #include <muster/sync_function.hpp>
+#include <stop_token>
 #include <string>
 
 namespace muster::config {
@@ -33,12 +34,16 @@ struct ServiceOptions {
     /// How long run_service() waits before it starts a downed node again. The wait doubles each time, up to
     /// 32 times this value, and starts over once a node has run for a minute. From 0 to an hour.
     std::chrono::milliseconds rejoin_delay{250};
+    /// A stop request has the effect of Service::stop(). Any thread may make it at any time: before the
+    /// start, between two incarnations, or after the Service has been destroyed.
+    std::stop_token stop_token{};
 };
 
 class Service;
 
 /// Runs a node and its application, and starts both again whenever the cluster downs the node
 /// (configuration.md). Returns the exit code for main(), and prints why if a node cannot start.
+/// The program's own LogSink gets that cause too. The calling thread need not be the main thread.
 /// After a downing, a missing address or a port in use is tried again for five minutes.
 ///
 /// `application` is called on this thread, once for each incarnation. It builds the application in local
@@ -70,8 +75,9 @@ class Service;
 /// has no limit.
 ///
 /// A signal, a leave, a down command and a refused join are final. SbrSettings::crash_after defaults to 4 s
-/// where the other settings allow it. Every call gets the same Service, whose stop() and reload() work until
-/// run_service() returns. Its node and Runtime last for one call, and its management() until run() returns.
+/// where the other settings allow it. Every call gets the same Service. Its node and Runtime last for one
+/// call, and its management() until run() returns. The Service is destroyed after the last call, before
+/// run_service() returns, so a thread that outlives `application` must use ServiceOptions::stop_token.
 MUSTER_SAME_FLAGS
 int run_service(Config config, const std::function<int(Service&)>& application, ServiceOptions options = {});
 
@@ -105,7 +111,8 @@ public:
     /// What a handler throws is logged, as with Runtime::start_thread(). Outside run_service(), the
     /// workers go on until the Service is destroyed.
     int run();
-    /// Leaves gracefully; run() returns within Config::exit_deadline. Any thread.
+    /// Leaves gracefully; run() returns within Config::exit_deadline. Any thread, while the Service
+    /// exists; ServiceOptions::stop_token has no such condition.
     void stop();
     /// Reopens the log file, reads the configuration again off the loop, and applies the settings that
     /// reload. An invalid configuration changes nothing. The log has the outcome. Any thread.
