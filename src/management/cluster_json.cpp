@@ -178,6 +178,19 @@ json::object join_wait_json(const JoinWait& wait) {
             {"nodes", holds_json(wait.nodes)}};
 }
 
+json::array downings_json(std::span<const DownedMember> downings, WallTime now) {
+    json::array list;
+    for (const DownedMember& downed : downings) {
+        if (downed.downed_at < now - RecentDownings::shown_for) continue;
+        json::object one{{"node", text_of(downed.node)},
+                         {"nodeUid", uid_of(downed.node)},
+                         {"downedAt", to_utc(downed.downed_at)}};
+        if (downed.back_at) one["backAt"] = to_utc(*downed.back_at);
+        list.insert(list.begin(), std::move(one));
+    }
+    return list;
+}
+
 json::object why_json(const ConvergenceReport& report, const MembershipState& state) {
     json::object why{{"converged", report.converged},
                      {"selfIsLeader", report.self_is_leader},

@@ -3,6 +3,7 @@
 /// What a node knows, as JSON: the forms of Pekko Management (management.md names the differences), and
 /// muster's own. Free of Asio.
 #include "http.hpp"
+#include "node/common/recent_downings.hpp"
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <muster/cluster/core/report.hpp>
@@ -32,6 +33,8 @@ boost::json::object why_json(const ConvergenceReport& report, const MembershipSt
 boost::json::array holds_json(std::span<const BootstrapHold> holds);
 /// The member "joinWait" of /cluster/why.
 boost::json::object join_wait_json(const JoinWait& wait);
+/// The member "recentDownings" of /cluster/why, latest first.
+boost::json::array downings_json(std::span<const DownedMember> downings, WallTime now);
 boost::json::object peers_json(std::span<const PeerHealth> peers);
 boost::json::object workers_json(std::span<const WorkerStatus> workers);
 boost::json::array loops_json(std::span<const ClusterDaemonHandle::LoopStatus> loops);

@@ -23,6 +23,8 @@ void add_cluster_routes(Router& router, ClusterDaemonHandle& daemon, const Manag
 void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon,
                      const ManagementOptions& options, const Access& access);
 
+/// /cluster/why.
+Route::Handler why_handler(net::Runtime& runtime, ClusterDaemonHandle& daemon);
 /// /cluster/activity.
 void add_activity_route(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon, Access& access);
 /// /cluster/shards.

@@ -104,6 +104,7 @@ std::shared_ptr<removal::Service> Daemon::make_removal() {
 }
 
 bool Daemon::bind_dispatcher() {
+    messaging_.port()->encode_downings = [this] { return downings_.encode(); };
     return messaging_.bind([this](const ReceivedTell& tell) {
         if (tell.manifest == ownership::manifest)
             ownership_->on_tell(tell);
@@ -410,6 +411,7 @@ void Daemon::carry_out(effect::Publish& e) {
     // A core that stops withdraws all members, but the work that is left may forward or have been forwarded.
     const bool has_left = core_.is_stopped() && shutdown_->reason() && ends_gracefully();
     if (!has_left) messaging_.set_state(e.state);
+    record_downings(e);
     update_snapshot(e);
     update_monitored();
     measure_tombstones();

@@ -7,6 +7,7 @@
 #include "common/callbacks.hpp"
 #include "common/core_timers.hpp"
 #include "common/join_backoff.hpp"
+#include "common/recent_downings.hpp"
 #include "common/tick_schedule.hpp"
 #include "common/trigger.hpp"
 #include "lease/lease_keeper.hpp"
@@ -102,6 +103,7 @@ public:
     const std::shared_ptr<RuntimeGate>& gate() const noexcept { return gate_; }
     ServiceState& services() noexcept { return services_; }
     const LoopMonitor& loop_monitor() const noexcept { return loop_monitor_; }
+    RecentDownings& downings() noexcept { return downings_; }
     bool are_removals_settled();
     std::vector<UniqueAddress> monitored() const;
     const DaemonConfig& config() const noexcept { return config_; } ///< constant
@@ -237,6 +239,8 @@ private:
     void publish_stats();
     void measure_tombstones();
     void measure_identity();
+    /// Before the snapshot gets the published state.
+    void record_downings(const effect::Publish& published);
     void report_failing_dials();
     void update_join_wait();
     /// Calls back if force_bootstrap() has an outcome.
@@ -343,6 +347,7 @@ private:
     std::vector<DaemonCmd::Any> held_back_; ///< until it has begun
     std::vector<UniqueFunction<void(result<void>)>> start_waiters_;
 
+    RecentDownings downings_{config_.former_cluster.get()};
     JoinBackoff join_backoff_;
     UnmonitoredMembers unmonitored_{config_.cluster.multi_dc};
 

@@ -272,7 +272,10 @@ void Daemon::end_early() {
 }
 
 std::shared_ptr<const FormerCluster> Daemon::former_cluster() const {
-    return may_rejoin_ && !removal_->is_downed_by_operator() ? core_.former_cluster() : nullptr;
+    if (!may_rejoin_ || removal_->is_downed_by_operator() || !core_.former_cluster()) return nullptr;
+    auto former = std::make_shared<FormerCluster>(*core_.former_cluster());
+    former->downings = downings_.list();
+    return former;
 }
 
 ShutdownReason Daemon::end_reason() const {

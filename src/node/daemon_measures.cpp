@@ -28,6 +28,15 @@ void Daemon::measure_identity() {
     runtime_.metrics().gauge("cluster.identity").set(static_cast<std::int64_t>(id->number >> 11U));
 }
 
+void Daemon::record_downings(const effect::Publish& published) {
+    const WallTime now = runtime_.now().wall;
+    downings_.on_published(*snapshot_.state, published, now, runtime_.log());
+    // A node can stop as downed without ever publishing that status.
+    if (core_.former_cluster()) downings_.add(core_.self(), now);
+}
+
+RecentDownings& RecentDownings::of(const ClusterDaemonHandle& node) { return Daemon::of(node)->downings(); }
+
 void Daemon::report_failing_dials() {
     const std::vector<UniqueAddress>& members = core_.heartbeats().undialable();
     std::string text;

@@ -17,6 +17,9 @@ inline constexpr std::string_view version_path = "/temp/ask/muster/version";
 /// for it, which adds its own tables to the node's problems.
 inline constexpr std::string_view activity_path = "/temp/ask/muster/activity";
 
+/// Every node answers an ask to this path with RecentDownings::encode().
+inline constexpr std::string_view downings_path = "/temp/ask/muster/downings";
+
 /// All paths of the topics' service begin with this.
 inline constexpr std::string_view topic_service_path_front = "/temp/ask/muster/topic";
 

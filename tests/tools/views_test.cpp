@@ -174,5 +174,14 @@ TEST(Url, TakesWhatPeopleWrite) {
         EXPECT_EQ(parts(bad), "bad") << bad;
 }
 
+TEST(Views, StatusListsRecentDowningsOfAConvergedCluster) {
+    const auto why = boost::json::parse(R"({"converged":true,"recentDownings":[
+        {"node":"akka.tcp://s@c:3","downedAt":"T3"},
+        {"node":"akka.tcp://s@b:22","downedAt":"T1","backAt":"T2"},{},{},{},{},{}]})");
+    const std::string text = status_view(two_members, why, false);
+    EXPECT_THAT(text, HasSubstr("downed       c:3 at T3, not back\ndowned       b:22 at T1, back at T2\n"));
+    EXPECT_THAT(text, HasSubstr("2 more"));
+}
+
 } // namespace
 } // namespace muster::tools

@@ -21,11 +21,20 @@
 
 namespace muster {
 
+/// The times are those at which this process learned of each change.
+struct DownedMember {
+    UniqueAddress node;
+    WallTime downed_at;
+    std::optional<WallTime> back_at{}; ///< when another incarnation at its address was Up
+};
+
 /// What a downed incarnation knew last.
 struct FormerCluster {
     UniqueAddress self;
     std::optional<ClusterId> id;
     std::vector<Address> voters; ///< of all data centers; sorted, and without this node
+    /// Only for the operator; the core leaves it empty.
+    std::vector<DownedMember> downings{};
 };
 
 /// For ClusterProbeQuery::voters_digest. The order of `voters` does not matter, and `self` is none of them.

@@ -64,6 +64,57 @@ std::vector<UnreachableReport> unreachable_members(const MembershipState& state,
     return all;
 }
 
+/// Of the own data center's voters that are or have been Up, and are not on their way out.
+struct VoterCounts {
+    std::size_t all = 0;
+    std::size_t reachable = 0;
+    std::size_t confirming = 0; ///< have seen this state
+};
+
+VoterCounts count_voters(const MembershipState& state, std::span<const UnreachableReport> unreachable) {
+    const Gossip& gossip = state.latest();
+    const auto is_counted = [&state](const Member& m) {
+        return state.is_own_dc(m) && m.is_voting() && m.status() != MemberStatus::Joining &&
+               m.status() != MemberStatus::WeaklyUp && !skip_unreachable.contains(m.status());
+    };
+    const auto is_on_this_side = [&](const UniqueAddress& node) {
+        return node == state.self || gossip.reachability().is_reachable(node);
+    };
+    VoterCounts voters;
+    for (const Member& m : gossip.members()) {
+        if (!is_counted(m)) continue;
+        ++voters.all;
+        if (gossip.seen_by(m.unique_address())) ++voters.confirming;
+    }
+    voters.reachable = voters.all;
+    for (const UnreachableReport& u : unreachable)
+        if (u.blocks && u.node != state.self && is_counted(*gossip.find(u.node)) &&
+            std::ranges::any_of(u.observers, is_on_this_side))
+            --voters.reachable;
+    return voters;
+}
+
+/// An operator who downs the unreachable members from the smaller side of a split makes a second cluster.
+void advise_on_unreachable(ConvergenceReport& r, const MembershipState& state) {
+    if (std::ranges::none_of(r.unreachable, &UnreachableReport::blocks)) return;
+    const VoterCounts voters = count_voters(state, r.unreachable);
+    const std::string caution =
+        "down a member only if its process is known to be off, or two clusters can result";
+    if (2 * voters.reachable <= voters.all) {
+        r.leader_waits_for.push_back("no majority: this side has " + std::to_string(voters.reachable) +
+                                     " of " + numbered(voters.all, "voting member") +
+                                     ", and the others may still run; " + caution);
+        return;
+    }
+    // A small side of a large cluster monitors only some of the members that it has lost.
+    if (2 * voters.confirming <= voters.all)
+        r.leader_waits_for.push_back("most voting members have yet to confirm this view; until then, " +
+                                     caution);
+    for (const UnreachableReport& u : r.unreachable)
+        if (u.blocks)
+            r.leader_waits_for.push_back(short_name(u.node) + " must be downed or become reachable");
+}
+
 } // namespace
 
 ConvergenceReport Leadership::report(std::span<const UniqueAddress> excused,
@@ -114,8 +165,7 @@ void Leadership::explain_waiting(ConvergenceReport& r, std::vector<UniqueAddress
         say(numbered(exiting, "exiting member") + " waiting for exit confirmation or to become unreachable");
     if (downed != 0)
         say(numbered(downed, "downed member") + " waiting to become unreachable" + until_converged);
-    for (const UnreachableReport& u : r.unreachable)
-        if (u.blocks) say(short_name(u.node) + " must be downed or become reachable");
+    advise_on_unreachable(r, *core_.membership());
 }
 
 } // namespace muster

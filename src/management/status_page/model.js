@@ -8,7 +8,8 @@
  * @typedef {{node: string, reason: string, advice: string, terminating: boolean}} AwaitedNode
  * @typedef {{reason: string, advice: string, nodes: AwaitedNode[]}} JoinWait
  * @typedef {{converged: boolean, notSeen: string[], unreachable: {node: string, blocks: boolean}[],
- *            leaderWaitsFor: string[], resolverWaitsFor?: string, joinWait?: JoinWait}} Why
+ *            leaderWaitsFor: string[], resolverWaitsFor?: string, joinWait?: JoinWait, recentDownings?: Downing[]}} Why
+ * @typedef {{node: string, downedAt: string, backAt?: string}} Downing
  * @typedef {{when_ms: number, strategy: string, trigger: string, decision: string, rule: string, down: string[],
  *            dry_run: boolean}} Decision
  * @typedef {{node: string, host: boolean, shards: number, suspended: number, entities: number, bufferedBytes: number}} ShardNode

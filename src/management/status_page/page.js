@@ -134,6 +134,7 @@ class Session {
     showSummary(members, why, this.shards, trouble(this.activity, this.rates, this.loops));
     showTraffic(this.rates, this.totals);
     showProblems(members, why);
+    showDownings(why.recentDownings ?? []);
     showMembers(memberRows(members, this.shards, this.versions, this.metadata), filterInput.value);
     showShards(this.shards);
     showDecisions(decisions);

@@ -88,6 +88,15 @@ function showProblems(members, why) {
       members.unreachable.map(one => [hostPort(one.node), listed(one.observedBy)]));
 }
 
+/** @param {Downing[]} downings latest first */
+function showDownings(downings) {
+  const time = (/** @type {string} */ utc) => utc.slice(0, 19).replace('T', ' ');
+  byId('downings-section').hidden = downings.length === 0;
+  fillTable('downings', ['Member', 'Downed (UTC)', 'Back (UTC)'], downings.map(one => [
+    {text: hostPort(one.node), classes: 'badge moving'}, time(one.downedAt), one.backAt ? time(one.backAt) : 'not back',
+  ]));
+}
+
 /** @param {MemberRow[]} rows @param {string} filter */
 function showMembers(rows, filter) {
   const wanted = filter.trim().toLowerCase();

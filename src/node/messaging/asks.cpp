@@ -17,7 +17,10 @@ constexpr unsigned random_bits = 24;
 constexpr std::uint64_t slot_mask = Asks::local_bit - 1;
 static_assert(2 * Asks::local_bit == 1U << slot_bits);
 
-constexpr Asks::Cause process_ended{Errc::reset, "the target process has ended"};
+// Neither says that the process has ended: a removed node may be frozen or cut off, and may rejoin.
+constexpr Asks::Cause target_gone{
+    Errc::reset, "the target node has stopped or was removed from the cluster; the ask may have run"};
+constexpr Asks::Cause target_replaced{Errc::reset, "a new incarnation has replaced the target node"};
 
 Error error_of_ask(const ActorAddress& to, Asks::Cause cause) {
     return {cause.code, to.to_string(), cause.advice, {}};
@@ -30,7 +33,7 @@ result<Answer> read(const ActorAddress& to, const ReceivedTell& tell) {
 
     const std::optional<Uid> named = to.uid();
     if (named && tell.from && *named != tell.from->uid() && tell.from->address() == to.node())
-        return error_of_ask(to, process_ended);
+        return error_of_ask(to, target_replaced);
     return read_ask_failure(Slice{tell.payload}.text(), to.to_string());
 }
 
@@ -219,7 +222,7 @@ void Asks::fail_where(Cause cause, const Predicate& fails) {
 }
 
 void Asks::end_of(const UniqueAddress& node, bool has_successor, End end) {
-    fail_where(process_ended, [&](const Address& asked, Question& question) {
+    fail_where(target_gone, [&](const Address& asked, Question& question) {
         if (asked != node.address()) return false;
         if (question.uid ? *question.uid != node.uid() : has_successor) return false;
         if (question.kind == Kind::Movable && end == End::Left) question.has_outlasted_leave = true;

@@ -161,6 +161,7 @@ public:
     std::weak_ptr<NodeHandlers> handlers;
     // For the Dispatcher, while it delivers on the node's loop.
     std::span<const ReceivedTell> batch;
+    std::function<std::string()> encode_downings;
     std::function<void(std::uint64_t number, const ReceivedTell&)> on_answer;
     std::function<bool(const ReceivedTell&)> on_watch_tell; ///< false if the tell is refused
     std::shared_ptr<wire::ExcessBudget> excess_budget;      ///< null without fair-queues

@@ -2,6 +2,7 @@
 #include <muster/node/dispatcher.hpp>
 
 #include "actor_watches.hpp"
+#include "dead_letter_log.hpp"
 #include "delivering.hpp"
 #include "direct_delivery.hpp"
 #include "forwarding.hpp"
@@ -200,11 +201,19 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
             return static_cast<void>(delivery.reply(text(version())));
         if (path == activity_path && port && delivery.is_question())
             return static_cast<void>(delivery.reply(text(port->backlogs->problems_json(*port->failed_asks))));
+        if (path == downings_path && port && delivery.is_question())
+            return static_cast<void>(delivery.reply(text(port->encode_downings())));
         const bool is_stale = path.starts_with(incarnation_path_front);
         const std::string_view plain = without_incarnation(path);
         const bool is_internal = is_service_path(plain) || (is_stale && plain == watch_path);
         if (port && (is_stale || !is_internal))
             (is_stale ? port->for_other_incarnation : port->unhandled).add();
+        // An ask fails at its sender, and a shard group sends its messages again.
+        if (port && !is_stale && !is_internal && !delivery.is_question() &&
+            !path.starts_with(shard_path_front))
+            port->node.gate->pass([&](net::Runtime& runtime) {
+                dead_letter_log.note(path, tell, runtime.monotonic_now(), runtime.log());
+            });
         // The watch of a node that is not yet known as a member is repeated, so it must not fail.
         if (delivery.is_question() && path != watch_path) {
             constexpr char nobody = static_cast<char>(AskFailure::NoRecipient);
@@ -257,6 +266,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     // The Runtime's thread.
     Delivery::Port* port = nullptr;
     AskAdmission admission;
+    DeadLetterLog dead_letter_log;
     bool is_rest_on_io_loops = false;
     std::uint64_t changes_at_wait = 0; ///< of the table, when rest_calls was last drained
 

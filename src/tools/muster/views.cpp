@@ -90,6 +90,20 @@ std::string join_wait_view(const json::value& wait, bool coloured) {
     return text;
 }
 
+std::vector<std::string> downing_lines(const json::array& downings) {
+    constexpr std::size_t lines_max = 5;
+    std::vector<std::string> lines;
+    for (std::size_t i = 0; i < std::min(downings.size(), lines_max); ++i) {
+        const std::string back = text_at(downings[i], "backAt");
+        lines.push_back(fmt::format("{} at {}, {}", short_address(text_at(downings[i], "node")),
+                                    text_at(downings[i], "downedAt"),
+                                    back.empty() ? "not back" : "back at " + back));
+    }
+    if (downings.size() > lines_max)
+        lines.push_back(fmt::format("{} more, which --json lists", downings.size() - lines_max));
+    return lines;
+}
+
 std::string metadata_text(const json::value& member) {
     std::string text;
     if (const json::object* const pairs = at(member, "metadata").if_object())
@@ -174,6 +188,8 @@ std::string status_view(const json::value& members, const json::value& why, bool
     } else if (!flag_at(why, "converged")) {
         text += line("why", for_terminal(text_at(why, "report")));
     }
+    for (const std::string& downing : downing_lines(list_at(why, "recentDownings")))
+        text += line("downed", in_colour(for_terminal(downing), Colour::Yellow, coloured));
     return text;
 }
 

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/// GET /cluster/why: what the cluster waits for, and which members were downed recently.
+///
+/// A process that was restarted after a crash has not seen its own downing. So the first request in a
+/// converged cluster also asks the oldest other member for its list of downings.
+#include "cluster_json.hpp"
+#include "routes.hpp"
+#include "wire/service_path.hpp"
+#include <chrono>
+#include <memory>
+
+namespace muster::management {
+namespace {
+
+/// Null if there is none.
+const Member* oldest_other_member(const MembershipState& state) {
+    const Member* oldest = nullptr;
+    for (const Member& member : state.members()) {
+        if (member.status() != MemberStatus::Up || !member.is_voting() || !state.is_own_dc(member) ||
+            member.unique_address() == state.self)
+            continue;
+        if (oldest == nullptr || member.up_number() < oldest->up_number()) oldest = &member;
+    }
+    return oldest;
+}
+
+/// Runs on the Runtime's thread.
+class WhyRoute : public std::enable_shared_from_this<WhyRoute> {
+public:
+    WhyRoute(net::Runtime& runtime, ClusterDaemonHandle& daemon) noexcept
+        : runtime_(runtime), daemon_(daemon) {}
+
+    void answer(Responder responder) {
+        const DaemonSnapshot cluster = daemon_.snapshot();
+        const Member* const witness =
+            has_asked_ || !cluster.converged ? nullptr : oldest_other_member(*cluster.state);
+        if (witness == nullptr) return report(std::move(responder));
+
+        has_asked_ = true;
+        auto on_reply = [weak = weak_from_this(),
+                         waiting = std::move(responder)](const result<Answer>& reply) mutable {
+            const auto self = weak.lock();
+            if (!self) return;
+            if (reply) RecentDownings::of(self->daemon_).merge(reply->payload.text());
+            self->has_asked_ = reply || reply.error() == Errc::not_found; // 0.11.0 keeps no list
+            self->report(std::move(waiting));
+        };
+        daemon_.async_ask(witness->address(), {.target_path = downings_path, .priority = true}, reply_timeout,
+                          std::move(on_reply));
+    }
+
+private:
+    static constexpr std::chrono::milliseconds reply_timeout{500};
+
+    void report(Responder responder) {
+        boost::json::array recent = downings_json(RecentDownings::of(daemon_).list(), runtime_.now().wall);
+        daemon_.not_converged_report(
+            [waiting = std::move(responder), state = daemon_.snapshot().state, wait = daemon_.join_wait(),
+             downings = std::move(recent)](const ConvergenceReport& convergence) mutable {
+                boost::json::object why = why_json(convergence, *state);
+                if (wait) why["joinWait"] = join_wait_json(*wait);
+                if (!downings.empty()) why["recentDownings"] = std::move(downings);
+                waiting(json_response(why));
+            });
+    }
+
+    net::Runtime& runtime_;
+    ClusterDaemonHandle& daemon_;
+    bool has_asked_ = false;
+};
+
+} // namespace
+
+Route::Handler why_handler(net::Runtime& runtime, ClusterDaemonHandle& daemon) {
+    return [route = std::make_shared<WhyRoute>(runtime, daemon)](
+               const Request&, const std::string&, Responder answer) { route->answer(std::move(answer)); };
+}
+
+} // namespace muster::management

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+/// What /cluster/why tells an operator during a split, and after a downing.
+#include "http_client.hpp"
+
+#include "management/cluster_json.hpp"
+#include <boost/json/parse.hpp>
+#include <gmock/gmock.h>
+#include <muster/node/services.hpp>
+
+namespace muster::test::aftermath_test {
+namespace {
+
+using ::testing::AllOf;
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+class Aftermath : public ::testing::Test, protected World {
+protected:
+    void form(std::size_t count) {
+        start_all(count);
+        ASSERT_TRUE(run_until([&] { return agree(all()); }));
+        network.run_for(5s);
+    }
+    void cut_off_first(std::ptrdiff_t count) {
+        cut({hosts.begin(), hosts.begin() + count}, {hosts.begin() + count, hosts.end()});
+    }
+    void await_unreachable(const SimNode& node, std::size_t count) {
+        ASSERT_TRUE(
+            run_until([&] { return node.snapshot().state->unreachable_addresses().size() >= count; }));
+    }
+    std::string why(SimNode& node) {
+        const auto server =
+            management::ManagementServer::start(*node.runtime, node.daemon(), ManagedWorld::with_writes())
+                .value();
+        const HttpClient client(*this, node.host, server.local(),
+                                get("/cluster/why", ManagedWorld::write_token));
+        EXPECT_TRUE(run_until([&] { return client.closed(); }));
+        return client.body();
+    }
+};
+
+TEST_F(Aftermath, OnlyTheMajorityAdvisesToDownTheOtherSide) {
+    form(3);
+    cut_off_first(1);
+    await_unreachable(*nodes[0], 2);
+    await_unreachable(*nodes[1], 1);
+    EXPECT_THAT(why(*nodes[0]),
+                AllOf(HasSubstr("no majority: this side has 1 of 3"), Not(HasSubstr("must be downed"))));
+    EXPECT_THAT(why(*nodes[1]), AllOf(HasSubstr("must be downed"), Not(HasSubstr("no majority:"))));
+}
+
+TEST_F(Aftermath, AHalfIsNoMajority) {
+    form(4);
+    cut_off_first(2);
+    await_unreachable(*nodes[3], 2);
+    EXPECT_THAT(why(*nodes[3]), HasSubstr("no majority: this side has 2 of 4"));
+}
+
+TEST_F(Aftermath, AMinorityWarnsBeforeItHasNoticedAllOfItsLosses) {
+    form(24);
+    cut_off_first(1);
+    await_unreachable(*nodes[0], 1);
+    EXPECT_THAT(why(*nodes[0]), HasSubstr("have yet to confirm this view"));
+}
+
+TEST_F(Aftermath, EveryNodeShowsADowningAndTheReturn) {
+    form(3);
+    SimNode& victim = *nodes[0];
+    const UniqueAddress downed = victim.unique_address();
+    cut_off_first(1);
+    ASSERT_TRUE(run_until([&] { return victim.stopped && agree(all_but(victim)); }));
+    heal();
+
+    RemoteAdapterConfig settings = config(0);
+    settings.daemon.former_cluster = NodeServices{*victim.node}.former_cluster();
+    victim.kill();
+    start(0, std::move(settings));
+    ASSERT_TRUE(run_until([&] { return agree(all_but(victim)); }));
+    for (SimNode* const node : all_but(victim)) {
+        const boost::json::value listed = boost::json::parse(why(*node)).at("recentDownings");
+        ASSERT_EQ(listed.as_array().size(), 1U) << listed;
+        EXPECT_EQ(listed.at(0).at("nodeUid").as_string(), std::to_string(downed.uid().value));
+        EXPECT_LT(listed.at(0).at("downedAt").as_string(), listed.at(0).at("backAt").as_string());
+    }
+    EXPECT_EQ(nodes.back()->log->count("node.rejoined"), 1U);
+}
+
+TEST_F(Aftermath, AProcessThatWasRestartedAfterACrashShowsItsOwnDowning) {
+    form(3);
+    const std::string uid = std::to_string(nodes[2]->unique_address().uid().value);
+    nodes[2]->kill();
+    SimNode& restarted = start(2);
+    ASSERT_TRUE(run_until([&] { return agree(all_but(*nodes[2])); }));
+    EXPECT_THAT(why(restarted), AllOf(HasSubstr(uid), HasSubstr("backAt")));
+}
+
+TEST_F(Aftermath, AMergeEndsAtAMalformedLine) {
+    const std::string good = "5 0 -7 akka.tcp://test@a:1\n";
+    for (const char* const bad :
+         {"", "x", "6 0 8", "6 0 8 ://", "99999999999999999999 0 8 akka.tcp://test@a:1"}) {
+        RecentDownings downings{nullptr};
+        downings.merge(good + bad);
+        EXPECT_EQ(downings.encode(), good) << bad;
+    }
+}
+
+TEST_F(Aftermath, AGracefulLeaveIsNoDowning) {
+    form(3);
+    nodes[2]->node->leave();
+    ASSERT_TRUE(run_until([&] { return nodes[2]->stopped && agree(all_but(*nodes[2])); }));
+    for (SimNode* const node : all()) EXPECT_TRUE(RecentDownings::of(node->daemon()).list().empty());
+}
+
+TEST_F(Aftermath, ARemovalWhoseDownWasMissedCountsUnlessTheMemberTurnsOutToBeUp) {
+    form(3);
+    cut_off_first(1);
+    await_unreachable(*nodes[1], 1);
+    const auto state = nodes[1]->snapshot().state;
+    const Member& lost = *state->latest().find(nodes[0]->unique_address());
+    RecentDownings downings{nullptr};
+    const auto listed_after = [&](const ClusterEvent& event) {
+        downings.on_published(*state, {state, {event}}, {}, nodes[1]->runtime->log());
+        return downings.list().size();
+    };
+    EXPECT_EQ(listed_after(MemberRemoved{lost, MemberStatus::Exiting}), 0U);
+    EXPECT_EQ(listed_after(MemberRemoved{lost, MemberStatus::Up}), 1U);
+    EXPECT_EQ(listed_after(MemberUp{lost}), 0U);
+}
+
+TEST_F(Aftermath, OnlyTheLatestDowningsOfTheLastDayAreShown) {
+    add_host();
+    RecentDownings downings{nullptr};
+    for (int hour = 1; hour <= 100; ++hour) downings.add({address_of(0), Uid{hour}}, WallTime{} + hour * 1h);
+    EXPECT_EQ(downings.list().size(), RecentDownings::entries_max);
+
+    const boost::json::array shown = management::downings_json(downings.list(), WallTime{} + 100h + 1s);
+    ASSERT_EQ(shown.size(), 24U);
+    EXPECT_EQ(shown.front().at("nodeUid").as_string(), "100");
+}
+
+} // namespace
+} // namespace muster::test::aftermath_test
