@@ -20,14 +20,15 @@ namespace {
 
 constexpr std::chrono::hours rejoin_delay_max{1};
 
-void apply_rejoin_defaults(Config& config) {
+/// Returns what choose_times_for_rejoining() does.
+bool apply_rejoin_defaults(Config& config) {
     if (config.management) config.management->alive_when_stopped = true;
 
     std::optional<SbrSettings>& sbr = config.node.daemon.sbr;
     // The setting works with role certificates, but programs of 0.8.0 that use them have it off by default.
     if (sbr && !sbr->crash_after && config.node.transport.tls.role_uri.empty())
         sbr->crash_after = SbrSettings::auto_time;
-    choose_times_for_rejoining(config.node.daemon);
+    return choose_times_for_rejoining(config.node.daemon);
 }
 
 } // namespace
@@ -74,7 +75,10 @@ private:
         if (!starter) return starter.error();
         impl_.thread_starter = std::move(*starter);
         stderr_lines().start_thread(); // its first line may be about a rejoin
+
+        const bool has_chosen_failover = apply_rejoin_defaults(impl_.config);
         if (auto ok = impl_.start(); !ok) return ok;
+        if (has_chosen_failover) warn_of_raised_stable_after(impl_.config.node.daemon, impl_.runtime->log());
         return impl_.start_watchdog();
     }
 
@@ -178,7 +182,6 @@ private:
 };
 
 int run_service(Config config, const std::function<int(Service&)>& application, ServiceOptions options) {
-    apply_rejoin_defaults(config);
     config.node.daemon.asks_expire = config.node.daemon.asks_expire.value_or(true);
     return Service::Supervisor{std::move(config), std::move(options)}.run(application);
 }

@@ -2,6 +2,7 @@
 /// The setting `defaults`, as a program and its operator give it.
 #include <muster/config/service.hpp>
 
+#include "base/ascii.hpp"
 #include "scratch_file.hpp"
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -182,6 +183,31 @@ TEST(DefaultsSetting, DoesNotFailOverWhereADownedNodeStaysAway) {
     const auto log = std::make_shared<MemoryLogSink>();
     const Service service = Service::start(service_config({}, log)).value();
     EXPECT_THAT(reason_in(*log), HasSubstr("does not rejoin"));
+}
+
+TEST(DefaultsSetting, WarnsThatARaisedStableAfterProtectsNoPauseUnlessTheFailoverIsGiven) {
+    const auto warnings = [](Items arguments) {
+        const auto log = std::make_shared<MemoryLogSink>();
+        EXPECT_EQ(run_service(service_config(std::move(arguments), log), [](Service&) { return 0; }), 0);
+        return log->count("node.failover.before_stable_after");
+    };
+    EXPECT_EQ(warnings({"--stable-after=60s"}), 1U);
+    EXPECT_EQ(warnings({}), 0U);
+    for (const char* const flag : {"--failover-after=3s", "--failover-after=off", "--defaults=off"})
+        EXPECT_EQ(warnings({"--stable-after=60s", flag}), 0U) << flag;
+}
+
+TEST(SettingKeywords, MeanTheSameInAnyCase) {
+    const auto outcome = [](const std::string& name, const std::string& word) {
+        return exit_from(new_program(), {"--" + name + '=' + word, "--print-config"}).output;
+    };
+    const std::pair<std::string, std::string> given[] = {
+        {"failover-after", "Auto"},       {"failover-after", "OFF"},         {"crash-after", "Auto"},
+        {"crash-after", "Off"},           {"bootstrap-expect", "Required"},  {"bootstrap-expect", "All"},
+        {"down-all-when-unstable", "On"}, {"down-all-when-unstable", "Off"}, {"management-listen", "Off"},
+        {"leave-timeout", "Off"},         {"congestion-control", "System"},  {"workers", "Auto"}};
+    for (const auto& [name, word] : given)
+        EXPECT_EQ(outcome(name, word), outcome(name, ascii::lower(word))) << name;
 }
 
 } // namespace

@@ -3,6 +3,7 @@
 
 #include "restart_policy.hpp"
 #include <algorithm>
+#include <string>
 
 namespace muster {
 namespace {
@@ -32,14 +33,24 @@ bool needs_bootstrap_rule(const ClusterSettings& cluster) {
 
 } // namespace
 
-void choose_times_for_rejoining(DaemonConfig& config) {
+bool choose_times_for_rejoining(DaemonConfig& config) {
     if (is_replaced_by_provider(config)) config.sbr.reset();
     if (config.sbr && config.sbr->crash_after == SbrSettings::auto_time) {
         config.sbr->crash_after = RestartPolicy::default_crash_after;
         if (!config.validate()) config.sbr->crash_after.reset();
     }
-    if (has_auto_failover(config) && validate_with_default_failover(config))
-        config.sbr->failover_after = RestartPolicy::default_failover_after;
+    if (!has_auto_failover(config) || !validate_with_default_failover(config)) return false;
+    config.sbr->failover_after = RestartPolicy::default_failover_after;
+    return true;
+}
+
+void warn_of_raised_stable_after(const DaemonConfig& config, Logger& log) {
+    if (!config.cluster.voting || config.sbr->stable_after <= SbrSettings{}.stable_after) return;
+    log.warning("node.failover.before_stable_after", {},
+                {{"stable_after_ms", std::to_string(config.sbr->stable_after.count())},
+                 {"failover_after_ms", std::to_string(config.sbr->failover_after.count())},
+                 {"advice", "stable-after protects no pause while failover-after is auto; set failover-after "
+                            "above the longest pause, or to off, or to 3s to keep this behaviour"}});
 }
 
 result<void> resolve_dependent_settings(DaemonConfig& config) {

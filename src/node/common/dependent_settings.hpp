@@ -10,8 +10,12 @@
 namespace muster {
 
 /// For a node that is started again after a downing: turns on each automatic time that the other settings
-/// allow. Comes before resolve_dependent_settings().
-void choose_times_for_rejoining(DaemonConfig& config);
+/// allow. Comes before resolve_dependent_settings(). Returns whether it has turned failover-after on.
+bool choose_times_for_rejoining(DaemonConfig& config);
+
+/// For a node whose failover-after was turned on automatically. Whoever raises stable-after expects that a
+/// longer pause costs no member, but failover-after downs the member first.
+void warn_of_raised_stable_after(const DaemonConfig& config, Logger& log);
 
 /// Gives every dependent setting a plain value. A time that is still automatic becomes off.
 /// Errors: invalid_argument if a rule for the bootstrap is required, and none is chosen.

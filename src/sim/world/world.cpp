@@ -152,7 +152,8 @@ RemoteAdapterConfig World::config_of(const Node& node) {
     config.daemon.random_seed = random.next();
     if (options_.configure) options_.configure(node.index, config);
     choose_bootstrap_rule(node, config.daemon.cluster);
-    choose_times_for_rejoining(config.daemon);
+    if (choose_times_for_rejoining(config.daemon))
+        warn_of_raised_stable_after(config.daemon, node.runtime->log());
     if (options_.check) checker_->configure(node.index, config);
     return config;
 }
