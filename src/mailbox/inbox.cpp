@@ -2,6 +2,7 @@
 #include "inbox.hpp"
 
 #include "base/prefetch.hpp"
+#include "net/blocking_watch.hpp"
 #include "net/stream_hint.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
@@ -100,9 +101,9 @@ private:
 /// The time and the letters of one run().
 class Inbox::JobState {
 public:
-    JobState(const Inbox& inbox, net::Runtime& runtime)
+    JobState(Inbox& inbox, net::Runtime& runtime)
         : executor(runtime.executor()), caller(executor), start(runtime.monotonic_now()), now(start),
-          runtime_(runtime), outer_(std::exchange(running_inbox, &inbox)) {}
+          inbox_(inbox), runtime_(runtime), outer_(std::exchange(running_inbox, &inbox)) {}
     ~JobState() { running_inbox = outer_; }
     JobState(const JobState&) = delete;
     JobState& operator=(const JobState&) = delete;
@@ -110,6 +111,8 @@ public:
     /// Reads the clock. Returns the time since the last reading.
     Duration lap() noexcept {
         const Instant before = std::exchange(now, runtime_.monotonic_now());
+        if (now - before >= net::BlockingWatch::blocked_after) [[unlikely]]
+            blocked_by = inbox_.current_name();
         return now - before;
     }
     /// Holds a guard on `gate`, or none, for the next calls. It must end before any other recipient is
@@ -129,8 +132,10 @@ public:
     const Instant start;
     Instant now;
     std::size_t letters = 0;
+    std::string blocked_by; ///< the last recipient of a very long lap
 
 private:
+    Inbox& inbox_;
     net::Runtime& runtime_;
     const Inbox* const outer_;
     const CallGate* gate_ = nullptr;
@@ -256,6 +261,8 @@ void Inbox::run(net::Runtime& runtime) {
     MUSTER_ENSURE(runtime.in_runtime_thread() && running_inbox != this,
                   "an Inbox runs one job at a time, on its own loop");
     JobState job{*this, runtime};
+    const net::BlockingWatch watch = own_ == node_ ? net::BlockingWatch{runtime} : net::BlockingWatch{};
+    const auto span = watch.time([&job] { return LogFields{{"handler", job.blocked_by}}; });
     ++jobs_;
     take_input();
     serve_blocks(job);

@@ -24,6 +24,7 @@ test('durable', executable('muster-durable-tests',
           'actors/queue/fan_in_test.cpp', 'actors/queue/lost_commits_test.cpp', 'actors/queue/wrong_clocks_test.cpp',
           'actors/queue/pass_test.cpp', 'actors/queue/send_intake_test.cpp', 'actors/queue/kept_replies_test.cpp',
           'actors/queue/stored_row_test.cpp', 'actors/queue/retries_test.cpp', 'actors/queue/sends_test.cpp',
+          'actors/queue/fatal_keys_test.cpp', 'actors/queue/ticks_test.cpp', 'actors/queue/blocked_loop_test.cpp',
           'actors/queue/store_alarms_test.cpp', 'actors/queue/bank_scenario_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
   protocol: 'gtest', suite: 'sharding', timeout: 300, priority: 10)

@@ -116,6 +116,10 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         const HandlerTable::Reading reading{table};
         const Delivering delivering{port};
         const mail::ExecutorRunner::Batch batch;
+        const net::BlockingWatch watch = port ? port->loops.front()->blocking_watch() : net::BlockingWatch{};
+        const auto span = watch.time([this, tells] {
+            return LogFields{{"handler", lookup().list_paths(tells)}};
+        });
         if (port) port->batch = tells;
         if (rest && table.size() == 0 && !lookup().any_may_expire(tells)) {
             if (!lookup().has_reserved(tells)) {

@@ -33,6 +33,20 @@ bool HandlerLookup::is_for_node(const ReceivedTell& tell) const noexcept {
             is_service_path(path) || path.starts_with(incarnation_path_front));
 }
 
+std::string HandlerLookup::list_paths(std::span<const ReceivedTell> tells) const {
+    constexpr std::size_t listed_max = 8;
+    boost::container::static_vector<std::string_view, listed_max> listed;
+    std::string text;
+    for (const ReceivedTell& tell : tells) {
+        const std::string_view path = own_path(tell.target_path);
+        if (std::ranges::count(listed, path) > 0) continue;
+        if (listed.size() == listed_max) return text + " or another";
+        text.append(listed.empty() ? "" : " or ").append(path);
+        listed.push_back(path);
+    }
+    return text;
+}
+
 void HandlerLookup::find_by_paths(std::span<const ReceivedTell> tells, std::span<Found> found) const {
     std::array<HandlerTable::Query, HandlerTable::queries_max> queries;
     std::size_t count = 0;

@@ -47,6 +47,8 @@ public:
     }
     /// Whether the node itself is the recipient of a tell without a handler.
     bool is_for_node(const ReceivedTell& tell) const noexcept;
+    /// The first few different targets, for the log.
+    std::string list_paths(std::span<const ReceivedTell> tells) const;
 
     /// Fills the empty `found`, for at most HandlerTable::queries_max tells. Each pass starts the cache
     /// misses of all tells before the next one waits for them.

@@ -151,6 +151,7 @@ void LoopMessaging::make_later_calls() {
                                                         : later_calls_.next().value_or(Instant::max());
             return later_timer_.set(runtime_, due, weak_from_this(), &LoopMessaging::make_later_calls);
         }
+        const auto span = blocking_watch_.time([] { return LogFields{{"during", "call_after"}}; });
         if (!call->is_over.exchange(true)) call->callback();
     }
 }

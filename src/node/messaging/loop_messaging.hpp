@@ -6,6 +6,7 @@
 #include "later_calls.hpp"
 #include "mailbox/inbox.hpp"
 #include "member_uids.hpp"
+#include "net/blocking_watch.hpp"
 #include "net/runtime_gate.hpp"
 #include "net/timer_slot.hpp"
 #include <atomic>
@@ -73,6 +74,8 @@ public:
     /// As Completable::context().
     const void* context() const noexcept { return context_; }
     std::size_t index() const noexcept { return index_; }
+    /// Watches nothing on a worker.
+    net::BlockingWatch blocking_watch() const noexcept { return blocking_watch_; }
 
 private:
     class Answers;
@@ -88,6 +91,8 @@ private:
     const boost::asio::any_io_executor lasting_executor_;
     const void* const context_;
     const std::size_t index_;
+    const net::BlockingWatch blocking_watch_ =
+        index_ == 0 ? net::BlockingWatch{runtime_} : net::BlockingWatch{};
     const std::shared_ptr<mail::Inbox> inbox_;
     std::shared_ptr<mail::Mailbox> answers_; ///< set by make()
     FutureWatch futures_;

@@ -71,7 +71,7 @@ boost::asio::awaitable<void> ActorBase::set_reminder(std::string_view name,
                                                      std::chrono::milliseconds after,
                                                      std::optional<std::chrono::milliseconds> period) {
     check_times(name, after, period);
-    const WallTime due = cell().loop().runtime().wall_now() + std::max(after, {});
+    const WallTime due = cell().wall_bounds().latest + std::max(after, {});
     return entity_context().remind_at(name, message, due, period);
 }
 

@@ -38,7 +38,7 @@ std::optional<std::chrono::milliseconds> EntityContext::time_left() const {
 }
 
 std::chrono::sys_time<std::chrono::milliseconds> EntityContext::now() const {
-    const std::chrono::milliseconds since_epoch{entity_->cell().loop().runtime().wall_now().ms};
+    const std::chrono::milliseconds since_epoch{entity_->cell().wall_bounds().latest.ms};
     return std::chrono::sys_time<std::chrono::milliseconds>{since_epoch};
 }
 
@@ -52,8 +52,14 @@ void EntityContext::log(LogLevel level, std::string_view code, LogFields fields)
 void EntityContext::after_commit(UniqueFunction<void()> action) const {
     const sharding::Cell& cell = entity_->cell();
     auto output = [&cell, action = std::move(action)](const Error* failure) mutable {
+        if (failure) return;
+        const auto span = cell.host().meter().blocking_watch().time([&cell] {
+            return LogFields{{"name", cell.context().options.name},
+                             {"key", std::string{cell.key()}},
+                             {"during", "after_commit"}};
+        });
         try {
-            if (!failure) action();
+            action();
         } catch (...) {
             cell.context().report(sharding::Trouble::TurnFailed, cell.key(), "after_commit",
                                   sharding::error_of_thrown(std::current_exception()));
@@ -70,6 +76,11 @@ void EntityContext::send(const std::type_info& tag, std::string_view key,
 std::uint64_t EntityContext::attempt() const { // NOLINT(readability-convert-member-functions-to-static)
     const sharding::Call* const call = sharding::Call::current();
     return call ? call->attempt() : 1;
+}
+
+std::uint64_t EntityContext::ticks() const { // NOLINT(readability-convert-member-functions-to-static)
+    const sharding::Call* const call = sharding::Call::current();
+    return call ? call->ticks() : 1;
 }
 
 void EntityContext::erase_all() const { entity_->cell().saving().erase_all(); }

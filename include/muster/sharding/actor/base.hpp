@@ -283,7 +283,8 @@ class EntityContext {
 public:
     /// Until the asker of the running turn gives up. Absent for a tell.
     std::optional<std::chrono::milliseconds> time_left() const;
-    /// The node's wall clock, which is virtual in a simulation.
+    /// The node's wall clock, which is virtual in a simulation. If the type has a store, and most of its
+    /// hosts agree on a time that differs by over a second, it is their time. Reminders use the same clock.
     std::chrono::sys_time<std::chrono::milliseconds> now() const;
     /// Writes to the node's log, and adds the type's name and the key.
     void log(LogLevel level, std::string_view code, LogFields fields = {}) const;
@@ -293,6 +294,9 @@ public:
     /// In the turn of a reminder or a send: 1 at first, and one more after each attempt that has not
     /// succeeded. 1 in any other turn.
     std::uint64_t attempt() const;
+    /// In the turn of a periodic reminder: the number of ticks that the turn stands for. That is more than 1
+    /// if ticks were missed, as during an outage or while the turn failed. 1 in any other turn.
+    std::uint64_t ticks() const;
     /// For a DurableActor. As its erase(), but the commit also removes all reminders of the key, and the
     /// contents of its kept replies. A repetition of such an ask fails with Errc::not_found, and does not run
     /// again. The reply of this turn is kept, and sends that wait for the key still arrive.

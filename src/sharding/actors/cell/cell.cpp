@@ -184,6 +184,9 @@ bool Cell::closes_cycle(const Incoming& message, const detail::ActorHandler* han
 // --- choosing the next turn
 
 void Cell::advance() {
+    const auto span = host_.meter().blocking_watch().time([this] {
+        return LogFields{{"name", context().options.name}, {"key", std::string{key()}}};
+    });
     for (auto budget = loop().time_budget(); step();)
         if (budget.is_over()) return drive_at(loop().now());
     if (pending_ && pending_->is_empty()) pending_.reset();
@@ -293,6 +296,8 @@ void Cell::run_handler(const detail::ActorHandler& handler, Incoming& message, O
     std::exception_ptr thrown;
     const TurnTiming timing = host_.meter().begin(watched_turns, true);
     try {
+        const auto span =
+            host_.meter().blocking_watch(timing).time([&call] { return TurnMeter::describe(call); });
         const Call::Scope scope{&call};
         handler.start(*actor(), payload_of(message.payload), call).valid();
     } catch (...) {

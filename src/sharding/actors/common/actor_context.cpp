@@ -12,6 +12,14 @@ namespace {
 
 /// Each write of an oversized state would log. This is the window of the Logger's own limit.
 constexpr std::chrono::seconds oversized_log_interval{10};
+/// After an outage every key has skipped ticks.
+constexpr std::chrono::minutes skipped_ticks_log_interval{1};
+
+/// True for one caller in each interval.
+bool take_log_slot(std::atomic<Instant>& quiet_until, Instant now, Duration interval) noexcept {
+    Instant seen = quiet_until;
+    return now >= seen && quiet_until.compare_exchange_strong(seen, now + interval);
+}
 
 std::pair<LogLevel, std::string_view> log_entry_of(Trouble trouble) noexcept {
     using enum Trouble;
@@ -120,12 +128,21 @@ void ActorContext::note_unsaved(const Error& cause) const {
 void ActorContext::note_oversized_state(std::string_view key, std::size_t bytes, Instant now) const {
     node.count("sharding.state.oversized");
     meter->note_oversized_state(key, bytes);
-    Instant quiet_until = oversized_quiet_until_;
-    if (now < quiet_until ||
-        !oversized_quiet_until_.compare_exchange_strong(quiet_until, now + oversized_log_interval))
-        return;
+    if (!take_log_slot(oversized_quiet_until_, now, oversized_log_interval)) return;
     node.log(LogLevel::Warning, "sharding.state.oversized",
              {{"name", options.name}, {"key", std::string{key}}, {"bytes", std::to_string(bytes)}});
+}
+
+void ActorContext::note_skipped_ticks(std::string_view key, std::string_view during, std::uint64_t ticks,
+                                      Instant now) const {
+    if (!take_log_slot(skipped_quiet_until_, now, skipped_ticks_log_interval)) return;
+    node.log(
+        LogLevel::Warning, "sharding.reminders.skipped",
+        {{"name", options.name},
+         {"key", std::string{key}},
+         {"during", std::string{during}},
+         {"skipped", std::to_string(ticks)},
+         {"advice", "one turn has run for several periods; entity_context().ticks() tells it how many"}});
 }
 
 void ActorContext::report_losses(wire::ArchiveLosses& losses) const {

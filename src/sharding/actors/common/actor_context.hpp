@@ -80,6 +80,9 @@ struct ActorContext {
     void note_unsaved(const Error& cause) const;
     /// Counts each write of such a state, and logs some.
     void note_oversized_state(std::string_view key, std::size_t bytes, Instant now) const;
+    /// Logs, at a limited rate, the ticks of a periodic reminder that had no turn of their own.
+    void note_skipped_ticks(std::string_view key, std::string_view during, std::uint64_t ticks,
+                            Instant now) const;
     /// Warns of each kind of loss once.
     void report_losses(wire::ArchiveLosses& losses) const;
     void add_entities(std::int64_t keys) noexcept;
@@ -116,6 +119,7 @@ private:
     Gauge* held_ = nullptr;
 
     mutable std::atomic<Instant> oversized_quiet_until_{Instant::min()};
+    mutable std::atomic<Instant> skipped_quiet_until_{Instant::min()};
     mutable std::atomic<bool> has_reported_sharing_{false};
     mutable std::atomic<bool> has_reported_comparator_{false};
 };

@@ -231,7 +231,7 @@ struct WakeReply {
     MUSTER_RECORD_FIELDS(pause_ms_by_sender, pause_ms)
 };
 
-/// From the host that fetches the reminders to the others, and back.
+/// From the host that fetches the reminders, or that doubts its clock, to the others, and back.
 struct Pulse {
     std::int64_t wall_ms = 0;
     bool is_reply = false;
@@ -239,7 +239,14 @@ struct Pulse {
     bool hears_half = false;      ///< PollDuty::hears_half()
     std::uint64_t generation = 0; ///< Generation::newest()
     std::uint32_t reconnects = 0; ///< Storage::reconnects()
-    MUSTER_RECORD_FIELDS(wall_ms, is_reply, has_polled, hears_half, generation, reconnects)
+    // A pulse of 0.11.0 ends here.
+    std::uint64_t clock_round = 0; ///< of MajorityClock, or 0; a reply repeats it
+
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, wall_ms, is_reply, has_polled, hears_half, generation, reconnects);
+        if (format >= 2) serialize_fields(archive, clock_round);
+    }
 };
 
 /// StoredReminder::message.
@@ -256,7 +263,7 @@ struct ReminderRecord {
     std::string sender_type{};
     std::string sender_key{};
     std::string trace_context{};
-    std::int64_t sent_ms = 0;
+    std::int64_t sent_ms = 0; ///< for a reminder: ReminderMessage::uncounted_from, or 0
     std::string last_error{};
     std::uint64_t postponements = 0;
     std::int64_t postponed_to_ms = 0;
@@ -319,4 +326,4 @@ BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)
 // The previous release reads the later fields of these three only if their numbers announce them.
 BOOST_CLASS_VERSION(muster::sharding::Wake, 2)
 BOOST_CLASS_VERSION(muster::sharding::WakeReply, 1)
-BOOST_CLASS_VERSION(muster::sharding::Pulse, 1)
+BOOST_CLASS_VERSION(muster::sharding::Pulse, 2)

@@ -36,7 +36,9 @@ void list_failing_messages(const ActorContext& context, std::string_view request
     if (!from) return asker.fail(for_asker(from.error()));
 
     WallTime now{};
-    context.node.with_runtime([&now](const net::Runtime& runtime) { now = runtime.wall_now(); });
+    context.node.with_runtime([&](const net::Runtime& runtime) {
+        now = context.storage->majority_clock().read(runtime.now()).earliest;
+    });
     // A failing message is due again within the longest pause. The second one allows for another host's
     // clock.
     UpcomingRowQuery query{now + 2 * reminder_back_off.longest, *std::move(from)};

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// EntityPort: all that the code which stores an entity may know of its key, and do to it.
+/// EntityPort is the interface through which the code that stores an entity reaches the entity's Cell. The
+/// interface keeps that code independent of the cell's queues and scheduling.
 #include "sharding/actors/common/actor_loop.hpp"
 #include "sharding/actors/life/life_cycle.hpp"
 #include "sharding/actors/turns/call.hpp"
 #include "sharding/actors/turns/turn_owner.hpp"
+#include "storage.hpp"
 
 namespace muster::sharding {
 
@@ -48,7 +50,14 @@ public:
     virtual void drive_at(Instant due) = 0;
 
     Shard shard() const noexcept { return static_cast<Shard>(shard_of_key(key(), context().options.count)); }
-    WallTime wall_now() const noexcept { return loop().runtime().wall_now(); }
+    /// As MajorityClock::read(). A type without a store has only this host's clock.
+    TimeBounds wall_bounds() const noexcept {
+        const Now own = loop().runtime().now();
+        const auto& storage = context().storage;
+        return storage ? storage->majority_clock().read(own) : TimeBounds{own.wall, own.wall};
+    }
+    /// The time by which stored messages are due.
+    WallTime wall_now() const noexcept { return wall_bounds().earliest; }
 
 protected:
     /// For an entity that outlives its activation, in an abandoned turn.

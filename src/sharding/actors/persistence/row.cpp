@@ -55,9 +55,7 @@ void Row::report_lost_commits() const {
     entity_.context().generation->note_rewound(fence_.generation);
 }
 
-TimeBounds Row::time_bounds() const {
-    return storage().time_bounds({.monotonic = entity_.loop().now(), .wall = entity_.wall_now()});
-}
+TimeBounds Row::time_bounds() const { return storage().time_bounds(entity_.loop().runtime().now()); }
 
 boost::asio::awaitable<void> Row::pause() {
     auto sleep = entity_.loop().runtime().sleep_for(full_store_pause);

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Storage: the EntityStore of one type on one node. Any thread.
+/// Storage holds what all loops of one type on one node share of their EntityStore: the store itself, the
+/// meter of its calls, and the clocks that time its rows. Any thread may use it.
 #include "entity_store/store_meter.hpp"
 #include "expiry_clock.hpp"
+#include "majority_clock.hpp"
 #include "queue_calls.hpp"
 #include "store_alarms.hpp"
 #include <atomic>
@@ -33,6 +35,8 @@ public:
     /// The time for kept replies. `now` has this node's clocks.
     TimeBounds time_bounds(Now now) const;
     HostsClock& hosts_clock() noexcept { return hosts_clock_; }
+    /// The time for reminders and sends.
+    MajorityClock& majority_clock() noexcept { return majority_clock_; }
 
     /// For the calls of entities, which tell StoreHealth more than its probes do.
     void note_outcome(bool has_succeeded) noexcept {
@@ -76,6 +80,7 @@ private:
     const std::shared_ptr<StoreAlarms> alarms_ = StoreAlarms::of(node_);
     const std::shared_ptr<const std::atomic<std::uint32_t>> reconnects_;
     HostsClock hosts_clock_;
+    MajorityClock majority_clock_;
     std::atomic<bool> has_queue_calls_{false};
     std::atomic<bool> has_success_{false};
     std::atomic<bool> has_failure_{false};

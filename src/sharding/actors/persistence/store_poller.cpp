@@ -59,12 +59,14 @@ void StorePoller::tick() {
     if (duty_.is_on_duty() && !duty_.hears_all())
         group_->node().with_runtime([&jitter](net::Runtime& runtime) { runtime.fill_entropy({&jitter, 1}); });
     tick_later(store_poll_interval - std::chrono::milliseconds{std::to_integer<int>(jitter) / 4});
-    if (!takes_part()) return;
 
     const Now own = clocks();
+    if (takes_part()) update_peers();
+    advance_majority_clock(own);
+    if (!takes_part()) return;
+
     const Instant now = own.monotonic;
     const bool has_lease = group_->hosting().has_lease();
-    update_peers();
     compare_clocks(own);
     if (!has_lease || group_->core()->is_leaving())
         duty_.resign(now);
@@ -98,16 +100,31 @@ void StorePoller::send(std::span<const UniqueAddress> hosts, Pulse pulse) const 
 }
 
 void StorePoller::on_pulse(const UniqueAddress& from, const Pulse& pulse) {
-    const Instant now = clocks().monotonic;
-    if (!pulse.is_reply) send({&from, 1}, {.is_reply = true});
+    const Now own = clocks();
+    const Instant now = own.monotonic;
+    if (!pulse.is_reply) send({&from, 1}, {.is_reply = true, .clock_round = pulse.clock_round});
     if (!takes_part()) return;
     if (peers_.empty()) update_peers();
     duty_.on_pulse(id_of(from), pulse, now);
+    // A peer that asks doubts its own clock, which is no reason to doubt this one.
+    if (pulse.is_reply || pulse.clock_round == 0)
+        storage_->majority_clock().on_clock(id_of(from), {pulse.wall_ms}, pulse.clock_round, own);
+    advance_majority_clock(own);
     if (!pulse.has_polled) return;
     health_.on_witness(now);
     generation_->compare(pulse.generation, now);
     // An idle store learns only from a call that its server is gone.
     if (std::exchange(pollers_reconnects_, pulse.reconnects) != pulse.reconnects) generation_->refresh();
+}
+
+void StorePoller::advance_majority_clock(Now now) {
+    MajorityClock& clock = storage_->majority_clock();
+    if (const auto round = clock.advance(peers_.size(), now)) send(peers_, {.clock_round = *round});
+    if (std::exchange(was_overruled_, clock.is_overruled()) || !was_overruled_) return;
+    group_->node().log(LogLevel::Warning, "sharding.clock.overruled",
+                       {{"name", group_->options().name},
+                        {"ahead_ms", std::to_string(now.wall.ms - clock.read(now).earliest.ms)},
+                        {"advice", "entities use the time of the other hosts; set this host's clock"}});
 }
 
 void StorePoller::compare_clocks(Now now) {

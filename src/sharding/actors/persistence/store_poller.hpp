@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// StorePoller: a host's periodic calls to its store. It does the I/O of PollDuty and StoreHealth, and drives
-/// Generation::watch().
+/// StorePoller does the periodic work of a host of a stored type. A store notifies nobody, so the poller
+/// fetches the due rows and wakes their keys. The poller also does the I/O of PollDuty, MajorityClock and
+/// StoreHealth, and drives Generation::watch().
 #include "generation.hpp"
 #include "poll_duty.hpp"
 #include "store_health.hpp"
@@ -40,6 +41,7 @@ private:
                     AgreedTime time);
     void look_for_stranded_types(Instant now);
     void compare_clocks(Now now);
+    void advance_majority_clock(Now now);
     void check_health(Instant now);
     void note_failure(const Error& why);
 
@@ -57,6 +59,7 @@ private:
     Instant report_clocks_at_ = Instant::max();      ///< while they disagree
     std::optional<Instant> looked_at_;               ///< for stranded types
     bool has_more_ = false;                          ///< the last page was full
+    bool was_overruled_ = false;
     bool was_withdrawn_ = false;
     std::optional<Error> failure_; ///< since the last probe that succeeded
 };

@@ -81,8 +81,19 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
         const bool is_needed = co_await std::move(check);
         if (!is_needed) co_return std::nullopt;
     }
+    // Only Wakes come again by themselves after a crash. A commit would outrank a handed-over state.
+    const bool may_back_off = stored_ && activation.has_only_wakes && !inheritance.has_state;
+    if (may_back_off && stored_->is_start_forbidden()) {
+        auto ending = stored_->end_without_entity();
+        if (ending.valid()) co_await std::move(ending);
+        co_return std::nullopt;
+    }
+    seat_.note_use(); // the next key may load during the write
+    if (may_back_off) {
+        auto marking = stored_->mark_start();
+        if (marking.valid()) co_await std::move(marking);
+    }
     row_.note_available();
-    seat_.note_use();
     co_return start;
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// RowSaving: what manual and transactional saving share. It loads and verifies the row, and owns the key's
-/// stored messages.
+/// RowSaving is the base of manual and transactional saving, which differ only in how they write. The class
+/// loads and verifies a key's row, decides whether a woken key starts, and owns the key's stored messages.
 #include "saving.hpp"
 #include "sharding/actors/stored/stored_messages.hpp"
 #include "start_queue.hpp"

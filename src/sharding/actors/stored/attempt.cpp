@@ -2,6 +2,7 @@
 #include "attempt.hpp"
 
 #include "sharding/actors/common/back_off.hpp"
+#include "start_mark.hpp"
 
 namespace muster::sharding {
 namespace {
@@ -15,9 +16,23 @@ constexpr std::int64_t late_reminder_ms = 5000;
 /// One failure is in the log already, as that of its turn.
 constexpr std::uint64_t failures_reported_from = 2;
 
-/// Its last attempt was counted, and no outcome followed.
+/// Its last attempt was counted or marked, and no outcome followed.
 bool has_unexplained_failure(const StoredMessage& message) noexcept {
-    return message.attempts > 0 && message.last_error.empty();
+    return (message.attempts > 0 && message.last_error.empty()) || has_start_mark(message);
+}
+
+/// The first time after `now` on the grid of a periodic reminder that is due.
+WallTime tick_after(const ReminderMessage& reminder, WallTime now) noexcept {
+    const std::chrono::milliseconds late{std::max<std::int64_t>(now.ms - reminder.scheduled_at.ms, 0)};
+    return reminder.scheduled_at + (late / reminder.period + 1) * reminder.period;
+}
+
+/// The ticks up to `now` that no earlier turn has stood for.
+std::uint64_t ticks_due(const ReminderMessage& reminder, WallTime now) noexcept {
+    if (reminder.period.count() == 0) return 1;
+    const WallTime first =
+        std::min(reminder.uncounted_from.value_or(reminder.scheduled_at), reminder.scheduled_at);
+    return static_cast<std::uint64_t>((tick_after(reminder, now).ms - first.ms) / reminder.period.count());
 }
 
 } // namespace
@@ -43,9 +58,16 @@ ReminderChange Attempt::row() const {
     return std::visit([](const auto& message) { return row_of(message); }, message_);
 }
 
+/// The entity has started now, so a single start without an outcome has probably ended in this turn.
+void Attempt::count_marked_attempt() {
+    StoredMessage& stored = mutable_message();
+    if (has_start_mark(stored) && stored.attempts + stored.postponements == 0) stored.attempts = 1;
+}
+
 void Attempt::report_earlier_failures() const {
     if (const std::uint64_t attempts = message().attempts;
-        attempts >= failures_reported_from || has_unexplained_failure(message()))
+        attempts >= failures_reported_from ||
+        (has_unexplained_failure(message()) && !has_start_mark(message())))
         entity_.context().report(
             Trouble::ReminderFailing, entity_.key(), title_,
             {Errc::closed, {}, fmt::format("it has failed at least {} times, and is tried again", attempts)});
@@ -73,13 +95,15 @@ void Attempt::run(TurnCompletion completion) {
     const StoredMessage& stored = message();
     const std::uint64_t number = stored.attempts + (is_counted_ ? 0 : 1);
     const auto* const reminder = std::get_if<ReminderMessage>(&message_);
-    if (const std::int64_t late_ms = reminder ? entity_.wall_now().ms - reminder->scheduled_at.ms : 0;
+    if (reminder) began_at_ = {.monotonic = entity_.loop().now(), .wall = entity_.wall_now()};
+    if (const std::int64_t late_ms = reminder ? began_at_.wall.ms - reminder->scheduled_at.ms : 0;
         late_ms > late_reminder_ms && number == 1)
         context.meter->note(TypeMeter::LateReminder,
                             {Errc::timed_out, {}, fmt::format("it runs {} s late", late_ms / 1000)},
                             entity_.key(), title_);
 
     Incoming incoming{.manifest = title_, .payload = stored.payload, .attempt = number};
+    if (reminder) incoming.ticks = ticks_due(*reminder, began_at_.wall);
     if (const SentMessage* const sent = send()) incoming.trace_context = sent->trace_context;
     const auto handler = handler_for(context, stored);
     if (handler) return entity_.run_stored_message(**handler, incoming, std::move(completion));
@@ -92,21 +116,28 @@ ReminderChange Attempt::note_success() {
     auto* const reminder = std::get_if<ReminderMessage>(&message_);
     if (!reminder) return removal_of(message().name);
     entity_.context().meter->note_attempt(entity_.key(), title_, std::nullopt);
+    if (const std::uint64_t ticks = ticks_due(*reminder, began_at_.wall); ticks > 1)
+        entity_.context().note_skipped_ticks(entity_.key(), title_, ticks - 1, entity_.loop().now());
     if (const auto& next = reminder->successor; next && !entity_.life().is_erased())
         return {.name = reminder->name, .due = next->due, .wake_at = next->due, .message = next->record};
-    if (reminder->period.count() == 0) return removal_of(reminder->name);
+    return reminder->period.count() == 0 ? removal_of(reminder->name) : next_tick_of(*reminder);
+}
 
-    // The next tick is on the reminder's grid. Those that it has missed are skipped.
-    const WallTime now = entity_.wall_now();
-    const std::chrono::milliseconds late{std::max<std::int64_t>(now.ms - reminder->scheduled_at.ms, 0)};
-    const WallTime next = now + (reminder->period - late % reminder->period);
-    return row_of(ReminderMessage{{.name = reminder->name,
-                                   .manifest = reminder->manifest,
-                                   .payload = reminder->payload,
-                                   .next_attempt_at = next,
-                                   .shape = reminder->shape},
-                                  next,
-                                  reminder->period});
+/// The reading of the wall clock that has counted the turn's ticks also gives the next time, so that each
+/// tick counts once. A tick that falls into the turn gets no turn of its own, and counts in the next one.
+ReminderChange Attempt::next_tick_of(const ReminderMessage& reminder) const {
+    const auto took =
+        std::chrono::floor<std::chrono::milliseconds>(entity_.loop().now() - began_at_.monotonic);
+    const WallTime due = tick_after(reminder, began_at_.wall + took);
+    ReminderMessage next{{.name = reminder.name,
+                          .manifest = reminder.manifest,
+                          .payload = reminder.payload,
+                          .next_attempt_at = due,
+                          .shape = reminder.shape},
+                         due,
+                         reminder.period};
+    if (const WallTime first = tick_after(reminder, began_at_.wall); first < due) next.uncounted_from = first;
+    return row_of(next);
 }
 
 ReminderChange Attempt::note_failure(const Error& why) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Attempt: one try of a reminder or a send, and what becomes of its row.
+/// An Attempt is one try of a reminder or a send. The class runs the turn, and says how the message's row
+/// must change: the row is removed, gets a periodic reminder's next time, or records a failure and a pause.
 #include "sharding/actors/persistence/entity_port.hpp"
 #include "stored_row.hpp"
 #include <set>
@@ -14,7 +15,9 @@ class Attempt {
 public:
     template <class Message>
     Attempt(EntityPort& entity, Message message)
-        : entity_(entity), title_(title_of(message)), message_(std::move(message)) {}
+        : entity_(entity), title_(title_of(message)), message_(std::move(message)) {
+        count_marked_attempt();
+    }
 
     const StoredMessage& message() const;
     /// Null for a reminder.
@@ -33,13 +36,16 @@ public:
 
 private:
     StoredMessage& mutable_message();
+    void count_marked_attempt();
     void count();
+    ReminderChange next_tick_of(const ReminderMessage& reminder) const;
     ReminderChange row() const;
 
     EntityPort& entity_;
     std::string title_;
     std::variant<ReminderMessage, SentMessage> message_;
     bool is_counted_ = false;
+    Now began_at_{}; ///< of a reminder's turn
 };
 
 /// Decides within one pass which messages may have ended a process, and so are counted before their turns.

@@ -47,6 +47,11 @@ ReminderMessage Pass::pop_reminder() {
     return reminder;
 }
 
+const ReminderMessage* Pass::find_reminder(const MessageFilter& matches) const {
+    const auto found = std::ranges::find_if(reminders_, matches);
+    return found == reminders_.end() ? nullptr : &*found;
+}
+
 void Pass::note_changed(const std::string& name) {
     changed_.insert(name);
     skip_changed_reminders();

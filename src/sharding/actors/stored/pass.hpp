@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Pass: one walk over the sends and the due reminders of a key, page by page. It does no I/O.
+/// A Pass is one walk over the sends and the due reminders of a key. A key may have more rows than fit the
+/// memory, so the pass asks for them page by page. The class does no I/O.
 #include "send_queue.hpp"
 #include <deque>
 
@@ -26,6 +27,8 @@ public:
         return reminders_.empty() ? nullptr : &reminders_.front();
     }
     ReminderMessage pop_reminder();
+    /// The earliest of the due reminders in memory that matches, or null.
+    const ReminderMessage* find_reminder(const MessageFilter& matches) const;
     /// Of the last reminder that it has read before its time. Such a one is left to a later pass.
     std::optional<WallTime> early_reminder() const noexcept { return early_reminder_; }
 

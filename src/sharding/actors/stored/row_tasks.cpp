@@ -3,6 +3,7 @@
 
 #include "entity_store/row_names.hpp"
 #include "sharding/actors/common/back_off.hpp"
+#include "start_mark.hpp"
 #include <set>
 
 namespace muster::sharding {
@@ -82,11 +83,11 @@ void report_discarded(const EntityPort& entity, StoredRow& row) {
                       {"error", message_of_row(row).last_error}});
 }
 
-/// Nothing if it is not due, or is postponed already.
+/// Nothing if it is not due, or is postponed already. The error replaces the mark of the failed start.
 template <class Message>
 std::optional<ReminderChange> postponed(Message message, const Error& why, WallTime now) {
     if (std::max(message.next_attempt_at, message.postponed_to) > now &&
-        message.attempts + message.postponements > 0)
+        message.attempts + message.postponements > 0 && !has_start_mark(message))
         return std::nullopt;
     message.postponed_to = now + reminder_back_off.after(message.attempts + message.postponements);
     ++message.postponements;

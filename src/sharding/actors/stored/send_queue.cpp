@@ -179,6 +179,14 @@ const SentMessage* SendQueue::next() const noexcept {
     return &queues_.find(order_.begin()->second)->second.rows.front();
 }
 
+const SentMessage* SendQueue::find_head(const MessageFilter& matches) const {
+    for (const auto& [age, sender] : order_) {
+        const std::list<SentMessage>& rows = queues_.find(sender)->second.rows;
+        if (!rows.empty() && matches(rows.front())) return &rows.front();
+    }
+    return nullptr;
+}
+
 SentMessage SendQueue::pop() {
     MUSTER_ENSURE(next() != nullptr, "only a send that next() has returned leaves the queue");
     const auto at = queues_.find(order_.begin()->second);

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// SendQueue: the sends that wait for one key, oldest first, of which it holds a bounded part in memory. It
-/// does no I/O: it says what to read, and takes the pages (internals/actors.md, Stored messages).
+/// SendQueue orders the sends that wait for one key, oldest first. A backlog may exceed the memory, so the
+/// queue holds only a bounded part. The class does no I/O: it says what to read, and is given the pages
+/// (internals/actors.md, Stored messages).
 #include "stored_row.hpp"
+#include <functional>
 #include <list>
 #include <map>
 #include <set>
@@ -11,6 +13,7 @@
 namespace muster::sharding {
 
 using SenderSet = std::set<std::string, std::less<>>;
+using MessageFilter = std::function<bool(const StoredMessage&)>;
 
 /// The store has each sender's sends in their order, and knows nothing of their age. So SendQueue first
 /// *surveys* the first sends of all senders, and then merges the senders' queues by the age of their heads.
@@ -45,6 +48,8 @@ public:
     /// Null if it needs a read, or is empty.
     const SentMessage* next() const noexcept;
     SentMessage pop();
+    /// The oldest of the senders' first sends in memory that matches, or null. The survey may be incomplete.
+    const SentMessage* find_head(const MessageFilter& matches) const;
     bool is_surveyed() const noexcept { return is_surveyed_; }
     bool is_empty() const noexcept { return is_surveyed_ && order_.empty(); }
 

@@ -3,6 +3,7 @@
 
 #include "base/invariants.hpp"
 #include "entity_store/row_names.hpp"
+#include "start_mark.hpp"
 #include <muster/ensure.hpp>
 
 namespace muster::sharding {
@@ -75,6 +76,9 @@ void StoredMessages::wake(Wake wake, Responder waker) {
         // A poll that names its rows has deleted the expired replies itself.
         was_polled_ = was_polled_ || (wake.now_ms != 0 && !wake.due_senders);
         if (waker && next_wakers_.size() < wakers_max) next_wakers_.push_back(std::move(waker));
+        if (wake.now_ms != 0)
+            entity_.context().storage->majority_clock().note_poll({wake.now_ms},
+                                                                  entity_.loop().runtime().now());
         if (wake.now_ms <= entity_.wall_now().ms + clock_lead_ms_max)
             woken_for_ = std::max(woken_for_, WallTime{wake.now_ms});
         return;
@@ -148,9 +152,52 @@ bool StoredMessages::needs_entity() const noexcept {
            (was_woken_by_sender_ && !rows.sends().blocked_senders().empty());
 }
 
+bool StoredMessages::is_start_forbidden() const {
+    const MessageFilter forbids = [now = std::max(entity_.wall_now(), woken_for_)](const StoredMessage& one) {
+        return forbids_start(one, now);
+    };
+    return pass_ && (pass_->rows.sends().find_head(forbids) || pass_->rows.find_reminder(forbids));
+}
+
+template <class Message>
+boost::asio::awaitable<void> StoredMessages::mark_start_for(const Message& first) {
+    const WallTime now = entity_.wall_now();
+    // A start that has thrown has postponed the message already.
+    const bool is_postponed = first.postponements > 0 && first.postponed_to > std::max(now, woken_for_);
+    if (is_postponed || !pass_->suspects.includes(first, now)) return {};
+    // One unfinished start may be due to a move, or to the crash of another key.
+    if (has_start_mark(first) && first.postponements > 0)
+        entity_.context().report(
+            Trouble::ReminderFailing, entity_.key(), title_of(first),
+            {Errc::closed,
+             {},
+             fmt::format("{} starts of this key have not finished; look for a crash or a stall in its "
+                         "constructor, in the decoding of its state, or in on_start",
+                         first.postponements + 1)});
+
+    Message marked = first;
+    set_start_mark(marked, entity_.key(), now);
+    pass_->marked_name = first.name;
+    return write_rows(row_, writer_.row_writes(), {row_of(marked)}, now);
+}
+
+boost::asio::awaitable<void> StoredMessages::mark_start() {
+    if (!pass_) return {};
+    const MessageFilter is_readable = [](const StoredMessage& one) { return !one.unreadable; };
+    // In the order of advance_pass(), so that the first turn replaces the mark.
+    if (const SentMessage* const send = pass_->rows.sends().find_head(is_readable))
+        return mark_start_for(*send);
+    if (const ReminderMessage* const reminder = pass_->rows.find_reminder(is_readable))
+        return mark_start_for(*reminder);
+    return {};
+}
+
 std::optional<SenderSet> StoredMessages::senders_to_postpone() const {
     if (starting_senders_.empty() || !pass_ || pass_->rows.sends().is_surveyed()) return std::nullopt;
-    return starting_senders_;
+    SenderSet senders = starting_senders_;
+    if (const auto& marked = pass_->marked_name; marked && names_sender(*marked))
+        senders.emplace(store::sender_of(*marked));
+    return senders;
 }
 
 boost::asio::awaitable<void> StoredMessages::end_without_entity() {
@@ -445,7 +492,9 @@ void StoredMessages::begin_attempt(bool is_send, bool is_suspect) {
     if (carried_failure_ && carried_failure_->name == attempted_name_)
         return end_attempt(carried_failure_->why);
     attempt_->report_earlier_failures();
-    if (!is_suspect) return run_attempt(TurnKind::Plain);
+    // The mark also stands for the first turn. After a crash, only a second write tells the two apart.
+    const bool is_marked = pass_->marked_name == attempted_name_ && !has_failed(attempt_->message());
+    if (!is_suspect || is_marked) return run_attempt(TurnKind::Plain);
     writer_.write_before_turn(attempt_->count_first(), [this](const TurnOutcome& written) {
         const bool may_run = entity_.life().handles_messages() && entity_.claim() == TurnOwner::Claim::Valid;
         if (!written.failure && may_run && !is_attempted_changed_) return run_attempt(TurnKind::Plain);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// StoredMessages: handles the due reminders and the sends of one active entity, each in a turn of its own
+/// StoredMessages runs the due reminders and the sends of one entity, each in a turn of its own. Before the
+/// entity starts, the class decides whether those messages justify a start, and records a risky one
 /// (internals/actors.md, Stored messages).
 ///
 /// A message stays in the store until the writer removes its row, no earlier than the effects of its turn. So
@@ -47,7 +48,11 @@ public:
     boost::asio::awaitable<void> read_at_activation(std::uint64_t waiting_sends);
     /// After that read: a message is ready or will soon be, or senders will keep waking the key.
     bool needs_entity() const noexcept;
-    /// For a key that needs none. It may return no coroutine.
+    /// After that read: the key's last starts have not finished, and the pause before the next is not over.
+    bool is_start_forbidden() const;
+    /// Marks the first message if that is a suspect (start_mark.hpp). It may return no coroutine.
+    boost::asio::awaitable<void> mark_start();
+    /// For a key that gets no entity. It may return no coroutine.
     boost::asio::awaitable<void> end_without_entity();
     /// After a failed start: the senders whose first sends are to be postponed. Absent: all.
     std::optional<SenderSet> senders_to_postpone() const;
@@ -91,8 +96,9 @@ private:
         std::vector<Responder> wakers{};
         std::optional<SenderSet> restricted_to{};
         Suspects suspects{};
-        bool is_partial = false; ///< it begins after some sender
-        bool was_polled = false; ///< the store has named this key
+        std::optional<std::string> marked_name{}; ///< of the row that mark_start() has written
+        bool is_partial = false;                  ///< it begins after some sender
+        bool was_polled = false;                  ///< the store has named this key
         bool has_attempts = false;
         std::size_t picks = 0; ///< among a send and a reminder that were both ready
     };
@@ -100,6 +106,8 @@ private:
     void note_starting_senders(const Wake& wake);
     void reply_to_sender(Responder& waker, bool is_blocked) const;
     void reply_to_held_senders();
+    template <class Message>
+    boost::asio::awaitable<void> mark_start_for(const Message& first);
 
     /// A pass is to read the reminders, the senders of the carried sends, and these.
     template <class Senders>

@@ -67,6 +67,7 @@ StoredRow parse_row(StoredReminder row) {
     ReminderMessage reminder{std::move(message), record.attempts == 0 ? row.due : time, period};
     if (!record.successor.empty())
         reminder.successor = {{record.successor_due_ms}, std::move(record.successor)};
+    if (record.sent_ms > 0) reminder.uncounted_from = WallTime{record.sent_ms};
     return reminder;
 }
 
@@ -74,6 +75,7 @@ ReminderChange row_of(const ReminderMessage& reminder) {
     ReminderRecord record = record_of(reminder);
     record.period_ms = reminder.period.count();
     record.time_ms = reminder.attempts == 0 ? 0 : reminder.scheduled_at.ms;
+    record.sent_ms = reminder.uncounted_from.value_or(WallTime{}).ms;
     if (reminder.successor) {
         record.successor = reminder.successor->record;
         record.successor_due_ms = reminder.successor->due.ms;

@@ -35,6 +35,8 @@ struct ReminderMessage : StoredMessage {
         std::string record{};
     };
     std::optional<Successor> successor{};
+    /// The first tick that fell into the previous turn, if any did. The next turn stands for those ticks too.
+    std::optional<WallTime> uncounted_from{};
 };
 
 struct SentMessage : StoredMessage {

@@ -31,6 +31,7 @@ struct Incoming {
     AskTime time{};
     Instant queued_at = Instant::max();
     std::uint64_t attempt = 1; ///< of a reminder or a send
+    std::uint64_t ticks = 1;   ///< of a periodic reminder
 };
 
 class Call : public detail::TurnReply {
@@ -66,6 +67,7 @@ public:
 
     std::span<const std::byte> trace_context() const noexcept { return payload_of(message_.trace_context); }
     std::uint64_t attempt() const noexcept { return message_.attempt; }
+    std::uint64_t ticks() const noexcept { return message_.ticks; }
     const ActorContext& context() const noexcept { return *context_; }
     const AskTime& time() const noexcept { return message_.time; }
     /// Instant::max() for a tell that has not waited at its key.

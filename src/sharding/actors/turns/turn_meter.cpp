@@ -18,11 +18,21 @@ constexpr std::chrono::milliseconds slow_key_time_min{100};
 
 TurnMeter::TurnMeter(const ActorContext& context, const ActorLoop& loop, std::size_t index)
     : activity(context.meter->loop(index)), context_(context), loop_(loop),
-      is_simulated_(loop.runtime().backend() == "sim") {}
+      is_simulated_(loop.runtime().backend() == "sim"),
+      blocking_watch_(context.node.workers().empty() ? net::BlockingWatch{loop.runtime()}
+                                                     : net::BlockingWatch{}) {}
 
-void TurnMeter::on_tick(Instant now, std::uint8_t& watch) noexcept {
+LogFields TurnMeter::describe(const Call& call) {
+    return {{"name", call.context().options.name},
+            {"key", std::string{call.key()}},
+            {"during", std::string{call.manifest()}}};
+}
+
+void TurnMeter::on_tick(Instant now, std::uint8_t& watch, const Call* ended) {
     // Either this turn was long, or the loop was idle before it. The key's next turns will tell.
-    if (now - std::exchange(ticked_at_, now) >= long_turn) watch = watched_turns;
+    const Duration gap = now - std::exchange(ticked_at_, now);
+    if (gap >= long_turn) watch = watched_turns;
+    if (ended && gap >= net::BlockingWatch::blocked_after) blocking_watch_.note_suspect(describe(*ended));
     until_sample_ = samples_in_tick_ = 0;
     outlier_ = long_turn;
 }
@@ -35,7 +45,7 @@ TurnTiming::Mode TurnMeter::next_mode(std::uint8_t& watch) noexcept {
     until_sample_ = 0;
     if (is_simulated_) return TurnTiming::Mode::Sample;
     std::uint8_t unwatched = 0;
-    tick(unwatched);
+    tick(unwatched, nullptr);
     // Random gaps, or a sender that takes its keys in turn would show only some of them.
     random_ = random_ * 1'664'525U + 1'013'904'223U;
     if (++samples_in_tick_ > exact_turns_per_tick) until_sample_ = static_cast<int>(random_ >> 23U);

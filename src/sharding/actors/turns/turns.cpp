@@ -214,6 +214,8 @@ bool Turns::run(Turn& turn, boost::asio::awaitable<void> job) {
     std::destroy_at(&turn.job_);
     std::construct_at(&turn.job_, std::move(job));
     {
+        const auto span =
+            meter_.blocking_watch(turn.timing).time([&turn] { return TurnMeter::describe(turn); });
         const Call::Scope scope{&turn};
         release(turn, true);
     }
@@ -224,7 +226,7 @@ bool Turns::run(Turn& turn, boost::asio::awaitable<void> job) {
     message.ask = nullptr;
     message.chain = turn.chain_ = message.chain;
     turn.has_suspended_ = true;
-    meter_.suspend(turn.timing, turn.owner->watched_turns);
+    meter_.suspend(turn.timing, turn.owner->watched_turns, turn);
     watch(turn, context_.options.turn_timeout);
     return false;
 }
@@ -275,6 +277,8 @@ template <class Function>
 bool Turns::resume(Turn& turn, Function& function) {
     if (turn.owner && turn.owner->is_lent() && context_.is_halted) return false;
     {
+        const auto span = meter_.blocking_watch().time(
+            [&turn] { return turn.turns_ ? TurnMeter::describe(turn) : LogFields{}; });
         const Call::Scope scope{turn.owner ? &turn : nullptr};
         const std::uint64_t& reads = net::started_reads();
         const std::uint64_t reads_before = reads;
