@@ -274,8 +274,10 @@ void Service::Impl::explain_stop(const ConvergenceReport& report) {
     }
     const auto left = std::chrono::ceil<std::chrono::seconds>(
         std::max<Duration>(stop_ends_by - runtime->monotonic_now(), {}));
-    const std::string advice =
-        fmt::format("kill -KILL {} ends the process now, without a hand-over", ::getpid());
+    // A container's first process ignores a SIGKILL from inside the container.
+    const std::string cure =
+        ::getpid() == 1 ? "killing the container" : fmt::format("kill -KILL {}", ::getpid());
+    const std::string advice = cure + " ends the process now, without a hand-over";
     runtime->log().warning(
         "node.stop.waiting", {},
         {{"waits_for", awaited}, {"at_most_s", std::to_string(left.count())}, {"advice", advice}});
