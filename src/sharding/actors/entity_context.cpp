@@ -100,7 +100,11 @@ void EntityContext::remind_every_from(std::string_view name, const detail::Actor
     const sharding::Cell& cell = entity_->cell();
     if (!cell.context().find(message.manifest))
         throw ErrorException{sharding::ActorContext::unknown(message.manifest)};
-    cell.saving().set_reminder_in_turn(checked_reminder(cell.context(), name, message, first, period));
+    sharding::ReminderMessage reminder = checked_reminder(cell.context(), name, message, first, period);
+    // A first time in the past only anchors the grid, and the reminder has missed no tick.
+    if (const std::chrono::milliseconds past{cell.wall_now().ms - reminder.scheduled_at.ms}; past >= period)
+        reminder.uncounted_from = reminder.scheduled_at + (past - past % period);
+    cell.saving().set_reminder_in_turn(std::move(reminder));
 }
 
 } // namespace muster

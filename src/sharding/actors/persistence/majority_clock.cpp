@@ -10,6 +10,8 @@ namespace {
 
 /// During a lasting disagreement, a host sends one request in this time on average.
 constexpr std::chrono::seconds round_interval_per_peer{1};
+/// After a step, rounds without a majority are repeated for this long, which outlasts a tolerated pause.
+constexpr std::chrono::seconds step_doubted_for{5};
 /// Fewer peers cannot outvote a host.
 constexpr std::size_t outvoting_peers_min = 2;
 
@@ -41,18 +43,26 @@ void MajorityClock::note_poll(WallTime median, Now now) noexcept {
 std::optional<std::uint64_t> MajorityClock::advance(std::size_t peers, Now now) {
     const Offset before = std::exchange(own_, wall_offset_of(now));
     const bool has_stepped = before != none && !offsets_agree(before, own_);
-    // The last verdict was about another clock, so it lasts only until the end of the next round.
-    if (has_stepped) overruled_until_ = Instant::min();
-    if (round_ && (has_stepped || now.monotonic > round_->began_at + round_timeout)) round_.reset();
-    if (round_) return std::nullopt;
+    if (has_stepped) {
+        // The last verdict was about another clock, so it lasts only as long as the doubt.
+        overruled_until_ = Instant::min();
+        doubted_until_ = now.monotonic + step_doubted_for;
+    } else if (round_) {
+        if (now.monotonic <= round_->began_at + round_timeout) return std::nullopt;
+        // Some hosts are silent, so this host votes with the clock that it had before its step.
+        if (const Offset old = accepted_; old != none && 2 * (round_->votes_for(old) + 1) > round_->hosts)
+            overrule(old, now);
+    }
+    round_.reset();
 
     const bool has_voters = peers >= outvoting_peers_min;
-    if (now.monotonic >= overruled_until_ && !(has_stepped && has_voters)) {
+    const bool is_in_doubt = has_voters && now.monotonic < doubted_until_;
+    if (now.monotonic >= overruled_until_ && !is_in_doubt) {
         accepted_ = has_voters ? own_ : none;
         overruling_ = none;
     }
     const bool is_due = (has_disagreement_ || is_overruled()) && now.monotonic >= next_round_at_;
-    if (!has_voters || (!has_stepped && !is_due)) return std::nullopt;
+    if (!has_voters || (!is_in_doubt && !is_due)) return std::nullopt;
 
     round_ = Round{.began_at = now.monotonic, .hosts = peers + 1};
     has_disagreement_ = false;
@@ -80,21 +90,27 @@ void MajorityClock::count_votes(const Round& round, Now now) {
     for (const auto& [peer, offset] : round.replies) clocks.push_back(offset);
     const auto median = clocks.begin() + std::ssize(clocks) / 2;
     std::ranges::nth_element(clocks, median);
-    const auto votes_for = [&clocks](Offset clock) {
-        return static_cast<std::size_t>(
-            std::ranges::count_if(clocks, [clock](Offset one) { return offsets_agree(one, clock); }));
-    };
 
-    if (2 * (votes_for(own_) + 1) > round.hosts) {
+    if (2 * (round.votes_for(own_) + 1) > round.hosts) {
         accepted_ = own_;
         overruling_ = none;
-        overruled_until_ = Instant::min();
+        overruled_until_ = doubted_until_ = Instant::min();
         round_.reset();
-    } else if (2 * votes_for(*median) > round.hosts) {
-        overruling_ = *median;
-        overruled_until_ = now.monotonic + HostsClock::disagreement_kept_for;
+    } else if (2 * round.votes_for(*median) > round.hosts) {
+        overrule(*median, now);
         round_.reset();
     }
+}
+
+void MajorityClock::overrule(Offset majority, Now now) noexcept {
+    overruling_ = majority;
+    overruled_until_ = now.monotonic + HostsClock::disagreement_kept_for;
+    doubted_until_ = Instant::min();
+}
+
+std::size_t MajorityClock::Round::votes_for(Offset clock) const {
+    return static_cast<std::size_t>(std::ranges::count_if(
+        replies, [clock](const auto& one) { return offsets_agree(one.second, clock); }));
 }
 
 } // namespace muster::sharding

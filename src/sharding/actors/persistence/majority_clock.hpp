@@ -19,7 +19,7 @@ public:
 
     // --- any thread
 
-    /// The bounds differ only between a step of this host's clock and the end of the next round. Set a
+    /// The bounds differ only between a step of this host's clock and the verdict on that step. Set a
     /// reminder by the latest time and run it by the earliest, so that it is never early.
     TimeBounds read(Now now) const noexcept;
     /// `median` is the time of a poll. A Wake may overtake the round that confirms a step of all clocks.
@@ -39,12 +39,15 @@ private:
     static constexpr Offset none = Offset::min();
 
     struct Round {
+        std::size_t votes_for(Offset clock) const;
+
         Instant began_at;
         std::size_t hosts;
         std::map<NodeId, Offset> replies{};
     };
 
     void count_votes(const Round& round, Now now);
+    void overrule(Offset majority, Now now) noexcept;
 
     std::atomic<Offset> accepted_{none};   ///< this host's clock, without a step that awaits its round
     std::atomic<Offset> overruling_{none}; ///< the majority's clock, while this host's differs
@@ -53,6 +56,7 @@ private:
     std::uint64_t rounds_ = 0;
     bool has_disagreement_ = false; ///< since the last round began
     Instant next_round_at_ = Instant::min();
+    Instant doubted_until_ = Instant::min();   ///< after a step, unless a round decides
     Instant overruled_until_ = Instant::min(); ///< unless a round renews the verdict
 };
 

@@ -20,14 +20,18 @@ boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context,
 
 class PostponeCommand final : public KeyCommand {
 public:
-    PostponeCommand(Error why, std::optional<SenderSet> senders) noexcept
-        : why_(std::move(why)), senders_(std::move(senders)) {}
+    PostponeCommand(Error why, std::optional<SenderSet> senders, std::string marked_name) noexcept
+        : why_(std::move(why)), senders_(std::move(senders)), marked_name_(std::move(marked_name)) {}
 
     boost::asio::awaitable<void> run(EntityPort& key, std::optional<Inheritance>& /*inheritance*/) override {
         Row row{key};
         auto loading = row.load(0);
         co_await std::move(loading);
-        auto postponing = postpone_stored_messages(key, row, why_, std::move(senders_));
+        boost::asio::awaitable<void> postponing;
+        if (row.has_queue_calls())
+            postponing = postpone_stored_messages(key, row, why_, std::move(senders_));
+        else
+            postponing = replace_start_mark(key, row, marked_name_, why_);
         co_await std::move(postponing);
     }
     /// After a failure the store offers the messages again with its first pause.
@@ -36,6 +40,7 @@ public:
 private:
     Error why_;
     std::optional<SenderSet> senders_;
+    std::string marked_name_;
 };
 
 } // namespace
@@ -113,8 +118,10 @@ boost::asio::awaitable<bool> RowSaving::needs_entity(bool has_other_cause, std::
 }
 
 std::unique_ptr<KeyCommand> RowSaving::after_failed_start(const Error& why) const {
-    if (!was_woken_ || !row_.has_queue_calls()) return nullptr;
-    return std::make_unique<PostponeCommand>(why, stored_ ? stored_->senders_to_postpone() : std::nullopt);
+    const std::optional<std::string> marked = stored_ ? stored_->marked_name() : std::nullopt;
+    if (!was_woken_ || (!row_.has_queue_calls() && !marked)) return nullptr;
+    return std::make_unique<PostponeCommand>(why, stored_ ? stored_->senders_to_postpone() : std::nullopt,
+                                             marked.value_or(""));
 }
 
 // --- the claim

@@ -13,6 +13,8 @@ constexpr std::int64_t suspect_after_ms = 2000;
 constexpr std::size_t uncommitted_turns_max = 2048;
 /// Above the 3 s after which the store repeats an offer, so that one lost Wake is no cause for concern.
 constexpr std::int64_t late_reminder_ms = 5000;
+/// A shorter period skips ticks between two ordinary polls.
+constexpr std::chrono::seconds logged_period_min{1};
 /// One failure is in the log already, as that of its turn.
 constexpr std::uint64_t failures_reported_from = 2;
 
@@ -30,9 +32,9 @@ WallTime tick_after(const ReminderMessage& reminder, WallTime now) noexcept {
 /// The ticks up to `now` that no earlier turn has stood for.
 std::uint64_t ticks_due(const ReminderMessage& reminder, WallTime now) noexcept {
     if (reminder.period.count() == 0) return 1;
-    const WallTime first =
-        std::min(reminder.uncounted_from.value_or(reminder.scheduled_at), reminder.scheduled_at);
-    return static_cast<std::uint64_t>((tick_after(reminder, now).ms - first.ms) / reminder.period.count());
+    const WallTime first = reminder.uncounted_from.value_or(reminder.scheduled_at);
+    const std::int64_t ticks = (tick_after(reminder, now).ms - first.ms) / reminder.period.count();
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(ticks, 1));
 }
 
 } // namespace
@@ -116,7 +118,8 @@ ReminderChange Attempt::note_success() {
     auto* const reminder = std::get_if<ReminderMessage>(&message_);
     if (!reminder) return removal_of(message().name);
     entity_.context().meter->note_attempt(entity_.key(), title_, std::nullopt);
-    if (const std::uint64_t ticks = ticks_due(*reminder, began_at_.wall); ticks > 1)
+    if (const std::uint64_t ticks = ticks_due(*reminder, began_at_.wall);
+        ticks > 1 && reminder->period >= logged_period_min)
         entity_.context().note_skipped_ticks(entity_.key(), title_, ticks - 1, entity_.loop().now());
     if (const auto& next = reminder->successor; next && !entity_.life().is_erased())
         return {.name = reminder->name, .due = next->due, .wake_at = next->due, .message = next->record};

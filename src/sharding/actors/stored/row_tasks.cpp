@@ -170,6 +170,22 @@ boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, W
     co_await std::move(writing);
 }
 
+boost::asio::awaitable<void> replace_start_mark(EntityPort& entity, Row& row, std::string name, Error why) {
+    std::vector<std::string> names(1, name);
+    auto finding = find_messages(row, std::move(names));
+    std::vector<StoredRow> found = co_await std::move(finding);
+    std::vector<ReminderChange> changes;
+    for (StoredRow& one : found) {
+        if (!has_start_mark(message_of_row(one))) continue;
+        note_error(message_of_row(one), why);
+        const WallTime next_offer = entity.wall_now() + reminder_back_off.first;
+        changes.push_back(without_pause(one, entity.wall_now()));
+        changes.back().wake_at = next_offer;
+    }
+    auto writing = write_rows(row, RowWrites::InOneCommit, std::move(changes), entity.wall_now());
+    co_await std::move(writing);
+}
+
 boost::asio::awaitable<void> postpone_stored_messages(EntityPort& entity, Row& row, Error why,
                                                       std::optional<SenderSet> senders) {
     const WallTime now = entity.wall_now();

@@ -47,6 +47,9 @@ boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites wri
 /// the key.
 boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, WallTime expire_by);
 
+/// The start for which this row was marked has failed with an error, on a store that cannot postpone.
+boost::asio::awaitable<void> replace_start_mark(EntityPort& entity, Row& row, std::string name, Error why);
+
 /// The entity has failed to start. So the store offers its due reminders and its senders' first sends again
 /// only after a pause, which grows as that after a failed attempt does. With `senders`, it reads no other.
 boost::asio::awaitable<void> postpone_stored_messages(EntityPort& entity, Row& row, Error why,

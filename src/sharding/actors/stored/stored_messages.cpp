@@ -162,9 +162,7 @@ bool StoredMessages::is_start_forbidden() const {
 template <class Message>
 boost::asio::awaitable<void> StoredMessages::mark_start_for(const Message& first) {
     const WallTime now = entity_.wall_now();
-    // A start that has thrown has postponed the message already.
-    const bool is_postponed = first.postponements > 0 && first.postponed_to > std::max(now, woken_for_);
-    if (is_postponed || !pass_->suspects.includes(first, now)) return {};
+    if (!pass_->suspects.includes(first, now)) return {};
     // One unfinished start may be due to a move, or to the crash of another key.
     if (has_start_mark(first) && first.postponements > 0)
         entity_.context().report(
@@ -178,16 +176,21 @@ boost::asio::awaitable<void> StoredMessages::mark_start_for(const Message& first
     Message marked = first;
     set_start_mark(marked, entity_.key(), now);
     pass_->marked_name = first.name;
-    return write_rows(row_, writer_.row_writes(), {row_of(marked)}, now);
+    return write_rows(row_, RowWrites::InOneCommit, {row_of(marked)}, now);
 }
 
 boost::asio::awaitable<void> StoredMessages::mark_start() {
-    if (!pass_) return {};
-    const MessageFilter is_readable = [](const StoredMessage& one) { return !one.unreadable; };
+    // Only a commit can put off the next offer of a row that stays due, and a basic store may have none.
+    if (!pass_ || (!row_.has_queue_calls() && writer_.row_writes() != RowWrites::InOneCommit)) return {};
+    // A message that a failed start has postponed is not the cause of this start.
+    const MessageFilter is_offered =
+        [now = std::max(entity_.wall_now(), woken_for_)](const StoredMessage& one) {
+            return !one.unreadable && (one.postponements == 0 || one.postponed_to <= now);
+        };
     // In the order of advance_pass(), so that the first turn replaces the mark.
-    if (const SentMessage* const send = pass_->rows.sends().find_head(is_readable))
+    if (const SentMessage* const send = pass_->rows.sends().find_head(is_offered))
         return mark_start_for(*send);
-    if (const ReminderMessage* const reminder = pass_->rows.find_reminder(is_readable))
+    if (const ReminderMessage* const reminder = pass_->rows.find_reminder(is_offered))
         return mark_start_for(*reminder);
     return {};
 }

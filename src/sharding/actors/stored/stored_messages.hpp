@@ -52,6 +52,7 @@ public:
     bool is_start_forbidden() const;
     /// Marks the first message if that is a suspect (start_mark.hpp). It may return no coroutine.
     boost::asio::awaitable<void> mark_start();
+    std::optional<std::string> marked_name() const { return pass_ ? pass_->marked_name : std::nullopt; }
     /// For a key that gets no entity. It may return no coroutine.
     boost::asio::awaitable<void> end_without_entity();
     /// After a failed start: the senders whose first sends are to be postponed. Absent: all.

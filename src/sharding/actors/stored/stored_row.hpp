@@ -35,7 +35,8 @@ struct ReminderMessage : StoredMessage {
         std::string record{};
     };
     std::optional<Successor> successor{};
-    /// The first tick that fell into the previous turn, if any did. The next turn stands for those ticks too.
+    /// The first tick that the next turn stands for, if that is not `scheduled_at`: earlier if ticks fell
+    /// into the previous turn, and later if the reminder was set with a first time in the past.
     std::optional<WallTime> uncounted_from{};
 };
 

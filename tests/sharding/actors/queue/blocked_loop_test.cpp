@@ -60,8 +60,10 @@ TEST_F(BlockedLoop, NamesAHandler) {
 
 TEST_F(BlockedLoop, NamesAHandlerWhoseMailboxFindsNoWorker) {
     start();
-    const Registration handler =
-        node().receive("/user/report", [this](const Delivery&) { block(); }, {.worker = any_worker}).value();
+    const Registration handler = node()
+                                     .receive(
+                                         "/user/report", [this](const Delivery&) { block(); }, on_worker())
+                                     .value();
     tell("/user/report");
     expect_one_record("handler=/user/report");
 }

@@ -147,5 +147,33 @@ TEST_F(FatalKey, AStartThatThrowsStoresItsOwnErrorAndIsNoAttempt) {
     EXPECT_EQ(total("sharding.reminders.repeated"), 0);
 }
 
+TEST_F(FatalKey, AStartThatThrowsIsNoCrashWithoutTheQueueCalls) {
+    start_without_queue_calls();
+    remind("a");
+    scripts.on_start = [](Journal&) { throw std::runtime_error{"no rates"}; };
+    kit.advance(70s);
+    EXPECT_THAT(total("sharding.key.start_failed"), testing::AllOf(testing::Ge(18), testing::Le(21)));
+    EXPECT_EQ(total("sharding.reminders.repeated"), 0);
+}
+
+/// It saves by hand.
+struct Fragile : Actor<Fragile, Read, Nap> {
+    explicit Fragile(const std::function<void()>* on_construction) { (*on_construction)(); }
+    boost::asio::awaitable<std::string> on(Read /*message*/) {
+        const Nap nap;
+        co_await remind("r", nap, 10s);
+        co_return "";
+    }
+    void on(Nap /*message*/) {}
+};
+
+TEST_F(FatalKey, AnActorWhoseConstructorCrashesBacksOff) {
+    std::function<void()> on_construction = [] {};
+    kit.start<Fragile>({.name = "fragile"}, &on_construction);
+    ASSERT_TRUE(kit.ask<Fragile>("bad", Read{}) && kit.passivate<Fragile>("bad"));
+    on_construction = [this] { crash(); };
+    expect_back_off();
+}
+
 } // namespace
 } // namespace muster::test

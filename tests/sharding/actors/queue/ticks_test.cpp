@@ -2,6 +2,7 @@
 /// The ticks of a periodic reminder add up to the elapsed periods, whichever single clock is wrong.
 #include "journals.hpp"
 
+#include "sharding/actors/common/records.hpp"
 #include "sharding/actors/persistence/majority_clock.hpp"
 #include <muster/sim/random.hpp>
 
@@ -60,6 +61,36 @@ TEST_F(Ticks, OfFailedAttemptsCountInTheOneThatSucceeds) {
     fails = false;
     kit.advance(15s);
     expect_count('+', 3);
+}
+
+TEST_F(Ticks, BeforeAReminderWasSetDoNotCount) {
+    scripts.by_text["w"] = [](Journal& self) {
+        self.entity_context().remind_every("tick", Append{"t"}, 24h, self.entity_context().now() - 100h);
+    };
+    start();
+    ASSERT_TRUE(append("a", "w"));
+    kit.advance(1s);
+    kit.skip(20h);
+    EXPECT_EQ(read("a"), "w+t+t");
+}
+
+TEST_F(Ticks, AddUpIfAClockStepsWhileAnotherHostIsPaused) {
+    start();
+    kit.advance(2s);
+    wind_up(8s);
+    kit.advance(1s);
+    kit.world().pause(2, 10s);
+    kit.world().set_clock(1, {.wall_offset = 2h});
+    kit.advance(27s);
+    expect_count('+', 3);
+    expect_count('!', 0);
+}
+
+TEST(Pulse, OfThePreviousReleaseBelongsToNoRound) {
+    const auto pulse =
+        sharding::decode_record<sharding::Pulse>("\xff\x0f\x01\x08\x01\x01\x01\x02\x03").value();
+    EXPECT_EQ(pulse.reconnects, 3U);
+    EXPECT_EQ(pulse.clock_round, 0U);
 }
 
 struct SlowTicker : Actor<SlowTicker, Read, Nap> {
@@ -141,11 +172,13 @@ protected:
     std::uint64_t round = 0;
 };
 
-TEST_F(SteppedClock, IsInDoubtUntilTheRoundEndsAndThenCountsWithoutAMajorityAgainstIt) {
-    reply(2, right.wall);
+TEST_F(SteppedClock, IsInDoubtForSomeRoundsAndThenCountsWithoutAMajorityAgainstIt) {
+    reply(1, right.wall);
+    pass(2s);
+    EXPECT_TRUE(clock.advance(4, own()));
     EXPECT_EQ(clock.read(own()).earliest, right.wall);
     EXPECT_EQ(clock.read(own()).latest, own().wall);
-    pass(2s);
+    pass(3s);
     clock.advance(4, own());
     EXPECT_EQ(clock.read(own()).earliest, own().wall);
 }
