@@ -34,6 +34,7 @@ SPDX = 'SPDX-License-Identifier: Apache-2.0'
 USED_ELSEWHERE = {
     'report_large_chunks': 'the loader calls it',
     'report_cache_size': 'the loader calls it',
+    'report_boost_version': 'the loader calls it',
     'report_disabled_threads': 'the loader calls it',
     'push_macro': 'a pragma',
     'pop_macro': 'a pragma',

@@ -19,9 +19,10 @@ def free_ports(count):
 def await_members(port, count):
     deadline = time.monotonic() + PATIENCE_S
     while time.monotonic() < deadline:
-        with contextlib.suppress(ConnectionRefusedError), socket.create_connection(('127.0.0.1', port), PATIENCE_S) as client:
-            if client.makefile().readline() == f'{count} members\n':
-                return
+        with contextlib.suppress(ConnectionRefusedError):
+            with socket.create_connection(('127.0.0.1', port), PATIENCE_S) as client:
+                if client.makefile().readline() == f'{count} members\n':
+                    return
         time.sleep(0.05)
     raise AssertionError(f'the server at port {port} does not report {count} members')
 
