@@ -3,6 +3,7 @@
 
 #include "entity_store/row_names.hpp"
 #include "sharding/actors/common/back_off.hpp"
+#include "start_mark.hpp"
 #include <set>
 
 namespace muster::sharding {
@@ -82,11 +83,11 @@ void report_discarded(const EntityPort& entity, StoredRow& row) {
                       {"error", message_of_row(row).last_error}});
 }
 
-/// Nothing if it is not due, or is postponed already.
+/// Nothing if it is not due, or is postponed already. The error replaces the mark of the failed start.
 template <class Message>
 std::optional<ReminderChange> postponed(Message message, const Error& why, WallTime now) {
     if (std::max(message.next_attempt_at, message.postponed_to) > now &&
-        message.attempts + message.postponements > 0)
+        message.attempts + message.postponements > 0 && !has_start_mark(message))
         return std::nullopt;
     message.postponed_to = now + reminder_back_off.after(message.attempts + message.postponements);
     ++message.postponements;
@@ -166,6 +167,22 @@ boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, W
     for (StoredReminder& reply : replies)
         if (reply.due <= expire_by) removals.push_back(removal_of(std::move(reply.name)));
     auto writing = write_rows(row, writes, std::move(removals), {});
+    co_await std::move(writing);
+}
+
+boost::asio::awaitable<void> replace_start_mark(EntityPort& entity, Row& row, std::string name, Error why) {
+    std::vector<std::string> names(1, name);
+    auto finding = find_messages(row, std::move(names));
+    std::vector<StoredRow> found = co_await std::move(finding);
+    std::vector<ReminderChange> changes;
+    for (StoredRow& one : found) {
+        if (!has_start_mark(message_of_row(one))) continue;
+        note_error(message_of_row(one), why);
+        const WallTime next_offer = entity.wall_now() + reminder_back_off.first;
+        changes.push_back(without_pause(one, entity.wall_now()));
+        changes.back().wake_at = next_offer;
+    }
+    auto writing = write_rows(row, RowWrites::InOneCommit, std::move(changes), entity.wall_now());
     co_await std::move(writing);
 }
 

@@ -35,6 +35,9 @@ struct ReminderMessage : StoredMessage {
         std::string record{};
     };
     std::optional<Successor> successor{};
+    /// The first tick that the next turn stands for, if that is not `scheduled_at`: earlier if ticks fell
+    /// into the previous turn, and later if the reminder was set with a first time in the past.
+    std::optional<WallTime> uncounted_from{};
 };
 
 struct SentMessage : StoredMessage {
