@@ -156,6 +156,15 @@ TEST(Mutation, AnElectorateOutOfOrderOrOutOfRangeIsRefused) {
     for (const SbrElectorateInfo& info : wrong) EXPECT_FALSE(decode_frame(Slice::copy_of(vote_with(info))));
 }
 
+TEST(Mutation, TheCountOfUnknownMembersFollowsEvenAnEmptyListOfAges) {
+    const SbrElectorateInfo info{.id = {7, 8}, .unknown_to_silent = 2};
+    VoteReply reply{samples::node(1), samples::node(2)};
+    reply.electorate = std::make_shared<const SbrElectorateInfo>(info);
+    const Bytes body = body_of(encode_frame(ClusterMessage{reply})->bytes());
+    const ClusterFrame frame = decode_frame(Slice::copy_of(body)).value();
+    EXPECT_EQ(*std::get<VoteReply>(std::get<ClusterMessage>(frame)).electorate, info);
+}
+
 Bytes info_with(std::vector<Address> voters) {
     ClusterInfo info{samples::node(1), samples::node(2), 77, {}};
     info.detail = std::make_shared<const ClusterInfoDetail>(ClusterInfoDetail{std::move(voters)});

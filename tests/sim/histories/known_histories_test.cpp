@@ -9,6 +9,11 @@ namespace {
 bool is_safe(const Outcome& outcome) { return outcome.has_recovered() && outcome.had_single_owners(); }
 bool revives_nobody(const Outcome& outcome) { return is_safe(outcome) && !outcome.had_revival; }
 bool keeps_one_side(const Outcome& outcome) { return outcome.has_recovered() && !outcome.had_no_member; }
+bool heals_a_revival(const Outcome& outcome) { return outcome.had_revival && keeps_one_side(outcome); }
+
+bool has_logged(const Outcome& outcome, std::string_view text) {
+    return outcome.log.find(text) != std::string::npos;
+}
 
 testing::AssertionResult holds(bool (*rule)(const Outcome&), std::string_view text) {
     History history = parse_history(text);
@@ -40,9 +45,68 @@ TEST(ShortHistories, ACutDuringARolloutLeavesOneClusterWithoutAnOwnershipLease) 
         holds(revives_nobody, "LEASE=0 MEMBERS=0-3 0:leave:3:3 1.5:cut:2:20 15:leave:0:7 17:leave:1:5"));
 }
 
-TEST(ShortHistories, OneOfTwoSidesThatMeetRemainsAndCanWriteEveryKey) {
+TEST(ShortHistories, ARemovedMemberStopsForANewerSideThatHasNoSeed) {
+    const Outcome outcome =
+        play(parse_history("MEMBERS=1-3 LEASE=0 0:cut:2:13 1.5:start:4 11.5:crash:1:3 13:crash:3:3"));
+    EXPECT_TRUE(revives_nobody(outcome)) << outcome.log;
+    EXPECT_TRUE(has_logged(outcome, "cluster.split.searching"));
+}
+
+TEST(ShortHistories, NoMemberIsRemovedEarlyByAMajorityThatItDoesNotKnow) {
     EXPECT_TRUE(
-        holds(keeps_one_side, "MEMBERS=1-3 0:leave:2:3 1.5:reject:3:18 13.5:leave:1:6.5 19:cut:2:10"));
+        holds(revives_nobody, "MEMBERS=1-3 0:leave:2:3 1.5:reject:3:18 13.5:leave:1:6.5 19:cut:2:10"));
+    // Here the restarted node has the lowest address, and leads without having seen the isolation begin.
+    EXPECT_TRUE(
+        holds(revives_nobody, "MEMBERS=1-3 0:leave:1:3 1.5:reject:3:18 13.5:leave:2:6.5 19:cut:1:10"));
+}
+
+TEST(ShortHistories, ACrashedMemberIsRemovedEarlyAlthoughItsReplacementCameFirst) {
+    const Outcome outcome = play(parse_history("MEMBERS=1-3 0:crash:3 0.5:start:4"));
+    EXPECT_LT(outcome.serves_after.value_or(Millis::max()), Millis{6000}) << outcome.log;
+}
+
+TEST(ShortHistories, OneOfTwoSidesRemainsWhenTheyMeet) {
+    EXPECT_TRUE(holds(heals_a_revival,
+                      "MEMBERS=1-3 LEASE=0 0:leave:1:3 1.5:reject:3:18 18:leave:2:2 19:reject:1:10"));
+    EXPECT_TRUE(
+        holds(heals_a_revival, "MEMBERS=1-3 LEASE=0 0:cut:3:10 1:start:0 5:leave:1,2:5.5 10:cut:0:15"));
+}
+
+TEST(ShortHistories, TwoSidesOnlyRaiseTheAlarmIfYieldingIsOff) {
+    const Outcome outcome =
+        play(parse_history("MEMBERS=1-3 LEASE=0 0:leave:1:3 1.5:reject:3:18 18:leave:2:2 19:reject:1:10"),
+             {.configure = [](std::size_t, RemoteAdapterConfig& config) {
+                 config.daemon.cluster.yield_to_older_cluster = false;
+             }});
+    EXPECT_TRUE(outcome.stays_split);
+    EXPECT_TRUE(has_logged(outcome, "cluster.split.detected"));
+}
+
+TEST(ShortHistories, TheSideThatOutlastsAnOperatorsDownsCanWriteEveryKey) {
+    // The majority restarts, so the sides that meet have not removed each other.
+    const History history = parse_history("0:cut:2:60 20:leave:0:2 35:leave:1:2");
+    Player player{history.setup};
+    player.apply(history.events[0]);
+    player.advance_to(Millis{2000});
+    for (const std::size_t machine : Machines{0, 1})
+        player.world()[2].daemon().down(player.world()[machine].address);
+    player.apply(history.events[1]);
+    player.apply(history.events[2]);
+
+    const Outcome outcome = player.finish();
+    EXPECT_GT(outcome.second_owner_for, Millis{});
+    EXPECT_TRUE(has_logged(outcome, "n2#1 ERROR cluster.split.yielded"));
+    EXPECT_TRUE(keeps_one_side(outcome)) << outcome.log;
+}
+
+TEST(ShortHistories, ANodeThatWouldNotStartAgainNamesTheElectorThatItWaitsFor) {
+    const auto without_restarts = [](std::size_t, RemoteAdapterConfig& config) {
+        config.daemon.sbr.emplace();
+    };
+    const Outcome outcome = play(parse_history("LEASE=0 0:off:0:31 30:pause:2:8 36:crash:0,1:1"),
+                                 {.configure = without_restarts});
+    EXPECT_TRUE(has_logged(outcome, "cluster.sbr.unknown_elector")) << outcome.log;
+    EXPECT_FALSE(outcome.had_no_member);
 }
 
 TEST(ShortHistories, NoNodeWaitsForEverForAnElectorThatItsGossipNeverHad) {

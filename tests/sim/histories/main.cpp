@@ -75,7 +75,12 @@ Arguments parse_arguments(const std::vector<std::string>& words) {
     return arguments;
 }
 
-bool passes(const Outcome& outcome) { return outcome.has_recovered() && outcome.had_single_owners(); }
+/// guarantees.md promises that a second cluster needs more than three events, each on one machine.
+bool passes(const History& history, const Outcome& outcome) {
+    std::size_t events = 0;
+    for (const Event& event : history.events) events += event.machines.size();
+    return outcome.has_recovered() && outcome.had_single_owners() && (events > 3 || !outcome.had_revival);
+}
 
 struct Finding {
     std::string_view name;
@@ -88,14 +93,13 @@ constexpr std::array findings{
     Finding{"lost-write", [](const Outcome& outcome) { return outcome.has_lost_write; }},
     Finding{"second-owner", [](const Outcome& outcome) { return outcome.second_owner_for > Millis{}; }},
     Finding{"stale-owner", [](const Outcome& outcome) { return outcome.had_stale_owner; }},
-    // These are counted, but fail no history.
     Finding{"revived", [](const Outcome& outcome) { return outcome.had_revival; }},
     Finding{"no-member", [](const Outcome& outcome) { return outcome.had_no_member; }},
 };
 
 /// The outcome is a shell comment, so the whole line replays the history.
 void print_outcome(const History& history, const Outcome& outcome) {
-    std::string line = to_text(history) + (passes(outcome) ? " # ok" : " # FAILED");
+    std::string line = to_text(history) + (passes(history, outcome) ? " # ok" : " # FAILED");
     for (const Finding& finding : findings)
         if (finding.applies(outcome)) line += ' ' + std::string{finding.name};
     if (outcome.second_owner_for > Millis{})
@@ -145,7 +149,7 @@ bool play_enumeration(const Arguments& arguments) {
     play_batch(histories, arguments.jobs, [&](const History& history, const Outcome& outcome) {
         const auto index = static_cast<std::size_t>(&history - histories.data());
         Score& score = scores[index];
-        score = {.is_reported = true, .has_passed = passes(outcome)};
+        score = {.is_reported = true, .has_passed = passes(history, outcome)};
         for (std::size_t kind = 0; kind < findings.size(); ++kind)
             score.found[kind] = findings[kind].applies(outcome);
 
@@ -162,7 +166,7 @@ bool play_one(const Arguments& arguments) {
     const Outcome outcome = play(arguments.history, {.log_level = arguments.log_level});
     std::cout << outcome.log;
     print_outcome(arguments.history, outcome);
-    return passes(outcome);
+    return passes(arguments.history, outcome);
 }
 
 } // namespace
