@@ -111,6 +111,18 @@ TEST_F(Aftermath, AGracefulLeaveIsNoDowning) {
     for (SimNode* const node : all()) EXPECT_TRUE(RecentDownings::of(node->daemon()).list().empty());
 }
 
+TEST_F(Aftermath, ALostClientIsNotListed) {
+    form(3);
+    add_host();
+    RemoteAdapterConfig settings = config(3);
+    settings.daemon.cluster.voting = false;
+    SimNode& client = start(3, std::move(settings));
+    ASSERT_TRUE(run_until([&] { return agree(all()); }));
+    client.kill();
+    ASSERT_TRUE(run_until([&] { return agree(all_but(client)); }));
+    EXPECT_THAT(why(*nodes[0]), Not(HasSubstr("recentDownings")));
+}
+
 TEST_F(Aftermath, ARemovalWhoseDownWasMissedCountsUnlessTheMemberTurnsOutToBeUp) {
     form(3);
     cut_off_first(1);

@@ -100,14 +100,14 @@ void advise_on_unreachable(ConvergenceReport& r, const MembershipState& state) {
     const VoterCounts voters = count_voters(state, r.unreachable);
     const std::string caution =
         "down a member only if its process is known to be off, or two clusters can result";
-    if (2 * voters.reachable <= voters.all) {
+    if (voters.all != 0 && 2 * voters.reachable <= voters.all) {
         r.leader_waits_for.push_back("no majority: this side has " + std::to_string(voters.reachable) +
                                      " of " + numbered(voters.all, "voting member") +
                                      ", and the others may still run; " + caution);
         return;
     }
     // A small side of a large cluster monitors only some of the members that it has lost.
-    if (2 * voters.confirming <= voters.all)
+    if (voters.all != 0 && 2 * voters.confirming <= voters.all)
         r.leader_waits_for.push_back("most voting members have yet to confirm this view; until then, " +
                                      caution);
     for (const UnreachableReport& u : r.unreachable)

@@ -31,8 +31,10 @@ void RecentDownings::on_published(const MembershipState& before, const effect::P
 
     for (const ClusterEvent& event : published.events) {
         const auto* const removed = std::get_if<MemberRemoved>(&event);
-        if (std::holds_alternative<MemberDowned>(event) || (removed && implies_downing(*removed, before)))
-            add(member_of(event)->unique_address(), now);
+        const bool is_downed =
+            std::holds_alternative<MemberDowned>(event) || (removed && implies_downing(*removed, before));
+        // Clients come and go, and would push the hosts of entities out of the list.
+        if (is_downed && member_of(event)->is_voting()) add(member_of(event)->unique_address(), now);
         if (!std::holds_alternative<MemberUp>(event)) continue;
 
         const UniqueAddress& node = member_of(event)->unique_address();
