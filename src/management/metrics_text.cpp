@@ -115,7 +115,8 @@ private:
 bool is_rare_counter(std::string_view name) {
     return name == "transport.addresses.evicted" || name == "transport.tls.graces_cut_short" ||
            name == "cluster.split.backoffs_evicted" || name == "cluster.shortage.notices.ignored" ||
-           name == "cluster.eager.skipped";
+           name == "cluster.eager.skipped" || name == "transport.messages.dropped.misaddressed" ||
+           name == "transport.messages.dropped.no_daemon";
 }
 
 void add_registry(Page& page, const Metrics& metrics) {
