@@ -9,7 +9,7 @@ namespace {
 bool is_safe(const Outcome& outcome) { return outcome.has_recovered() && outcome.had_single_owners(); }
 bool revives_nobody(const Outcome& outcome) { return is_safe(outcome) && !outcome.had_revival; }
 bool keeps_one_side(const Outcome& outcome) { return outcome.has_recovered() && !outcome.had_no_member; }
-bool heals_a_revival(const Outcome& outcome) { return outcome.had_revival && keeps_one_side(outcome); }
+bool heals_a_split(const Outcome& outcome) { return outcome.had_two_sides && keeps_one_side(outcome); }
 
 bool has_logged(const Outcome& outcome, std::string_view text) {
     return outcome.log.find(text) != std::string::npos;
@@ -66,10 +66,9 @@ TEST(ShortHistories, ACrashedMemberIsRemovedEarlyAlthoughItsReplacementCameFirst
 }
 
 TEST(ShortHistories, OneOfTwoSidesRemainsWhenTheyMeet) {
-    EXPECT_TRUE(holds(heals_a_revival,
-                      "MEMBERS=1-3 LEASE=0 0:leave:1:3 1.5:reject:3:18 18:leave:2:2 19:reject:1:10"));
     EXPECT_TRUE(
-        holds(heals_a_revival, "MEMBERS=1-3 LEASE=0 0:cut:3:10 1:start:0 5:leave:1,2:5.5 10:cut:0:15"));
+        holds(heals_a_split, "MEMBERS=1-3 LEASE=0 0:leave:1:3 1.5:reject:3:18 18:leave:2:2 19:reject:1:10"));
+    EXPECT_TRUE(holds(heals_a_split, "MEMBERS=1-3 LEASE=0 0:cut:3:10 1:start:0 5:leave:1,2:5.5 10:cut:0:15"));
 }
 
 TEST(ShortHistories, TwoSidesOnlyRaiseTheAlarmIfYieldingIsOff) {

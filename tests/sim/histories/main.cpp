@@ -79,7 +79,7 @@ Arguments parse_arguments(const std::vector<std::string>& words) {
 bool passes(const History& history, const Outcome& outcome) {
     std::size_t events = 0;
     for (const Event& event : history.events) events += event.machines.size();
-    return outcome.has_recovered() && outcome.had_single_owners() && (events > 3 || !outcome.had_revival);
+    return outcome.has_recovered() && outcome.had_single_owners() && (events > 3 || !outcome.had_two_sides);
 }
 
 struct Finding {
@@ -94,6 +94,7 @@ constexpr std::array findings{
     Finding{"second-owner", [](const Outcome& outcome) { return outcome.second_owner_for > Millis{}; }},
     Finding{"stale-owner", [](const Outcome& outcome) { return outcome.had_stale_owner; }},
     Finding{"revived", [](const Outcome& outcome) { return outcome.had_revival; }},
+    Finding{"two-sides", [](const Outcome& outcome) { return outcome.had_two_sides; }},
     Finding{"no-member", [](const Outcome& outcome) { return outcome.had_no_member; }},
 };
 

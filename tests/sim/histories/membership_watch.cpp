@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "membership_watch.hpp"
 
+#include <algorithm>
 #include <muster/cluster/state/membership.hpp>
 
 namespace muster::histories {
@@ -19,6 +20,16 @@ bool has_disjoint_pair(const std::vector<DaemonSnapshot>& views) {
     return false;
 }
 
+/// Whether some Up node runs of which this leader has never heard.
+bool leads_beside_another_side(sim::World& world, const DaemonSnapshot& view) {
+    const Gossip& gossip = view.state->latest();
+    return view.state->leader() == view.self() &&
+           std::ranges::any_of(world.running(), [&](std::size_t machine) {
+               const DaemonSnapshot other = world[machine].snapshot();
+               return is_up(other) && !gossip.has_member(other.self()) && !gossip.is_tombstoned(other.self());
+           });
+}
+
 } // namespace
 
 SubscriptionHandle MembershipWatch::follow(sim::World::Node& node) {
@@ -34,6 +45,7 @@ void MembershipWatch::on_event(const sim::World::Node& observer, const ClusterEv
         removed_at_.try_emplace(removed->member.unique_address(), world_.now());
 
     const auto* up = std::get_if<MemberUp>(&event);
+    if (up && leads_beside_another_side(world_, observer.snapshot())) outcome_.had_two_sides = true;
     const auto removal = removed_at_.find(*observer.identity);
     if (up && removal != removed_at_.end() && started_at_[up->member.unique_address()] > removal->second) {
         outcome_.had_revival = true;

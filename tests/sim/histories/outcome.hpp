@@ -12,6 +12,7 @@ struct Outcome {
     Millis second_owner_for{};    ///< some shard ran on two nodes at once
     bool had_stale_owner = false; ///< a shard ran with its old token after a later begin elsewhere
     bool had_revival = false;     ///< a removed node saw a node become Up that started after the removal
+    bool had_two_sides = false;   ///< a side gained a member beside an Up node that it had never known
     bool had_no_member = false;   ///< at some moment no node was Up or Leaving
     bool has_lost_write = false;  ///< an entity lacked a change that had been acknowledged
 
