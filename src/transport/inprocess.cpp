@@ -199,7 +199,7 @@ void InProcessClusterTransport::quarantine(const UniqueAddress& node, bool harml
 }
 
 PeerTraffic InProcessClusterTransport::traffic(const Address& peer) {
-    return {.waiting_bytes = peer == self().address() ? node_->backlog_bytes() : 0};
+    return ClusterTransport::traffic(peer);
 }
 
 void InProcessClusterTransport::renew_incarnation(Uid uid) { node_->renew_incarnation(uid); }

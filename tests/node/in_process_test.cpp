@@ -194,6 +194,20 @@ TEST_F(InProcessNodes, ABacklogOfTellsCausesNoAlarmAndPrecedesTheSendersLeave) {
     EXPECT_EQ(nodes[1].snapshot().up_members().size(), 2U);
 }
 
+TEST_F(InProcessNodes, APostedTaskStaysBehindABacklogOfTells) {
+    const auto work = [&](const Delivery&) {
+        handled.push_back(0);
+        runtimes[1]->spend(10ms);
+    };
+    const Registration busy = nodes[1].receive("/user/busy", work).value();
+    for (int i = 0; i < 500; ++i) nodes[0].tell(actor("/user/busy"), text("work"));
+    std::size_t handled_before = 0;
+    runtimes[1]->post([&] { handled_before = handled.size(); });
+    network.run_for(30s);
+    EXPECT_EQ(handled_before, 500U);
+    EXPECT_EQ(nodes[0].snapshot().up_members().size(), 3U);
+}
+
 TEST_F(InProcessNodes, OnOneLoopAnAwaitedTellCompletesAfterItsDelivery) {
     const auto work = [&](const Delivery&) {
         handled.push_back(0);

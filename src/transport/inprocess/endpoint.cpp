@@ -42,7 +42,7 @@ const char* metric_of_outcome(TellResult outcome) noexcept {
 } // namespace
 
 InProcessEndpoint::InProcessEndpoint(net::Runtime& runtime, UniqueAddress self)
-    : runtime_(&runtime), self_(std::move(self)), backlog_(runtime) {}
+    : heartbeats_(HeartbeatBypass::of(runtime)), runtime_(&runtime), self_(std::move(self)) {}
 
 // --- for its own transport
 
@@ -64,7 +64,6 @@ void InProcessEndpoint::shutdown(UniqueFunction<void()> done) {
     is_closing_ = true;
     settle(lines_.withdraw(nullptr), lock);
     post([self = shared_from_this(), done = std::move(done)]() mutable {
-        self->backlog_.finish();
         self->handler_ = nullptr;
         self->sink_.reset();
         done();
@@ -125,15 +124,12 @@ std::optional<Instant> InProcessEndpoint::now() const {
 // --- what arrives
 
 template <class Deliver>
-UniqueFunction<void()> InProcessEndpoint::in_turn(const char* dropped, Deliver deliver, std::size_t bytes) {
-    auto unless_ended = [this, dropped, deliver = std::move(deliver)] {
-        if (handler_ != nullptr)
+UniqueFunction<void()> InProcessEndpoint::in_turn(const char* dropped, Deliver deliver) {
+    return [self = shared_from_this(), dropped, deliver = std::move(deliver)] {
+        if (self->handler_ != nullptr)
             deliver();
         else if (dropped != nullptr)
-            count(dropped);
-    };
-    return [self = shared_from_this(), delivery = std::move(unless_ended), bytes]() mutable {
-        self->backlog_.run(self, std::move(delivery), bytes);
+            self->count(dropped);
     };
 }
 
@@ -159,12 +155,11 @@ bool InProcessEndpoint::accept_message(const UniqueAddress& from, std::optional<
         if (has_quarantined(from)) return count("transport.messages.dropped.quarantined");
         handler_->on_message(from, message, runtime_->monotonic_now());
     };
-    if (!overtakes_tells(message)) return lock_and_enqueue(in_turn(dropped, std::move(deliver)));
-    return lock_and_enqueue([self = shared_from_this(), deliver = std::move(deliver)] {
-        if (self->handler_ == nullptr) return self->count(dropped);
-        self->backlog_.note_heartbeat();
-        deliver();
-    });
+    UniqueFunction<void()> task = in_turn(dropped, std::move(deliver));
+    const std::scoped_lock lock{mutex_};
+    if (runtime_ == nullptr || !has_started_ || !overtakes_tells(message)) return enqueue(task);
+    heartbeats_->post(std::move(task));
+    return true;
 }
 
 void InProcessEndpoint::accept_refusal(const Address& by) {
@@ -187,31 +182,25 @@ muster::detail::AskTime InProcessEndpoint::to_local(const muster::detail::AskTim
     return {*here + (time.deadline - *there), time.timeout};
 }
 
-/// On a shared loop, the completion stays behind a deferred delivery. A sender that awaits each tell then
-/// cannot outrun the handler.
-InProcessEndpoint::Done InProcessEndpoint::completion_for(InProcessEndpoint& from, Done done) {
-    if (backlog_.shares_loop_with(from.backlog_))
-        done = [self = shared_from_this(), inner = std::move(done)](TellResult told) mutable {
-            self->backlog_.run(self, [call = std::move(inner), told]() mutable { call(told); });
-        };
-    return [sender = from.shared_from_this(), call = std::move(done)](TellResult told) mutable {
-        sender->finish_tell(told, std::move(call));
-    };
-}
-
 TellResult InProcessEndpoint::accept_tell(InProcessEndpoint& from, const Tell& tell, Done done) {
     const bool is_awaited = static_cast<bool>(done);
     // `kept` gets memory of its own when the closure is moved.
     auto deliver = [this, kept = KeptTell{tell}, sender = from.address(), time = to_local(tell.time, from),
                     is_awaited] {
-        if (is_awaited) return deliver_awaited(kept.view(), sender, time);
-        deliver_tell(kept.view(), sender, time);
+        heartbeats_->run_waiting();
+        if (is_awaited)
+            deliver_awaited(kept.view(), sender, time);
+        else
+            deliver_tell(kept.view(), sender, time);
+        heartbeats_->end_long_iteration();
     };
     const std::size_t bytes = wire::tell_frame_bytes(tell);
-    OverrunLines::Entry entry{&from, bytes,
-                              in_turn("transport.tells.dropped.shutdown", std::move(deliver), bytes), Done{}};
+    OverrunLines::Entry entry{&from, bytes, in_turn("transport.tells.dropped.shutdown", std::move(deliver)),
+                              Done{}};
     if (is_awaited) {
-        entry.done = completion_for(from, std::move(done));
+        entry.done = [sender = from.shared_from_this(), call = std::move(done)](TellResult told) mutable {
+            sender->finish_tell(told, std::move(call));
+        };
         update_lines();
     }
 

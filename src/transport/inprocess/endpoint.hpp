@@ -5,7 +5,7 @@
 /// A sender calls the receiver's endpoint on its own thread, and the endpoint posts the delivery to the
 /// receiver's Runtime. Routes and posted deliveries hold an endpoint, so an endpoint outlives its transport.
 /// No thread holds the locks of two endpoints, and no code of the application runs under a lock.
-#include "delivery_backlog.hpp"
+#include "heartbeat_bypass.hpp"
 #include "overrun_lines.hpp"
 #include "transport/link/quarantine_list.hpp"
 #include <memory>
@@ -37,7 +37,6 @@ public:
     void quarantine(const UniqueAddress& other, bool harmless);
 
     UniqueAddress address() const;
-    std::size_t backlog_bytes() const noexcept { return backlog_.deferred_bytes(); }
     bool has_quarantined(const UniqueAddress& other);
     void count(const char* metric);
     /// Counts a tell of this node, and passes its outcome to `done`, if that is set, on this node's thread.
@@ -58,7 +57,7 @@ public:
 private:
     /// A task that calls `deliver` in its turn. If the node has ended by then, it counts `dropped` instead.
     template <class Deliver>
-    UniqueFunction<void()> in_turn(const char* dropped, Deliver deliver, std::size_t bytes = 0);
+    UniqueFunction<void()> in_turn(const char* dropped, Deliver deliver);
     /// Under the lock. Posts `task` once the node has started. False after detach().
     bool enqueue(UniqueFunction<void()>& task);
     bool lock_and_enqueue(UniqueFunction<void()> task);
@@ -66,7 +65,6 @@ private:
     muster::detail::AskTime to_local(const muster::detail::AskTime& time,
                                      const InProcessEndpoint& from) const;
 
-    Done completion_for(InProcessEndpoint& from, Done done);
     void deliver_tell(const Tell& tell, const UniqueAddress& from, muster::detail::AskTime time);
     void deliver_awaited(const Tell& tell, const UniqueAddress& from, muster::detail::AskTime time);
 
@@ -74,6 +72,7 @@ private:
     void update_lines();
     void poll_lines(const std::shared_ptr<InProcessEndpoint>& sender);
 
+    const std::shared_ptr<HeartbeatBypass> heartbeats_;
     mutable std::mutex mutex_;
     net::Runtime* runtime_; ///< null after detach()
     UniqueAddress self_;
@@ -87,7 +86,6 @@ private:
     // This node's thread.
     TransportHandler* handler_ = nullptr;
     std::shared_ptr<RemoteMessageSink> sink_;
-    DeliveryBacklog backlog_;
 };
 
 } // namespace muster::transport
