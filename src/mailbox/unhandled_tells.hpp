@@ -6,6 +6,7 @@
 /// one Origin, and lowers it once the last of them is handled or dropped. A letter that moves to another
 /// Block or mailbox counts there first, so the count is never 0 in between.
 #include "letters.hpp"
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -32,6 +33,13 @@ public:
         const std::scoped_lock lock{mutex_};
         const auto known = counts_.find(sender);
         return known != counts_.end() && !is_zero(*known->second);
+    }
+    /// The same for all senders at other addresses than `self`.
+    bool has_any_from_peers_of(const Address& self) const {
+        const std::scoped_lock lock{mutex_};
+        return std::ranges::any_of(counts_, [&self](const auto& one) {
+            return one.first.address() != self && !is_zero(*one.second);
+        });
     }
 
 private:

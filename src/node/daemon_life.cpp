@@ -190,8 +190,11 @@ void Daemon::flush_as_member(UniqueFunction<void()> done) {
 void Daemon::finish_leave_flush() {
     if (!leave_flush_) return;
     std::optional<Error> error = leave_flush_->finish();
-    const std::size_t tells =
-        MailboxFlush{messaging_.port()->handlers}.unhandled_tells(core_.self().address());
+    // A mailbox cannot see the senders of the tells that its busy worker has yet to sort.
+    const Address self = core_.self().address();
+    const std::size_t tells = messaging_.port()->has_unhandled_tells_of_peers(self)
+                                  ? MailboxFlush{messaging_.port()->handlers}.unhandled_tells(self)
+                                  : 0;
     std::optional<Error> unhandled = leave_flush_->report_unhandled(tells);
     const std::scoped_lock lock{services_.mutex};
     services_.flush_error = std::move(error);

@@ -283,6 +283,17 @@ TEST_F(OverloadedMailbox, FailsALeaveWithTheNumberOfTellsThatItHadNoTimeFor) {
     EXPECT_THAT(log_of(0), testing::HasSubstr("node.leave.unhandled"));
 }
 
+TEST_F(OverloadedMailbox, FailsNoLeaveByTheNodesOwnTellsToABusyWorker) {
+    start();
+    ASSERT_EQ(tell(1, store), 1);
+    world->run_for(100ms);
+    worker(0).spend(60s);
+    ASSERT_EQ(tell(0, store, 2), 2);
+    begin_leave();
+    EXPECT_EQ(end_of_leave(), "");
+    EXPECT_EQ(handled_at_leave, 1);
+}
+
 TEST_F(OverloadedMailbox, DelaysALeaveByThreeSecondsIfItsExecutorHangsAndKeepsItsTells) {
     start();
     store = add_hung_mailbox();

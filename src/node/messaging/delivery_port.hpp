@@ -138,6 +138,9 @@ public:
     static std::shared_ptr<const mail::Origin> make_origin(const ReceivedTell& tell, Port* port);
     /// Whether a tell of `peer` waits in a mailbox, or its call is running. Any thread.
     bool has_unhandled_tells(const UniqueAddress& peer) const { return unhandled_tells_.has_any_from(peer); }
+    bool has_unhandled_tells_of_peers(const Address& own) const {
+        return unhandled_tells_.has_any_from_peers_of(own);
+    }
     /// The origins refer to this object.
     void forget_origins() noexcept;
 
