@@ -88,6 +88,11 @@ bool too_large(const Tell& tell) {
 
 } // namespace
 
+struct InProcessClusterTransport::Inbox {
+    std::mutex start_mutex;
+    std::unique_ptr<TransportHandler> handler; ///< null without start_with_inbox()
+};
+
 class InProcessClusterTransport::Route final : public TellRoute::Target {
 public:
     Route(std::shared_ptr<InProcessRegistry> registry, std::weak_ptr<InProcessRegistry::Node> from,
@@ -124,7 +129,8 @@ private:
 InProcessClusterTransport::InProcessClusterTransport(std::shared_ptr<InProcessRegistry> registry,
                                                      net::Runtime& runtime,
                                                      std::shared_ptr<InProcessRegistry::Node> node)
-    : registry_(std::move(registry)), runtime_(runtime), node_(std::move(node)) {}
+    : registry_(std::move(registry)), runtime_(runtime), node_(std::move(node)),
+      inbox_(std::make_shared<Inbox>()) {}
 
 result<std::unique_ptr<InProcessClusterTransport>>
 InProcessClusterTransport::create(std::shared_ptr<InProcessRegistry> registry, net::Runtime& runtime,
@@ -151,8 +157,8 @@ InProcessClusterTransport::~InProcessClusterTransport() {
 UniqueAddress InProcessClusterTransport::self() const { return node_->address(); }
 
 void InProcessClusterTransport::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) {
-    const std::scoped_lock lock{start_mutex_};
-    if (inbox_handler_)
+    const std::scoped_lock lock{inbox_->start_mutex};
+    if (inbox_->handler)
         runtime_.log().error("transport.inbox.replaced", {}, {{"advice", daemon_starts_transport}});
     node_->start(handler, std::move(sink));
 }
@@ -160,11 +166,11 @@ void InProcessClusterTransport::start(TransportHandler& handler, std::shared_ptr
 result<void> InProcessClusterTransport::start_with_inbox(UniqueFunction<void(GossipPdu)> gossip_inbox,
                                                          std::shared_ptr<RemoteMessageSink> sink) {
     if (!gossip_inbox) return Error{Errc::invalid_argument, "gossip inbox", "pass a non-empty function"};
-    const std::scoped_lock lock{start_mutex_};
+    const std::scoped_lock lock{inbox_->start_mutex};
     if (node_->has_started())
         return Error{Errc::invalid_argument, "a transport that has started", daemon_starts_transport};
-    inbox_handler_ = std::make_unique<GossipInboxHandler>(runtime_, std::move(gossip_inbox));
-    node_->start(*inbox_handler_, std::move(sink));
+    inbox_->handler = std::make_unique<GossipInboxHandler>(runtime_, std::move(gossip_inbox));
+    node_->start(*inbox_->handler, std::move(sink));
     return {};
 }
 
@@ -196,10 +202,6 @@ void InProcessClusterTransport::quarantine(const UniqueAddress& node, bool harml
     node_->quarantine(node, harmless);
     const auto target = registry_->find(node.address());
     if (!harmless && target) target->accept_quarantine(self(), node);
-}
-
-PeerTraffic InProcessClusterTransport::traffic(const Address& peer) {
-    return ClusterTransport::traffic(peer);
 }
 
 void InProcessClusterTransport::renew_incarnation(Uid uid) { node_->renew_incarnation(uid); }

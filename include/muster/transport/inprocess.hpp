@@ -57,8 +57,6 @@ public:
     TellRoute route(const Address& to) override;
     void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override;
     void quarantine(const UniqueAddress& node, bool harmless) override;
-    /// Reports only the backlog of this node's own address, for which a node waits before it stops.
-    PeerTraffic traffic(const Address& peer) override;
     void renew_incarnation(Uid uid) override;
     void shutdown(Instant deadline, UniqueFunction<void()> done) override;
 
@@ -74,14 +72,14 @@ public:
 
 private:
     class Route;
+    struct Inbox;
     InProcessClusterTransport(std::shared_ptr<InProcessRegistry> registry, net::Runtime& runtime,
                               std::shared_ptr<InProcessRegistry::Node> node);
 
     const std::shared_ptr<InProcessRegistry> registry_;
     net::Runtime& runtime_;
     const std::shared_ptr<InProcessRegistry::Node> node_;
-    std::mutex start_mutex_;
-    std::unique_ptr<TransportHandler> inbox_handler_; ///< null without start_with_inbox()
+    const std::shared_ptr<Inbox> inbox_; ///< shared, because the transport can be copied
 };
 
 } // namespace muster
