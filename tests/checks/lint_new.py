@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lints the named files, or all files added after the baseline commit. A file that only moved is not new.
 
-clang-tidy is slow, so it skips C++ files that are unchanged since LAST_LINTED, a commit that has passed CI.
-It reads them again if a .clang-tidy has changed, and with --all.
+clang-tidy is slow, so it skips C++ files that are unchanged since LAST_LINTED, on which CI has passed
+the stages lint and includes. It reads them again if a .clang-tidy has changed, and with --all.
 
 C++ gets clang-tidy, shell gets shellcheck, and Python gets flake8 and, outside tests/, mypy --strict.
 The JavaScript files of a folder are one program, which tsc checks against its JSDoc types.
@@ -24,7 +24,7 @@ import lint
 import not_run
 
 BASELINE = '5f064bc'
-LAST_LINTED = '940cd9fc'
+LAST_LINTED = '197fc79d'
 # Most of clang-tidy's time goes into system headers, so this many files share one translation unit.
 UNIT_FILES_MAX = 100
 TSC = ('tsc --allowJs --checkJs --noEmit --strict --noUnusedLocals --noUnusedParameters --noImplicitReturns '
