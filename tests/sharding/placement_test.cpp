@@ -50,7 +50,7 @@ public:
                 under_way.push_back(move);
             }
             most_at_once = std::max(most_at_once, under_way.size());
-            if (under_way.empty() && advice.homes.empty()) return done;
+            if (under_way.empty() && advice.homes.empty() && !advice.stopped_at) return done;
             if (under_way.empty()) continue;
             std::swap(under_way[random_.below(under_way.size())], under_way.back());
             Placement::Position& position = shards[done.emplace_back(under_way.back()).shard];
@@ -214,6 +214,38 @@ TEST(SpreadPlacement, ShardsEndWhereOwnerOfSays) {
     for (std::size_t shard = 0; shard < 100; ++shard)
         EXPECT_EQ(fleet.shards[shard].owner,
                   id_of(owner_of("/shards/g/" + std::to_string(shard), members)->unique_address()));
+}
+
+TEST(SpreadPlacement, ALargeGroupIsPlacedInBatchesThatEndWhereOwnerOfSays) {
+    constexpr std::size_t hosts = 100;
+    constexpr std::size_t shards_per_batch = Placement::hashes_per_batch / hosts;
+    Fleet fleet{ShardPlacement::Spread, 3 * shards_per_batch};
+    for (std::size_t host = 0; host < hosts; ++host) fleet.add();
+    const Placement::Advice first = fleet.advise();
+    EXPECT_EQ(first.stopped_at, shards_per_batch);
+    EXPECT_EQ(first.homes.size(), shards_per_batch);
+    EXPECT_EQ(fleet.advise().stopped_at, 2 * shards_per_batch)
+        << "although the first advice was not followed";
+
+    fleet.settle();
+    std::vector<Member> members;
+    for (const auto& host : fleet.hosts) members.push_back(host.member);
+    for (std::size_t shard = 0; shard < fleet.shards.size(); ++shard)
+        ASSERT_EQ(fleet.shards[shard].owner,
+                  id_of(owner_of("/shards/g/" + std::to_string(shard), members)->unique_address()));
+    fleet.add();
+    EXPECT_EQ(fleet.advise().stopped_at, std::nullopt) << "only the newcomer is hashed";
+}
+
+TEST(SpreadPlacement, HashesNoShardThatNeedsNoAdvice) {
+    Fleet fleet{ShardPlacement::Spread, 1'000};
+    for (std::size_t host = 0; host < 100; ++host) fleet.add();
+    for (Placement::Position& position : fleet.shards) position.needs_advice = false;
+    fleet.shards.back().needs_advice = true;
+    const Placement::Advice advice = fleet.advise();
+    EXPECT_EQ(advice.stopped_at, std::nullopt);
+    ASSERT_EQ(advice.homes.size(), 1U);
+    EXPECT_EQ(advice.homes.front().shard, 999U);
 }
 
 TEST(StickyPlacement, ShardsStayUntilTheirHostLeavesAndThenGoToTheOldest) {

@@ -359,31 +359,38 @@ TEST(ShardRosterRules, TakesNoReplyAsTheWordOfAMemberWhoseAddressHasASuccessor) 
 
 TEST(ShardPlacementRules, EqualsOwnerOfAfterAnySequenceOfChanges) {
     std::mt19937_64 random{1};
-    Placement placement{"t", 50};
-    for (int change = 0; change < 30; ++change) {
+    RendezvousCache owners{"/shards/t/", 50};
+    for (int change = 0; change < 90; ++change) {
         std::vector<Member> hosts;
         for (std::uint16_t port = 1; port <= 6; ++port)
             if (port == 1 || random() % 3 != 0)
                 hosts.emplace_back(
                     UniqueAddress{Address::remote("akka.tcp", "t", "h", port), Uid{change / 9}},
                     MemberStatus::Up);
-        placement.update(hosts);
-        for (Shard shard = 0; shard < 50; ++shard)
-            EXPECT_EQ(placement.owner(shard),
+        owners.update(hosts);
+        for (Shard shard = 0; shard < 50; ++shard) {
+            if (random() % 2 == 0) continue; // so that a cached owner misses several changes
+            EXPECT_EQ(owners.owner(shard),
                       id_of(owner_of("/shards/t/" + std::to_string(shard), hosts)->unique_address()));
+            EXPECT_EQ(owners.cost(shard), 0U);
+        }
     }
 }
 
 TEST(ShardMessageCodec, KeepsItsBytes) {
     using namespace std::string_literals;
     EXPECT_EQ(encode(Profile{1, 300, ShardPlacement::Sticky, true, 5}),
-              "\x01\xac\x02\x01\x01\x05\x00\x00\x00\x00\x00\x00\x00\x00\x00"s);
+              "\x01\xac\x02\x01\x01\x05\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"s);
     EXPECT_EQ(encode(Profile{1, 2, ShardPlacement::Balanced, true, 5, false, true}),
-              "\x01\x02\x02\x01\x05\x00\x01\x00\x00\x00\x00\x00\x00\x00"s);
+              "\x01\x02\x02\x01\x05\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00"s);
     const std::string of_0_5_0 = "\x01\x02\x02\x01\x05\x00\x01\x00\x03\x00\x00"s;
     EXPECT_FALSE(decode_profile(of_0_5_0).value().takes_hints);
     EXPECT_EQ(decode_profile(of_0_5_0 + "\x01\x09").value().awaited, NodeId{9});
     EXPECT_TRUE(decode_profile(of_0_5_0 + "\x01\x09\x01").value().sees_crash_loop);
+    EXPECT_FALSE(decode_profile(of_0_5_0 + "\x01\x09\x01").value().forwards_hints) << "of 0.11.0";
+    EXPECT_TRUE(decode_profile(of_0_5_0 + "\x01\x09\x01\x01").value().forwards_hints);
+    EXPECT_EQ(encode(Message{ForwardHints{{{{1, {2, 3}, {2, 0}, NodeId{9}}}, true}, {NodeId{7}}}}),
+              "\x20\x01\x01\x02\x03\x02\x00\x09\x01\x01\x07"s);
     EXPECT_EQ(encode(Message{Hints{{{1, {2, 3}, {2, 0}, NodeId{9}}}, true}}),
               "\x1c\x01\x01\x02\x03\x02\x00\x09\x01"s);
     EXPECT_EQ(encode(Message{MarkRequest{{4}}}), "\x1d\x01\x04"s);
@@ -406,8 +413,8 @@ TEST(ShardMessageCodec, RefusesTruncatedMessagesAndValuesOutOfRange) {
         EXPECT_FALSE(decode_message(bytes.substr(0, size), 2));
     EXPECT_FALSE(decode_message(bytes, 1));
     EXPECT_FALSE(decode_message("\x05\x07", 2)) << "a number of earlier releases";
-    for (const Message& message :
-         std::vector<Message>{Commit{2}, Hints{{{2}}}, MarkRequest{{2}}, Locate{{{2}}}})
+    for (const Message& message : std::vector<Message>{Commit{2}, Hints{{{2}}}, MarkRequest{{2}},
+                                                       Locate{{{2}}}, ForwardHints{{{{2}}}}})
         EXPECT_FALSE(decode_message(encode(message), 2)) << message.index();
     EXPECT_FALSE(decode_message(encode(Message{Offer{.origin = static_cast<StateOrigin>(9)}}), 2));
     EXPECT_FALSE(decode_message("\x7f", 2));

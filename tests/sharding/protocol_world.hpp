@@ -77,6 +77,7 @@ public:
         unsigned patience() override { return lateness; }
         bool send(const UniqueAddress& to, const std::string& segment) override {
             ++world_.segments;
+            sent_bytes += segment.size();
             const Segment read = decode_segment(segment).value();
             stream_ends[id_of(to)] = std::max(stream_ends[id_of(to)], read.offset + read.bytes.size());
             Node& other = world_.node(id_of(to));
@@ -91,10 +92,13 @@ public:
         void greet(const UniqueAddress& to, const Profile& own, const SentGreeting& greeting) override {
             if (is_displaced) return;
             ++world_.greetings;
-            later([this, &other = world_.node(id_of(to)), own, greeting] {
+            Profile sent = own;
+            sent.forwards_hints = own.forwards_hints && !lacks_forwarding;
+            later([this, &other = world_.node(id_of(to)), sent, greeting] {
                 Greeted outcome{.has_replied = other.core.has_ended() || other.is_displaced};
                 if (!other.is_stopped && !other.is_displaced && world_.now >= other.frozen_until)
-                    outcome = other.core.on_greeting(address, own);
+                    outcome = other.core.on_greeting(address, sent);
+                if (outcome.profile && other.lacks_forwarding) outcome.profile->forwards_hints = false;
                 if (world_.chance(world_.loss_percent)) outcome = {}; // the reply is lost
                 other.later([] {});
                 if (world_.loss_percent != 0 && world_.chance(world_.loss_percent))
@@ -233,7 +237,9 @@ public:
         std::map<NodeId, std::uint64_t> stream_ends; ///< of its channels
         Instant frozen_until{};
         std::map<Incident, std::size_t> incidents;
+        std::size_t sent_bytes = 0;
         unsigned lateness = 1;
+        bool lacks_forwarding = false; ///< it greets as a node of 0.11.0 does
         bool misses_gossip = false;
         std::set<UniqueAddress> unknown; ///< members that its gossip lacks
         bool is_leaving = false;

@@ -54,8 +54,12 @@ void Advisor::tend(Instant now) {
     not_before_ = now + pause();
     forget_finished(now);
     if (standings_.is_complete()) {
-        advise(now);
-        if (suggested_.empty()) joins_.on_balanced();
+        if (!advise(now)) {
+            advised_version_ = 0;
+            due_ = not_before_ = now + Placement::batch_pause;
+        } else if (suggested_.empty()) {
+            joins_.on_balanced();
+        }
     }
     expires_at_ = Instant::max();
     for (const auto& [shard, move] : suggested_) expires_at_ = std::min(expires_at_, move.expires_at);
@@ -70,7 +74,7 @@ void Advisor::forget_finished(Instant now) {
     });
 }
 
-void Advisor::advise(Instant now) {
+bool Advisor::advise(Instant now) {
     const std::vector<Placement::Host> hosts = standings_.hosts();
     std::vector<Placement::Position> positions(settings_.count);
     for (Shard shard = 0; shard < settings_.count; ++shard) positions[shard].owner = directory_.host(shard);
@@ -81,7 +85,8 @@ void Advisor::advise(Instant now) {
             if (positions[shard].owner == id) positions[shard].is_pinned = true;
     }
     std::map<NodeId, Suggest> messages;
-    for (const ShardAt& move : placement_.advise(settings_.placement, hosts, positions).moves) {
+    const Placement::Advice advice = placement_.advise(settings_.placement, hosts, positions);
+    for (const ShardAt& move : advice.moves) {
         const NodeId owner = positions[move.shard].owner;
         const Standing& standing = *standings_.of(owner);
         // The owner chooses these targets itself.
@@ -91,6 +96,7 @@ void Advisor::advise(Instant now) {
         messages[owner].moves.push_back(move);
     }
     for (auto& [owner, message] : messages) roster_.send(owner, std::move(message));
+    return !advice.stopped_at;
 }
 
 } // namespace muster::sharding

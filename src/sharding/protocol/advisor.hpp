@@ -35,7 +35,8 @@ private:
     void resign() noexcept;
     Duration pause() const;
     void forget_finished(Instant now);
-    void advise(Instant now);
+    /// False if the placement has covered only some of the shards.
+    bool advise(Instant now);
 
     const GroupSettings& settings_;
     Roster& roster_;

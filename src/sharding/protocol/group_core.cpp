@@ -43,6 +43,11 @@ void GroupCore::on_members(std::span<const Member> members, Instant now) {
     for (const Roster::Entry* const entry : changes.added) joins_.on_member_added(*entry, now);
 }
 
+void GroupCore::on_segment(const UniqueAddress& from, std::string_view bytes, Instant now) {
+    roster_.on_segment(from, bytes, now);
+    if (settings_.is_host && roster_.participant(id_of(from))) host_.on_heard(id_of(from), now);
+}
+
 void GroupCore::on_host_gone() {
     takeover_.on_host_gone();
     recovery_.restart();
@@ -166,6 +171,8 @@ void GroupCore::dispatch(NodeId from, Message& message, Instant now) {
             on_whereabouts(from, m, now);
         else if constexpr (std::is_same_v<T, Hints>)
             on_hints(m, now);
+        else if constexpr (std::is_same_v<T, ForwardHints>)
+            on_forward_hints(m, now);
         else if constexpr (std::is_same_v<T, Locate>)
             broadcast_.on(from, m);
         else if constexpr (std::is_same_v<T, Demand>)
@@ -192,6 +199,11 @@ void GroupCore::on_whereabouts(NodeId from, const Whereabouts& whereabouts, Inst
 void GroupCore::on_hints(const Hints& hints, Instant now) {
     directory_.on(hints, outages_, now);
     broadcast_.on(hints);
+}
+
+void GroupCore::on_forward_hints(const ForwardHints& request, Instant now) {
+    roster_.send_to_each(request.recipients, request.hints);
+    on_hints(request.hints, now);
 }
 
 void GroupCore::on_survey(NodeId from, Survey survey) {

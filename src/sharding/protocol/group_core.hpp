@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// GroupCore: one node's part in the protocol of a shard group (internals/sharding.md). It has no clock,
-/// socket or thread. Call tend() after any number of inputs, and again at the time that it returns.
+/// GroupCore: one node's part in the protocol of a shard group (internals/sharding.md). It owns the
+/// components of that protocol, and passes each input to them. It has no clock, socket or thread, so that
+/// tests can run it in virtual time. Call tend() after any number of inputs, and again at the time that
+/// tend() returns.
 #include "advisor.hpp"
 #include "host.hpp"
 #include "recovery.hpp"
@@ -33,9 +35,7 @@ public:
                        Instant now) {
         roster_.on_late_reply(by, greeting, outcome, now);
     }
-    void on_segment(const UniqueAddress& from, std::string_view bytes, Instant now) {
-        roster_.on_segment(from, bytes, now);
-    }
+    void on_segment(const UniqueAddress& from, std::string_view bytes, Instant now);
     /// See GroupSettings::traits.
     void on_prepared(const HostTraits& traits, Instant now) { roster_.on_prepared(traits, now); }
     /// The members must be up to date.
@@ -122,6 +122,7 @@ private:
     void on_host_gone();
     void on_whereabouts(NodeId from, const Whereabouts& whereabouts, Instant now);
     void on_hints(const Hints& hints, Instant now);
+    void on_forward_hints(const ForwardHints& request, Instant now);
     void on_survey(NodeId from, Survey survey);
     void drop_survey();
     void answer_survey();

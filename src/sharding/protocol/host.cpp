@@ -26,7 +26,7 @@ void Host::on(NodeId from, const Suggest& suggest) {
     for (const auto& [shard, target] : suggest.moves) {
         if (departures_.target(shard) == target) continue;
         const bool is_free = holdings_.find(shard) != nullptr && departures_.target(shard) == NodeId::None;
-        if (is_free && target != roster_.self() && roster_.participant(target))
+        if (is_free && !homeless_.contains(shard) && target != roster_.self() && roster_.participant(target))
             departures_.start(shard, target, from);
         else
             roster_.send(from, Decline{shard});
@@ -36,6 +36,7 @@ void Host::on(NodeId from, const Suggest& suggest) {
 void Host::on_dismissed(NodeId node) {
     arrivals_.on_dismissed(node);
     departures_.on_dismissed(node);
+    tenures_.on_dismissed(node);
 }
 
 void Host::on_stray(NodeId sender, Shard shard, Stamp stamp) {
@@ -75,7 +76,8 @@ void Host::tend(Instant now) {
             else
                 undecided_.insert(*shard);
         }
-        if (!undecided_.empty() || chosen_at_version_ != standings_.version()) choose_targets();
+        const bool has_news = !undecided_.empty() || chosen_at_version_ != standings_.version();
+        if (choose_more_at_ ? now >= *choose_more_at_ : has_news) choose_targets(now);
         for (const Shard shard : std::exchange(undecided_, {})) begin_or_move(shard, now);
         departures_.tend(now);
         for (const Shard shard : departures_.take_aborted()) undecided_.insert(shard);
@@ -90,32 +92,47 @@ bool Host::must_move(Shard shard, const Standing& own) const {
            (std::ranges::binary_search(own.shunned, shard) && !holdings_.pinned().contains(shard));
 }
 
-void Host::choose_targets() {
+bool Host::has_forced_moves(const Standing& own) const {
+    if (!own.is_leaving && own.shunned.empty() && homeless_.empty()) return false;
+    return std::ranges::any_of(holdings_.all(), [&](const auto& one) { return must_move(one.first, own); });
+}
+
+std::vector<Placement::Position> Host::positions(const Standing& own) const {
+    std::vector<Placement::Position> all(settings_.count);
+    for (Shard shard = 0; shard < settings_.count; ++shard)
+        all[shard] = {.owner = directory_.host(shard), .needs_advice = false};
+    for (const auto& [shard, held] : holdings_.all())
+        all[shard] = {.owner = homeless_.contains(shard) ? NodeId::None : roster_.self(),
+                      .target = departures_.target(shard),
+                      .needs_advice = must_move(shard, own)};
+    return all;
+}
+
+void Host::choose_targets(Instant now) {
+    choose_more_at_.reset();
     chosen_at_version_ = standings_.version();
     const Standing* const own = standings_.of(roster_.self());
-    if (!own || (!own->is_leaving && own->shunned.empty() && homeless_.empty())) return;
-    const auto is_forced = [&](const auto& one) { return must_move(one.first, *own); };
-    if (std::ranges::none_of(holdings_.all(), is_forced)) return;
+    if (!own || !has_forced_moves(*own)) return;
 
-    std::vector<Placement::Position> positions(settings_.count);
-    for (Shard shard = 0; shard < settings_.count; ++shard) positions[shard].owner = directory_.host(shard);
-    for (const auto& [shard, held] : holdings_.all())
-        positions[shard] = {homeless_.contains(shard) ? NodeId::None : roster_.self(),
-                            departures_.target(shard)};
-    const Placement::Advice advice = placement_.advise(settings_.placement, standings_.hosts(), positions);
+    const Placement::Advice advice =
+        placement_.advise(settings_.placement, standings_.hosts(), positions(*own));
     for (const auto* const list : {&advice.homes, &advice.moves})
         for (const auto& [shard, target] : *list)
             if (target != roster_.self() && holdings_.find(shard) && must_move(shard, *own) &&
                 standings_.can_receive(target))
                 departures_.start(shard, target, NodeId::None);
+    if (advice.stopped_at) choose_more_at_ = now + Placement::batch_pause;
+
     // A leaver may still give them to a host that is no home.
     if (!homeless_.empty()) chosen_at_version_ = 0;
-    homeless_.clear();
+    const auto placed_end = advice.stopped_at ? homeless_.lower_bound(*advice.stopped_at) : homeless_.end();
+    undecided_.insert(homeless_.begin(), placed_end);
+    homeless_.erase(homeless_.begin(), placed_end);
 }
 
 void Host::begin_or_move(Shard shard, Instant now) {
     const Holdings::Held* const held = holdings_.find(shard);
-    if (!held) return;
+    if (!held || homeless_.contains(shard)) return;
     if (held->phase == Holdings::Phase::Running) tenures_.announce(shard, now);
     if (held->phase == Holdings::Phase::Parked && !held->token && departures_.target(shard) == NodeId::None)
         holdings_.begin(shard, tenures_.next_token(shard));
@@ -124,15 +141,13 @@ void Host::begin_or_move(Shard shard, Instant now) {
 /// The removal of this node fails the asks to it. So senders must know before then which to send again.
 void Host::tend_farewell(Instant now) {
     has_passed_on_ = false;
-    if (!departures_.is_empty()) return;
+    if (!departures_.is_empty() || choose_more_at_) return;
     if (!farewell_ || farewell_->commits != departures_.commits()) {
         farewell_ = Farewell{departures_.commits(), {}, now + port_.patience() * limits::farewell_timeout};
+        tenures_.tell_departures();
         if (tenures_.has_departures())
-            for (const auto& [id, entry] : roster_.entries()) {
-                if (!entry.profile) continue;
-                tenures_.tell_departures(id);
-                farewell_->hails[id] = standings_.hail(id);
-            }
+            for (const auto& [id, entry] : roster_.entries())
+                if (entry.profile) farewell_->hails[id] = standings_.hail(id);
     }
     std::erase_if(farewell_->hails, [&](const auto& one) {
         return now >= farewell_->deadline || !roster_.participant(one.first) ||
@@ -142,9 +157,10 @@ void Host::tend_farewell(Instant now) {
 }
 
 Instant Host::next_due() const noexcept {
-    const bool awaits_replies = farewell_ && !farewell_->hails.empty() && departures_.is_empty();
-    return std::min(
-        {tenures_.next_due(), departures_.next_due(), awaits_replies ? farewell_->deadline : Instant::max()});
+    const bool awaits_replies =
+        farewell_ && !farewell_->hails.empty() && departures_.is_empty() && !choose_more_at_;
+    return std::min({tenures_.next_due(), departures_.next_due(), choose_more_at_.value_or(Instant::max()),
+                     awaits_replies ? farewell_->deadline : Instant::max()});
 }
 
 } // namespace muster::sharding

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Host: decides for each shard on this node whether it begins or moves. It chooses the targets of the moves
-/// that cannot wait for an advisor: of a leave, of a shard that fails here, and of one that it has created.
+/// Host: decides for each shard on this node whether the shard begins here or moves to another host.
+///
+/// Most moves are suggested by the advisor. Some moves cannot wait for an advisor, so the Host chooses their
+/// targets itself: when this node leaves, when a shard keeps failing here, and for shards that this node has
+/// created. A created shard neither begins nor moves until its target is chosen.
 #include "arrivals.hpp"
 #include "departures.hpp"
 #include "directory.hpp"
@@ -22,6 +25,7 @@ public:
     void on(NodeId from, const MarkRequest& request) { tenures_.on(from, request); }
     void on_admitted(NodeId node) { tenures_.on_admitted(node); }
     void on_dismissed(NodeId node);
+    void on_heard(NodeId node, Instant now) { tenures_.on_heard(node, now); }
     /// A routed message names a tenure that is not here. Its queue may be open afterwards.
     void on_stray(NodeId sender, Shard shard, Stamp stamp);
 
@@ -47,7 +51,9 @@ private:
     };
 
     bool must_move(Shard shard, const Standing& own) const;
-    void choose_targets();
+    bool has_forced_moves(const Standing& own) const;
+    std::vector<Placement::Position> positions(const Standing& own) const;
+    void choose_targets(Instant now);
     void begin_or_move(Shard shard, Instant now);
     void tend_farewell(Instant now);
 
@@ -61,9 +67,10 @@ private:
     Tenures tenures_;
     Arrivals arrivals_;
     Departures departures_;
-    std::set<Shard> homeless_;            ///< created here, and without a target yet
-    std::set<Shard> undecided_;           ///< to be begun, unless they move
-    std::uint64_t chosen_at_version_ = 0; ///< of the standings
+    std::set<Shard> homeless_;              ///< created here, and without a target yet
+    std::set<Shard> undecided_;             ///< to be begun, unless they move
+    std::uint64_t chosen_at_version_ = 0;   ///< of the standings
+    std::optional<Instant> choose_more_at_; ///< set while targets are chosen in batches
     std::optional<Farewell> farewell_;
     bool has_passed_on_ = false;
     Instant prune_at_{};

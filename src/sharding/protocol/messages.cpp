@@ -63,6 +63,8 @@ auto fields_of(Value& v) {
         return std::tie(v.shard, v.tenure, v.since, v.host);
     else if constexpr (std::is_same_v<T, Hints>)
         return std::tie(v.hints, v.is_for_all);
+    else if constexpr (std::is_same_v<T, ForwardHints>)
+        return std::tie(v.hints, v.recipients);
     else if constexpr (std::is_same_v<T, MarkRequest> || std::is_same_v<T, Locate>)
         return std::tie(v.shards);
     else if constexpr (std::is_same_v<T, ShardAt>)
@@ -149,7 +151,7 @@ template <class Value>
 auto optional_fields_of(Value& v) {
     using T = std::remove_const_t<Value>;
     if constexpr (std::is_same_v<T, Profile>)
-        return std::tie(v.takes_hints, v.awaited, v.sees_crash_loop);
+        return std::tie(v.takes_hints, v.awaited, v.sees_crash_loop, v.forwards_hints);
     else if constexpr (std::is_same_v<T, Standing>)
         return std::tie(v.is_sending, v.misfit);
     else if constexpr (std::is_same_v<T, Offer> || std::is_same_v<T, SurveyReply>)
@@ -198,6 +200,8 @@ bool has_valid_shards(const T& message, std::uint32_t count) {
         return std::ranges::all_of(message.sightings, exists, &Sighting::shard);
     else if constexpr (std::is_same_v<T, Hints>)
         return std::ranges::all_of(message.hints, exists, &Hint::shard);
+    else if constexpr (std::is_same_v<T, ForwardHints>)
+        return has_valid_shards(message.hints, count);
     else if constexpr (std::is_same_v<T, MarkRequest>)
         return std::ranges::all_of(message.shards, exists);
     else if constexpr (std::is_same_v<T, Locate>)

@@ -37,6 +37,7 @@ struct Profile {
     NodeId awaited{};
     /// The processes at the recipient's address keep crashing.
     bool sees_crash_loop = false;
+    bool forwards_hints = false; ///< it handles ForwardHints; false from a node of 0.11.0
 };
 
 struct Ping {};
@@ -153,6 +154,11 @@ struct Hints {
     std::vector<Hint> hints{};
     bool is_for_all = false; ///< they are the advisor's batch, and no reply to a Locate
 };
+/// Asks a host to pass a large batch of the advisor on to other participants.
+struct ForwardHints {
+    Hints hints{};
+    std::vector<NodeId> recipients{};
+};
 /// Asks the host that a hint has named for Whereabouts, because the sender has unconfirmed messages.
 struct MarkRequest {
     std::vector<Shard> shards{};
@@ -169,9 +175,9 @@ struct Locate {
 struct Demand {};
 
 /// The alternatives are numbered on the wire from message_number_min: append only.
-using Message =
-    std::variant<Ping, Hail, Standing, Offer, OfferPart, OfferReply, Commit, Abort, Whereabouts, Receipts,
-                 Suggest, Decline, Survey, SurveyReply, SurveyRefusal, Hints, MarkRequest, Locate, Demand>;
+using Message = std::variant<Ping, Hail, Standing, Offer, OfferPart, OfferReply, Commit, Abort, Whereabouts,
+                             Receipts, Suggest, Decline, Survey, SurveyReply, SurveyRefusal, Hints,
+                             MarkRequest, Locate, Demand, ForwardHints>;
 /// Releases before 0.6.0 have used the lower numbers.
 inline constexpr std::size_t message_number_min = 13;
 

@@ -4,7 +4,6 @@
 #include "balance.hpp"
 #include "move_plan.hpp"
 #include <algorithm>
-#include <iterator>
 #include <muster/cluster/state/questions.hpp>
 #include <muster/hash.hpp>
 #include <utility>
@@ -52,13 +51,22 @@ void plan_sticky(MovePlan& plan, std::size_t count) {
     }
 }
 
-void plan_spread(MovePlan& plan, Placement& owners, const std::string& key_front, std::size_t count) {
+/// Returns the first shard that it has not planned, if it has stopped early.
+std::optional<Shard> plan_spread(MovePlan& plan, RendezvousCache& owners, const std::string& key_front,
+                                 std::span<const Placement::Position> shards) {
     std::vector<Member> members;
     for (const MovePlan::Seat& seat : plan.seats())
         if (seat.host->health != Placement::Health::Leaving) members.push_back(seat.host->member);
-    if (members.empty()) return;
+    if (members.empty()) return std::nullopt;
     owners.update(members);
-    for (Shard shard = 0; shard < count; ++shard) {
+    std::size_t hashes = 0;
+    for (Shard shard = 0; shard < shards.size(); ++shard) {
+        if (!shards[shard].needs_advice || (!plan.must_move(shard) && !plan.may_move(shard))) continue;
+        // Only hashes that are cached count, so each call gets further than the one before.
+        const std::size_t cost = owners.cost(shard);
+        if (hashes != 0 && hashes + cost > Placement::hashes_per_batch) return shard;
+        hashes += cost;
+
         MovePlan::Seat* wanted = plan.find(owners.owner(shard));
         if (wanted->welcomes(shard)) {
             if (plan.must_move(shard) || (plan.may_move(shard) && plan.owner(shard) != wanted))
@@ -70,42 +78,29 @@ void plan_spread(MovePlan& plan, Placement& owners, const std::string& key_front
         if (const Member* const next = owner_of(key_front + std::to_string(shard), members))
             plan.assign(shard, *plan.find(id_of(next->unique_address())));
     }
+    return std::nullopt;
 }
 
 } // namespace
 
 Placement::Placement(const std::string& group, std::uint32_t count)
-    : key_front_("/shards/" + group + '/'), owners_(count) {}
+    : key_front_("/shards/" + group + '/'), owners_(key_front_, count) {}
 
 Placement::Advice Placement::advise(ShardPlacement policy, std::span<const Host> hosts,
                                     std::span<const Position> shards) {
     MovePlan plan{hosts, shards};
+    std::optional<Shard> stopped_at;
     switch (policy) {
-    case ShardPlacement::Spread: plan_spread(plan, *this, key_front_, shards.size()); break;
+    case ShardPlacement::Spread: stopped_at = plan_spread(plan, owners_, key_front_, shards); break;
     case ShardPlacement::Sticky: plan_sticky(plan, shards.size()); break;
     case ShardPlacement::Balanced:
-        if (order_.empty()) order_ = shuffled_shards(key_front_, owners_.size());
+        if (order_.empty()) order_ = shuffled_shards(key_front_, shards.size());
         plan_balanced(plan, key_front_, order_);
         break;
     }
-    return std::move(plan).advice();
-}
-
-void Placement::update(std::vector<Member> hosts) {
-    std::sort(hosts.begin(), hosts.end());
-    // A remaining owner has beaten the other remaining hosts, so only newcomers can take its shard.
-    std::vector<Member> rivals;
-    std::set_difference(hosts.begin(), hosts.end(), hosts_.begin(), hosts_.end(), std::back_inserter(rivals));
-    const bool has_newcomers = !rivals.empty();
-    rivals.push_back(hosts.front()); // the place of the current owner
-    for (std::size_t shard = 0; shard < owners_.size(); ++shard) {
-        std::optional<Member>& owner = owners_[shard];
-        const bool remains = owner && std::binary_search(hosts.begin(), hosts.end(), *owner);
-        if (remains && !has_newcomers) continue;
-        if (remains) rivals.back() = *owner;
-        owner = *owner_of(key_front_ + std::to_string(shard), remains ? rivals : hosts);
-    }
-    hosts_ = std::move(hosts);
+    Advice advice = std::move(plan).advice();
+    advice.stopped_at = stopped_at;
+    return advice;
 }
 
 } // namespace muster::sharding

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Placement: where shards should run (internals/sharding.md, Placement).
+/// Placement: computes on which hosts the shards of a group should run (internals/sharding.md, Placement).
+/// The advisor and the owner of a shard both use it, so that they choose targets by the same rules.
 #include "messages.hpp"
+#include "rendezvous_cache.hpp"
 #include <muster/cluster/state/member.hpp>
 #include <muster/hash.hpp>
+#include <muster/time.hpp>
 
 namespace muster::sharding {
 
@@ -31,17 +34,26 @@ public:
         NodeId owner = NodeId::None;
         NodeId target = NodeId::None; ///< of a move that is under way; it counts there
         bool is_pinned = false;       ///< it moves only if its owner leaves or shuns it
+        bool needs_advice = true;     ///< otherwise the advice may leave it out, which saves hashes
     };
     struct Advice {
         std::vector<ShardAt> homes; ///< for shards without an owner, unless all hosts are accused or leaving
         std::vector<ShardAt> moves; ///< to start now
+        /// Set if the advice covers only the shards below this one. Call advise() again after batch_pause.
+        std::optional<Shard> stopped_at;
     };
+
+    /// One advise() stops before it would hash more pairs of a shard and a host, so that the loop stays
+    /// responsive. That many take a few milliseconds.
+    static constexpr std::size_t hashes_per_batch = 25'000;
+    static constexpr std::chrono::milliseconds batch_pause{1};
 
     Placement(const std::string& group, std::uint32_t count);
 
-    /// `shards` has one element per shard. The result depends only on the arguments, and not on the order of
-    /// `hosts`; this object only caches hashes. It takes time in proportion to shards plus hosts, and more
-    /// for each move. Call it again when a move has ended or a host has changed, until it is empty.
+    /// `shards` has one element per shard. The targets depend only on the arguments, and not on the order of
+    /// `hosts`. This object caches hashes, which only decides where the advice stops. It takes time in
+    /// proportion to shards plus hosts, and more for each move. Call it again when a move has ended or a host
+    /// has changed, until it is empty.
     ///
     /// It lists all shards that must move because their owner leaves or shuns them. Of the others it lists
     /// so many that no host takes part in more than moves_per_host() moves at once.
@@ -50,14 +62,9 @@ public:
         return std::max<std::size_t>(4, count / 64);
     }
 
-    /// Computes owner_of() for all shards, anew only where the change can matter. `hosts` is not empty.
-    void update(std::vector<Member> hosts);
-    NodeId owner(Shard shard) const noexcept { return id_of(owners_[shard]->unique_address()); }
-
 private:
     std::string key_front_;
-    std::vector<Member> hosts_; ///< sorted
-    std::vector<std::optional<Member>> owners_;
+    RendezvousCache owners_;
     std::vector<Shard> order_; ///< a fixed shuffle, so that a host's shards spread over its workers
 };
 

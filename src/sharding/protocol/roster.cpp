@@ -63,7 +63,8 @@ Profile Roster::own_profile() const {
             .is_early = phase_ == Phase::Early,
             .is_ready = is_ready(),
             .traits = traits_.value_or(HostTraits{}),
-            .takes_hints = true};
+            .takes_hints = true,
+            .forwards_hints = true};
 }
 
 bool Roster::matches(const Profile& theirs) const noexcept {
@@ -489,6 +490,12 @@ void Roster::send_to_all(const Message& message) {
     const std::string encoded = encode(message);
     for (auto& [id, entry] : entries_)
         if (id != self() && entry.profile) put(entry, encoded);
+}
+
+void Roster::send_to_each(std::span<const NodeId> recipients, const Message& message) {
+    const std::string encoded = encode(message);
+    for (const NodeId id : recipients)
+        if (id != self() && participant(id)) put(entries_.at(id), encoded);
 }
 
 void Roster::put(Entry& entry, std::string_view encoded) {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Roster: which members take part in a group, and the channels to them.
+/// Roster: finds out which members take part in a shard group, and owns a channel to each of them. Gossip
+/// does not say which groups a member runs, and no shard may be created while an unknown host could be
+/// running it.
 ///
 /// A node greets every member once it is Up, and is ready when all have replied. Of any two participants the
 /// later one has normally greeted the earlier one. But its members may have been out of date then. So a node
@@ -102,8 +104,10 @@ public:
 
     /// Nothing happens if `to` is gone.
     void send(NodeId to, const Message& message);
-    /// To the other participants that `filter` selects. The message is encoded once.
+    /// To the other participants. The message is encoded once.
     void send_to_all(const Message& message);
+    /// The same for those among `recipients`.
+    void send_to_each(std::span<const NodeId> recipients, const Message& message);
     /// Finds out whether the participant still runs the group, even if its goodbye was lost.
     void ping(NodeId to);
 

@@ -4,6 +4,14 @@
 #include <algorithm>
 
 namespace muster::sharding {
+namespace {
+
+/// Of hints times participants in one batch, which is about 200 kB. Smaller batches need no forwarding.
+constexpr std::size_t direct_hints_max = 10'000;
+/// Forwarding saves little among fewer participants, and lets a batch depend on further hosts.
+constexpr std::size_t forwarding_participants_min = 32;
+
+} // namespace
 
 RouteBroadcast::RouteBroadcast(const GroupSettings& settings, Roster& roster, const Standings& standings,
                                Port& port)
@@ -56,10 +64,53 @@ void RouteBroadcast::tend(Instant now) {
     std::vector<Hint> hints;
     hints.reserve(to_broadcast_.size());
     for (const Shard shard : std::exchange(to_broadcast_, {})) hints.push_back(running_[shard]);
+    broadcast(hints);
+}
+
+void RouteBroadcast::broadcast(std::span<const Hint> hints) {
+    const std::size_t participants = roster_.entries().size();
+    const bool is_large =
+        participants >= forwarding_participants_min && hints.size() * participants > direct_hints_max;
+    const std::optional<Forwarding> forwarding = is_large ? std::optional{plan_forwarding()} : std::nullopt;
     for (Hints& message : split(hints)) {
         message.is_for_all = true;
-        roster_.send_to_all(std::move(message));
+        if (!forwarding) {
+            roster_.send_to_all(std::move(message));
+            continue;
+        }
+        for (const auto& [forwarder, recipients] : forwarding->by_forwarder)
+            roster_.send(forwarder, ForwardHints{message, recipients});
+        roster_.send_to_each(forwarding->direct, std::move(message));
     }
+}
+
+/// With as many forwarders as each of them has recipients, the busiest node sends the fewest copies.
+RouteBroadcast::Forwarding RouteBroadcast::plan_forwarding() const {
+    std::size_t forwarders_max = 1;
+    while (forwarders_max * forwarders_max < roster_.entries().size()) ++forwarders_max;
+
+    Forwarding plan;
+    std::vector<NodeId> forwarders;
+    std::vector<NodeId> recipients;
+    for (const Roster::Entry* const entry : roster_.by_age()) {
+        if (!entry->profile || entry->id == roster_.self()) continue;
+        const Standing* const standing = standings_.of(entry->id);
+        // A participant that is not ready may not have met the forwarder yet.
+        const bool is_ready = standing != nullptr && standing->is_ready;
+        const bool can_forward = entry->profile->forwards_hints && standings_.can_receive(entry->id);
+        if (can_forward && forwarders.size() < forwarders_max)
+            forwarders.push_back(entry->id);
+        else
+            (is_ready ? recipients : plan.direct).push_back(entry->id);
+    }
+
+    if (forwarders.empty()) plan.direct.insert(plan.direct.end(), recipients.begin(), recipients.end());
+    for (std::size_t first = 0; first < forwarders.size(); ++first) {
+        std::vector<NodeId>& share = plan.by_forwarder[forwarders[first]];
+        for (std::size_t i = first; i < recipients.size(); i += forwarders.size())
+            share.push_back(recipients[i]);
+    }
+    return plan;
 }
 
 std::vector<Hints> RouteBroadcast::split(std::span<const Hint> hints) {

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// RouteBroadcast: passes on what the hosts have said about their shards (internals/sharding.md, Routes).
-/// Only the advisor tells everybody, so a move opens no connection between its hosts and other participants.
+/// RouteBroadcast: tells all participants where shards have begun (internals/sharding.md, Routes).
+///
+/// The new owner of a shard tells only the advisor, and the advisor tells everybody. So a move opens no
+/// connection between its hosts and other participants. A large batch would cost the advisor shards times
+/// participants, so other hosts forward such a batch. A participant that misses a batch learns the route from
+/// the shard's old owner, or asks for it.
 #include "batch_timer.hpp"
 #include "standings.hpp"
 
@@ -22,6 +26,14 @@ public:
     Instant next_due() const noexcept { return timer_.next_due(); }
 
 private:
+    /// Who gets a large batch from whom.
+    struct Forwarding {
+        std::vector<NodeId> direct;
+        std::map<NodeId, std::vector<NodeId>> by_forwarder;
+    };
+
+    Forwarding plan_forwarding() const;
+    void broadcast(std::span<const Hint> hints);
     /// In messages of a limited size.
     static std::vector<Hints> split(std::span<const Hint> hints);
 
@@ -29,8 +41,8 @@ private:
     const Standings& standings_;
     Port& port_;
     std::vector<Hint> running_; ///< by shard: the highest tenure that is known to have begun
-    std::set<Shard>
-        to_broadcast_; ///< no advisor has told this node of that tenure, so others may lack it too
+    /// No advisor has told this node of the tenures of these shards, so others may lack them too.
+    std::set<Shard> to_broadcast_;
     BatchTimer timer_;
 };
 

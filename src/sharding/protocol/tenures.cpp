@@ -72,16 +72,15 @@ void Tenures::pass_on(Shard shard, FencingToken name, Participant heir) {
     tenure.name = name;
     tenure.host = heir;
     tenure.told.clear();
+    tenure.departure = known_departures_.add();
     if (checks_invariants) check(tenure);
     tell(roster_.self(), shard);
 }
 
 void Tenures::end_all() {
-    for (auto& [shard, tenure] : tenures_) {
+    for (auto& [shard, tenure] : tenures_)
         if (is_here(tenure)) pass_on(shard, next_token(shard), {});
-        for (const auto& [id, entry] : roster_.entries()) tell(id, shard);
-    }
-    flush();
+    tell_departures();
 }
 
 void Tenures::tell(NodeId node, Shard shard) {
@@ -124,6 +123,7 @@ void Tenures::on(NodeId from, const MarkRequest& request) {
 
 void Tenures::on_admitted(NodeId node) {
     for (auto& [shard, tenure] : tenures_) tenure.told.erase(node);
+    known_departures_.forget(node);
     tell_running(node);
     flush(); // ahead of this node's Standing
 }
@@ -134,9 +134,21 @@ void Tenures::on_stray(NodeId sender, Shard shard) {
         tell(sender, shard);
 }
 
-void Tenures::tell_departures(NodeId node) {
+void Tenures::tell_departures() {
+    std::vector<std::pair<std::uint64_t, Shard>> departures;
     for (const auto& [shard, tenure] : tenures_)
-        if (!is_here(tenure)) tell(node, shard);
+        if (!is_here(tenure)) departures.emplace_back(tenure.departure, shard);
+    std::ranges::sort(departures, std::greater{});
+
+    for (const auto& [id, entry] : roster_.entries()) {
+        if (!entry.profile) continue;
+        const std::uint64_t known = known_departures_.known_to(id);
+        for (const auto& [departure, shard] : departures) {
+            if (departure <= known) break;
+            tell(id, shard);
+        }
+        known_departures_.on_told(id);
+    }
     flush();
 }
 

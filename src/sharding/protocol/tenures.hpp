@@ -8,6 +8,7 @@
 ///
 /// A shard has one tenure here at a time, and its tokens only rise, also from one tenure to the next.
 #include "batch_timer.hpp"
+#include "known_departures.hpp"
 #include "roster.hpp"
 #include <set>
 
@@ -24,6 +25,7 @@ public:
         FencingToken last_token;
         std::set<NodeId> told{};
         bool is_announced = false;
+        std::uint64_t departure = 0; ///< its number in KnownDepartures, or 0 while the shard is here
     };
 
     Tenures(const GroupSettings& settings, Roster& roster, Port& port);
@@ -36,7 +38,7 @@ public:
     const Tenure& update(Shard shard);
     /// Closes the shard's queue. `heir` may be nobody.
     void pass_on(Shard shard, FencingToken name, Participant heir);
-    /// Ends all tenures without an heir, and tells everybody.
+    /// Ends all tenures without an heir, and tells every participant the departures that it may not know.
     void end_all();
 
     /// Tells this node and the advisor at once. Without an advisor, all participants are told in a batch.
@@ -45,10 +47,12 @@ public:
     void set_advisor(NodeId advisor);
     void on(NodeId from, const MarkRequest& request);
     void on_admitted(NodeId node);
+    void on_dismissed(NodeId node) { known_departures_.forget(node); }
+    void on_heard(NodeId node, Instant now) { known_departures_.on_heard(node, port_.patience(), now); }
     /// The sender has used a tenure that is not here.
     void on_stray(NodeId sender, Shard shard);
-    /// Tells a participant where the shards have gone.
-    void tell_departures(NodeId node);
+    /// Tells every participant the departures that it may not know.
+    void tell_departures();
 
     void tend(Instant now);
     Instant next_due() const noexcept { return batch_timer_.next_due(); }
@@ -75,6 +79,7 @@ private:
     Roster& roster_;
     Port& port_;
     std::map<Shard, Tenure> tenures_;
+    KnownDepartures known_departures_;
     std::map<NodeId, Whereabouts> outgoing_; ///< until the next tend()
     std::set<Shard> batch_;
     BatchTimer batch_timer_;

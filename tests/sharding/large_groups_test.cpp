@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The rules that keep the work of one node from growing with the shards times the participants.
+#include "protocol_world.hpp"
+
+#include <muster/cluster/state/questions.hpp>
+
+namespace muster::sharding::test {
+namespace {
+
+void join_many_hosts(ProtocolWorld& world, std::size_t hosts) {
+    for (std::size_t i = 0; i < hosts; ++i)
+        world.join(true, static_cast<std::int32_t>(world.nodes.size() + 1));
+}
+
+/// The routes of all running nodes that do not name the shard's owner.
+std::size_t count_wrong_routes(const ProtocolWorld& world) {
+    std::size_t wrong = 0;
+    for (const auto& node : world.nodes) {
+        for (Shard shard = 0; shard < world.count && !node->is_stopped; ++shard) {
+            const std::optional<std::size_t> owner = world.shards[shard].active;
+            if (!owner || node->core.owner(shard) != world.nodes[*owner]->address) ++wrong;
+        }
+    }
+    return wrong;
+}
+
+void expect_rendezvous_owners(const ProtocolWorld& world) {
+    std::vector<Member> hosts;
+    for (const auto& node : world.nodes)
+        if (!node->is_stopped) hosts.emplace_back(node->address, MemberStatus::Up);
+    for (Shard shard = 0; shard < world.count; ++shard) {
+        const Member* const owner = owner_of("/shards/t/" + std::to_string(shard), hosts);
+        ASSERT_EQ(world.nodes[world.shards[shard].active.value()]->address, owner->unique_address()) << shard;
+    }
+}
+
+class LargeGroup : public testing::Test {
+protected:
+    static constexpr std::size_t hosts = 49;
+    static constexpr std::uint32_t shards = 1'200;
+    static_assert(hosts * shards > 2 * Placement::hashes_per_batch);
+    /// A route takes at least that much on the wire, mostly for the id of its host.
+    static constexpr std::size_t route_bytes_min = 14;
+    static constexpr std::size_t bytes_of_all_routes_to_all = (hosts - 1) * shards * route_bytes_min;
+
+    LargeGroup() {
+        world.kind = HostKind::Actors;
+        join_many_hosts(world, hosts);
+    }
+    /// Returns when the last shard has begun, and the last batch of routes has had time to arrive. That is
+    /// before a participant would ask for a missing route.
+    void start() {
+        for (int step = 0; step < 1'000 && world.running() < shards; ++step) world.run_for(10ms);
+        ASSERT_EQ(world.running(), shards);
+        world.run_for(200ms);
+    }
+
+    ProtocolWorld world{1, shards};
+};
+
+TEST_F(LargeGroup, CreatesItsShardsInBatchesAndEachBeginsOnceOnItsOwner) {
+    ASSERT_NO_FATAL_FAILURE(start());
+    for (const auto& history : world.shards) ASSERT_EQ(history.begins, 1U);
+    expect_rendezvous_owners(world);
+}
+
+TEST_F(LargeGroup, IsRebalancedByANewAdvisorThatHasNoHashYet) {
+    ASSERT_NO_FATAL_FAILURE(start());
+    world.leave(0);
+    join_many_hosts(world, 1);
+    world.run_for(5s);
+    expect_rendezvous_owners(world);
+}
+
+TEST_F(LargeGroup, OtherHostsForwardTheAdvisorsRoutes) {
+    ASSERT_NO_FATAL_FAILURE(start());
+    EXPECT_EQ(count_wrong_routes(world), 0U);
+    for (const auto& node : world.nodes) EXPECT_LT(node->sent_bytes, bytes_of_all_routes_to_all / 3);
+}
+
+TEST_F(LargeGroup, AHostOfThePreviousReleaseGetsRoutesButForwardsNone) {
+    for (std::size_t node = 1; node < hosts - 2; ++node) world.nodes[node]->lacks_forwarding = true;
+    ASSERT_NO_FATAL_FAILURE(start());
+    EXPECT_EQ(count_wrong_routes(world), 0U);
+    for (std::size_t node = 1; node < hosts; ++node)
+        EXPECT_EQ(world.nodes[node]->sent_bytes > shards * route_bytes_min, node >= hosts - 2) << node;
+}
+
+TEST_F(LargeGroup, TheAdvisorTellsEverybodyIfNoHostCanForward) {
+    for (const auto& node : world.nodes) node->lacks_forwarding = true;
+    ASSERT_NO_FATAL_FAILURE(start());
+    EXPECT_EQ(count_wrong_routes(world), 0U);
+    EXPECT_GT(world.nodes[0]->sent_bytes, bytes_of_all_routes_to_all * 9 / 10);
+}
+
+TEST_F(LargeGroup, TheRecipientsOfASilentForwarderAskForTheirRoutes) {
+    world.run_for(500ms);
+    for (std::size_t node = 1; node < hosts; ++node) world.nodes[1]->hold(node);
+    ASSERT_NO_FATAL_FAILURE(start());
+    ASSERT_GT(count_wrong_routes(world), 0U);
+    world.run_for(10s);
+    EXPECT_EQ(count_wrong_routes(world), 0U);
+}
+
+TEST_F(LargeGroup, TheOldestHostDoesNotRepeatAllRoutesWhenItLeaves) {
+    ASSERT_NO_FATAL_FAILURE(start());
+    world.run_for(11s);
+    world.nodes[0]->sent_bytes = 0;
+    world.leave(0);
+    world.run_for(1s);
+    EXPECT_TRUE(world.nodes[0]->is_stopped);
+    EXPECT_EQ(count_wrong_routes(world), 0U);
+    EXPECT_EQ(world.losses_announced, 0U);
+    EXPECT_LT(world.nodes[0]->sent_bytes, bytes_of_all_routes_to_all / 20);
+}
+
+TEST(LargeGroupSchedules, EndOnTheRightOwnersIfHostsLeaveOrCrashDuringTheCreation) {
+    for (std::uint64_t seed = 1; seed <= 6 && !testing::Test::HasFailure(); ++seed) {
+        SCOPED_TRACE("seed " + std::to_string(seed));
+        ProtocolWorld world{seed, 1'600};
+        world.kind = HostKind::Actors;
+        join_many_hosts(world, 34);
+        while (world.tally(Tally::OfferSent) == 0 && world.now < Instant{10s}) world.run_for(200us);
+
+        // The coordinator, a forwarder or any host.
+        const std::size_t victim = seed % 3 == 2 ? world.below(world.nodes.size()) : seed % 3;
+        if (seed % 2 == 0)
+            world.crash(victim);
+        else
+            world.leave(victim);
+        world.run_for(20s);
+        ASSERT_EQ(world.running(), world.count);
+        expect_rendezvous_owners(world);
+        EXPECT_EQ(count_wrong_routes(world), 0U);
+    }
+}
+
+/// Only the old owner knows that the sender's messages were not handled, because the heir has crashed.
+TEST(Farewell, NamesAnOldDepartureToASenderThatHasPausedSince) {
+    ProtocolWorld world{1, 60};
+    join_many_hosts(world, 2);
+    world.join(false, 3);
+    world.run_for(20s);
+    ProtocolWorld::Node& sender = *world.nodes[2];
+    world.drop_percent = 100; // as when a session ends
+    for (const Shard shard : world.nodes[0]->running) sender.tell(shard);
+    world.drop_percent = 0;
+
+    join_many_hosts(world, 1);
+    ProtocolWorld::Node& heir = *world.nodes[3];
+    while (!heir.core.knows_participants()) world.run_for(100us);
+    sender.freeze(15s);
+    world.run_for(11s);
+    ASSERT_FALSE(heir.running.empty());
+    world.crash(3);
+    world.run_for(1s);
+    world.leave(0);
+    world.run_for(2900ms);
+    ASSERT_TRUE(world.nodes[0]->is_stopped);
+    ASSERT_EQ(world.delivered, 0U);
+
+    world.run_for(10s);
+    EXPECT_EQ(world.delivered, world.told);
+}
+
+TEST(KnownDepartures, ADepartureIsKnownOnlyAfterTwoContactsThatAreSecondsApart) {
+    constexpr NodeId sender{1};
+    KnownDepartures departures;
+    departures.on_heard(sender, 1, Instant{0s});
+    const std::uint64_t first = departures.add();
+    departures.on_heard(sender, 1, Instant{15s});
+    EXPECT_EQ(departures.known_to(sender), 0U) << "it may have paused until now";
+    departures.on_heard(sender, 1, Instant{16s});
+    departures.on_heard(sender, 2, Instant{20s});
+    EXPECT_EQ(departures.known_to(sender), 0U) << "this node is late, so a probe may still wait";
+    const std::uint64_t second = departures.add();
+    departures.on_heard(sender, 1, Instant{20s});
+    EXPECT_EQ(departures.known_to(sender), first);
+
+    departures.on_told(sender);
+    EXPECT_EQ(departures.known_to(sender), second);
+    departures.forget(sender);
+    EXPECT_EQ(departures.known_to(sender), 0U);
+}
+
+} // namespace
+} // namespace muster::sharding::test
