@@ -220,7 +220,8 @@ void add_joining(Settings& s, Draft& d) {
           duration(c.shutdown_after_unsuccessful_join_seed_nodes, 1ms),
           "Time after which a node that has not joined exits with code 5.");
     s.add("yield-to-older-cluster", boolean(c.yield_to_older_cluster),
-          "Downs the younger of two clusters with the same name and seeds.");
+          "Downs the younger of two clusters with the same name and seeds, or the smaller of two sides of "
+          "one cluster.");
     s.add("enforce-config-on-join", boolean(c.enforce_config_on_join),
           "Refuses a join if the settings contradict the cluster's.");
     s.add("sensitive-config-path", list(c.sensitive_config_paths, "PREFIX"),

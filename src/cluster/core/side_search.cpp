@@ -173,6 +173,8 @@ SideSearch::Finding SideSearch::judge(const UniqueAddress& from, const SideRepor
     const bool is_newer = report.receiver == SideReport::Receiver::Removed ||
                           ((report.serves || ours.answering == 0) && report.electorate > ours.electorate);
     if (!report.is_up_voter || !is_newer) return Finding::Undecided;
+    // The other side may be about to yield by the count of §5.7, and both sides must not stop.
+    if (ours.counts_rival || report.counts_rival) return Finding::Suspect;
     if (has_downed(from) || !is_side_ahead(report, ours)) return Finding::Suspect;
     return report.receiver == SideReport::Receiver::Member ? Finding::Inviting : Finding::Ahead;
 }

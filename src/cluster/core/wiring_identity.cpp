@@ -16,8 +16,8 @@ void log_yield(const UniqueAddress& witness, const ClusterId& theirs, const std:
                           "tie, so it downs itself"
                         : "an older cluster with the same name and seeds exists, so this one downs itself"},
          {"their_cluster", to_string(theirs)},
-         {"advice", is_side ? "restart this node to join the other side (run_service does that itself); down "
-                              "only members that have stopped"
+         {"advice", is_side ? "restart this node to join the other side (run_service does that itself); if "
+                              "an operator's Down caused this, down only members that have stopped"
                             : "restart this node to join it (run_service does that itself); bootstrap-expect "
                               "or no-bootstrap prevents a second cluster"}});
 }

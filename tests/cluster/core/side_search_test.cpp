@@ -131,6 +131,10 @@ TEST(SideSearch, AVoterThatTheProposerHasDownedOnlyRaisesTheAlarm) {
     EXPECT_EQ(proposer.outcome(), "alarm");
 }
 
+TEST(SideSearch, SidesThatHaveRemovedEachOtherAreLeftToTheirCount) {
+    EXPECT_EQ(outcome_after([](SideReport& report) { report.counts_rival = true; }), "alarm");
+}
+
 TEST(SideSearch, OfTwoProposersThatAskEachOtherExactlyOneStops) {
     for (const int left : {1, 2, 3})
         for (const int right : {1, 2, 3}) {
