@@ -149,10 +149,10 @@ std::vector<Family> families() {
     const Times lengths{500ms, 2s, 3500ms, 6s, 13s, 24s, 40s};
     return {
         {all_outlines(1, {lengths, lengths}), all_variants},
-        {all_outlines(2, {{1s, 12s}, {2s, 13s, 40s}, {0s, 1500ms, 5s}})},
-        {all_outlines(3, {{1s}, {5s}})},
-        {all_outlines(3, {{3s}, {13s}})},
-        {all_outlines(3, {{12s}, {24s}, {5s}, {-1500ms}})},
+        {all_outlines(2, {{1s, 12s}, {2s, 13s, 40s}, {0s, 1500ms, 5s}}), 2},
+        {all_outlines(3, {{1s}, {5s}}), 2},
+        {all_outlines(3, {{3s}, {13s}}), 2},
+        {all_outlines(3, {{12s}, {24s}, {5s}, {-1500ms}}), 2},
         {all_outlines(4, {{3s}, {13s}}), 1, 32},
         {isolations_in_rollout({13s, 18s, 24s, 40s}), all_variants},
         {disturbed_rollouts({13s, 18s}), 4},
@@ -171,10 +171,12 @@ std::set<History> choose_variants(const History& outline, std::size_t count_max,
     std::size_t count = 2; // with and without shards
     for (const Event& event : outline.events) count *= variants_of(event.kind).size();
 
+    // Every second variant has shards, so two variants cover both.
+    const std::uint64_t first = random.below(2);
     std::set<History> chosen;
     while (chosen.size() < std::min(count, count_max)) {
         History variant = outline;
-        variant.setup.has_shards = random.below(2) == 0;
+        variant.setup.has_shards = (first + chosen.size()) % 2 == 0;
         for (Event& event : variant.events) {
             const std::vector<Kind> kinds = variants_of(event.kind);
             event.kind = kinds[random.below(kinds.size())];
