@@ -252,7 +252,7 @@ void Mailbox::note_full(const Origin& origin, std::optional<Drop> dropped) {
     });
 }
 
-/// It counts as full until it is half empty, which is also when its lanes resume.
+/// The mailbox counts as full until it is half empty.
 std::optional<Backlog> Mailbox::sample_backlog() {
     has_probe_ = false; // first, so that a sender who fills the mailbox after this sample adds a probe
     const Load waiting = load();

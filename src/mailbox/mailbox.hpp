@@ -267,7 +267,8 @@ private:
     const bool rejects_;
     const bool has_own_paths_;
     std::atomic<bool> has_ended_{false};
-    /// offer() then refuses, or local senders could keep the mailbox above half, and the lanes paused.
+    /// offer() then refuses beyond the WorkerShare, or local senders could keep the mailbox above half,
+    /// and the lanes paused.
     std::atomic<bool> pauses_lanes_{false};
     std::atomic<bool> has_overload_{false}; ///< whether overload_ is set
     std::atomic<bool> has_probe_{false};

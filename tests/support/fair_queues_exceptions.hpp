@@ -48,9 +48,6 @@ inline constexpr std::array fair_queues_exceptions{
     "*/Agreement.TheReplyPutsInForceWhatBothSidesOffer/*",
     "*/Agreement.TheHelloSaysWhatThisBuildOffers/*",
     "*/CongestionControl.HasLittleToSendAtBothEndsOfALinkSoThatAHeartbeatIsNotHeldUp/*",
-
-    // This one expects each of two opposite floods to get 60 % of its link. With the setting, one gets 56 %.
-    "SessionPaths.FloodsInOppositeDirectionsDoNotOutbidEachOther",
 };
 
 } // namespace muster::test

@@ -160,7 +160,11 @@ Error tell_error(TellResult answer, const std::string& to) {
     switch (answer) {
     case TellResult::Queued: break;
     case TellResult::Full:
-        return {Errc::limit_reached, to, "too many tells are waiting for queue space to that node", {}};
+        return {
+            Errc::limit_reached,
+            to,
+            "too many tells are waiting for queue space to that node, or its in-process mailbox is too slow",
+            {}};
     case TellResult::NoRoute: return {Errc::not_found, to, "no association: shut down or quarantined", {}};
     case TellResult::Unreachable:
         return {Errc::unreachable,

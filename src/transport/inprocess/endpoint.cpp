@@ -28,10 +28,6 @@ bool overtakes_tells(const ClusterMessage& message) noexcept {
            std::holds_alternative<VoteRequest>(message) || std::holds_alternative<VoteReply>(message);
 }
 
-std::string_view overrun_path_of(const Tell& tell) noexcept {
-    return without_incarnation(wire::path_of(tell.target_path));
-}
-
 const char* metric_of_outcome(TellResult outcome) noexcept {
     if (outcome == TellResult::Queued) return "transport.tells.sent";
     if (outcome == TellResult::Full) return "transport.tells.refused.full";
@@ -206,8 +202,8 @@ TellResult InProcessEndpoint::accept_tell(InProcessEndpoint& from, const Tell& t
 
     std::unique_lock lock{mutex_};
     if (is_closing_) entry.outcome = TellResult::NoRoute;
-    const bool waits =
-        !is_closing_ && lines_.try_keep(overrun_path_of(tell), entry, runtime_->monotonic_now());
+    const bool waits = !is_closing_ && lines_.try_keep(wire::handler_path_of(tell.target_path), entry,
+                                                       runtime_->monotonic_now());
     const TellResult outcome = waits ? TellResult::Queued : entry.outcome;
     if (!waits && outcome == TellResult::Queued) enqueue(entry.delivery);
     const bool begins_polling = waits && polling_.insert(&from).second;
@@ -256,7 +252,7 @@ void InProcessEndpoint::deliver_awaited(const Tell& tell, const UniqueAddress& f
     deliver_tell(tell, from, time);
     if (!awaited.overrun()) return;
     const std::scoped_lock lock{mutex_};
-    lines_.add_overrun(overrun_path_of(tell), awaited.overrun());
+    lines_.add_overrun(wire::handler_path_of(tell.target_path), awaited.overrun());
 }
 
 /// Posts the tells under the lock, so that no later tell overtakes them, and releases the lock.

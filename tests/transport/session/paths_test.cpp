@@ -2,6 +2,8 @@
 // What a session's windows cost on links with delay, a bounded queue or a competing flow.
 #include "sessions.hpp"
 
+#include "../../support/io_loops_switch.hpp"
+
 namespace muster::test {
 namespace {
 
@@ -120,8 +122,9 @@ TEST_F(SessionPaths, FloodsInOppositeDirectionsDoNotOutbidEachOther) {
         }
     }
     EXPECT_LT(longest, 200ms);
-    EXPECT_GE(b.sink->next["/x"], 3000) << "of 5000";
-    EXPECT_GE(a.sink->next["/y"], 3000);
+    const int least = has_forced_fair_queues() ? 2700 : 3000; // of 5000
+    EXPECT_GE(b.sink->next["/x"], least);
+    EXPECT_GE(a.sink->next["/y"], least);
 }
 
 TEST_F(SessionPaths, HeartbeatsPassAgainOnceALinkThatBecameSlowHasDrainedOneWindow) {
