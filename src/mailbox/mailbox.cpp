@@ -341,7 +341,9 @@ bool Mailbox::is_paused(const Origin& origin) const {
     if (letter.is_token()) return;
     const std::size_t bytes = overhead_bytes + letter.content_bytes();
     overload_->workers.refill(bytes);
-    if (!letter.origin->gate || !letter.origin->gate->is_reply_lane())
+    // Other tells have used the reserve. A worker's tell has a sender, but no gate.
+    const DeliveryGate* const gate = letter.origin->gate.get();
+    if (gate != nullptr ? gate->has_session() && !gate->is_reply_lane() : letter.origin->from.has_value())
         overload_->excess_bytes -= std::min(overload_->excess_bytes, bytes);
     // Others wait for a crowded Inbox to become half empty, so its senders must not resume early.
     if (holds_only_recipient(*letter.origin) && !(inbox_ && inbox_->is_crowded()))

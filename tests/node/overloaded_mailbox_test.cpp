@@ -173,6 +173,14 @@ TEST_F(OverloadedMailbox, KeepsTheLimitOfItsReserveBesideAnEndlessStream) {
     EXPECT_LT(accepted - handled - (*world)[0].runtime->metrics().value("node.mailbox.dropped.full"), 550);
 }
 
+TEST_F(OverloadedMailbox, KeepsItsReserveForTellsWithoutALaneBesideAnEndlessStream) {
+    start_overloaded();
+    const Slice payload = Slice::copy_of(std::as_bytes(std::span{body}));
+    for (int step = 0; step < 600; ++step, world->run_for(10ms))
+        node(0).dispatcher().deliver("/store", "", payload, std::nullopt);
+    EXPECT_EQ((*world)[0].runtime->metrics().value("node.mailbox.dropped.full"), 0);
+}
+
 TEST_F(OverloadedMailbox, ReleasesALaneWhoseTableIsFullBesideAnEndlessStream) {
     start_overloaded();
     std::vector<std::shared_ptr<void>> holds;
