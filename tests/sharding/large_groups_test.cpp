@@ -102,9 +102,21 @@ TEST_F(LargeGroup, TheRecipientsOfASilentForwarderAskForTheirRoutes) {
     EXPECT_EQ(count_wrong_routes(world), 0U);
 }
 
+TEST_F(LargeGroup, TheAdvisorRepeatsTheMovesThatADeadForwarderHasNotPassedOn) {
+    ASSERT_NO_FATAL_FAILURE(start());
+    world.run_for(3s);
+    for (std::size_t node = 2; node < hosts; ++node) world.nodes[1]->hold(node);
+    join_many_hosts(world, 30);
+    world.run_for(10s);
+    ASSERT_GT(count_wrong_routes(world), 0U) << "no participant asks for a route that is only out of date";
+    world.crash(1);
+    world.run_for(500ms);
+    EXPECT_EQ(count_wrong_routes(world), 0U);
+}
+
 TEST_F(LargeGroup, TheOldestHostDoesNotRepeatAllRoutesWhenItLeaves) {
     ASSERT_NO_FATAL_FAILURE(start());
-    world.run_for(11s);
+    world.run_for(12s);
     world.nodes[0]->sent_bytes = 0;
     world.leave(0);
     world.run_for(1s);
@@ -137,50 +149,59 @@ TEST(LargeGroupSchedules, EndOnTheRightOwnersIfHostsLeaveOrCrashDuringTheCreatio
 
 /// Only the old owner knows that the sender's messages were not handled, because the heir has crashed.
 TEST(Farewell, NamesAnOldDepartureToASenderThatHasPausedSince) {
-    ProtocolWorld world{1, 60};
+    ProtocolWorld world{1, 120};
     join_many_hosts(world, 2);
     world.join(false, 3);
     world.run_for(20s);
+    const ProtocolWorld::Node& old_owner = *world.nodes[1];
     ProtocolWorld::Node& sender = *world.nodes[2];
+    const std::set<Shard> told = old_owner.running;
     world.drop_percent = 100; // as when a session ends
-    for (const Shard shard : world.nodes[0]->running) sender.tell(shard);
+    for (const Shard shard : told) sender.tell(shard);
     world.drop_percent = 0;
 
-    join_many_hosts(world, 1);
-    ProtocolWorld::Node& heir = *world.nodes[3];
-    while (!heir.core.knows_participants()) world.run_for(100us);
+    join_many_hosts(world, 2);
+    const ProtocolWorld::Node& heir = *world.nodes[3];
+    const ProtocolWorld::Node& other_joiner = *world.nodes[4];
+    while (!heir.core.knows_participants() || !other_joiner.core.knows_participants()) world.run_for(100us);
     sender.freeze(15s);
     world.run_for(11s);
-    ASSERT_FALSE(heir.running.empty());
+    const std::set<Shard> inherited = heir.running;
     world.crash(3);
     world.run_for(1s);
-    world.leave(0);
-    world.run_for(2900ms);
-    ASSERT_TRUE(world.nodes[0]->is_stopped);
-    ASSERT_EQ(world.delivered, 0U);
+    ASSERT_TRUE(std::ranges::any_of(inherited, [&](Shard shard) {
+        return told.contains(shard) && other_joiner.running.contains(shard);
+    })) << "a shard that has not returned to its old owner";
 
+    world.leave(1);
+    world.run_for(2900ms);
+    ASSERT_TRUE(old_owner.is_stopped);
+    ASSERT_EQ(world.delivered, 0U);
     world.run_for(10s);
     EXPECT_EQ(world.delivered, world.told);
 }
 
-TEST(KnownDepartures, ADepartureIsKnownOnlyAfterTwoContactsThatAreSecondsApart) {
+TEST(KnownDepartures, ADepartureIsKnownOnlyAfterTwoContactsAndTheTimeForAProbe) {
     constexpr NodeId sender{1};
     KnownDepartures departures;
     departures.on_heard(sender, 1, Instant{0s});
     const std::uint64_t first = departures.add();
-    departures.on_heard(sender, 1, Instant{15s});
-    EXPECT_EQ(departures.known_to(sender), 0U) << "it may have paused until now";
-    departures.on_heard(sender, 1, Instant{16s});
-    departures.on_heard(sender, 2, Instant{20s});
-    EXPECT_EQ(departures.known_to(sender), 0U) << "this node is late, so a probe may still wait";
+    departures.on_heard(sender, 1, Instant{5s});
+    departures.on_heard(sender, 1, Instant{6s});
+    EXPECT_EQ(departures.known_to(sender, 1, Instant{19s}), 0U) << "it may have paused before its probe";
+
     const std::uint64_t second = departures.add();
     departures.on_heard(sender, 1, Instant{20s});
-    EXPECT_EQ(departures.known_to(sender), first);
+    EXPECT_EQ(departures.known_to(sender, 1, Instant{21s}), 0U) << "it may have just resumed";
+    EXPECT_EQ(departures.known_to(sender, 2, Instant{22s}), 0U) << "this node is late, so a probe may wait";
+    EXPECT_EQ(departures.known_to(sender, 1, Instant{22s}), first);
+    departures.on_heard(sender, 1, Instant{25s});
+    EXPECT_EQ(departures.known_to(sender, 1, Instant{25s}), first);
 
     departures.on_told(sender);
-    EXPECT_EQ(departures.known_to(sender), second);
+    EXPECT_EQ(departures.known_to(sender, 1, Instant{25s}), second);
     departures.forget(sender);
-    EXPECT_EQ(departures.known_to(sender), 0U);
+    EXPECT_EQ(departures.known_to(sender, 1, Instant{25s}), 0U);
 }
 
 } // namespace

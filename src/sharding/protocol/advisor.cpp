@@ -77,7 +77,11 @@ void Advisor::forget_finished(Instant now) {
 bool Advisor::advise(Instant now) {
     const std::vector<Placement::Host> hosts = standings_.hosts();
     std::vector<Placement::Position> positions(settings_.count);
-    for (Shard shard = 0; shard < settings_.count; ++shard) positions[shard].owner = directory_.host(shard);
+    for (Shard shard = 0; shard < settings_.count; ++shard) {
+        const NodeId owner = directory_.host(shard);
+        // The coordinator places a shard that has no owner.
+        positions[shard] = {.owner = owner, .needs_advice = owner != NodeId::None};
+    }
     for (const auto& [shard, move] : suggested_) positions[shard].target = move.target;
     for (const Placement::Host& host : hosts) {
         const NodeId id = id_of(host.member.unique_address());

@@ -84,7 +84,7 @@ Instant GroupCore::tend(Instant now) {
     } while (roster_.has_events());
     ping(now);
     const bool is_done = is_halted_ && holdings_.all().empty();
-    if (is_done) host_.end_tenures();
+    if (is_done) host_.end_tenures(now);
     roster_.flush(now);
     if (is_done) roster_.say_goodbye();
     if (has_ended()) return Instant::max();

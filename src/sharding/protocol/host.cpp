@@ -144,7 +144,7 @@ void Host::tend_farewell(Instant now) {
     if (!departures_.is_empty() || choose_more_at_) return;
     if (!farewell_ || farewell_->commits != departures_.commits()) {
         farewell_ = Farewell{departures_.commits(), {}, now + port_.patience() * limits::farewell_timeout};
-        tenures_.tell_departures();
+        tenures_.tell_departures(now);
         if (tenures_.has_departures())
             for (const auto& [id, entry] : roster_.entries())
                 if (entry.profile) farewell_->hails[id] = standings_.hail(id);

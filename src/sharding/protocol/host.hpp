@@ -33,7 +33,7 @@ public:
     /// Aborts all moves, and drops the offers that it holds. No message and no tend() may follow.
     void halt();
     /// After halt(): no message to a tenure is handled any more, and the senders are told.
-    void end_tenures() { tenures_.end_all(); }
+    void end_tenures(Instant now) { tenures_.end_all(now); }
 
     void tend(Instant now);
     Instant next_due() const noexcept;

@@ -2,27 +2,33 @@
 #include "known_departures.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace muster::sharding {
 namespace {
 
-/// Time for several probes and their replies. It is below the interval of the coordinator's pings, so each
-/// ping counts.
-constexpr std::chrono::seconds probes_answered_after{3};
+/// Below the interval of the coordinator's pings, so each ping counts.
+constexpr std::chrono::seconds contact_interval_min{3};
+/// The sender may have been paused until its last contact, and then sends its first probe within 500 ms.
+/// Both times together exceed the longest interval between probes.
+constexpr std::chrono::milliseconds probe_answered_after{1500};
 
 } // namespace
 
 void KnownDepartures::on_heard(NodeId participant, unsigned patience, Instant now) {
     Progress& progress = participants_[participant];
-    if (now - patience * probes_answered_after < progress.heard_at) return;
-    progress.known = std::max(progress.known, progress.before_heard);
-    progress.heard_at = now;
-    progress.before_heard = departures_;
+    if (now - patience * contact_interval_min < progress.last_contact) return;
+    progress.known = std::max(progress.known, progress.before_previous_contact);
+    progress.before_previous_contact = std::exchange(progress.before_last_contact, departures_);
+    progress.last_contact = now;
 }
 
-std::uint64_t KnownDepartures::known_to(NodeId participant) const {
+std::uint64_t KnownDepartures::known_to(NodeId participant, unsigned patience, Instant now) const {
     const auto found = participants_.find(participant);
-    return found == participants_.end() ? 0 : found->second.known;
+    if (found == participants_.end()) return 0;
+    const Progress& progress = found->second;
+    if (now - patience * probe_answered_after < progress.last_contact) return progress.known;
+    return std::max(progress.known, progress.before_previous_contact);
 }
 
 } // namespace muster::sharding

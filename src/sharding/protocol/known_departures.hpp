@@ -5,8 +5,8 @@
 /// A sender with unconfirmed messages to a shard that has left needs the old host's mark, so a leaving host
 /// must tell that sender before it stops. Telling every participant about every shard costs shards times
 /// participants on the oldest host, which has created all shards. That is rarely necessary, because a running
-/// sender probes the old host within a second and gets the mark in reply. So a departure counts as known to a
-/// participant that was heard after the departure, and again some seconds later.
+/// sender probes the old host and gets the mark in reply. So a departure counts as known to a participant
+/// that was heard after the departure, was heard again seconds later, and has had time to probe since.
 #include "ids.hpp"
 #include <map>
 #include <muster/time.hpp>
@@ -25,13 +25,15 @@ public:
     void forget(NodeId participant) { participants_.erase(participant); }
 
     /// The participant needs no departure up to this number.
-    std::uint64_t known_to(NodeId participant) const;
+    std::uint64_t known_to(NodeId participant, unsigned patience, Instant now) const;
 
 private:
+    /// The numbers are those of departures. A contact counts only if it is seconds after the one before.
     struct Progress {
         std::uint64_t known = 0;
-        Instant heard_at = Instant::min();
-        std::uint64_t before_heard = 0; ///< the departures that preceded heard_at
+        std::uint64_t before_previous_contact = 0;
+        std::uint64_t before_last_contact = 0;
+        Instant last_contact = Instant::min();
     };
 
     std::uint64_t departures_ = 0;

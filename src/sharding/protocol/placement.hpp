@@ -44,7 +44,8 @@ public:
     };
 
     /// One advise() stops before it would hash more pairs of a shard and a host, so that the loop stays
-    /// responsive. That many take a few milliseconds.
+    /// responsive. That many take a few milliseconds. The limit leaves out the second choice for a shard that
+    /// must move and whose first choice is unhealthy.
     static constexpr std::size_t hashes_per_batch = 25'000;
     static constexpr std::chrono::milliseconds batch_pause{1};
 

@@ -10,6 +10,8 @@ namespace {
 constexpr std::size_t direct_hints_max = 10'000;
 /// Forwarding saves little among fewer participants, and lets a batch depend on further hosts.
 constexpr std::size_t forwarding_participants_min = 32;
+/// A forwarder that has died before a batch is accused within this time, also with slow heartbeats.
+constexpr std::chrono::seconds forwarder_watched_for{30};
 
 } // namespace
 
@@ -57,37 +59,36 @@ void RouteBroadcast::on_admitted(NodeId node) {
 }
 
 void RouteBroadcast::tend(Instant now) {
+    repeat_for_failed_forwarders(now);
     if (to_broadcast_.empty() || standings_.advisor() != roster_.self()) return timer_.cancel();
     timer_.start(roster_.entries().size(), port_.patience(), now);
-    if (!timer_.expire(now)) return;
-
-    std::vector<Hint> hints;
-    hints.reserve(to_broadcast_.size());
-    for (const Shard shard : std::exchange(to_broadcast_, {})) hints.push_back(running_[shard]);
-    broadcast(hints);
+    if (timer_.expire(now)) broadcast(std::exchange(to_broadcast_, {}), now);
 }
 
-void RouteBroadcast::broadcast(std::span<const Hint> hints) {
-    const std::size_t participants = roster_.entries().size();
-    const bool is_large =
-        participants >= forwarding_participants_min && hints.size() * participants > direct_hints_max;
-    const std::optional<Forwarding> forwarding = is_large ? std::optional{plan_forwarding()} : std::nullopt;
-    for (Hints& message : split(hints)) {
-        message.is_for_all = true;
-        if (!forwarding) {
-            roster_.send_to_all(std::move(message));
-            continue;
-        }
-        for (const auto& [forwarder, recipients] : forwarding->by_forwarder)
-            roster_.send(forwarder, ForwardHints{message, recipients});
-        roster_.send_to_each(forwarding->direct, std::move(message));
+void RouteBroadcast::broadcast(const std::set<Shard>& shards, Instant now) {
+    const auto participants = static_cast<std::size_t>(std::ranges::count_if(
+        roster_.by_age(), [](const auto* entry) { return entry->profile.has_value(); }));
+    if (participants < forwarding_participants_min || shards.size() * participants <= direct_hints_max) {
+        for (Hints& message : batch_of(shards)) roster_.send_to_all(std::move(message));
+        return;
     }
+
+    const Forwarding plan = plan_forwarding(participants);
+    for (Hints& message : batch_of(shards)) {
+        for (const auto& [forwarder, recipients] : plan.by_forwarder)
+            roster_.send(forwarder, ForwardHints{message, recipients});
+        roster_.send_to_each(plan.direct, std::move(message));
+    }
+    for (const auto& [forwarder, recipients] : plan.by_forwarder)
+        forwarded_.recipients[forwarder].insert(recipients.begin(), recipients.end());
+    forwarded_.shards.insert(shards.begin(), shards.end());
+    forwarded_.expires_at = now + port_.patience() * forwarder_watched_for;
 }
 
 /// With as many forwarders as each of them has recipients, the busiest node sends the fewest copies.
-RouteBroadcast::Forwarding RouteBroadcast::plan_forwarding() const {
+RouteBroadcast::Forwarding RouteBroadcast::plan_forwarding(std::size_t participants) const {
     std::size_t forwarders_max = 1;
-    while (forwarders_max * forwarders_max < roster_.entries().size()) ++forwarders_max;
+    while (forwarders_max * forwarders_max < participants) ++forwarders_max;
 
     Forwarding plan;
     std::vector<NodeId> forwarders;
@@ -97,8 +98,7 @@ RouteBroadcast::Forwarding RouteBroadcast::plan_forwarding() const {
         const Standing* const standing = standings_.of(entry->id);
         // A participant that is not ready may not have met the forwarder yet.
         const bool is_ready = standing != nullptr && standing->is_ready;
-        const bool can_forward = entry->profile->forwards_hints && standings_.can_receive(entry->id);
-        if (can_forward && forwarders.size() < forwarders_max)
+        if (forwarders.size() < forwarders_max && can_forward(entry->id))
             forwarders.push_back(entry->id);
         else
             (is_ready ? recipients : plan.direct).push_back(entry->id);
@@ -111,6 +111,36 @@ RouteBroadcast::Forwarding RouteBroadcast::plan_forwarding() const {
             share.push_back(recipients[i]);
     }
     return plan;
+}
+
+bool RouteBroadcast::can_forward(NodeId node) const {
+    return standings_.can_receive(node) && !standings_.accused().contains(node) &&
+           roster_.participant(node)->profile->forwards_hints;
+}
+
+void RouteBroadcast::repeat_for_failed_forwarders(Instant now) {
+    if (forwarded_.shards.empty()) return;
+    if (now >= forwarded_.expires_at) forwarded_ = {};
+    std::set<NodeId> missed;
+    std::erase_if(forwarded_.recipients, [&](const auto& one) {
+        const auto& [forwarder, recipients] = one;
+        if (can_forward(forwarder)) return false;
+        missed.insert(recipients.begin(), recipients.end());
+        return true;
+    });
+    if (missed.empty()) return;
+
+    const std::vector<NodeId> recipients(missed.begin(), missed.end());
+    for (Hints& message : batch_of(forwarded_.shards)) roster_.send_to_each(recipients, std::move(message));
+}
+
+std::vector<Hints> RouteBroadcast::batch_of(const std::set<Shard>& shards) const {
+    std::vector<Hint> hints;
+    hints.reserve(shards.size());
+    for (const Shard shard : shards) hints.push_back(running_[shard]);
+    std::vector<Hints> messages = split(hints);
+    for (Hints& message : messages) message.is_for_all = true;
+    return messages;
 }
 
 std::vector<Hints> RouteBroadcast::split(std::span<const Hint> hints) {

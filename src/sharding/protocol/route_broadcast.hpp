@@ -4,8 +4,8 @@
 ///
 /// The new owner of a shard tells only the advisor, and the advisor tells everybody. So a move opens no
 /// connection between its hosts and other participants. A large batch would cost the advisor shards times
-/// participants, so other hosts forward such a batch. A participant that misses a batch learns the route from
-/// the shard's old owner, or asks for it.
+/// participants, so other hosts forward such a batch, and the advisor repeats it for one that fails. A
+/// participant that misses a batch learns the route from the shard's old owner, or asks for it.
 #include "batch_timer.hpp"
 #include "standings.hpp"
 
@@ -32,8 +32,18 @@ private:
         std::map<NodeId, std::vector<NodeId>> by_forwarder;
     };
 
-    Forwarding plan_forwarding() const;
-    void broadcast(std::span<const Hint> hints);
+    /// The forwarded batches, until a failure of their forwarders would have been noticed.
+    struct Forwarded {
+        std::set<Shard> shards;
+        std::map<NodeId, std::set<NodeId>> recipients; ///< by forwarder
+        Instant expires_at{};
+    };
+
+    void broadcast(const std::set<Shard>& shards, Instant now);
+    Forwarding plan_forwarding(std::size_t participants) const;
+    bool can_forward(NodeId node) const;
+    void repeat_for_failed_forwarders(Instant now);
+    std::vector<Hints> batch_of(const std::set<Shard>& shards) const;
     /// In messages of a limited size.
     static std::vector<Hints> split(std::span<const Hint> hints);
 
@@ -44,6 +54,7 @@ private:
     /// No advisor has told this node of the tenures of these shards, so others may lack them too.
     std::set<Shard> to_broadcast_;
     BatchTimer timer_;
+    Forwarded forwarded_;
 };
 
 } // namespace muster::sharding

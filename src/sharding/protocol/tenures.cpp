@@ -77,10 +77,10 @@ void Tenures::pass_on(Shard shard, FencingToken name, Participant heir) {
     tell(roster_.self(), shard);
 }
 
-void Tenures::end_all() {
+void Tenures::end_all(Instant now) {
     for (auto& [shard, tenure] : tenures_)
         if (is_here(tenure)) pass_on(shard, next_token(shard), {});
-    tell_departures();
+    tell_departures(now);
 }
 
 void Tenures::tell(NodeId node, Shard shard) {
@@ -134,7 +134,7 @@ void Tenures::on_stray(NodeId sender, Shard shard) {
         tell(sender, shard);
 }
 
-void Tenures::tell_departures() {
+void Tenures::tell_departures(Instant now) {
     std::vector<std::pair<std::uint64_t, Shard>> departures;
     for (const auto& [shard, tenure] : tenures_)
         if (!is_here(tenure)) departures.emplace_back(tenure.departure, shard);
@@ -142,7 +142,7 @@ void Tenures::tell_departures() {
 
     for (const auto& [id, entry] : roster_.entries()) {
         if (!entry.profile) continue;
-        const std::uint64_t known = known_departures_.known_to(id);
+        const std::uint64_t known = known_departures_.known_to(id, port_.patience(), now);
         for (const auto& [departure, shard] : departures) {
             if (departure <= known) break;
             tell(id, shard);

@@ -39,7 +39,7 @@ public:
     /// Closes the shard's queue. `heir` may be nobody.
     void pass_on(Shard shard, FencingToken name, Participant heir);
     /// Ends all tenures without an heir, and tells every participant the departures that it may not know.
-    void end_all();
+    void end_all(Instant now);
 
     /// Tells this node and the advisor at once. Without an advisor, all participants are told in a batch.
     void announce(Shard shard, Instant now);
@@ -52,7 +52,7 @@ public:
     /// The sender has used a tenure that is not here.
     void on_stray(NodeId sender, Shard shard);
     /// Tells every participant the departures that it may not know.
-    void tell_departures();
+    void tell_departures(Instant now);
 
     void tend(Instant now);
     Instant next_due() const noexcept { return batch_timer_.next_due(); }
