@@ -133,6 +133,11 @@ TEST(SideSearch, AVoterThatTheProposerHasDownedOnlyRaisesTheAlarm) {
 
 TEST(SideSearch, SidesThatHaveRemovedEachOtherAreLeftToTheirCount) {
     EXPECT_EQ(outcome_after([](SideReport& report) { report.counts_rival = true; }), "alarm");
+
+    Searcher proposer;
+    proposer.side.counts_rival = true;
+    proposer.hears(newer_side());
+    EXPECT_EQ(proposer.outcome(), "alarm");
 }
 
 TEST(SideSearch, OfTwoProposersThatAskEachOtherExactlyOneStops) {
