@@ -2,8 +2,9 @@
 #pragma once
 /// AwaitedDelivery: marks the delivery of an awaited tell by a transport that has no lane to pause.
 ///
-/// The sender of such a tell has been told of success, so a mailbox accepts the tell even beyond its reserve.
-/// The mailbox reports that here, and the transport then lets further awaited tells wait.
+/// The sender of an awaited tell has already been told of success, so a mailbox accepts the tell even beyond
+/// the mailbox's reserve. The mailbox reports the overrun to this object, and the transport then makes
+/// further awaited tells wait.
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -14,12 +15,12 @@ namespace muster::detail {
 /// What a mailbox has accepted beyond its reserve.
 struct MailboxOverrun {
     const void* mailbox = nullptr; ///< only compared
-    /// How many of those bytes the mailbox has not made up for; 0 once it has ended. Any thread. Hold no
-    /// lock, because the call may destroy the mailbox and its handler.
+    /// Returns how many bytes of the overrun the mailbox has yet to work off; 0 once the mailbox has ended.
+    /// Any thread. Hold no lock, because the call may destroy the mailbox and its handler.
     std::function<std::size_t()> bytes_left;
 };
 
-/// The mark holds for this thread while the object lives.
+/// While this object lives, the tell that this thread delivers counts as awaited.
 class AwaitedDelivery {
 public:
     AwaitedDelivery() noexcept : outer_(std::exchange(running_here, this)) {}
@@ -27,11 +28,11 @@ public:
     AwaitedDelivery(const AwaitedDelivery&) = delete;
     AwaitedDelivery& operator=(const AwaitedDelivery&) = delete;
 
-    /// Null outside such a delivery.
+    /// Null unless this thread is delivering an awaited tell.
     static AwaitedDelivery* current() noexcept { return running_here; }
 
     void report(MailboxOverrun found) { overrun_ = std::make_shared<const MailboxOverrun>(std::move(found)); }
-    /// Null if no mailbox has reported one.
+    /// Null if no mailbox has reported an overrun.
     const std::shared_ptr<const MailboxOverrun>& overrun() const noexcept { return overrun_; }
 
 private:

@@ -13,8 +13,8 @@ namespace muster::detail {
 struct Backlog {
     /// Causes come before their symptoms: a full mailbox fills a topic's window, or pauses a lane.
     /// Deadlock is a queue to the peer `name` that does not advance, while a lane from that peer is held.
-    /// Recipient is one that is paused at a sender. The receiver samples the excess from that sender as
-    /// its bytes, and the sender samples its refusals.
+    /// Recipient is a recipient that is paused at a sender. The receiver samples that sender's excess as
+    /// `bytes`, and the sender samples the refused tells as `dropped`.
     enum class Kind : std::uint8_t { Mailbox, Topic, Shard, Lane, Deadlock, Recipient };
     /// Neither direction has advanced for so long at the first sample of a Deadlock.
     static constexpr std::chrono::seconds deadlock_sampled_after{5};

@@ -21,7 +21,7 @@ namespace {
 
 constexpr std::chrono::hours rejoin_delay_max{1};
 
-/// Returns what choose_times_for_rejoining() does.
+/// Returns whether failover-after was turned on automatically.
 bool apply_rejoin_defaults(Config& config) {
     if (config.management) config.management->alive_when_stopped = true;
 
@@ -35,6 +35,8 @@ bool apply_rejoin_defaults(Config& config) {
 
 } // namespace
 
+/// The loop of run_service(). A downed incarnation can never be a member again, so the Supervisor starts a
+/// new node after a delay, and calls the application once for each incarnation.
 class Service::Supervisor {
 public:
     Supervisor(Config config, ServiceOptions options)

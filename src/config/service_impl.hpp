@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The state of a Service: the node with its Runtime and management, which a rejoin replaces, and the log,
-/// signals and stop requests, which last as long as the Service. Runtime's thread, unless a member says
-/// otherwise.
+/// Service::Impl holds the state of a Service. A rejoin replaces the node, its Runtime and the management
+/// server, while the log, the signal handlers and the stop requests last as long as the Service. Use the
+/// state on the Runtime's thread, unless a member's comment says otherwise.
 #include "base/fork.hpp"
 #include "base/thread_starter.hpp"
 #include "credential_reloader.hpp"

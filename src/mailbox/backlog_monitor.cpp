@@ -30,7 +30,7 @@ const BacklogWords& words_of(Backlog::Kind kind) noexcept {
     return kind == Backlog::Kind::Recipient ? of_recipient : words[static_cast<std::size_t>(kind)];
 }
 
-/// Only the sender knows what a paused recipient has refused.
+/// Only the sender knows how many tells to a paused recipient were refused.
 bool counts_losses(const Backlog& backlog) noexcept {
     return backlog.kind != Backlog::Kind::Recipient || backlog.dropped != 0;
 }

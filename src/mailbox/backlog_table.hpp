@@ -7,8 +7,9 @@
 /// and fills again. An entry is *lasting* once it has had samples in `lasting_ticks` ticks. The table has at
 /// most one entry for each queue that existed in the last few ticks.
 ///
-/// An overloaded recipient alternates between short pauses and longer times without one. So its samples add
-/// up across gaps of `pause_gap_ticks_max`. Only a single lasting pause is cleared as soon as a queue is.
+/// An overloaded recipient alternates between short pauses and longer times without a pause. So the samples
+/// of a recipient add up across gaps of `pause_gap_ticks_max`. A recipient that had only one long pause is
+/// cleared after `gap_ticks_max`, like any other queue.
 #include "base/backlog.hpp"
 #include <map>
 #include <muster/time.hpp>

@@ -132,7 +132,7 @@ public:
     const Instant start;
     Instant now;
     std::size_t letters = 0;
-    std::string blocked_by; ///< the last recipient of a very long lap
+    std::string blocked_by; ///< the recipient that ran last before lap() found the loop blocked
 
 private:
     Inbox& inbox_;

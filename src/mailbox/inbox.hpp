@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Inbox and LetterBatch: letters cross to a loop in blocks, and its mailboxes take turns there.
+/// An Inbox carries the *letters*, which are waiting tells and tokens, to the mailboxes of one loop, and
+/// gives those mailboxes their turns. A lock and a wake-up for each tell would be too expensive, so each
+/// sending thread collects its letters in a LetterBatch, and hands them over in blocks.
 ///
 /// A sender *publishes* a block when it flushes its batch. Blocks are served in the order of their
 /// publication, so a letter follows all that any thread had published before it was added. The loop works in

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// LaneHolds: the holds with which one full queue slows down the lanes that feed it (flow-control.md, Paused
-/// recipients). Each hold remembers where in the queue its latest tell is, so that the hold can end although
-/// other lanes keep the queue full.
+/// LaneHolds keeps the backpressure of one full queue. A *hold* pauses a lane that feeds the queue, or one
+/// recipient of that lane (flow-control.md, Paused recipients). Each hold remembers the queue position of its
+/// latest tell, so that the hold can end although other lanes keep the queue full.
 #include "letters.hpp"
 #include <map>
 #include <memory>
@@ -18,7 +18,7 @@ namespace muster::detail::mail {
 /// The paths of a mailbox that serves a prefix. Null for any other, whose tells name its paths.
 using PrefixPaths = std::shared_ptr<const wire::RecipientPaths>;
 
-/// Holds each lane as a whole, or some of its recipients, whose number its gate limits. Not thread-safe.
+/// A lane is held as a whole, or for as many single recipients as the lane's gate allows. Not thread-safe.
 class LaneHolds {
 public:
     /// A place in the queue, in the queue's own unit.

@@ -37,16 +37,16 @@ std::shared_ptr<Runner> take_runner(Place& place) noexcept {
 
 } // namespace
 
-/// What a mailbox needs only while lanes go on although it is full.
+/// The state that a full mailbox needs only while it holds single recipients, and so keeps receiving tells.
 struct Mailbox::Overload {
     Overload(std::size_t tells_max, std::size_t bytes_max) noexcept : workers(tells_max, bytes_max) {}
 
     std::size_t excess_bytes = 0; ///< waiting beyond the limits, without using the reserve
     Load beside = 0;              ///< accepted meanwhile from lanes that can be held only as a whole
-    Load beside_from = 0;         ///< progress() before the first of those
+    Load beside_from = 0;         ///< progress() before the first tell that `beside` counts
     WorkerShare workers;
     ProgressReport report;
-    std::size_t tells_until_check = 0; ///< of the holds' positions
+    std::size_t tells_until_check = 0; ///< until the next search for holds that can end
 };
 
 Caller::Caller(const boost::asio::any_io_executor& on) noexcept : executor(on), thread(this_thread_mark()) {}
@@ -281,7 +281,8 @@ bool Mailbox::is_beside_excess(const Origin& origin) const noexcept {
     return overload_ && !holds_only_recipient(origin) && origin.gate->has_session();
 }
 
-/// Those lanes get half of the progress, so they at most double the load that the others cause.
+/// Lanes that can be held only as a whole may add one tell for every two that are handled, so those lanes at
+/// most double the load that the other lanes cause.
 void Mailbox::release_lanes_beside_excess() {
     const Load handled = progress() - overload_->beside_from;
     const Load added = overload_->beside;
@@ -336,7 +337,7 @@ bool Mailbox::is_paused(const Origin& origin) const {
     return origin.from && paused_.contains(origin.from->address());
 }
 
-/// With overload_, which this call may end.
+/// Requires overload_ to be set, and may reset overload_.
 [[gnu::noinline]] void Mailbox::note_taken(const Letter& letter) {
     if (letter.is_token()) return;
     const std::size_t bytes = overhead_bytes + letter.content_bytes();
@@ -392,7 +393,8 @@ void Mailbox::resume(const Address& peer) {
     const auto found = paused_.find(peer);
     MUSTER_ENSURE(found != paused_.end(), "each pause ends once");
     if (--found->second.pauses != 0) return;
-    // Other letters were taken in place of the skipped ones, so progress() says nothing about those.
+    // Other letters were taken while this peer's were skipped, so progress() says nothing about the skipped
+    // letters.
     if (overload_ && !found->second.skipped.is_empty()) held_.postpone(peer, end_position());
     resumed_.append(found->second.skipped);
     paused_.erase(found);

@@ -11,9 +11,10 @@
 /// drops all. A *turn* is a series of calls from the own queue. A mailbox is *ready* while it waits for a
 /// turn, in exactly one queue of its Inbox or runner, so at most one call runs at a time.
 ///
-/// With fair-queues the mailbox of a handler holds only its own paths of a lane (flow-control.md). Such a
-/// lane resumes as its tells are handled, so the mailbox may stay full for ever. Nobody waits for the whole
-/// load then: a hold ends when half a mailbox is left up to its own last tell, and workers get a share.
+/// With fair-queues, a handler's mailbox holds only the handler's paths, and not the whole lane
+/// (flow-control.md). The sender then resumes as its tells are handled, so the mailbox may stay full for
+/// ever. Therefore nobody waits for the whole load to shrink: a hold ends when at most half a mailbox is left
+/// up to the hold's last tell, and local workers get a WorkerShare.
 #include "base/backlog.hpp"
 #include "base/call_gate.hpp"
 #include "base/prefetch.hpp"
@@ -123,8 +124,8 @@ public:
     std::size_t unfinished() const noexcept;
     /// The tells that wait, without a running call.
     std::size_t waiting_tells() const noexcept;
-    /// The waiting tells that would end with the mailbox's loop, so none on an executor. It reads the own
-    /// queue, and leaves out the tells from `sender` there.
+    /// The number of waiting tells that would be lost with the mailbox's loop; 0 on an executor. Tells from
+    /// `sender` are left out if they are in the mailbox's own queue, which this call reads.
     std::size_t waiting_tells_except(const Address& sender);
     /// What progress() will be when the letters that wait now have been taken.
     std::uint64_t end_position() const noexcept { return queued(); }

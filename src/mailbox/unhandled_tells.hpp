@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// UnhandledTells: knows from which incarnations the mailboxes of a node still have tells.
+/// UnhandledTells records from which incarnations the mailboxes of a node still have tells. The notice of a
+/// sender's end must follow that sender's tells, and a leave must report the tells that are left.
 ///
 /// All Origins of an incarnation share one count. A Block raises it for each run of consecutive letters from
 /// one Origin, and lowers it once the last of them is handled or dropped. A letter that moves to another
@@ -13,7 +14,7 @@
 
 namespace muster::detail::mail {
 
-/// It forgets the incarnations without an Origin whenever it has doubled. Thread-safe.
+/// The table forgets the incarnations without an Origin whenever its size has doubled. Thread-safe.
 class UnhandledTells {
 public:
     /// For Origin::runs.
@@ -34,7 +35,7 @@ public:
         const auto known = counts_.find(sender);
         return known != counts_.end() && !is_zero(*known->second);
     }
-    /// The same for all senders at other addresses than `self`.
+    /// Whether a tell from any other address than `self` waits in a mailbox, or its call is running.
     bool has_any_from_peers_of(const Address& self) const {
         const std::scoped_lock lock{mutex_};
         return std::ranges::any_of(counts_, [&self](const auto& one) {

@@ -12,7 +12,7 @@
 namespace muster::management {
 namespace {
 
-/// Null if there is none.
+/// The oldest other Up voter of this data center, or null.
 const Member* oldest_other_member(const MembershipState& state) {
     const Member* oldest = nullptr;
     for (const Member& member : state.members()) {
@@ -24,7 +24,8 @@ const Member* oldest_other_member(const MembershipState& state) {
     return oldest;
 }
 
-/// Runs on the Runtime's thread.
+/// Serves /cluster/why, and remembers whether the oldest other member has been asked for its downings. Runs
+/// on the Runtime's thread.
 class WhyRoute : public std::enable_shared_from_this<WhyRoute> {
 public:
     WhyRoute(net::Runtime& runtime, ClusterDaemonHandle& daemon) noexcept

@@ -6,6 +6,7 @@
 namespace muster::net {
 namespace {
 
+/// The last call on this thread that note_suspect() has named.
 struct BlockingSuspect {
     std::uint64_t event = 0;
     Instant ended_at{};

@@ -19,7 +19,7 @@ inline Instant coarse_now() noexcept {
     return Instant{std::chrono::seconds{time.tv_sec} + Duration{time.tv_nsec}};
 }
 
-/// Use it on the thread of its loop.
+/// Use a BlockingWatch on the thread of the watched loop.
 class BlockingWatch {
 public:
     static constexpr std::chrono::seconds blocked_after{1};
@@ -38,16 +38,16 @@ public:
     [[nodiscard]] Span<Describe> time(Describe describe) const noexcept {
         return {*this, std::move(describe)};
     }
-    /// An untimed call has just ended, and either that call was long or the loop was idle before it. The
-    /// enclosing span can tell which, and adds `fields` to its record in the first case.
+    /// Names an untimed call that has just ended after a long gap: either the call was long, or the loop was
+    /// idle before the call. The enclosing span can tell which, and logs `fields` if the call was long.
     void note_suspect(LogFields fields) const;
 
 private:
     Instant now() const noexcept { return is_simulated_ ? loop_->monotonic_now() : coarse_now(); }
     void report(Instant began_at, std::uint64_t events_before, LogFields fields) const;
 
-    /// Numbers the reports and suspects, so that a span recognises those within it without reading a
-    /// thread-local variable at its begin.
+    /// Numbers the reports and suspects, so that a span recognises the events during its lifetime without
+    /// reading a thread-local variable at its start.
     static std::atomic<std::uint64_t> events;
     Runtime* loop_ = nullptr;
     bool is_simulated_ = false;

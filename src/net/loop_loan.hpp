@@ -88,7 +88,9 @@ private:
     UniqueFunction<bool()> is_asleep_; ///< only during a StandingOffer
 };
 
-/// A Connection to which a task of its loop, or the borrower of its loop, can write without a coroutine.
+/// DirectSender is the part of a Connection that sends without a coroutine, which saves a suspension or a
+/// hand-off between threads. A task of the connection's loop may use the interface, and so may the borrower
+/// of that loop.
 class DirectSender {
 public:
     /// Sends what the connection takes without waiting, and returns the number of bytes. The next send must

@@ -190,7 +190,8 @@ void Daemon::flush_as_member(UniqueFunction<void()> done) {
 void Daemon::finish_leave_flush() {
     if (!leave_flush_) return;
     std::optional<Error> error = leave_flush_->finish();
-    // A mailbox cannot see the senders of the tells that its busy worker has yet to sort.
+    // A mailbox cannot see the senders of tells that still wait in the Inbox of a busy worker. So the
+    // mailboxes are counted only if some peer has an unhandled tell.
     const Address self = core_.self().address();
     const std::size_t tells = messaging_.port()->has_unhandled_tells_of_peers(self)
                                   ? MailboxFlush{messaging_.port()->handlers}.unhandled_tells(self)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What a node keeps for NodeServices.
+/// ServiceState is what a node keeps for the optional services that are built on NodeServices, such as
+/// sharding: their shared objects, their exit reports, and the errors that fail a leave.
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -20,7 +21,7 @@ struct ServiceState {
     std::map<std::string, std::weak_ptr<void>, std::less<>> objects;
     std::optional<Error> leave_error;
     std::optional<Error> flush_error; ///< of LeaveFlush::finish()
-    /// Of LeaveFlush::report_unhandled(). It fails async_leave(), but changes no exit code.
+    /// The error from LeaveFlush::report_unhandled(), which fails async_leave() but changes no exit code.
     std::optional<Error> unhandled_error;
     std::uint64_t last_number = 0;
     std::map<std::string, UniqueFunction<void()>> exit_reports;

@@ -37,7 +37,7 @@ Destination sender_named_in(const ClusterMessage& message) {
     return std::visit(sender, message);
 }
 
-/// Such a message can take megabytes.
+/// A message with the whole membership state can take megabytes.
 bool holds_whole_state(const ClusterMessage& message) noexcept {
     return std::holds_alternative<GossipEnvelope>(message) || std::holds_alternative<Welcome>(message);
 }
@@ -131,10 +131,11 @@ public:
     }
 
 private:
-    /// As TcpTransportOptions has it.
+    /// The same as the default in TcpTransportOptions.
     static constexpr std::chrono::hours quarantine_for{24};
     static constexpr std::size_t packets_per_iteration = 64;
-    /// Of the waiting packets with a whole state. Further ones are dropped, and gossip repeats them.
+    /// The most waiting packets that hold a whole membership state. Further such packets are dropped, and
+    /// gossip repeats them.
     static constexpr std::size_t waiting_states_max = 256;
 
     struct Arrival {
@@ -196,7 +197,7 @@ private:
     TransportHandler* handler_ = nullptr;
     transport::QuarantineList quarantined_;
     transport::JoinProofs joins_;
-    // Any packet can ask for one of the adapter's own messages.
+    // Rate limits, because any packet can cause one of the adapter's own messages.
     transport::TokenBucket notice_rate_{std::chrono::milliseconds{1}, 2000};
     transport::TokenBucket proof_rate_{std::chrono::milliseconds{1}, 2000};
 };

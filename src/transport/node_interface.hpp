@@ -36,7 +36,7 @@ protected:
     ~FrameService() = default;
 };
 
-/// The transport's side.
+/// The calls that a node makes to its TcpClusterTransport beyond the public ClusterTransport.
 class TransportControl {
 public:
     /// Offers the frame's feature to all peers. Call it inside NodeHooks::attach(), once for a frame.
@@ -52,7 +52,7 @@ public:
     /// Replies, priority tells and the node's tells to itself go on. A second call does nothing.
     virtual void stop_intake() = 0;
 
-    /// For the side reports in all later handshakes (protocol.md §5.14).
+    /// Sets the state from which all later handshakes make their side reports (protocol.md §5.14).
     virtual void set_own_side(const OwnSide& side) = 0;
 
     /// What this process lacks now to open or accept a connection, apart from its reserve of descriptors. It
@@ -84,7 +84,8 @@ protected:
     ~TransportControl() = default;
 };
 
-/// The node's side, which a TransportHandler may implement too. The defaults apply to one that does not.
+/// The calls that a TcpClusterTransport makes to its node beyond the public TransportHandler. A handler that
+/// does not implement NodeHooks gets the defaults.
 class NodeHooks {
 public:
     /// When the transport starts. `control` lives as long as the transport. This call may only add services.

@@ -4,10 +4,12 @@
 /// whole lane has to stop (flow-control.md, At the receiver). That bounds the receiver's memory, while the
 /// lane's other recipients go on for as long as possible. No I/O.
 ///
-/// The *excess* of a held recipient is what the lane has delivered to it during the hold, less what the
-/// recipient has reported as handled. The excess of all lanes of a node has one budget. A recipient is paused
-/// while its excess is more than a burst. The lane is held if a tell arrives for a held recipient beyond the
-/// budget, unless the lane itself has next to no excess. Only a held recipient has an excess.
+/// A recipient is *held* while its queue is full. The *excess* of a held recipient is what the lane has
+/// delivered to the recipient during the hold, less what the recipient has reported as handled. The excess of
+/// all lanes of a node has one budget. A recipient is paused while its excess is more than a *burst*, which
+/// is at most the size of a sender's queue. The lane is held if a tell arrives for a held recipient beyond
+/// the budget, unless the lane's own excess is below ExcessLimits::exempt_bytes. Only a held recipient has an
+/// excess.
 #include "pause_rules.hpp"
 #include <cstdint>
 #include <muster/wire/tell.hpp>

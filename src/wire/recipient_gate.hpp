@@ -20,7 +20,7 @@ struct ExcessBudget {
     explicit ExcessBudget(const ExcessLimits& of_node) noexcept : limits(of_node) {}
     /// A member's lane may have so much excess even if the budget is used up: 128 KiB by default.
     std::size_t exempt_bytes_per_lane() const noexcept { return limits.bytes_max / 2048; }
-    /// Of all lanes together. At this limit no lane is exempt.
+    /// The limit of the exempt bytes of all lanes together. At this limit no lane is exempt.
     std::size_t exempt_bytes_max() const noexcept { return limits.bytes_max / 8; }
 
     const ExcessLimits limits;
@@ -50,7 +50,8 @@ public:
     /// holds the lane. For a non-member the budget ends at an eighth, so members keep room for their bursts.
     /// The lane of a non-member is never exempt.
     void set_budget(std::shared_ptr<ExcessBudget> budget, bool is_of_member = true);
-    /// For a lane from this node itself. It keeps its bursts during a leave, which waits for that work.
+    /// As set_budget(), for a lane from this node itself. Such a lane may still send bursts during a leave,
+    /// because the leave waits for the node's own work.
     void set_local_budget(std::shared_ptr<ExcessBudget> budget);
     /// Call it before `tells` are delivered.
     void count_excess(std::span<const ReceivedTell> tells) {

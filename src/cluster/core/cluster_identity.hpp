@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Holds the identity of this node's cluster (protocol.md §5.7), and the time at which its side last went on
-/// without a quorum (§5.14). They decide which of two clusters or sides yields. A joiner learns both from the
-/// member that admits it.
+/// ClusterIdentity holds the identity of this node's cluster (protocol.md §5.7), and the time at which this
+/// node's side last went on without a quorum (§5.14). When two clusters or sides meet, these two values help
+/// to decide which one yields. A joiner learns both values from the member that admits the joiner.
 #include "core_state.hpp"
 #include "seed_list.hpp"
 #include <muster/cluster/protocol/effects.hpp>

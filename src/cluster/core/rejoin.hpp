@@ -21,7 +21,8 @@
 
 namespace muster {
 
-/// The times are those at which this process learned of each change.
+/// A member that was downed, for the operator's list of recent downings. The times are those at which this
+/// process learned of each change.
 struct DownedMember {
     UniqueAddress node;
     WallTime downed_at;
@@ -33,7 +34,7 @@ struct FormerCluster {
     UniqueAddress self;
     std::optional<ClusterId> id;
     std::vector<Address> voters; ///< of all data centers; sorted, and without this node
-    /// Only for the operator; the core leaves it empty.
+    /// The recent downings, which the next incarnation shows to the operator. The core leaves the list empty.
     std::vector<DownedMember> downings{};
 };
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Searches for the members that this side has removed, and counts them if they run on as a side that has
-/// removed this one (protocol.md §5.7). An operator's Downs can cause that, and the smaller side must yield.
+/// RivalSide searches for the members that this side has removed, and counts those that run on as a second
+/// side which has removed this side too (protocol.md §5.7). An operator's Downs can cause such a mutual
+/// removal, and the smaller side must then yield.
 #include "core_state.hpp"
 #include <cstddef>
 #include <deque>
@@ -13,9 +14,9 @@
 
 namespace muster {
 
-/// The sides have quarantined each other, so they cannot exchange their sizes. Each counts the nodes of the
-/// other that it has verified. That count is never too high, so two sides cannot both find themselves
-/// smaller.
+/// The two sides have quarantined each other, so they cannot exchange their sizes. Each side counts only
+/// those nodes of the other side that it has verified. That count is never too high, so the sides cannot both
+/// find themselves smaller.
 class RivalSide {
 public:
     /// Removed members that are remembered, and nodes that are counted. Further ones are ignored.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Counts the voters of a leader's side by their replies to probes (protocol.md §5.14, When two sides meet).
+/// SideCensus counts the voters of a leader's side by their replies to probes. When two sides of a split
+/// cluster meet, the side with the lower count yields (protocol.md §5.14, When two sides meet).
 ///
 /// The gossip alone would not do: a node that wakes from a long pause sees all its former members as
 /// reachable, and a healthy cluster would yield to that one node.
@@ -14,7 +15,7 @@ namespace muster {
 
 class SideCensus {
 public:
-    /// From the probe, so that a delayed reply confirms nothing.
+    /// How long a reply counts. The time runs from the probe, so that a delayed reply confirms nothing.
     static constexpr Duration reply_counts_for = std::chrono::seconds{3};
 
     /// Both arguments must live as long as this.
@@ -22,14 +23,14 @@ public:
         : core_(core), identity_(identity) {}
 
     void probe_voters(const OwnSide& own, Instant now, Effects& out);
-    /// False if `m` is no reply to such a probe.
+    /// False if `m` is no reply to a probe of this census.
     bool on_info(const ClusterInfo& m);
     void clear() noexcept { voters_.clear(); }
 
-    /// Nothing unless every reachable voter has recently replied that it follows this node, and counts no
-    /// rival.
+    /// The count. Absent unless every reachable voter has recently replied that this node is its leader, and
+    /// that the voter counts no rival side (§5.7).
     std::optional<OwnSide::Count> result(const OwnSide& own, Instant now) const;
-    /// Whether this node and all those voters have yield-to-older-cluster on.
+    /// Whether this node and all probed voters have yield-to-older-cluster on.
     bool may_yield() const;
 
 private:

@@ -10,12 +10,14 @@ namespace {
 
 constexpr Duration meeting_probe_interval = std::chrono::seconds{1};
 constexpr Duration suspect_probed_for = std::chrono::seconds{3};
-/// After the last report of the other side. It outlasts two dials that time out.
+/// How long a meeting lasts after the other side's last report. The time outlasts two dials that time out.
 constexpr Duration meeting_lasts = std::chrono::seconds{12};
-/// A handshake has no nonce. A report that follows a concession sooner may have waited behind the first.
+/// The least time from a concession to a report on which this leader yields. A handshake has no nonce, so an
+/// earlier report may have been sent before the concession.
 constexpr Duration concession_min = meeting_probe_interval / 2;
 constexpr Duration concession_max = std::chrono::seconds{4};
-/// A node that wakes after its removal reports a side until it learns of that.
+/// How long unconfirmed reports must last before they raise the alarm. A node that wakes after its removal
+/// reports a side until that node learns of the removal.
 constexpr Duration unconfirmed_alarm_after = std::chrono::seconds{10};
 
 } // namespace

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Decides which of two running sides with one identity yields (protocol.md §5.14, When two sides meet).
+/// SideMeeting decides which of two running sides of one cluster yields, so that a split ends when the sides
+/// reach each other (protocol.md §5.14, When two sides meet).
 ///
 /// Any voter may find the other side, and then probes that side's leader, which probes back. The two leaders
-/// compare their reports. Sides change meanwhile, so each leader could find the other ahead. A leader
-/// therefore first *concedes*, which withdraws the confirmation from its own reports, and yields only on a
-/// confirmed report that it has asked for after that.
+/// compare their side reports. Sides change meanwhile, so each leader could find the other side ahead, and
+/// both could stop. A leader therefore first *concedes*: the leader's own reports are no longer marked as
+/// confirmed. The leader yields only on a confirmed report that it has requested after the concession.
 #include "side_census.hpp"
 #include <map>
 #include <optional>
@@ -16,7 +17,8 @@ namespace muster {
 
 class SideMeeting {
 public:
-    /// Addresses that are probed at a time, and as many again for leaders. Further ones are counted.
+    /// The most suspected addresses that are probed at a time. Leaders get as many places again. Further
+    /// addresses are only counted.
     static constexpr std::size_t contacts_max = 16;
 
     /// Both arguments must live as long as this.

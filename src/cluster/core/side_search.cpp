@@ -10,12 +10,13 @@
 namespace muster {
 namespace {
 
-/// Each change of the gossip withdraws the vote until the members have converged. The round outlasts that,
-/// so that a stream of joins does not restart the wait.
+/// How many ticks a round survives while no unanimous vote is due. Each change of the gossip withdraws the
+/// vote until the members have converged, and a stream of joins must not restart the wait.
 constexpr unsigned search_ticks_unwanted_max = 10;
 /// After a longer stall of this node, a node that was in no side may have joined one.
 constexpr Duration search_stall_max = std::chrono::seconds{1};
-/// The transport dials the addresses of a name one after the other, and does not report the last one as such.
+/// How many ticks a round waits for a further address of a host name. The transport dials those addresses one
+/// after the other, and does not say which is the last.
 constexpr unsigned search_ticks_per_name = 2;
 
 } // namespace
@@ -128,7 +129,8 @@ bool SideSearch::has_operator_downed(const SbrElectorate& electorate) const {
     const auto has_restarted = [this](const UniqueAddress& node) {
         return core_.gossip().reachability().status(node) == ReachabilityStatus::Terminated;
     };
-    // A member that downs itself behind a cut looks the same, so that sign does not count beside a restart.
+    // A member that downs itself behind a cut also becomes Down while unreachable. So `downed_in_absence_` is
+    // no evidence of an operator if an elector has restarted.
     return std::ranges::any_of(downed_by_command_, votes) ||
            (std::ranges::any_of(downed_in_absence_, votes) &&
             std::ranges::none_of(electorate.nodes_with(ElectorStatus::Voting), has_restarted));

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Looks for a newer side of the cluster before this node proposes a decree without a quorum (protocol.md
-/// §5.14, Before rule 5).
+/// SideSearch looks for a newer side of the cluster before this node proposes a decree without a quorum
+/// (protocol.md §5.14, Before rule 5).
 ///
-/// The electors that have ended may have admitted other nodes and removed this one while it was cut off. A
-/// unanimous decree would then make a second cluster. So the proposer first probes the seeds that are no
-/// members, and stops if one belongs to such a side. Silence holds the decree back only briefly, because a
-/// machine may be off for good.
+/// The electors that have ended may have admitted other nodes, and removed this node while it was cut off. A
+/// unanimous decree would then make a second cluster. So the proposer first probes the seeds that are not
+/// members, in a *round*, and stops if a seed belongs to a newer side. A silent seed delays the decree only
+/// briefly, because a machine may be off for good.
 #include "cluster/protocol/own_side.hpp"
 #include "cluster_identity.hpp"
 #include "core_state.hpp"
@@ -23,19 +23,20 @@ namespace muster {
 class SideSearch {
 public:
     static constexpr Duration tick_interval = std::chrono::milliseconds{200};
-    /// For how long a round waits for silent nodes. It counts ticks, so that a pause of this node is not
-    /// taken for their silence.
+    /// How long a round waits for silent nodes. The time is counted in ticks, so that a pause of this node is
+    /// not mistaken for silence of the probed nodes.
     static constexpr unsigned ticks_max = 15;
-    /// Per tick. Further nodes wait for their turn.
+    /// The most probes per tick. Further nodes wait for a later tick.
     static constexpr std::size_t probes_max = 64;
-    /// Nodes that are probed beside the seeds and their other addresses. Further ones are counted.
+    /// The most nodes that a round probes beside the seeds and their other addresses. Further nodes are only
+    /// counted.
     static constexpr std::size_t named_max = 16;
 
     /// All arguments must live as long as this.
     SideSearch(const CoreState& core, const SeedList& seeds, const ClusterIdentity& identity) noexcept
         : core_(core), seeds_(seeds), identity_(identity) {}
 
-    /// Begins a round if the mandate has a unanimous vote that waits for one.
+    /// Begins a round if the mandate has a unanimous vote that waits for a search.
     void follow(const LeaderMandate& mandate, Effects& out);
     void on_published(const Gossip& before, std::span<const ClusterEvent> events);
     /// This node has taken an operator's command to down the members at `node`.
@@ -61,13 +62,13 @@ public:
     }
     /// Whether the vote of the latest mandate may begin.
     bool is_clear() const;
-    /// True once for a round, when is_clear() is.
+    /// True once per round, as soon as is_clear() is true.
     bool take_clearance();
     /// The nodes that hold the vote back.
     std::vector<Address> awaited() const;
     /// A voter of a newer side, for which this node has to stop.
     std::optional<UniqueAddress> superseded_by() const;
-    /// Once for a round, when its vote may begin: a node that may belong to another side.
+    /// A node that may belong to another side. Returned once per round, when the vote may begin.
     std::optional<Address> take_suspect();
 
 private:
@@ -83,7 +84,8 @@ private:
         std::uint64_t nonce = 0;
         Finding finding = Finding::Silent;
         std::optional<UniqueAddress> node{}; ///< that has replied
-        /// Of a name that leads to nodes with other addresses: the tick at which it last led to a new one.
+        /// For a host name that resolves to nodes with other addresses: the tick at which the name last led
+        /// to a new node.
         std::optional<unsigned> resolved_at{};
     };
     struct Round {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Probes the seeds that are no members, so that they join this cluster, and so that a second cluster of this
-/// deployment is found (protocol.md §5.7). It keeps the alarm, and decides whether this cluster yields to an
-/// older one, or to a larger side after the two sides have removed each other.
+/// SplitWatch finds a second cluster of this deployment, which gossip alone would never reach (protocol.md
+/// §5.7). The class probes the seeds that are not members, which also invites those seeds to join. SplitWatch
+/// keeps the split alarm, and decides whether this cluster yields to an older cluster, or to a larger side
+/// after the two sides have removed each other.
 #include "cluster_identity.hpp"
 #include "core_state.hpp"
 #include "data_center_reunion.hpp"
@@ -66,7 +67,7 @@ public:
         return !rival_.is_met() && reunion_.accepts(from, remote, now);
     }
 
-    /// Whether this node has met a side that has removed this one, and was removed by it.
+    /// Whether this node has met a rival: a side that has removed this side, and that this side has removed.
     bool counts_rival() const noexcept { return rival_.is_met(); }
     /// This node has taken part in a census, on which another side may yield (protocol.md §5.14).
     void on_census(Instant now) noexcept;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the search for another side of this cluster, and the meeting with one, need of the other components
-// (protocol.md §5.14).
+// Connects SideSearch and SideMeeting, which find and judge another side of this cluster, to the other
+// components of the core (protocol.md §5.14).
 #include "core_impl.hpp"
 #include <memory>
 #include <utility>

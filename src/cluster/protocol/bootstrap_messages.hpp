@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The optional last fields of the messages with which nodes agree on a bootstrap, and probe each other's
-/// clusters. They are apart from those messages, so that they can change without an installed header.
+/// clusters. The fields are declared apart from those messages, so that adding a field changes no installed
+/// header.
 #include "side_report.hpp"
 #include <cstdint>
 #include <muster/address.hpp>

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// How a node describes its side of a data center, and the order of two such sides (protocol.md §5.14).
+/// SideReport is the summary by which two sides of a split cluster decide which side remains (protocol.md
+/// §5.14). A report covers one data center.
 ///
-/// Two sides of one cluster exchange no gossip, and one may have quarantined nodes of the other. So each
-/// sends this summary, which is small enough for a handshake.
+/// The sides exchange no gossip, and one side may have quarantined nodes of the other. So the report is small
+/// enough for a handshake, which passes a quarantine.
 #include "electorate.hpp"
 #include <cstdint>
 #include <muster/cluster/protocol/messages.hpp>

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The path from a resolver's verdict to a decision that may be carried out: poll, then vote
-/// (protocol.md §15.1, §15.10). SbrRuntime says when a verdict is due, and carries out the result.
+/// Consultation turns a resolver's verdict into a decision that may be carried out (protocol.md §15.1,
+/// §15.10). One node's view may be stale, so Consultation first polls the other members, and then holds a
+/// vote. SbrRuntime says when a verdict is due, and carries out the result.
 #include "early_verdict.hpp"
 #include "failure_history.hpp"
 #include "poll.hpp"

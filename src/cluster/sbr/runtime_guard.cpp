@@ -170,7 +170,8 @@ SbrAction SbrRuntime::give_up_unknown_electors(const Now& now, Effects& out) {
         members.is_listening(now.monotonic))
         return sbr_action::None{};
 
-    // Both settings require that a downed node rejoins, or is restarted.
+    // A node stops only with crash-after or failover-after, which both require that a downed node rejoins or
+    // is restarted.
     if (settings_.crash_after.value_or(std::chrono::milliseconds{}).count() <= 0 &&
         settings_.failover_after.count() <= 0) {
         unknown.warn(now.monotonic, out);

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Notices when no quorum is left without electors that this node's gossip has never had (protocol.md §15.12,
-/// Unknown electors).
+/// UnknownElectors detects that a quorum needs electors which this node's gossip has never listed, so that
+/// the node can stop or say what it waits for (protocol.md §15.12, Unknown electors).
 ///
-/// A decree can reach a member before the gossip that has the new elector. If all members that know that
-/// elector then end, nobody can accuse or down it, so neither the resolver nor unanimity ends the wait.
+/// A decree can reach a member before the gossip that has the new elector. If all members that know the new
+/// elector then end, nobody can accuse or down that elector, so neither the resolver nor unanimity ends the
+/// wait.
 #include <muster/cluster/protocol/effects.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
 #include <muster/cluster/state/gossip.hpp>

@@ -13,8 +13,8 @@ namespace muster {
 /// allow. Comes before resolve_dependent_settings(). Returns whether it has turned failover-after on.
 bool choose_times_for_rejoining(DaemonConfig& config);
 
-/// For a node whose failover-after was turned on automatically. Whoever raises stable-after expects that a
-/// longer pause costs no member, but failover-after downs the member first.
+/// Warns if stable-after was raised on a node whose failover-after was turned on automatically. The operator
+/// then expects that a longer pause costs no member, but failover-after downs the member first.
 void warn_of_raised_stable_after(const DaemonConfig& config, Logger& log);
 
 /// Gives every dependent setting a plain value. A time that is still automatic becomes off.

@@ -25,7 +25,7 @@ class ClusterDaemonHandle;
 /// Thread-safe; time is passed in.
 class RecentDownings {
 public:
-    /// Beyond it the oldest entry is forgotten.
+    /// Beyond this number the oldest entry is forgotten.
     static constexpr std::size_t entries_max = 32;
     static constexpr std::chrono::hours shown_for{24};
 

@@ -19,7 +19,7 @@ namespace muster {
 class DeadLetterLog {
 public:
     static constexpr std::chrono::minutes interval{1};
-    /// In one interval. Tells to further paths are only counted.
+    /// The most paths that are named in one interval. Tells to further paths are only counted.
     static constexpr std::size_t paths_max = 10;
     static constexpr std::size_t path_bytes_max = 200;
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Finds the recipient of a tell: a handler, the node itself, or the application's sink.
+/// HandlerLookup finds the recipient of a tell: a handler, the node itself, or the application's sink. The
+/// lookup works on a batch of tells, so that their cache misses overlap.
 #include "base/prefetch.hpp"
 #include "delivering.hpp"
 #include "handler_mailbox.hpp"

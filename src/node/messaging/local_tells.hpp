@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// LocalTells: what one worker tells to its own node (internals/workers.md, Local tells).
+/// LocalTells delivers the tells that one worker sends to its own node, so that most of those tells avoid the
+/// transport and the node's loop (internals/workers.md, Local tells).
 #include "base/ask_reserve.hpp"
 #include "delivery_port.hpp"
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -10,8 +11,8 @@
 
 namespace muster {
 
-/// A tell to a mailbox on a loop goes straight to that loop's Inbox. Any other goes to a mailbox on the
-/// node's loop, which passes it to the Dispatcher. The worker's thread.
+/// A tell to a mailbox on a loop goes straight to that loop's Inbox. Any other tell goes to a mailbox on the
+/// node's loop, which passes the tell to the Dispatcher. Use the class on the worker's thread.
 class LocalTells {
 public:
     explicit LocalTells(std::shared_ptr<Delivery::Port> port);

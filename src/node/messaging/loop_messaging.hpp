@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// LoopMessaging: the mailboxes, asks and timers of one loop. The node's loop and each worker have one.
+/// LoopMessaging holds the mailboxes, asks and timers of one loop. The node's loop and each worker have their
+/// own LoopMessaging, so that replies and timers complete on the loop that waits for them.
 #include "asks.hpp"
 #include "future_watch.hpp"
 #include "later_calls.hpp"
@@ -74,7 +75,7 @@ public:
     /// As Completable::context().
     const void* context() const noexcept { return context_; }
     std::size_t index() const noexcept { return index_; }
-    /// Watches nothing on a worker.
+    /// Reports code that blocks the node's loop. On a worker the result watches nothing.
     net::BlockingWatch blocking_watch() const noexcept { return blocking_watch_; }
 
 private:

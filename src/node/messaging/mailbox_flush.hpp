@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// MailboxFlush: follows the tells that waited in the mailboxes of a leaving node when its flush began
+/// MailboxFlush lets a leaving node wait for the tells that were in the node's mailboxes when the flush began
 /// (sessions.md, The flush of a leave). The node has confirmed those tells, so no sender would notice their
 /// loss. Later tells and a running call do not prolong the wait.
 #include "delivery_port.hpp"
@@ -9,14 +9,15 @@
 
 namespace muster {
 
-/// The node's loop.
+/// Use the class on the node's loop.
 class MailboxFlush {
 public:
     explicit MailboxFlush(std::weak_ptr<const NodeHandlers> handlers) noexcept
         : handlers_(std::move(handlers)) {}
 
-    /// The first call marks the tells that wait; with very many mailboxes the next calls go on with that.
-    /// Returns the latest progress on marked tells, or Instant::min() if none is left.
+    /// The first call marks the end of each mailbox; with very many mailboxes, later calls continue the
+    /// marking. Returns the time of the latest progress on marked tells, or Instant::min() if no marked tell
+    /// is left.
     Instant poll(Instant now);
     /// The waiting tells, marked or not, that have come from other nodes than `self`. Those on an
     /// application's executor do not count, because that executor may outlive the node.

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Messaging: a node's dispatch, asks, replies, watches and timers, on its loop and on its workers. It gets
-/// the membership as published states, and knows nothing else of the node.
+/// Messaging owns a node's dispatch, asks, replies, watches and timers, on the node's loop and on the
+/// workers. The class gets the membership only as published states, which keeps messaging independent of the
+/// rest of the daemon.
 #include "base/dropped_asks.hpp"
 #include "delivery_port.hpp"
 #include "session_observers.hpp"
@@ -30,11 +31,11 @@ public:
     /// the answers with number 0, and says whether it took one.
     bool bind(std::function<bool(const ReceivedTell&)> take_own_tell);
 
-    // --- any thread; for what cannot work if the transport carries membership only
+    // --- any thread; checks for features that need tells, which a GossipTransportAdapter does not carry
     bool carries_tells() const noexcept { return sender_->carries_tells(); }
     /// Errors: not_supported, with this subject.
     result<void> require_tells(std::string_view subject) const;
-    /// For a caller that cannot return an error: logs it, and returns false.
+    /// As require_tells(), for a caller that cannot return an error: logs the error, and returns false.
     bool require_tells_or_log(std::string_view subject) const;
 
     // --- any thread; as the functions of ClusterDaemonHandle

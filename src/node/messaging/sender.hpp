@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Sender: where a tell goes from the calling thread. A worker has its Outlet, any other uses the transport.
+/// Sender chooses the path of an outgoing tell by the calling thread. A worker sends through its Outlet,
+/// which batches tells to save locks. Any other thread calls the transport.
 #include <memory>
 #include <muster/node/awaited_send.hpp>
 #include <muster/transport/transport.hpp>

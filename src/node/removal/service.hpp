@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Drives the Resolver of a node: its timers, its frames, and the decisions that other threads read. The
-/// rules are in cluster/removal.
+/// removal::Service drives a node's Resolver, which does no I/O itself. The service runs the resolver's
+/// timers, sends its frames, and keeps the decisions that other threads read. The rules are in
+/// cluster/removal.
 #include "cluster/core/operator_downs.hpp"
 #include "cluster/removal/resolver.hpp"
 #include "net/timer_slot.hpp"
@@ -18,7 +19,8 @@
 
 namespace muster::removal {
 
-/// For the Runtime's thread, except where noted. Only the daemon owns it, and keeps the core alive.
+/// Use the service on the Runtime's thread, except where noted. Only the daemon owns the service, and the
+/// daemon keeps the core alive.
 class Service : public std::enable_shared_from_this<Service> {
 public:
     /// Beyond it the oldest decision is forgotten.
@@ -57,7 +59,8 @@ public:
     void note_without_votes(const UniqueAddress& member);
     void on_quarantined_by(const UniqueAddress& peer);
     void on_lease(std::uint64_t generation, const LeaseAnswer& answer);
-    /// After each input: passes the core's side on to the transport, if it has changed.
+    /// Call this after each input of the core. Passes the core's OwnSide to the transport if that value has
+    /// changed.
     void share_own_side();
     /// Once a second.
     void tick_shortages();

@@ -35,7 +35,7 @@ void LeaveFlush::start(const Gossip& gossip, Wait wait) {
     if (!wait_.has_waiting_replies()) wait_.has_waiting_replies = nullptr;
     active_at_ = runtime_.monotonic_now();
     mark(gossip);
-    // Otherwise the senders would replace the backlog as fast as it is handled.
+    // Accept no more bursts, or the senders would replace the backlog as fast as the backlog is handled.
     if (const auto budget = transport_.excess_budget()) budget->accepts_bursts = false;
     poll();
 }

@@ -25,8 +25,9 @@ struct Outgoing {
     LinkWriter* idle_writer = nullptr; ///< while it waits for work
 };
 
-/// The one sender on a link while an association uses the link, so that frames never interleave. Each send
-/// has the link's control frames first, then membership messages, then tells. Runtime's thread.
+/// LinkWriter is the only sender on a link while an association uses the link, so that frames never
+/// interleave. Each send has the link's control frames first, then membership messages, then tells. Use the
+/// writer on the Runtime's thread.
 ///
 /// The writer is *idle* while its coroutine, run(), waits for work. Then a task of the loop, or a worker that
 /// borrows the loop, may send without waking the coroutine. The bytes that the socket refuses are the

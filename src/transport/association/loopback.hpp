@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Delivers tells to this node's own address, without a connection.
+/// Loopback delivers the tells to this node's own address, without a connection.
 #include "transport/receiving/receive_budget.hpp"
 #include "transport/sending/tell_queues.hpp"
 
 namespace muster::transport {
 
-/// Has the lanes, gates and time budgets of a session. Runtime's thread.
+/// Loopback has the lanes, gates and time budgets of a session, so that local tells get the same backpressure
+/// as remote tells. Use the class on the Runtime's thread.
 class Loopback {
 public:
     Loopback(Context& context, ReceiveBudget& budget, TellQueues& queues) noexcept

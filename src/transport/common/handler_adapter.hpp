@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Turns a transport's events into calls of its node's handler and services.
+/// HandlerAdapter turns a transport's events into calls of the node's handler and services. The transport
+/// reports values instead of making calls, so that an event can cross from an I/O loop to the node's loop.
 #include "reporter.hpp"
 #include "service_table.hpp"
 
 namespace muster::transport {
 
-/// The node's loop.
+/// Use the adapter on the node's loop.
 class HandlerAdapter final : public ReportTarget {
 public:
     HandlerAdapter(TransportHandler& handler, const ServiceTable& services) noexcept;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The limits and the state that belong to a whole node, however many loops serve its peers (io-loops.md,
-/// Budgets).
+/// NodeBudgets holds the memory limits and the state that all loops of a node share, so that adding I/O loops
+/// does not multiply a limit (io-loops.md, Budgets).
 #include "retained.hpp"
 #include "side_source.hpp"
 #include "transport/link/block_pool.hpp"

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Gives the handshakes of all loops the node's side report (protocol.md §5.14). A quarantine lets no message
-/// pass, so between such nodes only a HelloReply can carry that report.
+/// SideSource gives the node's side report to the handshakes on all loops (protocol.md §5.14). The report
+/// describes this node's side of a split cluster. A quarantine lets no message pass, so only a HelloReply can
+/// carry the report between two nodes of which one has quarantined the other.
 #include "cluster/protocol/own_side.hpp"
 #include <mutex>
 #include <optional>

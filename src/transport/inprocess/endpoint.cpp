@@ -15,12 +15,13 @@
 namespace muster::transport {
 namespace {
 
-/// As TcpTransportOptions has it.
+/// The same as the default in TcpTransportOptions.
 constexpr std::chrono::hours in_process_quarantine{24};
-/// A mailbox does not report room.
+/// Waiting tells poll, because a mailbox does not report when it has room again.
 constexpr std::chrono::milliseconds overrun_poll_interval{1};
 
-/// Failure detection and votes do. Gossip does not, so a leaver's tells arrive before its removal.
+/// Heartbeats, failure reports and votes overtake queued tells. Gossip does not, so a leaver's tells arrive
+/// before the leaver's removal.
 bool overtakes_tells(const ClusterMessage& message) noexcept {
     return std::holds_alternative<Beat>(message) || std::holds_alternative<Heartbeat>(message) ||
            std::holds_alternative<HeartbeatReply>(message) || std::holds_alternative<SilenceCheck>(message) ||

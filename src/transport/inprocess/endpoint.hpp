@@ -2,9 +2,10 @@
 #pragma once
 /// InProcessEndpoint: one node of an InProcessRegistry, as the other nodes see it.
 ///
-/// A sender calls the receiver's endpoint on its own thread, and the endpoint posts the delivery to the
-/// receiver's Runtime. Routes and posted deliveries hold an endpoint, so an endpoint outlives its transport.
-/// No thread holds the locks of two endpoints, and no code of the application runs under a lock.
+/// A sender calls the receiver's endpoint on the sender's thread, and the endpoint posts the delivery to the
+/// receiver's Runtime. Routes and posted deliveries share ownership of the endpoint, so they stay safe after
+/// the transport is destroyed. No thread holds the locks of two endpoints, and no code of the application
+/// runs under a lock.
 #include "heartbeat_bypass.hpp"
 #include "overrun_lines.hpp"
 #include "transport/link/quarantine_list.hpp"

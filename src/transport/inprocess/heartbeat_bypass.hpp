@@ -21,7 +21,8 @@ namespace muster::transport {
 
 class HeartbeatBypass : public std::enable_shared_from_this<HeartbeatBypass> {
 public:
-    /// The time of the first iteration of a backlog. It is long, so that timers rarely overtake tells.
+    /// How long the first loop iteration of a backlog may last. The time is long, so that timers rarely
+    /// overtake tells.
     static constexpr std::chrono::milliseconds first_budget{200};
     static constexpr std::chrono::milliseconds later_budget{10};
 

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// OverrunLines: the in-process tells that wait because a mailbox of their receiver has used up its reserve.
+/// OverrunLines queues the in-process tells to mailboxes that have used up their reserve. Such a mailbox
+/// would drop further tells, and the in-process transport has no lane that the mailbox could pause.
 ///
-/// Such a mailbox would drop further tells. Each has a line here, with the paths that were seen to lead to
-/// it. An awaited tell to one of those paths waits until the mailbox has made up for its overrun. A plain
-/// tell waits only to stay behind a waiting tell of its own node. If the mailbox makes no progress for
-/// stall_timeout, the awaited tells fail, so that handlers which await each other go on.
+/// Each such mailbox has a *line*: a queue, and the paths that were seen to lead to the mailbox. An awaited
+/// tell to one of those paths waits until the mailbox has worked off its *overrun*, the bytes beyond the
+/// reserve. A plain tell waits only to stay behind a waiting tell from the same node. If the mailbox makes no
+/// progress for stall_timeout, the awaited tells fail, so that handlers which await each other go on.
 #include "base/awaited_delivery.hpp"
 #include <chrono>
 #include <cstddef>
@@ -20,7 +21,7 @@
 
 namespace muster::transport {
 
-/// It does no I/O, calls nothing that it keeps, and is not thread-safe.
+/// The class does no I/O, never calls the callbacks that it stores, and is not thread-safe.
 class OverrunLines {
 public:
     static constexpr std::chrono::seconds stall_timeout{5};
@@ -29,10 +30,11 @@ public:
     /// After a timeout, awaited tells fail for this long instead of waiting. Otherwise handlers that await
     /// each other would need a stall_timeout for each tell.
     static constexpr std::chrono::seconds refusal_time{1};
-    /// Of one line. Beyond either an awaited tell fails, and a plain tell goes on to the full mailbox.
+    /// The limits of one line. Beyond either limit an awaited tell fails, and a plain tell goes on to the
+    /// full mailbox.
     static constexpr std::size_t tells_max = 65'536;
     static constexpr std::size_t bytes_max = std::size_t{64} << 20;
-    /// Of one line. Beyond it the line is for all paths with their common prefix.
+    /// The most paths of one line. From this number on, the line serves all paths with their common prefix.
     static constexpr std::size_t paths_max = 256;
     /// Further mailboxes share the last line.
     static constexpr std::size_t lines_max = 256;
@@ -53,12 +55,13 @@ public:
     /// True if `tell` waits, and was moved from. Otherwise its outcome is set.
     bool try_keep(std::string_view path, Entry& tell, Instant now);
 
-    /// The caller measures these, and passes each result to update().
+    /// The caller measures the bytes left of each overrun, and passes each result to update().
     std::vector<Overrun> overruns() const;
     Settled update(const Overrun& overrun, std::size_t bytes_left, Instant now);
 
     bool has_tells_of(const void* sender) const;
-    /// For the end of a sender, or with null of the receiver: awaited tells fail, and plain ones go on.
+    /// Call this when `sender` ends, or with null when the receiver ends. Awaited tells fail, and plain tells
+    /// go on.
     Settled withdraw(const void* sender);
 
 private:

@@ -18,7 +18,7 @@ namespace muster::transport {
 
 class JoinProofs {
 public:
-    /// Beyond it the oldest Join is dropped. A joiner repeats its Join.
+    /// Beyond this number the oldest Join is dropped. A joiner repeats its Join.
     static constexpr std::size_t joins_max = 1024;
     /// A later echo proves nothing, because an echo can be delayed as a Join can.
     static constexpr std::chrono::seconds echo_timeout{5};

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Divides the peers of a TcpClusterTransport among I/O loops (io-loops.md).
+/// IoLoops divides the peers of a TcpClusterTransport among I/O loops, so that a node's network work can use
+/// several cores (io-loops.md).
 ///
 /// Each loop has a LoopHub with the associations, links and sessions of its peers. The Hub on the node's loop
 /// keeps the listener, and the tells that the node sends to itself. A *command* is a call of the node that is
@@ -16,7 +17,8 @@
 
 namespace muster::transport {
 
-/// It belongs to the Hub on the node's loop, and to that thread unless marked "any thread".
+/// IoLoops belongs to the Hub on the node's loop. Use that loop's thread, unless a function is marked "any
+/// thread".
 class IoLoops final : public PeerLoops, public TransportControl {
 public:
     /// Commands that wait for one loop. Beyond it, those that are best effort are dropped and counted.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What the I/O loops reach on the node's loop, and their way there.
+/// NodeSide holds the state on the node's loop to which the I/O loops pass their events and tells, because
+/// the node's handler may run only on that loop. WayToNode posts work from an I/O loop to the NodeSide.
 #include "detour_delivery.hpp"
 #include "peer_cache.hpp"
 #include "report_queue.hpp"
@@ -8,7 +9,7 @@
 
 namespace muster::transport {
 
-/// The node's loop.
+/// Use a NodeSide only on the node's loop.
 struct NodeSide {
     NodeSide(Context& of_node, PeerCache::Listener listener, DetourDelivery::OnProgress on_progress)
         : context(of_node), peer_cache(std::move(listener)), reports(of_node),

@@ -18,7 +18,7 @@ class PausedRecipients {
 public:
     /// The tells that were answered Full, by paused path or prefix.
     using Refusals = std::map<std::string, std::uint64_t, std::less<>>;
-    /// Further paths share one entry.
+    /// The most paths in Refusals. Further paths share one entry.
     static constexpr std::size_t refused_paths_max = 16;
 
     PausedRecipients(LaneQueue& lane, Lifeline& lifeline);
@@ -26,7 +26,7 @@ public:
     bool contains(std::string_view target) const;
     /// The same, and counts the refusal of a tell.
     bool refuses(std::string_view target);
-    /// Those since the last call.
+    /// The refusals since the last call.
     Refusals take_refusals();
     // As those of LaneQueue, to which they go on unless the recipient is paused.
     void tell_when_room(const Tell& tell, Outbox::Done done);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The queues of all lanes to one address: what a TellRoute points to.
+/// TellQueues holds the outgoing queues of all lanes to one address, and chooses the lane for each tell.
+/// Separate lanes keep replies and priority tells from waiting behind ordinary tells. A TellRoute points to
+/// this object.
 #include "lane_queue.hpp"
 #include "paused_recipients.hpp"
 #include "transport/common/context.hpp"

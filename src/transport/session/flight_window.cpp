@@ -12,7 +12,8 @@ namespace {
 constexpr std::size_t large_window_bytes = 16 * 1024;
 /// On a shorter path, the time that the two loops need counts for more than the round trip.
 constexpr Duration path_time_min = std::chrono::milliseconds{1};
-/// Two such round trips are half of the smallest margin, at which a window in use aims.
+/// The longest round trip that busy loops can justify for an idle window. Two such round trips are half of
+/// the smallest margin, which is the delay that a window in use aims at.
 constexpr Duration busy_round_trip_max = FlightWindow::margin_min / 4;
 /// While a window doubles, the largest flight of a message is at least a third of that message.
 constexpr std::size_t carried_factor = 3;
@@ -113,7 +114,8 @@ std::size_t FlightWindow::share_beside(const UplinkLoad& others) const noexcept 
 void FlightWindow::note_request(const Sample& sample, std::optional<std::size_t> requested_behind) noexcept {
     if (is_idle_) first_request_ = {};
     if (!requested_behind || first_request_.took != Duration{}) return;
-    // An idle peer replies before many later bytes arrive. So an Ack that covers those has waited for a loop.
+    // An idle peer replies before many later bytes arrive. So an Ack that also covers many later bytes has
+    // waited for a busy loop.
     const bool has_waited = *requested_behind < sample.flight - sample.flight / 8;
     first_request_ = {has_waited ? 0 : *requested_behind, sample.took};
 }

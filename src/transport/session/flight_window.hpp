@@ -13,10 +13,11 @@
 /// Two floods in opposite directions would each take the other's queue for base delay, and outbid each other
 /// without end. So the base delay is the sum of two one-way delays, each with a minimum of its own.
 ///
-/// A window that is not in use becomes *idle*. Old measurements may no longer hold, so an idle window keeps
-/// only the bytes that fill the path. The wait for a busy loop at either end counts as a part of that path.
-/// A session may have measured the path with the node's uplink to itself, so sessions that wake together
-/// divide those bytes, unless the uplink has carried as much for them before (flow-control.md, Idle windows).
+/// A window that is not in use becomes *idle*. Old measurements may no longer hold, so an idle window shrinks
+/// to the bandwidth-delay product of the path, where the delay includes the wait for a busy loop at either
+/// end. A session may have measured the path while no other session used the node's uplink. So sessions that
+/// wake together divide that product, unless the uplink has carried as much for those sessions before
+/// (flow-control.md, Idle windows).
 #include "base/delay_budgets.hpp"
 #include "uplink.hpp"
 #include <cstddef>

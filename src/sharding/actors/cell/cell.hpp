@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Cell: one key on one host. It activates and deactivates the key's entity, and decides which turn runs next
+/// A Cell is the state of one key on one host. The cell outlasts the key's entity, so messages can wait while
+/// no entity runs. The cell activates and deactivates the entity, and decides which turn runs next
 /// (internals/actors.md).
 #include "admission.hpp"
 #include "sharding/actors/saving/entity_state.hpp"
@@ -9,8 +10,8 @@ namespace muster::sharding {
 
 class EntityTimers;
 
-/// Functions that run the application's code leave the rest to drive(), which may destroy the cell. So only
-/// the outermost one calls that.
+/// Functions that run the application's code leave the follow-up work to drive(), which may destroy the cell.
+/// So only the outermost function calls drive().
 class Cell final : public EntityPort {
 public:
     explicit Cell(CellHost& host) noexcept;

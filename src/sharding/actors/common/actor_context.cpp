@@ -12,7 +12,7 @@ namespace {
 
 /// Each write of an oversized state would log. This is the window of the Logger's own limit.
 constexpr std::chrono::seconds oversized_log_interval{10};
-/// After an outage every key has skipped ticks.
+/// After an outage every key has skipped ticks, which would flood the log without this interval.
 constexpr std::chrono::minutes skipped_ticks_log_interval{1};
 
 /// True for one caller in each interval.

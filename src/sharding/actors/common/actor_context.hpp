@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// ActorContext: what the loops of one type have in common on a node. Any thread.
+/// ActorContext holds what all loops of one entity type share on a node: the options, the handlers, the store
+/// and the reporting of failures. The type's keys are spread over several loops, so any thread may use the
+/// context.
 #include "message_shapes.hpp"
 #include "records.hpp"
 #include "sharding/group/group_impl.hpp"

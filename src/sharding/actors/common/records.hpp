@@ -231,7 +231,9 @@ struct WakeReply {
     MUSTER_RECORD_FIELDS(pause_ms_by_sender, pause_ms)
 };
 
-/// From the host that fetches the reminders, or that doubts its clock, to the others, and back.
+/// A Pulse carries a host's wall clock and its view of the store. The host that polls for reminders sends
+/// pulses to the other hosts, and so does a host that doubts its own clock. The other hosts reply with a
+/// Pulse.
 struct Pulse {
     std::int64_t wall_ms = 0;
     bool is_reply = false;
@@ -296,8 +298,8 @@ struct BeatRecord {
     std::uint64_t generation = 0;
     std::string identity{};
     std::uint64_t writer = 0; ///< the NodeId of the last beat's host, or 0
-    /// The NodeId of the last host whose beat was overwritten by a host that did not list it as a member, or
-    /// 0.
+    /// The NodeId of the last host whose beat was overwritten by a host that did not list the earlier writer
+    /// as a member. 0 if there was no such host.
     std::uint64_t non_member = 0;
     bool is_shared = false; ///< two sides of the cluster have used this generation
 

@@ -233,7 +233,7 @@ void Generation::outrank(std::uint64_t generation) {
     take_number('#' + std::to_string(generation));
 }
 
-/// Of two writes with one version the first counts, so the row is read again.
+/// Of two writes with the same version only the first takes effect, so the row is read again afterwards.
 void Generation::write(std::string record) {
     if (const auto store = storage_->store())
         store->save(row_, seen_version_ + 1, std::move(record),

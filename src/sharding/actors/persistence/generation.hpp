@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Generation: one host's copy of the first part of every fence (internals/actors.md, The fence). Shard
-/// tokens order only the owners within one cluster, so the store numbers the clusters that use it, and a
-/// later cluster outranks an earlier one.
+/// Generation holds one host's copy of the cluster's generation number, which is the first part of every
+/// fence (internals/actors.md, The fence). Shard tokens order only the owners within one cluster. So the
+/// store numbers the clusters that use the store, and a later cluster outranks an earlier one.
 ///
 /// A second cluster, or a second side of this cluster, may stop and leave claims that fence this host. So
-/// clusters show with beats in the store that they run, and the survivor takes a new generation.
+/// each running cluster writes periodic *beats* to the store, and the survivor takes a new generation once
+/// the other's beats have ended.
 #include "sharding/actors/common/records.hpp"
 #include "side_watch.hpp"
 #include "storage.hpp"
@@ -37,8 +38,8 @@ public:
     /// Fails the waiting calls.
     void stop();
 
-    /// Call it often on the node's loop. It looks for a second cluster or side. One host of the type `beats`,
-    /// which shows that this cluster is alive.
+    /// Looks for a second cluster or side. Call it often, on the node's loop. `beats` is true on the one host
+    /// of the type that writes the beats.
     void watch(Instant now, const Hosting& hosting, bool beats);
     /// On the node's loop: the highest number that this host has read.
     std::uint64_t newest() const noexcept { return newest_; }

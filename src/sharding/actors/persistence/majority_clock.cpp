@@ -44,7 +44,8 @@ std::optional<std::uint64_t> MajorityClock::advance(std::size_t peers, Now now) 
     const Offset before = std::exchange(own_, wall_offset_of(now));
     const bool has_stepped = before != none && !offsets_agree(before, own_);
     if (has_stepped) {
-        // The last verdict was about another clock, so it lasts only as long as the doubt.
+        // The last verdict was about the clock before this step, so the verdict ends with the doubt about the
+        // step.
         overruled_until_ = Instant::min();
         doubted_until_ = now.monotonic + step_doubted_for;
     } else if (round_) {

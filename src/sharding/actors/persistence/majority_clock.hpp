@@ -27,9 +27,10 @@ public:
 
     // --- the node's loop
 
-    /// Call it regularly. Returns the number of a new round, which all `peers` must be sent.
+    /// Call it regularly. Returns the number of a new round, if one is due. The caller sends that number to
+    /// all `peers`.
     std::optional<std::uint64_t> advance(std::size_t peers, Now now);
-    /// `round` is 0 unless the peer replies to one.
+    /// Takes a peer's wall clock. `round` is 0 unless the peer replies to a round.
     void on_clock(NodeId peer, WallTime theirs, std::uint64_t round, Now now);
     bool is_overruled() const noexcept { return overruling_.load() != none; }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Row: one activation's claim on its key in the store, and the calls that it makes under that claim.
+/// A Row is one activation's claim on its key in the store. The activation's calls to the store go through
+/// the Row and carry the claim's fence, so the store can refuse a former owner.
 #include "entity_port.hpp"
 #include "storage.hpp"
 

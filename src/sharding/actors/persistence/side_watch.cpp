@@ -7,8 +7,10 @@
 namespace muster::sharding {
 namespace {
 
-/// Longer than ownership::lease_length, so a former owner whose clock was stopped has lost its lease by then.
-/// Under a strategy without that lease, a cut-off host keeps its shards, and counts as a second side.
+/// How long a host must keep a shard and its lease after a refused claim, before the refusal proves a second
+/// side. The time exceeds ownership::lease_length, so a former owner whose clock was stopped has lost its
+/// lease by then. Under a strategy without that lease, a cut-off host keeps its shards, and counts as a
+/// second side.
 constexpr std::chrono::seconds refusal_confirmed_after{6};
 
 } // namespace
@@ -20,7 +22,7 @@ void SideWatch::on_refused_claim(Shard shard, const KeyFence& fence, Instant now
 bool SideWatch::confirm_refusal(Instant now,
                                 const std::function<std::optional<FencingToken>(Shard)>& token_of) {
     if (!refusal_) return false;
-    // On one side no token of a shard is above that of its present owner.
+    // Within one side, no token of a shard is above the token of the shard's present owner.
     const bool is_owner = token_of(refusal_->shard) == refusal_->fence.token;
     if (is_owner && now < refusal_->at + refusal_confirmed_after) return false;
 

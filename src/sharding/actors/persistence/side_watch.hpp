@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// SideWatch: finds out from the store that a second side of this cluster has used its generation, and when
-/// that side has stopped (internals/actors.md, Two sides with one generation). The stopped side's claims may
-/// have higher shard tokens, which only a new generation outranks.
+/// SideWatch detects from the store that a second side of this cluster has used the cluster's generation, and
+/// later that the second side has stopped (internals/actors.md, Two sides with one generation). The stopped
+/// side's claims may have higher shard tokens, which only a new generation outranks.
 ///
-/// The finding is kept in the type's row of "muster.lives", so it outlasts the host that made it. Only a host
-/// that has written all recent beats acts on the finding, so a former owner cannot act beside a live cluster.
+/// The finding is kept in the type's row of "muster.lives", and so outlasts the host that made the finding.
+/// Each running side writes a periodic *beat* to that row. Only a host that has written all recent beats acts
+/// on the finding, so a former owner cannot act beside a live cluster.
 #include "sharding/actors/common/records.hpp"
 #include "sharding/protocol/ids.hpp"
 #include <functional>

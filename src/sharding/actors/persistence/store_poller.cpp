@@ -106,7 +106,7 @@ void StorePoller::on_pulse(const UniqueAddress& from, const Pulse& pulse) {
     if (!takes_part()) return;
     if (peers_.empty()) update_peers();
     duty_.on_pulse(id_of(from), pulse, now);
-    // A peer that asks doubts its own clock, which is no reason to doubt this one.
+    // A peer that starts a round doubts its own clock, which is no reason to doubt this host's clock.
     if (pulse.is_reply || pulse.clock_round == 0)
         storage_->majority_clock().on_clock(id_of(from), {pulse.wall_ms}, pulse.clock_round, own);
     advance_majority_clock(own);

@@ -18,6 +18,9 @@ boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context,
     });
 }
 
+/// Runs after an entity has failed to start, and postpones the key's due reminders and sends. Otherwise the
+/// store would offer those messages again without a growing pause. On a store without the queue calls, the
+/// command only replaces the start mark.
 class PostponeCommand final : public KeyCommand {
 public:
     PostponeCommand(Error why, std::optional<SenderSet> senders, std::string marked_name) noexcept
@@ -86,7 +89,8 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
         const bool is_needed = co_await std::move(check);
         if (!is_needed) co_return std::nullopt;
     }
-    // Only Wakes come again by themselves after a crash. A commit would outrank a handed-over state.
+    // Back off only if Wakes alone start the key, because only Wakes are repeated automatically after a
+    // crash. With a handed-over state, the commit of the start mark would outrank that state.
     const bool may_back_off = stored_ && activation.has_only_wakes && !inheritance.has_state;
     if (may_back_off && stored_->is_start_forbidden()) {
         auto ending = stored_->end_without_entity();

@@ -13,12 +13,13 @@ constexpr std::int64_t suspect_after_ms = 2000;
 constexpr std::size_t uncommitted_turns_max = 2048;
 /// Above the 3 s after which the store repeats an offer, so that one lost Wake is no cause for concern.
 constexpr std::int64_t late_reminder_ms = 5000;
-/// A shorter period skips ticks between two ordinary polls.
+/// Skipped ticks are logged only from this period on, because a shorter period skips ticks between two
+/// ordinary polls.
 constexpr std::chrono::seconds logged_period_min{1};
 /// One failure is in the log already, as that of its turn.
 constexpr std::uint64_t failures_reported_from = 2;
 
-/// Its last attempt was counted or marked, and no outcome followed.
+/// Whether the message's last attempt was counted or has a start mark, and no outcome was stored afterwards.
 bool has_unexplained_failure(const StoredMessage& message) noexcept {
     return (message.attempts > 0 && message.last_error.empty()) || has_start_mark(message);
 }
@@ -60,7 +61,8 @@ ReminderChange Attempt::row() const {
     return std::visit([](const auto& message) { return row_of(message); }, message_);
 }
 
-/// The entity has started now, so a single start without an outcome has probably ended in this turn.
+/// Counts a first start mark as a failed attempt. The entity has now started successfully, so the earlier
+/// process has probably ended in this message's turn, and not in the start.
 void Attempt::count_marked_attempt() {
     StoredMessage& stored = mutable_message();
     if (has_start_mark(stored) && stored.attempts + stored.postponements == 0) stored.attempts = 1;

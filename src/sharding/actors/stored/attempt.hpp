@@ -48,8 +48,9 @@ private:
     Now began_at_{}; ///< of a reminder's turn
 };
 
-/// Decides within one pass which messages may have ended a process, and so are counted before their turns.
-/// That costs a commit for each, so it suspects few. It does no I/O.
+/// Suspects decides, within one pass, which stored messages may have crashed a process. The attempt of such a
+/// *suspect* is committed before the turn, so that a further crash counts too. Each suspect costs a commit,
+/// so the class selects few. It does no I/O.
 class Suspects {
 public:
     bool includes(const StoredMessage& message, WallTime now) const;

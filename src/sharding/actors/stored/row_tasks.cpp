@@ -83,7 +83,8 @@ void report_discarded(const EntityPort& entity, StoredRow& row) {
                       {"error", message_of_row(row).last_error}});
 }
 
-/// Nothing if it is not due, or is postponed already. The error replaces the mark of the failed start.
+/// The change that postpones `message`; nothing if the message is not due, or is postponed already. The error
+/// replaces the mark of the failed start.
 template <class Message>
 std::optional<ReminderChange> postponed(Message message, const Error& why, WallTime now) {
     if (std::max(message.next_attempt_at, message.postponed_to) > now &&

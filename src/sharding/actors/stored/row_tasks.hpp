@@ -47,7 +47,8 @@ boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites wri
 /// the key.
 boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, WallTime expire_by);
 
-/// The start for which this row was marked has failed with an error, on a store that cannot postpone.
+/// Replaces the start mark of the row `name` with the error of the failed start. For a store that cannot
+/// postpone messages.
 boost::asio::awaitable<void> replace_start_mark(EntityPort& entity, Row& row, std::string name, Error why);
 
 /// The entity has failed to start. So the store offers its due reminders and its senders' first sends again

@@ -23,8 +23,8 @@ void set_start_mark(StoredMessage& message, std::string_view key, WallTime now) 
     message.postponements += is_repeated ? 1 : 0;
     std::chrono::milliseconds pause = reminder_back_off.after(message.attempts + message.postponements);
     if (is_repeated) {
-        // Up to a quarter more. Otherwise a healthy key that starts together with a fatal one would share
-        // each of its crashes.
+        // Lengthen the pause by up to a quarter, depending on the key. Otherwise a healthy key that starts
+        // together with a crashing key would be part of every crash.
         const std::uint64_t hash = Hasher{"muster.start"}.add(key).add(message.postponements).finish().low;
         pause += pause * static_cast<std::int64_t>(hash % 256) / 1024;
     }

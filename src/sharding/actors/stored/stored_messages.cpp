@@ -495,7 +495,8 @@ void StoredMessages::begin_attempt(bool is_send, bool is_suspect) {
     if (carried_failure_ && carried_failure_->name == attempted_name_)
         return end_attempt(carried_failure_->why);
     attempt_->report_earlier_failures();
-    // The mark also stands for the first turn. After a crash, only a second write tells the two apart.
+    // The start mark also covers the first turn. After a crash, only a second write shows whether the start
+    // or the turn was the cause.
     const bool is_marked = pass_->marked_name == attempted_name_ && !has_failed(attempt_->message());
     if (!is_suspect || is_marked) return run_attempt(TurnKind::Plain);
     writer_.write_before_turn(attempt_->count_first(), [this](const TurnOutcome& written) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// StoredMessages runs the due reminders and the sends of one entity, each in a turn of its own. Before the
-/// entity starts, the class decides whether those messages justify a start, and records a risky one
-/// (internals/actors.md, Stored messages).
+/// entity starts, the class decides whether those messages justify a start, and marks a start that may crash
+/// the process (internals/actors.md, Stored messages).
 ///
 /// A message stays in the store until the writer removes its row, no earlier than the effects of its turn. So
 /// this object may end at any time and lose nothing. Its invariants:
@@ -48,12 +48,14 @@ public:
     boost::asio::awaitable<void> read_at_activation(std::uint64_t waiting_sends);
     /// After that read: a message is ready or will soon be, or senders will keep waking the key.
     bool needs_entity() const noexcept;
-    /// After that read: the key's last starts have not finished, and the pause before the next is not over.
+    /// After read_at_activation(): whether the key's last starts have not finished, and the pause before the
+    /// next start is not over.
     bool is_start_forbidden() const;
-    /// Marks the first message if that is a suspect (start_mark.hpp). It may return no coroutine.
+    /// Writes a start mark for the first message, if that message may have crashed a process
+    /// (start_mark.hpp). The result is empty if there is nothing to write.
     boost::asio::awaitable<void> mark_start();
     std::optional<std::string> marked_name() const { return pass_ ? pass_->marked_name : std::nullopt; }
-    /// For a key that gets no entity. It may return no coroutine.
+    /// Ends the activation of a key that gets no entity. The result is empty if there is nothing to await.
     boost::asio::awaitable<void> end_without_entity();
     /// After a failed start: the senders whose first sends are to be postponed. Absent: all.
     std::optional<SenderSet> senders_to_postpone() const;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Call: one call of an entity's handler or hook, with the way to its asker.
+/// A Call is one invocation of an entity's handler or hook. The Call holds the message and the asker's
+/// address, so that the entity's code can reply and read its context without further arguments.
 #include "sharding/actors/common/actor_context.hpp"
 #include "transaction.hpp"
 #include <fmt/format.h>

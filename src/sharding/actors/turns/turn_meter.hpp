@@ -42,7 +42,7 @@ public:
     /// A turn that has not ended is recorded only if it is slow already.
     void record(const TurnTiming& timing, const Call& call, bool has_ended);
 
-    /// Watches nothing on a worker.
+    /// Reports code that blocks the node's loop. On a worker the result watches nothing.
     net::BlockingWatch blocking_watch() const noexcept { return blocking_watch_; }
     /// For the first step of a turn. An untimed turn is left to the span around its batch.
     net::BlockingWatch blocking_watch(const TurnTiming& timing) const noexcept {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Turns: runs the coroutines of entities on one ActorLoop, with their deadlines.
+/// Turns runs the coroutines of the entities on one ActorLoop. Every resumption passes through this class, so
+/// that a turn is cancelled at its deadline, and does not resume while the node lacks its ownership lease.
 #include "call.hpp"
 #include "sharding/actors/common/actor_loop.hpp"
 #include "sharding/actors/common/loop_memory.hpp"

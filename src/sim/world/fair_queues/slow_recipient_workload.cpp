@@ -24,6 +24,8 @@ constexpr Duration slow_period = 12s;
 /// Longer than the timeout of a session and a reconnect.
 constexpr Duration slow_recovery_max = 90s;
 
+/// Floods mailboxes that hang periodically, so that simulated faults meet paused recipients. The workload
+/// checks that each stream stays in order, has no unexplained gap, and resumes in the end.
 class SlowRecipientWorkload final : public Workload {
 public:
     SlowRecipientWorkload(World& world, const Scenario& scenario) : world_(world), s_(scenario) {
