@@ -10,7 +10,8 @@ public:
     ShardDirectory(const GroupSettings& settings, Roster& roster, Port& port);
 
     void on(NodeId from, const Whereabouts& whereabouts, Outages& outages, Instant now);
-    /// Follows those for which it needs no mark, and asks their hosts for the others.
+    /// Uses a hinted route at once if this node has no unconfirmed message to that shard. Otherwise this node
+    /// needs its mark, and asks the new host for it.
     void on(const Hints& hints, Outages& outages, Instant now);
     void on(NodeId from, const Receipts& receipts);
     void on_admitted(NodeId node, Outages& outages, Instant now);
