@@ -34,9 +34,9 @@ private:
 };
 
 /// One node of a registry. Messages and tells reach the other node's handler and sink through its
-/// Runtime::post, in order per sending thread, at most once. Heartbeats overtake a backlog of tells. There is
-/// no connection, so no LinkEvent; a message to an address where nobody is registered is a refused
-/// connection.
+/// Runtime::post, in order per sending thread, at most once. Heartbeats and the resolver's votes overtake a
+/// backlog of tells. There is no connection, so no LinkEvent; a message to an address where nobody is
+/// registered is a refused connection.
 ///
 /// tell() never answers Full, and a mailbox drops such tells beyond MailboxOptions::reserve_bytes_max.
 /// tell_when_room() waits there instead, while tells to other recipients go on. It answers Full if the
@@ -47,7 +47,7 @@ public:
     /// a null registry.
     static result<std::unique_ptr<InProcessClusterTransport>>
     create(std::shared_ptr<InProcessRegistry> registry, net::Runtime& runtime, UniqueAddress self);
-    /// Leaves the registry.
+    /// Leaves the registry. Without shutdown(), a tell_when_room() that still waits gets no answer.
     ~InProcessClusterTransport() override;
 
     UniqueAddress self() const override;
