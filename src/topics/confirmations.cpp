@@ -40,7 +40,7 @@ void Confirmations::check(std::uint64_t id, bool is_last_time) {
     if (!calls || !calls->by_id.contains(id)) return;
     Call& call = calls->by_id.at(id);
     calls->by_awaited.erase({call.awaited, id});
-    const result<std::optional<UniqueAddress>> found = find_unaware_(call.request);
+    const result<std::optional<UniqueAddress>> found = find_unaware_(call.request, call.confirmed);
     const std::optional<UniqueAddress> unaware = found ? *found : std::nullopt;
     if (!unaware) {
         call.complete(found ? result<void>{} : found.error());

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The calls of Topics::async_subscribed that wait.
+/// Confirmations holds the waiting calls of Topics::async_subscribed, and completes a call once all members
+/// know of the subscription. Each call waits for one member at a time, so that a member's reply checks only
+/// the calls that wait for that member.
+#include "confirmed_prefix.hpp"
 #include <map>
 #include <muster/node/services.hpp>
 #include <set>
@@ -18,7 +21,7 @@ public:
     };
     /// A member that does not know of the subscription; this node while it has not joined; nothing once all
     /// know. An error ends the call. Runs on the Runtime's thread.
-    using FindUnaware = std::function<result<std::optional<UniqueAddress>>(const Request&)>;
+    using FindUnaware = std::function<result<std::optional<UniqueAddress>>(const Request&, ConfirmedPrefix&)>;
 
     Confirmations(NodeServices services, FindUnaware find_unaware);
 
@@ -38,6 +41,7 @@ private:
         Request request;
         detail::Completer<result<void>> complete;
         UniqueAddress awaited{};
+        ConfirmedPrefix confirmed{};
         Registration timer{};
     };
     struct Calls {

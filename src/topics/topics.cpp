@@ -51,7 +51,9 @@ topics::Directory::Progress topic_progress_of(std::string_view manifest) noexcep
 
 } // namespace
 
-/// Drives the directory and the catch-up, which the mutex guards, and connects them to the other parts.
+/// Topics::Impl connects the parts of Topics to the node, because the Directory does no I/O. Impl passes
+/// member events, updates and timers to the Directory and the CatchUp, and sends the Directory's updates.
+/// The mutex guards the Directory and the CatchUp.
 class Topics::Impl : public std::enable_shared_from_this<Impl> {
     /// A callback that changes the directory, unless this has stopped, and then sends what is due.
     template <class Change>
@@ -86,9 +88,10 @@ public:
     result<void> start(ClusterDaemonHandle& node, const std::optional<MailboxOptions>& mailbox) {
         const std::weak_ptr<Impl> weak = weak_from_this();
         confirmations_ = std::make_shared<topics::Confirmations>(
-            services_, [weak](const topics::Confirmations::Request& request) {
+            services_,
+            [weak](const topics::Confirmations::Request& request, topics::ConfirmedPrefix& confirmed) {
                 const auto self = weak.lock();
-                return self ? self->find_unaware(request) : topics::topics_stopped();
+                return self ? self->find_unaware(request, confirmed) : topics::topics_stopped();
             });
         auto inlet = topics::Inlet::start(node, mailbox, inlet_listener());
         if (!inlet) return std::move(inlet).error();
@@ -296,7 +299,8 @@ private:
     }
 
     /// As Confirmations::FindUnaware.
-    result<std::optional<UniqueAddress>> find_unaware(const topics::Confirmations::Request& request) const {
+    result<std::optional<UniqueAddress>> find_unaware(const topics::Confirmations::Request& request,
+                                                      topics::ConfirmedPrefix& confirmed) const {
         const auto& [topic, since, skips_unreachable] = request;
         const DaemonSnapshot now = services_.snapshot();
         const std::optional<Instant> time = runtime_now();
@@ -305,7 +309,13 @@ private:
         if (!directory_.subscribes_to(topic))
             return Error{Errc::not_found, "topic " + topic, "this node does not subscribe to it"};
         if (!now.state->latest().has_member(now.self())) return std::optional{now.self()};
-        for (const Member& member : now.members()) {
+        // The excuses in the loop below can end without a new version, so they do not extend the prefix.
+        const auto has_confirmed = [&](const Member& member) {
+            return member.unique_address() == now.self() || member.status() == MemberStatus::Down ||
+                   directory_.is_known_to(member.unique_address(), request.topic, request.since);
+        };
+        const topics::ConfirmedPrefix::Version version{now.state, directory_.revocations()};
+        for (const Member& member : confirmed.skip(now.state->latest().members(), version, has_confirmed)) {
             const UniqueAddress& node = member.unique_address();
             const bool is_reachable = !topics::is_unreachable(services_, *now.state, node);
             if (skips_unreachable && !is_reachable) continue;
