@@ -7,6 +7,6 @@ history_player = declare_dependency(dependencies: [muster_sim_world, muster_runt
     build_by_default: false, dependencies: [muster_sim_world, plain_gtest, pch['tests'], threads], kwargs: history_kwargs))
 executable('muster-histories', files('batch.cpp', 'enumeration.cpp', 'main.cpp'),
   objects: world_objects, dependencies: [history_player, plain_gtest, pch['tests']], kwargs: history_kwargs)
-test('sim-histories', executable('muster-history-tests', files('known_histories_test.cpp'),
+test('sim-histories', executable('muster-history-tests', files('known_histories_test.cpp', 'second_cluster_test.cpp'),
     objects: world_objects, cpp_args: test_args, dependencies: [history_player, gtest]),
   protocol: 'gtest', timeout: 300)
