@@ -102,14 +102,28 @@ TEST_F(LargeGroup, TheRecipientsOfASilentForwarderAskForTheirRoutes) {
     EXPECT_EQ(count_wrong_routes(world), 0U);
 }
 
-TEST_F(LargeGroup, TheAdvisorRepeatsTheMovesThatADeadForwarderHasNotPassedOn) {
-    ASSERT_NO_FATAL_FAILURE(start());
-    world.run_for(3s);
-    for (std::size_t node = 2; node < hosts; ++node) world.nodes[1]->hold(node);
-    join_many_hosts(world, 30);
-    world.run_for(10s);
-    ASSERT_GT(count_wrong_routes(world), 0U) << "no participant asks for a route that is only out of date";
+/// Shards have moved, and the forwarder, node 1, has not passed their routes on.
+class FailedForwarder : public LargeGroup {
+protected:
+    void SetUp() override {
+        ASSERT_NO_FATAL_FAILURE(start());
+        world.run_for(3s);
+        for (std::size_t node = 2; node < hosts; ++node) world.nodes[1]->hold(node);
+        join_many_hosts(world, 30);
+        world.run_for(10s);
+        ASSERT_GT(count_wrong_routes(world), 0U)
+            << "no participant asks for a route that is only out of date";
+    }
+};
+
+TEST_F(FailedForwarder, IsReplacedByTheAdvisorWhenItIsRemoved) {
     world.crash(1);
+    world.run_for(500ms);
+    EXPECT_EQ(count_wrong_routes(world), 0U);
+}
+
+TEST_F(FailedForwarder, IsReplacedByTheAdvisorWhenItIsAccused) {
+    world.nodes[0]->later([this] { world.nodes[0]->core.on_accused({id_of(world.nodes[1]->address)}); });
     world.run_for(500ms);
     EXPECT_EQ(count_wrong_routes(world), 0U);
 }

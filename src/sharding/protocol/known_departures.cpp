@@ -9,8 +9,8 @@ namespace {
 
 /// Below the interval of the coordinator's pings, so each ping counts.
 constexpr std::chrono::seconds contact_interval_min{3};
-/// The sender may have been paused until its last contact, and then sends its first probe within 500 ms.
-/// Both times together exceed the longest interval between probes.
+/// The sender may have been paused until its last contact. It then probes within 500 ms, unless its earlier
+/// probes had no reply. Both times together exceed the longest interval between probes.
 constexpr std::chrono::milliseconds probe_answered_after{1500};
 
 } // namespace
