@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// One node's part in a series of metadata updates, as in bench/service/update_series.hpp.
+// One node's part in a series of updates, as in bench/service/update_series.hpp.
 package main
 
 import (
@@ -32,45 +32,55 @@ func (s series) untilDue(index int) time.Duration {
 
 // A tally has the updates of one series that this node has seen.
 type tally struct {
-	mutex         sync.Mutex
-	series        series
-	seen          big.Int       // bit i: update i
-	arrivals      map[int]int64 // nanoseconds, by version
-	ownersPending int
+	mutex    sync.Mutex
+	series   series
+	seen     big.Int       // bit i: update i
+	arrivals map[int]int64 // nanoseconds, by version
+	awaited  int           // the series is complete with the updates from this index on
+	pending  int           // of those
 }
 
-func newTally(s series) *tally {
-	t := &tally{series: s, arrivals: map[int]int64{}, ownersPending: s.owners}
-	if s.count < s.owners {
-		t.ownersPending = s.count
+// newTally awaits every update if they can overtake each other, and otherwise the last one of every owner.
+func newTally(s series, canOvertake bool) *tally {
+	t := &tally{series: s, arrivals: map[int]int64{}}
+	if !canOvertake && s.count > s.owners {
+		t.awaited = s.count - s.owners
 	}
+	t.pending = s.count - t.awaited
 	return t
 }
 
-// add returns true once: when the last update of every owner has arrived.
-func (t *tally) add(version int) bool {
+// add returns isComplete once: when the last awaited update has arrived.
+func (t *tally) add(version int) (isNew, isComplete bool) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	index := version - t.series.first
 	if index < 0 || index >= t.series.count || t.seen.Bit(index) == 1 {
-		return false
+		return false, false
 	}
 
 	t.seen.SetBit(&t.seen, index, 1)
 	if index%t.series.stride == 0 {
 		t.arrivals[version] = monotonicNanoseconds()
 	}
-	if index+t.series.owners < t.series.count {
-		return false
+	if index < t.awaited {
+		return true, false
 	}
-	t.ownersPending--
-	return t.ownersPending == 0
+	t.pending--
+	return true, t.pending == 0
 }
 
-func (n *node) count(version int) {
-	if t := n.tally.Load(); t != nil && t.add(version) {
+// count returns whether the update is of the current series, and new to this node.
+func (n *node) count(version int) bool {
+	t := n.tally.Load()
+	if t == nil {
+		return false
+	}
+	isNew, isComplete := t.add(version)
+	if isComplete {
 		n.report("complete", t.series.first, 0)
 	}
+	return isNew
 }
 
 // makeUpdates ends early if its tally is reported.
@@ -81,6 +91,10 @@ func (n *node) makeUpdates(t *tally) {
 		if n.tally.Load() != t {
 			return
 		}
+		if n.broadcasts != nil {
+			n.spread(s.first + index)
+			continue
+		}
 		n.count(s.first + index)
 		n.version.Store(int64(s.first + index))
 		// The timeout only ends the wait for the broadcast, which goes on.
@@ -89,13 +103,16 @@ func (n *node) makeUpdates(t *tally) {
 }
 
 func (n *node) beginUpdates(s series) {
-	t := newTally(s)
+	t := newTally(s, n.broadcasts != nil)
 	n.tally.Store(t)
 	go n.makeUpdates(t)
 }
 
 func (n *node) reportTally() {
 	t := n.tally.Swap(nil)
+	if n.broadcasts != nil {
+		n.broadcasts.clear() // the backlog of a rate that was too high must not fail the next one
+	}
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	var lines strings.Builder

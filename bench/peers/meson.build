@@ -28,8 +28,8 @@ endif
 go = find_program('go', required: false)
 go_path = '/usr/share/gocode'
 if go.found() and import('fs').is_dir(go_path / 'src/github.com/hashicorp/memberlist')
-  custom_target('peer_memberlist', input: ['memberlist.go', 'memberlist_updates.go'], output: 'peer_memberlist',
-    build_by_default: true,
+  custom_target('peer_memberlist', input: ['memberlist.go', 'memberlist_broadcasts.go', 'memberlist_updates.go'],
+    output: 'peer_memberlist', build_by_default: true,
     env: {'GO111MODULE': 'off', 'GOPATH': go_path, 'GOCACHE': meson.current_build_dir() / 'go-cache'},
     command: [go, 'build', '-trimpath', '-o', '@OUTPUT@', '@INPUT@'])
 endif
