@@ -5,7 +5,7 @@
     bench/publish.py bench-results/*.json
 
 Other blocks stay as they are. A block ends with the version that it was measured on, if that differs from the block
-before it. In the main README the rows name it, and a result replaces only its own (suite/headline.py).
+before it. In the main README the rows of messages name it, and a result replaces only its own (suite/headline.py).
 A figure on which the two halves of the rounds disagree is marked as unsteady (suite/spread.py), and counted here.
 Charts are copied without their padding (suite/lean_svg.py).
 Results that no page shows are skipped, and so are the figures of a --baseline.

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The README's tables. They show muster beside a peer, without ranges or signs, and name the release of each figure.
 
-`bench/run --headline` has a table of its own. Four other benchmarks share the table of messages."""
+One run of `bench/run --headline` fills the first table. Four other benchmarks share the table of messages."""
 
 import statistics
 from typing import Any, Sequence
 
 from . import defaults_tells, durable, links, patterns, round_trips
-from .clusters import headline_parts, overview
+from .clusters import overview
 from .clusters.systems import RELEASE_FLAG
 from .links import report as link_report
 from .links.situations import TIME
@@ -58,7 +58,7 @@ def _of_links(result: Result) -> dict[str, Row]:
 # Each gives the cells of muster and of the peer, by workload.
 _MESSAGES = {defaults_tells.NAME: _of_tells, round_trips.NAME: _of_round_trips, durable.NAME: _of_durable,
              link_report.DEFAULTS_PART: _of_links}
-QUESTIONS = (overview.NAME, headline_parts.WITH_DEFAULTS, *_MESSAGES)
+QUESTIONS = (overview.NAME, *_MESSAGES)
 
 
 def updated(readme: str, result: Result) -> str:
@@ -66,8 +66,6 @@ def updated(readme: str, result: Result) -> str:
     question = result["question"]
     if question == overview.NAME:
         return replace_block(readme, "by-size", overview.by_size(result))
-    if question == headline_parts.WITH_DEFAULTS:
-        return overview.replace_rows_with_defaults(readme, "by-size", result)
     workloads = _MESSAGES[question](result)
     return replace_rows(readme, "messages", list(workloads),
                         ([workload, _release(result), *cells] for workload, cells in workloads.items()))

@@ -4,6 +4,7 @@
 import contextlib
 import dataclasses
 import io
+import itertools
 import json
 import pathlib
 import random
@@ -234,6 +235,52 @@ class Racks(unittest.TestCase):
         self.assertRaisesRegex(cluster.Broken, '6 frozen nodes were not removed', self.measure, NEVER)
 
 
+class FrozenNodes(unittest.TestCase):
+    @staticmethod
+    def measure(system, removed_after=5):
+        """Of 1 000 nodes: the figures, and the most nodes that were frozen at once."""
+        one = cluster.Cluster(mock.Mock(**{'busiest.return_value': 0}), system, ROOT, 1000, plans.HEADLINE, 0)
+        one.members = list(range(1000))
+        frozen, counts = set(), []
+
+        def act(steps):
+            for victim in (step.node for step in steps):
+                frozen.add(victim)
+                one.seen.add(11, 0, 'suspected', victim, 0)
+                for member in one.members:
+                    one.seen.add(10 + removed_after, member, 'removed', victim, 0)
+            counts.append(len(frozen))
+            return [10] * len(steps)
+
+        with mock.patch.multiple(one, act=act, wait=lambda is_done, _: is_done(), dispose=frozen.difference_update), \
+                mock.patch.object(start, 'recovers'):
+            found = freezes.measure_both(one, None)
+        return [(found[name]['figures']['samples'], found[name]['figures']['p50_ms'])
+                for name in (freezes.SUSPICION, freezes.REMOVAL)], max(counts)
+
+    def test_both_systems_of_the_readme_have_as_many_trials_with_one_frozen_node(self):
+        for system in systems.muster(systems.RELEASE_SLOWED, 1000), systems.slowed_memberlist(2):
+            self.assertEqual(self.measure(system), ([(3, 1000), (3, 5000)], 1))
+
+    def test_the_long_wait_of_the_resolver_is_timed_once(self):
+        self.assertEqual(self.measure(systems.muster(systems.SLOWED, 1000)), ([(3, 1000), (1, 5000)], 1))
+
+    def test_no_further_node_is_frozen_after_a_missed_removal(self):
+        self.assertEqual(self.measure(systems.Memberlist(), NEVER), ([(1, 1000), (1, None)], 1))
+
+    def test_a_cluster_has_recovered_if_it_is_idle_has_cpu_time_and_agrees(self):
+        def recovers(packets=10, has_spare_cpu=True, disagreeing=()):
+            usages = (Usage(i, 0, 0, i * packets) for i in itertools.count())
+            one = mock.Mock(size=1, plan=plans.HEADLINE, change_seconds_max=1, wait=lambda is_done, _: is_done(),
+                            has_spare_cpu=lambda: has_spare_cpu, disagreeing=lambda: disagreeing,
+                            **{'testbed.usage.side_effect': usages})
+            with mock.patch.object(start.time, 'monotonic', itertools.count().__next__):
+                return start.recovers(one, Usage(1, 0, 0, 10))
+
+        self.assertEqual([recovers(), recovers(packets=20), recovers(has_spare_cpu=False), recovers(disagreeing=[1])],
+                         [True, False, False, False])
+
+
 class Saturation(unittest.TestCase):
     def test_one_full_second_saturates_a_measurement_that_is_idle_on_average(self):
         self.assertTrue(is_saturated(history(*[0] * 21, *[0.95] * 4, *[0] * 20).busiest(0, 99)))
@@ -324,14 +371,15 @@ class Driver(unittest.TestCase):
         self.path = pathlib.Path(tempfile.mkdtemp(), 'clusters.json')
         self.addCleanup(shutil.rmtree, self.path.parent)
 
-    def run_all(self, start_cluster=start_well, measure=lambda *_: None, plan=plans.PUBLISHED, resume=None, **hosts):
+    def run_all(self, start_cluster=start_well, measure=lambda *_: None, plan=plans.PUBLISHED, resume=None,
+                recovers=lambda *_: True, **hosts):
         """The runs, where `measure` stands for each measurement, and gets its title and its cluster."""
         def stand_in(one):
             return one._replace(run=lambda on, _: measure(one.title, on) or dict.fromkeys(one.names, IDLE))
 
         testbed = mock.Mock(**{'cores': 2, 'memory_mb': 20_000, 'host_without.return_value': None,
                                'busiest.return_value': 0, 'describe.return_value': [], **hosts})
-        with mock.patch.multiple(start, measure=start_cluster, repeat=mock.DEFAULT), \
+        with mock.patch.multiple(start, measure=start_cluster, repeat=mock.DEFAULT, recovers=recovers), \
                 mock.patch.object(measurements, '_ALL', list(map(stand_in, measurements._ALL))), \
                 mock.patch.object(measurements, '_BRIEF', list(map(stand_in, measurements._BRIEF))), \
                 mock.patch.object(driver, 'open_testbed', lambda *_: contextlib.nullcontext(testbed)):
@@ -481,8 +529,50 @@ class Driver(unittest.TestCase):
 
         used = set()
         self.run_all(start_cluster, lambda _, one: used.add(one), plans.HEADLINE)
-        self.assertEqual(sorted(one.size for one in used), [10] * 7 + [1000] * 5)
+        self.assertEqual(sorted(one.size for one in used), [10] * 8 + [1000] * 6)
         self.assertEqual({case.split()[0] for case, _ in self.marks()}, {'100'})
+
+    def test_the_clusters_of_the_readme_run_first_and_leave_the_others_no_share_of_the_time(self):
+        left = {}
+        self.run_all(measure=lambda _, one: left.update({(one.size, one.system): one._deadline - monotonic()}),
+                     plan=plans.HEADLINE)
+        cases = list(left)
+        self.assertEqual([size for size, _ in cases], [10] * 4 + [100] * 4 + [1000] * 3 + [10, 10, 100, 100, 1000])
+        self.assertEqual([isinstance(system, systems.Muster) and systems.RELEASE_FLAG not in system.flags
+                          for _, system in cases], [False] * 11 + [True] * 5)
+        self.assertGreater(left[cases[10]], 0.9 * plans.HEADLINE.seconds_max)
+
+    def test_the_headline_keeps_its_released_rows(self):
+        frozen, rack = {'SIGSTOP, idle', 'removal'}, {'SIGSTOP, idle', 'removal', 'metadata', 'rack removal'}
+        small = {'muster': rack, 'memberlist': rack, 'muster, tuned for detection': frozen,
+                 'memberlist, tuned for throughput': {'metadata'}, 'muster, defaults 0.11': frozen | {'metadata'},
+                 'memberlist, user broadcasts': {'metadata'}}
+        large = {'muster, slower heartbeats': rack, 'memberlist, slower heartbeats': rack,
+                 'muster, defaults 0.11, slower heartbeats': frozen | {'metadata'},
+                 'memberlist, user broadcasts, slower heartbeats': {'metadata'}}
+        runs = self.run_all(plan=plans.HEADLINE)
+        self.assertEqual([{run['system']: set(run['measurements']) - {'start', 'idle'} for run in runs
+                           if run['nodes'] == size} for size in (10, 100, 1000)], [small, small, large])
+
+    def test_the_first_large_cluster_of_the_headline_decides_the_size_of_all(self):
+        def start_cluster(one, found, _):
+            sizes.append(one.size)
+            found |= {'start': IDLE, 'idle': outcomes.measured(IDLE['figures'] | {'cpu_ms_per_s': 1.65}, 0)}
+
+        sizes = []
+        self.run_all(start_cluster, plan=plans.HEADLINE)
+        self.assertEqual([size for size in sizes if size > 100], [1000, 650, 650, 650, 650])
+
+    def test_updates_follow_frozen_nodes_only_in_a_cluster_that_has_recovered(self):
+        def measure(title, one):
+            if one.size == 1000:
+                used.setdefault(one, []).append(title)
+
+        for recovery, is_shared in ([True], True), ([False], False), ([cluster.Broken('lost')], False):
+            used = {}
+            self.run_all(measure=measure, plan=plans.HEADLINE, recovers=mock.Mock(side_effect=recovery * 99))
+            self.assertEqual(list(used.values()).count([plans.FREEZES, plans.UPDATES]), 3 * is_shared)
+            self.assertEqual(self.marks(), {})
 
     def test_a_part_of_the_headline_runs_only_its_clusters_and_measurements(self):
         def measured(name, **hosts):
@@ -492,8 +582,9 @@ class Driver(unittest.TestCase):
             return found
 
         own, slowed = '--defaults=0.11 --bootstrap-expect=0', '--failure-detection=wan --fast-heartbeat-interval=2s'
-        self.assertEqual(measured('defaults-clusters'), [(10, plans.FREEZES, own), (100, plans.FREEZES, own),
-                                                         (1000, plans.FREEZES, f'{own} {slowed}')])
+        self.assertEqual(measured('defaults-clusters'),
+                         [(size, title, flags) for size, flags in ((10, own), (100, own), (1000, f'{own} {slowed}'))
+                          for title in (plans.FREEZES, plans.UPDATES)])
         self.assertEqual(measured('rack'), [(1000, plans.RACK, slowed)])
         self.assertEqual(measured('rack', cores=8), [(1000, plans.RACK, '')])
         self.assertEqual(measured('rack', memory_mb=5000), [(500, plans.RACK, slowed)])
@@ -656,33 +747,57 @@ class Headline(unittest.TestCase):
             run('memberlist', systems.THROUGHPUT, 100, 70, 0), run('muster', systems.SLOWED, 1000, 100, 25),
             run('memberlist', systems.SLOWED, 1000, 3, 30)]}
 
-    ROWS_WITH_DEFAULTS = ['| Frozen node removed | muster 7.1.0 `--defaults=0.11` | 4.00 s | 5.00 s | 9.00 s |',
-                          '| Tolerated pause, at most | muster 7.1.0 `--defaults=0.11` | 3.60 s | 4.50 s | 8.10 s |']
-
     @staticmethod
-    def with_defaults():
-        def run(tuning, nodes, removed):
+    def updates(rate):
+        outcome = rates.conclusion([step(rate), step(2 * rate, 0.5)])
+        outcome['figures']['seen_by_all'] = 2 * rate
+        return outcome
+
+    def with_defaults(self):
+        def run(tuning, nodes, rate, removed):
             figures = {**delays.summary([removed]), 'pause_ms': 900 * removed}
-            return run_of('muster', tuning, nodes, idle=IDLE, removal=outcomes.measured(figures, 0))
+            return run_of('muster', tuning, nodes, idle=IDLE, removal=outcomes.measured(figures, 0),
+                          metadata=self.updates(rate), **{freezes.SUSPICION: outcomes.measured(delays.summary([1]), 0)})
 
         return result() | {'question': 'defaults-clusters', 'runs': [
-            run(systems.RELEASE, 10, 4), run(systems.RELEASE, 100, 5), run(systems.RELEASE_SLOWED, 1000, 9)]}
+            run(systems.RELEASE, 10, 200_000, 4), run(systems.RELEASE, 100, 8000, 5),
+            run(systems.RELEASE_SLOWED, 1000, 200, 9)]}
 
-    def test_the_rows_with_defaults_replace_only_their_own_in_the_readme(self):
-        before = f'<!-- bench: by-size -->\n{overview.by_size(self.result())}\n<!-- bench: end -->'
-        told = self.with_defaults()
-        lines = zip(before.splitlines(), headline.updated(before, told).splitlines(), strict=True)
-        self.assertEqual([new for old, new in lines if old != new], self.ROWS_WITH_DEFAULTS)
-        for other in {'runs': told['runs'][:2]}, {'hosts': [{'name': 'localhost', 'cores': 4}]}:
-            self.assertRaisesRegex(ValueError, 'other node counts or hosts', headline.updated, before, told | other)
+    def whole(self):
+        broadcasts = [run_of('memberlist', tuning, nodes, idle=IDLE, metadata=self.updates(rate))
+                      for tuning, nodes, rate in ((systems.BROADCASTS, 10, 4000), (systems.BROADCASTS, 100, 50),
+                                                  (systems.BROADCASTS_SLOWED, 1000, 20))]
+        return self.result() | {'runs': self.result()['runs'] + self.with_defaults()['runs'] + broadcasts}
+
+    def test_a_part_leaves_the_readme_with_the_figures_of_one_run(self):
+        self.assertEqual(list(self.published(self.with_defaults())), ['performance.md'])
+
+    def test_the_recommended_defaults_come_first_with_the_cpu_per_delivery(self):
+        self.assertRegex(self.published(self.whole())['performance.md'],
+                         r'(?s)\A[^|]*\| Nodes \| System \| Updates \| CPU per delivery [^\n]*\n[^\n]*\n'
+                         r'\| 10 \| muster, defaults 0.11 \| 200 000/s \| 0.500 µs \|')
+
+    def test_the_best_rate_of_memberlist_is_unknown_while_one_of_its_ways_is_unmeasured(self):
+        told = self.whole()
+        for outcome, text in ((outcomes.failed('late', 1), '3.00/s'), (outcomes.marked('aborted', ''), 'aborted'),
+                              (outcomes.marked('out of time', ''), 'out of time')):
+            told['runs'][-1]['measurements']['metadata'] = outcome
+            self.assertIn(f'| | memberlist, best | 4 000/s | 70.0/s | {text} |', overview.by_size(told))
+
+    def test_a_search_without_a_rate_has_no_cost_and_is_overloaded_only_on_full_cores(self):
+        told = self.whole()
+        for busy, text in ((1, 'overloaded'), (0.5, '0/s')):
+            told['runs'][-4]['measurements']['metadata'] = rates.conclusion([step(1, 0.5, busy)])
+            self.assertIn(f'| muster | 200 000/s | 8 000/s | {text} |', overview.by_size(told))
+            self.assertIn('| CPU per delivery | muster | 0.500 µs | 12.5 µs | |', overview.by_size(told))
 
     def test_the_whole_headline_publishes_each_row_with_defaults_once(self):
-        told = self.result()
-        told['runs'] += self.with_defaults()['runs']
+        told = self.whole()
         pages = self.published(told)
         self.assertIn(overview.by_size(told), pages['README.md'])
         self.assertEqual(pages['performance.md'].count('| 100 | muster, defaults 0.11 |'), 1)
-        self.assertIn('| 100 | muster, defaults 0.11 | 5.00 s | 4.50 s |', pages['performance.md'])
+        self.assertIn('| 100 | muster, defaults 0.11 | 8 000/s | 12.5 µs | 1.00 s | 5.00 s | 4.50 s |',
+                      pages['performance.md'])
 
     def test_the_rack_is_published_alone_unless_it_was_aborted(self):
         def rack(outcome):
@@ -697,23 +812,26 @@ class Headline(unittest.TestCase):
         self.assertRaisesRegex(ValueError, 'aborted', headline_parts.points, rack(outcomes.marked('aborted', '')))
 
     def test_a_cell_is_of_its_size_and_settings_and_the_conditions_are_in_words(self):
-        told = self.result() | {'memberlist_version': '0.4.1'}
-        told['runs'] += self.with_defaults()['runs']
-        text = overview.by_size(told)
+        text = overview.by_size(self.whole() | {'memberlist_version': '0.4.1'})
         for line in ('| | System | 10 nodes | 100 nodes | 1 000 nodes, slower heartbeats |',
-                     '| Updates seen by all | muster | 300 000/s | 9 000/s | 100/s |\n'
-                     '| | memberlist | 26.0/s | 60.0/s | 3.00/s |\n'
-                     '| | memberlist, tuned | | 70.0/s | |',
-                     f'{self.ROWS_WITH_DEFAULTS[0]}\n| | memberlist | 6.00 s | 10.0 s | 30.0 s |\n'
-                     f'{self.ROWS_WITH_DEFAULTS[1]}\n| | memberlist | 5.40 s | 9.00 s | 27.0 s |',
-                     'muster 7.1.0 and memberlist 0.4.1 ran on one host with 2 cores, '
+                     '| Updates seen by all | muster | 200 000/s | 8 000/s | 200/s |\n'
+                     '| | memberlist, best | 4 000/s | 70.0/s | 20.0/s |\n'
+                     '| CPU per delivery | muster | 0.500 µs | 12.5 µs | 500 µs |\n'
+                     '| | memberlist, best | 25.0 µs | 1 430 µs | 5 000 µs |\n'
+                     '| Frozen node suspected | muster | 1.00 s | 1.00 s | 1.00 s |\n'
+                     '| | memberlist | 0.700 s | 0.700 s | 0.700 s |\n'
+                     '| Frozen node removed | muster | 4.00 s | 5.00 s | 9.00 s |\n'
+                     '| | memberlist | 6.00 s | 10.0 s | 30.0 s |\n'
+                     '| Tolerated pause, at most | muster | 3.60 s | 4.50 s | 8.10 s |\n'
+                     '| | memberlist | 5.40 s | 9.00 s | 27.0 s |',
+                     'muster 7.1.0 with `--defaults=0.11` and memberlist 0.4.1 ran on one host with 2 cores, '
                      'which limit some figures from 100 nodes on.'):
             self.assertIn(line, text)
         self.assertNotIn(report.SATURATION_SIGN, text)
 
     def test_a_failure_and_a_size_that_did_not_fit_are_named(self):
-        told = self.result()
-        told['runs'][0]['measurements']['metadata'] = outcomes.failed('late', 1)
+        told = self.whole()
+        told['runs'][9]['measurements']['metadata'] = outcomes.failed('late', 1)
         told['runs'].append(run_of('muster', systems.SLOWED, 2000, idle=IDLE) | {'fitting_nodes': 1000})
         self.assertRegex(overview.by_size(told), r'(?s)by all \| muster \| overloaded .* 2 000 nodes were too many')
 
@@ -729,7 +847,7 @@ class Headline(unittest.TestCase):
         told = self.result()
         told |= {'runs': told['runs'][:3], 'hosts': [{'name': name, 'cores': 8} for name in 'ab']}
         self.assertEqual(overview.by_size(told).splitlines()[-1],
-                         'muster 7.1.0 and memberlist ran on 2 hosts with 16 cores in all.')
+                         'muster 7.1.0 with `--defaults=0.11` and memberlist ran on 2 hosts with 16 cores in all.')
 
     def test_the_reason_for_a_missing_figure_is_printed_but_not_published(self):
         told = self.result()
@@ -761,10 +879,10 @@ class Headline(unittest.TestCase):
         self.assertIn('| 300 | muster | 700 ms | 1 | 25 500 ms | 1 |', page)
 
     def test_every_point_of_the_chart_is_in_the_table(self):
-        told = self.result()
+        told = self.whole()
         points = [(setup, point) for panel in charts.CHARTS[''] for setup in systems.SETUPS
                   for point in charts.points_of(told, panel, setup)]
-        self.assertEqual(len(points), 32)
+        self.assertEqual(len(points), 50)
         for setup, point in points:
             self.assertRegex(overview.details(told).replace('1 000', '1000'),
                              rf'\| {point.nodes} \| {setup.name} \|.* {markdown.figure(point.value)}[ /]')

@@ -11,7 +11,8 @@ from ..charts import COLOURS
 from . import churn, freezes, updates
 from .outcomes import was_saturated
 from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, RECOMMENDED, SLOWED, THROUGHPUT, Setup
-from .systems import RELEASE, RELEASE_FLAG, RELEASE_SLOWED, RELEASE_TUNINGS
+from .systems import BROADCASTS, BROADCASTS_SLOWED, BROADCAST_TUNINGS, RELEASE, RELEASE_FLAG, RELEASE_SLOWED
+from .systems import RELEASE_TUNINGS
 
 Result = dict[str, Any]
 
@@ -21,7 +22,7 @@ class Panel(NamedTuple):
     measurement: str
     key: str
     scale: float = 1
-    tunings: tuple[str, ...] = (DEFAULTS, DETECTION, THROUGHPUT, SLOWED, *RELEASE_TUNINGS)
+    tunings: tuple[str, ...] = (DEFAULTS, DETECTION, THROUGHPUT, SLOWED, *RELEASE_TUNINGS, *BROADCAST_TUNINGS)
 
 
 class Point(NamedTuple):
@@ -31,7 +32,7 @@ class Point(NamedTuple):
     is_lower_bound: bool  # a search has not reached the limit
 
 
-_UPDATES = Panel("Metadata updates a second that all members see\n(more is better)", updates.NAME, "per_s")
+_UPDATES = Panel("Updates a second that all members see\n(more is better)", updates.NAME, "per_s")
 _SUSPICION = Panel("Seconds until a frozen node is first suspected\n(median; less is better)",
                    "SIGSTOP, idle", "p50_ms", 1e-3)
 _REMOVAL = Panel("Seconds until all have removed a frozen node\n(median; less is better)",
@@ -59,18 +60,20 @@ CHARTS = {
 _COLOURS = {MUSTER: COLOURS[0], MEMBERLIST: COLOURS[1]}
 # The marker and the line.
 _STYLES = {DEFAULTS: ("o", "-"), DETECTION: ("s", "--"), THROUGHPUT: ("D", ":"), SLOWED: ("^", ""),
-           RELEASE: ("P", "-."), RELEASE_SLOWED: ("v", "")}
+           RELEASE: ("P", "-."), RELEASE_SLOWED: ("v", ""), BROADCASTS: ("X", "-."), BROADCASTS_SLOWED: ("<", "")}
 _LEGEND = {
+    Setup(MUSTER, RELEASE): f"muster, {RELEASE_FLAG}",
+    Setup(MUSTER, RELEASE_SLOWED): f"muster, {RELEASE_FLAG} and heartbeats every 2 s",
     Setup(MUSTER, DEFAULTS): "muster, default settings",
     Setup(MUSTER, DETECTION): f"muster, {RECOMMENDED}",
     Setup(MUSTER, THROUGHPUT): "muster, tuned for throughput: fewer heartbeats, larger batches",
     Setup(MUSTER, SLOWED): "muster, heartbeats every 2 s to fit the cores",
-    Setup(MUSTER, RELEASE): f"muster, {RELEASE_FLAG}",
-    Setup(MUSTER, RELEASE_SLOWED): f"muster, {RELEASE_FLAG} and heartbeats every 2 s",
     Setup(MEMBERLIST, DEFAULTS): "memberlist, default LAN settings",
     Setup(MEMBERLIST, DETECTION): "memberlist, tuned for detection: the packets and pause of muster",
     Setup(MEMBERLIST, THROUGHPUT): "memberlist, tuned for throughput: faster rounds, 16 kB datagrams",
     Setup(MEMBERLIST, SLOWED): "memberlist, fitted to the same budget of CPU",
+    Setup(MEMBERLIST, BROADCASTS): "memberlist, tuned user broadcasts in place of metadata",
+    Setup(MEMBERLIST, BROADCASTS_SLOWED): "memberlist, tuned user broadcasts and slower probes",
 }
 _COUNTED_KEYS = ("cpu_us",)  # a saturated host does not distort them
 _SPREAD = 1.035  # moves the systems apart at a node count, so that equal values stay visible

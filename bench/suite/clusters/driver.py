@@ -19,7 +19,7 @@ from .measurements import Measurement
 from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, all_of, marked
 from .plans import QUICK, Plan
 from .saturation import is_saturated
-from .systems import DEFAULTS, DETECTION, MUSTER, SLOWED, SLOWED_TUNINGS, THROUGHPUT, WITH_TYPES
+from .systems import BROADCAST_TUNINGS, DEFAULTS, DETECTION, MUSTER, SLOWED, SLOWED_TUNINGS, THROUGHPUT, WITH_TYPES
 from .systems import Memberlist, Muster, Setup, System
 from .testbed import Testbed, Usage, open_testbed
 
@@ -33,7 +33,6 @@ NODES_MIN = 5  # the seeds are never victims
 NODES_MAX = 5000  # each node, also a replacement, takes a new port
 _UNSETTLED_COUNTS_MAX = 2  # a single one may have met a noisy period of the host
 _NOT_REACHED = marked(ABORTED, "the benchmark ended before this measurement")
-_FITTED = Setup(MUSTER, SLOWED)  # it decides the size of a large cluster, for memberlist too
 _START_SECONDS = 8  # about what the start and the idle cost take in the short form
 _START_WITH_TYPES_SECONDS = 20
 
@@ -41,6 +40,15 @@ _START_WITH_TYPES_SECONDS = 20
 def _seconds_min(size: int) -> float:
     """With less time, a cluster would end before its first result."""
     return 10 + size / 20
+
+
+def _in_order(plan: Plan) -> list[Setup]:
+    return list(dict.fromkeys((*plan.first, *systems.SETUPS)))
+
+
+def _fitted(plan: Plan) -> Setup:
+    """It decides the size of a large cluster, for memberlist too."""
+    return next(setup for setup in _in_order(plan) if setup.library == MUSTER and setup.tuning in SLOWED_TUNINGS)
 
 
 def _is_planned(plan: Plan, setup: Setup, size: int) -> bool:
@@ -84,7 +92,7 @@ class _Trial:
             self._progress("start and idle cost")
             seconds_max = self._cluster.agreement_seconds_max * (2 if setup.tuning == WITH_TYPES else 1)
             idle = start.measure(self._cluster, self.outcomes, seconds_max)
-            if setup == _FITTED:
+            if setup == _fitted(self._cluster.plan):
                 cores = self._cluster.testbed.cores
                 load = budget.load_of(self.outcomes["idle"]["figures"]["cpu_ms_per_s"], self._cluster.size, cores)
                 if load > budget.IDLE_LOAD_MAX:
@@ -93,6 +101,8 @@ class _Trial:
             is_usable = True
             for measurement in planned:
                 self._progress(measurement.title)
+                if is_usable and measurement.needs_health and measurement is not planned[0]:
+                    is_usable = self._recovers(idle)
                 if not is_usable:
                     self._restart(idle)
                 is_usable = self._measure(measurement, idle)
@@ -133,6 +143,13 @@ class _Trial:
         self.outcomes |= measurement.merged(self.outcomes, found)
         return is_usable
 
+    def _recovers(self, idle: Usage) -> bool:
+        try:
+            return start.recovers(self._cluster, idle)
+        except Broken:
+            self._nodes_lost += len(self._cluster.lost)
+            return False
+
     def _restart(self, idle: Usage) -> None:
         earlier = self._cluster
         earlier.testbed.call_all("reset")
@@ -152,8 +169,9 @@ class _Driver:
         self._began = began
         self._save: Callable[[], None] = lambda: None
         self._runs = {(Setup(run["library"], run["tuning"]), run["nodes"]): run for run in kept}
-        self._schedule = [(setup, size) for size in plan.counts for setup in systems.SETUPS
+        self._schedule = [(setup, size) for size in plan.counts for setup in _in_order(plan)
                           if (setup, size) not in self._runs and _is_scheduled(plan, setup, size, testbed.cores)]
+        self._schedule.sort(key=lambda case: case[0] not in plan.first)
         self._finished = 0  # of the schedule
         for setup, size in self._schedule:
             self._record(setup, size, {})
@@ -164,7 +182,7 @@ class _Driver:
 
     @property
     def runs(self) -> list[Run]:
-        """All cases in the order of running. What has not been measured yet is marked as aborted."""
+        """All cases, by size. What has not been measured yet is marked as aborted."""
         return [self._runs[case] for case in sorted(self._runs, key=lambda it: (it[1], systems.SETUPS.index(it[0])))]
 
     def run_all(self, save: Callable[[], None] = lambda: None) -> list[Run]:
@@ -182,7 +200,7 @@ class _Driver:
         size = run.get("fitting_nodes", 0)
         if size < NODES_MIN or size in self._plan.counts:
             return
-        for setup in systems.SETUPS:
+        for setup in _in_order(self._plan):
             if (setup.tuning in SLOWED_TUNINGS and _is_planned(self._plan, setup, size)
                     and (setup, size) not in self._runs):
                 self._schedule.append((setup, size))
@@ -215,7 +233,7 @@ class _Driver:
             found = trial.facts()
         if rest:
             self._progress(f"{rest['mark']}: {rest['reason']}")
-        if rest and setup == _FITTED:
+        if rest and setup == _fitted(self._plan):
             if "fitting_nodes" in rest:
                 found["fitting_nodes"] = rest["fitting_nodes"]
             elif rest["mark"] == SATURATED and size in self._plan.counts and not found.get("measurements"):
@@ -263,13 +281,13 @@ class _Driver:
         program = self._build / _NODE_PROGRAMS[setup.library]
         if host := self._testbed.host_without(str(program)):
             return marked(SKIPPED, f"{host} lacks {program.name}")
-        if "fitting_nodes" in self._runs.get((_FITTED, size), {}):
+        if any("fitting_nodes" in run and run["nodes"] == size for run in self.runs):
             return marked(SKIPPED, f"{size} nodes of {MUSTER} did not fit the hosts")
         idle = self._latest("idle", setup, size)
         tried = sum(run["system"] == setup.name and run["nodes"] < size and "seconds" in run for run in self.runs)
         if not idle and tried >= _UNSETTLED_COUNTS_MAX:
             return marked(SKIPPED, f"{tried} smaller clusters of {setup.name} did not start or settle")
-        slows_with_size = setup.library != MUSTER and setup.tuning in (THROUGHPUT, SLOWED)
+        slows_with_size = setup.library != MUSTER and setup.tuning in (THROUGHPUT, SLOWED, *BROADCAST_TUNINGS)
         if idle and self._plan.needs_spare_cpu and not slows_with_size:
             cores = idle["cpu_ms_per_s"] * size / 1000
             if is_saturated(cores / self._testbed.cores):
@@ -294,6 +312,8 @@ class _Driver:
         Above the main count, tuned clusters have no share, and get what the others leave."""
         now = time.monotonic()
         current, *later = self._schedule[self._finished:]
+        if current[0] in self._plan.first:
+            later = [case for case in later if case[0] in self._plan.first]
         own = 2 * self._weight(*current)
         reserved = sum(self._weight(setup, size) for setup, size in later
                        if (size <= (self._plan.main_count or size)

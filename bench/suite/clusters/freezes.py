@@ -2,17 +2,17 @@
 """Frozen nodes: the time until their removal, and the longest pause that a system tolerates.
 
 A system reacts twice to a silent member: it suspects it, and then removes it. Each reaction has its own longest pause.
-muster's removals are timed one at a time, because each new suspicion restarts the wait of its resolver."""
+Both systems lose one node at a time. Each new suspicion would restart the wait of muster's resolver."""
 
-import itertools
 import random
 import time
 from typing import Callable, Optional
 
-from . import delays, detection
+from . import delays, detection, start
 from .cluster import SEEDS, Broken, Cluster, Step
 from .delays import NEVER
 from .outcomes import Figures, Outcome, measured
+from .testbed import Usage
 
 SUSPICION = "SIGSTOP, idle"
 REMOVAL = "removal"
@@ -61,25 +61,33 @@ def measure_removal(cluster: Cluster) -> dict[str, Outcome]:
     return {REMOVAL: _removal_outcome(cluster, trials, busy)}
 
 
-def measure_wave(cluster: Cluster) -> dict[str, Outcome]:
-    """Freezes a few nodes for their first suspicion. If the system removes them separately, it times that too."""
-    steps = detection.choose_faults(cluster, itertools.repeat("SIGSTOP"))
-    victims = [step.node for step in steps]
-    for victim in victims:
-        cluster.seen.forget("removed", victim)
-    times = cluster.retire(steps)
-    suspicions = detection.await_suspicions(cluster, steps, times)
-    outcomes = {SUSPICION: measured(delays.summary(suspicions), cluster.testbed.busiest(min(times), time.monotonic()))}
-
-    if cluster.system.REMOVES_SEPARATELY:
-        trials = [_await_removal(cluster, victim, frozen_at) for victim, frozen_at in zip(victims, times)]
-        outcomes[REMOVAL] = _removal_outcome(cluster, trials, cluster.testbed.busiest(min(times), time.monotonic()))
-    # In a large cluster the joins can take minutes, and change its size too little to matter.
-    if len(victims) > _MISSING_SHARE_MAX * cluster.size:
-        cluster.replace(victims)
-    else:
-        cluster.dispose(victims)
-    return outcomes if REMOVAL in outcomes else outcomes | measure_removal(cluster)
+def measure_both(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
+    """Each trial freezes one node, and times its first suspicion and its removal. A missed removal ends the trials."""
+    trials = cluster.plan.freeze_trials
+    suspicions: list[float] = []
+    removals: list[float] = []
+    suspicion_busy = removal_busy = 0.0
+    for trial in range(trials):
+        if not trial:
+            cluster.sleep(cluster.system.WARM_UP_SECONDS)
+        elif not start.recovers(cluster, idle) and cluster.disagreeing():
+            break
+        step = Step(random.uniform(0, _PHASE_SECONDS), _choose_victim(cluster), "SIGSTOP")
+        frozen_at, = cluster.retire([step])
+        suspicions += detection.await_suspicions(cluster, [step], [frozen_at])
+        suspicion_busy = max(suspicion_busy, cluster.testbed.busiest(frozen_at, time.monotonic()))
+        if not (removals and cluster.system.removes_slowly()):
+            removals.append(_await_removal(cluster, step.node, frozen_at))
+            removal_busy = max(removal_busy, cluster.testbed.busiest(frozen_at, time.monotonic()))
+        if NEVER in removals:
+            break
+        # In a large cluster a join can take minutes, and changes its size too little to matter.
+        if trials > _MISSING_SHARE_MAX * cluster.size:
+            cluster.replace([step.node])
+        else:
+            cluster.dispose([step.node])
+    return {SUSPICION: measured(delays.summary(suspicions), suspicion_busy),
+            REMOVAL: _removal_outcome(cluster, removals, removal_busy)}
 
 
 def longest_pause(reacts_after: float, pause: Callable[[float], float], trials_of: Callable[[float], int]) -> Figures:

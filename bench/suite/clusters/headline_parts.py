@@ -13,14 +13,14 @@ Result = dict[str, Any]
 
 WITH_DEFAULTS = "defaults-clusters"
 RACK = "rack"
-TITLES = {WITH_DEFAULTS: f"Of the headline, for muster alone: frozen nodes with {RELEASE}",
+TITLES = {WITH_DEFAULTS: f"Of the headline, for muster alone: frozen nodes and updates with {RELEASE}",
           RACK: "Of the headline, for muster alone: the loss of a rack in the largest cluster"}
 
 _TUNINGS = {WITH_DEFAULTS: RELEASE_TUNINGS, RACK: (DEFAULTS, SLOWED)}
 
 
 def plan_of(name: str, whole: plans.Plan) -> plans.Plan:
-    plan = dataclasses.replace(whole, seconds_max=math.inf,
+    plan = dataclasses.replace(whole, seconds_max=math.inf, first=(),
                                setups=tuple(Setup(MUSTER, tuning) for tuning in _TUNINGS[name]))
     if name != RACK:
         return plan

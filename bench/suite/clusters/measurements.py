@@ -7,7 +7,7 @@ from . import batches, churn, detection, freezes, plans, racks, rates, updates
 from .cluster import Cluster
 from .outcomes import Outcome
 from .plans import Plan
-from .systems import DEFAULTS, DETECTION, RELEASE, RELEASE_SLOWED, SLOWED, THROUGHPUT
+from .systems import BROADCASTS, BROADCASTS_SLOWED, DEFAULTS, DETECTION, RELEASE, RELEASE_SLOWED, SLOWED, THROUGHPUT
 from .testbed import Usage
 
 
@@ -17,6 +17,7 @@ class Measurement(NamedTuple):
     run: Callable[[Cluster, Usage], dict[str, Outcome]]  # also gets what the idle cluster uses
     seconds: dict[str, float]  # for each tuning to which it applies: about what it takes in the short form
     overloads: bool = False  # so the next measurement gets a new cluster
+    needs_health: bool = False  # it gets a new cluster, unless the used one recovers
     repeated: Optional[str] = None  # the outcome of a search that Plan.searches repeats
 
     def merged(self, earlier: dict[str, Outcome], latest: dict[str, Outcome]) -> dict[str, Outcome]:
@@ -44,10 +45,11 @@ _ALL = (
 )
 # Only the headline has the rack, which costs a second start.
 _BRIEF = (
-    Measurement(plans.FREEZES, (freezes.SUSPICION, freezes.REMOVAL), lambda cluster, _: freezes.measure_wave(cluster),
-                {DEFAULTS: 25, DETECTION: 12, SLOWED: 40, RELEASE: 15, RELEASE_SLOWED: 40}),
-    Measurement(plans.UPDATES, (updates.NAME,), updates.measure_rate, {DEFAULTS: 22, THROUGHPUT: 22, SLOWED: 40},
-                overloads=True),
+    Measurement(plans.FREEZES, (freezes.SUSPICION, freezes.REMOVAL), freezes.measure_both,
+                {DEFAULTS: 35, DETECTION: 15, SLOWED: 40, RELEASE: 20, RELEASE_SLOWED: 20}),
+    Measurement(plans.UPDATES, (updates.NAME,), updates.measure_rate,
+                {**dict.fromkeys((DEFAULTS, THROUGHPUT, RELEASE, BROADCASTS), 22),
+                 **dict.fromkeys((SLOWED, RELEASE_SLOWED, BROADCASTS_SLOWED), 40)}, overloads=True, needs_health=True),
     Measurement(plans.RACK, (racks.NAME,), lambda cluster, _: racks.measure(cluster), {DEFAULTS: 30, SLOWED: 50},
                 overloads=True),
 )

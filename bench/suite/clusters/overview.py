@@ -4,11 +4,10 @@
 import itertools
 from typing import Any, NamedTuple, Optional
 
-from ..markdown import figure, replace_rows, table
-from . import freezes, racks, report, updates
-from .outcomes import SATURATED, Outcome, was_saturated
-from .systems import DEFAULTS, MEMBERLIST, MUSTER, RELEASE, RELEASE_FLAG, RELEASE_SLOWED, SLOWED, SLOWED_TUNINGS
-from .systems import THROUGHPUT, Setup
+from ..markdown import figure, table
+from . import freezes, racks, rates, report, updates
+from .outcomes import ABORTED, OUT_OF_TIME, SATURATED, Outcome, was_saturated
+from .systems import MEMBERLIST, MUSTER, RELEASE_FLAG, RELEASE_TUNINGS, SLOWED, SLOWED_TUNINGS
 
 NAME = "headline"
 TITLE = "Gossip throughput and failure detection by node count, beside memberlist"
@@ -21,18 +20,14 @@ class Figure(NamedTuple):
     title: str
     measurement: str
     key: str
-    setups: tuple[Setup, ...]  # each has a row
 
 
-_MUSTER = Setup(MUSTER, DEFAULTS)
-_WITH_DEFAULTS = Setup(MUSTER, RELEASE)
-_MEMBERLIST = Setup(MEMBERLIST, DEFAULTS)
 _RACK_TITLE = f"{racks.PERCENT} % frozen, removed"
-_FIGURES = (Figure("Updates seen by all", updates.NAME, "per_s", (_MUSTER, _MEMBERLIST, Setup(MEMBERLIST, THROUGHPUT))),
-            Figure("Frozen node suspected", freezes.SUSPICION, "p50_ms", (_MUSTER, _MEMBERLIST)),
-            Figure("Frozen node removed", freezes.REMOVAL, "p50_ms", (_WITH_DEFAULTS, _MEMBERLIST)),
-            Figure("Tolerated pause, at most", freezes.REMOVAL, "pause_ms", (_WITH_DEFAULTS, _MEMBERLIST)))
-_WHEN_SLOWED = {DEFAULTS: SLOWED, RELEASE: RELEASE_SLOWED}
+_COST_TITLE = "CPU per delivery"
+_FIGURES = (Figure("Updates seen by all", updates.NAME, "per_s"), Figure(_COST_TITLE, updates.NAME, "cpu_us"),
+            Figure("Frozen node suspected", freezes.SUSPICION, "p50_ms"),
+            Figure("Frozen node removed", freezes.REMOVAL, "p50_ms"),
+            Figure("Tolerated pause, at most", freezes.REMOVAL, "pause_ms"))
 _IN_A_SENTENCE = {updates.NAME: "updates", freezes.SUSPICION: "suspicion", freezes.REMOVAL: "removal",
                   racks.NAME: "mass removal", "idle": "idle nodes"}
 
@@ -41,20 +36,26 @@ def _count(nodes: int) -> str:
     return f"{nodes:,}".replace(",", " ")
 
 
-def _outcome(result: Result, setup: Setup, nodes: int, measurement: str) -> Optional[Outcome]:
-    """Slower heartbeats take the place of the defaults."""
-    tunings = (setup.tuning, _WHEN_SLOWED.get(setup.tuning))
-    return next((run["measurements"].get(measurement) for run in result["runs"]
-                 if (run["library"], run["nodes"]) == (setup.library, nodes) and run["tuning"] in tunings), None)
+def _outcome(result: Result, library: str, nodes: int, measurement: str) -> Optional[Outcome]:
+    """Of muster with the recommended defaults, or of memberlist's way with the highest rate.
+
+    While one of its ways is unmeasured, the best is unknown."""
+    found = [run["measurements"][measurement] for run in result["runs"]
+             if (run["library"], run["nodes"]) == (library, nodes) and measurement in run["measurements"]
+             and (library != MUSTER or run["tuning"] in RELEASE_TUNINGS)]
+    unmeasured = [one for one in found if one.get("mark") in (ABORTED, OUT_OF_TIME)]
+    return max(unmeasured or found, key=rates.rate_of) if found else None
 
 
 def _text(outcome: Optional[Outcome], key: str) -> str:
     if not outcome:
         return ""
+    if key == "cpu_us":
+        return f"{figure(outcome['figures'][key])} µs" if rates.rate_of(outcome) else ""
     if "mark" in outcome:
         return "overloaded" if outcome["mark"] == SATURATED else str(outcome["mark"])
     if key == "per_s":
-        return report.sustained_rate(outcome)
+        return "overloaded" if was_saturated(outcome) and not rates.rate_of(outcome) else report.sustained_rate(outcome)
     if (value := outcome["figures"][key]) is None:
         return "overloaded" if was_saturated(outcome) else "missed"
     return f"{figure(value / 1000)} s" if key.endswith("_ms") else f"{figure(value)}/s"
@@ -62,7 +63,7 @@ def _text(outcome: Optional[Outcome], key: str) -> str:
 
 def _conditions(result: Result, too_large: set[int]) -> str:
     peer = " ".join(filter(None, [MEMBERLIST, result.get("memberlist_version")]))
-    text = f"{MUSTER} {result['build']['version']} and {peer} ran on {report.hardware(result)}"
+    text = f"{MUSTER} {result['build']['version']} with `{RELEASE_FLAG}` and {peer} ran on {report.hardware(result)}"
     if limited := [run["nodes"] for run in result["runs"] if run["nodes"] not in too_large
                    and any(was_saturated(run["measurements"].get(name, {})) for name in _IN_A_SENTENCE)]:
         text += f", which limit some figures from {_count(min(limited))} nodes on"
@@ -85,27 +86,16 @@ def _head(result: Result) -> list[str]:
             *(f"{_count(nodes)} nodes{f', {SLOWED}' if nodes in slowed else ''}" for nodes in sizes(result))]
 
 
-def _row(result: Result, one: Figure, setup: Setup) -> list[str]:
-    """A row with `defaults` names its release, because it can be published without the others."""
-    suffixes = {DEFAULTS: "", THROUGHPUT: ", tuned", RELEASE: f" {result['build']['version']} `{RELEASE_FLAG}`"}
-    return [one.title if setup == one.setups[0] else "", setup.library + suffixes[setup.tuning],
-            *(_text(_outcome(result, setup, nodes, one.measurement), one.key) for nodes in sizes(result))]
+def _row(result: Result, one: Figure, library: str) -> list[str]:
+    return [one.title if library == MUSTER else "",
+            f"{library}, best" if library != MUSTER and one.measurement == updates.NAME else library,
+            *(_text(_outcome(result, library, nodes, one.measurement), one.key) for nodes in sizes(result))]
 
 
 def by_size(result: Result) -> str:
     """The README's table, with one figure in a cell."""
-    rows = (_row(result, one, setup) for one in _FIGURES for setup in one.setups)
+    rows = (_row(result, one, library) for one in _FIGURES for library in (MUSTER, MEMBERLIST))
     return f"{table(_head(result), rows)}\n\n{_conditions(result, _too_large(result))}"
-
-
-def replace_rows_with_defaults(page: str, block: str, result: Result) -> str:
-    """In a table of by_size(). Raises ValueError if its other rows have other columns or hosts."""
-    if table(_head(result), []) not in page or report.hardware(result) not in page:
-        raise ValueError("the README's table has other node counts or hosts; use the same, or run --headline")
-    for one in _FIGURES:
-        if one.setups[0] == _WITH_DEFAULTS:
-            page = replace_rows(page, block, [one.title], [_row(result, one, _WITH_DEFAULTS)])
-    return page
 
 
 def points(result: Result) -> str:
@@ -118,15 +108,16 @@ def points(result: Result) -> str:
     def cells(run: Run) -> list[str]:
         found = run["measurements"]
         idle = found["idle"].get("figures")
-        return [_count(run["nodes"]), run["system"], _text(found.get(updates.NAME), "per_s"),
+        return [_count(run["nodes"]), run["system"],
+                *(_text(found.get(updates.NAME), key) for key in ("per_s", "cpu_us")),
                 trials(found.get(freezes.SUSPICION)), trials(found.get(freezes.REMOVAL)),
                 _text(found.get(freezes.REMOVAL), "pause_ms"), _text(found.get(racks.NAME), "p50_ms"),
                 _text(found["idle"], "packets_per_s"),
                 f"{figure(idle['cpu_ms_per_s'])} ms/s" if idle else "",
                 ", ".join(name for key, name in _IN_A_SENTENCE.items() if was_saturated(found.get(key, {})))]
 
-    head = ["Nodes", "System", "Updates", "First suspicion", "Removed by all", "Earliest removal", _RACK_TITLE,
-            "Idle packets", "Idle CPU", "Full cores limited"]
+    head = ["Nodes", "System", "Updates", _COST_TITLE, "First suspicion", "Removed by all", "Earliest removal",
+            _RACK_TITLE, "Idle packets", "Idle CPU", "Full cores limited"]
     rows = [cells(run) for run in result["runs"] if "settings" in run]
     filled = [any(column) for column in zip(*rows)]
     head, *rows = (list(itertools.compress(row, filled)) for row in (head, *rows))

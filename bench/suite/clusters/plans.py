@@ -5,7 +5,8 @@ import math
 from dataclasses import dataclass, replace
 from typing import Optional
 
-from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, RELEASE_TUNINGS, SLOWED, THROUGHPUT, Setup
+from .systems import BROADCAST_TUNINGS, DEFAULTS, DETECTION, MEMBERLIST, MUSTER, RELEASE_TUNINGS, SLOWED, THROUGHPUT
+from .systems import Setup
 
 # The titles of the measurements.
 UPDATES = "metadata updates"
@@ -42,12 +43,14 @@ class Plan:
     searches: int = 1  # for the highest rate of metadata updates, each in a new cluster; only at the main count
     late_seconds: float = 1.5  # that a search waits for a change
     victims_min: int = 1  # at a time
+    freeze_trials: int = 3  # in a brief cluster, each with one node
     needs_spare_cpu: bool = True  # False: a cluster also starts if its idle nodes would saturate the hosts
     omitted: frozenset[tuple[str, str]] = frozenset()  # tunings and measurements that do not run
     slow: frozenset[tuple[str, str]] = frozenset()  # those that run only at the main count
     omitted_above_main: frozenset[tuple[str, str]] = frozenset()  # those that do not run at larger counts
     main_count_max: Optional[int] = None  # without it, no count is the main one
     setups: tuple[Setup, ...] = ()  # if there are any, only these run, also if they have only a start
+    first: tuple[Setup, ...] = ()  # these run before the others at all counts, and leave them no share of the time
     muster_flags: tuple[str, ...] = ()  # beside those of the tuning
     all_brief: bool = False  # see is_brief()
 
@@ -93,14 +96,15 @@ SHORT = replace(PUBLISHED, name="short", counts=(10, 100), seconds_max=585, tria
                 search_seconds=20, search_precision=1.35, trial_seconds=0,
                 simulated_counts=(1000,), simulated_seconds_max=60, omitted=frozenset({(THROUGHPUT, CHURN)}),
                 slow=_WAITS_OF_DEFAULTS | _UNDER_LOAD | {(DETECTION, PAUSES), (DEFAULTS, CHURN), (THROUGHPUT, UPDATES)})
+_OF_README = (*(Setup(MUSTER, tuning) for tuning in RELEASE_TUNINGS),
+              *(Setup(MEMBERLIST, tuning) for tuning in (*BROADCAST_TUNINGS, THROUGHPUT, DEFAULTS, SLOWED)))
 HEADLINE = replace(SHORT, name="headline", counts=(10, 100, 1000), seconds_max=1980, search_precision=1.2,
-                   search_seconds=25, trial_seconds=10, simulated_counts=(), all_brief=True,
-                   setups=(*(Setup(MUSTER, tuning) for tuning in (DEFAULTS, DETECTION, SLOWED, *RELEASE_TUNINGS)),
-                           *(Setup(MEMBERLIST, tuning) for tuning in (DEFAULTS, THROUGHPUT, SLOWED))))
+                   search_seconds=25, simulated_counts=(), all_brief=True, first=_OF_README,
+                   setups=(*_OF_README, *(Setup(MUSTER, tuning) for tuning in (DEFAULTS, DETECTION, SLOWED))))
 # Shows that everything runs. Its figures mean nothing.
 QUICK = Plan("quick", (10,), seconds_max=math.inf, patience=4, settle_seconds=0, idle_seconds=4,
              trials_min=1, main_trials_min=1, removal_trials=1, pause_seconds=0, pause_trials_max=1, batch_seconds=0,
              step_seconds=0.5, search_seconds=0, search_precision=math.inf, simulated_counts=(20,),
-             simulated_seconds_max=600, late_seconds=6, victims_min=3, needs_spare_cpu=False,
+             simulated_seconds_max=600, late_seconds=6, victims_min=3, freeze_trials=1, needs_spare_cpu=False,
              omitted=_WAITS_OF_DEFAULTS | {(DETECTION, SUSPICION_LOADED), (THROUGHPUT, CHURN)})
-QUICK_HEADLINE = replace(QUICK, simulated_counts=(), all_brief=True, setups=HEADLINE.setups)
+QUICK_HEADLINE = replace(QUICK, simulated_counts=(), all_brief=True, setups=HEADLINE.setups, first=HEADLINE.first)

@@ -154,17 +154,31 @@ def measure(cluster: Cluster, outcomes: dict[str, Outcome], seconds_max: float) 
     return last - first
 
 
-def repeat(cluster: Cluster, idle: Usage) -> None:
-    """Starts all nodes without measuring, and waits until their traffic has fallen to that of `idle`."""
-    _start_nodes(cluster, cluster.load_processes(cluster.size))
-    cluster.await_agreement()
+def _calms_down(cluster: Cluster, idle: Usage, seconds_max: float) -> bool:
+    """Waits until the traffic has fallen to that of `idle`."""
     packets_max = _PACKETS_RATIO_MAX * idle.packets / idle.seconds + _PACKETS_NOISE * cluster.size
-    end = time.monotonic() + cluster.agreement_seconds_max
+    end = time.monotonic() + seconds_max
     while time.monotonic() < end:
         before = cluster.testbed.usage()
         cluster.sleep(_CALM_SECONDS)
         used = cluster.testbed.usage() - before
         if used.packets / used.seconds <= packets_max:
-            cluster.calm_at = time.monotonic()
-            return
-    raise Broken("the traffic of a new cluster did not settle")
+            return True
+    return False
+
+
+def recovers(cluster: Cluster, idle: Usage) -> bool:
+    """Waits until a used cluster is healthy: its traffic is idle, the hosts have CPU time, and its members agree."""
+    seconds_max = 2 * cluster.change_seconds_max
+    return (_calms_down(cluster, idle, seconds_max)
+            and (not cluster.plan.needs_spare_cpu or cluster.wait(cluster.has_spare_cpu, seconds_max))
+            and not cluster.disagreeing())
+
+
+def repeat(cluster: Cluster, idle: Usage) -> None:
+    """Starts all nodes without measuring, and waits until their traffic has fallen to that of `idle`."""
+    _start_nodes(cluster, cluster.load_processes(cluster.size))
+    cluster.await_agreement()
+    if not _calms_down(cluster, idle, cluster.agreement_seconds_max):
+        raise Broken("the traffic of a new cluster did not settle")
+    cluster.calm_at = time.monotonic()

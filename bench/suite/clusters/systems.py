@@ -8,7 +8,8 @@ CLOCK_MONOTONIC. Unused fields are 0.
     serving      the node has joined, and an entity of each of its types has replied
     up, removed  SUBJECT has become a member, or is none any more
     suspected    muster: SUBJECT is unreachable. memberlist: this node's direct and indirect probes of it have failed.
-    complete     the last update of every owner has arrived, in the series whose first version is SUBJECT
+    complete     the last update of every owner has arrived, in the series whose first version is SUBJECT. User
+                 broadcasts overtake each other, so all of them must have arrived.
     arrived      the node made or saw the timed version SUBJECT at this time; reported with the tally
     tally        bit I of VALUE, which is hexadecimal, says that the node made or saw the version SUBJECT + I
     shards       muster only: the node now runs VALUE shards; checked twice a second
@@ -18,7 +19,7 @@ It reads commands from stdin, and exits when that closes.
 
     start                  the first command: open the port and join
     updates BEGIN RATE FIRST COUNT RANK OWNERS STRIDE
-                           take part in a series of COUNT metadata updates. Update I has the version FIRST + I, and the
+                           take part in a series of COUNT updates. Update I has the version FIRST + I, and the
                            node whose RANK is I % OWNERS makes it I / RATE seconds after the time BEGIN. It is timed if
                            I is a multiple of STRIDE. A muster node's first update also sets eight further keys.
     tally                  end the series, and report what has arrived
@@ -48,7 +49,11 @@ SLOWED = "slower heartbeats"
 RELEASE = f"defaults {RELEASE_DEFAULTS}"
 RELEASE_SLOWED = f"{RELEASE}, {SLOWED}"
 RELEASE_TUNINGS = (RELEASE, RELEASE_SLOWED)  # only the headline has these
-SLOWED_TUNINGS = (SLOWED, RELEASE_SLOWED)  # these replace all others in a cluster that is large for its hosts
+BROADCASTS = "user broadcasts"
+BROADCASTS_SLOWED = f"{BROADCASTS}, {SLOWED}"
+BROADCAST_TUNINGS = (BROADCASTS, BROADCASTS_SLOWED)  # of memberlist; only the headline has these
+# These replace all others in a cluster that is large for its hosts.
+SLOWED_TUNINGS = (SLOWED, RELEASE_SLOWED, BROADCASTS_SLOWED)
 
 
 class Setup(NamedTuple):
@@ -64,7 +69,8 @@ class Setup(NamedTuple):
 # In the order of running: memberlist is tuned to the packets and the tolerated pause of muster.
 SETUPS = (*(Setup(library, tuning) for tuning in (DEFAULTS, DETECTION, THROUGHPUT) for library in (MUSTER, MEMBERLIST)),
           Setup(MUSTER, WITH_TYPES), Setup(MUSTER, SLOWED), Setup(MEMBERLIST, SLOWED),
-          *(Setup(MUSTER, tuning) for tuning in RELEASE_TUNINGS))
+          *(Setup(MUSTER, tuning) for tuning in RELEASE_TUNINGS),
+          *(Setup(MEMBERLIST, tuning) for tuning in BROADCAST_TUNINGS))
 
 TYPES = 5
 SHARDS_PER_NODE = 10  # as limits.md advises
@@ -86,6 +92,12 @@ _MUSTER_FLAGS = {
 _SLOWED_START_GAP_SECONDS = 0.01
 _PROBE_INTERVAL_DEFAULT_MS = 1000  # of memberlist
 _GOSSIP_INTERVAL_DEFAULT_MS = 200  # of memberlist
+# For user broadcasts. A datagram costs memberlist far more than a message in it, so few and full ones are best.
+_DATAGRAMS_PER_SECOND = 3333  # of all nodes together
+_DATAGRAMS_PER_NODE_MIN = 5  # a second; with fewer, an update takes too long to reach 1 000 nodes
+_SMALL_SIZE_MAX = 100
+_LARGER_HEAP_MB = 13  # what -gc-percent=400 adds to a node
+_BROADCASTS_SLOWED_PROBE_SECONDS = 10
 
 
 class System(abc.ABC):
@@ -94,7 +106,6 @@ class System(abc.ABC):
     NEEDS_DOWN: ClassVar[bool] = False  # a dead member stays until `down` or the resolver removes it
     NEEDS_SYNC: ClassVar[bool] = False  # gossip can miss a node, which then waits for a periodic exchange
     REJOINS: ClassVar[bool] = False  # a removed node that still runs becomes a member again
-    REMOVES_SEPARATELY: ClassVar[bool] = False  # one failure does not delay the removal of another
     HAS_KEYS: ClassVar[bool] = False  # its metadata is a map, and not a single value
     PROCESS_MB: ClassVar[float]  # about what a node needs in a small cluster
 
@@ -117,6 +128,10 @@ class System(abc.ABC):
     def idle_packets_max(self) -> float:
         """A node that sends more packets a second is not idle yet."""
         return math.inf
+
+    def removes_slowly(self) -> bool:
+        """Whether a frozen node stays for a long and fixed time, so that one trial of its removal is enough."""
+        return False
 
 
 @dataclass(frozen=True)
@@ -143,6 +158,9 @@ class Muster(System):
     def first_rate(self, size: int) -> int:
         return math.ceil(2e6 / math.pow(size, 1.5))
 
+    def removes_slowly(self) -> bool:
+        return RECOMMENDED not in self.flags and RELEASE_FLAG not in self.flags
+
 
 @dataclass(frozen=True)
 class Memberlist(System):
@@ -150,7 +168,6 @@ class Memberlist(System):
     WARM_UP_SECONDS = 0.3
     NEEDS_SYNC = True
     REJOINS = True
-    REMOVES_SEPARATELY = True
     PROCESS_MB = 7
 
     flags: tuple[str, ...] = ()
@@ -167,6 +184,14 @@ class Memberlist(System):
 
     def idle_packets_max(self) -> float:
         return 1.1 * self.packets_per_second + 1  # with room for the periodic exchanges
+
+
+class BroadcastingMemberlist(Memberlist):
+    def memory_mb(self, size: int) -> float:
+        return super().memory_mb(size) + (size * _LARGER_HEAP_MB if size <= _SMALL_SIZE_MAX else 0)
+
+    def first_rate(self, size: int) -> int:
+        return math.ceil(64_000 / math.pow(size, 1.2))
 
 
 def muster(tuning: str, size: int) -> Muster:
@@ -191,8 +216,26 @@ def matching_memberlist(size: int, packets_per_second: float, pause_ms: float) -
                        f"-suspicion-mult={multiplier}"), packets_per_second)
 
 
+def _broadcasting_memberlist(size: int, is_slowed: bool) -> Memberlist:
+    # Gossip with so many transmissions misses some member for at most about 3 % of the updates.
+    transmissions = math.ceil(3 * math.log10(size)) + 2
+    recipients = 5 if size <= _SMALL_SIZE_MAX else 3
+    gossip_ms = round(1000 * recipients / max(_DATAGRAMS_PER_SECOND / size, _DATAGRAMS_PER_NODE_MIN))
+    flags = [f"-broadcasts={transmissions}", f"-gossip-interval={gossip_ms}ms", f"-gossip-nodes={recipients}",
+             "-datagram-bytes=16000", "-compression=false", "-handoff-depth=16384"]
+    if size <= _SMALL_SIZE_MAX:
+        flags.append("-gc-percent=400")
+    if not is_slowed:
+        return BroadcastingMemberlist(tuple(flags))
+    # No failure is timed with these settings, so the probes leave the CPUs to the updates.
+    return BroadcastingMemberlist((*flags, f"-probe-interval={_BROADCASTS_SLOWED_PROBE_SECONDS}s"),
+                                  Memberlist.packets_per_second / _BROADCASTS_SLOWED_PROBE_SECONDS)
+
+
 def memberlist(tuning: str, size: int) -> Memberlist:
     """Every tuning saves the CPU time of compression. Gossip rounds without news send no packet."""
+    if tuning in BROADCAST_TUNINGS:
+        return _broadcasting_memberlist(size, tuning == BROADCASTS_SLOWED)
     if tuning == THROUGHPUT:
         # All nodes together run about 1 000 rounds a second.
         gossip_ms = max(10, min(size, _GOSSIP_INTERVAL_DEFAULT_MS))
