@@ -789,7 +789,7 @@ class Headline(unittest.TestCase):
         for busy, text in ((1, 'overloaded'), (0.5, '0/s')):
             told['runs'][-4]['measurements']['metadata'] = rates.conclusion([step(1, 0.5, busy)])
             self.assertIn(f'| muster | 200 000/s | 8 000/s | {text} |', overview.by_size(told))
-            self.assertIn('| CPU per delivery | muster | 0.500 µs | 12.5 µs | |', overview.by_size(told))
+            self.assertIn(f'| muster, defaults 0.11, slower heartbeats | {text} | | 1.00 s |', overview.points(told))
 
     def test_the_whole_headline_publishes_each_row_with_defaults_once(self):
         told = self.whole()
@@ -816,8 +816,6 @@ class Headline(unittest.TestCase):
         for line in ('| | System | 10 nodes | 100 nodes | 1 000 nodes, slower heartbeats |',
                      '| Updates seen by all | muster | 200 000/s | 8 000/s | 200/s |\n'
                      '| | memberlist, best | 4 000/s | 70.0/s | 20.0/s |\n'
-                     '| CPU per delivery | muster | 0.500 µs | 12.5 µs | 500 µs |\n'
-                     '| | memberlist, best | 25.0 µs | 1 430 µs | 5 000 µs |\n'
                      '| Frozen node suspected | muster | 1.00 s | 1.00 s | 1.00 s |\n'
                      '| | memberlist | 0.700 s | 0.700 s | 0.700 s |\n'
                      '| Frozen node removed | muster | 4.00 s | 5.00 s | 9.00 s |\n'

@@ -23,8 +23,7 @@ class Figure(NamedTuple):
 
 
 _RACK_TITLE = f"{racks.PERCENT} % frozen, removed"
-_COST_TITLE = "CPU per delivery"
-_FIGURES = (Figure("Updates seen by all", updates.NAME, "per_s"), Figure(_COST_TITLE, updates.NAME, "cpu_us"),
+_FIGURES = (Figure("Updates seen by all", updates.NAME, "per_s"),
             Figure("Frozen node suspected", freezes.SUSPICION, "p50_ms"),
             Figure("Frozen node removed", freezes.REMOVAL, "p50_ms"),
             Figure("Tolerated pause, at most", freezes.REMOVAL, "pause_ms"))
@@ -116,7 +115,7 @@ def points(result: Result) -> str:
                 f"{figure(idle['cpu_ms_per_s'])} ms/s" if idle else "",
                 ", ".join(name for key, name in _IN_A_SENTENCE.items() if was_saturated(found.get(key, {})))]
 
-    head = ["Nodes", "System", "Updates", _COST_TITLE, "First suspicion", "Removed by all", "Earliest removal",
+    head = ["Nodes", "System", "Updates", "CPU per delivery", "First suspicion", "Removed by all", "Earliest removal",
             _RACK_TITLE, "Idle packets", "Idle CPU", "Full cores limited"]
     rows = [cells(run) for run in result["runs"] if "settings" in run]
     filled = [any(column) for column in zip(*rows)]
