@@ -71,6 +71,18 @@ TEST(ShortHistories, OneOfTwoSidesRemainsWhenTheyMeet) {
     EXPECT_TRUE(holds(heals_a_split, "MEMBERS=1-3 LEASE=0 0:cut:3:10 1:start:0 5:leave:1,2:5.5 10:cut:0:15"));
 }
 
+TEST(ShortHistories, OneSideRemainsAfterANodeThatWasCutOffWhileJoiningHasGoneOn) {
+    const Outcome outcome = play(parse_history(
+        "MEMBERS=1-3 LEASE=0 0:start:4 0.001:cut:4:15 1:leave:2:1 9:leave:1,3:5.5 14:cut:2:15"));
+    EXPECT_TRUE(heals_a_split(outcome)) << outcome.log;
+}
+
+TEST(ShortHistories, TheClusterFormsAgainAfterALossDuringARestartAndAThirdFault) {
+    const Outcome outcome = play(parse_history("MEMBERS=1-3 LEASE=0 0:leave:1:3 1.5:off:3:60 15:crash:2:1"));
+    EXPECT_TRUE(outcome.had_no_member);
+    EXPECT_TRUE(is_safe(outcome)) << outcome.log;
+}
+
 TEST(ShortHistories, TwoSidesOnlyRaiseTheAlarmIfYieldingIsOff) {
     const Outcome outcome =
         play(parse_history("MEMBERS=1-3 LEASE=0 0:leave:1:3 1.5:reject:3:18 18:leave:2:2 19:reject:1:10"),

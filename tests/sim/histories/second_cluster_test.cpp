@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The ways to a second cluster in guarantees.md that need an operator, a wrong discovery source or other
-// settings. In each history two clusters run the same shards, and one remains when they meet.
+// settings. In each history two clusters run the same shards, and they end as one when they meet.
 #include "player.hpp"
 #include <gtest/gtest.h>
 #include <muster/node/discovery.hpp>
@@ -107,6 +107,9 @@ TEST_F(SecondClusterWithDiscovery, FormsOnceALoneSurvivorHasBeenTerminatingForTh
 TEST_F(SecondClusterWithDiscovery, FormsIfANodeIsCutOffAsItBootstrapsAndIsThenReplacedInTheList) {
     Player player = form_cluster();
     sim::World& world = player.world();
+    // On these slow links, the cut comes before the others have heard that node 0 is a member.
+    for (const std::size_t other : {1U, 2U})
+        world.links().set(world.host(other), world.host(0), {.delay = {.min = 20ms}});
     apply_all(player, "0:crash:0-2:1");
     ASSERT_TRUE(world.run_until([&] { return world[0].running() && world[0].snapshot().joined; }, 10s));
     world.partition({0});
@@ -121,7 +124,10 @@ TEST_F(SecondClusterWithDiscovery, FormsIfANodeIsCutOffAsItBootstrapsAndIsThenRe
 
     list(world[0].address);
     world.rejoin({0});
-    EXPECT_TRUE(heals_two_clusters(player.finish()));
+    // A Join from before the cut arrives now and merges the clusters, so keys of node 0 may stay fenced.
+    const Outcome outcome = player.finish();
+    EXPECT_GT(outcome.second_owner_for, Millis{}) << outcome.log;
+    EXPECT_TRUE(outcome.serves_after) << outcome.log;
 }
 
 TEST_F(SecondClusterWithDiscovery, FormsOnceAMemberThatHasStoppedReplyingIsUnlistedForAMinute) {
