@@ -166,6 +166,7 @@ TEST(Farewell, NamesAnOldDepartureToASenderThatHasPausedSince) {
     ProtocolWorld world{1, 120};
     join_many_hosts(world, 2);
     world.join(false, 3);
+    for (int joiner = 0; joiner < 2; ++joiner) world.join_early(true);
     world.run_for(20s);
     const ProtocolWorld::Node& old_owner = *world.nodes[1];
     ProtocolWorld::Node& sender = *world.nodes[2];
@@ -174,7 +175,8 @@ TEST(Farewell, NamesAnOldDepartureToASenderThatHasPausedSince) {
     for (const Shard shard : told) sender.tell(shard);
     world.drop_percent = 0;
 
-    join_many_hosts(world, 2);
+    world.move_up(3, 4);
+    world.move_up(4, 5);
     const ProtocolWorld::Node& heir = *world.nodes[3];
     const ProtocolWorld::Node& other_joiner = *world.nodes[4];
     while (!heir.core.knows_participants() || !other_joiner.core.knows_participants()) world.run_for(100us);
@@ -186,6 +188,17 @@ TEST(Farewell, NamesAnOldDepartureToASenderThatHasPausedSince) {
     ASSERT_TRUE(std::ranges::any_of(inherited, [&](Shard shard) {
         return told.contains(shard) && other_joiner.running.contains(shard);
     })) << "a shard that has not returned to its old owner";
+
+    // The sender will learn of the crash, then read the farewell, and then learn of the leave.
+    std::vector<Member> survivors;
+    for (const std::int32_t node : {0, 1, 2, 4})
+        survivors.push_back({world.nodes[node]->address, MemberStatus::Up, {}, node + 1});
+    sender.misses_gossip = true;
+    sender.at(world.now, [&] { sender.core.on_members(survivors, world.now); });
+    sender.at(world.now + 4s, [&] {
+        sender.misses_gossip = false;
+        sender.update_members();
+    });
 
     world.leave(1);
     world.run_for(2900ms);

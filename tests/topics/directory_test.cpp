@@ -287,10 +287,8 @@ TEST_F(TopicFlow, ASubscriptionWaitsAgainForAMemberWhoseConfirmationHasEnded) {
     world.network.run_for(1100ms); // the periodic check passes node 1
 
     topics[1].reset();
-    for (int steps = 0; topics[0]->subscribing_nodes("other") != 0; ++steps) {
-        ASSERT_LT(steps, 10'000) << "the goodbye has not arrived";
-        world.network.run_for(10us);
-    }
+    const auto has_goodbye = [&] { return topics[0]->subscribing_nodes("other") == 0; };
+    ASSERT_TRUE(world.run_until(has_goodbye, 100ms));
     world[1].runtime->pause();
     world[2].runtime->resume();
     const result<void> done = wait(outcome);
