@@ -32,7 +32,7 @@ def of_headline(result: Result) -> list[Result]:
     """What the parts would have given alone, if the headline has them."""
     runs = [run for run in result["runs"] if run["library"] == MUSTER and run["nodes"] in overview.sizes(result)]
     parts = {WITH_DEFAULTS: [run for run in runs if run["tuning"] in RELEASE_TUNINGS],
-             RACK: [run for run in runs if racks.NAME in run["measurements"]][-1:]}
+             RACK: [run for run in runs if racks.NAME in run["measurements"] and "settings" in run][-1:]}
     return [{**result, "question": name, "runs": part} for name, part in parts.items() if part]
 
 

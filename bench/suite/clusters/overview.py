@@ -6,7 +6,7 @@ from typing import Any, NamedTuple, Optional
 
 from ..markdown import figure, table
 from . import freezes, racks, rates, report, updates
-from .outcomes import ABORTED, OUT_OF_TIME, SATURATED, Outcome, was_saturated
+from .outcomes import ABORTED, OUT_OF_TIME, SATURATED, SKIPPED, Outcome, was_saturated
 from .systems import MEMBERLIST, MUSTER, RELEASE_FLAG, RELEASE_TUNINGS, SLOWED, SLOWED_TUNINGS
 
 NAME = "headline"
@@ -42,7 +42,7 @@ def _outcome(result: Result, library: str, nodes: int, measurement: str) -> Opti
     found = [run["measurements"][measurement] for run in result["runs"]
              if (run["library"], run["nodes"]) == (library, nodes) and measurement in run["measurements"]
              and (library != MUSTER or run["tuning"] in RELEASE_TUNINGS)]
-    unmeasured = [one for one in found if one.get("mark") in (ABORTED, OUT_OF_TIME)]
+    unmeasured = [one for one in found if one.get("mark") in (ABORTED, OUT_OF_TIME, SKIPPED)]
     return max(unmeasured or found, key=rates.rate_of) if found else None
 
 

@@ -9,7 +9,7 @@ from . import batches, churn, freezes, rates, updates
 from .detection import FAULTS
 from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, all_of, was_saturated
 from .plans import HEADLINE
-from .systems import DEFAULTS, MUSTER, WITH_TYPES, Setup
+from .systems import DEFAULTS, MUSTER, RELEASE, WITH_TYPES, Setup
 
 Result = dict[str, Any]
 Run = dict[str, Any]
@@ -224,7 +224,7 @@ def largest(result: Result) -> str:
                 and marks.isdisjoint((SATURATED, FAILED)))
 
     rows = []
-    for tuning in (DEFAULTS, WITH_TYPES):
+    for tuning in (DEFAULTS, RELEASE, WITH_TYPES):
         held = [run for run in result["runs"] if (run["library"], run["tuning"]) == (MUSTER, tuning) and has_held(run)]
         if run := max(held, key=lambda run: int(run["nodes"]), default=None):
             types, shards = run["settings"]["types"], run["settings"]["shards"]

@@ -181,4 +181,6 @@ def repeat(cluster: Cluster, idle: Usage) -> None:
     cluster.await_agreement()
     if not _calms_down(cluster, idle, cluster.agreement_seconds_max):
         raise Broken("the traffic of a new cluster did not settle")
+    if cluster.plan.needs_spare_cpu:
+        cluster.wait(cluster.has_spare_cpu, 2 * cluster.change_seconds_max)
     cluster.calm_at = time.monotonic()
