@@ -279,6 +279,7 @@ TEST(TopicConfirmations, SearchANewMemberListFromItsFront) {
 
 TEST_F(TopicFlow, ASubscriptionWaitsAgainForAMemberWhoseConfirmationHasEnded) {
     ASSERT_LT(world[1].unique_address(), world[2].unique_address());
+    start(2);
     keep(topics[1]->subscribe("other", in_order()));
     ASSERT_TRUE(wait(subscribed(1, "other")));
     world[2].runtime->pause();
