@@ -74,9 +74,12 @@ void Recovery::start() {
     is_unlent_ = true;
     for (const Participant& host : survey_->hosts) awaited_.insert(host.node);
     // Proxies do not reply, but learn the epoch.
-    const Message message = *survey_;
+    std::vector<NodeId> recipients;
     for (const auto& [id, entry] : roster_.entries())
-        if (entry.takes_part()) roster_.send(id, message);
+        if (entry.takes_part()) recipients.push_back(id);
+    const Message message = *survey_;
+    roster_.send_to_each(recipients, message);
+    roster_.send(roster_.self(), message);
 }
 
 /// A shard between its Commit and the arrival of that is with neither host, but its source names the heir.
