@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// ShardDirectory: this node's best knowledge of each shard's tenure, by which it sends. The highest wins.
+/// ShardDirectory: the routes by which this node sends. News can be late, so the highest tenure wins.
 #include "outages.hpp"
 
 namespace muster::sharding {

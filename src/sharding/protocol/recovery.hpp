@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Recovery: finds the shards that no host has, while this node is the oldest host. Moves continue meanwhile.
-/// Of two nodes that believe to be the oldest, only the one whose epoch every host has accepted gets a
-/// result.
+/// Recovery: finds the shards that no host has, so that the oldest host can create them. It surveys all
+/// hosts, while moves continue. If two nodes each believe that they are the oldest, only the node whose epoch
+/// every host has accepted gets a result.
 #include "standings.hpp"
 #include "takeover.hpp"
 
