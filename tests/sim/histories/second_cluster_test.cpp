@@ -124,10 +124,9 @@ TEST_F(SecondClusterWithDiscovery, FormsIfANodeIsCutOffAsItBootstrapsAndIsThenRe
 
     list(world[0].address);
     world.rejoin({0});
-    // A Join from before the cut arrives now and merges the clusters, so keys of node 0 may stay fenced.
-    const Outcome outcome = player.finish();
-    EXPECT_GT(outcome.second_owner_for, Millis{}) << outcome.log;
-    EXPECT_TRUE(outcome.serves_after) << outcome.log;
+    // A Join from before the cut now merges the clusters, and node 0 keeps its shards until it restarts.
+    apply_all(player, "110:crash:0:1");
+    EXPECT_TRUE(heals_two_clusters(player.finish()));
 }
 
 TEST_F(SecondClusterWithDiscovery, FormsOnceAMemberThatHasStoppedReplyingIsUnlistedForAMinute) {
