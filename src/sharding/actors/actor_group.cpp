@@ -151,6 +151,11 @@ private:
                 table && ActorHost::has_unsaved(**table))
                 self->context_.note_unsaved({Errc::closed, {}, "the last host stopped during its move"});
         };
+        extras.on_unfinished = [weak = weak_from_this()] {
+            const auto self = weak.lock();
+            if (self && self->context_.options.save_interval)
+                self->context_.note_unsaved({Errc::timed_out, {}, "the node stopped before its entities"});
+        };
         extras.entities_of = [this](Shard shard) { return part_of(shard).host->table(shard); };
         extras.on_running = [weak = weak_from_this()](Shard shard) {
             if (const auto self = weak.lock()) self->on_running(shard);

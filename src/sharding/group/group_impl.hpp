@@ -55,6 +55,7 @@ public:
         /// way.
         std::function<bool(bool expects_owners)> holds_keys{};
         std::function<void(const std::string& state)> on_dropped{}; ///< as Port::note_dropped
+        std::function<void()> on_unfinished{};                      ///< shards are left after a leave
     };
 
     Impl(ClusterDaemonHandle& node, ShardGroupOptions options, Extras extras);

@@ -138,6 +138,8 @@ void ShardGroup::Impl::finish() {
     }
     note_halt();
     if (auto failure = core_ ? core_->leave_failure() : std::nullopt) report(*std::move(failure));
+    // A cluster that stops as a whole loses its states in memory anyway, but must not lose those of a store.
+    if (leaves && core_ && core_->has_shards() && extras_.on_unfinished) extras_.on_unfinished();
     const bool is_unconfirmed = !is_confirmed_ && (flush_deadline_ || router_->has_unconfirmed());
     const std::size_t dropped = router_->drop_buffered();
     // Nobody is left to miss the messages of a cluster that stops as a whole.

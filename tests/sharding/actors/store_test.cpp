@@ -133,6 +133,18 @@ TEST_F(Stored, ChangesThatALaterOwnerHasFencedFailTheLeave) {
     EXPECT_THAT(leave(0), FailsWith(Errc::fenced, HasSubstr("was not saved")));
 }
 
+TEST_F(Stored, TheLeaveOfTheLastHostFailsIfItsEntitiesCannotStopAndSave) {
+    workers = 1;
+    options.save_interval = 600s;
+    add_host();
+    ASSERT_TRUE(settle() && add("a", "x"));
+    auto& worker = dynamic_cast<sim::Runtime&>(*world[0].daemon().workers()[0]);
+    worker.pause();
+    EXPECT_THAT(leave(0), FailsWith(Errc::timed_out, HasSubstr("was not saved")));
+    EXPECT_EQ(stored("a"), std::nullopt);
+    worker.resume();
+}
+
 TEST_F(Stored, TheSilenceOfASecondClusterAlsoCountsOnAHostWithoutShards) {
     options.placement = ShardPlacement::Sticky;
     form(2);
