@@ -155,6 +155,15 @@ bool SplitWatch::has_place_for(const Address& node) const {
     return contacts_.contains(node) || contacts_.size() < claims_max + seeds_.addresses.size();
 }
 
+bool SplitWatch::has_joined_elsewhere(const UniqueAddress& node, const ClusterClaim& claim) const {
+    // A member that could not learn its cluster's identity claims the identity 0.
+    const ClusterId own = identity_.id().value_or(ClusterId{});
+    const ClusterId claimed = claim.cluster.value_or(ClusterId{});
+    if (own == ClusterId{} || claimed == ClusterId{} || claimed == own) return false;
+    const Member* const member = core_.gossip().find(node);
+    return member != nullptr && member->up_number() == Member::never_up;
+}
+
 bool SplitWatch::is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const {
     // Each data center may list its own seeds. The identity 0 is shared by all clusters that know none.
     const bool may_be_of_other_data_center = claim.cluster == identity_.id() &&
@@ -162,7 +171,7 @@ bool SplitWatch::is_foreign(const UniqueAddress& node, const ClusterClaim& claim
                                              !core_.membership()->is_all_own_dc();
     return claim.is_member &&
            (claim.deployment == seeds_.deployment || is_of_rival(claim) || may_be_of_other_data_center) &&
-           !core_.gossip().has_member(node);
+           (!core_.gossip().has_member(node) || has_joined_elsewhere(node, claim));
 }
 
 void SplitWatch::on_probe(const ClusterProbe& m, Instant now, Effects& out) {
@@ -182,8 +191,8 @@ void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
     if (!is_on_ || !identity_.claim().is_member) return;
     rival_.on_answered(m.from);
     const bool is_member = core_.gossip().has_member(m.from);
-    if (poll_ && is_member && m.claim.yields && m.claim.cluster == identity_.id())
-        poll_->agreed.insert(m.from);
+    const bool agrees = is_member && m.claim.yields && m.claim.cluster == identity_.id();
+    if (poll_ && (agrees || has_joined_elsewhere(m.from, m.claim))) poll_->agreed.insert(m.from);
     const bool foreign = is_foreign(m.from, m.claim);
     const auto asked = contacts_.find(m.from.address());
     if (asked == contacts_.end() || asked->second.nonce != m.nonce) {

@@ -116,6 +116,8 @@ private:
     void contact_seeds(Instant now, Effects& out);
     void contact_seed(const Address& seed, Instant now, Effects& out);
     void expire(Instant now, Effects& out);
+    /// This cluster has admitted a delayed Join of the node, which had joined another cluster by then.
+    bool has_joined_elsewhere(const UniqueAddress& node, const ClusterClaim& claim) const;
     bool is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const;
     void on_foreign(const UniqueAddress& node, const ClusterClaim& claim, Instant now, Effects& out);
     void on_undecided(const Address& node, Instant now, Effects& out);

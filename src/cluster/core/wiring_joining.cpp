@@ -76,6 +76,7 @@ void ClusterCore::Impl::on(const NotMember& m, const Now& now, Effects& out) {
     // An Exiting or Down node does not join again: it would only have to be removed once more.
     const MemberStatus status = self_status();
     if (status == MemberStatus::Exiting || status == MemberStatus::Down) return;
+    if (RepeatedJoin::could_merge_clusters(gossip(), m)) return;
     if (settings.eager.eager_gossip && !repeated_join.is_due(gossip(), now.monotonic)) return;
     count(out, "cluster.join.repeated_not_member");
     log(out, LogLevel::Info, "cluster.join.repeated", m.from.to_string(),

@@ -257,6 +257,16 @@ TEST(NotMember, MakesANodeWhoseWelcomerDiedJoinAgain) {
     EXPECT_TRUE(sent<Join>(tell(core, NotMember{a, node("b", 9)})).empty()) << "for another incarnation";
 }
 
+TEST(NotMember, FromAJoinerMakesNoEstablishedMemberJoinItsCluster) {
+    const Member joiner = member(b, MemberStatus::Joining);
+    ClusterCore established = core_with(a, gossip_of({up(a, 1), joiner, up(c, 2)}, {a}));
+    EXPECT_TRUE(sent<Join>(tell(established, NotMember{b, a})).empty());
+    EXPECT_EQ(targets<Join>(tell(established, NotMember{c, a})), std::vector{c.address()});
+
+    ClusterCore joining = core_with(a, gossip_of({member(a, MemberStatus::Joining), joiner, up(c, 2)}, {a}));
+    EXPECT_EQ(targets<Join>(tell(joining, NotMember{b, a})), std::vector{b.address()});
+}
+
 TEST(ConfigCheck, WithoutEnforcementWarnsAndJoins) {
     for (const bool enforce : {true, false}) {
         ClusterSettings settings = ClusterSettings::classic();

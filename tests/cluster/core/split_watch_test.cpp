@@ -48,6 +48,28 @@ TEST_F(SplitWatchTest, YieldsToAnOlderClusterOnlyWhenEveryMemberHasAgreed) {
     EXPECT_EQ(watch.winner()->id, older);
 }
 
+TEST_F(SplitWatchTest, AJoinerThatIsInAnOlderClusterIsAWitnessAndNeedNotAgree) {
+    core.local_change(core.gossip().update(std::vector{member(d, MemberStatus::Joining)}));
+    identity.on_bootstrapped(at());
+    watch.on_probe({d, 1, claim_of(older)}, at().monotonic, out);
+    ASSERT_EQ(targets<ClusterProbe>(out), std::vector{d.address()});
+    watch.on_info({d, a, sent<ClusterProbe>(out).front().nonce, claim_of(older)}, at().monotonic, out);
+    EXPECT_TRUE(watch.is_alarmed());
+
+    member_agrees();
+    watch.on_info({d, a, 0, claim_of(older)}, at().monotonic, out);
+    ASSERT_TRUE(watch.winner());
+    EXPECT_EQ(watch.winner()->witness, d);
+}
+
+TEST_F(SplitWatchTest, NeitherAnUpMemberNorAJoinerWithoutAnIdentityStandsForAnotherCluster) {
+    core.local_change(core.gossip().update(std::vector{member(d, MemberStatus::Joining)}));
+    identity.on_bootstrapped(at());
+    watch.on_probe({b, 1, claim_of(older)}, at().monotonic, out);
+    watch.on_probe({d, 1, claim_of(ClusterId{})}, at().monotonic, out);
+    EXPECT_TRUE(sent<ClusterProbe>(out).empty());
+}
+
 TEST_F(SplitWatchTest, AClusterWhoseMembersKnowNoIdentityCountsAsOldest) {
     for (int second = 0; second <= 5; ++second) identity.ask(at(seconds{second}).monotonic, out);
     ASSERT_EQ(identity.id(), ClusterId{});

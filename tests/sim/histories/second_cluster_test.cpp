@@ -31,6 +31,31 @@ TEST(SecondCluster, FormsIfAnOperatorConfirmsThatTheOtherSideOfACutIsOff) {
     EXPECT_TRUE(heals_two_clusters(player.finish()));
 }
 
+TEST(SecondCluster, YieldsAlthoughItHasAdmittedADelayedJoinOfAMemberOfTheOlderCluster) {
+    Player player{ClusterSetup{}};
+    sim::World& world = player.world();
+    world.partition({2});
+    player.advance_to(50s);
+    world[2].daemon().force_bootstrap({world[0].address, world[1].address},
+                                      [](const result<ForcedBootstrap>&) {});
+    ASSERT_TRUE(world.run_until([&] { return world[2].snapshot().joined; }, 10s));
+
+    // Node 3 first reaches only the younger cluster. That one stalls before it has read the Join.
+    world.rejoin({2});
+    world.partition({0, 1});
+    world.links().set(world.host(3), world.host(2), {.delay = {.min = 20ms}});
+    apply_all(player, "60:start:3");
+    ASSERT_TRUE(world.run_until([&] { return world[3].log->count("cluster.join.asking") != 0; }, 10s));
+    world.pause(2, 20s);
+    world.rejoin({0, 1});
+    ASSERT_TRUE(world.run_until([&] { return world[3].snapshot().joined; }, 20s));
+
+    const std::shared_ptr<MemoryLogSink> younger = world[2].log;
+    const std::size_t admitted = younger->count("cluster.join.admitted");
+    EXPECT_TRUE(heals_two_clusters(player.finish()));
+    EXPECT_EQ(younger->count("cluster.join.admitted"), admitted + 1) << "the delayed Join";
+}
+
 TEST(SecondCluster, FormsIfAFirstSeedThatNeedsNoOtherNodeRestartsBehindACut) {
     const auto expect_one = [](std::size_t, RemoteAdapterConfig& config) {
         config.daemon.cluster.bootstrap_expect = 1;
@@ -124,8 +149,7 @@ TEST_F(SecondClusterWithDiscovery, FormsIfANodeIsCutOffAsItBootstrapsAndIsThenRe
 
     list(world[0].address);
     world.rejoin({0});
-    // A Join from before the cut now merges the clusters, and node 0 keeps its shards until it restarts.
-    apply_all(player, "110:crash:0:1");
+    // Node 0 now gets Joins from before the cut, whose senders have joined the other cluster meanwhile.
     EXPECT_TRUE(heals_two_clusters(player.finish()));
 }
 
