@@ -133,7 +133,8 @@ void add_limits(Settings& s, Config& config) {
           "Maximum bytes of unacknowledged priority tells per peer. Shard groups may queue as much again.");
     s.add("tell-window-bytes", size(t.tell_window_bytes, 64 * 1024, 1024 * 1024 * 1024),
           "Bytes by which a peer's tells may be ahead of a slow handler.");
-    s.add("waiting-tells-max", integer(t.waiting_tells_max), "Maximum number of waiting tells per peer.");
+    s.add("waiting-tells-max", integer(t.waiting_tells_max),
+          "Maximum number of waiting tells per peer and lane.");
     s.add("waiting-bytes-max", size(t.waiting_bytes_max),
           "Maximum bytes of waiting tells per peer and lane. Large tells may take as much again.");
     s.add("waiting-reply-bytes-max", size(daemon.waiting_reply_bytes_max),

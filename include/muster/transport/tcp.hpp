@@ -109,7 +109,7 @@ struct TcpTransportOptions {
     std::size_t tell_window_bytes = 16 * 1024 * 1024;
     std::size_t membership_queue_max =
         1024; ///< unsent membership messages per association: the oldest is dropped
-    std::size_t waiting_tells_max = 65'536;           ///< waiting calls of tell_when_room per association
+    std::size_t waiting_tells_max = 65'536;           ///< waiting calls of tell_when_room per lane
     std::size_t waiting_bytes_max = 64 * 1024 * 1024; ///< their frames together: Full beyond it
     std::size_t inbound_connections_max =
         4096; ///< more are closed at once; a tenth is kept for members and seeds
