@@ -805,9 +805,9 @@ class Headline(unittest.TestCase):
             return result() | {'question': 'rack', 'runs': [run]}
 
         pages = self.published(rack(outcomes.measured(delays.summary([44]), 0)))
-        self.assertEqual(list(pages), ['performance.md'])
-        before, _, after = pages['performance.md'].partition('<!-- bench: rack -->')
-        self.assertTrue((ROOT / 'src/doc/performance.md').read_text('utf-8').startswith(before))
+        self.assertEqual(list(pages), ['results.md'])
+        before, _, after = pages['results.md'].partition('<!-- bench: rack -->')
+        self.assertTrue((ROOT / 'bench/results.md').read_text('utf-8').startswith(before))
         self.assertRegex(after, r'(?s)\| 1 000 \| muster, slower heartbeats \| 44.0 s \|.*Measured on 7\.1\.0')
         self.assertRaisesRegex(ValueError, 'aborted', headline_parts.points, rack(outcomes.marked('aborted', '')))
 
@@ -931,7 +931,7 @@ class Headline(unittest.TestCase):
         """The files that publishing changes."""
         root = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)
-        pages = ('README.md', 'src/doc/performance.md', 'bench/clusters.md',
+        pages = ('README.md', 'src/doc/performance.md', 'bench/results.md', 'bench/clusters.md',
                  'src/doc/charts/clusters.svg')
         for page in pages:
             (root / page).parent.mkdir(parents=True, exist_ok=True)
@@ -949,7 +949,7 @@ class Headline(unittest.TestCase):
         pages = self.published(self.result())
         self.assertEqual(list(pages), ['README.md', 'performance.md', 'clusters.svg'])
         self.assertIn(overview.by_size(self.result()), pages['README.md'])
-        self.assertRegex(pages['performance.md'], r'(?s)Measured on 7\.1\.0.*bench: patterns.*Measured on ')
+        self.assertRegex(pages['performance.md'], r'(?s)Measured on 7\.1\.0.*bench: defaults-tells.*Measured on ')
 
     def test_the_other_forms_leave_its_table_and_its_chart_alone(self):
         pages = self.published(result() | {'runs': [run_of(idle=IDLE)]})

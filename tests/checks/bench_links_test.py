@@ -110,17 +110,17 @@ class Tables(unittest.TestCase):
             (self.root / folder).mkdir(parents=True)
         shutil.copy(ROOT / 'bench/README.md', self.root / 'bench')
         shutil.copy(ROOT / 'README.md', self.root)
-        (self.root / 'src/doc/performance.md').write_text('<!-- bench: links -->\n<!-- bench: end -->\n'
-                                                          '<!-- bench: defaults-links -->\n<!-- bench: end -->\n'
-                                                          '<!-- bench: fair-links -->\n<!-- bench: end -->')
+        (self.root / 'src/doc/performance.md').write_text('<!-- bench: defaults-links -->\n<!-- bench: end -->')
+        (self.root / 'bench/results.md').write_text('<!-- bench: links -->\n<!-- bench: end -->\n'
+                                                    '<!-- bench: fair-links -->\n<!-- bench: end -->')
         (self.root / 'links.json').write_text(json.dumps(found))
         return tool('publish.py', '--root', self.root, self.root / 'links.json').stderr
 
-    def test_a_result_is_published_on_three_pages_with_a_chart(self):
+    def test_a_result_is_published_on_four_pages_with_a_chart(self):
         self.assertEqual(self.publish(result()), '')
         for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN, `--defaults=0.11` | 7.1.0 | 0.200 ms '
                                          '| plain TCP: 0.400 ms |'),
-                           ('src/doc/performance.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
+                           ('bench/results.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
                            ('src/doc/performance.md', 'This host emulates 500 Mbit/s'),
                            ('bench/README.md', '| `leave` | 100 ms | 100 MB/s (100 to 100) | 200 MB/s ('),
                            ('bench/README.md', '| `fair-tells` | 2 ms | 2.00 ms ('),
@@ -133,7 +133,7 @@ class Tables(unittest.TestCase):
 
         self.assertEqual(self.publish(result(situations=WITH_FAIR_QUEUES)), '')
         self.assertEqual((self.root / 'README.md').read_bytes(), (ROOT / 'README.md').read_bytes())
-        page = (self.root / 'src/doc/performance.md').read_text('utf-8')
+        page = (self.root / 'bench/results.md').read_text('utf-8')
         self.assertIn('<!-- bench: links -->\n<!-- bench: end -->', page)
         self.assertIn('| Ask beside plain tells to 1 000 handlers, with fair queues | 100 Mbit/s | 0.50 (', page)
         self.assertEqual(other_rows(self.root), other_rows(ROOT))
