@@ -11,10 +11,16 @@ namespace {
 /// The length prefix, the frame's number and the numbers of three texts.
 constexpr std::size_t queued_head_bytes_min = 8;
 
-/// A recipient resumes a sixteenth below the limits that pause it, so that the rules do not change with each
-/// tell.
-ExcessLimits limits_for_resuming(const ExcessLimits& limits) noexcept {
-    return {limits.bytes_max - limits.bytes_max / 16, limits.burst_bytes - limits.burst_bytes / 16};
+/// A burst shrinks by half of what is handled during pauses, so a stream goes on while its backlog falls.
+ExcessLimits limits_for_pausing(const ExcessLimits& limits, std::size_t handled_in_pauses) noexcept {
+    const std::size_t shrinks_by_max = limits.burst_bytes - limits.burst_bytes / 8;
+    return {limits.bytes_max, limits.burst_bytes - std::min(handled_in_pauses / 2, shrinks_by_max)};
+}
+
+/// A recipient resumes below the limits that pause it, so that the rules do not change with each tell.
+ExcessLimits limits_for_resuming(const ExcessLimits& limits, std::size_t handled_in_pauses) noexcept {
+    return {limits.bytes_max - limits.bytes_max / 16,
+            limits_for_pausing(limits, handled_in_pauses).burst_bytes - limits.burst_bytes / 32};
 }
 
 bool can_be_paused(const PathPattern& pattern) {
@@ -24,6 +30,10 @@ bool can_be_paused(const PathPattern& pattern) {
 }
 
 } // namespace
+
+std::size_t HeldRecipients::Entry::queued_bytes() const noexcept {
+    return tells * queued_head_bytes_min + payload_bytes;
+}
 
 bool HeldRecipients::hold(const RecipientPaths& paths) {
     if (!can_be_paused(paths.pattern)) return false;
@@ -96,7 +106,8 @@ void HeldRecipients::count(Entry& entry, const ReceivedTell& tell, const ExcessL
     excess_ += entry.excess();
 
     const std::size_t total = of_other_lanes + excess_;
-    if (!is_burst(entry, limits, total) && !std::exchange(entry.is_paused, true)) {
+    if (!is_burst(entry, limits_for_pausing(limits, entry.handled_in_pauses), total) &&
+        !std::exchange(entry.is_paused, true)) {
         ++paused_;
         ++version_;
     }
@@ -107,8 +118,7 @@ void HeldRecipients::count(Entry& entry, const ReceivedTell& tell, const ExcessL
 /// Bursts get half of the budget, because the rest has to take what is queued when a pause arrives. In the
 /// second quarter a burst must leave four times its size free, so the largest ones are paused first.
 bool HeldRecipients::is_burst(const Entry& entry, const ExcessLimits& limits, std::size_t total) noexcept {
-    const std::size_t queued_bytes = entry.tells * queued_head_bytes_min + entry.payload_bytes;
-    return queued_bytes < limits.burst_bytes &&
+    return entry.queued_bytes() < limits.burst_bytes &&
            (total < limits.bytes_max / 4 || total + 4 * entry.excess() < limits.bytes_max / 2);
 }
 
@@ -122,13 +132,17 @@ void HeldRecipients::subtract(std::string_view target, Handled handled, const Ex
     const std::size_t reported = entry.odd_reports + std::min(handled.tells, entry.tells * entry.holds);
     const std::size_t tells = std::min(entry.tells, reported / entry.holds);
     entry.odd_reports = reported % entry.holds;
+    const std::size_t queued_before = entry.queued_bytes();
     excess_ -= entry.excess();
     entry.payload_bytes -= std::min(entry.payload_bytes, handled.payload_bytes / entry.holds);
     entry.text_bytes -= tells == entry.tells ? entry.text_bytes : entry.text_bytes / entry.tells * tells;
     entry.tells -= tells;
     excess_ += entry.excess();
+    if (!entry.is_paused) return;
 
-    if (is_burst(entry, limits_for_resuming(limits), of_other_lanes + excess_)) resume(entry);
+    entry.handled_in_pauses += queued_before - entry.queued_bytes();
+    if (is_burst(entry, limits_for_resuming(limits, entry.handled_in_pauses), of_other_lanes + excess_))
+        resume(entry);
 }
 
 void HeldRecipients::reconsider(const ExcessLimits& limits, std::size_t of_other_lanes) noexcept {

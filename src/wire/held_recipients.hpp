@@ -10,6 +10,9 @@
 /// is at most the size of a sender's queue. The lane is held if a tell arrives for a held recipient beyond
 /// the budget, unless the lane's own excess is below ExcessLimits::exempt_bytes. Only a held recipient has an
 /// excess.
+///
+/// A stream that stays too fast would keep a whole burst waiting, ahead of every other sender's message. So
+/// the burst of a recipient shrinks during its pauses, and has its full size again in the next hold.
 #include "pause_rules.hpp"
 #include <cstdint>
 #include <muster/wire/tell.hpp>
@@ -67,6 +70,8 @@ public:
 private:
     struct Entry {
         std::size_t excess() const noexcept { return tells * overhead_bytes + payload_bytes + text_bytes; }
+        /// What the excess would take in a sender's queue.
+        std::size_t queued_bytes() const noexcept;
 
         std::size_t uses = 0; ///< its holds, and those of which it is an exception
         std::size_t holds = 0;
@@ -75,6 +80,7 @@ private:
         std::size_t tells = 0;
         std::size_t payload_bytes = 0;
         std::size_t text_bytes = 0;
+        std::size_t handled_in_pauses = 0; ///< of this hold, counted as queued_bytes()
         bool is_paused = false;
         bool is_beyond_budget = false;
     };

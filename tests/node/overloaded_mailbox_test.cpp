@@ -135,6 +135,17 @@ TEST_F(OverloadedMailbox, PausesAStreamOnlyBrieflyAndKeepsABoundedBacklog) {
     EXPECT_TRUE(gets_reply(1));
 }
 
+TEST_F(OverloadedMailbox, KeepsLittleMoreThanItsLimitAheadOfASecondSenderWhileTheOverloadLasts) {
+    start_overloaded();
+    world->run_for(1s);
+    const int handled_before = handled;
+    for (int step = 0; step < 100; ++step, world->run_for(10ms)) {
+        ASSERT_EQ(tell(2, store), 1);
+        ASSERT_LT(accepted - handled, 100 + 260 / 4) << "a whole burst has 260 tells";
+    }
+    EXPECT_NEAR(handled - handled_before, 1000, 1) << "the handler is never idle";
+}
+
 TEST_F(OverloadedMailbox, GivesAWorkerAQuarterOfItsProgressBesideAnEndlessStream) {
     start_overloaded();
     int queued = 0;
@@ -203,7 +214,7 @@ TEST_F(OverloadedMailbox, ResumesASenderWhoseExcessNeverReachedIt) {
     start_overloaded();
     const UniqueAddress former{node(0).address(), Uid{1}};
     ASSERT_EQ(tell(2, store), 1);
-    for (int step = 0; step < 10; ++step, world->run_for(10ms))
+    for (int step = 0; step < 10; ++step, world->run_for(3ms))
         tell(2, ActorAddress::of_incarnation(former, "/store").value(), 50);
     ASSERT_EQ(tell(2, store), 0);
     world->run_for(400ms);

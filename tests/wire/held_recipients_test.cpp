@@ -106,6 +106,24 @@ TEST_F(GateWithBudget, ResumesASixteenthBelowTheBurstAndIgnoresReportsBeyondTheE
     EXPECT_EQ(budget->bytes, 0U);
 }
 
+TEST_F(GateWithBudget, ShrinksABurstToAnEighthByHalfOfWhatIsHandledInPausesUntilTheHoldEnds) {
+    gate->set_budget(budget);
+    const auto fill = [this] {
+        int tells = 0;
+        for (; tells < 1000 && !gate->refuses("/abc"); ++tells) gate->count_excess(empty_tell);
+        return tells;
+    };
+    for (int holds = 0; holds < 2; ++holds) {
+        const auto hold = gate->hold_recipient_at("/abc");
+        for (int i = 0; i < 100; ++i) gate->count_excess(empty_tell);
+        gate->report_progress_at("/abc", 100, 0); // outside a pause
+        for (const int burst : {125, 63, 31, 16, 16}) {
+            EXPECT_EQ(fill(), burst);
+            gate->report_progress_at("/abc", burst, 0);
+        }
+    }
+}
+
 TEST_F(GateWithBudget, SubtractsATellOnceIfTwoHoldersReportIt) {
     gate->set_budget(budget);
     const std::array holds{gate->hold_recipient_at("/abc"), gate->hold_recipient_at("/abc")};
