@@ -75,6 +75,8 @@ struct ClusterCore::Impl {
     void on(const JoinDeferred& m, const Now& now, Effects& out);
     void on(const JoinRefused& m, const Now& now, Effects& out);
     void on(const NotMember& m, const Now& now, Effects& out);
+    bool may_repeat_join(const UniqueAddress& member) const;
+    void repeat_join(const UniqueAddress& member, Effects& out);
     void on(const BootstrapRequest& m, const Now& now, Effects& out);
     void on(const BootstrapCommit& m, const Now& now, Effects& out);
     void on(const BootstrapRelease& m, const Now& now, Effects& out);

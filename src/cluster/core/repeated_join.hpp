@@ -6,7 +6,6 @@
 /// far more often late, and each further admission would make another concurrent version for all to merge.
 #include "round_pace.hpp"
 #include <algorithm>
-#include <muster/cluster/protocol/messages.hpp>
 #include <muster/cluster/state/gossip.hpp>
 #include <muster/time.hpp>
 #include <optional>
@@ -18,16 +17,6 @@ public:
     static constexpr Duration wait_per_member = std::chrono::milliseconds{30};
     /// Leaves time for the Join before the roll call stops a node that nobody knows.
     static constexpr Duration wait_max = std::chrono::seconds{10};
-
-    /// A joiner that does not know an established member has been welcomed by another cluster. This cluster
-    /// has only admitted a Join that the joiner had given up, and that a cut or a stall has delayed.
-    static bool could_merge_clusters(const Gossip& gossip, const NotMember& m) {
-        const auto has_been_up = [&gossip](const UniqueAddress& node) {
-            const Member* const member = gossip.find(node);
-            return member != nullptr && member->up_number() != Member::never_up;
-        };
-        return has_been_up(m.to) && !has_been_up(m.from);
-    }
 
     /// To be called for each NotMember. In a large cluster it is true at most once per wait.
     bool is_due(const Gossip& gossip, Instant now) {

@@ -155,13 +155,27 @@ bool SplitWatch::has_place_for(const Address& node) const {
     return contacts_.contains(node) || contacts_.size() < claims_max + seeds_.addresses.size();
 }
 
-bool SplitWatch::has_joined_elsewhere(const UniqueAddress& node, const ClusterClaim& claim) const {
-    // A member that could not learn its cluster's identity claims the identity 0.
+bool SplitWatch::names_other_cluster(const ClusterClaim& claim) const {
+    // A member that could not learn its cluster's identity has the identity 0.
     const ClusterId own = identity_.id().value_or(ClusterId{});
     const ClusterId claimed = claim.cluster.value_or(ClusterId{});
-    if (own == ClusterId{} || claimed == ClusterId{} || claimed == own) return false;
-    const Member* const member = core_.gossip().find(node);
-    return member != nullptr && member->up_number() == Member::never_up;
+    return own != ClusterId{} && claimed != ClusterId{} && claimed != own;
+}
+
+bool SplitWatch::asks_for_identity(const UniqueAddress& member, Instant now, Effects& out) {
+    if (!is_on_ || !identity_.claim().is_member || identity_.id().value_or(ClusterId{}) == ClusterId{})
+        return false;
+    if (has_place_for(member.address()))
+        probe(member.address(), now, out).doubted = member;
+    else
+        count(out, "cluster.split.claims_unverified");
+    return true;
+}
+
+bool SplitWatch::allows_repeated_join(const ClusterInfo& m) const {
+    const auto asked = contacts_.find(m.from.address());
+    return asked != contacts_.end() && asked->second.nonce == m.nonce && asked->second.doubted == m.from &&
+           !names_other_cluster(m.claim);
 }
 
 bool SplitWatch::is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const {
@@ -171,7 +185,7 @@ bool SplitWatch::is_foreign(const UniqueAddress& node, const ClusterClaim& claim
                                              !core_.membership()->is_all_own_dc();
     return claim.is_member &&
            (claim.deployment == seeds_.deployment || is_of_rival(claim) || may_be_of_other_data_center) &&
-           (!core_.gossip().has_member(node) || has_joined_elsewhere(node, claim));
+           !core_.gossip().has_member(node);
 }
 
 void SplitWatch::on_probe(const ClusterProbe& m, Instant now, Effects& out) {
@@ -191,8 +205,10 @@ void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
     if (!is_on_ || !identity_.claim().is_member) return;
     rival_.on_answered(m.from);
     const bool is_member = core_.gossip().has_member(m.from);
+    // A member that is in another cluster has no say in whether this one yields.
+    const bool is_elsewhere = is_member && names_other_cluster(m.claim);
     const bool agrees = is_member && m.claim.yields && m.claim.cluster == identity_.id();
-    if (poll_ && (agrees || has_joined_elsewhere(m.from, m.claim))) poll_->agreed.insert(m.from);
+    if (poll_ && (agrees || is_elsewhere)) poll_->agreed.insert(m.from);
     const bool foreign = is_foreign(m.from, m.claim);
     const auto asked = contacts_.find(m.from.address());
     if (asked == contacts_.end() || asked->second.nonce != m.nonce) {
@@ -200,6 +216,9 @@ void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
         return;
     }
     asked->second.heard_at = now;
+    if (std::exchange(asked->second.doubted, std::nullopt) == m.from && is_elsewhere && m.claim.is_member &&
+        m.claim.deployment == seeds_.deployment)
+        return on_foreign(m.from, m.claim, now, out);
     // The alarm and the decision to yield need fresh replies, and a waiting node may need a probe to join.
     if (foreign || (!is_member && m.claim.deployment == seeds_.deployment)) {
         backoff_.reset(m.from.address());

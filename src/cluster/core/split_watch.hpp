@@ -55,6 +55,12 @@ public:
     void on_info(const ClusterInfo& m, Instant now, Effects& out);
     void on_other_address(const Address& dialled, const Address& advertised, Instant now, Effects& out);
 
+    /// A member that sends NotMember may be in another cluster, if this one has admitted its delayed Join.
+    /// A repeated Join would then merge the two. So this probes the member, unless identities are not in use.
+    bool asks_for_identity(const UniqueAddress& member, Instant now, Effects& out);
+    /// Whether `m` is the reply to that probe, and names no other cluster. To be called before on_info().
+    bool allows_repeated_join(const ClusterInfo& m) const;
+
     void on_published(std::span<const ClusterEvent> events, Instant now);
     /// `node`, which is no member, was dialled and has quarantined this node.
     void on_quarantined_by(const UniqueAddress& node, Instant now, Effects& out);
@@ -86,6 +92,7 @@ private:
         Instant heard_at{};                    ///< the last reply, or the first probe
         std::optional<UniqueAddress> claimant; ///< whose claim waits for the reply
         std::optional<Address> found_at;       ///< the seed at whose address it has replied
+        std::optional<UniqueAddress> doubted;  ///< a member that has sent NotMember, until it replies
     };
     struct Sighting {
         Instant first{};
@@ -116,8 +123,7 @@ private:
     void contact_seeds(Instant now, Effects& out);
     void contact_seed(const Address& seed, Instant now, Effects& out);
     void expire(Instant now, Effects& out);
-    /// This cluster has admitted a delayed Join of the node, which had joined another cluster by then.
-    bool has_joined_elsewhere(const UniqueAddress& node, const ClusterClaim& claim) const;
+    bool names_other_cluster(const ClusterClaim& claim) const;
     bool is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const;
     void on_foreign(const UniqueAddress& node, const ClusterClaim& claim, Instant now, Effects& out);
     void on_undecided(const Address& node, Instant now, Effects& out);

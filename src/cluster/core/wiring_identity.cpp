@@ -43,6 +43,7 @@ void ClusterCore::Impl::on(const ClusterInfo& m, const Now& now, Effects& out) {
     identity.learn_unanimity(m);
     if (on_side_info(m, now, out)) return;
     suspect_side_of(m.from, m.claim, now, out);
+    if (split_watch.allows_repeated_join(m) && may_repeat_join(m.from)) repeat_join(m.from, out);
     split_watch.on_info(m, now.monotonic, out);
     yield_if_agreed(now, out);
     found_cluster_if(joining.on_info(m, now, out), now, out);

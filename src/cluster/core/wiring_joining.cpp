@@ -72,17 +72,24 @@ void ClusterCore::Impl::on(const Welcome& m, const Now& now, Effects& out) {
 }
 
 void ClusterCore::Impl::on(const NotMember& m, const Now& now, Effects& out) {
-    if (!is_initialized() || m.to != self || !is_member(m.from)) return;
+    if (m.to != self || !may_repeat_join(m.from)) return;
+    if (settings.eager.eager_gossip && !repeated_join.is_due(gossip(), now.monotonic)) return;
+    if (!split_watch.asks_for_identity(m.from, now.monotonic, out)) repeat_join(m.from, out);
+}
+
+bool ClusterCore::Impl::may_repeat_join(const UniqueAddress& member) const {
+    if (!is_initialized() || !is_member(member)) return false;
     // An Exiting or Down node does not join again: it would only have to be removed once more.
     const MemberStatus status = self_status();
-    if (status == MemberStatus::Exiting || status == MemberStatus::Down) return;
-    if (RepeatedJoin::could_merge_clusters(gossip(), m)) return;
-    if (settings.eager.eager_gossip && !repeated_join.is_due(gossip(), now.monotonic)) return;
+    return status != MemberStatus::Exiting && status != MemberStatus::Down;
+}
+
+void ClusterCore::Impl::repeat_join(const UniqueAddress& member, Effects& out) {
     count(out, "cluster.join.repeated_not_member");
-    log(out, LogLevel::Info, "cluster.join.repeated", m.from.to_string(),
+    log(out, LogLevel::Info, "cluster.join.repeated", member.to_string(),
         {{"reason",
           "a member does not know this node: the member that admitted it did not gossip the join"}});
-    send(out, m.from, own_join(core));
+    send(out, member, own_join(core));
 }
 
 // --- bootstrap-expect

@@ -257,14 +257,20 @@ TEST(NotMember, MakesANodeWhoseWelcomerDiedJoinAgain) {
     EXPECT_TRUE(sent<Join>(tell(core, NotMember{a, node("b", 9)})).empty()) << "for another incarnation";
 }
 
-TEST(NotMember, FromAJoinerMakesNoEstablishedMemberJoinItsCluster) {
-    const Member joiner = member(b, MemberStatus::Joining);
-    ClusterCore established = core_with(a, gossip_of({up(a, 1), joiner, up(c, 2)}, {a}));
-    EXPECT_TRUE(sent<Join>(tell(established, NotMember{b, a})).empty());
-    EXPECT_EQ(targets<Join>(tell(established, NotMember{c, a})), std::vector{c.address()});
+TEST(NotMember, MakesANodeJoinAgainOnlyIfTheSenderIsInItsCluster) {
+    const ClusterId own{7, 1};
+    for (const ClusterId& theirs : {own, ClusterId{8, 1}}) {
+        ClusterCore core = core_with(b, gossip_of({up(a, 1), member(b, MemberStatus::Joining)}, {b}));
+        core.watch_for_other_clusters();
+        tell(core, ClusterInfo{a, b, 0, {.is_member = true, .cluster = own}});
 
-    ClusterCore joining = core_with(a, gossip_of({member(a, MemberStatus::Joining), joiner, up(c, 2)}, {a}));
-    EXPECT_EQ(targets<Join>(tell(joining, NotMember{b, a})), std::vector{b.address()});
+        const Effects asked = tell(core, NotMember{a, b});
+        EXPECT_TRUE(sent<Join>(asked).empty());
+        ASSERT_EQ(targets<ClusterProbe>(asked), std::vector{a.address()});
+        const std::uint64_t nonce = sent<ClusterProbe>(asked).front().nonce;
+        const Effects replied = tell(core, ClusterInfo{a, b, nonce, {.is_member = true, .cluster = theirs}});
+        EXPECT_EQ(sent<Join>(replied).size(), theirs == own ? 1U : 0U);
+    }
 }
 
 TEST(ConfigCheck, WithoutEnforcementWarnsAndJoins) {

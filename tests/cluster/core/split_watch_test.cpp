@@ -48,26 +48,34 @@ TEST_F(SplitWatchTest, YieldsToAnOlderClusterOnlyWhenEveryMemberHasAgreed) {
     EXPECT_EQ(watch.winner()->id, older);
 }
 
-TEST_F(SplitWatchTest, AJoinerThatIsInAnOlderClusterIsAWitnessAndNeedNotAgree) {
-    core.local_change(core.gossip().update(std::vector{member(d, MemberStatus::Joining)}));
+TEST_F(SplitWatchTest, AllowsARepeatedJoinOnceForAVerifiedReplyThatNamesNoOtherCluster) {
+    EXPECT_FALSE(watch.asks_for_identity(b, at().monotonic, out)) << "this node knows no identity";
     identity.on_bootstrapped(at());
-    watch.on_probe({d, 1, claim_of(older)}, at().monotonic, out);
-    ASSERT_EQ(targets<ClusterProbe>(out), std::vector{d.address()});
-    watch.on_info({d, a, sent<ClusterProbe>(out).front().nonce, claim_of(older)}, at().monotonic, out);
-    EXPECT_TRUE(watch.is_alarmed());
+    for (const auto& id : {identity.id(), std::optional{ClusterId{}}, std::optional<ClusterId>{}}) {
+        ASSERT_TRUE(watch.asks_for_identity(b, at().monotonic, out));
+        const std::uint64_t nonce = sent<ClusterProbe>(out).back().nonce;
+        EXPECT_FALSE(watch.allows_repeated_join({b, a, nonce + 1, claim_of(id)}));
+        EXPECT_FALSE(watch.allows_repeated_join({b, a, nonce, claim_of(older)}));
 
-    member_agrees();
-    watch.on_info({d, a, 0, claim_of(older)}, at().monotonic, out);
-    ASSERT_TRUE(watch.winner());
-    EXPECT_EQ(watch.winner()->witness, d);
+        const ClusterInfo reply{b, a, nonce, claim_of(id)};
+        EXPECT_TRUE(watch.allows_repeated_join(reply));
+        watch.on_info(reply, at().monotonic, out);
+        EXPECT_FALSE(watch.allows_repeated_join(reply));
+    }
+    EXPECT_FALSE(watch.is_alarmed());
 }
 
-TEST_F(SplitWatchTest, NeitherAnUpMemberNorAJoinerWithoutAnIdentityStandsForAnotherCluster) {
-    core.local_change(core.gossip().update(std::vector{member(d, MemberStatus::Joining)}));
+TEST_F(SplitWatchTest, YieldsToTheOlderClusterOfAMemberOnlyIfThatMemberHasSentNotMember) {
     identity.on_bootstrapped(at());
     watch.on_probe({b, 1, claim_of(older)}, at().monotonic, out);
-    watch.on_probe({d, 1, claim_of(ClusterId{})}, at().monotonic, out);
     EXPECT_TRUE(sent<ClusterProbe>(out).empty());
+
+    ASSERT_TRUE(watch.asks_for_identity(b, at().monotonic, out));
+    watch.on_info({b, a, sent<ClusterProbe>(out).front().nonce, claim_of(older)}, at().monotonic, out);
+    EXPECT_TRUE(watch.is_alarmed());
+    watch.on_info({b, a, 0, claim_of(older)}, at().monotonic, out); // the reply to the poll
+    ASSERT_TRUE(watch.winner());
+    EXPECT_EQ(watch.winner()->witness, b);
 }
 
 TEST_F(SplitWatchTest, AClusterWhoseMembersKnowNoIdentityCountsAsOldest) {

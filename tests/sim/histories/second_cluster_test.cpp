@@ -31,8 +31,9 @@ TEST(SecondCluster, FormsIfAnOperatorConfirmsThatTheOtherSideOfACutIsOff) {
     EXPECT_TRUE(heals_two_clusters(player.finish()));
 }
 
-TEST(SecondCluster, YieldsAlthoughItHasAdmittedADelayedJoinOfAMemberOfTheOlderCluster) {
-    Player player{ClusterSetup{}};
+/// A younger cluster admits the delayed Join of a node that has joined the older cluster meanwhile.
+void expect_yield_after_delayed_join(PlayOptions options) {
+    Player player{ClusterSetup{}, std::move(options)};
     sim::World& world = player.world();
     world.partition({2});
     player.advance_to(50s);
@@ -54,6 +55,18 @@ TEST(SecondCluster, YieldsAlthoughItHasAdmittedADelayedJoinOfAMemberOfTheOlderCl
     const std::size_t admitted = younger->count("cluster.join.admitted");
     EXPECT_TRUE(heals_two_clusters(player.finish()));
     EXPECT_EQ(younger->count("cluster.join.admitted"), admitted + 1) << "the delayed Join";
+    EXPECT_EQ(younger->count("cluster.split.yielded"), 1U);
+}
+
+TEST(SecondCluster, YieldsAlthoughItHasAdmittedAMemberOfTheOlderCluster) {
+    expect_yield_after_delayed_join({});
+}
+
+TEST(SecondCluster, YieldsAlthoughItCanPromoteAMemberOfTheOlderClusterWithoutAnElectorate) {
+    const auto without_electorate = [](std::size_t, RemoteAdapterConfig& config) {
+        config.daemon.sbr->indirect = SbrSettings::Indirect::All;
+    };
+    expect_yield_after_delayed_join({.configure = without_electorate});
 }
 
 TEST(SecondCluster, FormsIfAFirstSeedThatNeedsNoOtherNodeRestartsBehindACut) {
