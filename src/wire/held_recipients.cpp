@@ -11,7 +11,7 @@ namespace {
 /// The length prefix, the frame's number and the numbers of three texts.
 constexpr std::size_t queued_head_bytes_min = 8;
 
-/// A burst shrinks by half of what is handled during pauses, so a stream goes on while its backlog falls.
+/// A burst shrinks by only half of what is handled during pauses, so that the backlog can fall below it.
 ExcessLimits limits_for_pausing(const ExcessLimits& limits, std::size_t handled_in_pauses) noexcept {
     const std::size_t shrinks_by_max = limits.burst_bytes - limits.burst_bytes / 8;
     return {limits.bytes_max, limits.burst_bytes - std::min(handled_in_pauses / 2, shrinks_by_max)};

@@ -92,7 +92,7 @@ TEST_F(GateWithBudget, HoldsTheLaneOnceItsSenderHasRestartedWithoutTheSetting) {
     EXPECT_TRUE(gate->is_lane_held());
 }
 
-TEST_F(GateWithBudget, ResumesASixteenthBelowTheBurstAndIgnoresReportsBeyondTheExcess) {
+TEST_F(GateWithBudget, EndsTheFirstPauseASixteenthBelowTheFullBurstAndIgnoresReportsBeyondTheExcess) {
     gate->set_budget(budget);
     const auto hold = gate->hold_recipient_at("/abc");
     for (int i = 0; i < 125; ++i) gate->count_excess(empty_tell);
