@@ -89,11 +89,16 @@ void SplitWatch::on_timer(Instant now, Effects& out) {
     poll_members(now, out);
 }
 
-SplitWatch::Contact& SplitWatch::probe(const Address& node, Instant now, Effects& out) {
+SplitWatch::Contact& SplitWatch::contact_at(const Address& node, Instant now) {
     const auto [at, is_new] = contacts_.try_emplace(node);
     Contact& contact = at->second;
     if (is_new) contact = {.nonce = core_.random()() | 1U, .heard_at = now};
     contact.asked_at = now;
+    return contact;
+}
+
+SplitWatch::Contact& SplitWatch::probe(const Address& node, Instant now, Effects& out) {
+    Contact& contact = contact_at(node, now);
     send(out, node, ClusterProbe{core_.self(), contact.nonce, identity_.claim()});
     return contact;
 }
@@ -165,10 +170,11 @@ bool SplitWatch::names_other_cluster(const ClusterClaim& claim) const {
 bool SplitWatch::asks_for_identity(const UniqueAddress& member, Instant now, Effects& out) {
     if (!is_on_ || !identity_.claim().is_member || identity_.id().value_or(ClusterId{}) == ClusterId{})
         return false;
-    if (has_place_for(member.address()))
-        probe(member.address(), now, out).doubted = member;
-    else
-        count(out, "cluster.split.claims_unverified");
+    if (!has_place_for(member.address())) return true; // the member repeats its NotMember
+    Contact& contact = contact_at(member.address(), now);
+    contact.doubted = member;
+    // The probe claims nothing, or the member would take a joiner of its own cluster for another side.
+    send(out, member, ClusterProbe{core_.self(), contact.nonce, {}});
     return true;
 }
 
@@ -205,10 +211,8 @@ void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
     if (!is_on_ || !identity_.claim().is_member) return;
     rival_.on_answered(m.from);
     const bool is_member = core_.gossip().has_member(m.from);
-    // A member that is in another cluster has no say in whether this one yields.
-    const bool is_elsewhere = is_member && names_other_cluster(m.claim);
-    const bool agrees = is_member && m.claim.yields && m.claim.cluster == identity_.id();
-    if (poll_ && (agrees || is_elsewhere)) poll_->agreed.insert(m.from);
+    if (poll_ && is_member && m.claim.yields && m.claim.cluster == identity_.id())
+        poll_->agreed.insert(m.from);
     const bool foreign = is_foreign(m.from, m.claim);
     const auto asked = contacts_.find(m.from.address());
     if (asked == contacts_.end() || asked->second.nonce != m.nonce) {
@@ -216,9 +220,8 @@ void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
         return;
     }
     asked->second.heard_at = now;
-    if (std::exchange(asked->second.doubted, std::nullopt) == m.from && is_elsewhere && m.claim.is_member &&
-        m.claim.deployment == seeds_.deployment)
-        return on_foreign(m.from, m.claim, now, out);
+    if (std::exchange(asked->second.doubted, std::nullopt) == m.from && names_other_cluster(m.claim))
+        return on_member_elsewhere(m, now, out);
     // The alarm and the decision to yield need fresh replies, and a waiting node may need a probe to join.
     if (foreign || (!is_member && m.claim.deployment == seeds_.deployment)) {
         backoff_.reset(m.from.address());
@@ -238,6 +241,14 @@ void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
         reunion_.on_verified(m.from, now);
     if (foreign) return on_foreign(m.from, m.claim, now, out);
     undecided_.erase(m.from.address());
+}
+
+void SplitWatch::on_member_elsewhere(const ClusterInfo& m, Instant now, Effects& out) {
+    // A joiner gets NotMember routinely, and clusters that an older release has merged keep both identities.
+    if (core_.membership()->self_status() != MemberStatus::Up) return;
+    if (!m.claim.is_member || m.claim.deployment != seeds_.deployment) return;
+    on_foreign(m.from, m.claim, now, out);
+    if (poll_) poll_->agreed.insert(m.from); // it has no say in whether this cluster yields
 }
 
 void SplitWatch::on_foreign(const UniqueAddress& node, const ClusterClaim& claim, Instant now, Effects& out) {

@@ -119,12 +119,15 @@ private:
     bool do_seeds_lead_here() const;
     bool has_work() const;
     bool has_place_for(const Address& node) const;
+    /// Finds or adds the contact, for a probe that is sent now.
+    Contact& contact_at(const Address& node, Instant now);
     Contact& probe(const Address& node, Instant now, Effects& out);
     void contact_seeds(Instant now, Effects& out);
     void contact_seed(const Address& seed, Instant now, Effects& out);
     void expire(Instant now, Effects& out);
     bool names_other_cluster(const ClusterClaim& claim) const;
     bool is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const;
+    void on_member_elsewhere(const ClusterInfo& m, Instant now, Effects& out);
     void on_foreign(const UniqueAddress& node, const ClusterClaim& claim, Instant now, Effects& out);
     void on_undecided(const Address& node, Instant now, Effects& out);
     bool is_of_rival(const ClusterClaim& claim) const;

@@ -73,9 +73,19 @@ TEST_F(SplitWatchTest, YieldsToTheOlderClusterOfAMemberOnlyIfThatMemberHasSentNo
     ASSERT_TRUE(watch.asks_for_identity(b, at().monotonic, out));
     watch.on_info({b, a, sent<ClusterProbe>(out).front().nonce, claim_of(older)}, at().monotonic, out);
     EXPECT_TRUE(watch.is_alarmed());
-    watch.on_info({b, a, 0, claim_of(older)}, at().monotonic, out); // the reply to the poll
     ASSERT_TRUE(watch.winner());
     EXPECT_EQ(watch.winner()->witness, b);
+}
+
+TEST_F(SplitWatchTest, AJoinerNeitherClaimsNorConcludesAnythingAfterNotMember) {
+    core.held().install(gossip_of({member(a, MemberStatus::Joining), up(b, 1)}, {a}));
+    core.held().publish();
+    identity.learn(b, claim_of(ClusterId{6, 1}));
+    ASSERT_TRUE(watch.asks_for_identity(b, at().monotonic, out));
+    const ClusterProbe probe = sent<ClusterProbe>(out).front();
+    EXPECT_FALSE(probe.claim.is_member);
+    watch.on_info({b, a, probe.nonce, claim_of(older)}, at().monotonic, out);
+    EXPECT_FALSE(watch.is_alarmed());
 }
 
 TEST_F(SplitWatchTest, AClusterWhoseMembersKnowNoIdentityCountsAsOldest) {
