@@ -200,6 +200,19 @@ class Stages(unittest.TestCase):
         self.assertRegex((self.root / 'built').read_text(), r'^-C build-edit .*-k 0 tests/sharding/one$')
         self.output('--edit', 'topics', status=2)
 
+    def test_the_builds_of_single_layers_and_of_the_sanitizers_include_the_histories(self):
+        self.script('tests/sim/meson.build', 'test()')
+        self.script('bin/meson', 'mkdir -p "$2"')
+        self.script('bin/ninja', '''case $* in
+            *'-t targets'*) printf '%s: cpp_LINKER\\n' tests/sim/one tests/sim/histories/two tests/sim/page/three ;;
+            *-k*) echo "$*" >built ;;
+            esac''')
+        for build, arguments in (('asan', ['--only', 'unit']), ('default', ['--layer', 'sim']),
+                                 ('edit', ['--edit', 'sim'])):
+            self.stages(f'stage_unit() {{ need {build}; }}')
+            self.output(*arguments)
+            self.assertRegex((self.root / 'built').read_text(), r'-k 0 tests/sim/one tests/sim/histories/two$')
+
     def test_bad_arguments_are_refused(self):
         for arguments in (['--only', 'nothing'], ['--layer', 'nothing'], ['--edit', 'nothing'], ['--nothing'],
                           ['nothing']):
