@@ -243,12 +243,22 @@ void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
     undecided_.erase(m.from.address());
 }
 
+bool SplitWatch::was_up_before(const UniqueAddress& node) const {
+    const Member* const self = core_.gossip().find(core_.self());
+    const Member* const other = core_.gossip().find(node);
+    if (self == nullptr || other == nullptr || self->status() != MemberStatus::Up) return false;
+    // Ages are comparable only within a data center.
+    if (other->data_center() != self->data_center()) return other->status() == MemberStatus::Joining;
+    return self->is_older_than(*other);
+}
+
 void SplitWatch::on_member_elsewhere(const ClusterInfo& m, Instant now, Effects& out) {
-    // A joiner gets NotMember routinely, and clusters that an older release has merged keep both identities.
-    if (core_.membership()->self_status() != MemberStatus::Up) return;
+    // A member sends NotMember to a newer one until the gossip of that join arrives. Their identities can
+    // differ if 0.11.0 has merged two clusters, so only a newer member's reply proves a second cluster.
+    if (!was_up_before(m.from)) return;
     if (!m.claim.is_member || m.claim.deployment != seeds_.deployment) return;
     on_foreign(m.from, m.claim, now, out);
-    if (poll_) poll_->agreed.insert(m.from); // it has no say in whether this cluster yields
+    if (poll_) poll_->agreed.insert(m.from); // a member of the other cluster need not agree to the yield
 }
 
 void SplitWatch::on_foreign(const UniqueAddress& node, const ClusterClaim& claim, Instant now, Effects& out) {

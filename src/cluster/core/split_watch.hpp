@@ -56,7 +56,8 @@ public:
     void on_other_address(const Address& dialled, const Address& advertised, Instant now, Effects& out);
 
     /// A member that sends NotMember may be in another cluster, if this one has admitted its delayed Join.
-    /// A repeated Join would then merge the two. So this probes the member, unless identities are not in use.
+    /// A repeated Join would then merge the two. So this probes the member, if there is room for a contact.
+    /// Returns false if the Join may be repeated at once, because this node does not vote or has no identity.
     bool asks_for_identity(const UniqueAddress& member, Instant now, Effects& out);
     /// Whether `m` is the reply to that probe, and names no other cluster. To be called before on_info().
     bool allows_repeated_join(const ClusterInfo& m) const;
@@ -127,6 +128,8 @@ private:
     void expire(Instant now, Effects& out);
     bool names_other_cluster(const ClusterClaim& claim) const;
     bool is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const;
+    /// Whether this node is Up, and became so before the member `node`.
+    bool was_up_before(const UniqueAddress& node) const;
     void on_member_elsewhere(const ClusterInfo& m, Instant now, Effects& out);
     void on_foreign(const UniqueAddress& node, const ClusterClaim& claim, Instant now, Effects& out);
     void on_undecided(const Address& node, Instant now, Effects& out);

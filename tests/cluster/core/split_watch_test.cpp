@@ -88,6 +88,31 @@ TEST_F(SplitWatchTest, AJoinerNeitherClaimsNorConcludesAnythingAfterNotMember) {
     EXPECT_FALSE(watch.is_alarmed());
 }
 
+TEST_F(SplitWatchTest, AJoinerThatIsUpWhenAnOlderMemberRepliesConcludesNothing) {
+    core.held().install(gossip_of({member(a, MemberStatus::Joining), up(b, 1)}, {a}));
+    core.held().publish();
+    identity.learn(b, claim_of(ClusterId{6, 1}));
+    ASSERT_TRUE(watch.asks_for_identity(b, at().monotonic, out));
+
+    core.held().install(gossip_of({up(a, 2), up(b, 1)}, {a}));
+    core.held().publish();
+    watch.on_info({b, a, sent<ClusterProbe>(out).front().nonce, claim_of(older)}, at().monotonic, out);
+    EXPECT_FALSE(watch.is_alarmed());
+    EXPECT_FALSE(watch.winner());
+}
+
+TEST_F(SplitWatchTest, AMemberOfAnotherDataCenterProvesASecondClusterOnlyWhileItIsJoining) {
+    identity.on_bootstrapped(at());
+    for (const Member& other : {Member{b, MemberStatus::Up, {dc_role("west")}, 2},
+                                Member{b, MemberStatus::Joining, {dc_role("west")}}}) {
+        core.held().install(gossip_of({up(a, 1), other}, {a}));
+        core.held().publish();
+        ASSERT_TRUE(watch.asks_for_identity(b, at().monotonic, out));
+        watch.on_info({b, a, sent<ClusterProbe>(out).back().nonce, claim_of(older)}, at().monotonic, out);
+        EXPECT_EQ(watch.is_alarmed(), other.status() == MemberStatus::Joining);
+    }
+}
+
 TEST_F(SplitWatchTest, AClusterWhoseMembersKnowNoIdentityCountsAsOldest) {
     for (int second = 0; second <= 5; ++second) identity.ask(at(seconds{second}).monotonic, out);
     ASSERT_EQ(identity.id(), ClusterId{});
