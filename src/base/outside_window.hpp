@@ -9,8 +9,8 @@ namespace muster {
 
 inline std::string outside_window_reason(const Address& old_node) {
     return "the node " + old_node.host_port() +
-           " runs muster 0.10.0 or earlier, which cannot share a cluster with " + std::string{version()} +
-           "; upgrade every such node to 0.11.0 first, or restart the whole cluster";
+           " runs muster 0.11.0 or earlier, which cannot share a cluster with " + std::string{version()} +
+           "; upgrade every such node to 0.12.0 first, or restart the whole cluster";
 }
 
 } // namespace muster

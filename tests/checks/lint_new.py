@@ -24,7 +24,7 @@ import lint
 import not_run
 
 BASELINE = '5f064bc'
-LAST_LINTED = 'e061a126'
+LAST_LINTED = '65e92a14'
 # Most of clang-tidy's time goes into system headers, so this many files share one translation unit.
 UNIT_FILES_MAX = 100
 TSC = ('tsc --allowJs --checkJs --noEmit --strict --noUnusedLocals --noUnusedParameters --noImplicitReturns '

@@ -3,7 +3,7 @@
 """Upgrades a cluster of the previous release node by node, with default settings and with the recommended ones.
 
 The release is built from git history, into build-releases beside OUT, unless
-MUSTER_RELEASED_PREFIX_0_11_0 names an installation of it.
+MUSTER_RELEASED_PREFIX_0_12_0 names an installation of it.
 """
 import itertools
 import os

@@ -19,7 +19,7 @@ namespace {
 namespace newer = wire::newer;
 
 /// With this feature alone the recorded node passes for one inside the upgrade window.
-constexpr wire::Agreement admissible{1, wire::feature_release_0_11};
+constexpr wire::Agreement admissible{1, wire::feature_release_0_12};
 /// The recording has no session.
 constexpr wire::Offer newer_replayed{wire_version_min, newer::version,
                                      newer::offer.features & ~std::uint64_t{wire::feature_sessions}};
@@ -198,7 +198,7 @@ TEST_F(AcrossVersions, ANodeOfTheFirstReleaseIsRefusedInWordsThatItCanRead) {
     EXPECT_EQ(std::get<wire::HelloAccepted>(of_kind<wire::HelloReply>(told)[0].answer),
               (wire::HelloAccepted{1, 0}));
     EXPECT_TRUE(of_kind<Welcome>(told).empty());
-    EXPECT_NE(of_kind<JoinRefused>(told).at(0).reason.find("to 0.11.0 first"), std::string::npos);
+    EXPECT_NE(of_kind<JoinRefused>(told).at(0).reason.find("to 0.12.0 first"), std::string::npos);
 }
 
 TEST_F(AcrossVersions, ANewerNodeSendsANodeOfWireVersion1NothingItDoesNotKnow) {
