@@ -2,15 +2,19 @@
 /// What may change between versions: the table of frames, reasons, how an older and a newer peer understand
 /// each other, and the recorded frames of every earlier version.
 #include "../support/source_path.hpp"
+#include "cluster/protocol/bootstrap_messages.hpp"
+#include "cluster/protocol/electorate.hpp"
 #include "hex.hpp"
 #include "newer_version.hpp"
 #include "samples.hpp"
+#include "wire/extensions.hpp"
 
 #include <algorithm>
 #include <array>
 #include <boost/json.hpp>
 #include <fstream>
 #include <gtest/gtest.h>
+#include <muster/wire/gossip_packet.hpp>
 #include <set>
 #include <sstream>
 
@@ -91,6 +95,7 @@ constexpr Agreement with_0_8_0{1, features_known&(feature_release_0_9 - 1)};
 constexpr Agreement with_0_9_0{1, features_known&(feature_release_0_10 - 1)};
 constexpr Agreement with_0_10_0{1, features_known&(feature_release_0_11 - 1)};
 constexpr Agreement with_0_11_0{1, features_known&(feature_release_0_12 - 1)};
+constexpr Agreement with_0_12_0{1, features_known&(feature_release_0_13 - 1)};
 
 void expect_read_and_written(const boost::json::array& recorded, std::size_t count, Agreement agreement) {
     EXPECT_EQ(recorded.size(), count);
@@ -105,7 +110,8 @@ void expect_read_and_written(const boost::json::array& recorded, std::size_t cou
 
 constexpr std::array released_recordings{
     std::pair{"frames_3718619b.json", with_0_8_0}, std::pair{"frames_ad02fc0d.json", with_0_9_0},
-    std::pair{"frames_ad02fc0d.json", with_0_10_0}, std::pair{"frames_ad02fc0d.json", with_0_11_0}};
+    std::pair{"frames_ad02fc0d.json", with_0_10_0}, std::pair{"frames_ad02fc0d.json", with_0_11_0},
+    std::pair{"frames_ad02fc0d.json", with_0_12_0}};
 
 TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
     for (const auto& [file, agreement] : released_recordings) {
@@ -113,7 +119,7 @@ TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
         expect_read_and_written(recorded_frames(file, "own_frames"), 44, agreement);
         expect_read_and_written(recorded_frames(file, "votes_with_an_electorate"), 2, agreement);
     }
-    for (const Agreement agreement : {with_0_9_0, with_0_10_0, with_0_11_0})
+    for (const Agreement agreement : {with_0_9_0, with_0_10_0, with_0_11_0, with_0_12_0})
         expect_read_and_written(recorded_frames("frames_ad02fc0d.json", "bootstrap_with_last_fields"), 11,
                                 agreement);
 }
@@ -128,6 +134,67 @@ TEST(ReleasedFrames, AreWhatTheSameValuesAreEncodedToToday) {
                 today.insert(hex(frame->bytes()));
         for (const auto& golden : recorded_frames(file, "own_frames"))
             EXPECT_TRUE(today.contains(std::string{golden.at("frame_hex").as_string()})) << golden.at("name");
+    }
+}
+
+/// The values of "with_fields_of_sides" in frames_65e92a14.json.
+std::vector<ClusterFrame> frames_with_fields_of_sides() {
+    using samples::node;
+    const SideReport serving{.cluster = ClusterId{5, 9},
+                             .data_center = "west",
+                             .is_up_voter = true,
+                             .receiver = SideReport::Receiver::Removed,
+                             .answering = 3,
+                             .serves = true,
+                             .electorate = {7, 8},
+                             .unanimous_at_ms = 1'700'000'000'000,
+                             .leader = node(3)};
+    // Any two flags differ in one of the reports.
+    const SideReport counting{
+        .is_up_voter = true, .receiver = SideReport::Receiver::Member, .counts_rival = true};
+    const SideReport confirmed{.is_confirmed = true};
+
+    std::vector<ClusterFrame> frames;
+    for (const SideReport& side : {serving, counting, confirmed}) {
+        HelloReply reply{.cluster_name = "shop", .from = node(2), .answer = HelloAccepted{1, 3}};
+        add_extension(reply.extensions, side);
+        frames.emplace_back(std::move(reply));
+        const ClusterInfoDetail detail{.voters = {}, .side = side};
+        frames.emplace_back(
+            ClusterInfo{node(1), node(2), 77, {}, std::make_shared<ClusterInfoDetail>(detail)});
+    }
+    const ClusterProbeQuery query{.voters_digest = {}, .wants_side = true};
+    frames.emplace_back(ClusterProbe{node(1), 77, {}, std::make_shared<ClusterProbeQuery>(query)});
+    for (const std::vector<std::uint16_t>& ages : {std::vector<std::uint16_t>{}, {0, 300}}) {
+        VoteReply reply{node(2), node(1)};
+        reply.electorate = std::make_shared<SbrElectorateInfo>(
+            SbrElectorateInfo{.id = {7, 8}, .answer_ages = ages, .unknown_to_silent = 2});
+        frames.emplace_back(std::move(reply));
+    }
+    return frames;
+}
+
+TEST(ReleasedFrames, KeepTheBytesOfTheFieldsOfSides) {
+    const auto recorded = recorded_frames("frames_65e92a14.json", "with_fields_of_sides");
+    const auto frames = frames_with_fields_of_sides();
+    expect_read_and_written(recorded, frames.size(), with_0_12_0);
+    for (std::size_t i = 0; i < frames.size(); ++i)
+        EXPECT_EQ(hex(encode_frame(frames[i], frame_bytes_max_default, with_0_12_0).value().bytes()),
+                  recorded.at(i).at("frame_hex").as_string())
+            << i;
+}
+
+/// A packet names its sender's features, so a later release writes other bytes.
+TEST(ReleasedFrames, AreStillReadFromGossipPackets) {
+    const auto recorded = recorded_frames("frames_65e92a14.json", "gossip_packets");
+    const auto messages = samples::messages();
+    ASSERT_EQ(recorded.size(), 28U);
+    for (std::size_t i = 0; i < recorded.size(); ++i) {
+        SCOPED_TRACE(name_of(messages.at(i)));
+        const GossipPacket packet =
+            decode_gossip_packet(unhex(recorded[i].at("packet_hex").as_string())).value();
+        EXPECT_EQ(hex(encode_gossip_packet(packet.to, packet.message).value().bytes()),
+                  hex(encode_gossip_packet(samples::node(2), messages[i]).value().bytes()));
     }
 }
 
