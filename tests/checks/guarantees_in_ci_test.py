@@ -49,6 +49,12 @@ class GuaranteesInCi(unittest.TestCase):
         self.assertLessEqual(every, programs_of('--ci'))
         self.assertLessEqual(every, programs_of('--only', 'sanitizers'))
 
+    def test_ci_sanitizes_every_unit_test_program_of_the_layers_that_read_a_peers_bytes(self):
+        layers = 'base', 'cluster', 'wire', 'net', 'tls', 'transport'
+        every = programs_of('--only', 'unit')
+        self.assertEqual(programs_of('--ci', '--only', 'sanitizers'),
+                         {program for program in every if program.split('/')[1] in layers})
+
     def test_a_plain_run_leaves_to_ci_exactly_the_programs_that_it_does_not_build(self):
         script = 'source tests/stages/builds.sh; printf %s "$simulation_programs"'
         pattern = subprocess.check_output(['bash', '-c', script], cwd=check.ROOT, text=True)

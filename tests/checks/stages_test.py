@@ -213,6 +213,39 @@ class Stages(unittest.TestCase):
             self.output(*arguments)
             self.assertRegex((self.root / 'built').read_text(), r'-k 0 tests/sim/one tests/sim/histories/two$')
 
+    def sanitized_programs(self):
+        """Gives build-asan some programs. Returns those that CI needs, and the others."""
+        of_ci = [f'tests/{layer}/tests' for layer in ('base', 'cluster', 'wire', 'net', 'tls', 'transport')]
+        of_ci += [f'tests/fuzz/fuzz_{name}' for name in ('seeds', 'frame', 'archive', 'core', 'link', 'tls')]
+        others = ['tests/node/tests', 'tests/fuzz/fuzz_http', 'tests/fuzz/fuzz_toml']
+        self.script('bin/meson', 'mkdir -p "$2"')
+        self.script('bin/ninja', f'''case $* in
+            *'-t targets'*) printf '%s: cpp_LINKER\\n' {' '.join(of_ci + others)} ;;
+            *-k*) echo "$*" >built ;;
+            esac''')
+        return of_ci, others
+
+    def built(self):
+        return (self.root / 'built').read_text().partition(' -k 0 ')[2].split()
+
+    def test_only_ci_limits_the_sanitized_layers_and_the_fuzz_targets(self):
+        of_ci, others = self.sanitized_programs()
+        self.stages('suites() { pass; }; counted() { echo "$1"; }; make_fuzz() { :; }\n'
+                    'check() { "${@:3}" || :; }; fuzz_one() { echo "fuzzes $1"; }')
+        for tier, programs in (['--ci'], of_ci), (['--full'], of_ci + others), ([], of_ci + others):
+            output = self.output(*tier, '--serial', '--only', 'sanitizers,fuzz')
+            self.assertEqual(self.built(), programs)
+            self.assertCountEqual(re.findall(r'fuzzes build-\w+/(.*)', output),
+                                  [name for name in programs if 'fuzz_' in name and 'seeds' not in name])
+            self.assertEqual('asan/postgres' in output, tier != ['--ci'])
+
+    def test_the_work_ahead_of_ci_builds_only_its_sanitized_layers(self):
+        self.need_idle_priority()
+        of_ci, _ = self.sanitized_programs()
+        self.stages('stage_unit() { await "$logs/ahead/sanitizers.cpu"; pass; }; stage_sanitizers() { pass; }')
+        self.output('--ci', '--only', 'unit,sanitizers')
+        self.assertEqual(self.built(), of_ci)
+
     def test_bad_arguments_are_refused(self):
         for arguments in (['--only', 'nothing'], ['--layer', 'nothing'], ['--edit', 'nothing'], ['--nothing'],
                           ['nothing']):

@@ -165,12 +165,9 @@ stage_manual() {
     wait
 }
 
-# The work ahead is a process of its own, which must compile with the flags of its stage.
-[ -n "$ahead" ] || export compat_tier=$tier
-
 # Sets CXXFLAGS. CI takes no precompiled header, which would hide an include that an installed header has lost.
 precompile_for_compat() {
-    [ "$compat_tier" = default ] || return 0
+    [ "$run_tier" = default ] || return 0
     if [ ! -e "$logs/ahead/compat-header" ]; then
         mkdir -p build-compat
         PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig make -C tests/compat CXX="$clangxx" OUT="$root/build-compat" \
@@ -192,7 +189,7 @@ stage_compat() {
     local -x CXXFLAGS=${CXXFLAGS:-}
     precompile_for_compat
     CXX=$clangxx counted compat tests/compat/run --prefix "$root/build-test/prefix" --out "$root/build-compat"
-    [ "$compat_tier" != default ] || return 0
+    [ "$run_tier" != default ] || return 0
     CXX=$clangxx PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig counted compiler-flags tests/consumer/flags/run
 }
 

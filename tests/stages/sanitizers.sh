@@ -7,8 +7,8 @@ stage_sanitizers() {
     need asan || return
     # What is left out tests a web page, the compiler's messages and a Python script. A sanitized build has no models.
     local skipped="timeline-browser|.*-refused.*|faults-checker|$model_suites"
-    suites asan build-asan --skip "$skipped" --layers "$layers"
-    [ -n "$layers" ] || counted asan/postgres tests/store/postgres.py "$root/build-asan/tests/store/muster-postgres-tests"
+    suites asan build-asan --skip "$skipped" --layers "$sanitized_layers"
+    [ -n "$sanitized_layers" ] || counted asan/postgres tests/store/postgres.py "$root/build-asan/tests/store/muster-postgres-tests"
 }
 
 stage_sanitizers-O1() {
@@ -84,13 +84,13 @@ stage_threads() {
 
 # Each target starts from the golden frames, with a fixed random seed.
 stage_fuzz() {
-    local target seconds=5 kind=asan targets=(fuzz_frame fuzz_archive fuzz_core fuzz_link fuzz_tls fuzz_http fuzz_toml)
+    local target seconds=5 kind=asan
     if [ "$tier" = full ]; then seconds=60 kind=fuzz; fi
     need "$kind" || return
     local fuzz=build-$kind/tests/fuzz
     rm -rf "$logs/corpus"
     check "fuzz: seeds from the golden frames" "$logs/fuzz-seeds" "$fuzz/fuzz_seeds" tests/wire/golden/frames.json "$logs/corpus" || return
-    for target in "${targets[@]}"; do
+    for target in ${fuzz_targets//|/ }; do
         wait_for_core
         fuzz_one "$fuzz/$target" "$target" "$seconds" &
     done

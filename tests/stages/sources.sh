@@ -38,7 +38,7 @@ stage_checks() {
     wait
 }
 
-# No other stage of CI compiles the fuzz targets. The tests of wire show which headers a user of the archive must include.
+# No other stage of CI compiles fuzz_http and fuzz_toml. The tests of wire show which headers a user of the archive must include.
 sources_alone=("$checks/sources_alone.py" "$root" build-alone --always tests/fuzz --always tests/wire)
 if [ "$tier" = full ]; then sources_alone+=(--all); fi
 
