@@ -147,6 +147,26 @@ TEST_F(FatalKey, AStartThatThrowsStoresItsOwnErrorAndIsNoAttempt) {
     EXPECT_EQ(total("sharding.reminders.repeated"), 0);
 }
 
+TEST_F(FatalKey, AStartThatThrowsCostsOneCommit) {
+    start();
+    remind("a");
+    scripts.on_start = [](Journal&) { throw std::runtime_error{"no rates"}; };
+    calls->reset();
+    kit.advance(2min);
+    EXPECT_GE(total("sharding.key.start_failed"), 5);
+    EXPECT_EQ(calls->of("a").commits, total("sharding.key.start_failed"));
+}
+
+TEST_F(FatalKey, BacksOffAlsoIfItsStartHasOnlyThrownBefore) {
+    start();
+    remind("bad");
+    scripts.on_start = [](Journal&) { throw std::runtime_error{"no rates"}; };
+    kit.advance(11s);
+    ASSERT_EQ(total("sharding.key.start_failed"), 1);
+    crash_in_start_of("bad");
+    expect_back_off();
+}
+
 TEST_F(FatalKey, AStartThatThrowsIsNoCrashWithoutTheQueueCalls) {
     start_without_queue_calls();
     remind("a");
