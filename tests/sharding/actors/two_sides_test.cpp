@@ -239,6 +239,224 @@ TEST_F(TwoSides, PollersThatLeaveCrashOrAreCutOffCauseNoNewGeneration) {
     EXPECT_EQ(life().generation, 1U);
 }
 
+/// A DurableActor whose turns may change nothing.
+struct DurableText : DurableActor<DurableText, Add, Do> {
+    explicit DurableText(int* starts) { ++*starts; }
+    std::string on(const Add& message) { return state += message.text; }
+    awaitable<std::string> on(Do message) {
+        co_await sleep(8s);
+        co_return state += message.text;
+    }
+    std::string state;
+};
+
+/// Which hosts adopt a generation (internals/actors.md, Whose generation a host adopts).
+class NewGeneration : public TwoSides {
+protected:
+    ~NewGeneration() override { notes.reset(); }
+
+    /// Node 2 is frozen until the others have written every key with generation 2.
+    void outlive_node_2() {
+        split();
+        world[2].runtime->pause();
+        run_for(45s);
+        for (const std::string& key : keys) ASSERT_EQ(save(key, 0).value(), "sss");
+        ASSERT_EQ(life().generation, 2U);
+    }
+    void wake_node_2() {
+        world[2].runtime->resume();
+        run_for(2s);
+    }
+    /// The first save may only end the entity in memory.
+    void expect_no_write_by(std::size_t node) {
+        for (int round = 0; round < 2; ++round)
+            for (const std::string& key : keys)
+                EXPECT_THAT(save(key, node), FailsWith(Errc::fenced, testing::_)) << key;
+    }
+    /// As a host of 0.12.0 on this side does after a second cluster or a loss of commits.
+    void take_generation_as_previous_release(const std::string& type = "probes") {
+        const KeyClaim claim{lives.scope, type, {}};
+        database.generation("test", life().identity + "#1",
+                            [](const result<std::uint64_t>& number) { EXPECT_EQ(number.value(), 2U); });
+        database.save(claim, database.row(*lives.scope, type).value().stored.version + 1,
+                      sharding::encode_record(sharding::LifeRecord{2, life().identity}),
+                      [](const result<void>& saved) { saved.value(); });
+    }
+    /// Every key is claimed with generation 2, and then every host leaves. A node without the type stays.
+    void leave_with_generation_2() {
+        add_node();
+        take_generation_as_previous_release();
+        run_for(7s);
+        define("passivate", [](Probe& self) { self.passivate(); });
+        for (const std::string& key : keys) ASSERT_TRUE(run(key, "passivate") && save(key, 0));
+        for (std::size_t node = 0; node < 3; ++node) ASSERT_TRUE(leave(node));
+    }
+    void expect_new_host_to_write_at_once() {
+        add_client();
+        for (const std::string& key : keys) EXPECT_TRUE(save(key, types.begin()->first)) << key;
+        run_for(60s);
+        EXPECT_EQ(life().generation, 2U);
+    }
+
+    void start_notes() {
+        notes = Actors<DurableText>::start(world[0].daemon(),
+                                           {.name = "notes", .count = 1, .store = clients[0]}, &note_starts)
+                    .value();
+        ASSERT_EQ(ask(*notes, "a", with<Add>("x")).value(), "x");
+        run_for(6s);
+    }
+
+    int note_starts = 0;
+    std::optional<Actors<DurableText>> notes;
+};
+
+TEST_F(NewGeneration, IsNotAdoptedByAFrozenSideThatWakes) {
+    outlive_node_2();
+    wake_node_2();
+    expect_no_write_by(2);
+    run_for(90s);
+    expect_no_write_by(2);
+    for (const std::string& key : keys) EXPECT_EQ(save(key, 0).value(), "ssss");
+    EXPECT_EQ(life().generation, 2U);
+}
+
+TEST_F(NewGeneration, KeepsTheWokenSideFromAKeyThatStillHasTheFormerOne) {
+    const std::string key = key_on(0, 1); // the side of node 2 gets the higher token for it
+    ASSERT_TRUE(add(key, "unsaved"));
+    outlive_node_2();
+    wake_node_2();
+    EXPECT_THAT(save(key, 2), FailsWith(Errc::fenced, HasSubstr("another side")));
+    EXPECT_EQ(save(key, 0).value(), "unsaveds");
+}
+
+TEST_F(NewGeneration, IsReplacedByTheWokenSideOnceTheOtherOneHasStopped) {
+    outlive_node_2();
+    wake_node_2();
+    crash(0);
+    crash(1);
+    run_for(26s);
+    expect_no_write_by(2);
+    run_for(14s);
+    for (const std::string& key : keys) EXPECT_EQ(save(key, 2).value(), "ssss");
+}
+
+TEST_F(NewGeneration, IsNotAdoptedAtTheFirstReadOfAHostOnTheWokenSide) {
+    outlive_node_2();
+    wake_node_2();
+    const std::size_t node = world.hosts.size();
+    world.add_host();
+    world.cut({world.hosts[node]}, {world.hosts[0], world.hosts[1]});
+    RemoteAdapterConfig config = world.config(node);
+    config.daemon.cluster.seed_nodes = {world[2].address()};
+    types.emplace(
+        node,
+        Actors<Probe>::start(world.start(node, config).daemon(), options, std::ref(scripts), node).value());
+    run_for(10s);
+    ASSERT_TRUE(leave(2));
+    run_for(5s);
+    expect_no_write_by(node);
+}
+
+TEST_F(NewGeneration, IsNotAdoptedByTheWokenSideFromARecordWithoutAWriter) {
+    outlive_node_2();
+    for (const std::size_t node : {0, 1}) fail_beats_of(node);
+    beat_as_previous_release();
+    wake_node_2();
+    expect_no_write_by(2);
+}
+
+TEST_F(NewGeneration, IsAdoptedFromAMemberOfThePreviousReleaseThatDoesNotBeat) {
+    take_generation_as_previous_release();
+    run_for(6s);
+    EXPECT_NE(life().writer, 0U);
+    run_for(60s);
+    EXPECT_EQ(life().generation, 2U);
+}
+
+TEST_F(NewGeneration, IsAdoptedLongAfterItsWriterHasLeft) {
+    leave_with_generation_2();
+    run_for(5min);
+    expect_new_host_to_write_at_once();
+}
+
+TEST_F(NewGeneration, IsAdoptedFromAHostOfThePreviousReleaseThatHasJustLeft) {
+    leave_with_generation_2();
+    sharding::BeatRecord beat = life();
+    beat.members.clear();
+    database.save(lives, life_row().version + 1, sharding::encode_record(beat),
+                  [](const result<void>& saved) { saved.value(); });
+    run_for(10s);
+    expect_new_host_to_write_at_once();
+}
+
+TEST_F(NewGeneration, IsReplacedWithin40SecondsIfNoNamedMemberRemains) {
+    leave_with_generation_2();
+    add_node();
+    ASSERT_TRUE(leave(3));
+    run_for(5min);
+    add_client();
+    run_for(38s);
+    for (const std::string& key : keys) EXPECT_EQ(save(key, types.begin()->first).value(), "sss");
+}
+
+TEST_F(NewGeneration, LoadsADurableActorAgainSoThatTheFormerOneCannotFenceIt) {
+    start_notes();
+    take_generation_as_previous_release("notes");
+    run_for(6s);
+    EXPECT_EQ(ask(*notes, "a", with<Add>("")).value(), "x");
+    EXPECT_EQ(ask(*notes, "a", with<Add>("")).value(), "x");
+    EXPECT_EQ(database.row({"test", "default", "notes"}, "a").value().fence.generation, 2U);
+    EXPECT_EQ(note_starts, 2);
+}
+
+TEST_F(NewGeneration, LoadsADurableActorAgainThatHasVerifiedItsClaimDuringTheAdoption) {
+    start_notes();
+    std::vector<UniqueFunction<void()>> beats;
+    clients[0]->set_hooks({.schedule = [&beats](const Call& call, auto, UniqueFunction<void()> step) {
+        if (is_beat(call) && call.claim.key == "notes" && beats.empty())
+            return beats.push_back(std::move(step));
+        step();
+    }});
+    take_generation_as_previous_release("notes");
+    ASSERT_TRUE(world.run_until([&] { return !beats.empty(); }));
+    EXPECT_EQ(ask(*notes, "a", with<Add>("")).value(), "x");
+    beats.front()();
+    clients[0]->set_hooks({});
+    run_for(1s);
+    EXPECT_EQ(ask(*notes, "a", with<Add>("")).value(), "x");
+    EXPECT_EQ(database.row({"test", "default", "notes"}, "a").value().fence.generation, 2U);
+}
+
+TEST_F(NewGeneration, LetsTheRunningTurnOfADurableActorCommit) {
+    start_notes();
+    std::optional<result<std::string>> slow;
+    notes->async_ask("a", with<Do>("y"), 60s,
+                     [&slow](result<std::string> reply) { slow = std::move(reply); });
+    take_generation_as_previous_release("notes");
+    run_for(6s);
+    EXPECT_EQ(ask(*notes, "a", with<Add>("z")).value(), "xyz");
+    EXPECT_EQ(slow.value().value(), "xy");
+    EXPECT_EQ(note_starts, 2);
+}
+
+TEST_F(NewGeneration, IsNotAssumedWhileAHostAsksForItsGenerationAfterAReconnect) {
+    start_notes();
+    std::vector<UniqueFunction<void()>> reads;
+    clients[0]->set_hooks({.schedule = [&reads](const Call& call, auto, UniqueFunction<void()> step) {
+        if (call.claim.scope->type == "muster.lives") return reads.push_back(std::move(step));
+        step();
+    }});
+    // A refused claim makes the host ask, and it gets no reply.
+    const KeyClaim later{
+        std::make_shared<const StoreScope>(StoreScope{"test", "default", "notes"}), "b", {.generation = 9}};
+    database.load(later, [](const result<StoredState>& row) { row.value(); });
+    ASSERT_THAT(ask(*notes, "b", with<Add>("")), FailsWith(Errc::fenced, testing::_));
+    database.reconnect_clients();
+    EXPECT_EQ(ask(*notes, "a", with<Add>("")).value(), "x");
+    EXPECT_EQ(note_starts, 1);
+    clients[0]->set_hooks({});
+}
+
 TEST(SideWatch, ARefusedClaimCountsOnlyIfItsTenureOutlastsALease) {
     const KeyFence fence{.generation = 1, .token = {2, 3}};
     using Token = std::optional<FencingToken>;

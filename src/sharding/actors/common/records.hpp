@@ -285,15 +285,15 @@ struct ReminderRecord {
     }
 };
 
-/// The state in a type's row of "muster.lives": the cluster with the highest generation.
+/// The first fields of a BeatRecord: the cluster with the highest generation.
 struct LifeRecord {
     std::uint64_t generation = 0;
     std::string identity;
     MUSTER_RECORD_FIELDS(generation, identity)
 };
 
-/// The state in a type's row of "muster.lives" from a generation's first beat on. BeatRecord and LifeRecord
-/// read each other's bytes, because a host of 0.11.0 beats with a LifeRecord.
+/// The state in a type's row of "muster.lives". BeatRecord and LifeRecord read each other's bytes, because a
+/// host of 0.12.0 begins a generation with a LifeRecord.
 struct BeatRecord {
     std::uint64_t generation = 0;
     std::string identity{};
@@ -302,11 +302,14 @@ struct BeatRecord {
     /// as a member. 0 if there was no such host.
     std::uint64_t non_member = 0;
     bool is_shared = false; ///< two sides of the cluster have used this generation
+    // A record that 0.12.0 has stored ends here.
+    std::vector<std::uint64_t> members{}; ///< NodeIds of the writer's side: OwnSide::members_to_name()
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
         serialize_fields(archive, generation, identity);
         if (format >= 1) serialize_fields(archive, writer, non_member, is_shared);
+        if (format >= 2) serialize_fields(archive, members);
     }
 };
 
@@ -342,7 +345,7 @@ result<Record> decode_record(std::string_view bytes);
 
 BOOST_CLASS_VERSION(muster::sharding::Inheritance, 2)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 3)
-BOOST_CLASS_VERSION(muster::sharding::BeatRecord, 1)
+BOOST_CLASS_VERSION(muster::sharding::BeatRecord, 2)
 BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)
 // The previous release reads the later fields of these three only if their numbers announce them.
 BOOST_CLASS_VERSION(muster::sharding::Wake, 2)

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/cluster/protocol/messages.hpp>
+#include <muster/net/runtime.hpp>
 
 namespace muster::sharding {
 namespace {
@@ -13,8 +14,6 @@ namespace {
 constexpr std::chrono::milliseconds identity_poll_interval{50};
 constexpr std::chrono::seconds life_beat_interval{5};
 constexpr std::chrono::seconds outranked_watch_interval{1};
-/// Longer than a beat and a failover of the other cluster's beating host, with the default resolver.
-constexpr std::chrono::seconds rival_silence_max{33};
 static_assert(life_beat_interval + rival_silence_max + 2 * outranked_watch_interval <=
                   std::chrono::seconds{40},
               "the time in reference/behaviour.md");
@@ -185,15 +184,28 @@ void Generation::on_read(const StoredState& row) {
     if (std::exchange(seen_version_, row.version) != row.version) silent_for_ = {};
     newest_ = newest.generation;
     if (newest.generation > number_) ++findings_;
-    if (newest.identity == identity_) number_ = std::max(number_, newest.generation);
+    if (is_of_own_side(newest, row.version)) number_ = std::max(number_, newest.generation);
     is_outranked_ = newest.generation > number_;
+    // Without a writer, the record may still be that of a member, and the next beat tells.
+    is_outlived_ = is_outranked_ && newest.identity == identity_ && newest.writer != 0;
     if (is_outranked_) {
         if (!has_lease() || silent_for_ < rival_silence_max) return finish(number_);
         silent_for_ = {};
         return outrank(newest.generation);
     }
-    if (newest.generation < number_) return write(encode_record(LifeRecord{number_, identity_}));
+    if (newest.generation < number_) return write_as_writer({.generation = number_});
     tend_own_row(newest, beat);
+}
+
+bool Generation::is_of_own_side(const BeatRecord& row, std::uint64_t version) {
+    if (row.identity != identity_) {
+        own_side_.on_read_of_other_cluster(version);
+        return false;
+    }
+    WallTime now;
+    node_.with_runtime([&now](net::Runtime& runtime) { now = runtime.wall_now(); });
+    const auto state = node_.snapshot().state;
+    return own_side_.on_read(row, version, state->latest(), now);
 }
 
 /// Handles a row that has this host's generation: replaces a shared generation if the other side has stopped,
@@ -215,7 +227,6 @@ void Generation::tend_own_row(BeatRecord row, Beat beat) {
     if (!beats) return write(encode_record(row));
 
     beat_ = beat == Beat::Due ? Beat::Written : Beat::Repeated;
-    row.identity = identity_;
     const auto state = node_.snapshot().state;
     // A host without a lease may have missed joins, so it calls nobody a non-member.
     const auto is_member = [&state, is_leased](NodeId node) {
@@ -223,7 +234,7 @@ void Generation::tend_own_row(BeatRecord row, Beat beat) {
             return id_of(member.unique_address()) == node;
         });
     };
-    write(encode_record(sides_.next_beat(std::move(row), is_member)));
+    write_as_writer(sides_.next_beat(std::move(row), is_member));
 }
 
 bool Generation::has_lease() const { return time_of(node_) < lease_seen_at_ + lease_sighting_lasts; }
@@ -233,6 +244,15 @@ void Generation::outrank(std::uint64_t generation) {
     take_number('#' + std::to_string(generation));
 }
 
+/// Writes `row` with this host's cluster, name and side.
+void Generation::write_as_writer(BeatRecord row) {
+    const DaemonSnapshot snapshot = node_.snapshot();
+    row.identity = identity_;
+    row.writer = static_cast<std::uint64_t>(id_of(snapshot.self()));
+    row.members = OwnSide::members_to_name(snapshot.state->latest(), snapshot.self());
+    write(encode_record(row));
+}
+
 /// Of two writes with the same version only the first takes effect, so the row is read again afterwards.
 void Generation::write(std::string record) {
     if (const auto store = storage_->store())
@@ -240,14 +260,22 @@ void Generation::write(std::string record) {
                     then<void>([](Generation& self, const result<void>&) { self.read(); }));
 }
 
-void Generation::finish(const result<std::uint64_t>& outcome) {
+void Generation::finish(result<std::uint64_t> outcome) {
     beat_ = Beat::None;
     std::unique_lock lock{mutex_};
     if (outcome && must_repeat_) {
         lock.unlock();
         return start();
     }
-    if (outcome) known_ = *outcome;
+    if (is_outlived_) {
+        // Its tokens may be above those with which the other side's entities were loaded.
+        known_ = 0;
+        if (outcome)
+            outcome = Error{Errc::fenced, {}, "another side of this cluster has taken over the store"};
+    } else if (outcome) {
+        known_ = *outcome;
+        last_known_ = *outcome;
+    }
     is_busy_ = false;
     auto waiting = std::exchange(waiting_, {});
     lock.unlock();

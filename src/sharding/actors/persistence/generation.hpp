@@ -6,7 +6,8 @@
 ///
 /// A second cluster, or a second side of this cluster, may stop and leave claims that fence this host. So
 /// each running cluster writes periodic *beats* to the store, and the survivor takes a new generation once
-/// the other's beats have ended.
+/// the other's beats have ended. Only the hosts of the survivor's side adopt that generation.
+#include "own_side.hpp"
 #include "sharding/actors/common/records.hpp"
 #include "side_watch.hpp"
 #include "storage.hpp"
@@ -22,11 +23,14 @@ public:
     // Any thread.
     /// 0 if get() has to ask the store.
     std::uint64_t known() const noexcept { return known_; }
+    /// The last known() that was not 0. A claim with a lower one does not keep out a side that was outlived.
+    std::uint64_t last_known() const noexcept { return last_known_; }
     /// Rises whenever this host finds that a second cluster may have claimed rows of this one, or that the
     /// database has lost commits.
     std::uint32_t findings() const noexcept { return findings_.load(std::memory_order_relaxed); }
     /// Rises with those, and whenever the store reconnects, after which commits may be missing.
     std::uint32_t doubts() const noexcept { return findings() + storage_->reconnects(); }
+    /// Errors: those of the store; fenced while another side of this cluster has a higher generation.
     void get(EntityStore::Done<std::uint64_t> done);
     /// Asks the store again, since another host may have taken a new number.
     void refresh();
@@ -66,16 +70,19 @@ private:
     void take_number_after_rewind(std::uint64_t attempt);
     void read();
     void on_read(const StoredState& row);
+    bool is_of_own_side(const BeatRecord& row, std::uint64_t version);
     void tend_own_row(BeatRecord row, Beat beat);
     void outrank(std::uint64_t generation);
+    void write_as_writer(BeatRecord row);
     void write(std::string record);
     bool has_lease() const;
-    void finish(const result<std::uint64_t>& outcome);
+    void finish(result<std::uint64_t> outcome);
 
     const NodeServices node_;
     const std::shared_ptr<Storage> storage_;
     const KeyClaim row_; ///< every cluster has this fence
     std::atomic<std::uint64_t> known_{0};
+    std::atomic<std::uint64_t> last_known_{0};
     std::atomic<std::uint32_t> findings_{0};
 
     std::mutex mutex_;
@@ -88,11 +95,13 @@ private:
     std::uint64_t number_ = 0;
     std::uint64_t newest_ = 0;
     SideWatch sides_{NodeId::None};
+    OwnSide own_side_;
     Beat beat_ = Beat::None;
     Instant last_beat_at_{};
     bool is_poller_ = false;
     bool is_watch_due_ = false; ///< the next start() makes the periodic read
     bool is_outranked_ = false;
+    bool is_outlived_ = false; ///< it is outranked by another side of this cluster, and so starts no entity
     Instant lease_seen_at_ = Instant::min(); ///< by the last watch(); the minimum if that saw no lease
     Instant watched_at_{};
     Duration watched_for_{}; ///< what the read under way adds to silent_for_

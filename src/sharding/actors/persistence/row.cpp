@@ -108,6 +108,10 @@ bool Row::has_newer_findings() const noexcept {
     return findings_ != entity_.context().generation->findings();
 }
 
+bool Row::is_outdated() const noexcept {
+    return fence_.generation < entity_.context().generation->last_known();
+}
+
 boost::asio::awaitable<bool> Row::verify() {
     const std::uint64_t acknowledged = acknowledged_version_;
     const std::uint32_t doubts = entity_.context().generation->doubts();

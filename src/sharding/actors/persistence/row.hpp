@@ -30,6 +30,8 @@ public:
     bool is_in_doubt() const noexcept;
     /// Whether this host has found a second cluster or a loss since then, and not only reconnected.
     bool has_newer_findings() const noexcept;
+    /// Whether this host has a higher generation than the claim.
+    bool is_outdated() const noexcept;
     /// Repeats the claim. False if it is fenced, or if the row is behind. The doubt may remain.
     boost::asio::awaitable<bool> verify();
 

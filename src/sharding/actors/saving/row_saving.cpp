@@ -170,6 +170,10 @@ Saving::Step RowSaving::write_or_verify(bool is_ending) {
         begin_write();
         return Step::Started;
     }
+    if (must_claim_anew()) {
+        entity_.request(LifeEvent::Reload);
+        return Step::Started;
+    }
     if (claim() == TurnOwner::Claim::Valid || entity_.life().is_discarded()) return Step::None;
     if (is_ending && may_end_unverified()) {
         ticket_.reset(); // no turn runs, so it was not admitted
@@ -179,6 +183,14 @@ Saving::Step RowSaving::write_or_verify(bool is_ending) {
     if (ticket_) return Step::Waits;
     verify_claim();
     return Step::Started;
+}
+
+/// A side that was outlived can fence a claim of the former generation, and a turn that changes nothing would
+/// not notice. An entity that commits every turn has nothing to lose, so it is loaded again between two
+/// turns.
+bool RowSaving::must_claim_anew() const noexcept {
+    return row_.is_outdated() && row_writes() == RowWrites::InOneCommit && !entity_.has_exclusive_turn() &&
+           !entity_.life().must_end(true);
 }
 
 bool RowSaving::may_end_unverified() const noexcept {

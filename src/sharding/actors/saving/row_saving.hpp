@@ -66,6 +66,7 @@ private:
     enum class Verification : std::uint8_t { Passed, Failed, Fenced };
 
     boost::asio::awaitable<bool> needs_entity(bool has_other_cause, std::uint64_t waiting_sends);
+    bool must_claim_anew() const noexcept;
     bool may_end_unverified() const noexcept;
     void begin_verification();
     boost::asio::awaitable<void> verify();

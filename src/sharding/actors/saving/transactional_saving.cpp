@@ -112,7 +112,8 @@ bool TransactionalSaving::lets_turn_start(TurnKind kind) const noexcept {
 
 bool TransactionalSaving::lets_run_at_once(const detail::ActorHandler& handler,
                                            std::string_view chain) const {
-    return lets_turn_start(kind_of(&handler)) && !has_stored_rows() && !paused_until() && !lacks_reply(chain);
+    return lets_turn_start(kind_of(&handler)) && !has_stored_rows() && !paused_until() &&
+           !lacks_reply(chain) && !row().is_outdated();
 }
 
 bool TransactionalSaving::is_slowed() const noexcept {
