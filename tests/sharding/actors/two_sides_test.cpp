@@ -354,7 +354,8 @@ TEST_F(NewGeneration, IsNotAdoptedAtTheFirstReadOfAHostOnTheWokenSide) {
     run_for(10s);
     ASSERT_TRUE(leave(2));
     run_for(5s);
-    expect_no_write_by(node);
+    for (const std::string& key : keys)
+        EXPECT_THAT(save(key, node), FailsWith(Errc::fenced, HasSubstr("another side"))) << key;
 }
 
 TEST_F(NewGeneration, IsNotAdoptedByTheWokenSideFromARecordWithoutAWriter) {
