@@ -64,9 +64,11 @@ void RivalSide::seek_if_outnumbered(std::size_t promoted, Instant now) {
 }
 
 void RivalSide::on_answered(const UniqueAddress& node) {
-    std::erase_if(formers_, [&](const auto& item) {
+    const auto is_predecessor = [&](const auto& item) {
         return item.first.address() == node.address() && item.first != node;
-    });
+    };
+    std::erase_if(formers_, is_predecessor);
+    std::erase_if(sightings_, is_predecessor);
 }
 
 void RivalSide::expire(Instant now) {
@@ -127,6 +129,7 @@ std::vector<Address> RivalSide::next_contacts(Instant now) {
 // --- counting
 
 void RivalSide::note(const UniqueAddress& node, Sighting sighting) {
+    on_answered(node);
     if (sightings_.size() < nodes_max || sightings_.contains(node))
         sightings_.insert_or_assign(node, sighting);
 }
@@ -138,8 +141,12 @@ void RivalSide::on_refusal(const UniqueAddress& node, Instant now) {
     next_round_ = now;
 }
 
-void RivalSide::on_newcomer(const UniqueAddress& node, Instant now) {
-    if (is_met()) note(node, {.at = now});
+void RivalSide::on_report(const UniqueAddress& node, const SideReport& report, Instant now) {
+    // A node that has just joined this side through another member is unknown here, but knows this node.
+    if (!is_met() || report.receiver == SideReport::Receiver::Member || core_.gossip().has_member(node))
+        return;
+    const auto known = sightings_.find(node);
+    if (known == sightings_.end() || !known->second.is_refusal) note(node, {.at = now});
 }
 
 std::optional<UniqueAddress> RivalSide::contact_for_newcomers() const {

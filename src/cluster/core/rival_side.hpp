@@ -3,6 +3,7 @@
 /// RivalSide searches for the members that this side has removed, and counts those that run on as a second
 /// side which has removed this side too (protocol.md §5.7). An operator's Downs can cause such a mutual
 /// removal, and the smaller side must then yield.
+#include "cluster/protocol/side_report.hpp"
 #include "core_state.hpp"
 #include <cstddef>
 #include <deque>
@@ -28,8 +29,9 @@ public:
     void on_published(std::span<const ClusterEvent> events, Instant now);
     /// `node`, which this side has removed, was dialled and has quarantined this node.
     void on_refusal(const UniqueAddress& node, Instant now);
-    /// `node` is a verified member of this cluster that this side does not know. Ignored unless is_met().
-    void on_newcomer(const UniqueAddress& node, Instant now);
+    /// `node` is a verified voter of this cluster. It counts if neither it nor this node has the other as a
+    /// member. Ignored unless is_met().
+    void on_report(const UniqueAddress& node, const SideReport& report, Instant now);
     /// `node` runs at its address, so its predecessors there have ended.
     void on_answered(const UniqueAddress& node);
     void expire(Instant now);

@@ -3,6 +3,7 @@
 
 #include "emit.hpp"
 #include "side_census.hpp"
+#include "side_probe.hpp"
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -99,7 +100,9 @@ SplitWatch::Contact& SplitWatch::contact_at(const Address& node, Instant now) {
 
 SplitWatch::Contact& SplitWatch::probe(const Address& node, Instant now, Effects& out) {
     Contact& contact = contact_at(node, now);
-    send(out, node, ClusterProbe{core_.self(), contact.nonce, identity_.claim()});
+    send(out, node,
+         rival_.is_met() ? side_probe(core_, identity_, contact.nonce)
+                         : ClusterProbe{core_.self(), contact.nonce, identity_.claim()});
     return contact;
 }
 
@@ -230,11 +233,10 @@ void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
     const auto claimant = std::exchange(asked->second.claimant, std::nullopt);
     if (claimant && (claimant != m.from || !(foreign || is_member)))
         count(out, "cluster.split.claims_unverified");
-    if (foreign && claimant == m.from && is_of_rival(m.claim)) {
-        rival_.on_newcomer(m.from, now);
-        // More nodes may have to be verified than there are places.
+    if (foreign && is_of_rival(m.claim)) {
+        if (const SideReport* const report = side_report_in(m)) rival_.on_report(m.from, *report, now);
         undecided_.erase(m.from.address());
-        contacts_.erase(asked);
+        if (claimant) contacts_.erase(asked); // more nodes may have to be verified than there are places
         return;
     }
     if ((foreign || is_member) && m.claim.is_member && m.claim.cluster && m.claim.cluster == identity_.id())
@@ -342,6 +344,13 @@ void SplitWatch::on_quarantined_by(const UniqueAddress& node, Instant now, Effec
                 "two sides of this cluster have removed each other; the smaller one yields, unless a member "
                 "of it has yield-to-older-cluster off",
                 now, out);
+}
+
+void SplitWatch::on_side_report(const UniqueAddress& node, const SideReport& report, Instant now) {
+    // A handshake has no claim, so only the report shows that the node votes.
+    if (!report.is_up_voter || !is_of_rival({.cluster = report.cluster})) return;
+    rival_.on_report(node, report, now);
+    backoff_.reset(node.address());
 }
 
 void SplitWatch::tend_rival(Instant now, Effects& out) {

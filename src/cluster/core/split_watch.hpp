@@ -65,6 +65,8 @@ public:
     void on_published(std::span<const ClusterEvent> events, Instant now);
     /// `node`, which is no member, was dialled and has quarantined this node.
     void on_quarantined_by(const UniqueAddress& node, Instant now, Effects& out);
+    /// `report` has come in the handshake of this node's dial, where a quarantine lets no probe pass.
+    void on_side_report(const UniqueAddress& node, const SideReport& report, Instant now);
     /// Somebody claims that `node` runs. If it was removed, it is probed.
     void on_removed_seen(const UniqueAddress& node, Instant now, Effects& out);
 

@@ -54,6 +54,7 @@ bool ClusterCore::Impl::on_side_info(const ClusterInfo& m, const Now& now, Effec
 void ClusterCore::Impl::on_side_report(const UniqueAddress& peer, const SideReport& report, const Now& now,
                                        Effects& out) {
     if (!split_watch.is_on() || !identity.claim().is_member) return;
+    split_watch.on_side_report(peer, report, now.monotonic);
     const OwnSide own = own_side();
     side_search.on_report(peer, report, own, out);
     side_meeting.on_report(peer, report, own, now.monotonic, out);

@@ -2,6 +2,7 @@
 // Cluster identities, and claims about other clusters (protocol.md §5.7).
 #include "cluster/core/split_watch.hpp"
 
+#include "cluster/protocol/bootstrap_messages.hpp"
 #include "subject_support.hpp"
 #include <gtest/gtest.h>
 
@@ -221,6 +222,73 @@ TEST_F(SplitWatchTest, AReplyOfAnotherClusterOrAProbeOfAWaitingNodeEndsTheBackof
     EXPECT_EQ(probed_in(seconds{6}).size(), 5U);
     watch.on_probe({c, 0, {}}, at(clock).monotonic, out);
     EXPECT_EQ(probed_in(seconds{6}).size(), 5U);
+}
+
+/// Node a alone, whose seeds are a and c. It has removed b, which has removed it too. So the other side is
+/// ahead as soon as a second node counts for it.
+struct RivalCount : SplitWatchTest {
+    RivalCount() {
+        core.held().install(all_up({a, b}).remove(std::vector{b}, at().wall));
+        core.held().publish();
+        identity.on_bootstrapped(at());
+        watch.on_quarantined_by(b, at().monotonic, out);
+    }
+    SideReport report(SideReport::Receiver receiver = SideReport::Receiver::Removed) const {
+        return {.cluster = identity.id(), .is_up_voter = true, .receiver = receiver};
+    }
+    /// Replies to the latest probe, as a node does.
+    void replies(const UniqueAddress& from, const SideReport& side) {
+        const std::vector<Address> probed = targets<ClusterProbe>(out);
+        ASSERT_EQ(probed.back(), from.address());
+        const ClusterProbe probe = sent<ClusterProbe>(out).back();
+        ClusterInfo info{from, a, probe.nonce, claim_of(identity.id())};
+        if (probe.query && probe.query->wants_side)
+            info.detail = std::make_shared<const ClusterInfoDetail>(
+                ClusterInfoDetail{{}, JoinStanding::InCluster, side});
+        watch.on_info(info, at().monotonic, out);
+    }
+    bool yields() {
+        clock += seconds{1};
+        watch.on_timer(at(clock).monotonic, out);
+        return watch.winner().has_value();
+    }
+};
+
+TEST_F(RivalCount, HasANewcomerAtTheAddressOfASeed) {
+    ASSERT_FALSE(yields());
+    replies(c, report());
+    EXPECT_TRUE(yields());
+}
+
+TEST_F(RivalCount, HasANewcomerThatProbesThisNode) {
+    watch.on_probe({d, 1, claim_of(identity.id())}, at().monotonic, out);
+    replies(d, report());
+    EXPECT_TRUE(yields());
+}
+
+TEST_F(RivalCount, LacksANodeThatHasJustJoinedThisSide) {
+    ASSERT_FALSE(yields());
+    replies(c, report(SideReport::Receiver::Member));
+    EXPECT_FALSE(yields());
+}
+
+TEST_F(RivalCount, HasAnUnknownNodeThatRefusesThisOneOnlyIfItIsAVoterOfThisCluster) {
+    watch.on_side_report(d, {.cluster = identity.id(), .is_up_voter = false}, at().monotonic);
+    watch.on_side_report(d, {.cluster = older, .is_up_voter = true}, at().monotonic);
+    EXPECT_FALSE(yields());
+    watch.on_side_report(d, report(), at().monotonic);
+    EXPECT_TRUE(yields());
+}
+
+TEST_F(RivalCount, HasOneIncarnationOfAnAddress) {
+    watch.on_side_report(node("b", 2), report(), at().monotonic);
+    EXPECT_FALSE(yields());
+}
+
+TEST_F(RivalCount, GoesOnBetweenTheReportAndTheRefusalOfOneHandshake) {
+    watch.on_side_report(b, report(), at().monotonic);
+    EXPECT_FALSE(yields());
+    EXPECT_TRUE(watch.counts_rival());
 }
 
 } // namespace
