@@ -534,12 +534,13 @@ void Daemon::carry_out(effect::Shutdown& e) {
 }
 
 void Daemon::carry_out(effect::NewIncarnation&) {
-    Uid uid = transport_->self().uid();
+    const Uid former = transport_->self().uid();
+    Uid uid = former;
     if (const auto provable = transport_->next_incarnation()) uid = *provable;
-    while (uid == transport_->self().uid()) uid.value = static_cast<std::int64_t>(random_());
+    while (uid == former) uid.value = static_cast<std::int64_t>(random_());
     transport_->renew_incarnation(uid);
     feed([&](const Now& now, Effects& out) { core_.on_new_incarnation(transport_->self(), now, out); });
-    removal_->on_new_incarnation();
+    removal_->on_new_incarnation(former);
     messaging_.set_state(core_.state());
     const std::lock_guard lock(snapshot_mutex_);
     snapshot_.state = core_.state();

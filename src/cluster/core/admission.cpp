@@ -155,7 +155,7 @@ Admission::Verdict Admission::answer_known(const Join& m, Effects& out) {
     if (core_.gossip().is_tombstoned(m.node)) {
         count(out, "cluster.join.refused_removed");
         log(out, LogLevel::Info, "cluster.join.refused_removed", m.node.to_string());
-        send(out, m.node, JoinRefused{core_.self(), m.node, "removed"});
+        send(out, m.node, JoinRefused{core_.self(), m.node, std::string{refused_as_removed}});
         return Verdict::Answered;
     }
     if (core_.gossip().find_all(m.node.address()).empty()) return Verdict::Admit;

@@ -16,7 +16,7 @@ namespace muster {
 /// Where a node stands on its way into a cluster (protocol.md §5.1).
 enum class CorePhase : std::uint8_t {
     Uninitialized,
-    AwaitingIncarnation, ///< a first seed that has sent a Join waits for its fresh uid
+    AwaitingIncarnation, ///< a node that has sent a Join waits for its fresh uid
     TryingToJoin,
     Initialized,
     Stopped,

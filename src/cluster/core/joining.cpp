@@ -83,7 +83,7 @@ bool Joining::may_join() const noexcept {
 
 bool Joining::join_now(const Address& to, bool is_member, const Now& now, Effects& out) {
     if (core_.phase() == CorePhase::AwaitingIncarnation)
-        return false; // the self-join goes on with the fresh uid
+        return false; // the earlier join goes on with the fresh uid
     if (core_.is_initialized()) {
         log(out, LogLevel::Info, "cluster.join.already_joined", to.to_string());
         warn_of_separate_cluster(core_, {to}, out);
@@ -117,9 +117,7 @@ bool Joining::self_join(Effects& out) {
     if (has_sent_join_) {
         // A cluster may have admitted this uid: founding another cluster with it would let one uid live in
         // two.
-        core_.enter(CorePhase::AwaitingIncarnation);
-        log(out, LogLevel::Info, "cluster.join.new_incarnation");
-        out.emplace_back(effect::NewIncarnation{});
+        request_incarnation(out);
         return false;
     }
     core_.enter(CorePhase::Initialized);
@@ -133,9 +131,21 @@ bool Joining::self_join(Effects& out) {
     return true;
 }
 
-bool Joining::on_new_incarnation(Effects& out) {
+void Joining::request_incarnation(Effects& out) {
+    core_.enter(CorePhase::AwaitingIncarnation);
+    log(out, LogLevel::Info, "cluster.join.new_incarnation");
+    out.emplace_back(effect::NewIncarnation{});
+}
+
+bool Joining::on_new_incarnation(const Now& now, Effects& out) {
     has_sent_join_ = false;
-    return self_join(out);
+    const std::optional<Removal> removal = std::exchange(removal_, std::nullopt);
+    if (!removal) return self_join(out);
+
+    const bool bootstraps = ask_again(removal->target, now, out);
+    if (process_)
+        process_->hold_bootstrap_for(removal->witness, "it has removed this node's last uid", now.monotonic);
+    return bootstraps;
 }
 
 bool Joining::app_version(AppVersion version, const Now& now, Effects& out) {
@@ -493,11 +503,15 @@ bool Joining::retry(const Now& now, Effects& out) {
     count(out, "cluster.join.retried");
     log(out, LogLevel::Warning, "cluster.join.no_welcome", target.to_string(),
         {{"next", has_seeds_ ? "retrying the seeds" : "retrying the same node"}});
-    if (!has_seeds_) return rejoin_ ? start_seed_process({}, now, out) : join(target, now, out);
-    const bool bootstraps = start_seed_process(seeds_.addresses, now, out);
-    if (process_ && core_.settings().seed_ask_again_after && !has_left)
+    const bool bootstraps = ask_again(target, now, out);
+    if (has_seeds_ && process_ && core_.settings().seed_ask_again_after && !has_left)
         process_->hold_bootstrap_for(target, "it replied as a member, but sent no Welcome", now.monotonic);
     return bootstraps;
+}
+
+bool Joining::ask_again(const Address& target, const Now& now, Effects& out) {
+    if (has_seeds_) return start_seed_process(seeds_.addresses, now, out);
+    return rejoin_ ? start_seed_process({}, now, out) : join(target, now, out);
 }
 
 void Joining::give_up(ShutdownReason reason, Effects& out) {
@@ -783,9 +797,21 @@ void Joining::on_deferred(const JoinDeferred& m, const Now& now, Effects& out) {
 
 void Joining::on_refused(const JoinRefused& m, Effects& out) {
     if (!is_from_target(m.from, m.to)) return;
+    if (m.reason == refused_as_removed) return on_removed_by(m.from.address(), out);
     count(out, "cluster.join.refused");
     log(out, LogLevel::Error, "cluster.join.refused", m.from.to_string(), {{"reason", m.reason}});
     give_up(ShutdownReason::JoinUnsuccessful, out);
+}
+
+void Joining::on_removed_by(const Address& member, Effects& out) {
+    // No cluster can have removed a uid that has sent no Join.
+    if (!has_sent_join_ || (!pending_ && !process_)) return;
+    log(out, LogLevel::Warning, "cluster.join.removed", member.to_string(),
+        {{"reason", "the cluster has removed this node before its Welcome arrived"},
+         {"next", "this node joins again with a new uid"}});
+    removal_ = Removal{member, pending_ ? pending_->target() : member};
+    end_seed_process();
+    request_incarnation(out);
 }
 
 void Joining::check() const {

@@ -20,10 +20,14 @@
 #include <muster/error.hpp>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 namespace muster {
+
+/// The reason in a JoinRefused for a tombstoned joiner. It is on the wire, and the joiner acts on it.
+inline constexpr std::string_view refused_as_removed = "removed";
 
 /// A function that answers bool says whether this node founds the cluster now, by admitting its own_join().
 class Joining {
@@ -47,8 +51,8 @@ public:
     void expect_rejoin(const FormerCluster& former) { rejoin_.emplace(core_, former); }
     bool is_version_pending() const noexcept { return version_pending_; }
     bool app_version(AppVersion version, const Now& now, Effects& out);
-    /// The fresh uid is installed: the self-join that waited for it happens now.
-    bool on_new_incarnation(Effects& out);
+    /// The fresh uid is installed: the join or self-join that waited for it happens now.
+    bool on_new_incarnation(const Now& now, Effects& out);
     void stop();
     /// A first seed waits at least this long for members to contact it (§5.7).
     void listen_before_bootstrap(Duration time) noexcept { listen_min_ = time; }
@@ -87,6 +91,8 @@ public:
     bool on_nack(const InitJoinNack& m, const Now& now, Effects& out);
     void on_deferred(const JoinDeferred& m, const Now& now, Effects& out);
     void on_refused(const JoinRefused& m, Effects& out);
+    /// `member` has removed this incarnation, which has had no Welcome. The node joins with a new uid.
+    void on_removed_by(const Address& member, Effects& out);
     /// In place of on_ack(), for a seed outside the upgrade window.
     void refuse_older(const Address& member, Effects& out);
     /// Whether it comes from the node that was sent the Join, and has this node in it.
@@ -114,8 +120,17 @@ private:
         Hash128 deployment;
     };
 
+    /// What outlasts an incarnation that was removed before its Welcome.
+    struct Removal {
+        Address witness;
+        Address target; ///< of the last Join
+    };
+
     // --- joining
     bool self_join(Effects& out);
+    void request_incarnation(Effects& out);
+    /// Restarts the seed process. A node without seeds or former voters sends its Join to `target`.
+    bool ask_again(const Address& target, const Now& now, Effects& out);
     /// `is_member`: `to` has replied as one.
     bool join_now(const Address& to, bool is_member, const Now& now, Effects& out);
     bool start_seed_process(std::vector<Address> seeds, const Now& now, Effects& out);
@@ -204,6 +219,7 @@ private:
     Instant next_wait_report_{};
     std::optional<Instant> overall_deadline_; ///< shutdown-after-unsuccessful-join-seed-nodes
     std::optional<PendingJoin> pending_;      ///< while TryingToJoin
+    std::optional<Removal> removal_;          ///< while AwaitingIncarnation, unless that is for a self-join
     std::optional<Address> unlisted_target_;  ///< of a join() that waits for may_join()
     bool has_sent_join_ = false; ///< this uid may be known somewhere: it must not found a cluster
     bool given_up_ = false;      ///< incompatible, refused or too late: coordinated shutdown runs

@@ -2,11 +2,12 @@
 #include "operator_downs.hpp"
 
 #include "emit.hpp"
+#include <algorithm>
 
 namespace muster {
 
 OperatorDowns::OperatorDowns(const FormerCluster* former) {
-    if (former != nullptr) predecessor_ = former->self;
+    if (former != nullptr) predecessors_.push_back(former->self.uid());
 }
 
 std::vector<DownNotice> OperatorDowns::on_command(const MembershipState& state, const Address& node,
@@ -47,11 +48,18 @@ std::vector<DownNotice> OperatorDowns::on_published(const MembershipState& state
     return notices;
 }
 
+void OperatorDowns::on_new_incarnation(Uid former, Effects& out) {
+    predecessors_.push_back(former);
+    if (predecessors_.size() <= remembered_max) return;
+    predecessors_.erase(predecessors_.begin());
+    count(out, "cluster.rejoin.downs_forgotten");
+}
+
 void OperatorDowns::on_notice(const MembershipState& state, const UniqueAddress& from, Uid downed,
                               Effects& out) {
     if (!state.latest().has_member(from)) return;
     if (downed == state.self.uid()) includes_self_ = true;
-    if (!predecessor_ || downed != predecessor_->uid()) return;
+    if (std::ranges::find(predecessors_, downed) == predecessors_.end()) return;
 
     includes_self_ = true;
     log(out, LogLevel::Error, "cluster.rejoin.refused", from.to_string(),

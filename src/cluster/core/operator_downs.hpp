@@ -31,13 +31,15 @@ public:
     std::vector<DownNotice> on_command(const MembershipState& state, const Address& node, Effects& out);
     /// Returns the notices to send.
     std::vector<DownNotice> on_published(const MembershipState& state);
+    /// This node has given up the uid `former` before it has joined, so that is a predecessor too.
+    void on_new_incarnation(Uid former, Effects& out);
     /// Has this node leave if `downed` is its predecessor.
     void on_notice(const MembershipState& state, const UniqueAddress& from, Uid downed, Effects& out);
     /// Whether an operator has downed this incarnation or its predecessor.
     bool includes_self() const noexcept { return includes_self_; }
 
 private:
-    std::optional<UniqueAddress> predecessor_;
+    std::vector<Uid> predecessors_;     ///< in this process, since it was last a member; oldest first
     std::vector<UniqueAddress> downed_; ///< by commands to this node, until a successor is Up; oldest first
     bool includes_self_ = false;
 };

@@ -18,7 +18,7 @@ void ClusterCore::Impl::on_new_incarnation(const UniqueAddress& fresh, const Now
     links.on_new_incarnation();
     versions.clear();
     heartbeats = new_heartbeats();
-    found_cluster_if(joining.on_new_incarnation(out), now, out);
+    found_cluster_if(joining.on_new_incarnation(now, out), now, out);
 }
 
 void ClusterCore::Impl::on_discovered(std::vector<Address> nodes, std::vector<Address> terminating,

@@ -80,7 +80,7 @@ void ClusterCore::Impl::shutdown_self_when_down(Effects& out) {
 }
 
 void ClusterCore::Impl::on_quarantined_by(const UniqueAddress& peer, const Now& now, Effects& out) {
-    if (!is_initialized()) return;
+    if (!is_initialized()) return joining.on_removed_by(peer.address(), out);
     const Member* const member = gossip().find(peer);
     if (member == nullptr) {
         split_watch.on_quarantined_by(peer, now.monotonic, out);

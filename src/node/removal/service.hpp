@@ -52,7 +52,7 @@ public:
     void start_margins(effect::Publish& published);
     void on_published(const effect::Publish& published);
     void update_departed() { resolver_.update_departed(); }
-    void on_new_incarnation() { resolver_.on_new_incarnation(); }
+    void on_new_incarnation(Uid former);
     void tick();
     void on_timer(TimerKey key);
     void on_message(const ClusterMessage& message);

@@ -298,6 +298,7 @@ void Link::refused(const wire::HelloReply& reply, const wire::HelloRefused& refu
         shaken.refusal = Error{Errc::mismatch, wire::to_string(refused.reason), refused.detail, {}};
     out.emplace_back(std::move(shaken));
     if (reason != RefusalReason::Quarantined || !speaks_for_itself || !has_same_name) return;
+    if (self_ != node_.identity().self) return; // the peer has quarantined a former uid of this node
     report_side(reply, out);
     out.emplace_back(action::ReportQuarantinedBy{reply.from});
 }

@@ -226,12 +226,30 @@ TEST(JoinRequest, OfAnIncarnationThatWasReplacedIsDropped) {
     EXPECT_EQ(sent<Welcome>(tell(core, Join{node("b", 9), {}, {}})).size(), 1U);
 }
 
-TEST(JoinRefused, EndsTheJoinerBecauseARemovedIncarnationNeverComesBack) {
+TEST(JoinRefused, RenewsTheJoinerBecauseARemovedIncarnationNeverComesBack) {
     ClusterCore core(b, ClusterSettings::classic(), random_source());
     Effects out;
     core.join(a.address(), at(), out);
-    EXPECT_FALSE(shutdown_of(tell(core, JoinRefused{c, b, "removed"}))) << "not from the node that was asked";
-    EXPECT_EQ(shutdown_of(tell(core, JoinRefused{a, b, "removed"})), ShutdownReason::JoinUnsuccessful);
+    EXPECT_TRUE(tell(core, JoinRefused{c, b, "removed"}).empty()) << "not from the node that was asked";
+    out = tell(core, JoinRefused{a, b, "removed"});
+    EXPECT_FALSE(shutdown_of(out));
+    EXPECT_EQ(of_type<effect::NewIncarnation>(out).size(), 1U);
+}
+
+TEST(Joining, AQuarantinedJoinerTakesANewUidButNoMoreTime) {
+    ClusterSettings settings;
+    settings.shutdown_after_unsuccessful_join_seed_nodes = seconds{30};
+    ClusterCore core(b, settings, random_source());
+    Effects out;
+    core.join_seed_nodes({a.address()}, at(), out);
+    tell(core, InitJoinAck{a.address(), ConfigCheck::Unchecked, {}});
+    core.on_quarantined_by(a, at(seconds{20}), out);
+    ASSERT_EQ(of_type<effect::NewIncarnation>(out).size(), 1U);
+
+    core.on_new_incarnation(node("b", 2), at(seconds{20}), out);
+    EXPECT_FALSE(shutdown_of(out));
+    core.tick_join(at(seconds{30}), out);
+    EXPECT_EQ(shutdown_of(out), ShutdownReason::JoinUnsuccessful);
 }
 
 TEST(NotMember, IsToldAStrangerAtMostOncePerSecond) {

@@ -29,7 +29,7 @@ TEST_F(JoiningTest, WhoSentAJoinTakesAnotherIncarnationBeforeItFounds) {
     EXPECT_EQ(core.phase(), CorePhase::AwaitingIncarnation);
     EXPECT_EQ(of_type<effect::NewIncarnation>(out).size(), 1U);
     core.begin_incarnation(node("a", 2));
-    EXPECT_TRUE(joining.on_new_incarnation(out));
+    EXPECT_TRUE(joining.on_new_incarnation(at(), out));
 }
 
 TEST_F(JoiningTest, TheFirstSeedThatAnswersIsAsked) {
@@ -248,11 +248,43 @@ TEST_F(JoiningTest, ARefusalFromTheTargetEndsIt) {
     joining.join(b.address(), at(), out);
     joining.on_refused({c, a, "not mine to say"}, out);
     EXPECT_FALSE(shutdown_of(out).has_value());
-    joining.on_refused({b, a, "removed"}, out);
+    joining.on_refused({b, a, "too many roles"}, out);
     EXPECT_EQ(shutdown_of(out), ShutdownReason::JoinUnsuccessful);
     out.clear();
     joining.tick(at(hours{1}), out);
     EXPECT_TRUE(out.empty());
+}
+
+TEST_F(JoiningTest, ANodeThatWasRemovedBeforeItsWelcomeAsksItsTargetAgainWithANewUid) {
+    joining.join(b.address(), at(), out);
+    joining.on_removed_by(c.address(), out);
+    joining.on_removed_by(b.address(), out);
+    joining.check();
+    ASSERT_EQ(of_type<effect::NewIncarnation>(out).size(), 1U);
+
+    out.clear();
+    core.begin_incarnation(node("a", 2));
+    EXPECT_FALSE(joining.on_new_incarnation(at(), out));
+    ASSERT_EQ(targets<Join>(out), std::vector{b.address()});
+    EXPECT_EQ(sent<Join>(out).front().node, node("a", 2));
+}
+
+TEST_F(JoiningTest, AFirstSeedFormsNoClusterBesideTheMemberThatHasRemovedIt) {
+    joining.join_seed_nodes({a.address(), b.address()}, at(), out);
+    joining.on_ack({b.address(), ConfigCheck::Unchecked, {}}, at(), out);
+    joining.on_removed_by(b.address(), out);
+
+    out.clear();
+    core.begin_incarnation(node("a", 2));
+    EXPECT_FALSE(joining.on_new_incarnation(at(), out));
+    EXPECT_EQ(targets<InitJoin>(out), std::vector{b.address()});
+    EXPECT_FALSE(joining.tick(at(seconds{30}), out));
+}
+
+TEST_F(JoiningTest, AUidThatHasSentNoJoinIsKept) {
+    joining.join_seed_nodes({b.address()}, at(), out);
+    joining.on_removed_by(b.address(), out);
+    EXPECT_TRUE(of_type<effect::NewIncarnation>(out).empty());
 }
 
 TEST_F(JoiningTest, SettingsThatDifferEndTheSearchForASeed) {

@@ -49,5 +49,17 @@ TEST(DownNotices, CountOnlyFromAMemberAndForThisNodeOrItsPredecessor) {
     EXPECT_TRUE(std::holds_alternative<effect::Shutdown>(out.back()));
 }
 
+TEST(DownNotices, CountForAUidThatThisNodeHasGivenUpBeforeItJoined) {
+    const FormerCluster former{.self = node("b", 7)};
+    for (const Uid downed : {Uid{7}, Uid{1}}) {
+        OperatorDowns downs{&former};
+        Effects out;
+        downs.on_new_incarnation(Uid{1}, out);
+        downs.on_notice(view_of(node("b", 2), {member("a"), second_b(MemberStatus::Up)}), node("a"), downed,
+                        out);
+        EXPECT_TRUE(downs.includes_self());
+    }
+}
+
 } // namespace
 } // namespace muster::test::down_notices

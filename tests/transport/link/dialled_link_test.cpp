@@ -150,6 +150,13 @@ TEST_F(DialledHandshake, QuarantinesThisNodeInTheAcceptorsOwnNameOnly) {
         link.frame(refused(RefusalReason::Quarantined, stranger)).has<action::ReportQuarantinedBy>());
 }
 
+TEST_F(DialledHandshake, OfAFormerIncarnationOfThisNodeDoesNotQuarantineThePresentOne) {
+    dial();
+    link.written();
+    node.me.self = node_of(1, 2);
+    EXPECT_FALSE(link.frame(refused(RefusalReason::Quarantined, peer)).has<action::ReportQuarantinedBy>());
+}
+
 // --- the end of a dialled link
 
 TEST_F(DialledEnd, WhenIdleIsAGoodbyeAndALimitedLinger) {

@@ -152,7 +152,7 @@ void Model::feed(std::size_t index, const Input& input) {
     bool bootstraps_now = input(process.joining, Now{now_, {}}, out);
     if (process.core.phase() == CorePhase::AwaitingIncarnation) {
         process.core.begin_incarnation({address_of(index), next_uid()});
-        bootstraps_now = process.joining.on_new_incarnation(out);
+        bootstraps_now = process.joining.on_new_incarnation(Now{now_, {}}, out);
     }
     process.joining.check();
     if (auto outcome = process.joining.take_forced_outcome()) machines_[index]->outcome = std::move(outcome);
