@@ -137,6 +137,55 @@ Outlines crashes_after_election() {
     return outlines;
 }
 
+/// An added node is isolated during its join. After 1 ms it is usually admitted, and its Welcome is on its
+/// way.
+Outlines isolations_in_join() {
+    Outlines outlines;
+    for (const std::size_t machine : spare_machines)
+        for (const Millis at : Times{1ms, 2ms})
+            for (const Millis length : Times{13s, 40s})
+                outlines.insert({{0s, Kind::Start, {machine}}, {at, isolation, {machine}, length}});
+    return outlines;
+}
+
+/// The outlines with any one further event at one of these times.
+Outlines extended(const Outlines& outlines, const Times& begins, const TimeGrid& grid) {
+    Outlines longer;
+    for (const Outline& outline : outlines)
+        for (const Millis at : begins) extend(outline, at, grid, longer);
+    return longer;
+}
+
+/// An operator on an isolated node downs the other two, which remove that node in turn. A `spare` machine is
+/// isolated with it, and joins its side.
+Outlines downed_majorities(Millis length, std::optional<std::size_t> spare = {}) {
+    Outlines outlines;
+    for (const std::size_t machine : first_members) {
+        Machines others{first_members.begin(), first_members.end()};
+        std::erase(others, machine);
+        Outline outline{{0s, isolation, {machine}, length}, {6s, Kind::Down, others, {}, machine}};
+        if (spare) {
+            outline.front().machines.push_back(*spare);
+            outline.push_back({10s, Kind::Start, {*spare}});
+        }
+        outlines.insert(std::move(outline));
+    }
+    return outlines;
+}
+
+/// An operator on one node downs another, before the resolver has decided. Any of the three may be isolated.
+Outlines single_downs() {
+    Outlines outlines;
+    auto order = first_members;
+    do {
+        const Event down{1s, Kind::Down, {order[0]}, {}, order[1]};
+        outlines.insert({down});
+        for (const std::size_t machine : first_members)
+            outlines.insert({{0s, isolation, {machine}, 13s}, down});
+    } while (std::ranges::next_permutation(order).found);
+    return outlines;
+}
+
 struct Family {
     Outlines outlines;
     std::size_t variants_max = 1; ///< of each outline
@@ -147,6 +196,7 @@ struct Family {
 /// time after which a side without a quorum has stopped (35 s).
 std::vector<Family> families() {
     const Times lengths{500ms, 2s, 3500ms, 6s, 13s, 24s, 40s};
+    const TimeGrid brief{{1s}, {10s}};
     return {
         {all_outlines(1, {lengths, lengths}), all_variants},
         {all_outlines(2, {{1s, 12s}, {2s, 13s, 40s}, {0s, 1500ms, 5s}}), 2},
@@ -158,6 +208,17 @@ std::vector<Family> families() {
         {disturbed_rollouts({13s, 18s}), 4},
         {restarts_after_missed_join(), 8},
         {crashes_after_election(), 2},
+        {isolations_in_join(), all_variants},
+        {extended(isolations_in_join(), {12s}, brief)},
+        // Further events come before the two sides have formed, while they are apart, and as they meet.
+        {downed_majorities(30s), all_variants},
+        {extended(downed_majorities(13s), {1500ms, 8s, 11500ms, 13500ms}, brief), 2},
+        {extended(downed_majorities(30s), {1500ms, 15s, 28500ms, 30500ms}, {{1s, 12s}, {10s}}), 2},
+        {extended(extended(downed_majorities(30s), {1500ms, 8s}, brief), {15s, 28500ms}, brief), 1, 3},
+        {extended(downed_majorities(30s, spare_machines.front()), {1500ms, 15s, 28500ms}, brief)},
+        {extended(downed_majorities(30s, spare_machines.back()), {1500ms, 15s, 28500ms}, brief)},
+        {single_downs(), 2},
+        {extended(single_downs(), {2500ms}, brief), 1, 2},
     };
 }
 
@@ -202,7 +263,8 @@ std::vector<History> enumerate_histories(const EnumerationOptions& options) {
     // A fixed stride could fall in step with the machines or the kinds, and always miss one.
     std::vector<History> kept;
     for (const History& history : all)
-        if (random.below(options.every) == 0 && history.events.size() <= options.events_max)
+        if (random.below(options.every) == 0 && history.events.size() <= options.events_max &&
+            (!options.with || has_kind(history, *options.with)))
             kept.push_back(history);
     return kept;
 }

@@ -9,8 +9,8 @@
 namespace muster::histories {
 namespace {
 
-constexpr std::array<std::string_view, 7> kind_names{"leave", "crash", "off",   "start",
-                                                     "pause", "cut",   "reject"};
+constexpr std::array<std::string_view, 8> kind_names{"leave", "crash", "off",    "start",
+                                                     "pause", "cut",   "reject", "down"};
 constexpr std::size_t machines_max = 1000;
 
 [[noreturn]] void refuse(std::string_view text, std::string_view expected) {
@@ -52,12 +52,15 @@ Machines parse_machines(std::string_view text) {
 Event parse_event(std::string_view text) {
     const auto fields = split_at(':', text);
     if (fields.size() != 3 && fields.size() != 4) refuse(text, "of the form AT:KIND:MACHINES[:SECONDS]");
-    const auto* const name = std::ranges::find(kind_names, fields[1]);
-    if (name == kind_names.end()) refuse(fields[1], "leave, crash, off, start, pause, cut or reject");
 
-    Event event{parse_seconds(fields[0]), static_cast<Kind>(name - kind_names.begin()),
-                parse_machines(fields[2])};
-    if (fields.size() == 4) event.length = parse_seconds(fields[3]);
+    Event event{parse_seconds(fields[0]), parse_kind(fields[1]), parse_machines(fields[2])};
+    if (event.kind == Kind::Down) {
+        const Machines by = fields.size() == 4 ? parse_machines(fields[3]) : Machines{};
+        if (by.size() != 1) refuse(text, "of the form AT:down:MACHINES:BY, with one machine as BY");
+        event.by = by.front();
+    } else if (fields.size() == 4) {
+        event.length = parse_seconds(fields[3]);
+    }
     return event;
 }
 
@@ -82,6 +85,16 @@ std::string list_of(const Machines& machines) {
 
 } // namespace
 
+bool has_kind(const History& history, Kind kind) {
+    return std::ranges::count(history.events, kind, &Event::kind) != 0;
+}
+
+Kind parse_kind(std::string_view text) {
+    const auto* const name = std::ranges::find(kind_names, text);
+    if (name == kind_names.end()) refuse(text, "leave, crash, off, start, pause, cut, reject or down");
+    return static_cast<Kind>(name - kind_names.begin());
+}
+
 std::uint64_t parse_count(std::string_view text) {
     std::uint64_t count = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
@@ -103,7 +116,10 @@ History parse_history(std::string_view text) {
         history.setup.machines = std::max(history.setup.machines, std::ranges::max(named) + 1);
     };
     cover(history.setup.members);
-    for (const Event& event : history.events) cover(event.machines);
+    for (const Event& event : history.events) {
+        cover(event.machines);
+        if (event.by) cover({*event.by});
+    }
     return history;
 }
 
@@ -118,7 +134,8 @@ std::string to_text(Millis time) {
 std::string to_text(const Event& event) {
     const std::string kind{kind_names.at(static_cast<std::size_t>(event.kind))};
     return to_text(event.at) + ':' + kind + ':' + list_of(event.machines) +
-           (event.length ? ':' + to_text(*event.length) : "");
+           (event.length ? ':' + to_text(*event.length) : "") +
+           (event.by ? ':' + std::to_string(*event.by) : "");
 }
 
 std::string to_text(const History& history) {

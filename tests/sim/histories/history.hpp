@@ -5,7 +5,8 @@
 ///     MEMBERS=1-3 0:leave:3:3 1.5:cut:2:13 6:start:0 13:leave:1:3
 ///
 /// An event is AT:KIND:MACHINES:SECONDS, and lasts for ever without SECONDS. Machines are written as 0,2 or
-/// 0-49. Among the first nine machines, a lower number has a lower address.
+/// 0-49. Among the first nine machines, a lower number has a lower address. An operator's Downs are
+/// AT:down:MACHINES:BY, where the machine BY takes the commands.
 #include <chrono>
 #include <compare>
 #include <cstddef>
@@ -28,6 +29,7 @@ enum class Kind : std::uint8_t {
     Pause,  ///< the process is frozen, and its clock runs on
     Cut,    ///< packets between the named machines and all others are dropped
     Reject, ///< a firewall answers those packets with a reset
+    Down,   ///< an operator downs the members at these machines
 };
 
 struct Event {
@@ -35,6 +37,7 @@ struct Event {
     Kind kind{};
     Machines machines{};
     std::optional<Millis> length{};
+    std::optional<std::size_t> by{}; ///< the machine that takes the commands of a Down
 
     Millis end() const { return at + length.value_or(Millis{}); }
     auto operator<=>(const Event&) const = default;
@@ -58,8 +61,11 @@ struct History {
     auto operator<=>(const History&) const = default;
 };
 
-/// Both throw std::invalid_argument with the text that is wrong.
+bool has_kind(const History& history, Kind kind);
+
+/// These throw std::invalid_argument with the text that is wrong.
 History parse_history(std::string_view text);
+Kind parse_kind(std::string_view text);
 std::uint64_t parse_count(std::string_view text);
 
 std::string to_text(const History& history);

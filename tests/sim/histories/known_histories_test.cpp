@@ -10,6 +10,9 @@ bool is_safe(const Outcome& outcome) { return outcome.has_recovered() && outcome
 bool revives_nobody(const Outcome& outcome) { return is_safe(outcome) && !outcome.had_revival; }
 bool keeps_one_side(const Outcome& outcome) { return outcome.has_recovered() && !outcome.had_no_member; }
 bool heals_a_split(const Outcome& outcome) { return outcome.had_two_sides && keeps_one_side(outcome); }
+bool ends_as_one(const Outcome& outcome) {
+    return outcome.excused_owner_for > Millis{} && is_safe(outcome) && !outcome.had_no_member;
+}
 
 bool has_logged(const Outcome& outcome, std::string_view text) {
     return outcome.log.find(text) != std::string::npos;
@@ -95,19 +98,35 @@ TEST(ShortHistories, TwoSidesOnlyRaiseTheAlarmIfYieldingIsOff) {
 
 TEST(ShortHistories, TheSideThatOutlastsAnOperatorsDownsCanWriteEveryKey) {
     // The majority restarts, so the sides that meet have not removed each other.
-    const History history = parse_history("0:cut:2:60 20:leave:0:2 35:leave:1:2");
-    Player player{history.setup};
-    player.apply(history.events[0]);
-    player.advance_to(Millis{2000});
-    for (const std::size_t machine : Machines{0, 1})
-        player.world()[2].daemon().down(player.world()[machine].address);
-    player.apply(history.events[1]);
-    player.apply(history.events[2]);
-
-    const Outcome outcome = player.finish();
-    EXPECT_GT(outcome.second_owner_for, Millis{});
+    const Outcome outcome = play(parse_history("0:cut:2:60 2:down:0,1:2 20:leave:0:2 35:leave:1:2"));
+    EXPECT_GT(outcome.excused_owner_for, Millis{});
     EXPECT_TRUE(has_logged(outcome, "n2#1 ERROR cluster.split.yielded"));
     EXPECT_TRUE(keeps_one_side(outcome)) << outcome.log;
+}
+
+TEST(ShortHistories, SidesThatHaveRemovedEachOtherCountANewcomerAtTheAddressOfASeed) {
+    EXPECT_TRUE(holds(ends_as_one, "0:cut:0:30 6:down:1,2:0 15:leave:2:3"));
+}
+
+TEST(ShortHistories, SidesThatHaveRemovedEachOtherCountANodeThatJoinedBeforeTheRemoval) {
+    // That node has quarantined the isolated one, which has never heard of it.
+    EXPECT_TRUE(holds(ends_as_one, "0:cut:0:30 0.1:start:4 6:down:1,2:0 15:crash:2"));
+    EXPECT_TRUE(holds(ends_as_one, "0:cut:0:30 0.1:start:4 6:down:1,2:0 15:leave:2"));
+}
+
+TEST(ShortHistories, ASecondOwnerIsNotExcusedOnceTheSidesCanReachEachOther) {
+    const Outcome outcome = play(parse_history("0:cut:0:30 6:down:1,2:0"),
+                                 {.configure = [](std::size_t, RemoteAdapterConfig& config) {
+                                     config.daemon.cluster.yield_to_older_cluster = false;
+                                 }});
+    EXPECT_TRUE(outcome.stays_split);
+    EXPECT_FALSE(outcome.had_single_owners());
+}
+
+TEST(ShortHistories, ANodeThatIsRemovedBeforeItsWelcomeJoinsWithANewUid) {
+    const Outcome outcome = play(parse_history("MEMBERS=1-3 0:start:4 0.001:cut:4:40"));
+    EXPECT_TRUE(has_logged(outcome, "cluster.join.removed"));
+    EXPECT_TRUE(is_safe(outcome)) << outcome.log;
 }
 
 TEST(ShortHistories, ANodeThatWouldNotStartAgainNamesTheElectorThatItWaitsFor) {

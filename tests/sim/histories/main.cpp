@@ -20,11 +20,13 @@ constexpr std::string_view usage = R"(Usage: muster-histories [--debug] [SETTING
        muster-histories --enumerate [OPTION].. [SEED=N] [FAILOVER_MS=N]
 
   EVENT       AT:KIND:MACHINES[:SECONDS], such as 1.5:cut:0,2:13
+              AT:down:MACHINES:BY, where the machine BY takes an operator's commands
   KIND        leave, crash, off, start, pause, cut or reject
   SETTING     MEMBERS=0-2, LEASE=0 (no shards), FAILOVER_MS=N or SEED=N
   --debug     include debug records in the log
   --every N   play one history in N
   --events N  play only histories of up to N events
+  --with KIND play only histories that have such an event, such as down
   --jobs N    play N histories at a time
   --verbose   also print the histories that pass
   --list      print the histories, and play none
@@ -56,6 +58,8 @@ Arguments parse_arguments(const std::vector<std::string>& words) {
             arguments.enumeration.every = take_count();
         else if (word == "--events")
             arguments.enumeration.events_max = take_count();
+        else if (word == "--with")
+            arguments.enumeration.with = parse_kind(++i < words.size() ? words[i] : "");
         else if (word == "--jobs")
             arguments.jobs = take_count();
         else if (word == "--verbose")
@@ -75,11 +79,14 @@ Arguments parse_arguments(const std::vector<std::string>& words) {
     return arguments;
 }
 
-/// guarantees.md promises that a second cluster needs more than three events, each on one machine.
+/// guarantees.md promises that a second cluster needs more than three events, each on one machine, or an
+/// operator's mistake.
 bool passes(const History& history, const Outcome& outcome) {
     std::size_t events = 0;
     for (const Event& event : history.events) events += event.machines.size();
-    return outcome.has_recovered() && outcome.had_single_owners() && (events > 3 || !outcome.had_two_sides);
+    const bool may_have_two_sides = events > 3 || has_kind(history, Kind::Down);
+    return outcome.has_recovered() && outcome.had_single_owners() &&
+           (may_have_two_sides || !outcome.had_two_sides);
 }
 
 struct Finding {
@@ -92,6 +99,7 @@ constexpr std::array findings{
     Finding{"unwritable", [](const Outcome& outcome) { return outcome.has_unwritable_key; }},
     Finding{"lost-write", [](const Outcome& outcome) { return outcome.has_lost_write; }},
     Finding{"second-owner", [](const Outcome& outcome) { return outcome.second_owner_for > Millis{}; }},
+    Finding{"excused-owner", [](const Outcome& outcome) { return outcome.excused_owner_for > Millis{}; }},
     Finding{"stale-owner", [](const Outcome& outcome) { return outcome.had_stale_owner; }},
     Finding{"revived", [](const Outcome& outcome) { return outcome.had_revival; }},
     Finding{"two-sides", [](const Outcome& outcome) { return outcome.had_two_sides; }},
@@ -105,6 +113,8 @@ void print_outcome(const History& history, const Outcome& outcome) {
         if (finding.applies(outcome)) line += ' ' + std::string{finding.name};
     if (outcome.second_owner_for > Millis{})
         line += ", two owners for " + to_text(outcome.second_owner_for) + " s";
+    if (outcome.excused_owner_for > Millis{})
+        line += ", two owners for " + to_text(outcome.excused_owner_for) + " s after the Downs";
     if (outcome.serves_after) line += ", serves after " + to_text(*outcome.serves_after) + " s";
     std::cout << line + '\n' << std::flush;
 }

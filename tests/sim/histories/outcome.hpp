@@ -9,7 +9,9 @@ inline constexpr Millis sample_interval{50};
 
 struct Outcome {
     // During the history.
-    Millis second_owner_for{};    ///< some shard ran on two nodes at once
+    Millis second_owner_for{}; ///< some shard ran on two nodes at once
+    /// The same while an operator's Downs kept two sides apart. It is not part of second_owner_for.
+    Millis excused_owner_for{};
     bool had_stale_owner = false; ///< a shard ran with its old token after a later begin elsewhere
     bool had_revival = false;     ///< a removed node saw a node become Up that started after the removal
     bool had_two_sides = false;   ///< a side gained a member beside an Up node that it had never known

@@ -10,7 +10,10 @@ namespace {
 constexpr std::size_t shards_per_member = 2;
 /// For 6 s a new elector may be taken for a crash loop (§15.12).
 constexpr std::chrono::seconds warm_up{7};
-constexpr std::chrono::hours endless_pause{24 * 365};
+constexpr std::chrono::hours endless{24 * 365};
+/// From the end of an isolation until one of two sides has yielded. A dial that began during a cut has to
+/// time out, and the next one may wait for backoff-max.
+constexpr std::chrono::seconds sides_meet_within{15};
 
 } // namespace
 
@@ -76,7 +79,8 @@ std::shared_ptr<void> Player::start_application(sim::World::Node& node) {
 
 void Player::keep_sampling() {
     membership_.sample();
-    if (counters_) counters_->sample();
+    if (counters_)
+        counters_->sample(has_downed_ && world_.now() < origin_ + isolations_end_ + sides_meet_within);
     world_.after(sample_interval, [this] { keep_sampling(); });
 }
 
@@ -88,7 +92,10 @@ void Player::apply(const Event& event) {
     advance_to(event.at);
     journal_.note(to_text(event));
     last_end_ = std::max(last_end_, event.end());
+    if (event.kind == Kind::Cut || event.kind == Kind::Reject || event.kind == Kind::Pause)
+        isolations_end_ = std::max(isolations_end_, event.at + event.length.value_or(endless));
 
+    if (event.kind == Kind::Down) return down(event);
     if (event.kind == Kind::Cut || event.kind == Kind::Reject) {
         set_isolated(event, true);
         if (event.length) world_.after(*event.length, [this, event] { set_isolated(event, false); });
@@ -98,10 +105,17 @@ void Player::apply(const Event& event) {
         if (event.kind == Kind::Start)
             supervisor_.start(machine);
         else if (event.kind == Kind::Pause)
-            world_.pause(machine, event.length.value_or(endless_pause));
+            world_.pause(machine, event.length.value_or(endless));
         else
             supervisor_.stop(machine, event.kind, event.length);
     }
+}
+
+void Player::down(const Event& event) {
+    sim::World::Node& node = world_[event.by.value()];
+    if (!node.running()) return;
+    has_downed_ = has_downed_ || event.at < isolations_end_;
+    for (const std::size_t machine : event.machines) node.daemon().down(world_[machine].address);
 }
 
 void Player::set_isolated(const Event& event, bool is_isolated) {

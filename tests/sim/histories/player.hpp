@@ -45,6 +45,7 @@ private:
     void configure(std::size_t machine, RemoteAdapterConfig& config) const;
     std::shared_ptr<void> start_application(sim::World::Node& node);
     void keep_sampling();
+    void down(const Event& event);
     void set_isolated(const Event& event, bool is_isolated);
     bool serves() const;
     std::optional<Millis> await_stable_service();
@@ -59,7 +60,9 @@ private:
     std::optional<StoredCounters> counters_;
     std::map<std::pair<sim::HostId, sim::HostId>, int> firewalls_; ///< how many reject each direction
     Instant origin_{};
-    Millis last_end_{}; ///< of the events so far
+    Millis last_end_{};       ///< of the events so far
+    Millis isolations_end_{}; ///< of the cuts, firewalls and pauses so far
+    bool has_downed_ = false; ///< during an isolation
 };
 
 Outcome play(const History& history, PlayOptions options = {});

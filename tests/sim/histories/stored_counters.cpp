@@ -40,24 +40,25 @@ std::shared_ptr<void> StoredCounters::host_on(sim::World::Node& node) {
     return host;
 }
 
-void StoredCounters::sample() {
+void StoredCounters::sample(bool is_excused) {
     std::vector<std::size_t> owners(shards_.size());
     for (const auto& machine : hosts_)
         if (const auto host = machine.lock())
             for (std::size_t shard = 0; shard < owners.size(); ++shard)
-                if (sample_ownership(*host, shard)) ++owners[shard];
+                if (sample_ownership(*host, shard, is_excused)) ++owners[shard];
 
     const auto [fewest, most] = std::ranges::minmax(owners);
     has_one_owner_per_shard_ = fewest == 1 && most == 1;
     const bool had_second_owner = std::exchange(has_second_owner_, most > 1);
-    if (has_second_owner_) outcome_.second_owner_for += sample_interval;
+    if (has_second_owner_)
+        (is_excused ? outcome_.excused_owner_for : outcome_.second_owner_for) += sample_interval;
     if (has_second_owner_ != had_second_owner)
         journal_.note(has_second_owner_ ? "a shard has a second owner"
                                         : "no shard has a second owner any more");
 }
 
 /// Returns whether the host runs the shard.
-bool StoredCounters::sample_ownership(Host& host, std::size_t shard) {
+bool StoredCounters::sample_ownership(Host& host, std::size_t shard, bool is_excused) {
     const std::optional<FencingToken> token = host.counters.group().token(shard);
     if (!token) return false;
 
@@ -66,6 +67,7 @@ bool StoredCounters::sample_ownership(Host& host, std::size_t shard) {
         tenure = {token, ++shards_[shard].begins};
         increment(host, shard);
     }
+    if (is_excused) tenure.begin = shards_[shard].begins; // either side may be the one that remains
     if (tenure.begin != shards_[shard].begins && !std::exchange(outcome_.had_stale_owner, true))
         journal_.note(host.name + " runs shard " + std::to_string(shard) + " after a later begin elsewhere");
     return true;

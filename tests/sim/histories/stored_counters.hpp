@@ -16,7 +16,8 @@ public:
 
     /// Call it when a node starts, and keep the result until that node ends.
     std::shared_ptr<void> host_on(sim::World::Node& node);
-    void sample();
+    /// `is_excused`: an operator's Downs may keep two sides apart, and each may run every shard.
+    void sample(bool is_excused);
     /// As of the latest sample.
     bool has_one_owner_per_shard() const { return has_one_owner_per_shard_; }
     /// Runs the simulation until every counter has been incremented again. False if that exceeds `limit`.
@@ -29,7 +30,7 @@ private:
         std::int64_t acknowledged = 0; ///< the highest value in a reply
     };
 
-    bool sample_ownership(Host& host, std::size_t shard);
+    bool sample_ownership(Host& host, std::size_t shard, bool is_excused);
     void increment(const Host& host, std::size_t shard);
 
     sim::World& world_;
