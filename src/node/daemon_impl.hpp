@@ -11,6 +11,7 @@
 #include "common/tick_schedule.hpp"
 #include "common/trigger.hpp"
 #include "lease/lease_keeper.hpp"
+#include "leave_waits.hpp"
 #include "loop_monitor.hpp"
 #include "messaging/drain.hpp"
 #include "messaging/member_drain.hpp"
@@ -282,7 +283,10 @@ private:
     void add_own_shutdown_tasks();
     bool ends_gracefully() const;
     void flush_as_member(UniqueFunction<void()> done);
+    Instant leave_flush_end(Duration phase_reserve) const;
+    void explain_flush(Instant began, const MailboxFlush& mailboxes);
     void finish_leave_flush();
+    void limit_drain();
     void stop_intake();
     void finish_accepted_work(UniqueFunction<void()> done);
     void close_transport(UniqueFunction<void()> done);
@@ -361,8 +365,8 @@ private:
     MemberDrain member_drain_{runtime_, messaging_};
     std::shared_ptr<LeaveFlush> leave_flush_; ///< with flush_on_leave, from the start of a graceful end
     Instant leave_flush_ends_by_ = Instant::max();
-    Instant flush_ends_by_ = Instant::max(); ///< in time for the exit deadline
-    bool is_abandoned_ = false;              ///< the shutdown began because the handle was destroyed
+    const std::shared_ptr<detail::LeaveWaits> leave_waits_ = std::make_shared<detail::LeaveWaits>();
+    bool is_abandoned_ = false; ///< the shutdown began because the handle was destroyed
     std::optional<Instant> core_stopped_at_;
     bool transport_closes_ = false;
     bool ended_ = false; ///< everything has ended, and nothing changes any more: post_or_run() relies on it

@@ -15,13 +15,14 @@ namespace {
 constexpr std::chrono::milliseconds stranger_shutdown_timeout{250};
 /// Mailboxes get this long for the last tells, even if the transport has used all of its time.
 constexpr std::chrono::milliseconds last_tells_time_min{250};
-/// The drain leaves this much of the time to an exit deadline, or a quarter if that is less.
-constexpr std::chrono::milliseconds exit_reserve_max = 2 * last_tells_time_min;
 /// The flush of a leave ends this long before an exit deadline, or after half of the time if that is later.
 /// The removal and the last phases have yet to follow.
 constexpr std::chrono::seconds leave_flush_exit_reserve{5};
 /// It also ends this long before its phase does, whose timeout may cut the shutdown short.
 constexpr std::chrono::milliseconds leave_flush_phase_reserve{100};
+/// Shard groups route for a backlog until this long before the end of their phase, or for half of the phase
+/// if that is later. They need the rest for their last messages.
+constexpr std::chrono::seconds routing_phase_reserve{5};
 
 /// From the node's removal. It leaves time for the flush before the peers quarantine the node.
 std::chrono::milliseconds drain_time_max(const DaemonConfig& config) {
@@ -32,6 +33,7 @@ std::chrono::milliseconds drain_time_max(const DaemonConfig& config) {
 } // namespace
 
 using Daemon = ClusterDaemonHandle::Daemon;
+using detail::LeaveWaits;
 
 // --- the start
 
@@ -96,6 +98,10 @@ std::shared_ptr<ShutdownRunner> Daemon::make_shutdown() {
 
 void Daemon::add_own_shutdown_tasks() {
     using TaskDone = UniqueFunction<void()>;
+    {
+        const std::scoped_lock lock{services_.mutex};
+        services_.objects.insert_or_assign(std::string{LeaveWaits::name}, leave_waits_);
+    }
     leave_->add_tasks(*shutdown_, [this](TaskDone confirm_exit) {
         ownership_->release();
         if (core_.is_stopped() || core_.state()->self_status() != MemberStatus::Exiting)
@@ -144,16 +150,19 @@ void detail::set_exit_deadline(const ClusterDaemonHandle& node, Instant deadline
     Daemon::of(node)->post([deadline](Daemon& daemon) { daemon.set_exit_deadline(deadline); });
 }
 
-/// The drain ends a reserve of time before the deadline. The flush gets half of that, and the mailboxes' last
-/// tells the rest.
 void Daemon::set_exit_deadline(Instant deadline) {
-    const Duration reserve =
-        std::clamp<Duration>((deadline - runtime_.monotonic_now()) / 4, {}, exit_reserve_max);
-    drain_->end_by(deadline - reserve);
-    flush_ends_by_ = deadline - reserve / 2;
+    leave_waits_->set_exit_deadline(deadline, runtime_.monotonic_now());
+    drain_->end_by(deadline - leave_waits_->drain_reserve());
+    limit_drain();
     member_drain_.end_by(deadline - (deadline - runtime_.monotonic_now()) / 2); // the leave has yet to end
     leave_flush_ends_by_ =
         deadline - std::min<Duration>((deadline - runtime_.monotonic_now()) / 2, leave_flush_exit_reserve);
+}
+
+/// Beyond its deadline the drain still waits for the workers, but not beyond the exit deadline.
+void Daemon::limit_drain() {
+    if (leave_waits_->has_exit_deadline())
+        drain_->give_up_at(leave_waits_->latest_end(LeaveWaits::Wait::Workers, runtime_.monotonic_now()));
 }
 
 void Daemon::abandon() {
@@ -172,8 +181,7 @@ bool Daemon::ends_gracefully() const {
 void Daemon::flush_as_member(UniqueFunction<void()> done) {
     if (!leave_flush_) return done();
     const auto has_time = [this] {
-        const Instant end =
-            std::min(leave_flush_ends_by_, shutdown_->phase_ends_at() - leave_flush_phase_reserve);
+        const Instant end = leave_flush_end(leave_flush_phase_reserve);
         return ends_gracefully() && core_.is_joined() && !core_.is_stopped() &&
                shutdown_->phase() == ShutdownPhase::ClusterExiting && runtime_.monotonic_now() < end;
     };
@@ -182,9 +190,27 @@ void Daemon::flush_as_member(UniqueFunction<void()> done) {
     shutdown_->after_other_tasks([this, has_time, done = std::move(done)]() mutable {
         const auto mailboxes = std::make_shared<MailboxFlush>(messaging_.port()->handlers);
         const auto poll = [mailboxes](Instant now) { return mailboxes->poll(now); };
+        const auto explain = [this, mailboxes, began = runtime_.monotonic_now()] {
+            explain_flush(began, *mailboxes);
+        };
         leave_flush_->start(core_.state()->latest(),
-                            {has_time, replies()->watch_waiting(), poll, std::move(done)});
+                            {has_time, replies()->watch_waiting(), poll, explain, std::move(done)});
     });
+}
+
+Instant Daemon::leave_flush_end(Duration phase_reserve) const {
+    return std::min(leave_flush_ends_by_, shutdown_->phase_ends_at() - phase_reserve);
+}
+
+void Daemon::explain_flush(Instant began, const MailboxFlush& mailboxes) {
+    const Instant now = runtime_.monotonic_now();
+    if (!leave_waits_->take_log_turn(began, now)) return;
+
+    std::string awaited = mailboxes.describe();
+    if (awaited.empty() || leave_flush_->awaits_peers())
+        awaited += std::string{awaited.empty() ? "" : "; "} + "peers to confirm this node's tells";
+    const Duration left = leave_flush_end(leave_flush_phase_reserve) - now;
+    runtime_.log().warning("node.stop.waiting", {}, LeaveWaits::log_fields(std::move(awaited), left));
 }
 
 void Daemon::finish_leave_flush() {
@@ -211,13 +237,25 @@ bool Daemon::drains_as_member() const {
 bool Daemon::poll_member_drain() {
     const std::optional<ShutdownPhase> phase = shutdown_->phase();
     if (!phase || !drains_as_member()) return true;
+    const Instant now = runtime_.monotonic_now();
     // The shard groups need the other half of their phase for their last messages.
-    const auto time_max = std::min<Duration>(
-        {drain_time_max(config_), config_.shutdown_phase(ShutdownPhase::BeforeActorSystemTerminate).timeout,
-         (shutdown_->phase_ends_at() - runtime_.monotonic_now()) / 2});
+    const Duration half = (shutdown_->phase_ends_at() - member_drain_.began_at(*phase).value_or(now)) / 2;
+    MemberDrain::Limits limits;
+    limits.time_max =
+        std::min<Duration>({drain_time_max(config_),
+                            config_.shutdown_phase(ShutdownPhase::BeforeActorSystemTerminate).timeout, half});
+    if (leave_flush_)
+        limits.backlog_ends_by = leave_flush_end(std::min<Duration>(half, routing_phase_reserve));
     // It becomes Exiting when the members have seen that it leaves. Until then they may choose it for more
     // work.
-    return member_drain_.poll(*phase, time_max, core_.state()->self_status() == MemberStatus::Leaving);
+    if (member_drain_.poll(*phase, limits, core_.state()->self_status() == MemberStatus::Leaving))
+        return true;
+
+    if (const MailboxFlush* const backlog = member_drain_.backlog()) {
+        if (member_drain_.is_prolonged(now)) leave_flush_->refuse_bursts();
+        explain_flush(member_drain_.began_at(*phase).value_or(now), *backlog);
+    }
+    return false;
 }
 
 void Daemon::stop_intake() {
@@ -225,10 +263,14 @@ void Daemon::stop_intake() {
 }
 
 void Daemon::finish_accepted_work(UniqueFunction<void()> done) {
-    if (!ends_gracefully()) return messaging_.drain_workers(std::move(done));
+    if (!ends_gracefully()) {
+        drain_->await_workers(std::move(done));
+        return limit_drain();
+    }
     const Instant deadline = core_stopped_at_.value_or(runtime_.monotonic_now()) + drain_time_max(config_);
     auto start = [this, deadline, done = std::move(done)]() mutable {
         drain_->start(deadline, std::move(done));
+        limit_drain();
     };
     // The application's tasks may wait for tells, and may start more work.
     shutdown_->after_other_tasks([this, start = std::move(start)]() mutable {
@@ -248,23 +290,23 @@ void Daemon::close_transport(UniqueFunction<void()> done) {
     const Duration timeout = ever_joined_
                                  ? config_.transport_shutdown_timeout
                                  : std::min(config_.transport_shutdown_timeout, stranger_shutdown_timeout);
-    // The transport has been sending during the drain, so the flush may give up that time for the exit
-    // deadline.
     const Instant now = runtime_.monotonic_now();
-    const Instant earliest = std::max(now, drain_->began_at().value_or(now) + timeout);
-    Instant deadline = std::clamp(flush_ends_by_, earliest, now + timeout);
+    Instant end = now + timeout;
     // The tells have had their time already, and only a transport that closes in time counts the rest.
     if (leave_flush_ && shutdown_->phase())
-        deadline = std::max(now, std::min({deadline, flush_ends_by_,
-                                           shutdown_->phase_ends_at() - leave_flush_phase_reserve}));
+        end = std::min(end, shutdown_->phase_ends_at() - leave_flush_phase_reserve);
+    const Instant deadline =
+        std::max(now, std::min(end, leave_waits_->latest_end(LeaveWaits::Wait::Transport, now)));
     const Duration patience = deadline - now;
-    auto closed = [weak = weak_from_this(), deadline, done = std::move(done)]() mutable {
+    auto closed = [weak = weak_from_this(), end, done = std::move(done)]() mutable {
         const auto self = weak.lock();
         if (!self) return;
         // An application's transport may call this on any thread.
-        self->post([deadline, finished = std::move(done)](Daemon& d) mutable {
+        self->post([end, finished = std::move(done)](Daemon& d) mutable {
             if (d.ended_) return;
-            const Instant last = std::max(deadline, d.runtime_.monotonic_now() + last_tells_time_min);
+            const Instant closed_at = d.runtime_.monotonic_now();
+            const Instant last = std::min(std::max(end, closed_at + last_tells_time_min),
+                                          d.leave_waits_->latest_end(LeaveWaits::Wait::LastTells, closed_at));
             d.messaging_.finish_mailboxes(d.runtime_, last, std::move(finished));
         });
     };

@@ -8,6 +8,7 @@
 #include "confirmations.hpp"
 #include "directory.hpp"
 #include "inlet.hpp"
+#include "node/leave_waits.hpp"
 #include "paths.hpp"
 #include "publisher.hpp"
 #include "unreachable.hpp"
@@ -265,6 +266,10 @@ private:
                                std::chrono::milliseconds time_left) {
         const auto self = weak.lock();
         if (!self || time_left.count() <= 0 || !self->owes_replays()) return (*done)();
+        const Instant now = self->runtime_now().value_or(Instant{});
+        const Instant began = now - (catch_up_leave_wait_max - time_left);
+        const auto waits = detail::LeaveWaits::of(self->services_);
+        if (now >= waits->latest_end(detail::LeaveWaits::Wait::LastMessages, began)) return (*done)();
         auto again = [weak, done, time_left] { finish_replays(weak, done, time_left - catch_up_leave_poll); };
         self->services_.call_after(catch_up_leave_poll, std::move(again)).detach();
     }

@@ -157,7 +157,7 @@ def layer_of(path):
             return 'transport'
         return 'transport/wiring' if len(rest) == 2 or rest[1] == 'loops' else f'transport/{rest[1]}'
     if parts[:2] == ('src', 'node'):
-        if rest[1] == 'paced_send.hpp':  # sharding and topics use it too
+        if rest[1] in ('leave_waits.hpp', 'paced_send.hpp'):  # sharding and topics use them too
             return 'node'
         return 'node/daemon' if len(rest) == 2 else f'node/{rest[1]}'
     return rest[0] if rest[0] in ALLOWED else None

@@ -38,17 +38,31 @@ void Drain::start(Instant deadline, UniqueFunction<void()> done) {
     begin_round();
 }
 
+void Drain::await_workers(UniqueFunction<void()> done) {
+    done_ = std::move(done);
+    began_at_ = runtime_.monotonic_now();
+    messaging_.drain_workers([handled = token_for(&Drain::finish)] {});
+}
+
 void Drain::end_by(Instant deadline) {
     if (is_over_ || deadline >= deadline_) return;
     deadline_ = deadline;
     if (began_at_) await_deadline();
 }
 
+void Drain::give_up_at(Instant time) {
+    if (began_at_ && !is_over_) keep_until(time, token_for(&Drain::finish));
+}
+
 void Drain::await_deadline() {
     const mail::Token late = token_for(&Drain::finish);
-    const Duration left = std::max(deadline_ - runtime_.monotonic_now(), Duration{});
-    port_.loops.front()->call_after(std::chrono::ceil<std::chrono::milliseconds>(left), [late] {}).detach();
+    keep_until(deadline_, late);
     if (intake_ == Intake::Stopped) messaging_.drain_workers([late] {});
+}
+
+void Drain::keep_until(Instant time, const mail::Token& token) {
+    const Duration left = std::max(time - runtime_.monotonic_now(), Duration{});
+    port_.loops.front()->call_after(std::chrono::ceil<std::chrono::milliseconds>(left), [token] {}).detach();
 }
 
 mail::Token Drain::token_for(Step step) {

@@ -27,8 +27,12 @@ public:
     /// Beyond `deadline` it waits only for the tells that the workers have now, or with Intake::Open for
     /// nothing. Does nothing after stop().
     void start(Instant deadline, UniqueFunction<void()> done);
+    /// In place of start(): waits only for the tells that the workers have now.
+    void await_workers(UniqueFunction<void()> done);
     /// Brings the deadline forward, before or after start().
     void end_by(Instant deadline);
+    /// Ends a wait that has begun at `time` at the latest, also if the workers are still busy.
+    void give_up_at(Instant time);
     std::optional<Instant> began_at() const noexcept { return began_at_; }
     /// Counts and logs the work that is left. Call it once, when the node stops sending.
     void stop();
@@ -39,6 +43,7 @@ private:
     using Step = void (Drain::*)();
 
     void await_deadline();
+    void keep_until(Instant time, const mail::Token& token);
     bool is_round_due();
     void begin_round();
     void pass_executors(const mail::Token& token, std::size_t position);

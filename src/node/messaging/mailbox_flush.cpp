@@ -2,6 +2,7 @@
 #include "mailbox_flush.hpp"
 
 #include <algorithm>
+#include <fmt/format.h>
 #include <utility>
 
 namespace muster {
@@ -40,6 +41,24 @@ Instant MailboxFlush::poll(Instant now) {
             marks_.push_back(std::move(next));
     }
     return marks_.empty() && !is_marking() ? Instant::min() : progress_at_;
+}
+
+std::string MailboxFlush::describe() const {
+    std::shared_ptr<const mail::Mailbox> fullest;
+    std::size_t tells = 0;
+    for (std::size_t i = 0; i < std::min(marks_.size(), mailboxes_per_poll_max); ++i) {
+        const auto mailbox = marks_[i].mailbox.lock();
+        if (const std::size_t waiting = mailbox ? mailbox->waiting_tells() : 0; waiting > tells) {
+            tells = waiting;
+            fullest = mailbox;
+        }
+    }
+    if (!fullest) return {};
+
+    std::string text =
+        fmt::format("mailbox {} with {} {}", fullest->name(), tells, tells == 1 ? "tell" : "tells");
+    if (marks_.size() > 1) text += fmt::format(", and {} more", marks_.size() - 1);
+    return text;
 }
 
 std::size_t MailboxFlush::unhandled_tells(const Address& self) const {

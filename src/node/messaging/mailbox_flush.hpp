@@ -6,6 +6,7 @@
 #include "delivery_port.hpp"
 #include <deque>
 #include <memory>
+#include <string>
 
 namespace muster {
 
@@ -19,6 +20,9 @@ public:
     /// marking. Returns the time of the latest progress on marked tells, or Instant::min() if no marked tell
     /// is left.
     Instant poll(Instant now);
+    /// For the log: the fullest mailbox that has marked tells, and the number of the others. Empty if there
+    /// is none.
+    std::string describe() const;
     /// The waiting tells, marked or not, that have come from other nodes than `self`. Those on an
     /// application's executor do not count, because that executor may outlive the node.
     std::size_t unhandled_tells(const Address& self) const;

@@ -14,25 +14,47 @@ bool MemberDrain::is_needed() const {
            handlers->mailboxes_on_executors.was_used();
 }
 
-bool MemberDrain::poll(ShutdownPhase phase, Duration time_max, bool awaits_peers) {
+bool MemberDrain::poll(ShutdownPhase phase, const Limits& limits, bool awaits_peers) {
     const Instant now = runtime_.monotonic_now();
+    const auto mark_backlog = [&] {
+        if (limits.backlog_ends_by) backlog_.emplace(messaging_.port()->handlers);
+    };
     if (std::exchange(phase_, phase) != phase) {
-        deadline_ = now + time_max;
+        began_at_ = now;
+        time_max_ = limits.time_max;
+        progress_at_.reset();
         drain_ = std::make_shared<Drain>(runtime_, messaging_, Drain::Intake::Open);
         is_drained_ = false;
+        mark_backlog();
     }
     if (!drain_) return true;
 
-    if (const bool is_late = now >= std::min(deadline_, latest_end_); is_late || is_drained_)
+    follow_backlog(now);
+    const Instant backlog_ends_by = limits.backlog_ends_by.value_or(began_at_);
+    const bool has_progress = progress_at_ && now < std::min(*progress_at_ + time_max_, backlog_ends_by);
+    if (const bool is_late = is_prolonged(now) && !has_progress; is_late || is_drained_) {
         finish(is_late);
-    else if (!awaits_peers && !drain_->began_at())
-        drain_->start(deadline_, [this] { is_drained_ = true; });
+    } else if (!awaits_peers && !drain_->began_at()) {
+        mark_backlog(); // again, because the peers have been sending until now
+        drain_->start(std::max(began_at_ + time_max_, backlog_ends_by), [this] { is_drained_ = true; });
+    }
     return !drain_;
+}
+
+void MemberDrain::follow_backlog(Instant now) {
+    if (!backlog_) return;
+    if (const Instant progress = backlog_->poll(now); progress != Instant::min()) {
+        progress_at_ = progress;
+        return;
+    }
+    backlog_.reset();
+    if (progress_at_) progress_at_ = now; // the last marked tell has been taken
 }
 
 void MemberDrain::end_by(Instant deadline) noexcept { latest_end_ = std::min(latest_end_, deadline); }
 
 void MemberDrain::finish(bool is_late) {
+    backlog_.reset();
     const std::size_t tells = std::exchange(drain_, nullptr)->unfinished_tells();
     const std::uint64_t responders = messaging_.port()->handler_responders.still_open();
     if (responders == 0 && (tells == 0 || !is_late)) return;

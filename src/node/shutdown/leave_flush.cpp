@@ -35,9 +35,12 @@ void LeaveFlush::start(const Gossip& gossip, Wait wait) {
     if (!wait_.has_waiting_replies()) wait_.has_waiting_replies = nullptr;
     active_at_ = runtime_.monotonic_now();
     mark(gossip);
-    // Accept no more bursts, or the senders would replace the backlog as fast as the backlog is handled.
-    if (const auto budget = transport_.excess_budget()) budget->accepts_bursts = false;
+    refuse_bursts();
     poll();
+}
+
+void LeaveFlush::refuse_bursts() {
+    if (const auto budget = transport_.excess_budget()) budget->accepts_bursts = false;
 }
 
 void LeaveFlush::poll() {
@@ -53,6 +56,7 @@ void LeaveFlush::poll() {
     const bool is_report_complete = pending_marks_ == 0 && !wait_.has_waiting_replies;
     if ((is_report_complete ? progress : active_at_) <= now - stall_max || !wait_.has_time())
         return std::exchange(wait_, {}).done();
+    wait_.on_waiting();
     timer_.set(runtime_, now + leave_flush_poll_interval, weak_from_this(), &LeaveFlush::poll);
 }
 

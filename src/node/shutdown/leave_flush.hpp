@@ -27,6 +27,7 @@ public:
         /// As Replies::watch_waiting(). Those replies are accepted, but the transport does not have them yet.
         std::function<bool()> has_waiting_replies;
         std::function<Instant(Instant now)> poll_mailboxes; ///< as MailboxFlush::poll()
+        std::function<void()> on_waiting;                   ///< after each poll that has not ended the wait
         UniqueFunction<void()> done;
     };
 
@@ -39,6 +40,10 @@ public:
     void mark(const Gossip& gossip);
     /// Marks, and waits for the marked tells. Call it once.
     void start(const Gossip& gossip, Wait wait);
+    /// Peers may no longer exceed a full mailbox, or they would replace its backlog as fast as it is handled.
+    void refuse_bursts();
+    /// Whether a peer has yet to confirm marked tells.
+    bool awaits_peers() const { return report_->last_progress() != Instant::min(); }
     /// After the transport has closed. Logs and returns the error of the leave, if marked tells were given
     /// up.
     std::optional<Error> finish();

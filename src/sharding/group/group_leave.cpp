@@ -2,6 +2,7 @@
 /// A shard group in coordinated shutdown: it hands its shards over, routes for the work that the node has
 /// accepted, delivers its last messages, and then says goodbye.
 #include "group_impl.hpp"
+#include "node/leave_waits.hpp"
 #include <algorithm>
 #include <array>
 
@@ -14,6 +15,8 @@ constexpr std::array group_shutdown_phases = {ShutdownPhase::ClusterShardingShut
                                               ShutdownPhase::ClusterExiting, ShutdownPhase::ClusterShutdown,
                                               ShutdownPhase::BeforeActorSystemTerminate};
 constexpr std::chrono::milliseconds confirm_poll_interval{2};
+
+using detail::LeaveWaits;
 
 bool is_asked_to_leave(const NodeServices& node) {
     const auto reason = node.snapshot().shutdown_reason;
@@ -71,8 +74,15 @@ void ShardGroup::Impl::on_shutdown(ShutdownPhase phase, UniqueFunction<void()> d
 Instant ShardGroup::Impl::tend_leave(Instant now) {
     if (is_finished_ || !core_) return Instant::max();
     if (core_->has_ended()) finish();
-    if (shutdown_waiters_.empty() || core_->is_halted() || !core_->has_handed_over(now))
-        return Instant::max();
+    if (shutdown_waiters_.empty()) return Instant::max();
+    const auto flush_began = [this] { return *flush_deadline_ - options_.drain_timeout; };
+    if (core_->is_halted() && flush_deadline_) {
+        // The entities of the last host handle their backlog before their shards end.
+        const Instant end = LeaveWaits::of(node_)->latest_end(LeaveWaits::Wait::Workers, flush_began());
+        if (now < end) return end;
+        finish();
+    }
+    if (core_->is_halted() || !core_->has_handed_over(now)) return Instant::max();
     if (!flush_deadline_) {
         const auto may_send = [this, now](const auto& group) { return group->may_send_to(*this, now); };
         if (std::ranges::any_of(sharding::GroupRegistry::groups(node_), may_send))
@@ -90,8 +100,15 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
     // An unreachable owner returns or is removed, and the leave cannot complete before that anyway.
     if (core_->has_accused_host()) flush_deadline_ = now + options_.drain_timeout;
     if (is_confirmed_) core_->note_sent_all();
-    if (now < *flush_deadline_ && (!is_confirmed_ || core_->expects_messages()))
+    const auto waits = LeaveWaits::of(node_);
+    const Instant end =
+        std::min(*flush_deadline_, waits->latest_end(LeaveWaits::Wait::LastMessages, flush_began()));
+    if (now < end && (!is_confirmed_ || core_->expects_messages())) {
+        if (waits->take_log_turn(flush_began(), now))
+            node_.log(LogLevel::Warning, "node.stop.waiting",
+                      LeaveWaits::log_fields("the last messages to shard group " + options_.name, end - now));
         return now + confirm_poll_interval;
+    }
     is_confirmed_ = is_confirmed_ || router_->confirm_all(true); // finish() deals with those without an owner
     if (!is_confirmed_) node_.count("sharding.drain.timed_out");
     core_->halt();

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// LeaveWaits holds what the waits for a backlog have in common while a node stops: each ends in time for the
+/// exit deadline, and a long one is logged (workers.md, The exit deadline). The node, its shard groups and
+/// Topics share one object.
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <muster/log.hpp>
+#include <muster/node/services.hpp>
+#include <muster/time.hpp>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace muster::detail {
+
+/// The node's loop.
+class LeaveWaits {
+public:
+    /// Its name in NodeServices::find().
+    static constexpr std::string_view name = "muster.leave-waits";
+    /// The drain leaves this much of the time to the exit deadline, or a quarter if that is less.
+    static constexpr std::chrono::milliseconds drain_reserve_max{500};
+    static constexpr std::chrono::seconds log_after{2};
+    static constexpr std::chrono::seconds log_interval{5};
+
+    /// The waits that precede the exit deadline, in their order.
+    enum class Wait : std::uint8_t { LastMessages, Workers, Transport, LastTells };
+
+    /// Not null once the node's shutdown has begun.
+    static std::shared_ptr<LeaveWaits> of(const NodeServices& node) { return node.find<LeaveWaits>(name); }
+
+    void set_exit_deadline(Instant deadline, Instant now) noexcept {
+        deadline_ = deadline;
+        set_at_ = now;
+    }
+    bool has_exit_deadline() const noexcept { return deadline_ != Instant::max(); }
+    Duration drain_reserve() const noexcept {
+        return std::clamp<Duration>((deadline_ - set_at_) / 4, {}, drain_reserve_max);
+    }
+    /// Each wait leaves half as much time as the one before it, beginning with twice drain_reserve(). A wait
+    /// that begins late still gets half of the time that is left. Instant::max() without an exit deadline.
+    Instant latest_end(Wait wait, Instant began) const noexcept {
+        if (!has_exit_deadline()) return Instant::max();
+        const Duration reserve = 2 * drain_reserve() / (1U << static_cast<unsigned>(wait));
+        return deadline_ - std::clamp<Duration>((deadline_ - std::max(began, set_at_)) / 2, {}, reserve);
+    }
+
+    /// Whether a wait that has lasted since `began` should log node.stop.waiting now. True at most once in
+    /// log_interval.
+    bool take_log_turn(Instant began, Instant now) noexcept {
+        if (now < std::max(began + log_after, next_log_at_)) return false;
+        next_log_at_ = now + log_interval;
+        return true;
+    }
+    static LogFields log_fields(std::string awaited, Duration left) {
+        const auto seconds = std::chrono::ceil<std::chrono::seconds>(std::max(left, Duration{}));
+        return {{"waits_for", std::move(awaited)},
+                {"at_most_s", std::to_string(seconds.count())},
+                {"advice", "the node stays a member while it waits for this backlog; set exit-deadline below "
+                           "the time after which the process is killed"}};
+    }
+
+private:
+    Instant deadline_ = Instant::max();
+    Instant set_at_{};
+    Instant next_log_at_ = Instant::min();
+};
+
+} // namespace muster::detail
