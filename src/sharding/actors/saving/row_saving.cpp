@@ -170,7 +170,7 @@ Saving::Step RowSaving::write_or_verify(bool is_ending) {
         begin_write();
         return Step::Started;
     }
-    if (must_claim_anew()) {
+    if (!is_ending && must_claim_anew()) {
         entity_.request(LifeEvent::Reload);
         return Step::Started;
     }
