@@ -77,6 +77,7 @@ public:
     /// No turn resumes once the others learn that the group has stopped.
     void stop() noexcept {
         for (const Part& part : parts_) part.loop->stop();
+        if (poller_) context_.node.remove_shutdown_task(ShutdownPhase::ClusterExiting, context_.control_path);
         group_.reset();
         control_.end();
         if (context_.sender) context_.sender->stop();
@@ -119,7 +120,7 @@ private:
         });
     }
 
-    void start_hosting(const ClusterDaemonHandle& node, const std::shared_ptr<EntityStore>& store) {
+    void start_hosting(ClusterDaemonHandle& node, const std::shared_ptr<EntityStore>& store) {
         context_.takeovers = std::make_shared<Takeovers>(node);
         census_ = std::make_shared<Census>(context_.group, context_.control_path, context_.takeovers);
         if (store) context_.storage = std::make_shared<Storage>(context_.node, context_.options.name, store);
@@ -136,6 +137,12 @@ private:
         poller_ = std::make_shared<StorePoller>(context_.group, context_.storage, context_.generation,
                                                 context_.control_path);
         poller_->start();
+        node.add_shutdown_task(ShutdownPhase::ClusterExiting, context_.control_path,
+                               [weak = std::weak_ptr{poller_}](UniqueFunction<void()> done) {
+                                   const auto poller = weak.lock();
+                                   if (!poller) return done();
+                                   poller->on_exiting(std::move(done));
+                               });
     }
 
     ShardGroup::Impl::Extras extras() {

@@ -17,12 +17,11 @@ protected:
     void add(int number, MemberStatus status = MemberStatus::Up, std::vector<std::string> roles = {}) {
         gossip = gossip.update(std::vector{Member{node(number), status, std::move(roles)}});
     }
-    bool is_own(const BeatRecord& row, std::uint64_t version = 1, std::chrono::seconds after_removal = {}) {
-        return side.on_read(row, version, gossip, removal + after_removal);
+    bool is_own(const BeatRecord& row, std::uint64_t version = 1) {
+        return side.on_read(row, version, gossip, node(2));
     }
 
-    const WallTime removal{1'000'000};
-    Gossip gossip = Gossip{}.remove(std::vector{node(9)}, removal);
+    Gossip gossip;
     OwnSide side;
 };
 
@@ -51,19 +50,28 @@ TEST_F(OwnSideTest, OneNamedMemberIsEnoughUnlessItIsJoiningOrDown) {
     EXPECT_FALSE(is_own({.writer = id(4), .members = {id(4), id(3), id(7)}}));
 }
 
-TEST_F(OwnSideTest, ABeatOfThePreviousReleaseCountsUntilItsWriterCouldHaveOutlivedThisSide) {
-    using std::chrono::seconds;
-    EXPECT_TRUE(is_own({.writer = id(9)}, 1, seconds{32}));
-    EXPECT_TRUE(is_own({.writer = id(9)}, 1, seconds{-32}));
-    EXPECT_FALSE(is_own({.writer = id(9)}, 1, seconds{33}));
-    EXPECT_FALSE(is_own({.writer = id(9)}, 1, seconds{-33}));
-    EXPECT_FALSE(is_own({.writer = id(8)}));
+TEST_F(OwnSideTest, AnUnreachableMemberCountsOnlyIfItIsThisNode) {
+    for (const int number : {1, 2, 3}) add(number);
+    gossip =
+        gossip.with_reachability(Reachability{}.unreachable(node(2), node(1)).unreachable(node(3), node(2)));
+    const BeatRecord alone{.writer = id(1), .members = {id(1)}};
+    EXPECT_FALSE(is_own(alone));
+    EXPECT_TRUE(is_own({.writer = id(1), .members = {id(1), id(2)}}));
+    EXPECT_TRUE(is_own({.writer = id(1), .members = {id(1), id(3)}}));
+    EXPECT_FALSE(is_own(alone));
+    gossip = gossip.with_reachability(Reachability{});
+    EXPECT_TRUE(is_own(alone)) << "it is reachable again";
 }
 
-TEST_F(OwnSideTest, OnlyAFirstReadTrustsTheClockIfTheBeatNamesMembers) {
-    const BeatRecord beat{.writer = id(9), .members = {id(9)}};
-    EXPECT_TRUE(is_own(beat));
-    EXPECT_FALSE(is_own(beat));
+TEST_F(OwnSideTest, OnlyALastRecordSparesAHostFromWatchingTheRow) {
+    using std::chrono::seconds;
+    const WallTime now{1'000'000};
+    const auto silence = [now](const BeatRecord& row) { return OwnSide::silence_at_first_read(row, now); };
+    EXPECT_EQ(silence({.written_at_ms = now.ms - 10'000}), seconds{10});
+    EXPECT_EQ(silence({.written_at_ms = now.ms + 10'000}), seconds{0});
+    EXPECT_EQ(silence({.written_at_ms = now.ms - 300'000}), unwatched_silence_max);
+    EXPECT_EQ(silence({}), unwatched_silence_max);
+    EXPECT_EQ(silence({.written_at_ms = now.ms, .has_stopped = true}), rival_silence_max);
 }
 
 TEST_F(OwnSideTest, ARecordWithoutAWriterMustDirectlyFollowOneOfNoOtherSide) {

@@ -39,8 +39,8 @@ TEST(ActorRecords, ABeatAndALifeReadEachOthersBytes) {
     const std::string bytes{"\xff\x11\x01\x07\x02id\x03\x05\x01"};
     EXPECT_EQ(decode_record<BeatRecord>(bytes).value().non_member, 5U); // as 0.12.0 has stored it
     EXPECT_TRUE(decode_record<BeatRecord>(bytes).value().members.empty());
-    const std::string with_members{"\xff\x17\x02\x07\x02id\x03\x05\x01\x02\x03\x09"};
-    EXPECT_EQ(encode_record(BeatRecord{7, "id", 3, 5, true, {3, 9}}), with_members);
+    const std::string with_members{"\xff\x1b\x02\x07\x02id\x03\x05\x01\x02\x03\x09\x08\x01"};
+    EXPECT_EQ(encode_record(BeatRecord{7, "id", 3, 5, true, {3, 9}, 4, true}), with_members);
     EXPECT_EQ(decode_record<LifeRecord>(with_members).value().identity, "id");
     EXPECT_EQ(decode_record<LifeRecord>(bytes).value().generation, 7U);
     EXPECT_EQ(decode_record<LifeRecord>(bytes).value().identity, "id");

@@ -241,13 +241,18 @@ TEST_F(TwoSides, PollersThatLeaveCrashOrAreCutOffCauseNoNewGeneration) {
 
 /// A DurableActor whose turns may change nothing.
 struct DurableText : DurableActor<DurableText, Add, Do> {
-    explicit DurableText(int* starts) { ++*starts; }
+    DurableText(int* starts, int* all_stops) : stops(all_stops) { ++*starts; }
+    awaitable<void> on_stop(StopReason /*reason*/) {
+        ++*stops;
+        co_return;
+    }
     std::string on(const Add& message) { return state += message.text; }
     awaitable<std::string> on(Do message) {
         co_await sleep(8s);
         co_return state += message.text;
     }
     std::string state;
+    int* stops;
 };
 
 /// Which hosts adopt a generation (internals/actors.md, Whose generation a host adopts).
@@ -282,31 +287,59 @@ protected:
                       sharding::encode_record(sharding::LifeRecord{2, life().identity}),
                       [](const result<void>& saved) { saved.value(); });
     }
-    /// Every key is claimed with generation 2, and then every host leaves. A node without the type stays.
-    void leave_with_generation_2() {
+    /// Every key is claimed with generation 2. Node 3 does not host the type.
+    void claim_with_generation_2() {
         add_node();
         take_generation_as_previous_release();
         run_for(7s);
         define("passivate", [](Probe& self) { self.passivate(); });
         for (const std::string& key : keys) ASSERT_TRUE(run(key, "passivate") && save(key, 0));
+    }
+    void leave_with_generation_2() {
+        claim_with_generation_2();
         for (std::size_t node = 0; node < 3; ++node) ASSERT_TRUE(leave(node));
     }
-    void expect_new_host_to_write_at_once() {
+    void replace_node_3() {
+        add_node();
+        ASSERT_TRUE(leave(3));
+    }
+    /// No ask fails meanwhile.
+    void expect_new_host_to_write_within(Duration time, std::uint64_t generation) {
         add_client();
-        for (const std::string& key : keys) EXPECT_TRUE(save(key, types.begin()->first)) << key;
+        const std::size_t node = types.begin()->first;
+        const Instant began_at = world[node].runtime->monotonic_now();
+        for (const std::string& key : keys) EXPECT_TRUE(save(key, node)) << key;
+        EXPECT_LE(world[node].runtime->monotonic_now() - began_at, time);
         run_for(60s);
-        EXPECT_EQ(life().generation, 2U);
+        EXPECT_EQ(life().generation, generation);
+    }
+    /// A beat of 0.12.0 names only its writer.
+    void write_beat_of_previous_release(std::uint64_t writer) {
+        database.save(
+            lives, life_row().version + 1,
+            sharding::encode_record(sharding::BeatRecord{life().generation, life().identity, writer}),
+            [](const result<void>& saved) { saved.value(); });
+    }
+    /// For two minutes, by the clock of `node`.
+    void keep_beating_as_previous_release(std::uint64_t writer, std::size_t node) {
+        write_beat_of_previous_release(writer);
+        auto& clock = *world[node].runtime;
+        for (Duration after = 5s; after <= 2min; after += 5s)
+            clock.schedule(clock.monotonic_now() + after,
+                           [this, writer] { write_beat_of_previous_release(writer); });
     }
 
     void start_notes() {
-        notes = Actors<DurableText>::start(world[0].daemon(),
-                                           {.name = "notes", .count = 1, .store = clients[0]}, &note_starts)
-                    .value();
+        notes =
+            Actors<DurableText>::start(world[0].daemon(), {.name = "notes", .count = 1, .store = clients[0]},
+                                       &note_starts, &note_stops)
+                .value();
         ASSERT_EQ(ask(*notes, "a", with<Add>("x")).value(), "x");
         run_for(6s);
     }
 
     int note_starts = 0;
+    int note_stops = 0;
     std::optional<Actors<DurableText>> notes;
 };
 
@@ -374,30 +407,124 @@ TEST_F(NewGeneration, IsAdoptedFromAMemberOfThePreviousReleaseThatDoesNotBeat) {
     EXPECT_EQ(life().generation, 2U);
 }
 
+TEST_F(NewGeneration, IsReplacedWithin40SecondsIfARecordWithoutAWriterFollowsAMissedOne) {
+    beat_as_previous_release();
+    take_generation_as_previous_release();
+    run_for(40s);
+    EXPECT_EQ(life().generation, 3U);
+}
+
 TEST_F(NewGeneration, IsAdoptedLongAfterItsWriterHasLeft) {
     leave_with_generation_2();
     run_for(5min);
-    expect_new_host_to_write_at_once();
+    expect_new_host_to_write_within(1s, 2);
 }
 
-TEST_F(NewGeneration, IsAdoptedFromAHostOfThePreviousReleaseThatHasJustLeft) {
+TEST_F(NewGeneration, IsReplacedAtOnceAfterALeaveIfNoNamedMemberRemains) {
     leave_with_generation_2();
-    sharding::BeatRecord beat = life();
-    beat.members.clear();
-    database.save(lives, life_row().version + 1, sharding::encode_record(beat),
-                  [](const result<void>& saved) { saved.value(); });
-    run_for(10s);
-    expect_new_host_to_write_at_once();
+    replace_node_3();
+    expect_new_host_to_write_within(1s, 3);
+    EXPECT_EQ(logged("sharding.store.regained"), "");
 }
 
-TEST_F(NewGeneration, IsReplacedWithin40SecondsIfNoNamedMemberRemains) {
+TEST_F(NewGeneration, IsReplacedAtOnceAfterAllHostsHaveLeftTogether) {
+    claim_with_generation_2();
+    for (std::size_t node = 0; node < 3; ++node) world[node].daemon().async_leave([](const result<void>&) {});
+    ASSERT_TRUE(world.run_until([&] { return world[0].stopped && world[1].stopped && world[2].stopped; }));
+    types.clear();
+    replace_node_3();
+    expect_new_host_to_write_within(1s, 3);
+}
+
+TEST_F(NewGeneration, DoesNotHoldUpTheLastHostsLeaveIfItsRowCannotBeRead) {
+    claim_with_generation_2();
+    for (const std::size_t node : {0, 1}) ASSERT_TRUE(leave(node));
+    std::vector<UniqueFunction<void()>> reads;
+    clients[2]->set_hooks({.schedule = [&reads](const Call& call, auto, UniqueFunction<void()> step) {
+        if (call.claim.scope->type == "muster.lives") return reads.push_back(std::move(step));
+        step();
+    }});
+    const Instant began_at = world[3].runtime->monotonic_now();
+    EXPECT_TRUE(leave(2));
+    EXPECT_LT(world[3].runtime->monotonic_now() - began_at, 5s);
+    clients[2]->set_hooks({});
+}
+
+TEST_F(NewGeneration, IsReplacedWithoutAFencedAskAfterALastHostOfThePreviousRelease) {
     leave_with_generation_2();
-    add_node();
-    ASSERT_TRUE(leave(3));
-    run_for(5min);
+    write_beat_of_previous_release(life().writer);
+    expect_new_host_to_write_within(9s, 3);
+}
+
+TEST_F(NewGeneration, IsReplacedWithoutAFencedAskLongAfterACrashOfAllHosts) {
+    claim_with_generation_2();
+    for (std::size_t node = 0; node < 3; ++node) {
+        crash(node);
+        world[3].daemon().down(world.address_of(node));
+    }
+    run_for(40s);
+    replace_node_3();
+    expect_new_host_to_write_within(9s, 3);
+}
+
+TEST_F(NewGeneration, IsNeitherAdoptedNorReplacedAtAFirstReadWhileItsRemovedWriterBeats) {
+    leave_with_generation_2();
+    keep_beating_as_previous_release(life().writer, 3);
     add_client();
-    run_for(38s);
-    for (const std::string& key : keys) EXPECT_EQ(save(key, types.begin()->first).value(), "sss");
+    expect_no_write_by(4);
+    run_for(60s);
+    expect_no_write_by(4);
+    EXPECT_EQ(life().generation, 2U);
+}
+
+/// Node 2 freezes while the others are unreachable but still Up, and removes them only after it has woken.
+class LateRemoval : public NewGeneration {
+protected:
+    LateRemoval() { stable_after = 1h; }
+
+    void freeze_node_2() {
+        isolate(2);
+        ASSERT_TRUE(world.run_until([&] {
+            return world[2].snapshot().state->latest().reachability().all_unreachable().size() == 2;
+        }));
+        world[2].runtime->pause();
+        world[0].daemon().down(world[2].address());
+        run_for(40s);
+        take_generation_as_previous_release();
+        run_for(7s);
+        for (const std::string& key : keys) ASSERT_EQ(save(key, 0).value(), "ss");
+    }
+    void expect_node_2_to_stay_fenced() {
+        wake_node_2();
+        for (const std::size_t node : {0, 1}) world[2].daemon().down(world[node].address());
+        run_for(40s);
+        // The first save may only end the entity in memory. The second one must not even try a claim.
+        EXPECT_THAT(save(keys[2], 2), FailsWith(Errc::fenced, testing::_));
+        EXPECT_THAT(save(keys[2], 2), FailsWith(Errc::fenced, HasSubstr("another side")));
+        for (const std::string& key : keys) EXPECT_TRUE(save(key, 0)) << key;
+        EXPECT_EQ(life().generation, 2U);
+    }
+};
+
+TEST_F(LateRemoval, AGenerationIsNotAdoptedFromUnreachableMembers) {
+    freeze_node_2();
+    expect_node_2_to_stay_fenced();
+}
+
+TEST_F(LateRemoval, ABeatOfThePreviousReleaseIsNotAdoptedOnceItsWriterIsRemoved) {
+    freeze_node_2();
+    for (const std::size_t node : {0, 1}) fail_beats_of(node);
+    keep_beating_as_previous_release(life().writer, 0);
+    expect_node_2_to_stay_fenced();
+}
+
+TEST_F(NewGeneration, LetsADurableActorStopWithoutLoadingItAgain) {
+    start_notes();
+    take_generation_as_previous_release("notes");
+    run_for(6s);
+    ASSERT_TRUE(leave(0));
+    EXPECT_EQ(note_starts, 1);
+    EXPECT_EQ(note_stops, 1);
 }
 
 TEST_F(NewGeneration, LoadsADurableActorAgainSoThatTheFormerOneCannotFenceIt) {

@@ -304,12 +304,14 @@ struct BeatRecord {
     bool is_shared = false; ///< two sides of the cluster have used this generation
     // A record that 0.12.0 has stored ends here.
     std::vector<std::uint64_t> members{}; ///< NodeIds of the writer's side: OwnSide::members_to_name()
+    std::int64_t written_at_ms = 0;       ///< by the writer's wall clock; 0 in a record of 0.12.0
+    bool has_stopped = false;             ///< the writer was its side's last host, and has left gracefully
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
         serialize_fields(archive, generation, identity);
         if (format >= 1) serialize_fields(archive, writer, non_member, is_shared);
-        if (format >= 2) serialize_fields(archive, members);
+        if (format >= 2) serialize_fields(archive, members, written_at_ms, has_stopped);
     }
 };
 

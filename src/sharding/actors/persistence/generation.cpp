@@ -18,6 +18,9 @@ static_assert(life_beat_interval + rival_silence_max + 2 * outranked_watch_inter
                   std::chrono::seconds{40},
               "the time in reference/behaviour.md");
 static_assert(life_beat_interval * SideWatch::lone_beats_min >= rival_silence_max);
+// The first watch() may count two intervals that it has not watched.
+static_assert(rival_silence_max - unwatched_silence_max > life_beat_interval + 2 * outranked_watch_interval);
+constexpr std::chrono::seconds last_record_wait_max{1};
 /// How long a lease that watch() has seen counts as held. watch() runs several times a second, so an older
 /// sighting means that this host has stalled, and may have been removed.
 constexpr std::chrono::seconds lease_sighting_lasts{1};
@@ -26,6 +29,12 @@ KeyClaim life_row_of(const StoreScope& scope) {
     return {std::make_shared<const StoreScope>(StoreScope{scope.cluster, scope.data_center, "muster.lives"}),
             scope.type,
             {}};
+}
+
+WallTime wall_time_of(const NodeServices& node) {
+    WallTime now;
+    node.with_runtime([&now](net::Runtime& runtime) { now = runtime.wall_now(); });
+    return now;
 }
 
 } // namespace
@@ -102,6 +111,29 @@ void Generation::compare(std::uint64_t theirs, Instant now) noexcept {
     if (theirs > number_) watched_at_ = now - life_beat_interval;
 }
 
+void Generation::write_last_record(UniqueFunction<void()> done) {
+    const auto store = storage_->store();
+    if (!store || number_ == first_number_) return done();
+    const auto end = [once = std::make_shared<UniqueFunction<void()>>(std::move(done))] {
+        if (auto call = std::exchange(*once, {})) call();
+    };
+    node_.call_after(last_record_wait_max, end).detach();
+    const auto on_row = [weak = weak_from_this(), end](const result<StoredState>& row) {
+        const auto self = weak.lock();
+        const auto open = self ? self->storage_->store() : nullptr;
+        if (!open || !row) return end();
+        auto last = decode_record<BeatRecord>(row->state.value_or(""));
+        // A side that shares the generation may still run.
+        if (!last || last->generation != self->number_ || last->is_shared) return end();
+        last->has_stopped = true;
+        open->save(self->row_, row->version + 1, self->encode_as_writer(*std::move(last)),
+                   [node = self->node_, end](const result<void>&) { node.post(end); });
+    };
+    store->load(row_, [node = node_, on_row](result<StoredState> row) {
+        node.post([on_row, row = std::move(row)] { on_row(row); });
+    });
+}
+
 /// Goes on with `next(*this, value)` on the node's loop, or finishes with the error.
 template <class T, class Next>
 EntityStore::Done<T> Generation::then(Next next) {
@@ -160,6 +192,7 @@ void Generation::take_number(const std::string& suffix) {
     if (const auto store = storage_->store())
         store->generation(row_.scope->cluster, identity_ + suffix,
                           then<std::uint64_t>([](Generation& self, const result<std::uint64_t>& number) {
+                              if (self.first_number_ == 0) self.first_number_ = *number;
                               self.number_ = *number;
                               self.read();
                           }));
@@ -181,19 +214,30 @@ void Generation::on_read(const StoredState& row) {
     const Beat beat = std::exchange(beat_, Beat::None);
     sides_.on_read(newest, beat == Beat::Written || beat == Beat::Repeated);
     silent_for_ += std::exchange(watched_for_, {});
-    if (std::exchange(seen_version_, row.version) != row.version) silent_for_ = {};
+    if (std::exchange(seen_version_, row.version) != row.version) {
+        silent_for_ = {};
+        is_waiting_ = false;
+    }
+    // A host that has read before may have been frozen, and then trusts only what it watches.
+    if (!own_side_.has_read() && newest.identity == identity_) {
+        silent_for_ = OwnSide::silence_at_first_read(newest, wall_time_of(node_));
+        is_waiting_ = silent_for_ >= unwatched_silence_max;
+    }
     newest_ = newest.generation;
     if (newest.generation > number_) ++findings_;
     if (is_of_own_side(newest, row.version)) number_ = std::max(number_, newest.generation);
     is_outranked_ = newest.generation > number_;
+    is_waiting_ = is_waiting_ && is_outranked_;
     // Without a writer, the record may still be that of a member, and the next beat tells.
     is_outlived_ = is_outranked_ && newest.identity == identity_ && newest.writer != 0;
     if (is_outranked_) {
         if (!has_lease() || silent_for_ < rival_silence_max) return finish(number_);
         silent_for_ = {};
+        is_waiting_ = false;
+        if (newest.has_stopped) return take_number('#' + std::to_string(newest.generation)); // no warning
         return outrank(newest.generation);
     }
-    if (newest.generation < number_) return write_as_writer({.generation = number_});
+    if (newest.generation < number_) return write(encode_as_writer({.generation = number_}));
     tend_own_row(newest, beat);
 }
 
@@ -202,10 +246,8 @@ bool Generation::is_of_own_side(const BeatRecord& row, std::uint64_t version) {
         own_side_.on_read_of_other_cluster(version);
         return false;
     }
-    WallTime now;
-    node_.with_runtime([&now](net::Runtime& runtime) { now = runtime.wall_now(); });
-    const auto state = node_.snapshot().state;
-    return own_side_.on_read(row, version, state->latest(), now);
+    const DaemonSnapshot snapshot = node_.snapshot();
+    return own_side_.on_read(row, version, snapshot.state->latest(), snapshot.self());
 }
 
 /// Handles a row that has this host's generation: replaces a shared generation if the other side has stopped,
@@ -234,7 +276,8 @@ void Generation::tend_own_row(BeatRecord row, Beat beat) {
             return id_of(member.unique_address()) == node;
         });
     };
-    write_as_writer(sides_.next_beat(std::move(row), is_member));
+    row.has_stopped = false;
+    write(encode_as_writer(sides_.next_beat(std::move(row), is_member)));
 }
 
 bool Generation::has_lease() const { return time_of(node_) < lease_seen_at_ + lease_sighting_lasts; }
@@ -244,13 +287,14 @@ void Generation::outrank(std::uint64_t generation) {
     take_number('#' + std::to_string(generation));
 }
 
-/// Writes `row` with this host's cluster, name and side.
-void Generation::write_as_writer(BeatRecord row) {
+/// `row` with this host's cluster, name, side and time.
+std::string Generation::encode_as_writer(BeatRecord row) const {
     const DaemonSnapshot snapshot = node_.snapshot();
     row.identity = identity_;
     row.writer = static_cast<std::uint64_t>(id_of(snapshot.self()));
     row.members = OwnSide::members_to_name(snapshot.state->latest(), snapshot.self());
-    write(encode_record(row));
+    row.written_at_ms = wall_time_of(node_).ms;
+    return encode_record(row);
 }
 
 /// Of two writes with the same version only the first takes effect, so the row is read again afterwards.
@@ -266,6 +310,10 @@ void Generation::finish(result<std::uint64_t> outcome) {
     if (outcome && must_repeat_) {
         lock.unlock();
         return start();
+    }
+    if (outcome && is_waiting_) {
+        is_busy_ = false; // watch() reads again
+        return;
     }
     if (is_outlived_) {
         // Its tokens may be above those with which the other side's entities were loaded.

@@ -31,6 +31,7 @@ public:
     /// Rises with those, and whenever the store reconnects, after which commits may be missing.
     std::uint32_t doubts() const noexcept { return findings() + storage_->reconnects(); }
     /// Errors: those of the store; fenced while another side of this cluster has a higher generation.
+    /// It waits for some seconds if that side seems to have stopped long ago.
     void get(EntityStore::Done<std::uint64_t> done);
     /// Asks the store again, since another host may have taken a new number.
     void refresh();
@@ -45,6 +46,9 @@ public:
     /// Looks for a second cluster or side. Call it often, on the node's loop. `beats` is true on the one host
     /// of the type that writes the beats.
     void watch(Instant now, const Hosting& hosting, bool beats);
+    /// On the node's loop, once the shards of this side's last host have ended in a leave. Notes in the row
+    /// that no beat follows. `done` runs on that loop within a second, also if the store is away.
+    void write_last_record(UniqueFunction<void()> done);
     /// On the node's loop: the highest number that this host has read.
     std::uint64_t newest() const noexcept { return newest_; }
     /// On the node's loop, with newest() of the beating host. While they agree, watch() reads nothing.
@@ -73,7 +77,7 @@ private:
     bool is_of_own_side(const BeatRecord& row, std::uint64_t version);
     void tend_own_row(BeatRecord row, Beat beat);
     void outrank(std::uint64_t generation);
-    void write_as_writer(BeatRecord row);
+    std::string encode_as_writer(BeatRecord row) const;
     void write(std::string record);
     bool has_lease() const;
     void finish(result<std::uint64_t> outcome);
@@ -92,6 +96,7 @@ private:
 
     // The node's loop.
     std::string identity_;
+    std::uint64_t first_number_ = 0; ///< which every host of the cluster gets without the row
     std::uint64_t number_ = 0;
     std::uint64_t newest_ = 0;
     SideWatch sides_{NodeId::None};
@@ -102,6 +107,7 @@ private:
     bool is_watch_due_ = false; ///< the next start() makes the periodic read
     bool is_outranked_ = false;
     bool is_outlived_ = false; ///< it is outranked by another side of this cluster, and so starts no entity
+    bool is_waiting_ = false;  ///< the first read has found an old record, which is about to be replaced
     Instant lease_seen_at_ = Instant::min(); ///< by the last watch(); the minimum if that saw no lease
     Instant watched_at_{};
     Duration watched_for_{}; ///< what the read under way adds to silent_for_

@@ -16,21 +16,13 @@ bool belongs_to_one_side(const Member& member) noexcept {
     return member.status() != MemberStatus::Joining && member.status() != MemberStatus::Down;
 }
 
-bool names_a_member(const BeatRecord& row, const Gossip& gossip) {
-    return std::ranges::any_of(gossip.members(), [&row](const Member& member) {
-        const std::uint64_t id = id_in_record(member.unique_address());
+/// An unreachable member may have removed `self`, and be the other side.
+bool names_a_member(const BeatRecord& row, const Gossip& gossip, const UniqueAddress& self) {
+    return std::ranges::any_of(gossip.members(), [&](const Member& member) {
+        const UniqueAddress& node = member.unique_address();
+        const std::uint64_t id = id_in_record(node);
         return (id == row.writer || std::ranges::find(row.members, id) != row.members.end()) &&
-               belongs_to_one_side(member);
-    });
-}
-
-/// If the writer has gone on as a second side, that side has had no time to outlive this one.
-bool was_just_removed(std::uint64_t writer, const Gossip& gossip, WallTime now) {
-    const WallTime earliest{now.ms - std::chrono::milliseconds{rival_silence_max}.count()};
-    const WallTime latest = now + rival_silence_max; // the leader's clock may be ahead
-    return std::ranges::any_of(gossip.tombstones(), [=](const Tombstone& tombstone) {
-        return id_in_record(tombstone.node) == writer && tombstone.removed_at > earliest &&
-               tombstone.removed_at < latest;
+               belongs_to_one_side(member) && (node == self || gossip.reachability().is_reachable(node));
     });
 }
 
@@ -50,21 +42,22 @@ std::vector<std::uint64_t> OwnSide::members_to_name(const Gossip& gossip, const 
     return named;
 }
 
-bool OwnSide::on_read(const BeatRecord& row, std::uint64_t version, const Gossip& gossip, WallTime now) {
-    const bool is_own = has_written(row, version, gossip, now);
-    last_ = Read{version, !is_own};
-    return is_own;
+Duration OwnSide::silence_at_first_read(const BeatRecord& row, WallTime now) noexcept {
+    using std::chrono::milliseconds;
+    if (row.has_stopped) return rival_silence_max;
+    if (row.written_at_ms == 0) return unwatched_silence_max;
+    const std::int64_t earliest = now.ms - milliseconds{unwatched_silence_max}.count();
+    return milliseconds{now.ms - std::clamp(row.written_at_ms, earliest, now.ms)};
 }
 
-bool OwnSide::has_written(const BeatRecord& row, std::uint64_t version, const Gossip& gossip,
-                          WallTime now) const {
+bool OwnSide::on_read(const BeatRecord& row, std::uint64_t version, const Gossip& gossip,
+                      const UniqueAddress& self) {
     // A host of 0.12.0 names no writer when it takes a generation. If it has outlived this side, its own
     // beats come before that record: this host has either read one of them, or missed them.
-    if (row.writer == 0) return last_ && !last_->is_of_other_side && version <= last_->version + 1;
-    if (names_a_member(row, gossip)) return true;
-    // A beat of 0.12.0 names only its writer, and no beat names a host that has joined since. Otherwise the
-    // time is not used, because the clock of a frozen machine may have stopped.
-    return (row.members.empty() || !last_) && was_just_removed(row.writer, gossip, now);
+    const bool is_own = row.writer == 0 ? last_ && !last_->is_of_other_side && version <= last_->version + 1
+                                        : names_a_member(row, gossip, self);
+    last_ = Read{version, !is_own};
+    return is_own;
 }
 
 } // namespace muster::sharding

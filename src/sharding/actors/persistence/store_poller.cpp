@@ -78,6 +78,13 @@ void StorePoller::tick() {
     fetch(0);
 }
 
+void StorePoller::on_exiting(UniqueFunction<void()> done) {
+    const GroupCore* const core = group_->core();
+    if (!core || !core->is_leaving() || core->has_shards() || !core->peers(HostKind::Actors).empty())
+        return done();
+    generation_->write_last_record(std::move(done));
+}
+
 // --- the other hosts
 
 void StorePoller::update_peers() {

@@ -21,6 +21,8 @@ public:
     /// Any thread; once.
     void start();
     void on_pulse(const UniqueAddress& from, const Pulse& pulse);
+    /// The task of the shutdown phase cluster-exiting.
+    void on_exiting(UniqueFunction<void()> done);
 
 private:
     template <class T, class Next>
