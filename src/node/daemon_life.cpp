@@ -7,6 +7,9 @@
 #include "node/common/exit_deadline.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
+#include <set>
+#include <string>
+#include <string_view>
 
 namespace muster {
 namespace {
@@ -23,6 +26,7 @@ constexpr std::chrono::milliseconds leave_flush_phase_reserve{100};
 /// Shard groups route for a backlog until this long before the end of their phase, or for half of the phase
 /// if that is later. They need the rest for their last messages.
 constexpr std::chrono::seconds routing_phase_reserve{5};
+constexpr std::string_view leave_flush_task = "muster.flush";
 
 /// From the node's removal. It leaves time for the flush before the peers quarantine the node.
 std::chrono::milliseconds drain_time_max(const DaemonConfig& config) {
@@ -114,7 +118,7 @@ void Daemon::add_own_shutdown_tasks() {
         });
     });
     if (config_.flush_on_leave)
-        shutdown_->add_task(ShutdownPhase::ClusterExiting, "muster.flush",
+        shutdown_->add_task(ShutdownPhase::ClusterExiting, std::string{leave_flush_task},
                             [this](TaskDone done) { flush_as_member(std::move(done)); });
     shutdown_->add_task(ShutdownPhase::BeforeActorSystemTerminate, "muster.drain",
                         [this](TaskDone done) { finish_accepted_work(std::move(done)); });
@@ -188,10 +192,11 @@ void Daemon::flush_as_member(UniqueFunction<void()> done) {
     leave_flush_->mark(core_.state()->latest()); // another task may use up the phase
     // The other tasks hand work over, and so may send.
     shutdown_->after_other_tasks([this, has_time, done = std::move(done)]() mutable {
-        const auto mailboxes = std::make_shared<MailboxFlush>(messaging_.port()->handlers);
-        const auto poll = [mailboxes](Instant now) { return mailboxes->poll(now); };
-        const auto explain = [this, mailboxes, began = runtime_.monotonic_now()] {
-            explain_flush(began, *mailboxes);
+        if (!flushed_mailboxes_)
+            flushed_mailboxes_ = std::make_shared<MailboxFlush>(messaging_.port()->handlers);
+        const auto poll = [this](Instant now) { return flushed_mailboxes_->poll(now); };
+        const auto explain = [this, began = runtime_.monotonic_now()] {
+            explain_flush(began, *flushed_mailboxes_);
         };
         leave_flush_->start(core_.state()->latest(),
                             {has_time, replies()->watch_waiting(), poll, explain, std::move(done)});
@@ -244,17 +249,23 @@ bool Daemon::poll_member_drain() {
     limits.time_max =
         std::min<Duration>({drain_time_max(config_),
                             config_.shutdown_phase(ShutdownPhase::BeforeActorSystemTerminate).timeout, half});
-    if (leave_flush_)
+    const std::set<std::string>& routing_tasks = leave_waits_->tasks_with_staying_host();
+    if (leave_flush_ && phase == ShutdownPhase::ClusterExiting && !routing_tasks.empty())
         limits.backlog_ends_by = leave_flush_end(std::min<Duration>(half, routing_phase_reserve));
     // It becomes Exiting when the members have seen that it leaves. Until then they may choose it for more
     // work.
     if (member_drain_.poll(*phase, limits, core_.state()->self_status() == MemberStatus::Leaving))
         return true;
 
-    if (const MailboxFlush* const backlog = member_drain_.backlog()) {
-        if (member_drain_.is_prolonged(now)) leave_flush_->refuse_bursts();
-        explain_flush(member_drain_.began_at(*phase).value_or(now), *backlog);
+    const bool is_prolonged = limits.backlog_ends_by && member_drain_.is_prolonged(now);
+    leave_waits_->set_routing_prolonged(is_prolonged);
+    // The flush would begin now but for the routing. Later marks would make it wait for a second backlog.
+    if (is_prolonged && !flushed_mailboxes_ && shutdown_->runs_only(leave_flush_task, routing_tasks)) {
+        flushed_mailboxes_ = member_drain_.mark_for_flush();
+        leave_flush_->refuse_bursts();
     }
+    if (const MailboxFlush* const backlog = member_drain_.backlog())
+        explain_flush(member_drain_.began_at(*phase).value_or(now), *backlog);
     return false;
 }
 

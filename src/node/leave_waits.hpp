@@ -4,12 +4,15 @@
 /// exit deadline, and a long one is logged (workers.md, The exit deadline). The node, its shard groups and
 /// Topics share one object.
 #include <algorithm>
+#include <array>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <muster/log.hpp>
 #include <muster/node/services.hpp>
 #include <muster/time.hpp>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -40,13 +43,29 @@ public:
     Duration drain_reserve() const noexcept {
         return std::clamp<Duration>((deadline_ - set_at_) / 4, {}, drain_reserve_max);
     }
-    /// Each wait leaves half as much time as the one before it, beginning with twice drain_reserve(). A wait
-    /// that begins late still gets half of the time that is left. Instant::max() without an exit deadline.
+    /// Each wait leaves time for those that follow it. A wait that begins late still gets half of the time
+    /// that is left. Instant::max() without an exit deadline.
     Instant latest_end(Wait wait, Instant began) const noexcept {
         if (!has_exit_deadline()) return Instant::max();
-        const Duration reserve = 2 * drain_reserve() / (1U << static_cast<unsigned>(wait));
+        // The exit from the cluster may have yet to follow the first two, and takes about ten link delays.
+        constexpr std::array quarters_of_drain_reserve = {6, 4, 2, 1};
+        const Duration reserve =
+            drain_reserve() * quarters_of_drain_reserve.at(static_cast<std::size_t>(wait)) / 4;
         return deadline_ - std::clamp<Duration>((deadline_ - std::max(began, set_at_)) / 2, {}, reserve);
     }
+
+    /// A backlog prolongs the routing of a shard group only while the group has a host that stays. A last
+    /// host would wait for it, and its entities need that time to stop. `task` is the group's shutdown task.
+    void set_has_staying_host(const std::string& task, bool has_one) {
+        if (has_one)
+            tasks_with_staying_host_.insert(task);
+        else
+            tasks_with_staying_host_.erase(task);
+    }
+    const std::set<std::string>& tasks_with_staying_host() const noexcept { return tasks_with_staying_host_; }
+    /// Whether NodeServices::poll_member_drain() would have ended without a backlog, as of its latest call.
+    bool is_routing_prolonged() const noexcept { return is_routing_prolonged_; }
+    void set_routing_prolonged(bool is_prolonged) noexcept { is_routing_prolonged_ = is_prolonged; }
 
     /// Whether a wait that has lasted since `began` should log node.stop.waiting now. True at most once in
     /// log_interval.
@@ -67,6 +86,8 @@ private:
     Instant deadline_ = Instant::max();
     Instant set_at_{};
     Instant next_log_at_ = Instant::min();
+    std::set<std::string> tasks_with_staying_host_; ///< at most one for each shard group
+    bool is_routing_prolonged_ = false;
 };
 
 } // namespace muster::detail

@@ -34,6 +34,20 @@ struct BacklogEntity : Actor<BacklogEntity, BacklogJob> {
     BacklogWork* work;
 };
 
+/// Its stop takes `stop_time`, and only then is its state saved.
+struct BacklogAccount : DurableActor<BacklogAccount, BacklogJob> {
+    struct State {
+        int stops = 0;
+    } state;
+    explicit BacklogAccount(std::chrono::milliseconds time) : stop_time(time) {}
+    int on(BacklogJob /*job*/) const { return state.stops; }
+    boost::asio::awaitable<void> on_stop(StopReason /*reason*/) {
+        co_await sleep(stop_time);
+        ++state.stops;
+    }
+    std::chrono::milliseconds stop_time;
+};
+
 enum class BacklogIn : std::uint8_t { Worker, NodeLoop, Executor, Subscriber };
 constexpr std::array backlog_places = {BacklogIn::Worker, BacklogIn::NodeLoop, BacklogIn::Executor,
                                        BacklogIn::Subscriber};
@@ -46,12 +60,27 @@ protected:
     void start(bool has_recommended_defaults = true) {
         if (has_recommended_defaults) options.config = release_defaults("0.11").value();
         options.config.daemon.workers = workers;
-        options.links.delay.min = options.links.delay.max = 1ms;
+        options.links.delay.min = options.links.delay.max = link_delay;
         kit.emplace(options);
     }
     void start_entities() {
         kit->start<BacklogEntity>({.name = "jobs", .count = 6}, &entity_work);
         entities = kit->actors<BacklogEntity>();
+    }
+    /// Returns the key of a running account on that host.
+    std::string start_account(std::size_t host, std::chrono::milliseconds stop_time) {
+        kit->start<BacklogAccount>({.name = "accounts", .count = 6}, stop_time);
+        int key = 0;
+        while (kit->host_of<BacklogAccount>(std::to_string(key)) != host) ++key;
+        EXPECT_EQ(kit->ask<BacklogAccount>(std::to_string(key), BacklogJob{}).value(), 0);
+        return std::to_string(key);
+    }
+    /// Starts the stopped cluster again.
+    int saved_stops(const std::string& key) {
+        EXPECT_TRUE(world().run_until([this] { return world().running().empty(); }, 130s));
+        for (std::size_t at = 0; at < world().size(); ++at) world().start(at);
+        world().run_for(20s);
+        return kit->ask<BacklogAccount>(key, BacklogJob{}).value();
     }
     sim::World& world() { return kit->world(); }
     Node& node(std::size_t at) { return *world()[at].node; }
@@ -85,6 +114,12 @@ protected:
         if (place == BacklogIn::Executor) run_executor();
         world().run_for(100ms);
     }
+    /// Node 1 sends tells as fast as node 0 handles them.
+    void keep_sending(const ActorAddress& jobs) {
+        if (!world()[0].running()) return;
+        static_cast<void>(node(1).tell(jobs, text("x")));
+        world().after(call_time, [this, jobs] { keep_sending(jobs); });
+    }
     void run_executor() {
         if (is_executor_stuck) return;
         const int before = handled;
@@ -110,6 +145,10 @@ protected:
             ASSERT_EQ(node(0).tell(node(1).actor("/jobs"), text(body)), TellResult::Queued);
     }
 
+    void finish_after(Duration time, UniqueFunction<void()> task) {
+        world().after(time,
+                      [done = std::make_shared<UniqueFunction<void()>>(std::move(task))] { (*done)(); });
+    }
     void set_exit_deadline(Duration time) {
         muster::detail::set_exit_deadline(node(0), world().now() + time);
     }
@@ -131,6 +170,7 @@ protected:
 
     sim::WorldOptions options{.nodes = 3, .check = false};
     std::size_t workers = 1; ///< must be 0 for BacklogIn::NodeLoop
+    std::chrono::milliseconds link_delay{1};
     int handled = 0;
     BacklogWork entity_work;
     bool is_executor_stuck = false;
@@ -276,12 +316,12 @@ TEST_F(LeaveWithBacklog, FinishesABacklogThatEndsJustBeforeTheExitDeadline) {
     EXPECT_EQ(error, "");
 }
 
-TEST_F(LeaveWithBacklog, DeliversTellsToAnEntityUntilASecondBeforeTheExitDeadline) {
+TEST_F(LeaveWithBacklog, DeliversTellsToAnEntityUntilThreeQuartersOfASecondBeforeTheExitDeadline) {
     start();
     start_entities();
-    add_entity_backlog(1, 8700ms / call_time);
+    add_entity_backlog(1, 9200ms / call_time);
     EXPECT_LT(stop(10s) / 1ms, 10'000);
-    EXPECT_EQ(entity_work.jobs, 8700ms / call_time);
+    EXPECT_EQ(entity_work.jobs, 9200ms / call_time);
     EXPECT_EQ(error, "");
 }
 
@@ -330,14 +370,150 @@ TEST_F(LeaveWithBacklog, LeavesItsShardGroupsTheEndOfTheirPhase) {
     EXPECT_THAT(error, testing::HasSubstr("confirmed tells are unhandled"));
 }
 
-TEST_F(LeaveWithBacklog, RoutesAsTheLastHostForHalfOfThePhaseInWhichItsShardsEnd) {
+TEST_F(LeaveWithBacklog, RoutesNoLongerAsTheLastHostAndSaysHowLongTheFlushMayTake) {
     options.nodes = 1;
     start();
     start_entities();
-    add_backlog(BacklogIn::Worker, 500);
-    stop();
-    EXPECT_NEAR(entity_work.jobs, 5s / call_time, 10);
+    add_backlog(BacklogIn::Worker, 450);
+    stop(25s);
+    EXPECT_NEAR(entity_work.jobs, 3s / call_time, 10);
+    EXPECT_EQ(log->count("node.drain.routing_ended"), 1U);
+    EXPECT_THAT(explanations(), testing::ElementsAre(testing::ContainsRegex("mailbox /jobs.*at_most_s=15")));
+}
+
+/// The parameter is whether the last host has an exit deadline of 10 s.
+class LastHostBesideBacklog : public LeaveWithBacklog, public testing::WithParamInterface<bool> {
+protected:
+    /// Node 0 has begun to leave with a backlog of 40 s. Node 1, the last host, follows after `delay`.
+    void expect_saved_state_after(Duration delay) {
+        options.nodes = 2;
+        start();
+        const std::string key = start_account(1, 2s);
+        add_backlog(BacklogIn::Worker, 2000);
+        const auto gateway_log = world()[0].log;
+        const auto host_log = world()[1].log;
+        node(0).leave();
+        world().run_for(delay);
+
+        if (GetParam()) muster::detail::set_exit_deadline(node(1), world().now() + 10s);
+        node(1).async_leave([this](const result<void>& left) { error = left ? "" : left.error().message(); });
+        EXPECT_TRUE(world().run_until([this] { return !world()[1].running(); }, 10s));
+        EXPECT_EQ(saved_stops(key), 1);
+        EXPECT_EQ(error, "");
+        EXPECT_EQ(host_log->count("node.shutdown.phase_timeout"), 0U);
+        EXPECT_EQ(gateway_log->count("node.drain.routing_ended"), 1U);
+    }
+};
+INSTANTIATE_TEST_SUITE_P(Deadlines, LastHostBesideBacklog, testing::Bool());
+
+TEST_P(LastHostBesideBacklog, SavesItsStatesWhileTheWholeClusterStops) { expect_saved_state_after(500ms); }
+
+TEST_P(LastHostBesideBacklog, SavesItsStatesIfAnotherLeaverAlreadyRoutesForItsBacklog) {
+    expect_saved_state_after(10s);
+}
+
+TEST_P(LastHostBesideBacklog, LeavesItsEntitiesTheirTimeToStopBesideItsOwnBacklog) {
+    options.nodes = 1;
+    start();
+    const std::string key = start_account(0, 6s);
+    add_backlog(BacklogIn::Worker, 400);
+    stop(GetParam() ? std::optional<Duration>{10s} : std::nullopt);
+    EXPECT_EQ(error, "");
     EXPECT_EQ(log->count("node.shutdown.phase_timeout"), 0U);
+    EXPECT_EQ(saved_stops(key), 1);
+}
+
+TEST_F(LeaveWithBacklog, RoutesLongerOnlyToTheTypesWithAHostThatStays) {
+    start();
+    start_entities();
+    const auto unhosted = Actors<BacklogEntity>::start_proxy(node(0), {.name = "unhosted"}).value();
+    add_backlog(BacklogIn::Worker, 500);
+    world().after(3500ms, [&] { EXPECT_FALSE(unhosted.tell("a", BacklogJob{})); });
+    stop();
+    EXPECT_EQ(entity_work.jobs, 500);
+    EXPECT_EQ(log->count("node.drain.routing_ended"), 1U);
+}
+
+TEST_F(LeaveWithBacklog, WaitsForOneBacklogWhileASenderKeepsItsMailboxFull) {
+    start();
+    start_entities();
+    add_backlog(BacklogIn::Worker, 20s / call_time);
+    keep_sending(node(0).actor("/jobs"));
+    // The marks are set after 3 s, and the handlers get 3 s after the last marked tell.
+    const Instant began = world().now();
+    Duration exit_time = Duration::max();
+    node(0).add_shutdown_task(ShutdownPhase::ClusterExitingDone, "time", [&](UniqueFunction<void()> done) {
+        exit_time = world().now() - began;
+        done();
+    });
+    stop();
+    EXPECT_LT(exit_time / 1ms, 27'000);
+    EXPECT_GT(entity_work.jobs, 23s / call_time);
+}
+
+TEST_F(LeaveWithBacklog, FlushesAndRoutesTheTellsThatArriveDuringATaskOfClusterExiting) {
+    start();
+    start_entities();
+    add_backlog(BacklogIn::Worker, 500);
+    node(0).add_shutdown_task(ShutdownPhase::ClusterExiting, "slow",
+                              [this](UniqueFunction<void()> done) { finish_after(6s, std::move(done)); });
+    world().after(5s, [this, jobs = node(0).actor("/jobs")] {
+        for (int i = 0; i < 1000; ++i) ASSERT_EQ(node(1).tell(jobs, text("x")), TellResult::Queued);
+    });
+    stop();
+    EXPECT_EQ(entity_work.jobs, 1500);
+    EXPECT_EQ(error, "");
+}
+
+/// Ten nodes whose links take 50 ms, and an exit deadline of 10 s.
+class ExitDeadlineOnSlowLinks : public LeaveWithBacklog, public testing::WithParamInterface<bool> {
+protected:
+    void SetUp() override {
+        options.nodes = 10;
+        link_delay = 50ms;
+        start(GetParam());
+        kit->start<BacklogEntity>({.name = "jobs", .count = 20}, &entity_work);
+        entities = kit->actors<BacklogEntity>();
+        world().run_for(5s);
+    }
+    /// The backlog keeps the node until its last second.
+    void expect_stop_in_time() {
+        EXPECT_THAT(stop(10s) / 1ms, testing::AllOf(testing::Gt(9000), testing::Lt(10'000)));
+    }
+};
+INSTANTIATE_TEST_SUITE_P(Defaults, ExitDeadlineOnSlowLinks, testing::Bool());
+
+TEST_P(ExitDeadlineOnSlowLinks, IsMetWithTellsOnAWorker) {
+    add_backlog(BacklogIn::Worker, 1000);
+    expect_stop_in_time();
+}
+
+TEST_P(ExitDeadlineOnSlowLinks, IsMetWithTellsToTheEntityOfAnotherHost) {
+    add_entity_backlog(1, 4000);
+    expect_stop_in_time();
+}
+
+TEST_P(ExitDeadlineOnSlowLinks, IsMetWithTellsToTheEntityOfAnotherHostBesideTellsOnAWorker) {
+    add_entity_backlog(1, 4000);
+    add_backlog(BacklogIn::Worker, 1000);
+    expect_stop_in_time();
+}
+
+TEST_P(ExitDeadlineOnSlowLinks, IsMetByTheLastHostWhileTheWholeClusterStops) {
+    add_entity_backlog(0, 2000);
+    for (std::size_t other = 1; other < world().size(); ++other) node(other).leave();
+    expect_stop_in_time();
+}
+
+TEST_P(ExitDeadlineOnSlowLinks, IsMetByTheLastHostWhileTheOtherMembersAreStillLeaving) {
+    add_entity_backlog(0, 2000);
+    for (std::size_t other = 1; other < world().size(); ++other) {
+        node(other).add_shutdown_task(
+            ShutdownPhase::ClusterExiting, "slow",
+            [this](UniqueFunction<void()> done) { finish_after(15s, std::move(done)); });
+        node(other).leave();
+    }
+    expect_stop_in_time();
 }
 
 TEST_F(LeaveWithBacklog, RoutesNoLongerForAMailboxThatMakesNoProgress) {
@@ -369,6 +545,7 @@ TEST_F(LeaveWithBacklog, StillFlushesTheTellsThatArriveWhileItRoutes) {
     });
     stop();
     EXPECT_EQ(handled, 1250);
+    EXPECT_EQ(entity_work.jobs, 1250);
     EXPECT_EQ(error, "");
 }
 

@@ -17,7 +17,7 @@ bool MemberDrain::is_needed() const {
 bool MemberDrain::poll(ShutdownPhase phase, const Limits& limits, bool awaits_peers) {
     const Instant now = runtime_.monotonic_now();
     const auto mark_backlog = [&] {
-        if (limits.backlog_ends_by) backlog_.emplace(messaging_.port()->handlers);
+        if (limits.backlog_ends_by) backlog_ = std::make_shared<MailboxFlush>(messaging_.port()->handlers);
     };
     if (std::exchange(phase_, phase) != phase) {
         began_at_ = now;
@@ -44,11 +44,18 @@ bool MemberDrain::poll(ShutdownPhase phase, const Limits& limits, bool awaits_pe
 void MemberDrain::follow_backlog(Instant now) {
     if (!backlog_) return;
     if (const Instant progress = backlog_->poll(now); progress != Instant::min()) {
-        progress_at_ = progress;
+        if (progress > marked_for_flush_at_) progress_at_ = progress;
         return;
     }
     backlog_.reset();
     if (progress_at_) progress_at_ = now; // the last marked tell has been taken
+}
+
+std::shared_ptr<MailboxFlush> MemberDrain::mark_for_flush() {
+    marked_for_flush_at_ = runtime_.monotonic_now();
+    auto marks = std::make_shared<MailboxFlush>(messaging_.port()->handlers);
+    backlog_ = marks->poll(marked_for_flush_at_) == Instant::min() ? nullptr : marks;
+    return marks;
 }
 
 void MemberDrain::end_by(Instant deadline) noexcept { latest_end_ = std::min(latest_end_, deadline); }

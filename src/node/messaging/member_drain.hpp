@@ -10,6 +10,7 @@
 #include "drain.hpp"
 #include "mailbox_flush.hpp"
 #include <algorithm>
+#include <memory>
 #include <muster/node/daemon.hpp>
 #include <optional>
 
@@ -41,7 +42,10 @@ public:
         return phase_ == phase ? std::optional{began_at_} : std::nullopt;
     }
     /// Null unless the wait goes on, and marked tells are left.
-    const MailboxFlush* backlog() const noexcept { return backlog_ ? &*backlog_ : nullptr; }
+    const MailboxFlush* backlog() const noexcept { return backlog_.get(); }
+    /// Moves the marks to the present ends of the mailboxes, which is no progress. The flush shares the
+    /// result.
+    std::shared_ptr<MailboxFlush> mark_for_flush();
     /// Whether the wait would be over by `now` without a backlog.
     bool is_prolonged(Instant now) const noexcept {
         return now >= std::min(began_at_ + time_max_, latest_end_);
@@ -58,7 +62,8 @@ private:
     std::optional<ShutdownPhase> phase_;
     Instant began_at_{};
     Duration time_max_{};
-    std::optional<MailboxFlush> backlog_;
+    std::shared_ptr<MailboxFlush> backlog_;
+    Instant marked_for_flush_at_ = Instant::min();
     std::optional<Instant> progress_at_; ///< the latest on the backlog; empty if there was no backlog
     std::shared_ptr<Drain> drain_;       ///< null once the wait of phase_ is over
     bool is_drained_ = false;

@@ -42,6 +42,11 @@ void ShutdownRunner::after_other_tasks(UniqueFunction<void()> action) {
     resume_last_task();
 }
 
+bool ShutdownRunner::runs_only(std::string_view task, const std::set<std::string>& others) const {
+    return std::ranges::all_of(
+        running_, [&](const auto& one) { return one.second == task || others.contains(one.second); });
+}
+
 void ShutdownRunner::resume_last_task() {
     if (after_other_tasks_ && running_.size() == 1) std::exchange(after_other_tasks_, {})();
 }

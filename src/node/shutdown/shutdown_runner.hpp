@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 
 namespace muster {
 
@@ -39,6 +40,8 @@ public:
     void restart_timeout(ShutdownPhase phase);
     /// For one running task per phase: calls `action` once no other task runs, unless the phase times out.
     void after_other_tasks(UniqueFunction<void()> action);
+    /// Whether no task runs apart from `task` and `others`.
+    bool runs_only(std::string_view task, const std::set<std::string>& others) const;
 
 private:
     void resume_last_task();

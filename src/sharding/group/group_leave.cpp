@@ -23,6 +23,21 @@ bool is_asked_to_leave(const NodeServices& node) {
     return reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
 }
 
+/// Whether the group, whose shutdown task is `task`, still routes for the work of the node's handlers.
+bool routes_for_handlers(const NodeServices& node, const std::string& group, const std::string& task,
+                         bool has_staying_host) {
+    const auto waits = LeaveWaits::of(node);
+    waits->set_has_staying_host(task, has_staying_host);
+    if (node.poll_member_drain()) return false;
+    if (has_staying_host || !waits->is_routing_prolonged()) return true;
+
+    node.log(
+        LogLevel::Warning, "node.drain.routing_ended",
+        {{"group", group},
+         {"advice", "the node's backlog cannot reach this group any more, because none of its hosts stays"}});
+    return false;
+}
+
 } // namespace
 
 void ShardGroup::Impl::add_shutdown_tasks(ClusterDaemonHandle& node) {
@@ -91,7 +106,8 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
             for (auto& done : std::exchange(shutdown_waiters_, {})) done();
             return Instant::max();
         }
-        if (!node_.poll_member_drain()) return now + confirm_poll_interval;
+        if (routes_for_handlers(node_, options_.name, message_path_, core_->has_staying_host()))
+            return now + confirm_poll_interval;
         flush_deadline_ = now + options_.drain_timeout;
         router_->close({Errc::closed, "shard group " + options_.name, "this node has left it"});
     }

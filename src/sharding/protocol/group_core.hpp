@@ -87,6 +87,8 @@ public:
     /// HostTraits::database of a ready host, or 0.
     std::uint64_t database() const;
     bool has_shards() const noexcept { return !holdings_.all().empty(); }
+    /// Whether another host is not leaving.
+    bool has_staying_host() const { return remaining() == Remaining::Hosts; }
     /// After leave(): whether another leaver may still send to the shards that are left here.
     bool expects_messages() const;
     /// Whether a host stays that has all the types which its entities call, or a member has yet to say.
