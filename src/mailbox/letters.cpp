@@ -106,7 +106,7 @@ void Block::end_passed_runs() noexcept {
     while (begin_ >= next_run_at_) end_first_run();
 }
 
-void Block::add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin) {
+Letter& Block::add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin) {
     keep(origin, end_);
     std::byte* const start = bytes_.get() + end_;
     auto* const letter = new (start) Letter;
@@ -149,6 +149,7 @@ void Block::add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin
     end_ += letter->size;
     prefetch_for_appending(letter + 1);
     prefetch_for_appending(out);
+    return *letter;
 }
 
 void Block::add(Mailbox* mailbox, Token token) {
@@ -160,11 +161,13 @@ void Block::add(Mailbox* mailbox, Token token) {
     end_ += sizeof(Letter);
 }
 
-void Block::adopt(Letter& letter) {
+Letter& Block::adopt(Letter& letter) {
     if (letter.origin) keep(*letter.origin, end_);
     std::memcpy(bytes_.get() + end_, static_cast<const void*>(&letter), letter.size);
+    Letter& moved = at(end_);
     end_ += letter.size;
     letter.kind = Letter::Kind::Inline;
+    return moved;
 }
 
 void Block::adopt(Block& other, std::size_t first) {

@@ -110,6 +110,10 @@ struct Letter {
     bool has_sender : 1 = false;
     bool has_ask : 1 = false;
     bool has_time : 1 = false;
+    /// The copy of an ask that is handled ahead of the backlog (passing_asks.hpp). It is no part of the load.
+    bool is_passing : 1 = false;
+    /// The original of such an ask. It is not handled, and stays in the load until the queue reaches it.
+    bool has_passed : 1 = false;
 
 private:
     template <class Part>
@@ -165,10 +169,10 @@ public:
     bool is_empty() const noexcept { return begin_ == end_; }
 
     // These need room().
-    void add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin);
+    Letter& add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin);
     void add(Mailbox* mailbox, Token token);
     /// Takes over what `letter` owns.
-    void adopt(Letter& letter);
+    Letter& adopt(Letter& letter);
     /// Moves the letters of `other` from the offset `first` on here.
     void adopt(Block& other, std::size_t first);
 
@@ -225,14 +229,11 @@ public:
     /// Moves the first letter, if there is one, to the empty `out`. That letter keeps its address.
     void split_off_front(LetterQueue& out);
     void swap(LetterQueue& other) noexcept { blocks_.swap(other.blocks_); }
-    /// Visits every letter.
-    template <class Predicate>
-    std::size_t count_if(const Predicate& predicate) {
-        std::size_t count = 0;
+    template <class Visit>
+    void for_each(const Visit& visit) {
         for (Block& block : blocks_)
             for (std::size_t offset = block.begin(); offset < block.used(); offset += block.at(offset).size)
-                if (predicate(block.at(offset))) ++count;
-        return count;
+                visit(block.at(offset));
     }
 
 private:

@@ -5,6 +5,7 @@
 #include "base/awaited_delivery.hpp"
 #include "executor_runner.hpp"
 #include "inbox.hpp"
+#include "passing_asks.hpp"
 #include "progress_report.hpp"
 #include "wire/recipient_gate.hpp"
 #include "worker_share.hpp"
@@ -162,7 +163,7 @@ void Mailbox::put_beyond_limit(const ReceivedTell& tell, const Origin& origin, L
 
 void Mailbox::put_token(Token token, LetterBatch* batch) {
     if (!inbox_) return add_token(std::move(token));
-    tokens_.fetch_add(1, std::memory_order_relaxed);
+    non_tells_.fetch_add(1, std::memory_order_relaxed);
     (batch ? *batch : inbox_->from_loop()).add(this, std::move(token));
     queued_.fetch_add(cost_of(0), std::memory_order_relaxed);
 }
@@ -175,7 +176,7 @@ void Mailbox::add_token(Token token) {
 }
 
 void Mailbox::append_token(Token token) {
-    tokens_.fetch_add(1, std::memory_order_relaxed);
+    non_tells_.fetch_add(1, std::memory_order_relaxed);
     queue_.back(sizeof(Letter)).add(this, std::move(token));
     queued_.fetch_add(cost_of(0), std::memory_order_relaxed);
 }
@@ -199,7 +200,7 @@ void Mailbox::put_in_own_queue(const ReceivedTell& tell, const Origin& origin) {
         note_full(origin, reason);
         return drop(tell, origin, *reason);
     }
-    queue_.back(Letter::size_of(tell)).add(this, tell, origin);
+    note_appended(queue_.back(Letter::size_of(tell)).add(this, tell, origin));
     queued_.fetch_add(cost_of(tell), std::memory_order_relaxed);
     const Load waiting = load();
     const bool pauses = hold_lane(tell, origin, waiting);
@@ -210,7 +211,7 @@ void Mailbox::put_in_own_queue(const ReceivedTell& tell, const Origin& origin) {
 
 std::optional<Drop> Mailbox::refusal(const ReceivedTell& tell) const noexcept {
     if (closed_) return closed_;
-    if (given_up_at_ == progress()) return Drop::ExecutorStopped;
+    if (given_up_at_ == activity()) return Drop::ExecutorStopped;
     const Load waiting = load();
     if (!is_full(waiting)) return std::nullopt;
     if (rejects_) return Drop::Full;
@@ -372,7 +373,7 @@ void Mailbox::release_lanes() {
 
 void Mailbox::give_up_pausing() {
     const std::scoped_lock lock{mutex_};
-    given_up_at_ = progress();
+    given_up_at_ = activity();
     held_.clear();
     update_attention();
 }
@@ -423,6 +424,7 @@ void Mailbox::update_attention() noexcept {
     attention_.store(bits);
     if (overload_ && held_.empty()) {
         overload_.reset();
+        passing_.reset();
         has_overload_ = false;
     }
     if (pauses_lanes_.load(std::memory_order_relaxed) == held_.empty()) pauses_lanes_ = !held_.empty();
@@ -466,6 +468,12 @@ bool Mailbox::call_directly(Letter& letter, const Caller& caller) {
     return is_handled;
 }
 
+inline void Mailbox::note_appended(Letter& letter) {
+    if (letter.has_time) has_had_asks_ = true;
+    if (passing_) [[unlikely]]
+        passing_->add(letter);
+}
+
 bool Mailbox::divert(Letter& letter) {
     std::unique_lock lock{mutex_};
     if (const std::optional<Drop> reason = closed_) {
@@ -473,7 +481,7 @@ bool Mailbox::divert(Letter& letter) {
         discard(letter, *reason);
         return false;
     }
-    queue_.back(letter.size).adopt(letter);
+    note_appended(queue_.back(letter.size).adopt(letter));
     update_attention();
     if (state_ != State::Idle || is_stalled_) return false;
     state_ = State::Ready;
@@ -491,15 +499,37 @@ Letter* Mailbox::next_letter() {
         if (paused_.empty() || letter.is_token() || !letter.origin->from) return &letter;
         const auto paused = paused_.find(letter.origin->from->address());
         if (paused == paused_.end()) return &letter;
+        if (passing_) passing_->forget_place(letter);
         paused->second.skipped.back(letter.size).adopt(letter);
     }
     return nullptr;
 }
 
+/// After next_letter(). Puts the copy of an ask in front of the queue, if one passes now. The index of the
+/// waiting letters is built once for each overload.
+[[gnu::noinline]] Letter* Mailbox::next_passing_ask() {
+    if (!passing_) {
+        passing_ = std::make_unique<PassingAsks>();
+        for (auto& [address, peer] : paused_)
+            peer.skipped.for_each([this](Letter& letter) { passing_->add(letter, /*may_pass=*/false); });
+        queue_.for_each([this](Letter& letter) { passing_->add(letter); });
+    }
+    if (!passing_->is_due()) return nullptr;
+    Letter* const ask = passing_->take([this](const Origin& origin) { return is_paused(origin); });
+    if (!ask) return nullptr;
+
+    const ReceivedTell tell = ask->view();
+    resumed_.back(Letter::size_of(tell)).add(this, tell, *ask->origin).is_passing = true;
+    ask->has_passed = true;
+    non_tells_.fetch_add(1, std::memory_order_relaxed);
+    passes_.fetch_add(1, std::memory_order_relaxed);
+    return next_letter();
+}
+
 bool Mailbox::call(Letter& letter, const Caller& caller) noexcept {
-    if (!letter.is_token()) return handle(letter.view(), *letter.origin, caller);
-    tokens_.fetch_sub(1, std::memory_order_relaxed);
-    letter.release();
+    if (!letter.is_token() && !letter.has_passed) return handle(letter.view(), *letter.origin, caller);
+    non_tells_.fetch_sub(1, std::memory_order_relaxed);
+    if (letter.is_token()) letter.release();
     return true;
 }
 
@@ -508,16 +538,20 @@ bool Mailbox::take_turn(const Caller& caller, const std::function<bool()>& may_g
     std::unique_lock lock{mutex_};
     MUSTER_ENSURE(state_ == State::Ready, "only a ready mailbox gets a turn, and one at a time");
     for (bool goes_on = true; goes_on && !is_stalled_ && !closed_;) {
-        Letter* const letter = next_letter();
+        Letter* letter = next_letter();
         if (!letter) break;
+        if (has_had_asks_ && overload_) [[unlikely]]
+            if (Letter* const ask = next_passing_ask()) letter = ask;
         const Load before = progress();
         const std::uint32_t wakes = wakes_;
         state_ = State::Running;
         caller_.store(caller.thread, std::memory_order_release);
-        taken_.store(before + cost_of(letter->content_bytes()), std::memory_order_release);
-        if (!held_.empty()) [[unlikely]] {
-            if (overload_) note_taken(*letter);
-            release_lanes();
+        if (!letter->is_passing) [[likely]] {
+            taken_.store(before + cost_of(letter->content_bytes()), std::memory_order_release);
+            if (!held_.empty()) [[unlikely]] {
+                if (overload_) note_taken(*letter);
+                release_lanes();
+            }
         }
         lock.unlock();
         const bool is_handled = call(*letter, caller);
@@ -532,6 +566,8 @@ bool Mailbox::take_turn(const Caller& caller, const std::function<bool()>& may_g
                 lock.lock();
             }
         } else if (is_handled) {
+            if (passing_) [[unlikely]]
+                passing_->remove(*letter);
             queue_.pop();
         } else {
             taken_.store(before, std::memory_order_release);
@@ -552,6 +588,7 @@ void Mailbox::check_invariants() const noexcept {
     MUSTER_ENSURE(!closed_ || (queue_.is_empty() && resumed_.is_empty() && held_.empty() && !is_stalled_),
                   "a closed mailbox keeps no letter and holds no lane");
     MUSTER_ENSURE(!rejects_ || held_.empty(), "a mailbox that rejects holds no lane");
+    MUSTER_ENSURE(!passing_ || overload_, "asks pass only during an overload");
 }
 
 // --- stopping
@@ -566,34 +603,36 @@ void Mailbox::keep_while_busy(const Token& token) {
 std::size_t Mailbox::unfinished() const noexcept {
     if (has_ended()) return 0;
     const std::size_t letters = tells_of(load()) + (caller_.load() != nullptr ? 1 : 0);
-    return letters - std::min(letters, tokens_.load(std::memory_order_relaxed));
+    return letters - std::min(letters, non_tells_.load(std::memory_order_relaxed));
 }
 
 std::size_t Mailbox::waiting_tells() const noexcept {
     if (has_ended()) return 0;
-    const std::size_t tokens = tokens_.load(); // first, because a token leaves the load before this count
+    const std::size_t others = non_tells_.load(); // first, because a token leaves the load before this count
     const std::size_t letters = tells_of(load());
-    return letters - std::min(letters, tokens);
+    return letters - std::min(letters, others);
 }
 
 std::size_t Mailbox::waiting_tells_except(const Address& sender) {
     if (!inbox_ || is_empty()) return 0;
     const std::scoped_lock lock{mutex_};
     const Letter* const running = state_ == State::Running && !queue_.is_empty() ? &queue_.front() : nullptr;
-    const auto is_excepted = [&](const Letter& letter) {
-        return &letter != running && !letter.is_token() && letter.origin->from &&
-               letter.origin->from->address() == sender;
+    std::size_t excepted = 0;
+    const auto count = [&](const Letter& letter) {
+        if (&letter == running || letter.is_token() || letter.has_passed) return;
+        if (letter.origin->from && letter.origin->from->address() == sender) ++excepted;
     };
-    std::size_t excepted = queue_.count_if(is_excepted) + resumed_.count_if(is_excepted);
-    for (auto& [address, peer] : paused_) excepted += peer.skipped.count_if(is_excepted);
+    queue_.for_each(count);
+    resumed_.for_each(count);
+    for (auto& [address, peer] : paused_) peer.skipped.for_each(count);
     const std::size_t tells = waiting_tells();
     return tells - std::min(tells, excepted);
 }
 
 void Mailbox::discard(Letter& letter, Drop reason) noexcept {
-    const Load cost = cost_of(letter.content_bytes());
+    const Load cost = letter.is_passing ? 0 : cost_of(letter.content_bytes());
     try {
-        if (!letter.is_token()) drop(letter.view(), *letter.origin, reason);
+        if (!letter.is_token() && !letter.has_passed) drop(letter.view(), *letter.origin, reason);
     } catch (const std::bad_alloc&) { // NOLINT(bugprone-empty-catch): it is counted, and its ask times out
     }
     dropped_.fetch_add(cost, std::memory_order_release);

@@ -14,7 +14,9 @@
 /// With fair-queues, a handler's mailbox holds only the handler's paths, and not the whole lane
 /// (flow-control.md). The sender then resumes as its tells are handled, so the mailbox may stay full for
 /// ever. Therefore nobody waits for the whole load to shrink: a hold ends when at most half a mailbox is left
-/// up to the hold's last tell, and local workers get a WorkerShare.
+/// up to the hold's last tell, local workers get a WorkerShare, and the asks of quiet senders pass the
+/// backlog. Such an ask is handled as a copy. Its original stays in the load, so every position keeps its
+/// meaning.
 #include "base/backlog.hpp"
 #include "base/call_gate.hpp"
 #include "base/prefetch.hpp"
@@ -37,6 +39,7 @@ class BacklogMonitor;
 class ExecutorRunner;
 class Inbox;
 class LetterBatch;
+class PassingAsks;
 
 /// What runs a mailbox.
 using Place = std::variant<std::shared_ptr<Inbox>, std::shared_ptr<ExecutorRunner>>;
@@ -132,8 +135,10 @@ public:
     bool has_reached(std::uint64_t position) const noexcept { return load_before(position) == 0; }
     bool pauses_lanes() const noexcept { return (attention_.load() & holds_lanes) != 0; }
     bool is_stalled() const noexcept { return (attention_.load() & has_stalled) != 0; }
-    /// Changes whenever a tell is handled.
+    /// The position up to which the letters have been taken.
     std::uint64_t progress() const noexcept { return taken_.load(std::memory_order_relaxed); }
+    /// Changes whenever a tell is handled, also ahead of the backlog.
+    std::uint64_t activity() const noexcept { return progress() + passes_.load(std::memory_order_relaxed); }
     /// Whether tells are ready, and nobody has begun to handle them.
     bool waits_for_turn();
 
@@ -239,7 +244,10 @@ private:
     bool is_paused(const Origin& origin) const;
     void release_lanes();
     void append_token(Token token);
+    /// After `letter` was added to the end of queue_.
+    void note_appended(Letter& letter);
     Letter* next_letter();
+    Letter* next_passing_ask();
     void update_attention() noexcept;
     /// At the end of a turn.
     void check_invariants() const noexcept;
@@ -279,18 +287,22 @@ private:
     LetterQueue queue_;
     State state_ = State::Idle;
     bool is_stalled_ = false;
+    bool has_had_asks_ = false; ///< in queue_
     std::optional<Drop> closed_;
     std::uint32_t wakes_ = 0;
     std::shared_ptr<ExecutorRunner> runner_; ///< null once closed
     std::atomic<Load> dropped_{0};
-    std::atomic<std::size_t> tokens_{0}; ///< among the load, until the mailbox is closed
-    LetterQueue resumed_;                ///< goes ahead of queue_ after the running call
+    /// The tokens and the passed asks among the load, until the mailbox is closed.
+    std::atomic<std::size_t> non_tells_{0};
+    std::atomic<std::uint64_t> passes_{0};
+    LetterQueue resumed_; ///< goes ahead of queue_ after the running call
     std::map<Address, PausedPeer> paused_;
     LaneHolds held_;
     PrefixPaths prefix_;
-    std::unique_ptr<Overload> overload_; ///< from the first hold of a recipient until held_ is empty
-    std::optional<Load> given_up_at_;    ///< progress() at give_up_pausing()
-    std::shared_ptr<void> after_call_;   ///< what close() has left for the end of the running call
+    std::unique_ptr<Overload> overload_;   ///< from the first hold of a recipient until held_ is empty
+    std::unique_ptr<PassingAsks> passing_; ///< only with overload_ and has_had_asks_
+    std::optional<Load> given_up_at_;      ///< activity() at give_up_pausing()
+    std::shared_ptr<void> after_call_;     ///< what close() has left for the end of the running call
     const std::size_t reserve_bytes_max_;
     const std::string name_;
 };

@@ -130,17 +130,17 @@ void HandlerMailbox::on_lane_paused(const mail::Origin& origin) {
 
 /// Asio cannot tell whether an executor has stopped, so a timer checks that posted jobs start.
 void HandlerMailbox::watch_executor(const std::shared_ptr<Delivery::Port>& port) {
-    auto check = [weak = weak_from_this(), port, before = progress()] {
+    auto check = [weak = weak_from_this(), port, before = activity()] {
         if (const auto self = weak.lock()) static_cast<HandlerMailbox&>(*self).check_executor(port, before);
     };
     port->node.call_after(executor_timeout_, std::move(check)).detach();
 }
 
 void HandlerMailbox::check_executor(const std::shared_ptr<Delivery::Port>& port,
-                                    std::uint64_t progress_before) {
+                                    std::uint64_t activity_before) {
     is_watching_ = false;
     if (!pauses_lanes()) return;
-    if (progress() != progress_before || !waits_for_turn()) {
+    if (activity() != activity_before || !waits_for_turn()) {
         if (!is_watching_.exchange(true)) watch_executor(port);
         return;
     }

@@ -61,7 +61,7 @@ private:
         return origin.port ? origin.port->backlogs.get() : nullptr;
     }
     void watch_executor(const std::shared_ptr<Delivery::Port>& port);
-    void check_executor(const std::shared_ptr<Delivery::Port>& port, std::uint64_t progress_before);
+    void check_executor(const std::shared_ptr<Delivery::Port>& port, std::uint64_t activity_before);
 
     Dispatcher::Handler handler_; ///< first, since the Inbox prefetches the line behind the base class
     std::unique_ptr<AskAdmission> admission_;    ///< made for the first ask that may expire

@@ -17,7 +17,7 @@ void MailboxFlush::mark_some(const MailboxList& list, std::size_t& unmarked) {
     for (int step = 0; step < marking_steps_per_poll_max && unmarked != 0; ++step)
         for (const auto& mailbox : list.step(unmarked))
             if (mailbox->waiting_tells() != 0)
-                marks_.push_back({mailbox, mailbox->end_position(), mailbox->progress()});
+                marks_.push_back({mailbox, mailbox->end_position(), mailbox->activity()});
 }
 
 Instant MailboxFlush::poll(Instant now) {
@@ -35,8 +35,8 @@ Instant MailboxFlush::poll(Instant now) {
         const auto mailbox = next.mailbox.lock();
         if (!mailbox) continue;
 
-        const std::uint64_t progress = mailbox->progress();
-        if (std::exchange(next.progress, progress) != progress) progress_at_ = now;
+        const std::uint64_t activity = mailbox->activity();
+        if (std::exchange(next.activity, activity) != activity) progress_at_ = now;
         if (mailbox->waiting_tells() != 0 && !mailbox->has_reached(next.position))
             marks_.push_back(std::move(next));
     }

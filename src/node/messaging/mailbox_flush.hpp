@@ -31,7 +31,7 @@ private:
     struct Mark {
         std::weak_ptr<const mail::Mailbox> mailbox;
         std::uint64_t position = 0;
-        std::uint64_t progress = 0; ///< of the mailbox, at the last look
+        std::uint64_t activity = 0; ///< of the mailbox, at the last look
     };
 
     void mark_some(const MailboxList& list, std::size_t& unmarked);

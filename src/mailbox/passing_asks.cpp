@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "passing_asks.hpp"
+
+#include <muster/ensure.hpp>
+#include <utility>
+
+namespace muster::detail::mail {
+namespace {
+
+bool waits_for_sender(const Letter& letter) noexcept {
+    return !letter.is_token() && !letter.has_passed && letter.origin->from;
+}
+
+} // namespace
+
+void PassingAsks::add(Letter& letter, bool may_pass) {
+    if (!waits_for_sender(letter)) return;
+    const auto found = senders_.try_emplace(letter.origin->from->address()).first;
+    Sender& sender = found->second;
+    if (may_pass && letter.has_time && !letter.is_passing) sender.asks.push_back({&letter, sender.added});
+    ++sender.added;
+    ++waiting_;
+    update(found);
+}
+
+void PassingAsks::forget_place(const Letter& letter) {
+    if (!waits_for_sender(letter)) return;
+    std::deque<Ask>& asks = senders_.at(letter.origin->from->address()).asks;
+    if (!asks.empty() && asks.front().letter == &letter) asks.pop_front();
+}
+
+void PassingAsks::remove(const Letter& letter) {
+    if (!waits_for_sender(letter)) return;
+    const auto found = senders_.find(letter.origin->from->address());
+    MUSTER_ENSURE(found != senders_.end() && found->second.handled < found->second.added,
+                  "only a letter that was added is removed");
+    Sender& sender = found->second;
+    if (sender.has_ask_first()) sender.asks.pop_front();
+    ++sender.handled;
+    --waiting_;
+    if (!letter.is_passing) ++calls_since_pass_;
+    update(found);
+}
+
+Letter* PassingAsks::take(const std::function<bool(const Origin&)>& is_paused) {
+    for (std::size_t left = turns_.size(); left != 0; --left) {
+        const Senders::iterator next = turns_.front();
+        turns_.pop_front();
+        Sender& sender = next->second;
+        sender.has_turn = false;
+        const bool is_quiet = 4 * (sender.added - sender.handled) <= waiting_;
+        if (sender.has_ask_first() && is_quiet && !is_paused(*sender.asks.front().letter->origin)) {
+            Letter* const ask = sender.asks.front().letter;
+            sender.asks.pop_front();
+            calls_since_pass_ = 0;
+            return ask;
+        }
+        update(next);
+    }
+    return nullptr;
+}
+
+void PassingAsks::update(Senders::iterator sender) {
+    Sender& state = sender->second;
+    if (state.has_ask_first() && !std::exchange(state.has_turn, true)) turns_.push_back(sender);
+    if (!state.has_turn && state.handled == state.added) senders_.erase(sender);
+}
+
+} // namespace muster::detail::mail
