@@ -13,6 +13,9 @@ constexpr Duration sighting_counts_for = std::chrono::seconds{12};
 /// The smaller side stays this long after the meeting, so that the larger one can verify it and raise the
 /// alarm.
 constexpr Duration rival_yields_after = std::chrono::seconds{1};
+/// A side that has counted a member of this one may still yield and refuse dials for this long after the loss
+/// of that member. It decides within 1 s, polls its members for up to 5 s, and takes about 1 s to stop.
+constexpr Duration rival_stops_within = std::chrono::seconds{8};
 /// Removals this close together count as one loss.
 constexpr Duration one_loss_within = std::chrono::minutes{1};
 constexpr std::ptrdiff_t rival_watchers = 3;
@@ -25,6 +28,9 @@ constexpr std::size_t census_contacts_max = 64;
 // --- whom to look for
 
 void RivalSide::on_published(std::span<const ClusterEvent> events, Instant now) {
+    std::erase_if(lost_at_, [now](const auto& item) {
+        return now - item.second >= rival_stops_within + sighting_counts_for;
+    });
     std::size_t promoted = 0;
     bool has_lost = false;
     for (const ClusterEvent& event : events) {
@@ -36,11 +42,8 @@ void RivalSide::on_published(std::span<const ClusterEvent> events, Instant now) 
             continue;
         }
         promoted += std::holds_alternative<MemberUp>(event) ? 1 : 0;
-        // The other side may have yielded to this one as it was, so it is counted anew.
-        if (removed != nullptr || std::holds_alternative<MemberDowned>(event)) {
-            sightings_.clear();
-            met_at_.reset();
-        }
+        if (removed != nullptr || std::holds_alternative<MemberDowned>(event))
+            note_loss(member_of(event)->unique_address().address(), now);
         if (removed == nullptr || removed->previous == MemberStatus::Exiting || removed->process_ended)
             continue;
         if (!std::exchange(has_lost, true)) expire(now);
@@ -134,6 +137,10 @@ void RivalSide::note(const UniqueAddress& node, Sighting sighting) {
         sightings_.insert_or_assign(node, sighting);
 }
 
+void RivalSide::note_loss(const Address& member, Instant now) {
+    if (lost_at_.size() < nodes_max || lost_at_.contains(member)) lost_at_.insert_or_assign(member, now);
+}
+
 void RivalSide::on_refusal(const UniqueAddress& node, Instant now) {
     note(node, {.at = now, .is_refusal = true});
     if (met_at_) return;
@@ -155,20 +162,37 @@ std::optional<UniqueAddress> RivalSide::contact_for_newcomers() const {
     return std::nullopt;
 }
 
+/// The other side may be yielding to this one as it was. So a lost member stays in the count until every
+/// sighting shows that the other side has outlasted that, or until its address is seen on the other side.
+std::set<Address> RivalSide::own_addresses() const {
+    Instant oldest = Instant::max();
+    for (const auto& [node, sighting] : sightings_) oldest = std::min(oldest, sighting.at);
+    std::set<Address> own;
+    for (const auto& [address, lost_at] : lost_at_)
+        if (oldest < lost_at + rival_stops_within) own.insert(address);
+    for (const auto& [node, sighting] : sightings_) own.erase(node.address());
+
+    for (const Member& member : core_.gossip().members())
+        if (member.status() != MemberStatus::Down && member.is_voting())
+            own.insert(member.unique_address().address());
+    return own;
+}
+
 std::optional<UniqueAddress> RivalSide::winner(Instant now) const {
     if (!met_at_ || now - *met_at_ < rival_yields_after) return std::nullopt;
     const auto counts = [this](const auto& item) { return item.second.at >= counts_from_; };
     const auto seen = static_cast<std::size_t>(std::ranges::count_if(sightings_, counts));
     if (seen == 0) return std::nullopt;
     const UniqueAddress& theirs = std::ranges::find_if(sightings_, counts)->first;
-    std::size_t own = 0;
-    bool has_lowest = false;
-    for (const Member& member : core_.gossip().members()) {
-        if (member.status() == MemberStatus::Down || !member.is_voting()) continue;
-        ++own;
-        has_lowest = has_lowest || member.unique_address() < theirs;
-    }
-    if (seen > own || (seen == own && !has_lowest)) return theirs;
+    const std::set<Address> own = own_addresses();
+    // The uid decides if both sides have a member at the lowest address.
+    const auto is_lower = [&](const Member& member) {
+        return member.status() != MemberStatus::Down && member.is_voting() &&
+               member.unique_address() < theirs;
+    };
+    const bool has_lowest = std::ranges::any_of(core_.gossip().members(), is_lower) ||
+                            (!own.empty() && *own.begin() < theirs.address());
+    if (seen > own.size() || (seen == own.size() && !has_lowest)) return theirs;
     return std::nullopt;
 }
 

@@ -10,14 +10,15 @@
 #include <map>
 #include <muster/cluster/state/events.hpp>
 #include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
 namespace muster {
 
 /// The two sides have quarantined each other, so they cannot exchange their sizes. Each side counts only
-/// those nodes of the other side that it has verified. That count is never too high, so the sides cannot both
-/// find themselves smaller.
+/// those nodes of the other side that it has verified. A side also counts the members that it has just lost,
+/// as the other side may, so that the two do not both find themselves smaller.
 class RivalSide {
 public:
     /// Removed members that are remembered, and nodes that are counted. Further ones are ignored.
@@ -67,10 +68,13 @@ private:
 
     void seek_if_outnumbered(std::size_t promoted, Instant now);
     void note(const UniqueAddress& node, Sighting sighting);
+    void note_loss(const Address& member, Instant now);
+    std::set<Address> own_addresses() const;
 
     const CoreState& core_;
     std::map<UniqueAddress, Former> formers_; ///< removed without a graceful leave, and not known to be dead
     std::map<UniqueAddress, Sighting> sightings_;
+    std::map<Address, Instant> lost_at_;   ///< voters of this side that were recently downed or removed
     std::deque<UniqueAddress> non_voting_; ///< the latest nodes_max that were removed
     std::optional<Instant> met_at_;
     Instant counts_from_ = Instant::min();

@@ -247,6 +247,16 @@ struct RivalCount : SplitWatchTest {
                 ClusterInfoDetail{{}, JoinStanding::InCluster, side});
         watch.on_info(info, at().monotonic, out);
     }
+    void loses(const UniqueAddress& lost) {
+        const std::vector<ClusterEvent> events{MemberRemoved{up(lost, 3), MemberStatus::Exiting}};
+        watch.on_published(events, at(clock).monotonic);
+    }
+    /// The other side shows for one more second that it has b and d.
+    bool yields_to_two() {
+        watch.on_quarantined_by(b, at(clock).monotonic, out);
+        watch.on_side_report(d, report(), at(clock).monotonic);
+        return yields();
+    }
     bool yields() {
         clock += seconds{1};
         watch.on_timer(at(clock).monotonic, out);
@@ -289,6 +299,39 @@ TEST_F(RivalCount, GoesOnBetweenTheReportAndTheRefusalOfOneHandshake) {
     watch.on_side_report(b, report(), at().monotonic);
     EXPECT_FALSE(yields());
     EXPECT_TRUE(watch.counts_rival());
+}
+
+TEST_F(RivalCount, EndsTheBackoffOfASeedThatRefusesThisNode) {
+    probed_in(seconds{6});
+    watch.on_side_report(c, report(), at(clock).monotonic);
+    EXPECT_EQ(std::ranges::count(probed_in(seconds{2}), c.address()), 4);
+}
+
+TEST_F(RivalCount, IsComparedWithALostMemberUntilTheOtherSideHasOutlastedItsYield) {
+    loses(node("e"));
+    while (clock < seconds{8}) ASSERT_FALSE(yields_to_two());
+    EXPECT_TRUE(yields_to_two());
+}
+
+TEST_F(RivalCount, OfASideThatHasStoppedNeverOutlastsALostMember) {
+    loses(node("e"));
+    while (clock < seconds{8}) ASSERT_FALSE(yields_to_two());
+    while (clock < seconds{30}) {
+        ASSERT_FALSE(yields());
+        watch.on_published({}, at(clock).monotonic);
+    }
+}
+
+TEST_F(RivalCount, IsNotComparedWithALostMemberThatIsOnTheOtherSide) {
+    loses(d);
+    EXPECT_TRUE(yields_to_two());
+}
+
+TEST_F(RivalCount, OutnumbersASideThatKeepsLosingAMember) {
+    watch.on_side_report(node("f"), report(), at().monotonic);
+    loses(node("e", 1));
+    loses(node("e", 2));
+    EXPECT_TRUE(yields_to_two());
 }
 
 } // namespace

@@ -114,6 +114,22 @@ TEST(ShortHistories, SidesThatHaveRemovedEachOtherCountANodeThatJoinedBeforeTheR
     EXPECT_TRUE(holds(ends_as_one, "0:cut:0:30 0.1:start:4 6:down:1,2:0 15:leave:2"));
 }
 
+TEST(ShortHistories, ASideThatShrinksWhileTheOtherYieldsToItStays) {
+    EXPECT_TRUE(holds(ends_as_one, "0:reject:0:30 6:down:1,2:0 30.5:leave:2"));
+    EXPECT_TRUE(holds(ends_as_one, "0:reject:0:30 6:down:1,2:0 15:leave:2:3 30.5:leave:2"));
+}
+
+TEST(ShortHistories, ASideThatHasShrunkJustBeforeTheMeetingYields) {
+    EXPECT_TRUE(holds(ends_as_one, "0:reject:0:30 6:down:1,2:0 28:leave:2"));
+}
+
+TEST(ShortHistories, TheSmallerSideYieldsAlthoughItKeepsLosingAMember) {
+    // The restarts outlast the time for which a second owner is excused.
+    std::string history = "MEMBERS=0-4 0:cut:3,4:30 6:down:0,1,2:3";
+    for (int at = 24; at < 52; at += 4) history += ' ' + std::to_string(at) + ":leave:4:1";
+    EXPECT_TRUE(holds(ends_as_one, history));
+}
+
 TEST(ShortHistories, ASecondOwnerIsNotExcusedOnceTheSidesCanReachEachOther) {
     const Outcome outcome = play(parse_history("0:cut:0:30 6:down:1,2:0"),
                                  {.configure = [](std::size_t, RemoteAdapterConfig& config) {
