@@ -209,6 +209,28 @@ TEST_F(Rejoining, ANodeThatHasMissedItsDownCommandLeavesAgain) {
     EXPECT_TRUE(agree({at[0], at[1]}));
 }
 
+TEST_F(Rejoining, ANodeThatAnOperatorHasDownedBeforeItsWelcomeLeavesAgain) {
+    form(3);
+    launch(3);
+    const UniqueAddress former = at[3]->unique_address();
+    ASSERT_TRUE(world.run_until([&] { return at[3]->log->count("cluster.join.asking") != 0; }));
+    run_for(1us); // the Join is on its way, and still arrives
+    cut({3});
+    run_for(2s);
+    ASSERT_TRUE(at[1]->snapshot().state->latest().has_member(former));
+    at[1]->daemon().down(former.address());
+    ASSERT_TRUE(agree({at[0], at[1], at[2]}));
+    run_for(30s); // until the connection that holds the Welcome has ended
+    ASSERT_FALSE(at[3]->snapshot().joined);
+
+    world.heal();
+    EXPECT_EQ(await_stop(3), nullptr);
+    EXPECT_EQ(at[3]->log->count("cluster.join.removed"), 1U);
+    EXPECT_EQ(at[3]->log->count("cluster.rejoin.refused"), 1U);
+    EXPECT_TRUE(NodeServices{*at[3]->node}.is_downed_by_operator());
+    EXPECT_TRUE(agree({at[0], at[1], at[2]}));
+}
+
 TEST_F(Rejoining, ALeaveIsFinalAlthoughTheNodeIsDownedMeanwhile) {
     form(5);
     cut({3, 4});

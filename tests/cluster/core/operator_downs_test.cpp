@@ -61,5 +61,22 @@ TEST(DownNotices, CountForAUidThatThisNodeHasGivenUpBeforeItJoined) {
     }
 }
 
+TEST(DownNotices, DoNotCountForTheOldestOfTooManyFormerUids) {
+    OperatorDowns downs{nullptr};
+    Effects out;
+    for (std::size_t i = 0; i < OperatorDowns::remembered_max; ++i)
+        downs.on_new_incarnation(Uid{static_cast<std::int64_t>(100 + i)}, out);
+    EXPECT_TRUE(out.empty());
+    downs.on_new_incarnation(Uid{99}, out);
+    ASSERT_EQ(out.size(), 1U);
+    EXPECT_EQ(std::string_view{std::get<effect::Count>(out.front()).id}, "cluster.rejoin.downs_forgotten");
+
+    const MembershipState view = view_of(node("b", 2), {member("a"), second_b(MemberStatus::Up)});
+    downs.on_notice(view, node("a"), Uid{100}, out);
+    EXPECT_FALSE(downs.includes_self());
+    downs.on_notice(view, node("a"), Uid{101}, out);
+    EXPECT_TRUE(downs.includes_self());
+}
+
 } // namespace
 } // namespace muster::test::down_notices

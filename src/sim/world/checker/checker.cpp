@@ -103,8 +103,12 @@ void Checker::stood_still(std::size_t node, Duration how_long) {
 }
 
 void Checker::stepped(std::size_t node) {
-    state_->look_at_decisions(node);
-    state_->throw_found();
+    State& s = *state_;
+    // A joiner may take a new uid, which a member then publishes before the joiner does (§5.6).
+    if (const Viewer& v = s.viewer(node); v.running && !v.last && s.world[node].node)
+        s.meet(node, s.world[node].daemon().unique_address());
+    s.look_at_decisions(node);
+    s.throw_found();
 }
 
 void Checker::second() {
