@@ -278,6 +278,13 @@ TEST_F(DialledEnd, ByGoodbyeQuarantinedIsReportedSinceThisNodeDialledThere) {
     EXPECT_TRUE(link.frame(Goodbye{GoodbyeReason::Quarantined, {}}).has<action::ReportQuarantinedBy>());
 }
 
+TEST_F(DialledEnd, ForANewIncarnationIgnoresTheQuarantineOfTheFormerOne) {
+    open();
+    node.me.self = node_of(1, 2);
+    link.close(GoodbyeReason::Incarnation);
+    EXPECT_FALSE(link.frame(Goodbye{GoodbyeReason::Quarantined, {}}).has<action::ReportQuarantinedBy>());
+}
+
 TEST_F(DialledEnd, ByAGoodbyeAboutTheOwnAddressIsAnError) {
     open();
     EXPECT_TRUE(link.frame(Goodbye{GoodbyeReason::Overloaded, taken_detail(self, node_of(1, 4))})
