@@ -74,7 +74,7 @@ class Service;
 /// restart and Config::exit_deadline on a final stop, plus a second. The application's own code after run()
 /// has no limit.
 ///
-/// A signal, a leave, a down command and a refused join are final. SbrSettings::crash_after defaults to 4 s
+/// A signal, a leave, a down command and a failed join are final. SbrSettings::crash_after defaults to 4 s
 /// where the other settings allow it. Every call gets the same Service. Its node and Runtime last for one
 /// call, and its management() until run() returns. The Service is destroyed after the last call, before
 /// run_service() returns, so a thread that outlives `application` must use ServiceOptions::stop_token.

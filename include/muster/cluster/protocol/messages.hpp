@@ -54,7 +54,7 @@ struct JoinDeferred {
     UniqueAddress to;
     std::string reason;
 };
-/// Tells a joining incarnation that it was removed and must restart.
+/// Refuses a joining incarnation. One that was removed joins again with a new uid (protocol.md §5.6).
 struct JoinRefused {
     UniqueAddress from;
     UniqueAddress to;
