@@ -2,13 +2,14 @@
 /// Starts a Service's node and application again after the cluster has downed them (configuration.md).
 ///
 /// The log, the signal handlers and the reloaded settings belong to the process. Everything else belongs to
-/// one incarnation, and ends in this order: the node, the threads and coroutines of its Runtime, the
-/// application, the Runtime.
+/// one incarnation, and ends in this order: the node, the threads and coroutines of its Runtime, the calls of
+/// its coroutine handlers on executors, the application, the Runtime.
 #include <muster/config/service.hpp>
 
 #include "base/line_writer.hpp"
 #include "interim_management.hpp"
 #include "net/haltable.hpp"
+#include "node/common/calls_on_executors.hpp"
 #include "node/common/dependent_settings.hpp"
 #include "node/common/restart_policy.hpp"
 #include "node/common/strategy_objects.hpp"
@@ -97,6 +98,9 @@ private:
         impl_.watchdog.proceed(impl_.running_calls(), restart_ ? rejoin_limit() : impl_.exit_limit());
         impl_.halt();
         loops().discard_late_posts();
+        // Only now, because such a call may have been waiting for work on the loops.
+        impl_.watchdog.proceed("a cancelled call of a coroutine handler on an executor", rejoin_limit());
+        muster::detail::wait_for_calls_on_executors(*impl_.node);
         if (!restart_) return;
 
         const ThreadStarter::Scope rejoining{*impl_.thread_starter};

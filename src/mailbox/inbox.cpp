@@ -220,6 +220,15 @@ void Inbox::add_ready(std::shared_ptr<Mailbox> mailbox) {
     wake(std::move(lock));
 }
 
+void Inbox::list_stalled(Mailbox& mailbox) {
+    if (std::exchange(mailbox.is_listed_as_stalled_, true)) return;
+    if (stalled_.size() >= 2 * stalled_after_forgetting_) {
+        std::erase_if(stalled_, [](const auto& one) { return one.expired(); });
+        stalled_after_forgetting_ = stalled_.size();
+    }
+    stalled_.push_back(mailbox.weak_from_this());
+}
+
 void Inbox::retire(std::unique_ptr<Mailbox> mailbox) noexcept {
     std::unique_lock lock{mutex_};
     if (is_closed_) {
@@ -348,6 +357,13 @@ void Inbox::divert(Letter& letter) {
         return;
     }
     for (Mailbox* const mailbox : ready_) mailbox->add_token(*letter.token);
+    std::erase_if(stalled_, [&letter](const std::weak_ptr<Mailbox>& weak) {
+        const std::shared_ptr<Mailbox> mailbox = weak.lock();
+        if (!mailbox) return true;
+        mailbox->is_listed_as_stalled_ =
+            mailbox->add_token_behind_letters(*letter.token) || mailbox->is_stalled();
+        return !mailbox->is_listed_as_stalled_;
+    });
 }
 
 void Inbox::serve_ready(JobState& job) {

@@ -32,7 +32,7 @@ public:
     void add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin) {
         block_for(Letter::size_of(tell)).add(mailbox, tell, origin);
     }
-    /// Without a mailbox, the token waits for all mailboxes of the Inbox that are not paused.
+    /// Without a mailbox, the token waits for the letters of all mailboxes of the Inbox that are not paused.
     void add(Mailbox* mailbox, Token token) { block_for(sizeof(Letter)).add(mailbox, std::move(token)); }
     bool is_empty() const noexcept { return open_.empty(); }
     bool leads_to(const Inbox& inbox) const noexcept { return &inbox_ == &inbox; }
@@ -129,6 +129,8 @@ private:
     void replace_recipients(const Mailbox& holder, const PrefixPaths& prefix);
 
     void add_ready(std::shared_ptr<Mailbox> mailbox);
+    /// On the loop of the mailboxes, for one that has stalled at its limit of open calls.
+    void list_stalled(Mailbox& mailbox);
     void retire(std::unique_ptr<Mailbox> mailbox) noexcept;
     void take_free_block(Blocks& out);
     void publish(Blocks& open) noexcept;
@@ -174,6 +176,10 @@ private:
     // The loop of the mailboxes. Other threads read the atomic values.
     alignas(64) Blocks taken_;
     std::deque<Mailbox*> ready_; ///< they have letters in their own queue
+    /// Their letters wait although they are not ready. It forgets those that are gone whenever it has
+    /// doubled.
+    std::vector<std::weak_ptr<Mailbox>> stalled_;
+    std::size_t stalled_after_forgetting_ = 0;
     std::vector<std::unique_ptr<Mailbox>> retiring_;
     std::deque<std::shared_ptr<Feed>> feeds_;
     std::uint32_t jobs_ = 0;

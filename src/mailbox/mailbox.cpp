@@ -82,6 +82,10 @@ Mailbox::Load Mailbox::load() const noexcept {
     return queued() - left;
 }
 
+bool Mailbox::is_not_after(std::uint64_t position, std::uint64_t other) noexcept {
+    return tells_of(other - position) < wrapped_tells_min;
+}
+
 Mailbox::Load Mailbox::load_before(Load position) const noexcept {
     const Load ahead = position - progress();
     return tells_of(ahead) < wrapped_tells_min ? ahead : 0;
@@ -175,6 +179,14 @@ void Mailbox::add_token(Token token) {
     schedule(std::move(lock));
 }
 
+bool Mailbox::add_token_behind_letters(const Token& token) {
+    std::unique_lock lock{mutex_};
+    if (queue_.is_empty() && resumed_.is_empty()) return false;
+    append_token(token);
+    schedule(std::move(lock));
+    return true;
+}
+
 void Mailbox::append_token(Token token) {
     non_tells_.fetch_add(1, std::memory_order_relaxed);
     queue_.back(sizeof(Letter)).add(this, std::move(token));
@@ -211,7 +223,7 @@ void Mailbox::put_in_own_queue(const ReceivedTell& tell, const Origin& origin) {
 
 std::optional<Drop> Mailbox::refusal(const ReceivedTell& tell) const noexcept {
     if (closed_) return closed_;
-    if (given_up_at_ == activity()) return Drop::ExecutorStopped;
+    if (given_up_at_ && *given_up_at_ == activity()) return Drop::ExecutorStopped;
     const Load waiting = load();
     if (!is_full(waiting)) return std::nullopt;
     if (rejects_) return Drop::Full;
@@ -413,6 +425,24 @@ void Mailbox::wake() {
     schedule(std::move(lock));
 }
 
+void Mailbox::set_stall(const std::function<bool()>& is_at_limit) {
+    std::unique_lock lock{mutex_};
+    const bool stalls = !closed_ && is_at_limit();
+    if (std::exchange(is_stalled_, stalls) == stalls) return;
+    update_attention();
+    schedule(std::move(lock));
+    if (stalls && inbox_) inbox_->list_stalled(*this);
+}
+
+void Mailbox::probe_executor() {
+    std::unique_lock lock{mutex_};
+    const std::shared_ptr<ExecutorRunner> runner = runner_;
+    if (state_ != State::Idle || !is_stalled_ || !runner) return;
+    state_ = State::Ready;
+    lock.unlock();
+    runner->add_ready(shared_from_this());
+}
+
 // --- running
 
 void Mailbox::update_attention() noexcept {
@@ -596,13 +626,31 @@ void Mailbox::check_invariants() const noexcept {
 /// It posts nothing: the executor of an idle mailbox may have stopped, or be gone.
 void Mailbox::keep_while_busy(const Token& token) {
     const std::scoped_lock lock{mutex_};
-    if (closed_ || state_ == State::Idle) return;
+    if (closed_ || (state_ == State::Idle && !is_stalled_)) return;
     append_token(token);
+}
+
+std::uint64_t Mailbox::activity() const noexcept {
+    return progress() + passes_.load(std::memory_order_relaxed) + call_counts().value_or(CallCounts{}).ended;
+}
+
+std::uint64_t Mailbox::activity_before(std::uint64_t position) const noexcept {
+    return has_reached(position) ? open_calls_before(position) : activity();
+}
+
+bool Mailbox::has_finished(std::uint64_t position) const noexcept {
+    if (!has_reached(position)) return false;
+    if (has_ended() || !call_counts()) return true;
+    // First, because handle() opens the call of the last tell.
+    const bool is_taking_last = caller_.load() != nullptr && position == progress();
+    return !is_taking_last && open_calls_before(position) == 0;
 }
 
 std::size_t Mailbox::unfinished() const noexcept {
     if (has_ended()) return 0;
-    const std::size_t letters = tells_of(load()) + (caller_.load() != nullptr ? 1 : 0);
+    const std::size_t running = caller_.load() != nullptr ? 1 : 0;
+    const std::size_t letters =
+        tells_of(load()) + std::max(running, call_counts().value_or(CallCounts{}).open);
     return letters - std::min(letters, non_tells_.load(std::memory_order_relaxed));
 }
 
@@ -614,7 +662,8 @@ std::size_t Mailbox::waiting_tells() const noexcept {
 }
 
 std::size_t Mailbox::waiting_tells_except(const Address& sender) {
-    if (!inbox_ || is_empty()) return 0;
+    const bool is_coroutine = call_counts().has_value();
+    if ((!inbox_ && !is_coroutine) || is_empty()) return 0;
     const std::scoped_lock lock{mutex_};
     const Letter* const running = state_ == State::Running && !queue_.is_empty() ? &queue_.front() : nullptr;
     std::size_t excepted = 0;
@@ -625,7 +674,8 @@ std::size_t Mailbox::waiting_tells_except(const Address& sender) {
     queue_.for_each(count);
     resumed_.for_each(count);
     for (auto& [address, peer] : paused_) peer.skipped.for_each(count);
-    const std::size_t tells = waiting_tells();
+    // The end of the node closes the mailbox of a coroutine, while a busy loop may still have its letters.
+    const std::size_t tells = is_coroutine && closed_ ? tells_of(load()) : waiting_tells();
     return tells - std::min(tells, excepted);
 }
 

@@ -7,9 +7,10 @@
 /// have added and that were neither taken for a call nor dropped. A sender counts a letter before the
 /// recipient's thread can see it, so the load is never negative, and an Inbox keeps a mailbox while it has
 /// one. A *full* mailbox has reached a limit. It *holds* each lane that feeds it until half of the load is
-/// left. A *paused* peer's letters are skipped. A *stalled* mailbox waits for wake(), and a *closed* one
-/// drops all. A *turn* is a series of calls from the own queue. A mailbox is *ready* while it waits for a
-/// turn, in exactly one queue of its Inbox or runner, so at most one call runs at a time.
+/// left. A *paused* peer's letters are skipped. A *stalled* mailbox takes no letter until its recipient
+/// can go on, and a *closed* one drops all. A *turn* is a series of calls from the own queue. A mailbox is
+/// *ready* while it waits for a turn, in exactly one queue of its Inbox or runner, so at most one call runs
+/// at a time.
 ///
 /// With fair-queues, a handler's mailbox holds only the handler's paths, and not the whole lane
 /// (flow-control.md). The sender then resumes as its tells are handled, so the mailbox may stay full for
@@ -54,6 +55,12 @@ struct Limits {
 };
 
 enum class Drop : std::uint8_t { Full, Ended, ExecutorStopped };
+
+/// The calls of a recipient that outlast handle(), because they are coroutines.
+struct CallCounts {
+    std::size_t open = 0;
+    std::uint64_t ended = 0;
+};
 
 /// Who calls a mailbox's recipient.
 struct Caller {
@@ -106,6 +113,12 @@ public:
     void keep_while_busy(const Token& token);
     /// Tries the tell again that handle() has refused.
     void wake();
+    /// For a recipient with a limit of open calls: the mailbox is stalled from now on if `is_at_limit()`, and
+    /// otherwise goes on. That function runs under the lock. A stall begins only inside handle().
+    void set_stall(const std::function<bool()>& is_at_limit);
+    /// Makes a stalled mailbox on an executor ready, so that waits_for_turn() shows whether the executor
+    /// runs.
+    void probe_executor();
     /// Drops all tells from now on. Only a job that was posted before still uses an executor. On an executor,
     /// `kept` is released once a running call has returned.
     void close(Drop reason, std::shared_ptr<void> kept = nullptr) noexcept;
@@ -123,22 +136,30 @@ public:
     Inbox* inbox() const noexcept { return inbox_.get(); }
     bool has_ended() const noexcept { return has_ended_.load(std::memory_order_acquire); }
     bool is_empty() const noexcept { return load() == 0; }
-    /// The tells that wait or are being handled. An estimate while the recipient makes progress.
+    /// The tells that wait or are being handled, also in open calls. An estimate while the recipient makes
+    /// progress.
     std::size_t unfinished() const noexcept;
     /// The tells that wait, without a running call.
     std::size_t waiting_tells() const noexcept;
-    /// The number of waiting tells that would be lost with the mailbox's loop; 0 on an executor. Tells from
-    /// `sender` are left out if they are in the mailbox's own queue, which this call reads.
+    /// The number of waiting tells that would be lost with the node; 0 for a plain handler on an executor.
+    /// Tells from `sender` are left out if they are in the mailbox's own queue, which this call reads.
     std::size_t waiting_tells_except(const Address& sender);
     /// What progress() will be when the letters that wait now have been taken.
     std::uint64_t end_position() const noexcept { return queued(); }
-    bool has_reached(std::uint64_t position) const noexcept { return load_before(position) == 0; }
+    /// Whether the tells before `position` have been taken or dropped, and none of them has an open call.
+    bool has_finished(std::uint64_t position) const noexcept;
+    /// Changes whenever those tells advance. Calls that have begun after them do not count.
+    std::uint64_t activity_before(std::uint64_t position) const noexcept;
+    /// Whether `position` is `other`, or an earlier one.
+    static bool is_not_after(std::uint64_t position, std::uint64_t other) noexcept;
+    /// Empty if the mailbox has no coroutine handler.
+    virtual std::optional<CallCounts> call_counts() const noexcept { return std::nullopt; }
     bool pauses_lanes() const noexcept { return (attention_.load() & holds_lanes) != 0; }
     bool is_stalled() const noexcept { return (attention_.load() & has_stalled) != 0; }
     /// The position up to which the letters have been taken.
     std::uint64_t progress() const noexcept { return taken_.load(std::memory_order_relaxed); }
-    /// Changes whenever a tell is handled, also ahead of the backlog.
-    std::uint64_t activity() const noexcept { return progress() + passes_.load(std::memory_order_relaxed); }
+    /// Changes whenever a tell is handled, also ahead of the backlog, and whenever an open call ends.
+    std::uint64_t activity() const noexcept;
     /// Whether tells are ready, and nobody has begun to handle them.
     bool waits_for_turn();
 
@@ -153,6 +174,8 @@ protected:
     virtual void on_lane_paused(const Origin& origin) = 0;
     /// Who reports this mailbox if it stays full; null for nobody. Called by the sender's thread.
     virtual BacklogMonitor* backlog_monitor(const Origin& /*origin*/) const noexcept { return nullptr; }
+    /// Those whose tells were taken before progress() passed `position`. Any thread.
+    virtual std::size_t open_calls_before(std::uint64_t /*position*/) const noexcept { return 0; }
     /// Memory that handle() is going to read.
     void set_hot(const void* memory) noexcept { hot_ = memory; }
     /// For a recipient whose calls pass call_gate(). Its Inbox then holds one guard around consecutive
@@ -207,6 +230,9 @@ private:
         return tells_of(load) <= tells_max_ / 2 && bytes_of(load) <= bytes_max_ / 2;
     }
     Load load_before(Load position) const noexcept;
+    bool has_reached(Load position) const noexcept {
+        return waiting_tells() == 0 || load_before(position) == 0;
+    }
     bool offer_beside_excess(const ReceivedTell& tell, const Origin& origin, LetterBatch& batch);
     bool has_room_for(Load cost) noexcept;
     bool admit(const ReceivedTell& tell, const Origin& origin, Load cost);
@@ -225,6 +251,8 @@ private:
     bool call_directly(Letter& letter, const Caller& caller);
     /// Appends to the own queue.
     void add_token(Token token);
+    /// The same if letters wait there. Says whether they do.
+    bool add_token_behind_letters(const Token& token);
     /// True if the mailbox has become ready by that.
     bool divert(Letter& letter);
     /// Handles letters of the own queue while `may_go_on()`, and at least one. True if it is still ready.
@@ -263,6 +291,7 @@ private:
     std::int32_t spent_ns_ = 0; ///< of calls that were timed
     bool is_slow_ = false;      ///< it has used up its share, so its letters go through the own queue
     bool shares_guards_ = false;
+    bool is_listed_as_stalled_ = false; ///< by its Inbox
     std::atomic<std::uint8_t> attention_{0};
 
     // What senders use for each letter.

@@ -6,6 +6,7 @@
 #include "node/common/downing.hpp"
 #include "node/common/previous_release.hpp"
 #include "ownership/service.hpp"
+#include "reader_executor.hpp"
 #include <algorithm>
 #include <exception>
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
@@ -86,6 +87,8 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
                                                     config_.cluster.failure_detector, config_.metadata);
     snapshot_.state = core_.state();
     messaging_.set_state(core_.state());
+    bus_.set_reader_executor(std::make_shared<detail::ReaderExecutor>(
+        detail::ReaderExecutor{[port = messaging_.port()] { return port->current_executor(); }}));
 }
 
 Daemon::~Daemon() = default;
@@ -121,6 +124,7 @@ void Daemon::unbind_dispatcher() {
     metadata_->close();
     removal_->close();
     messaging_.unbind();
+    bus_.end_reading();
 }
 
 void Daemon::attach(transport::TransportControl& control) {

@@ -227,7 +227,8 @@ void Daemon::finish_leave_flush() {
     const std::size_t tells = messaging_.port()->has_unhandled_tells_of_peers(self)
                                   ? MailboxFlush{messaging_.port()->handlers}.unhandled_tells(self)
                                   : 0;
-    std::optional<Error> unhandled = leave_flush_->report_unhandled(tells);
+    std::optional<Error> unhandled =
+        leave_flush_->report_unhandled(tells + messaging_.port()->abandoned_tells);
     const std::scoped_lock lock{services_.mutex};
     services_.flush_error = std::move(error);
     services_.unhandled_error = std::move(unhandled);
@@ -275,6 +276,7 @@ void Daemon::stop_intake() {
 
 void Daemon::finish_accepted_work(UniqueFunction<void()> done) {
     if (!ends_gracefully()) {
+        messaging_.end_calls();
         drain_->await_workers(std::move(done));
         return limit_drain();
     }
@@ -297,6 +299,7 @@ void Daemon::close_transport(UniqueFunction<void()> done) {
         stop_intake(); // the drain may not have begun
         drain_->stop();
     }
+    messaging_.end_calls(); // while the failures of their asks can still be sent
     // A node that never was a member sends no farewell, and does not wait for silent seeds.
     const Duration timeout = ever_joined_
                                  ? config_.transport_shutdown_timeout

@@ -8,6 +8,7 @@
 #include <array>
 #include <atomic>
 #include <deque>
+#include <iterator>
 #include <muster/ensure.hpp>
 #include <mutex>
 #include <span>
@@ -85,6 +86,7 @@ struct SubscriptionHandle::Subscription {
     std::atomic<EventCategory> categories{EventCategory::None};
     std::weak_ptr<ClusterEventBus::Impl> bus;
     const ForkStamp fork_stamp{};
+    bool is_reader = false;
 
     // Guarded by the bus's mutex.
     std::deque<Notice> queue;
@@ -138,12 +140,13 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
         for (auto& callback : status_callbacks) run_once(std::move(callback));
     }
 
-    SubscriptionPtr subscribe(Subscriber subscriber) {
+    SubscriptionPtr subscribe(Subscriber subscriber, bool is_reader) {
         MUSTER_ENSURE(subscriber.on_event != nullptr, "a subscriber has a callback for events");
         auto s = std::make_shared<Subscription>();
         s->categories = subscriber.categories;
         s->callbacks = std::move(subscriber);
         s->bus = weak_from_this();
+        s->is_reader = is_reader;
         bool ready = false;
         {
             const std::lock_guard lock{mutex};
@@ -187,6 +190,17 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
             released = std::exchange(waiting_for_removal, {});
         }
         for (auto& callback : released) run_once(std::move(callback));
+        end_reading();
+    }
+
+    void end_reading() {
+        std::vector<SubscriptionPtr> readers;
+        {
+            const std::lock_guard lock{mutex};
+            has_ended_reading = true;
+            std::ranges::copy_if(subscriptions, std::back_inserter(readers), &Subscription::is_reader);
+        }
+        for (const auto& s : readers) start(s);
     }
 
     /// With the mutex held.
@@ -224,21 +238,26 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     /// Delivers the queue of `s`. Only one drain of a subscriber runs at a time, so its events keep their
     /// order.
     void drain(const SubscriptionPtr& s) {
-        while (true) {
-            Notice next;
-            {
-                const std::lock_guard lock{mutex};
-                if (!s->active()) s->queue.clear();
-                if (s->queue.empty()) {
-                    s->draining = false;
-                    return;
-                }
-                next = std::move(s->queue.front());
-                s->queue.pop_front();
-                if (next.state != nullptr) s->known = next.state;
-            }
-            deliver(*s, next);
+        while (deliver_next(*s)) {
         }
+    }
+
+    /// False ends the drain, so that the next publication starts another one.
+    bool deliver_next(Subscription& s) {
+        Notice next;
+        {
+            const std::lock_guard lock{mutex};
+            if (!s.active()) s.queue.clear();
+            if (s.queue.empty()) {
+                s.draining = false;
+                return false;
+            }
+            next = std::move(s.queue.front());
+            s.queue.pop_front();
+            if (next.state != nullptr) s.known = next.state;
+        }
+        deliver(s, next);
+        return true;
     }
 
     void deliver(Subscription& s, const Notice& next) {
@@ -285,10 +304,12 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
 
     const Options options;
     bool follows_credible_records = false;
+    std::shared_ptr<const detail::ReaderExecutor> reader_executor; ///< null without a node
     mutable std::mutex mutex;
     std::vector<SubscriptionPtr> subscriptions; ///< in the order of subscribing
     StatePtr state;
     bool removed = false; ///< self was removed, or the service stopped
+    bool has_ended_reading = false;
     Callbacks waiting_for_up;
     Callbacks waiting_for_removal;
     struct {
@@ -348,7 +369,30 @@ SubscriptionHandle ClusterEventBus::subscribe(EventCategory categories, Snapshot
 }
 
 SubscriptionHandle ClusterEventBus::subscribe(Subscriber subscriber) {
-    return SubscriptionHandle{impl_->subscribe(std::move(subscriber))};
+    return SubscriptionHandle{impl_->subscribe(std::move(subscriber), /*is_reader=*/false)};
+}
+
+void ClusterEventBus::set_reader_executor(std::shared_ptr<const detail::ReaderExecutor> executor) noexcept {
+    impl_->reader_executor = std::move(executor);
+}
+
+const detail::ReaderExecutor* ClusterEventBus::reader_executor() const noexcept {
+    return impl_->reader_executor.get();
+}
+
+SubscriptionHandle ClusterEventBus::subscribe_reader(Subscriber subscriber) {
+    return SubscriptionHandle{impl_->subscribe(std::move(subscriber), /*is_reader=*/true)};
+}
+
+bool ClusterEventBus::deliver_next(const SubscriptionHandle& reader) const {
+    return impl_->deliver_next(*reader.subscription_);
+}
+
+void ClusterEventBus::end_reading() { impl_->end_reading(); }
+
+bool ClusterEventBus::has_ended_reading() const {
+    const std::lock_guard lock{impl_->mutex};
+    return impl_->has_ended_reading;
 }
 
 void ClusterEventBus::on_member_up(SyncFunction<void()> callback) {

@@ -4,6 +4,7 @@
 #include "base/what_of.hpp"
 #include "daemon_impl.hpp"
 #include "messaging/responder_state.hpp"
+#include "node/common/calls_on_executors.hpp"
 #include "ownership/service.hpp"
 #include <muster/net/runtime.hpp>
 #include <utility>
@@ -34,6 +35,22 @@ boost::asio::any_io_executor NodeServices::executor() const { return daemon_->ex
 
 boost::asio::any_io_executor NodeServices::current_executor() const {
     return messaging().current_loop().lasting_executor();
+}
+
+result<mail::CoroutineMailbox> NodeServices::make_coroutine_mailbox(std::string name,
+                                                                    Dispatcher::CoroutineHandler handler,
+                                                                    const MailboxOptions& options) const {
+    return messaging().port()->handlers.lock()->make_coroutine_mailbox(std::move(name), std::move(handler),
+                                                                       options);
+}
+
+std::shared_ptr<mail::CoroutineRecipient>
+NodeServices::add_coroutine(const SinkMailbox& shared, Dispatcher::CoroutineHandler handler) const {
+    return messaging().port()->handlers.lock()->add_coroutine(shared, std::move(handler));
+}
+
+void detail::wait_for_calls_on_executors(const ClusterDaemonHandle& node) {
+    NodeServices{node}.messaging().wait_for_calls_on_executors();
 }
 
 Registration NodeServices::call_after(std::chrono::milliseconds delay, SyncFunction<void()> callback) const {

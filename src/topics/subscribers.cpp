@@ -27,21 +27,28 @@ struct Subscribers::Subscriber final : Registration::Entry {
     Subscriber(std::weak_ptr<Subscribers> table, std::string name, Recipient recipient)
         : owner(std::move(table)), topic(std::move(name)), handler(std::move(recipient.handler)),
           mailbox(std::move(recipient.mailbox)), queue(std::move(recipient.queue)),
+          coroutine(std::move(recipient.coroutine)),
           consumer(recipient.consumer ? recipient.consumer->shared_from_this() : nullptr),
           consumer_use(std::move(recipient.consumer)) {}
 
     void end() noexcept override {
         if (has_ended.exchange(true, std::memory_order_acq_rel)) return;
         mailbox.end();
+        if (coroutine) coroutine->end();
         if (queue) queue->close();
         if (const auto table = owner.lock()) table->remove(*this);
         consumer_use.reset();
     }
     void wait() noexcept override {
         mailbox.end_and_wait();
+        if (coroutine) return coroutine->wait();
         if (!handler) return;
         if (consumer) return consumer->calls.drain();
         if (const auto table = owner.lock()) table->calls_.drain();
+    }
+    void keep_until_calls_end(const std::shared_ptr<void>& token) noexcept override {
+        if (!coroutine) return wait();
+        coroutine->keep_until_calls_end(token);
     }
 
     const std::weak_ptr<Subscribers> owner;
@@ -49,6 +56,7 @@ struct Subscribers::Subscriber final : Registration::Entry {
     const Dispatcher::Handler handler;
     const SinkMailbox mailbox;
     const std::shared_ptr<SubscriptionQueue> queue;
+    const std::shared_ptr<detail::mail::CoroutineRecipient> coroutine;
     const std::shared_ptr<Consumer> consumer;
     std::shared_ptr<Consumer> consumer_use; ///< keeps the consumer's mailbox open
     std::atomic<bool> has_ended{false};
@@ -126,7 +134,7 @@ std::shared_ptr<const Subscribers::Audience> Subscribers::audience_of(std::strin
         if (!group) group = std::make_shared<Audience::OfConsumer>();
         group->consumer = subscriber->consumer;
         group->gate = subscriber->consumer->gate;
-        group->subscribers.push_back(subscriber);
+        (subscriber->coroutine ? group->coroutines : group->subscribers).push_back(subscriber);
     }
     entry.audience = audience;
     return audience;
@@ -156,6 +164,9 @@ void Subscribers::on_consumed(std::uint64_t consumer, const Delivery& message) {
     const auto group = audience->consumers.at(consumer);
     audience.reset(); // a call that blocks must not keep the ended subscribers of other mailboxes
     call_handlers(group->subscribers, group->consumer->calls, message);
+    // Last, because no plain handler may run while a call is open.
+    for (const auto& subscriber : group->coroutines)
+        if (!subscriber->has_ended.load(std::memory_order_acquire)) subscriber->coroutine->open_call(message);
 }
 
 void Subscribers::call_handlers(const Some& subscribers, CallGate& calls, const Delivery& message) const {

@@ -6,6 +6,7 @@
 /// in the table exactly while it has a subscriber.
 #include "base/call_gate.hpp"
 #include "holds.hpp"
+#include "mailbox/coroutine_recipient.hpp"
 #include "subscription_queue.hpp"
 #include <atomic>
 #include <list>
@@ -34,6 +35,8 @@ public:
         std::shared_ptr<Consumer> consumer{};
         std::shared_ptr<SubscriptionQueue>
             queue{}; ///< what the handler fills; the subscriber's end closes it
+        /// In place of `handler`, behind `mailbox` or behind that of `consumer`.
+        std::shared_ptr<detail::mail::CoroutineRecipient> coroutine{};
     };
 
     Subscribers(NodeServices services, std::shared_ptr<Holds> holds, OnChange on_change);
@@ -57,7 +60,8 @@ private:
         struct OfConsumer {
             std::shared_ptr<Consumer> consumer;
             std::shared_ptr<DeliveryGate> gate;
-            Some subscribers;
+            Some subscribers; ///< with a plain handler
+            Some coroutines;
         };
         Some on_loop;
         Some with_mailbox;

@@ -5,17 +5,6 @@
 #include "net/reads.hpp"
 #include <muster/ensure.hpp>
 
-namespace muster::detail {
-
-template <>
-CancelledReads<boost::asio::any_io_executor>*&
-CancelledReads<boost::asio::any_io_executor>::current() noexcept {
-    static thread_local CancelledReads* innermost = nullptr;
-    return innermost;
-}
-
-} // namespace muster::detail
-
 namespace muster::topics {
 
 SubscriptionQueue::SubscriptionQueue(NodeServices services, std::string_view topic, std::size_t messages_max)

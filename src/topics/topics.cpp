@@ -169,6 +169,29 @@ public:
         return inlet_->subscribers().add(name, {.mailbox = *std::move(made)});
     }
 
+    result<Registration> subscribe_coroutine(std::string_view topic, Dispatcher::CoroutineHandler handler,
+                                             const MailboxOptions& mailbox,
+                                             std::shared_ptr<topics::Consumer> consumer = {}) {
+        if (auto ok = check_topic(topic); !ok) return std::move(ok).error();
+        const std::string name{topic};
+        if (!handler) return Error{Errc::invalid_argument, "subscriber of " + name, "give a handler"};
+        if (!consumer && !mailbox.worker && !mailbox.executor) consumer = inlet_->default_consumer();
+        if (consumer && mailbox.calls_max != 1)
+            return Error{
+                Errc::invalid_argument, "subscriber of " + name,
+                "a shared mailbox has one open call; for another calls_max, set a worker or an executor"};
+        if (consumer) {
+            auto coroutine = services_.add_coroutine(consumer->mailbox, std::move(handler));
+            return inlet_->subscribers().add(
+                name, {.consumer = std::move(consumer), .coroutine = std::move(coroutine)});
+        }
+        auto made = services_.make_coroutine_mailbox(std::string{topics::plain_front} + name,
+                                                     std::move(handler), mailbox);
+        if (!made) return std::move(made).error();
+        return inlet_->subscribers().add(
+            name, {.mailbox = std::move(made->mailbox), .coroutine = std::move(made->recipient)});
+    }
+
     result<std::shared_ptr<topics::Consumer>> make_consumer(std::string_view name,
                                                             const MailboxOptions& options) {
         if (name.empty() || name.size() > name_bytes_max || !is_label(name))
@@ -512,6 +535,11 @@ result<Registration> Topics::subscribe(std::string_view topic, Dispatcher::Handl
     return impl_->subscribe(topic, std::move(handler), std::move(mailbox));
 }
 
+result<Registration> Topics::subscribe_coroutine(std::string_view topic, Dispatcher::CoroutineHandler handler,
+                                                 const MailboxOptions& mailbox) {
+    return impl_->subscribe_coroutine(topic, std::move(handler), mailbox);
+}
+
 struct Topics::SharedMailbox::State {
     std::weak_ptr<Impl> owner;
     std::shared_ptr<topics::Consumer> consumer;
@@ -529,6 +557,13 @@ result<Registration> Topics::SharedMailbox::subscribe(std::string_view topic,
     const std::shared_ptr<Impl> impl = state_ ? state_->owner.lock() : nullptr;
     if (!impl) return topics::topics_stopped();
     return impl->subscribe(topic, std::move(handler), std::nullopt, state_->consumer);
+}
+
+result<Registration> Topics::SharedMailbox::co_subscribe(std::string_view topic,
+                                                         Dispatcher::CoroutineHandler handler) const {
+    const std::shared_ptr<Impl> impl = state_ ? state_->owner.lock() : nullptr;
+    if (!impl) return topics::topics_stopped();
+    return impl->subscribe_coroutine(topic, std::move(handler), {}, state_->consumer);
 }
 
 result<Topics::Queued> Topics::subscribe_queue(std::string_view topic, std::string_view manifest,

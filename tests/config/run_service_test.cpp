@@ -252,6 +252,43 @@ TEST_F(RunService, EndsAllCoroutinesBeforeRunReturns) {
     }
 }
 
+TEST_F(RunService, EndsTheCallsOfCoroutineHandlersBeforeRunReturns) {
+    int starts = 0;
+    const auto application = [&](Service& service) {
+        asio::thread_pool pool{2};
+        std::atomic<int> calls{0};
+        std::atomic<int> begun{0};
+        const auto ignore_cancellation = [&](const Delivery&) -> asio::awaitable<void> {
+            const Counted call{calls};
+            co_await asio::this_coro::reset_cancellation_state(asio::disable_cancellation());
+            asio::steady_timer timer{co_await asio::this_coro::executor};
+            if (++begun == 3) starts == 1 ? down(service.node()) : service.stop();
+            // The calls on the loops never end by themselves, and that on the pool outlasts the node.
+            for (int after_end = 0; after_end < 100; after_end += service.node().snapshot().stopped ? 1 : 0) {
+                timer.expires_after(1ms);
+                co_await timer.async_wait(asio::use_awaitable);
+            }
+        };
+        std::vector<Registration> handlers;
+        for (const MailboxOptions& place :
+             {MailboxOptions{}, on_worker(0), MailboxOptions{pool.get_executor()}})
+            handlers.push_back(service.node()
+                                   .receive("/" + std::to_string(handlers.size()), ignore_cancellation, place)
+                                   .value());
+        service.node().on_member_up([&] {
+            for (const char* const path : {"/0", "/1", "/2"})
+                service.node().tell(service.node().actor(path), {});
+        });
+        ++starts;
+        const int code = service.run();
+        EXPECT_EQ(begun, 3);
+        EXPECT_EQ(calls, 0);
+        return code;
+    };
+    EXPECT_EQ(run_service(joiner({"--workers=1"}), application), 0);
+    EXPECT_EQ(starts, 2);
+}
+
 TEST_F(RunService, EndsACoroutineThatAwaitsAPoolBeforeThatPoolIsJoined) {
     for (const char* const backend : {"auto", "epoll"}) {
         int starts = 0;
@@ -417,6 +454,23 @@ TEST_F(StuckService, ExitsAtTheExitDeadlineAfterALeave) {
 TEST_F(StuckService, ExitsAtTheWorkerTimeoutInsteadOfRejoining) {
     EXPECT_EXIT(run_service_stuck("--worker-timeout=1s", [&](Node& node) { down(node); }), is_forced,
                 "node.exit.forced.*worker 0 in /hang.*worker-timeout");
+}
+
+TEST_F(StuckService, ExitsAtTheWorkerTimeoutIfACallOnAnExecutorDoesNotEnd) {
+    const auto application = [&](Service& service) {
+        asio::thread_pool pool{1};
+        Node& node = service.node();
+        const auto block = [&](const Delivery&) -> asio::awaitable<void> {
+            down(node);
+            hang();
+            co_return;
+        };
+        const Registration handler = node.receive("/hang", block, {.executor = pool.get_executor()}).value();
+        node.on_member_up([&] { node.tell(node.actor("/hang"), {}); });
+        return service.run();
+    };
+    EXPECT_EXIT(run_service(with_worker("--worker-timeout=1s"), application), is_forced,
+                "node.exit.forced.*coroutine handler.*worker-timeout");
 }
 
 TEST_F(StuckService, ExitsAfterASignalIfItsOwnLoopIsStuck) {

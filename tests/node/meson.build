@@ -26,6 +26,12 @@ test('typed', executable('muster-typed-tests', files('typed_test.cpp'), objects:
     cpp_args: test_args + (has_asan ? ['-DMUSTER_ADDRESS_SANITIZER'] : []),
     dependencies: [node_world, muster_runtime, instrumented_gtest, gmock, threads]),
   protocol: 'gtest', suite: 'node')
+# Instrumented in the sanitizers' build, because the frames of their coroutines are what ASan has to see.
+test('coroutines', executable('muster-coroutine-tests',
+    files('coroutines/calls_test.cpp', 'coroutines/ends_test.cpp', 'coroutines/event_reader_test.cpp', 'coroutines/subscribers_test.cpp'),
+    objects: world_objects, cpp_args: test_args, override_options: test_units,
+    dependencies: [node_world, muster_runtime, instrumented_gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'node', timeout: 300)
 # Counts what operator new gives, for the whole program.
 ask_allocation_tests = executable('muster-ask-allocation-tests',
   files('../../bench/allocations.cpp', 'ask_allocations_test.cpp', 'tell_allocations_test.cpp', 'typed_allocations_test.cpp'),

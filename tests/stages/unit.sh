@@ -45,7 +45,7 @@ with_io_loops() { # RECORD COMMAND..
 }
 
 stage_io-loops() {
-    local scenario programs='transport|node|typed|sharding|actors|durable|topics|management|sim-actors|threads'
+    local scenario programs='transport|node|typed|coroutines|sharding|actors|durable|topics|management|sim-actors|threads'
     local had_loops=$logs/had-io-loops
     [ "$tier" != full ] || programs+='|sim-world-.'
     need ci-programs || return

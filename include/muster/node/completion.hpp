@@ -6,6 +6,7 @@
 #include <boost/asio/associated_allocator.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/associated_executor.hpp>
+#include <boost/asio/associator.hpp>
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/execution/blocking.hpp>
@@ -22,6 +23,7 @@
 #include <optional>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 namespace muster::detail {
 
@@ -258,7 +260,114 @@ auto initiate(boost::asio::any_io_executor fallback, Token&& token, Start start)
                               });
 }
 
+// --- reads of topics and of events
+
+/// Takes the value only once the wait has succeeded, so that a cancellation loses none.
+template <class T, class Source, class Handler>
+struct TakingReader {
+    /// Returns what the handler does, for refuse_coroutine().
+    decltype(auto) operator()(const result<void>& waited) {
+        return std::move(handler)(waited ? source.take() : result<T>{waited.error()});
+    }
+
+    Source source;
+    Handler handler;
+};
+
+/// While it lives, a read completes on this thread, or a turn runs a dispatch. It collects the reads of the
+/// same executor that are cancelled meanwhile, so that they complete next, ahead of the executor's queue.
+///
+/// `a || b || c` means `(a || b) || c`, and `a || b` ends only when both have. If the cancelled `b` waited in
+/// the queue, `c` could win and discard the message that `a` has taken.
+template <class Executor>
+class CancelledReads {
+public:
+    explicit CancelledReads(Executor executor) noexcept
+        : executor_(std::move(executor)), outer_(std::exchange(current(), this)) {}
+    ~CancelledReads() { current() = outer_; }
+    CancelledReads(const CancelledReads&) = delete;
+    CancelledReads& operator=(const CancelledReads&) = delete;
+
+    static CancelledReads*& current() noexcept {
+        static thread_local CancelledReads* innermost = nullptr;
+        return innermost;
+    }
+    const Executor& executor() const noexcept { return executor_; }
+    void add(UniqueFunction<void()> completion) { completions_.push_back(std::move(completion)); }
+    void complete_all() {
+        for (auto& completion : std::exchange(completions_, {})) completion();
+    }
+
+private:
+    const Executor executor_;
+    CancelledReads* const outer_;
+    std::vector<UniqueFunction<void()>> completions_;
+};
+
+/// In the library, because the turns of entities share it with programs that hide their symbols.
+template <>
+CancelledReads<boost::asio::any_io_executor>*&
+CancelledReads<boost::asio::any_io_executor>::current() noexcept;
+
+/// The completion of a TakingReader. A cancellation also wins over a success that is posted already.
+template <class T, class Reader>
+class PendingRead final : public PendingHandler<T, Reader> {
+public:
+    using PendingHandler<T, Reader>::PendingHandler;
+
+private:
+    using Cancelled = CancelledReads<HandlerExecutor<Reader>>;
+    /// The posted completion stays in the queue, where it must not keep memory of the handler's allocator.
+    static constexpr bool may_complete_early = HasOwnExecutor<Reader> && !HasOwnAllocator<Reader>;
+
+    HandlerExecutor<Reader> own_executor() const { return this->executor_of(this->waiting_handler(), {}); }
+
+    void cancel() override {
+        is_cancelled_ = true;
+        if constexpr (may_complete_early)
+            if (Cancelled* const reads = Cancelled::current(); reads && reads->executor() == own_executor())
+                reads->add([this, self = this->shared_from_this()] { run({}); });
+        PendingHandler<T, Reader>::cancel();
+    }
+    void run(T&& waited) override {
+        if (has_run_.exchange(true)) return;
+        if (waited && is_cancelled_) waited = Error{Errc::cancelled, {}, {}, {}};
+        if constexpr (may_complete_early) {
+            Cancelled reads{own_executor()};
+            PendingHandler<T, Reader>::run(std::move(waited));
+            reads.complete_all();
+        } else {
+            PendingHandler<T, Reader>::run(std::move(waited));
+        }
+    }
+
+    std::atomic<bool> is_cancelled_{false};
+    std::atomic<bool> has_run_{false};
+};
+
+/// Reads a T from `source`. Its `wait(reader)` completes `reader` when its `take()` has a value or an error.
+template <class T, class Token, class Source>
+auto initiate_read(boost::asio::any_io_executor fallback, Token&& token, Source source) {
+    const auto start = [source = std::move(source)]<class Handler>(
+                           Handler handler, const boost::asio::any_io_executor& executor) {
+        TakingReader<T, Source, Handler> reader{source, std::move(handler)};
+        source.wait(pending_completion<result<void>, PendingRead>(std::move(reader), executor));
+    };
+    return boost::asio::async_initiate<Token, void(result<T>)>(Initiation{std::move(fallback), start}, token);
+}
+
 } // namespace muster::detail
+
+/// A reader has the executor, allocator and cancellation slot of its handler.
+template <template <class, class> class Associator, class T, class Source, class Handler, class Default>
+struct boost::asio::associator<Associator, muster::detail::TakingReader<T, Source, Handler>, Default>
+    : Associator<Handler, Default> {
+    template <class... Fallback>
+    static auto get(const muster::detail::TakingReader<T, Source, Handler>& reader,
+                    const Fallback&... fallback) noexcept {
+        return Associator<Handler, Default>::get(reader.handler, fallback...);
+    }
+};
 
 #ifdef BOOST_ASIO_USE_TS_EXECUTOR_AS_DEFAULT
 #error "muster needs Asio's standard executors: build without BOOST_ASIO_USE_TS_EXECUTOR_AS_DEFAULT"

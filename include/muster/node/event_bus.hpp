@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Delivers cluster events to subscribers (protocol.md §14.2).
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
@@ -12,9 +13,19 @@
 #include <muster/sync_function.hpp>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 namespace muster {
+
+class ClusterEventReader; // node/event_reader.hpp
+namespace detail {
+class ClusterEventQueue;
+struct ReaderExecutor;
+
+template <class Callback, class Argument>
+concept CoroutineOf = LazyCoroutine<std::invoke_result_t<Callback&, const Argument&>>;
+} // namespace detail
 
 /// Kinds of events, combined with `|`.
 enum class EventCategory : std::uint32_t {
@@ -148,12 +159,40 @@ public:
                                                EventCallback on_event);
     [[nodiscard]] SubscriptionHandle subscribe(Subscriber subscriber);
 
+    /// Subscribes for a coroutine, which awaits the events one by one. With InitialState::Events, the first
+    /// events describe the current state, and the later ones follow without gap or duplicate.
+    [[nodiscard]] ClusterEventReader read(EventCategory categories = EventCategory::Domain,
+                                          InitialState initial = InitialState::None);
+
+    // These refuse a coroutine at compile time, because it would never run. Use read() instead.
+    template <detail::CoroutineOf<ClusterEvent> Callback>
+    [[nodiscard]] SubscriptionHandle subscribe(Callback /*on_event*/) {
+        detail::refuse_coroutine<Callback&, const ClusterEvent&>();
+        return {};
+    }
+    template <class Callback, class Initial = InitialState>
+        requires std::same_as<Initial, InitialState> && detail::CoroutineOf<Callback, ClusterEvent>
+    [[nodiscard]] SubscriptionHandle subscribe(EventCategory /*categories*/, Callback /*on_event*/,
+                                               Initial /*initial*/ = {}) {
+        detail::refuse_coroutine<Callback&, const ClusterEvent&>();
+        return {};
+    }
+    template <class OnSnapshot, std::invocable<const ClusterEvent&> OnEvent>
+        requires detail::CoroutineOf<OnEvent, ClusterEvent> ||
+                 detail::CoroutineOf<OnSnapshot, CurrentClusterState>
+    [[nodiscard]] SubscriptionHandle subscribe(EventCategory /*categories*/, OnSnapshot /*on_snapshot*/,
+                                               OnEvent /*on_event*/) {
+        detail::refuse_coroutine<OnSnapshot&, const CurrentClusterState&>();
+        detail::refuse_coroutine<OnEvent&, const ClusterEvent&>();
+        return {};
+    }
+
     /// Calls back once, when self becomes Up; soon if it is.
     void on_member_up(SyncFunction<void()> callback);
     /// Calls back once, when self was removed or the service stopped; soon if that has happened.
     void on_member_removed(SyncFunction<void()> callback);
     /// Tells the bus that the service has stopped: runs the callbacks that still wait for the removal of
-    /// self. Idempotent.
+    /// self, and ends the readers after their waiting events. Idempotent.
     void close();
 
     /// The last published state, null before the first.
@@ -167,6 +206,19 @@ private:
     /// Makes the unreachable members in events and snapshots follow the credible records (protocol.md §4.6).
     /// To be called before the bus is used.
     void follow_credible_records();
+
+    // For the readers.
+    friend class detail::ClusterEventQueue;
+    /// To be called before the bus is used.
+    void set_reader_executor(std::shared_ptr<const detail::ReaderExecutor> executor) noexcept;
+    const detail::ReaderExecutor* reader_executor() const noexcept;
+    /// The executor of `subscriber` learns that a publication waits, or that reading has ended. It does not
+    /// run what it is given, because only deliver_next() calls this subscriber.
+    SubscriptionHandle subscribe_reader(Subscriber subscriber);
+    /// Delivers the oldest waiting publication inside this call. False if there is none.
+    bool deliver_next(const SubscriptionHandle& reader) const;
+    void end_reading();
+    bool has_ended_reading() const;
 
     struct Impl;
     std::shared_ptr<Impl> impl_;

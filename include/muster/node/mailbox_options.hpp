@@ -38,12 +38,17 @@ struct MailboxOptions {
     std::size_t reserve_bytes_max = std::size_t{256} << 20;
     /// If lanes are paused and the executor does not start the mailbox's work for this long (at most twice as
     /// long), it counts as stopped: the lanes resume, and new tells are rejected until it runs again. Time
-    /// inside this mailbox's handler does not count. More than 0, at most a year.
+    /// inside this mailbox's handler does not count, unless that is a coroutine which blocks after it has
+    /// suspended. More than 0, at most a year.
     std::chrono::milliseconds executor_timeout{30'000};
     /// In place of `executor`: the index of the node's worker that runs the handler, or any_worker.
     std::optional<std::size_t> worker{};
     /// Overrides DaemonConfig::asks_expire for the asks that reach this mailbox.
     std::optional<bool> asks_expire{};
+    /// For a handler that is a coroutine: how many of its calls may be open at once. At least 1. With 1, a
+    /// call begins when the previous one has ended. With more, calls begin in order, and take turns wherever
+    /// they suspend. Further tells wait in the mailbox. Any other handler requires 1.
+    std::size_t calls_max = 1;
 };
 
 /// Lets the node choose: the workers get such mailboxes in turn. Without workers the node's loop runs them.

@@ -21,6 +21,8 @@ class FailedAsks;
 }
 namespace detail::mail {
 class BacklogMonitor;
+struct CoroutineMailbox;
+class CoroutineRecipient;
 class Inbox;
 struct Origin;
 } // namespace detail::mail
@@ -188,6 +190,14 @@ public:
     void on_silent_members(SyncFunction<void()> callback) const;
     /// Fails with not_supported, and this subject, if the transport carries membership only.
     result<void> require_tells(std::string_view subject) const;
+    /// As Dispatcher::make_mailbox, for a coroutine. With neither worker nor executor, it is on the node's
+    /// loop.
+    result<detail::mail::CoroutineMailbox> make_coroutine_mailbox(std::string name,
+                                                                  Dispatcher::CoroutineHandler handler,
+                                                                  const MailboxOptions& options) const;
+    /// A coroutine that the plain handler of `shared` may call. An open call holds that mailbox.
+    std::shared_ptr<detail::mail::CoroutineRecipient>
+    add_coroutine(const SinkMailbox& shared, Dispatcher::CoroutineHandler handler) const;
     /// Only the node itself knows this type.
     Messaging& messaging() const noexcept;
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <boost/asio/associator.hpp>
+#include <boost/asio/awaitable.hpp>
 #include <chrono>
 #include <concepts>
 #include <memory>
@@ -35,6 +36,31 @@ inline constexpr bool has_address_sanitizer = false;
 template <class T>
 concept Awaitable =
     requires(T value) { value.await_ready(); } || requires(T value) { std::move(value).operator co_await(); };
+
+/// Calls a typed handler, with the Delivery if it takes one.
+template <class Handler, class T>
+decltype(auto) call_typed(Handler& handler, const T& value, const Delivery& delivery) {
+    if constexpr (std::invocable<Handler&, const T&, const Delivery&>)
+        return handler(value, delivery);
+    else
+        return handler(value);
+}
+
+template <class Handler, class T>
+using TypedResult = decltype(detail::call_typed(std::declval<Handler&>(), std::declval<const T&>(),
+                                                std::declval<const Delivery&>()));
+
+/// Whether a typed handler is a coroutine. One that can be called as a constant is judged in that form.
+template <class Handler, class T>
+constexpr bool is_typed_coroutine() noexcept {
+    constexpr bool is_constant = std::invocable<const Handler&, const T&, const Delivery&>;
+    if constexpr (is_constant)
+        return LazyCoroutine<std::invoke_result_t<const Handler&, const T&, const Delivery&>>;
+    else if constexpr (std::invocable<const Handler&, const T&>)
+        return LazyCoroutine<std::invoke_result_t<const Handler&, const T&>>;
+    else
+        return LazyCoroutine<TypedResult<Handler, T>>;
+}
 
 /// Borrows the calling thread's T. Empty in a nested call, and once the thread has destroyed its T.
 template <class T>
@@ -202,36 +228,32 @@ public:
     /// `handler` takes a `const T&`, which is valid during the call, and also the `const Delivery&` if it
     /// wants to. What it returns, if anything, goes to the sender. What is no T throws: it is counted, and
     /// fails a question. Errors: those of Dispatcher::receive, and not_found if T is not registered.
+    ///
+    /// `handler` may be a coroutine that returns `boost::asio::awaitable<Reply>`, or `awaitable<void>`. Its
+    /// arguments are valid until it ends. Dispatcher::receive has the rules for its calls.
     template <class T, class Handler>
     result<Registration> receive(std::string path, Handler handler) {
-        auto untyped = handler_for<T>(std::move(handler));
+        auto untyped = untyped_for<T>(std::move(handler));
         if (!untyped) return std::move(untyped).error();
         return node_->receive(std::move(path), *std::move(untyped));
     }
     /// The same behind a mailbox. Values are decoded and replies encoded on its executor.
     template <class T, class Handler>
     result<Registration> receive(std::string path, Handler handler, MailboxOptions mailbox) {
-        auto untyped = handler_for<T>(std::move(handler));
+        auto untyped = untyped_for<T>(std::move(handler));
         if (!untyped) return std::move(untyped).error();
         return node_->receive(std::move(path), *std::move(untyped), std::move(mailbox));
     }
-    /// A handler of several types, for the node's receive() or receive_prefix(). `handlers` are as for
-    /// receive(), one for each of `Types` and in their order. Errors: not_found for an unregistered type,
-    /// invalid_argument for one that is listed twice.
+    /// A handler of several types, for the node's receive() or receive_prefix(). `handlers` are plain
+    /// functions as for receive(), one for each of `Types` and in their order. Errors: not_found for an
+    /// unregistered type, invalid_argument for one that is listed twice.
     template <class... Types, class... Handlers>
     result<Dispatcher::Handler> handler_for(Handlers... handlers) const {
         static_assert(sizeof...(Types) > 0 && sizeof...(Types) == sizeof...(Handlers),
                       "muster::TypedNode: give one handler for each type");
-        std::array<std::string_view, sizeof...(Types)> manifests;
-        std::size_t count = 0;
-        for (const result<std::string_view>& manifest : {codec_->manifest_of<Types>()...}) {
-            if (!manifest) return manifest.error();
-            if (std::find(manifests.begin(), manifests.end(), *manifest) != manifests.end())
-                return Error{Errc::invalid_argument, "handler of " + std::string{*manifest},
-                             "list each type once"};
-            manifests[count++] = *manifest;
-        }
-        return Dispatcher::Handler{[codec = codec_, priority = priority_, manifests,
+        const auto listed = manifests_of<Types...>();
+        if (!listed) return listed.error();
+        return Dispatcher::Handler{[codec = codec_, priority = priority_, manifests = *listed,
                                     ... run = std::move(handlers)](const Delivery& delivery) {
             std::size_t next = 0;
             const bool is_handled = ((delivery.manifest() == manifests[next++] &&
@@ -239,6 +261,27 @@ public:
                                      ...);
             if (!is_handled) throw ErrorException{unhandled(*codec, delivery.manifest())};
         }};
+    }
+    /// As handler_for(), for handlers of which some are coroutines. Pass the result to the node's receive()
+    /// or co_receive_prefix(), or to Topics::subscribe(). The calls of all types share `calls_max`.
+    template <class... Types, class... Handlers>
+    [[nodiscard]] result<Dispatcher::CoroutineHandler> co_handler_for(Handlers... handlers) const {
+        static_assert(sizeof...(Types) > 0 && sizeof...(Types) == sizeof...(Handlers),
+                      "muster::TypedNode: give one handler for each type");
+        const auto listed = manifests_of<Types...>();
+        if (!listed) return listed.error();
+        return Dispatcher::CoroutineHandler{
+            [codec = codec_, priority = priority_, manifests = *listed,
+             ... run = std::move(handlers)](const Delivery& delivery) mutable {
+                std::size_t next = 0;
+                std::optional<boost::asio::awaitable<void>> call;
+                const bool is_handled =
+                    ((delivery.manifest() == manifests[next++] &&
+                      call.emplace(co_handle<Types>(*codec, delivery, run, priority)).valid()) ||
+                     ...);
+                if (!is_handled) throw ErrorException{unhandled(*codec, delivery.manifest())};
+                return *std::move(call);
+            }};
     }
 
     /// Errors: those of Codec::encode.
@@ -367,6 +410,50 @@ private:
         return {Errc::mismatch, "manifest \"" + std::string{manifest} + '"',
                 "the manifest names a different type than the requested one"};
     }
+    template <class... Types>
+    result<std::array<std::string_view, sizeof...(Types)>> manifests_of() const {
+        std::array<std::string_view, sizeof...(Types)> manifests;
+        std::size_t count = 0;
+        for (const result<std::string_view>& manifest : {codec_->manifest_of<Types>()...}) {
+            if (!manifest) return manifest.error();
+            if (std::find(manifests.begin(), manifests.end(), *manifest) != manifests.end())
+                return Error{Errc::invalid_argument, "handler of " + std::string{*manifest},
+                             "list each type once"};
+            manifests[count++] = *manifest;
+        }
+        return manifests;
+    }
+    template <class T, class Handler>
+    auto untyped_for(Handler handler) const {
+        if constexpr (detail::is_typed_coroutine<Handler, T>())
+            return co_handler_for<T>(std::move(handler));
+        else
+            return handler_for<T>(std::move(handler));
+    }
+    /// The manifest names T. The value lives in the coroutine, so it is never a reused one.
+    template <class T, class Handler>
+    static boost::asio::awaitable<void> co_handle(const wire::Codec& codec, const Delivery& delivery,
+                                                  Handler& handler, bool priority) {
+        using Result = detail::TypedResult<Handler, T>;
+        constexpr bool takes_delivery = std::invocable<Handler&, const T&, const Delivery&>;
+        const T value = codec.decode<T>(delivery.manifest(), delivery.payload()).value();
+        if constexpr (!detail::LazyCoroutine<Result>) {
+            answer(codec, delivery, handler, value, priority);
+        } else if constexpr (std::is_void_v<typename Result::value_type>) {
+            // Each is one expression, so that an argument that was converted outlives the coroutine too.
+            if constexpr (takes_delivery)
+                co_await handler(value, delivery);
+            else
+                co_await handler(value);
+        } else if constexpr (takes_delivery) {
+            const auto returned = co_await handler(value, delivery);
+            reply_with(codec, delivery, returned, priority);
+        } else {
+            const auto returned = co_await handler(value);
+            reply_with(codec, delivery, returned, priority);
+        }
+        co_return;
+    }
     /// The manifest names T. Always true, for use in a fold.
     template <class T, class Handler>
     static bool handle(const wire::Codec& codec, const Delivery& delivery, const Handler& handler,
@@ -392,25 +479,26 @@ private:
         return true;
     }
     template <class Handler, class T>
-    static void answer(const wire::Codec& codec, const Delivery& delivery, const Handler& handler,
-                       const T& value, bool priority) {
-        const auto call = [&]() -> decltype(auto) {
-            if constexpr (std::invocable<const Handler&, const T&, const Delivery&>)
-                return handler(value, delivery);
-            else
-                return handler(value);
-        };
-        constexpr bool is_coroutine = detail::Awaitable<decltype(call())>;
-        static_assert(!is_coroutine, "muster: a typed handler cannot return an awaitable; for handlers that "
-                                     "co_await, use muster::Actor (guide/entities.md)");
-        if constexpr (std::is_void_v<decltype(call())>) {
-            call();
-        } else if constexpr (!is_coroutine) {
-            detail::TypedTell reply{codec, call(), {.priority = priority}};
-            if (!reply) throw ErrorException{reply.error()};
-            // reply() counts a failure, and reports it to an asker.
-            static_cast<void>(delivery.reply(reply.tell()));
-        }
+    static void answer(const wire::Codec& codec, const Delivery& delivery, Handler& handler, const T& value,
+                       bool priority) {
+        using Result = detail::TypedResult<Handler, T>;
+        constexpr bool is_coroutine = detail::Awaitable<Result>;
+        static_assert(
+            !is_coroutine,
+            "muster: this typed handler cannot return an awaitable; pass a coroutine of Asio to "
+            "receive() or co_handler_for(), or for an entity use muster::Actor (guide/entities.md)");
+        if constexpr (std::is_void_v<Result>)
+            detail::call_typed(handler, value, delivery);
+        else if constexpr (!is_coroutine)
+            reply_with(codec, delivery, detail::call_typed(handler, value, delivery), priority);
+    }
+    template <class Reply>
+    static void reply_with(const wire::Codec& codec, const Delivery& delivery, const Reply& value,
+                           bool priority) {
+        detail::TypedTell reply{codec, value, {.priority = priority}};
+        if (!reply) throw ErrorException{reply.error()};
+        // reply() counts a failure, and reports it to an asker.
+        static_cast<void>(delivery.reply(reply.tell()));
     }
 
     ClusterDaemonHandle* node_;

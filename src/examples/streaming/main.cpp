@@ -72,6 +72,17 @@ asio::awaitable<void> upload_to(muster::Node& node, muster::Address member, cons
     }
 }
 
+/// One after the other, until the node has stopped.
+asio::awaitable<void> upload_to_archives(muster::Node& node, const Options& options) {
+    const auto events =
+        node.events().read(muster::EventCategory::Member, muster::ClusterEventBus::InitialState::Events);
+    while (const auto event = co_await events.next()) {
+        const auto* up = std::get_if<muster::MemberUp>(&*event);
+        if (up != nullptr && up->member.has_role("archive"))
+            co_await upload_to(node, up->member.address(), options);
+    }
+}
+
 muster::Registration start_archive(muster::Node& node, const asio::any_io_executor& executor,
                                    const std::string& path) {
     const auto archive = std::make_shared<Archive>(path);
@@ -92,16 +103,12 @@ int run(config::Service& service, const Options& options) {
         handlers = start_journal(topics, threads.journal.get_executor(), options.journal, options.followed);
     if (!options.archive.empty())
         handlers.push_back(start_archive(node, threads.archive.get_executor(), options.archive));
-    const auto events = node.events().subscribe([&](const muster::ClusterEvent& event) {
-        const auto* up = std::get_if<muster::MemberUp>(&event);
-        if (up != nullptr && up->member.has_role("archive") && !options.upload.empty())
-            co_spawn(threads.upload, upload_to(node, up->member.address(), options), asio::detached);
-    });
 
     const tcp::endpoint address{asio::ip::make_address(options.ingest_host), options.ingest_port};
     const auto acceptor = std::make_shared<tcp::acceptor>(threads.ingest, address);
     for (std::size_t i = 0; i < options.producers_max; ++i)
         co_spawn(threads.ingest, serve_producers(acceptor, streams.ref()), asio::detached);
+    if (!options.upload.empty()) co_spawn(threads.upload, upload_to_archives(node, options), asio::detached);
 
     const int exit_code = service.run();
     threads.stop(); // an upload uses the node

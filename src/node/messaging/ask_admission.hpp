@@ -22,10 +22,12 @@ public:
             Error{Errc::overloaded, {}, "it has waited too long to be answered in time, and has not run"});
         return false;
     }
-    /// The handler has returned. Only for a queue with a single handler, whose turns can be compared.
-    void note_handled(const Delivery::Port& port) {
-        if (const std::optional<Instant> now = port.now()) work_.note(*now - admitted_at_);
+    /// The call has ended. Only for a queue with a single handler, whose turns can be compared.
+    void note_handled(Instant admitted_at, const Delivery::Port& port) {
+        if (const std::optional<Instant> now = port.now()) work_.note(*now - admitted_at);
     }
+    /// Of the latest ask.
+    Instant admitted_at() const noexcept { return admitted_at_; }
 
 private:
     mail::QueuePace pace_;

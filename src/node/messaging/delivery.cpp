@@ -46,6 +46,18 @@ void Delivery::Port::note_handler_failed(std::string_view target, const std::str
     });
 }
 
+void Delivery::Port::note_abandoned(const mail::Origin& origin) noexcept {
+    if (origin.from && origin.from->address() != published.state()->self.address()) ++abandoned_tells;
+}
+
+boost::asio::any_io_executor Delivery::Port::current_executor() const {
+    const LoopMessaging* loop = loops.front().get();
+    node.pass([&](const net::Runtime&, const Sender& sender) {
+        if (const Outlet* const outlet = sender.outlet()) loop = &outlet->loop();
+    });
+    return loop->lasting_executor();
+}
+
 /// In a simulation, a busy worker's clock is ahead of its node's.
 std::optional<Instant> Delivery::Port::now() const {
     std::optional<Instant> time;

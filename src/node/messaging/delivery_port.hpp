@@ -5,6 +5,7 @@
 #include "base/incarnation_path.hpp"
 #include "loop_messaging.hpp"
 #include "mailbox/backlog_monitor.hpp"
+#include "mailbox/coroutine_recipient.hpp"
 #include "mailbox/unhandled_tells.hpp"
 #include "mailbox_list.hpp"
 #include "node_access.hpp"
@@ -62,18 +63,25 @@ public:
     virtual void show_dead_letter(const Delivery& lost) = 0;
     /// As PrefixMailboxes::enable().
     virtual void enable_prefix_pauses() = 0;
+    // As the functions of NodeServices.
+    virtual result<mail::CoroutineMailbox> make_coroutine_mailbox(std::string name,
+                                                                  Dispatcher::CoroutineHandler handler,
+                                                                  const MailboxOptions& options) = 0;
+    virtual std::shared_ptr<mail::CoroutineRecipient> add_coroutine(const SinkMailbox& shared,
+                                                                    Dispatcher::CoroutineHandler handler) = 0;
 
     /// One walk in one loop iteration, for the end of the node.
     template <class Visit>
     void for_each_mailbox(const Visit& visit) const {
-        for (const MailboxList* const list : {&mailboxes_on_loops, &mailboxes_on_executors})
-            for (std::size_t position = MailboxList::walk_start; position != 0;)
-                for (const auto& mailbox : list->step(position)) visit(*mailbox);
+        mailboxes_on_loops.for_each(visit);
+        mailboxes_on_executors.for_each(visit);
     }
 
     // Of handlers, sinks' recipients and subscribers.
     MailboxList mailboxes_on_loops;
     MailboxList mailboxes_on_executors;
+    /// Those of the two other lists that have a coroutine handler.
+    MailboxList mailboxes_with_calls;
 };
 
 class Delivery::Port : public std::enable_shared_from_this<Port> {
@@ -141,6 +149,10 @@ public:
     bool has_unhandled_tells_of_peers(const Address& own) const {
         return unhandled_tells_.has_any_from_peers_of(own);
     }
+    /// A tell from `origin` loses its call, because the node is ending. Any thread.
+    void note_abandoned(const mail::Origin& origin) noexcept;
+    /// That of the calling worker, or else the node's loop. It may outlive the Runtime. Any thread.
+    boost::asio::any_io_executor current_executor() const;
     /// The origins refer to this object.
     void forget_origins() noexcept;
 
@@ -182,6 +194,9 @@ public:
     OpenGenerations handler_responders; ///< those of the application's handlers, without entities
     OpenCount mailbox_pauses;           ///< by replies that wait for room
     std::atomic<bool> has_fair_queues{false};
+    std::atomic<bool> has_ended_calls{false}; ///< no call of a coroutine handler begins any more
+    /// The tells of peers to coroutine handlers that were cancelled or dropped since has_ended_calls.
+    std::atomic<std::size_t> abandoned_tells{0};
 
 private:
     void find_origin(const ReceivedTell& tell);

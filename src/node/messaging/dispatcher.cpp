@@ -8,6 +8,7 @@
 #include "forwarding.hpp"
 #include "handler_lookup.hpp"
 #include "net/application_calls.hpp"
+#include "open_calls.hpp"
 #include "prefix_mailboxes.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/service_path.hpp"
@@ -31,8 +32,13 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
             if (mailbox) mailbox->end(std::move(life));
         }
         void wait() noexcept override {
-            if (mailbox) return mailbox->wait();
+            if (mailbox) return mailbox->wait_for_calls();
             if (const auto impl = owner.lock()) impl->table.wait_for_reading();
+        }
+        void keep_until_calls_end(const std::shared_ptr<void>& token) noexcept override {
+            OpenCalls* const calls = mailbox ? mailbox->open_calls() : nullptr;
+            if (calls == nullptr) return wait();
+            calls->keep(token, nullptr);
         }
         std::weak_ptr<Impl> owner;
         std::shared_ptr<HandlerMailbox> mailbox;
@@ -45,26 +51,41 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
 
     explicit Impl(std::shared_ptr<RemoteMessageSink> r) : rest(std::move(r)) {}
 
-    result<Registration> add(const std::string& path, Match match, Handler handler,
-                             std::optional<MailboxOptions> mailbox) {
+    static result<void> check(const std::string& path, Match match, bool has_handler) {
         const bool is_root = match == Match::Prefix && path == "/";
-        if (auto ok = is_root ? result<void>{} : ActorAddress::check_path(path); !ok)
-            return std::move(ok).error();
+        if (auto ok = is_root ? result<void>{} : ActorAddress::check_path(path); !ok) return ok;
         const auto bad = [&](const char* advice) {
             return Error{Errc::invalid_argument, "handler of " + path, advice, {}};
         };
-        if (!handler) return bad("pass a non-empty handler");
+        if (!has_handler) return bad("pass a non-empty handler");
         if (!HandlerLookup::may_have_handler(path))
             return bad("use another path: this one is reserved for replies");
         if (match == Match::Prefix && !path.ends_with('/'))
             return bad(R"(end a prefix with '/', as in "/user/account/")");
+        return {};
+    }
+
+    result<Registration> add(const std::string& path, Match match, Handler handler,
+                             std::optional<MailboxOptions> mailbox) {
+        if (auto ok = check(path, match, handler != nullptr); !ok) return std::move(ok).error();
+        if (!mailbox) return insert(path, match, std::move(handler), nullptr);
+        auto opened = open_mailbox(path, std::move(handler), *mailbox);
+        if (!opened) return std::move(opened).error();
+        return insert(path, match, MailboxEnqueue{*opened, &port}, *opened);
+    }
+
+    result<Registration> add_coroutine_at(const std::string& path, Match match, CoroutineHandler handler,
+                                          const MailboxOptions& mailbox) {
+        if (auto ok = check(path, match, static_cast<bool>(handler)); !ok) return std::move(ok).error();
+        auto opened = open_coroutine_mailbox(path, std::move(handler), mailbox);
+        if (!opened) return std::move(opened).error();
+        return insert(path, match, MailboxEnqueue{opened->mailbox, &port}, opened->mailbox);
+    }
+
+    result<Registration> insert(const std::string& path, Match match, Handler handler,
+                                std::shared_ptr<HandlerMailbox> mailbox) {
         auto entry = std::make_shared<Entry>();
-        if (mailbox) {
-            auto opened = open_mailbox(path, std::move(handler), *mailbox);
-            if (!opened) return std::move(opened).error();
-            entry->mailbox = *std::move(opened);
-            handler = MailboxEnqueue{entry->mailbox, &port};
-        }
+        entry->mailbox = std::move(mailbox);
         const std::scoped_lock lock{placed_mutex};
         auto number = table.add(path, match, std::move(handler));
         if (!number) return std::move(number).error();
@@ -87,12 +108,39 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
 
     result<std::shared_ptr<HandlerMailbox>> open_mailbox(std::string name, Handler handler,
                                                          const MailboxOptions& options) {
-        std::unique_lock lock{placed_mutex};
-        const std::shared_ptr<Delivery::Port> node = bound;
-        lock.unlock();
-        auto opened = HandlerMailbox::open(std::move(name), std::move(handler), options, node, runners);
+        auto opened =
+            HandlerMailbox::open(std::move(name), std::move(handler), options, bound_port(), runners);
         if (opened) (options.worker ? mailboxes_on_loops : mailboxes_on_executors).add(*opened);
         return opened;
+    }
+
+    result<HandlerMailbox::WithCoroutine> open_coroutine_mailbox(std::string name, CoroutineHandler handler,
+                                                                 const MailboxOptions& options) {
+        auto opened =
+            HandlerMailbox::open_for_coroutine(std::move(name), std::move(handler), options, bound_port());
+        if (!opened) return opened;
+        (options.executor ? mailboxes_on_executors : mailboxes_on_loops).add(opened->mailbox);
+        mailboxes_with_calls.add(opened->mailbox);
+        return opened;
+    }
+
+    std::shared_ptr<Delivery::Port> bound_port() {
+        const std::scoped_lock lock{placed_mutex};
+        return bound;
+    }
+
+    result<mail::CoroutineMailbox> make_coroutine_mailbox(std::string name, CoroutineHandler handler,
+                                                          const MailboxOptions& options) override {
+        auto opened = open_coroutine_mailbox(std::move(name), std::move(handler), options);
+        if (!opened) return std::move(opened).error();
+        mail::CoroutineMailbox made{{}, opened->recipient};
+        made.mailbox.mailbox_ = opened->mailbox;
+        return made;
+    }
+
+    std::shared_ptr<mail::CoroutineRecipient> add_coroutine(const SinkMailbox& shared,
+                                                            CoroutineHandler handler) override {
+        return shared.mailbox_->add_coroutine(std::move(handler), mailboxes_with_calls);
     }
 
     Recipient recipient_of(std::string_view path) override {
@@ -304,6 +352,16 @@ result<Registration> Dispatcher::receive_prefix(const std::string& prefix, Handl
     return impl_->add(prefix, Impl::Match::Prefix, std::move(handler), std::move(mailbox));
 }
 
+result<Registration> Dispatcher::receive_coroutine(const std::string& path, CoroutineHandler handler,
+                                                   const MailboxOptions& mailbox) {
+    return impl_->add_coroutine_at(path, Impl::Match::Exact, std::move(handler), mailbox);
+}
+
+result<Registration> Dispatcher::co_receive_prefix(const std::string& prefix, CoroutineHandler handler,
+                                                   const MailboxOptions& mailbox) {
+    return impl_->add_coroutine_at(prefix, Impl::Match::Prefix, std::move(handler), mailbox);
+}
+
 result<SinkMailbox> Dispatcher::make_mailbox(std::string name, Handler handler, MailboxOptions options) {
     if (!handler) return Error{Errc::invalid_argument, "mailbox of " + name, "pass a non-empty handler"};
     auto opened = impl_->open_mailbox(std::move(name), std::move(handler), options);
@@ -319,7 +377,7 @@ void SinkMailbox::end() const noexcept {
 
 void SinkMailbox::end_and_wait() const noexcept {
     end();
-    if (mailbox_ && !mailbox_->fork_stamp.is_orphaned()) mailbox_->wait();
+    if (mailbox_ && !mailbox_->fork_stamp.is_orphaned()) mailbox_->wait_for_calls();
 }
 
 void SinkMailbox::put(const Delivery& tell) const {

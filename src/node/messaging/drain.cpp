@@ -2,6 +2,7 @@
 #include "drain.hpp"
 
 #include "base/setting_limits.hpp"
+#include "handler_mailbox.hpp"
 #include "wire/service_path.hpp"
 #include <algorithm>
 #include <string>
@@ -57,7 +58,18 @@ void Drain::give_up_at(Instant time) {
 void Drain::await_deadline() {
     const mail::Token late = token_for(&Drain::finish);
     keep_until(deadline_, late);
-    if (intake_ == Intake::Stopped) messaging_.drain_workers([late] {});
+    if (intake_ == Intake::Open) return;
+    messaging_.drain_workers([late] {});
+    keep_until(deadline_, token_for(&Drain::end_calls)); // a suspended call could hold `late` for ever
+}
+
+void Drain::end_calls() {
+    if (cancelled_tells_) return;
+    cancelled_tells_ = 0;
+    port_.handlers.lock()->mailboxes_with_calls.for_each([this](const mail::Mailbox& mailbox) {
+        if (mailbox.call_counts()) *cancelled_tells_ += mailbox.unfinished();
+    });
+    messaging_.end_calls();
 }
 
 void Drain::keep_until(Instant time, const mail::Token& token) {
@@ -92,16 +104,24 @@ void Drain::begin_round() {
     const mail::Token handled = token_for(&Drain::pass_own_tells);
     messaging_.drain_workers([handled] {});
     loop.inbox()->from_loop().add(nullptr, handled);
-    pass_executors(handled, MailboxList::walk_start);
+    pass_mailboxes(Walk::OnExecutors, handled, MailboxList::walk_start);
+    pass_mailboxes(Walk::WithCalls, handled, MailboxList::walk_start);
 }
 
 /// One step of the walk per loop iteration.
-void Drain::pass_executors(const mail::Token& token, std::size_t position) {
-    for (const auto& mailbox : port_.handlers.lock()->mailboxes_on_executors.step(position))
-        mailbox->keep_while_busy(token);
+void Drain::pass_mailboxes(Walk walk, const mail::Token& token, std::size_t position) {
+    const std::shared_ptr<const NodeHandlers> handlers = port_.handlers.lock();
+    if (walk == Walk::OnExecutors) {
+        for (const auto& mailbox : handlers->mailboxes_on_executors.step(position))
+            mailbox->keep_while_busy(token);
+    } else {
+        for (const auto& mailbox : handlers->mailboxes_with_calls.step(position))
+            static_cast<HandlerMailbox&>(*mailbox).keep_behind_calls(token);
+    }
     if (position == 0) return;
-    runtime_.schedule(runtime_.monotonic_now(), [weak = weak_from_this(), token, position] {
-        if (const auto self = weak.lock(); self && !self->is_over_) self->pass_executors(token, position);
+    runtime_.schedule(runtime_.monotonic_now(), [weak = weak_from_this(), walk, token, position] {
+        if (const auto self = weak.lock(); self && !self->is_over_)
+            self->pass_mailboxes(walk, token, position);
     });
 }
 
@@ -125,9 +145,10 @@ void Drain::finish() {
 }
 
 std::size_t Drain::unfinished_tells() const {
-    std::size_t tells = 0;
-    port_.handlers.lock()->for_each_mailbox(
-        [&](const mail::Mailbox& mailbox) { tells += mailbox.unfinished(); });
+    std::size_t tells = cancelled_tells_.value_or(0);
+    port_.handlers.lock()->for_each_mailbox([&](const mail::Mailbox& mailbox) {
+        if (!cancelled_tells_ || !mailbox.call_counts()) tells += mailbox.unfinished();
+    });
     return tells;
 }
 

@@ -2,10 +2,10 @@
 #pragma once
 /// Drain: waits for the work that a node has accepted, before its transport closes (workers.md, The drain).
 ///
-/// A *round* passes a token through every busy mailbox and Outlet, and then through the node's tells to
-/// itself. It waits for what was queued at its start, so a handler that keeps telling itself cannot prolong
-/// it. Each further round follows the work one local tell further. The rounds begin again after a Responder
-/// was open or a waiting reply had paused a mailbox, because no token waits for those.
+/// A *round* passes a token through every busy mailbox, open call and Outlet, and then through the node's
+/// tells to itself. It waits for what was queued at its start, so a handler that keeps telling itself cannot
+/// prolong it. Each further round follows the work one local tell further. The rounds begin again after a
+/// Responder was open or a waiting reply had paused a mailbox, because no token waits for those.
 ///
 /// A node that still takes tells may never be without a Responder. Its rounds do not begin again. Instead,
 /// each waits for the handlers' Responders that were open at the start of the round before.
@@ -41,12 +41,14 @@ public:
 
 private:
     using Step = void (Drain::*)();
+    enum class Walk : std::uint8_t { OnExecutors, WithCalls };
 
     void await_deadline();
+    void end_calls();
     void keep_until(Instant time, const mail::Token& token);
     bool is_round_due();
     void begin_round();
-    void pass_executors(const mail::Token& token, std::size_t position);
+    void pass_mailboxes(Walk walk, const mail::Token& token, std::size_t position);
     void pass_own_tells();
     void end_round();
     void finish();
@@ -64,7 +66,8 @@ private:
     std::optional<Instant> began_at_;
     Instant deadline_ = Instant::max();
     int rounds_left_ = rounds;
-    std::uint64_t closed_before_round_ = 0; ///< Responders and pauses
+    std::uint64_t closed_before_round_ = 0;      ///< Responders and pauses
+    std::optional<std::size_t> cancelled_tells_; ///< what the coroutine handlers had left at the deadline
     bool is_over_ = false;
 };
 

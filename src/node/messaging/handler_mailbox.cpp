@@ -5,7 +5,10 @@
 #include "base/what_of.hpp"
 #include "forwarding.hpp"
 #include "net/application_calls.hpp"
+#include "open_calls.hpp"
 #include "outlet.hpp"
+#include <boost/asio/execution_context.hpp>
+#include <boost/asio/query.hpp>
 #include <cstring>
 #include <utility>
 
@@ -18,8 +21,14 @@ mail::Limits limits_of(const MailboxOptions& options) noexcept {
 }
 
 /// What is wrong with the options; empty if nothing is.
-std::string advice_on(const MailboxOptions& options, const Delivery::Port* port) {
-    if (!options.executor && !options.worker) return "set a worker or an executor";
+std::string advice_on(const MailboxOptions& options, const Delivery::Port* port, bool is_coroutine) {
+    if (!options.executor && !options.worker && !is_coroutine) return "set a worker or an executor";
+    if (!options.executor && !options.worker && !port)
+        return "set an executor: the node's loop belongs to a running node, and this Dispatcher has none";
+    if (options.calls_max == 0) return "set calls_max to at least 1";
+    if (options.calls_max != 1 && !is_coroutine)
+        return "calls_max is only for a coroutine with a mailbox of its own; leave it at 1, or pass the "
+               "coroutine to receive, co_receive_prefix or Topics::subscribe";
     if (options.executor && options.worker) return "set a worker or an executor, not both";
     if (options.tells_max == 0) return "set tells_max to at least 1";
     if (options.bytes_max == 0) return "set bytes_max to at least 1";
@@ -39,13 +48,28 @@ std::size_t loop_for(std::size_t worker, Delivery::Port& port) noexcept {
     return workers == 0 ? 0 : 1 + port.placed++ % workers;
 }
 
+/// Closes the mailboxes whose strands belong to one execution context, when that shuts down. A strand must
+/// not outlive its context, and a mailbox whose registration was detached may.
+class MailboxesInStrands final : public boost::asio::execution_context::service {
+public:
+    static inline boost::asio::execution_context::id id;
+
+    explicit MailboxesInStrands(boost::asio::execution_context& context) : service(context) {}
+    MailboxList mailboxes;
+
+private:
+    void shutdown() override {
+        mailboxes.for_each([](mail::Mailbox& mailbox) { mailbox.close(mail::Drop::ExecutorStopped); });
+    }
+};
+
 } // namespace
 
 result<std::shared_ptr<HandlerMailbox>> HandlerMailbox::open(std::string name, Dispatcher::Handler handler,
                                                              const MailboxOptions& options,
                                                              const std::shared_ptr<Delivery::Port>& port,
                                                              mail::ExecutorRunners& runners) {
-    if (std::string advice = advice_on(options, port.get()); !advice.empty())
+    if (std::string advice = advice_on(options, port.get(), /*is_coroutine=*/false); !advice.empty())
         return Error{Errc::invalid_argument, "mailbox of " + name, std::move(advice), {}};
     if (!options.worker)
         return make<HandlerMailbox>(std::move(name), runners.of(options.executor), std::move(handler),
@@ -53,6 +77,32 @@ result<std::shared_ptr<HandlerMailbox>> HandlerMailbox::open(std::string name, D
     const std::size_t loop = loop_for(*options.worker, *port);
     return make<HandlerMailbox>(std::move(name), port->loops[loop]->inbox(), std::move(handler), options,
                                 port, loop);
+}
+
+result<HandlerMailbox::WithCoroutine>
+HandlerMailbox::open_for_coroutine(std::string name, Dispatcher::CoroutineHandler handler,
+                                   const MailboxOptions& options,
+                                   const std::shared_ptr<Delivery::Port>& port) {
+    if (std::string advice = advice_on(options, port.get(), /*is_coroutine=*/true); !advice.empty())
+        return Error{Errc::invalid_argument, "mailbox of " + name, std::move(advice), {}};
+    std::shared_ptr<HandlerMailbox> mailbox;
+    if (options.executor) {
+        auto runner = std::make_shared<mail::ExecutorRunner>(CallStrand{options.executor});
+        mailbox = make<HandlerMailbox>(std::move(name), std::move(runner), nullptr, options, nullptr,
+                                       std::size_t{0});
+        auto& context = boost::asio::query(options.executor, boost::asio::execution::context);
+        boost::asio::use_service<MailboxesInStrands>(context).mailboxes.add(mailbox);
+    } else {
+        const std::size_t loop = options.worker ? loop_for(*options.worker, *port) : 0;
+        mailbox =
+            make<HandlerMailbox>(std::move(name), port->loops[loop]->inbox(), nullptr, options, port, loop);
+    }
+
+    mailbox->is_coroutine_ = true;
+    mailbox->make_open_calls(options.calls_max);
+    auto callee = std::make_shared<CoroutineCallee>(mailbox->open_calls_owner_, std::move(handler));
+    mailbox->handler_ = [callee](const Delivery& tell) { callee->open_call(tell); };
+    return WithCoroutine{std::move(mailbox), std::move(callee)};
 }
 
 HandlerMailbox::HandlerMailbox(std::string name, mail::Place place, Dispatcher::Handler handler,
@@ -72,15 +122,15 @@ bool HandlerMailbox::handle(const ReceivedTell& tell, const mail::Origin& origin
     const detail::MailboxCall call{this, &caller.executor, &origin};
     Delivery::Port* const port = origin.port.get();
     const Delivery delivery{tell, port ? port->own_path(tell.target_path) : tell.target_path, port, &call};
-    const bool may_expire = tell.time && port != nullptr && asks_expire_.value_or(port->asks_expire);
+    const bool expires = may_expire(tell, port);
     try {
-        if (may_expire) {
+        if (expires) {
             if (!admission_) admission_ = std::make_unique<AskAdmission>();
             if (!admission_->admits(delivery, *port)) return true;
         }
         net::note_application_call();
         handler_(delivery);
-        if (may_expire) admission_->note_handled(*port);
+        if (expires && !is_coroutine_) admission_->note_handled(admission_->admitted_at(), *port);
     } catch (...) {
         if (!port) return true;
         const std::string what = what_of(std::current_exception());
@@ -91,8 +141,14 @@ bool HandlerMailbox::handle(const ReceivedTell& tell, const mail::Origin& origin
 }
 
 void HandlerMailbox::drop(const ReceivedTell& tell, const mail::Origin& origin, mail::Drop reason) {
-    const Delivery::Port* const port = origin.port.get();
+    report_drop(tell, origin, reason, open_calls() != nullptr);
+}
+
+void HandlerMailbox::report_drop(const ReceivedTell& tell, const mail::Origin& origin, mail::Drop reason,
+                                 bool is_for_coroutine) {
+    Delivery::Port* const port = origin.port.get();
     if (!port) return;
+    if (is_for_coroutine && port->has_ended_calls) port->note_abandoned(origin);
     const auto report = [&](Counter* counter, AskFailure failure, std::string_view cause) {
         port->node.gate->pass([&](net::Runtime&) { counter->add(); });
         const ReplyTarget asker{tell, port};
@@ -109,9 +165,25 @@ void HandlerMailbox::drop(const ReceivedTell& tell, const mail::Origin& origin, 
 }
 
 void HandlerMailbox::end(std::shared_ptr<void> life) noexcept {
-    if (!home_) return close(mail::Drop::Ended, std::move(life));
-    close(mail::Drop::Ended);
-    // A posted task runs between calls. The handler goes first: its captures may tell.
+    mail::Token after_calls = std::move(life);
+    if (home_)
+        after_calls = mail::make_token(
+            [self = std::static_pointer_cast<HandlerMailbox>(shared_from_this()),
+             kept = std::move(after_calls)]() mutable { self->release_handler(std::move(kept)); });
+    close(mail::Drop::Ended, home_ ? nullptr : after_calls);
+    if (OpenCalls* const calls = open_calls()) {
+        calls->cancel(nullptr);
+        calls->keep(after_calls, nullptr);
+    }
+}
+
+void HandlerMailbox::wait_for_calls() const noexcept {
+    wait();
+    if (OpenCalls* const calls = open_calls()) calls->wait(nullptr);
+}
+
+/// A posted task runs between calls. The handler goes first: its captures may tell.
+void HandlerMailbox::release_handler(std::shared_ptr<void> life) {
     home_->loops[loop_]->post(
         [self = std::static_pointer_cast<HandlerMailbox>(shared_from_this()), life = std::move(life)] {
             self->handler_ = nullptr;
@@ -121,6 +193,53 @@ void HandlerMailbox::end(std::shared_ptr<void> life) noexcept {
             });
         });
 }
+
+// --- coroutine handlers
+
+void HandlerMailbox::make_open_calls(std::size_t calls_max) {
+    open_calls_owner_ =
+        std::make_shared<OpenCalls>(std::static_pointer_cast<HandlerMailbox>(shared_from_this()), calls_max,
+                                    is_coroutine_ || home_ != nullptr);
+    open_calls_.store(open_calls_owner_.get(), std::memory_order_release);
+}
+
+std::shared_ptr<mail::CoroutineRecipient> HandlerMailbox::add_coroutine(Dispatcher::CoroutineHandler handler,
+                                                                        MailboxList& list) {
+    std::call_once(has_open_calls_, [&] {
+        make_open_calls(1);
+        list.add(weak_from_this());
+    });
+    return std::make_shared<CoroutineCallee>(open_calls_owner_, std::move(handler));
+}
+
+void HandlerMailbox::keep_behind_calls(const mail::Token& token) {
+    keep_while_busy(mail::make_token([calls = open_calls_owner_, token] { calls->keep(token, nullptr); }));
+}
+
+/// On a loop, a call that ignores its cancellation must not hold up the tokens of the node's end. A mailbox
+/// on an executor gets none, and stays open because its Dispatcher may serve another node later.
+void HandlerMailbox::end_calls_of(Delivery::Port& port) {
+    if (is_on_loop_of(&port) && (is_coroutine_ || is_stalled())) close(mail::Drop::Ended);
+    open_calls()->cancel_for_end_of(port);
+}
+
+std::optional<Instant> HandlerMailbox::admitted_at(const Delivery& ask) const noexcept {
+    if (!is_coroutine_ || !may_expire(ask.raw(), detail::MailboxCall::of(ask).origin->port.get()))
+        return std::nullopt;
+    return admission_->admitted_at();
+}
+
+std::optional<mail::CallCounts> HandlerMailbox::call_counts() const noexcept {
+    const OpenCalls* const calls = open_calls();
+    return calls != nullptr ? calls->counts() : std::nullopt;
+}
+
+std::size_t HandlerMailbox::open_calls_before(std::uint64_t position) const noexcept {
+    const OpenCalls* const calls = open_calls();
+    return calls != nullptr ? calls->count_before(position) : 0;
+}
+
+// --- executors that have stopped
 
 void HandlerMailbox::on_lane_paused(const mail::Origin& origin) {
     if (!origin.port) return;
@@ -133,6 +252,7 @@ void HandlerMailbox::watch_executor(const std::shared_ptr<Delivery::Port>& port)
     auto check = [weak = weak_from_this(), port, before = activity()] {
         if (const auto self = weak.lock()) static_cast<HandlerMailbox&>(*self).check_executor(port, before);
     };
+    probe_executor();
     port->node.call_after(executor_timeout_, std::move(check)).detach();
 }
 

@@ -6,13 +6,21 @@
 #include "delivery_port.hpp"
 #include "mailbox/direct_recipient.hpp"
 #include "mailbox/executor_runner.hpp"
+#include <atomic>
 #include <memory>
+#include <mutex>
+#include <optional>
 #include <string>
 
 namespace muster {
 
+class OpenCalls;
+
 /// The context of a Delivery whose handler runs behind a mailbox.
 struct detail::MailboxCall {
+    /// `tell` is from a mailbox.
+    static const MailboxCall& of(const Delivery& tell) noexcept { return *tell.call_; }
+
     mail::Mailbox* mailbox;
     const boost::asio::any_io_executor* executor;
     const mail::Origin* origin;
@@ -26,6 +34,14 @@ public:
                                                         const MailboxOptions& options,
                                                         const std::shared_ptr<Delivery::Port>& port,
                                                         mail::ExecutorRunners& runners);
+    /// The same for a coroutine. With neither worker nor executor, the mailbox is on the node's loop.
+    struct WithCoroutine {
+        std::shared_ptr<HandlerMailbox> mailbox;
+        std::shared_ptr<mail::CoroutineRecipient> recipient;
+    };
+    static result<WithCoroutine> open_for_coroutine(std::string name, Dispatcher::CoroutineHandler handler,
+                                                    const MailboxOptions& options,
+                                                    const std::shared_ptr<Delivery::Port>& port);
     HandlerMailbox(std::string name, mail::Place place, Dispatcher::Handler handler,
                    const MailboxOptions& options, const std::shared_ptr<Delivery::Port>& port,
                    std::size_t loop);
@@ -43,12 +59,39 @@ public:
             return put(tell, origin, batches.of(loop_));
         put(tell, origin);
     }
-    /// Drops all tells from now on. `life` is kept until a running call has returned, and what the handler
-    /// has sent is on its way.
+    /// Drops all tells from now on, and cancels the open calls. `life` is kept until the last call has ended,
+    /// and what the handler has sent is on its way.
     void end(std::shared_ptr<void> life) noexcept;
+    /// After end(): as Registration::Entry::wait().
+    void wait_for_calls() const noexcept;
     /// Whether it runs on a loop of the node of `port`.
     bool is_on_loop_of(const Delivery::Port* port) const noexcept { return port && port == home_.get(); }
     std::size_t loop() const noexcept { return loop_; }
+
+    // For coroutine handlers.
+    /// Null until the mailbox has one.
+    OpenCalls* open_calls() const noexcept { return open_calls_.load(std::memory_order_acquire); }
+    /// As NodeServices::add_coroutine(). `list` gets the mailbox with its first coroutine.
+    std::shared_ptr<mail::CoroutineRecipient> add_coroutine(Dispatcher::CoroutineHandler handler,
+                                                            MailboxList& list);
+    /// Keeps `token` until the tells that wait in the own queue now and the open calls are done.
+    void keep_behind_calls(const mail::Token& token);
+    /// After Port::has_ended_calls was set.
+    void end_calls_of(Delivery::Port& port);
+    /// Null on an executor.
+    std::shared_ptr<LoopMessaging> home_loop() const noexcept {
+        return home_ ? home_->loops[loop_] : nullptr;
+    }
+    /// Inside handle(): when `ask` was admitted. Empty unless it is an ask that may expire.
+    std::optional<Instant> admitted_at(const Delivery& ask) const noexcept;
+    /// Where the calls run: the call of such an ask has ended.
+    void note_call_took(Instant admitted_at, const Delivery::Port& port) {
+        admission_->note_handled(admitted_at, port);
+    }
+    /// Counts the tell, and fails it if it is an ask.
+    static void report_drop(const ReceivedTell& tell, const mail::Origin& origin, mail::Drop reason,
+                            bool is_for_coroutine);
+    std::optional<mail::CallCounts> call_counts() const noexcept override;
 
     const ForkStamp fork_stamp{};
 
@@ -60,6 +103,13 @@ private:
     mail::BacklogMonitor* backlog_monitor(const mail::Origin& origin) const noexcept override {
         return origin.port ? origin.port->backlogs.get() : nullptr;
     }
+    std::size_t open_calls_before(std::uint64_t position) const noexcept override;
+    bool may_expire(const ReceivedTell& tell, const Delivery::Port* port) const noexcept {
+        return tell.time && port != nullptr && asks_expire_.value_or(port->asks_expire);
+    }
+    void make_open_calls(std::size_t calls_max);
+    /// On a loop, after the last call.
+    void release_handler(std::shared_ptr<void> life);
     void watch_executor(const std::shared_ptr<Delivery::Port>& port);
     void check_executor(const std::shared_ptr<Delivery::Port>& port, std::uint64_t activity_before);
 
@@ -70,6 +120,10 @@ private:
     const std::chrono::milliseconds executor_timeout_;
     const std::optional<bool> asks_expire_;
     std::atomic<bool> is_watching_{false};
+    bool is_coroutine_ = false; ///< handler_ only opens calls
+    std::once_flag has_open_calls_;
+    std::shared_ptr<OpenCalls> open_calls_owner_;
+    std::atomic<OpenCalls*> open_calls_{nullptr};
 };
 
 } // namespace muster

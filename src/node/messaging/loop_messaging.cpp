@@ -66,6 +66,12 @@ bool LoopMessaging::post(UniqueFunction<void()> action) const {
     return gate_->pass([&](net::Runtime& runtime) { runtime.post(std::move(action)); });
 }
 
+bool LoopMessaging::is_running_here() const {
+    bool is_here = false;
+    gate_->pass([&](const net::Runtime& runtime) { is_here = runtime.in_runtime_thread(); });
+    return is_here;
+}
+
 // --- asks
 
 std::optional<std::uint64_t> LoopMessaging::add_ask(const ActorAddress& to, const PublishedState& members,

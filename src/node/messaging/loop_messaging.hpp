@@ -35,6 +35,8 @@ public:
 
     /// False once the loop is closed; for the node's loop, once the node has ended.
     bool post(UniqueFunction<void()> action) const;
+    /// Whether the calling thread is running this loop, and the loop is not closed.
+    bool is_running_here() const;
     /// As ClusterDaemonHandle::call_after. `callback` must not throw.
     Registration call_after(Duration delay, SyncFunction<void()> callback);
 

@@ -16,8 +16,8 @@ constexpr int marking_steps_per_poll_max = 16;
 void MailboxFlush::mark_some(const MailboxList& list, std::size_t& unmarked) {
     for (int step = 0; step < marking_steps_per_poll_max && unmarked != 0; ++step)
         for (const auto& mailbox : list.step(unmarked))
-            if (mailbox->waiting_tells() != 0)
-                marks_.push_back({mailbox, mailbox->end_position(), mailbox->activity()});
+            if (const std::uint64_t end = mailbox->end_position(); !mailbox->has_finished(end))
+                marks_.push_back({mailbox, end, mailbox->activity_before(end)});
 }
 
 Instant MailboxFlush::poll(Instant now) {
@@ -35,10 +35,9 @@ Instant MailboxFlush::poll(Instant now) {
         const auto mailbox = next.mailbox.lock();
         if (!mailbox) continue;
 
-        const std::uint64_t activity = mailbox->activity();
+        const std::uint64_t activity = mailbox->activity_before(next.position);
         if (std::exchange(next.activity, activity) != activity) progress_at_ = now;
-        if (mailbox->waiting_tells() != 0 && !mailbox->has_reached(next.position))
-            marks_.push_back(std::move(next));
+        if (!mailbox->has_finished(next.position)) marks_.push_back(std::move(next));
     }
     return marks_.empty() && !is_marking() ? Instant::min() : progress_at_;
 }
@@ -48,7 +47,9 @@ std::string MailboxFlush::describe() const {
     std::size_t tells = 0;
     for (std::size_t i = 0; i < std::min(marks_.size(), mailboxes_per_poll_max); ++i) {
         const auto mailbox = marks_[i].mailbox.lock();
-        if (const std::size_t waiting = mailbox ? mailbox->waiting_tells() : 0; waiting > tells) {
+        if (!mailbox) continue;
+        const std::size_t waiting = mailbox->call_counts() ? mailbox->unfinished() : mailbox->waiting_tells();
+        if (waiting > tells) {
             tells = waiting;
             fullest = mailbox;
         }

@@ -2,7 +2,8 @@
 #pragma once
 /// MailboxFlush lets a leaving node wait for the tells that were in the node's mailboxes when the flush began
 /// (sessions.md, The flush of a leave). The node has confirmed those tells, so no sender would notice their
-/// loss. Later tells and a running call do not prolong the wait.
+/// loss. Later tells and the running call of a plain handler do not prolong the wait. The open calls of a
+/// coroutine handler do, because the end of the node would cancel them.
 #include "delivery_port.hpp"
 #include <deque>
 #include <memory>
@@ -23,8 +24,8 @@ public:
     /// For the log: the fullest mailbox that has marked tells, and the number of the others. Empty if there
     /// is none.
     std::string describe() const;
-    /// The waiting tells, marked or not, that have come from other nodes than `self`. Those on an
-    /// application's executor do not count, because that executor may outlive the node.
+    /// The waiting tells, marked or not, that have come from other nodes than `self`. Those of a plain
+    /// handler on an application's executor do not count, because that executor may outlive the node.
     std::size_t unhandled_tells(const Address& self) const;
 
 private:

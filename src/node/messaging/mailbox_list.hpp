@@ -40,6 +40,13 @@ public:
         return found;
     }
 
+    /// A whole walk.
+    template <class Visit>
+    void for_each(const Visit& visit) const {
+        for (std::size_t position = walk_start; position != 0;)
+            for (const auto& mailbox : step(position)) visit(*mailbox);
+    }
+
 private:
     static constexpr std::size_t step_max = 1024;
 

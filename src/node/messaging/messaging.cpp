@@ -5,6 +5,7 @@
 #include "base/setting_limits.hpp"
 #include "local_replies.hpp"
 #include "node/common/callbacks.hpp"
+#include "open_calls.hpp"
 #include "outlet.hpp"
 #include "registered_callback.hpp"
 #include "wire/ask_path_text.hpp"
@@ -390,13 +391,29 @@ void Messaging::finish_mailboxes(net::Runtime& runtime, Instant deadline, Unique
     });
 }
 
+void Messaging::end_calls() const {
+    if (!is_bound_ || port_->has_ended_calls.exchange(true)) return;
+    port_->handlers.lock()->mailboxes_with_calls.for_each(
+        [this](mail::Mailbox& mailbox) { static_cast<HandlerMailbox&>(mailbox).end_calls_of(*port_); });
+}
+
+void Messaging::wait_for_calls_on_executors() const {
+    const std::shared_ptr<const NodeHandlers> handlers = port_->handlers.lock();
+    if (!handlers) return;
+    handlers->mailboxes_with_calls.for_each([](mail::Mailbox& mailbox) {
+        if (mailbox.inbox() == nullptr) static_cast<HandlerMailbox&>(mailbox).open_calls()->wait(nullptr);
+    });
+}
+
 void Messaging::stop() const {
+    end_calls();
     for (const auto& loop : loops()) loop->stop();
     watches_->stop();
     port_->backlogs->stop();
 }
 
 void Messaging::unbind() {
+    end_calls();
     for (const auto& loop : loops()) loop->stop();
     if (std::exchange(is_bound_, false)) dispatcher_->bind(nullptr); // other threads may still read port_
     port_->forget_origins();

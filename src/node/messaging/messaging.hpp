@@ -87,6 +87,10 @@ public:
     /// After the transport has closed: refuses the workers' tells, too, and calls `done` when the mailboxes
     /// of all loops have handled theirs, or with a warning at `deadline`. The process may exit then.
     void finish_mailboxes(net::Runtime& runtime, Instant deadline, UniqueFunction<void()> done) const;
+    /// Cancels the open calls of coroutine handlers, and lets no further one begin. Idempotent.
+    void end_calls() const;
+    /// As detail::wait_for_calls_on_executors(). Any thread.
+    void wait_for_calls_on_executors() const;
     /// Ends asks, watches and timers.
     void stop() const;
     /// Before the gate closes, also if the Runtime is destroyed first.

@@ -29,12 +29,14 @@ struct Broker : Actor<Broker, Quote> {
 };
 constexpr std::chrono::seconds patience{1};
 
-void handlers(Node& node, Topics& topics) {
-    (void)node.receive("/a", COROUTINE(const Delivery&));
-    (void)node.receive("/a", COROUTINE(const Delivery&), on_worker());
-    (void)node.dispatcher().receive("/a", COROUTINE(const auto&));
-    (void)topics.subscribe("a", COROUTINE(const Delivery&));
-    (void)topics.subscribe("a", COROUTINE(const Delivery&), on_worker());
+void subscribers(ClusterEventBus& events) {
+    constexpr EventCategory members = EventCategory::Member;
+    (void)events.subscribe(COROUTINE(const ClusterEvent&));
+    (void)events.subscribe(members, COROUTINE(const auto&));
+    (void)events.subscribe(members, COROUTINE(const ClusterEvent&), ClusterEventBus::InitialState::Events);
+    (void)events.subscribe(members, COROUTINE(const CurrentClusterState&), [](const ClusterEvent&) {});
+    const auto on_snapshot = [](const CurrentClusterState&) {};
+    (void)events.subscribe(members, on_snapshot, COROUTINE(const ClusterEvent&));
 }
 
 void callbacks(Node& node, const ActorAddress& to) {

@@ -146,12 +146,12 @@ class Bare {
     int value_ = 0;
 };
 bool send(muster::wire::PayloadSink& sink) { return muster::Serializer<Bare>::encode({}, sink).has_value(); }
-#elif IS(awaiting_handler) // expect only: use muster::Actor (guide/entities.md)
+#elif IS(awaiting_handler) // expect only: pass a coroutine of Asio to receive() or co_handler_for()
 #include <boost/asio/awaitable.hpp>
 #include <muster/node/typed.hpp>
 bool serve(muster::TypedNode& node) {
     const auto handler = [](const Pod&) -> boost::asio::awaitable<void> { co_return; };
-    return node.receive<Pod>("/user/pod", handler).has_value();
+    return node.handler_for<Pod>(handler).has_value();
 }
 #elif IS(awaiting_entity) // expect only: use muster::Actor (guide/entities.md)
 #include <boost/asio/awaitable.hpp>

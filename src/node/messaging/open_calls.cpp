@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "open_calls.hpp"
+
+#include <algorithm>
+#include <boost/asio/dispatch.hpp>
+#include <boost/asio/system_executor.hpp>
+#include <muster/ensure.hpp>
+#include <thread>
+#include <typeinfo>
+#include <utility>
+
+namespace muster {
+namespace {
+
+/// Only such a thread runs a dispatched function at once. Asio has no other way to ask any executor that.
+bool runs_this_thread(const boost::asio::any_io_executor& executor) {
+    if (executor.target_type() == typeid(boost::asio::system_executor)) return false; // it claims all threads
+    const auto has_run_here = std::make_shared<std::atomic<bool>>(false);
+    boost::asio::dispatch(executor, [has_run_here, caller = std::this_thread::get_id()] {
+        *has_run_here = std::this_thread::get_id() == caller;
+    });
+    return *has_run_here;
+}
+
+bool is_started_by(const CoroutineCall& call, const CoroutineCallee* callee) noexcept {
+    return call.is_started && (callee == nullptr || call.is_of(callee));
+}
+
+} // namespace
+
+OpenCalls::OpenCalls(const std::shared_ptr<HandlerMailbox>& mailbox, std::size_t calls_max, bool has_strand)
+    : mailbox_(mailbox), calls_max_(calls_max), has_strand_(has_strand),
+      watch_(std::make_shared<StuckCallWatch>(mailbox, calls_max)) {}
+
+void OpenCalls::open(const std::shared_ptr<CoroutineCallee>& callee, const Delivery& tell) {
+    const detail::MailboxCall& context = detail::MailboxCall::of(tell);
+    const std::shared_ptr<Delivery::Port>& port = context.origin->port;
+    const std::shared_ptr<HandlerMailbox> mailbox = mailbox_.lock();
+    const auto drop = [&] {
+        HandlerMailbox::report_drop(tell.raw(), *context.origin, mail::Drop::Ended, true);
+    };
+    if (!mailbox) return drop();
+    auto call = std::make_shared<CoroutineCall>(
+        mailbox, callee, tell,
+        has_strand_ ? *context.executor : boost::asio::any_io_executor{CallStrand{*context.executor}});
+
+    // Whoever ends one of these three cancels the calls afterwards, under this lock.
+    std::unique_lock lock{mutex_};
+    if (callee->has_ended() || mailbox->has_ended() || (port && port->has_ended_calls)) {
+        lock.unlock();
+        return drop();
+    }
+    const bool starts = call->is_started = !is_at_limit();
+    if (!starts) unstarted_.emplace_back(call);
+    calls_.push_back(*call);
+    ++open_;
+    lock.unlock();
+
+    if (starts)
+        (has_strand_ ? CoroutineCall::start
+                     : CoroutineCall::start_later)(CoroutineCall::Owner{std::move(call)});
+    if (!is_at_limit()) return;
+    update_stall(*mailbox);
+    if (port) watch_->start(port);
+}
+
+std::vector<mail::Token> OpenCalls::remove(CoroutineCall& call) noexcept {
+    std::optional<CoroutineCall::Owner> next;
+    std::unique_lock lock{mutex_};
+    MUSTER_ENSURE(call.is_linked() && call.is_started, "a call ends once, and after its start");
+    calls_.erase(calls_.iterator_to(call));
+    const bool was_at_limit = is_at_limit();
+    --open_;
+    ++ended_;
+    if (!unstarted_.empty()) {
+        next.emplace(std::move(unstarted_.front()));
+        unstarted_.pop_front();
+        (*next)->is_started = true;
+    }
+    std::vector<mail::Token> kept = std::move(call.kept);
+    has_removed_.notify_all();
+    lock.unlock();
+
+    if (next) CoroutineCall::start_later(*std::move(next));
+    if (const auto mailbox = was_at_limit ? mailbox_.lock() : nullptr) update_stall(*mailbox);
+    return kept;
+}
+
+void OpenCalls::update_stall(HandlerMailbox& mailbox) const {
+    mailbox.set_stall([this] { return is_at_limit(); });
+}
+
+// --- ending
+
+void OpenCalls::cancel_if(const std::function<bool(const CoroutineCall&)>& is_chosen, bool spares_own_reply,
+                          std::string_view cause) {
+    std::vector<CoroutineCall::Asker> askers;
+    {
+        const std::scoped_lock lock{mutex_};
+        for (CoroutineCall& call : calls_) {
+            if (call.is_cancelled() || !is_chosen(call)) continue;
+            if (auto asker = call.cancel(spares_own_reply, cause)) askers.push_back(*std::move(asker));
+        }
+    }
+    for (const CoroutineCall::Asker& asker : askers) asker.fail(cause);
+}
+
+void OpenCalls::cancel(const CoroutineCallee* callee) {
+    cancel_if([callee](const CoroutineCall& call) { return callee == nullptr || call.is_of(callee); },
+              /*spares_own_reply=*/true, handler_ended);
+}
+
+void OpenCalls::cancel_for_end_of(Delivery::Port& port) {
+    const auto is_abandoned = [&port](const CoroutineCall& call) {
+        if (call.origin().port.get() != &port) return false;
+        port.note_abandoned(call.origin());
+        return true;
+    };
+    cancel_if(is_abandoned, /*spares_own_reply=*/false, node_ended);
+    watch_->forget_timer();
+}
+
+void OpenCalls::keep(const mail::Token& token, const CoroutineCallee* callee) {
+    const std::scoped_lock lock{mutex_};
+    for (CoroutineCall& call : calls_)
+        if (callee == nullptr || is_started_by(call, callee)) call.kept.push_back(token);
+}
+
+void OpenCalls::wait(const CoroutineCallee* callee) {
+    const auto is_awaited = [callee](const CoroutineCall& call) { return is_started_by(call, callee); };
+    const auto needs_this_thread = [&](const CoroutineCall& call) {
+        return is_awaited(call) && call.needs_this_thread();
+    };
+    std::unique_lock lock{mutex_};
+    const auto first = std::ranges::find_if(calls_, is_awaited);
+    if (first == calls_.end() || std::ranges::any_of(calls_, needs_this_thread)) return;
+    const boost::asio::any_io_executor executor = first->application_executor();
+    lock.unlock();
+
+    if (executor && runs_this_thread(executor)) return;
+    lock.lock();
+    has_removed_.wait(lock, [&] { return std::ranges::none_of(calls_, is_awaited); });
+}
+
+std::optional<mail::CallCounts> OpenCalls::counts() const {
+    const std::scoped_lock lock{mutex_};
+    if (callees_ == 0 && calls_.empty()) return std::nullopt;
+    return mail::CallCounts{open_, ended_};
+}
+
+std::size_t OpenCalls::count_before(std::uint64_t position) const {
+    const std::scoped_lock lock{mutex_};
+    return static_cast<std::size_t>(std::ranges::count_if(calls_, [position](const CoroutineCall& call) {
+        return mail::Mailbox::is_not_after(call.position(), position);
+    }));
+}
+
+} // namespace muster

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// OpenCalls: the calls of coroutine handlers behind one mailbox (internals/workers.md, Coroutine handlers).
+///
+/// A call is *open* from the moment its tell is taken until its coroutine has ended. The mailbox is stalled
+/// exactly while the limit is reached, so it takes no tell that cannot start. Only a mailbox that several
+/// subscribers share can exceed the limit: one message opens a call for each, and these start one by one.
+#include "coroutine_call.hpp"
+#include "mailbox/coroutine_recipient.hpp"
+#include "stuck_call_watch.hpp"
+#include <atomic>
+#include <boost/intrusive/list.hpp>
+#include <condition_variable>
+#include <functional>
+#include <list>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+namespace muster {
+
+/// Thread-safe. A null `callee` stands for all calls.
+class OpenCalls {
+public:
+    // Why an ask fails.
+    static constexpr std::string_view handler_ended = "its handler has ended during the call";
+    static constexpr std::string_view node_ended = "its node has ended during the call";
+    static constexpr std::string_view executor_stopped = "its handler's executor has stopped during the call";
+
+    /// `has_strand`: the mailbox's executor is a CallStrand, or the mailbox is on a loop.
+    OpenCalls(const std::shared_ptr<HandlerMailbox>& mailbox, std::size_t calls_max, bool has_strand);
+
+    /// As CoroutineRecipient::open_call(). It drops the tell if the callee, the mailbox or the node has
+    /// ended.
+    void open(const std::shared_ptr<CoroutineCallee>& callee, const Delivery& tell);
+    /// For a call that has ended. Returns the tokens that it has kept.
+    std::vector<mail::Token> remove(CoroutineCall& call) noexcept;
+
+    /// Cancels the open calls, and fails their asks.
+    void cancel(const CoroutineCallee* callee);
+    /// The same for the calls of the tells that have come to `port`. It counts those of peers as abandoned.
+    void cancel_for_end_of(Delivery::Port& port);
+    /// Keeps `token` until the calls have ended that have started so far.
+    void keep(const mail::Token& token, const CoroutineCallee* callee);
+    /// Blocks until no call that has started is open, unless one of them needs this thread.
+    void wait(const CoroutineCallee* callee);
+
+    /// Empty once all callees and their calls have ended.
+    std::optional<mail::CallCounts> counts() const;
+    /// As Mailbox::open_calls_before().
+    std::size_t count_before(std::uint64_t position) const;
+
+private:
+    friend class CoroutineCallee;
+
+    bool is_at_limit() const noexcept { return open_ >= calls_max_; }
+    void update_stall(HandlerMailbox& mailbox) const;
+    void cancel_if(const std::function<bool(const CoroutineCall&)>& is_chosen, bool spares_own_reply,
+                   std::string_view cause);
+
+    const std::weak_ptr<HandlerMailbox> mailbox_;
+    const std::size_t calls_max_;
+    const bool has_strand_;
+    const std::shared_ptr<StuckCallWatch> watch_;
+    std::atomic<std::size_t> open_{0};    ///< the size of calls_
+    std::atomic<std::size_t> callees_{0}; ///< that have not ended
+
+    mutable std::mutex mutex_; ///< of everything below
+    std::condition_variable has_removed_;
+    boost::intrusive::list<CoroutineCall, boost::intrusive::constant_time_size<false>>
+        calls_;                                 ///< oldest first
+    std::list<CoroutineCall::Owner> unstarted_; ///< at most one for each subscriber of a topic
+    std::uint64_t ended_ = 0;
+};
+
+/// One coroutine handler. Each of its calls shares it, so the handler's captures outlive the last call.
+class CoroutineCallee final : public mail::CoroutineRecipient,
+                              public std::enable_shared_from_this<CoroutineCallee> {
+public:
+    CoroutineCallee(std::shared_ptr<OpenCalls> calls, Dispatcher::CoroutineHandler handler) noexcept
+        : calls_(std::move(calls)), handler_(std::move(handler)) {
+        ++calls_->callees_;
+    }
+
+    void open_call(const Delivery& tell) override { calls_->open(shared_from_this(), tell); }
+    void end() noexcept override {
+        if (has_ended_.exchange(true)) return;
+        calls_->cancel(this);
+        --calls_->callees_;
+    }
+    void wait() noexcept override { calls_->wait(this); }
+    void keep_until_calls_end(const std::shared_ptr<void>& token) noexcept override {
+        calls_->keep(token, this);
+    }
+
+    bool has_ended() const noexcept { return has_ended_; }
+    Dispatcher::CoroutineHandler& handler() noexcept { return handler_; }
+
+private:
+    const std::shared_ptr<OpenCalls> calls_;
+    Dispatcher::CoroutineHandler handler_;
+    std::atomic<bool> has_ended_{false};
+};
+
+} // namespace muster

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+/// What the end of a registration, a leave and a downing do to the calls of a coroutine handler.
+#include "fixture.hpp"
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
+
+namespace muster::test {
+namespace {
+
+class EndedCoroutine : public CoroutineAnywhere {};
+INSTANTIATE_TEST_SUITE_P(On, EndedCoroutine, all_places(), name_of_place);
+
+TEST_P(EndedCoroutine, HasItsCallsCancelledAndItsAsksFailed) {
+    serve(here({.calls_max = 2}));
+    for (const char* const question : {"a", "b", "waiting"}) ask(1, question);
+    run_for(20ms);
+    registration.end();
+    run_for(20ms);
+    EXPECT_EQ(begun, (Texts{"a", "b"}));
+    EXPECT_EQ(cancelled, (Texts{"a", "b"}));
+    EXPECT_THAT(errors, testing::UnorderedElementsAre(Errc::closed, Errc::closed, Errc::not_found));
+    EXPECT_EQ(metric("node.mailbox.dropped.ended"), 1);
+}
+
+TEST_P(EndedCoroutine, LogsNoErrorForTheExceptionOfACancellation) {
+    const auto wait_twice = [this](const Delivery&) -> awaitable<void> {
+        static_cast<void>(co_await turnstile.wait());
+        static_cast<void>(co_await turnstile.wait()); // throws
+    };
+    registration = node(0).receive("/store", wait_twice, here()).value();
+    ask(1, "a");
+    run_for(20ms);
+    registration.end();
+    run_for(20ms);
+    EXPECT_THAT(errors, testing::ElementsAre(Errc::closed));
+    EXPECT_EQ(metric("node.mailbox.handler_failed"), 0);
+}
+
+TEST_P(EndedCoroutine, KeepsItsCapturesAndItsWatchersWaitingForACallThatIgnoresCancellation) {
+    ignores_cancellation = true;
+    auto capture = std::make_shared<int>();
+    const std::weak_ptr<int> is_captured = capture;
+    auto handler = [kept = std::move(capture), echo = echo_later()](const Delivery& ask) {
+        return echo(ask);
+    };
+    registration = node(0).receive("/store", std::move(handler), here()).value();
+    std::optional<ActorFate> fate;
+    const Registration watch = node(2).watch(store, [&](ActorFate how) { fate = how; });
+    ask(1, "a");
+    run_for(50ms);
+
+    registration.end_and_wait(); // this thread runs the calls, so it must not wait
+    run_for(1s);
+    EXPECT_THAT(errors, testing::ElementsAre(Errc::closed));
+    EXPECT_FALSE(is_captured.expired());
+    EXPECT_EQ(fate, std::nullopt);
+
+    turnstile.release_one();
+    run_for(50ms);
+    EXPECT_EQ(finished, (Texts{"a"}));
+    EXPECT_TRUE(is_captured.expired());
+    EXPECT_EQ(fate, ActorFate::Ended);
+}
+
+TEST_P(EndedCoroutine, CanBeAwaited) {
+    ignores_cancellation = true;
+    serve(here());
+    tell(1, {"a"});
+    run_for(20ms);
+    std::optional<Texts> finished_at_end;
+    co_spawn(node(0).workers()[0]->executor(), registration.co_end_and_wait(),
+             [&](const std::exception_ptr&, const result<void>& ended) {
+                 if (ended) finished_at_end = finished;
+             });
+    run_for(100ms);
+    EXPECT_EQ(finished_at_end, std::nullopt);
+    turnstile.release_one();
+    run_for(20ms);
+    EXPECT_EQ(finished_at_end, (Texts{"a"}));
+}
+
+TEST_P(EndedCoroutine, StillRepliesIfItsOwnCallHasEndedIt) {
+    const auto stop = [this](const Delivery& ask) -> awaitable<void> {
+        static_cast<void>(co_await turnstile.wait());
+        registration.end();
+        static_cast<void>(ask.reply(text("stopped")));
+    };
+    registration = node(0).receive("/store", stop, here()).value();
+    ask(1, "stop");
+    run_for(20ms);
+    turnstile.release_one();
+    run_for(20ms);
+    EXPECT_EQ(replies, (Texts{"stopped"}));
+}
+
+class CoroutinesOfAnEndingNode : public CoroutineAnywhere {
+protected:
+    void SetUp() override {}
+    void begin_leave() {
+        run_for(20ms);
+        node(0).async_leave([this, began = world->now()](const result<void>& left) {
+            leave_time = world->now() - began;
+            outcome = left ? "left" : left.error().advice;
+            finished_at_end = finished.size();
+        });
+    }
+    /// Ends one call after each `call_time`.
+    void run_until_stopped(Duration call_time = 1h) {
+        for (Instant next = world->now() + call_time, end = world->now() + 100s;
+             (*world)[0].running() && world->now() < end; run_for(10ms))
+            if (world->now() >= next && begun.size() > finished.size() + cancelled.size()) {
+                turnstile.release_one();
+                next += call_time;
+            }
+        ASSERT_FALSE((*world)[0].running());
+        run_for(50ms);
+    }
+
+    std::string outcome;
+    Duration leave_time{};
+    std::size_t finished_at_end = 0;
+};
+INSTANTIATE_TEST_SUITE_P(On, CoroutinesOfAnEndingNode, all_places(), name_of_place);
+
+TEST_P(CoroutinesOfAnEndingNode, AreWorkedOffByALeave) {
+    start();
+    serve(here());
+    tell(1, Texts(10, "job"));
+    ask(2, "last");
+    begin_leave();
+    run_until_stopped(2s);
+    EXPECT_EQ(outcome, "left");
+    EXPECT_EQ(finished_at_end, 11U);
+    EXPECT_EQ(replies, (Texts{"last"}));
+}
+
+TEST_P(CoroutinesOfAnEndingNode, ProlongALeaveByTheirEndsAlone) {
+    start();
+    serve(here({.calls_max = 10}));
+    tell(1, Texts(10, "job"));
+    begin_leave();
+    run_until_stopped(2s);
+    EXPECT_EQ(outcome, "left");
+    EXPECT_EQ(finished_at_end, 10U);
+}
+
+TEST_P(CoroutinesOfAnEndingNode, FailALeaveThatHasToGiveUp) {
+    start();
+    serve(here({.calls_max = 2}));
+    ask(1, "open");
+    tell(1, {"open", "waiting", "waiting"});
+    run_for(20ms);
+    tell(0, {"of the node itself"});
+    begin_leave();
+    run_until_stopped();
+    EXPECT_EQ(outcome, "4 confirmed tells are unhandled");
+    EXPECT_EQ(begun.size(), 2U);
+    EXPECT_THAT(errors, testing::ElementsAre(Errc::closed));
+    EXPECT_LT(leave_time, 7s) << "the flush and the drain wait 3 s each";
+}
+
+TEST_P(CoroutinesOfAnEndingNode, DoNotProlongALeaveByTheEndsOfLaterCalls) {
+    start();
+    const auto poll = [echo = echo_later()](const Delivery& message) -> awaitable<void> {
+        if (message.text() == "long") co_await echo(message);
+    };
+    registration = node(0).receive("/store", poll, here({.calls_max = 2})).value();
+    tell(1, {"long"});
+    begin_leave();
+    for (int i = 0; i < 200 && outcome.empty(); ++i, run_for(100ms)) node(1).tell(store, text("short"));
+    EXPECT_THAT(outcome, testing::HasSubstr("unhandled"));
+    EXPECT_LT(leave_time, 7s);
+}
+
+TEST_P(CoroutinesOfAnEndingNode, AreCancelledAndCountedAtTheEndOfTheDrainWithoutFlushOnLeave) {
+    options.config.daemon.flush_on_leave = false;
+    start();
+    serve(here());
+    ask(1, "open");
+    tell(1, {"waiting"});
+    begin_leave();
+    run_until_stopped();
+    EXPECT_EQ(outcome, "left");
+    EXPECT_LT(leave_time, 4s);
+    EXPECT_THAT(errors, testing::ElementsAre(Errc::closed));
+    EXPECT_THAT(log(), testing::ContainsRegex("node.drain.incomplete[^\n]*tells=2"));
+}
+
+TEST_P(CoroutinesOfAnEndingNode, GetTheTimeOfTheDrainWithoutFlushOnLeave) {
+    options.config.daemon.flush_on_leave = false;
+    start();
+    serve(here());
+    ask(1, "a");
+    ask(1, "b");
+    begin_leave();
+    run_until_stopped(1200ms);
+    EXPECT_EQ(outcome, "left");
+    EXPECT_EQ(replies, (Texts{"a", "b"}));
+}
+
+TEST_P(CoroutinesOfAnEndingNode, AreCancelledAtOnceByADowningAndNoFurtherCallBegins) {
+    start();
+    serve(here());
+    tell(1, {"open", "waiting"});
+    run_for(20ms);
+    const Instant downed_at = world->now();
+    node(1).down(node(0).address());
+    run_until_stopped();
+    EXPECT_LT(world->now() - downed_at, 3s);
+    EXPECT_EQ(cancelled, (Texts{"open"}));
+    EXPECT_EQ(begun, (Texts{"open"}));
+}
+
+TEST_P(CoroutinesOfAnEndingNode, DelayNoDowningByIgnoringTheCancellation) {
+    ignores_cancellation = true;
+    start();
+    serve(here());
+    tell(1, {"open", "waiting"});
+    run_for(20ms);
+    bool has_stopped = false;
+    node(0).on_stopped([&](ShutdownReason) {
+        has_stopped = true;
+        turnstile.release_all();
+    });
+    node(1).down(node(0).address());
+    run_for(3s);
+    EXPECT_TRUE(has_stopped);
+    EXPECT_EQ(begun, (Texts{"open"}));
+}
+
+} // namespace
+} // namespace muster::test

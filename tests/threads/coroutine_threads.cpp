@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Coroutine handlers and event readers beside other threads.
+#include "running_node.hpp"
+#include <array>
+#include <atomic>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/redirect_error.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/strand.hpp>
+#include <boost/asio/this_coro.hpp>
+#include <boost/asio/thread_pool.hpp>
+#include <boost/asio/use_future.hpp>
+#include <future>
+#include <gtest/gtest.h>
+#include <latch>
+#include <muster/sharding/topics.hpp>
+#include <thread>
+#include <vector>
+
+namespace muster::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+boost::asio::awaitable<void> yield_coroutine() {
+    const auto executor = co_await boost::asio::this_coro::executor;
+    co_await boost::asio::post(executor, boost::asio::use_awaitable);
+}
+
+boost::asio::awaitable<void> block_coroutine_until(std::latch& begun, std::latch& released) {
+    begun.count_down();
+    released.wait();
+    co_return;
+}
+
+TEST(CoroutineThreads, CallsOnAPoolNeverRunInParallelAndKeepTheirLimit) {
+    constexpr int count = 2000;
+    boost::asio::thread_pool pool{4};
+    RunningNode server;
+    RunningNode client{&server};
+    int open = 0; // without a lock, so ThreadSanitizer sees calls that overlap
+    int open_max = 0;
+    int next = 0;
+    const auto handle = [&](const Delivery& ask) -> boost::asio::awaitable<void> {
+        EXPECT_EQ(ask.text(), std::to_string(next++));
+        open_max = std::max(open_max, ++open);
+        for (int i = 0; i < 3; ++i) co_await yield_coroutine();
+        --open;
+        static_cast<void>(ask.reply(text(ask.text())));
+    };
+    Registration registration =
+        server.node->receive("/store", handle, {.executor = pool.get_executor(), .calls_max = 8}).value();
+
+    std::vector<std::future<result<Answer>>> answers;
+    answers.reserve(count);
+    for (int i = 0; i < count; ++i)
+        answers.push_back(client.node->async_ask(server.node->actor("/store"), text(std::to_string(i)), 60s,
+                                                 boost::asio::use_future));
+    for (int i = 0; i < count; ++i) EXPECT_EQ(answers[i].get().value().payload.text(), std::to_string(i));
+    registration.end_and_wait();
+    EXPECT_LE(open_max, 8);
+    EXPECT_EQ(open, 0);
+}
+
+TEST(CoroutineThreads, EndAndWaitOutlastsACallThatAwaitsAnotherThreadWhileItsAskFailsAtOnce) {
+    boost::asio::thread_pool pool{2};
+    RunningNode server{nullptr, 1};
+    for (const MailboxOptions& place :
+         {MailboxOptions{}, on_worker(0), MailboxOptions{pool.get_executor()}}) {
+        std::latch begun{1};
+        std::latch released{1};
+        bool has_returned = false;
+        const auto handle = [&](const Delivery&) -> boost::asio::awaitable<void> {
+            auto blocked = co_spawn(pool, block_coroutine_until(begun, released), boost::asio::use_awaitable);
+            co_await std::move(blocked);
+            has_returned = true;
+        };
+        Registration registration = server.node->receive("/store", handle, place).value();
+        auto answer = server.node->async_ask(server.node->actor("/store"), {}, 60s, boost::asio::use_future);
+        begun.wait();
+        const std::jthread releasing{[&] {
+            EXPECT_EQ(answer.get().error(), Errc::closed);
+            released.count_down();
+        }};
+        registration.end_and_wait();
+        EXPECT_TRUE(has_returned);
+    }
+}
+
+TEST(CoroutineThreads, EndAndWaitDoesNotBlockTheStrandThatItsCallsNeed) {
+    boost::asio::thread_pool pool{4};
+    const auto strand = boost::asio::make_strand(pool);
+    RunningNode server;
+    for (int round = 0; round < 20; ++round) {
+        std::promise<void> begun;
+        std::promise<void> ended;
+        const auto sleep = [&](const Delivery&) -> boost::asio::awaitable<void> {
+            boost::asio::steady_timer timer{co_await boost::asio::this_coro::executor, 1h};
+            begun.set_value();
+            boost::system::error_code error;
+            co_await timer.async_wait(boost::asio::redirect_error(boost::asio::use_awaitable, error));
+            ended.set_value();
+        };
+        Registration registration = server.node->receive("/store", sleep, {.executor = strand}).value();
+        server.node->tell(server.node->actor("/store"), {});
+        begun.get_future().wait();
+        boost::asio::post(strand, boost::asio::use_future([&] { registration.end_and_wait(); })).get();
+        EXPECT_EQ(ended.get_future().wait_for(60s), std::future_status::ready);
+        boost::asio::post(strand, boost::asio::use_future).get(); // the call has left `ended`
+    }
+}
+
+TEST(CoroutineThreads, HandlersEndWhileTellsKeepArriving) {
+    boost::asio::thread_pool pool{3};
+    RunningNode server{nullptr, 1};
+    const ActorAddress store = server.node->actor("/store");
+    const std::jthread sender{[&](const std::stop_token& stop) {
+        for (; !stop.stop_requested(); std::this_thread::yield())
+            static_cast<void>(server.node->tell(store, {}));
+    }};
+    for (int round = 0; round < 60; ++round) {
+        const auto steps = std::make_unique<std::atomic<int>>(0); // freed after the wait
+        const auto handle = [counted = steps.get()](const Delivery&) -> boost::asio::awaitable<void> {
+            ++*counted;
+            co_await yield_coroutine();
+            ++*counted;
+        };
+        MailboxOptions place{.overflow = MailboxOverflow::Reject, .calls_max = 4};
+        if (round % 3 == 1) place.worker = 0;
+        if (round % 3 == 2) place.executor = pool.get_executor();
+        Registration registration = server.node->receive("/store", handle, place).value();
+        while (*steps < 20) std::this_thread::yield();
+        registration.end_and_wait();
+        const int at_end = *steps;
+        std::this_thread::yield();
+        ASSERT_EQ(*steps, at_end);
+    }
+}
+
+TEST(CoroutineThreads, SubscribersOfASharedMailboxOnAPoolNeverOverlap) {
+    constexpr int count = 500;
+    boost::asio::thread_pool pool{4};
+    RunningNode server;
+    Topics topics = Topics::start(*server.node).value();
+    int calls = 0; // without a lock
+    std::latch handled{std::ptrdiff_t{3} * count};
+    const auto slow = [&](const Delivery&) -> boost::asio::awaitable<void> {
+        const int before = calls;
+        co_await yield_coroutine();
+        calls = before + 1;
+        handled.count_down();
+    };
+    const auto plain = [&](const Delivery&) {
+        ++calls;
+        handled.count_down();
+    };
+    const auto shared = topics.make_mailbox("view", {.executor = pool.get_executor()}).value();
+    std::array subscribers{shared.co_subscribe("news", slow).value(), shared.subscribe("news", plain).value(),
+                           shared.co_subscribe("news", slow).value()};
+    topics.async_subscribed("news", 60s, boost::asio::use_future).get().value();
+    for (int i = 0; i < count; ++i) topics.async_publish("news", {}, boost::asio::use_future).get().value();
+    handled.wait();
+    for (Registration& subscriber : subscribers) subscriber.end_and_wait();
+    EXPECT_EQ(calls, 3 * count);
+}
+
+TEST(CoroutineThreads, AReaderGetsEveryEventThatAnotherThreadPublishes) {
+    constexpr int count = 1000;
+    ClusterEventBus bus;
+    boost::asio::thread_pool pool{2};
+    const auto read = [](ClusterEventReader events) -> boost::asio::awaitable<int> {
+        int seen = 0;
+        while (const auto event = co_await events.next()) ++seen;
+        co_return seen;
+    };
+    auto seen = co_spawn(pool, read(bus.read()), boost::asio::use_future);
+    for (int i = 0; i < count; ++i) bus.publish(ClusterShuttingDown{});
+    bus.close();
+    EXPECT_EQ(seen.get(), count);
+}
+
+} // namespace
+} // namespace muster::test
