@@ -779,6 +779,13 @@ bool allows_slow_recipients(const Scenario& s) {
            std::ranges::count(s.faults, Kind::Overload, &Fault::kind) == 0;
 }
 
+/// Three seeds in seven, and none of tests/sim/found.md. An Overload would charge for each tell.
+bool has_coroutine_handlers(const Scenario& s) {
+    const std::uint64_t rest = s.seed % 7;
+    return (rest == 1 || rest == 2 || rest == 4) &&
+           std::ranges::count(s.faults, Kind::Overload, &Fault::kind) == 0;
+}
+
 void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
     Random random(s.seed ^ combined_salt);
     Random for_settings = random.fork();
@@ -810,6 +817,7 @@ void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
     }
     draw_fair_queues(s);
     if (allows_slow_recipients(s) && for_workloads.chance(1, 4)) draw_slow_recipients(s);
+    s.coroutine_handlers = has_coroutine_handlers(s);
 }
 
 } // namespace

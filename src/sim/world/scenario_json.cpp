@@ -134,6 +134,7 @@ json::object to_object(const Scenario& s) {
     if (has_defaults || s.fair_queues) o["fair_queues"] = s.fair_queues;
     if (s.fair_queues_mixed) o["fair_queues_mixed"] = true;
     if (s.slow_recipients) o["slow_recipients"] = true;
+    if (s.coroutine_handlers) o["coroutine_handlers"] = true;
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -423,6 +424,7 @@ Scenario scenario_from(const json::value& value) {
     fields.boolean("fair_queues", s.fair_queues);
     fields.boolean("fair_queues_mixed", s.fair_queues_mixed);
     fields.boolean("slow_recipients", s.slow_recipients);
+    fields.boolean("coroutine_handlers", s.coroutine_handlers);
     fields.text("defaults", s.defaults);
     fields.boolean("defaults_mixed", s.defaults_mixed);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);

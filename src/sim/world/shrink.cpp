@@ -126,6 +126,7 @@ private:
         with([](Scenario& s) { s.feed = false; });
         with([](Scenario& s) { s.watches = false; });
         with([](Scenario& s) { s.singleton = false; });
+        with([](Scenario& s) { s.coroutine_handlers = false; });
         if (std::ranges::count(best_.faults, Fault::Kind::WorkerStall, &Fault::kind) == 0)
             with([](Scenario& s) { s.workers = 0; });
         with([](Scenario& s) {

@@ -9,6 +9,7 @@
 #include "fleet_workload.hpp"
 #include "metadata_workload.hpp"
 #include "service/bank_workload.hpp"
+#include "service/coroutine_workload.hpp"
 #include "service/feed_workload.hpp"
 #include "service/member_workload.hpp"
 #include "service/singleton_workload.hpp"
@@ -36,6 +37,7 @@ Workloads make_workloads(World& world, const Scenario& scenario, const Replicas&
         all.push_back(make_ask_expiry_workload(world, scenario));
         all.push_back(make_leave_flush_workload(world, scenario));
     }
+    if (scenario.coroutine_handlers) all.push_back(make_coroutine_workload(world, scenario));
     auto members = std::make_unique<MemberWorkload>(world, scenario, replicas);
     if (scenario.bank) all.push_back(make_bank_workload(world, scenario, members->excuses()));
     if (scenario.feed) all.push_back(make_feed_workload(world, members->excuses()));
@@ -55,6 +57,9 @@ result<void> validate_workloads(const Scenario& scenario) {
         return Error{Errc::invalid_argument, "orchestrated", "bank, feed, watches and singleton need it"};
     if (scenario.slow_recipients && scenario.corrupts())
         return Error{Errc::invalid_argument, "slow_recipients", "use no fault that corrupts bytes"};
+    if (scenario.coroutine_handlers && (!scenario.orchestrated || scenario.corrupts()))
+        return Error{Errc::invalid_argument, "coroutine_handlers",
+                     "set orchestrated, and use no fault that corrupts bytes"};
     return {};
 }
 

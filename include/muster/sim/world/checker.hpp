@@ -79,6 +79,8 @@ namespace muster::sim {
 /// - bank-payment: an acknowledged payment is missing, or was made twice
 /// - bank-books: after the faults, the credits differ from the payments, or the total has changed
 /// - watch-false, watch-missed: a living handler is reported as ended, or an ended one is not
+/// - calls-max, call-order, call-place, call-arguments, call-reply, call-cancelled, call-after-end,
+///   call-missing, leave-abandons-calls: see muster-sim.md, Coroutine handlers
 /// - rollout-stuck: a new process of a rollout is not ready after 150 s
 /// - traffic-not-idle: a fleet's traffic is not back at its idle level 60 s after the faults
 /// - limit-exceeded: a queue, the number of connections, or how often a peer asks for answers is above its

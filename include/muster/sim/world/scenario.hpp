@@ -287,6 +287,9 @@ struct Scenario {
     std::string defaults{};
     /// One process in three runs without `defaults`, `fair_queues` and `failover_after`.
     bool defaults_mixed = false;
+    /// Every process has a handler that is a coroutine (muster-sim.md, Coroutine handlers). Needs
+    /// `orchestrated`.
+    bool coroutine_handlers = false;
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
