@@ -31,7 +31,7 @@ from cluster import Cluster  # noqa: E402
 from machine import NotRun, standard_environment, uring_unavailable  # noqa: E402
 from scenarios import bank, bootstrap, credentials, departures, links, outages, overload, partitions  # noqa: E402, F401
 from scenarios import actors, entities, failover, game, gateways, resets, stored_actors, upgrade  # noqa: E402, F401
-from scenarios import release_defaults  # noqa: E402
+from scenarios import coroutines, release_defaults  # noqa: E402
 
 SIDE_BY_SIDE_MAX = 12
 WORKERS = 4  # of the variant "workers"
@@ -51,7 +51,7 @@ def parse_options():
     parser.add_argument("--io-loops", type=int, default=0, metavar="N",
                         help="give N I/O loops to each node, except those of a release")
     parser.add_argument("--fair-queues", action="store_true",
-                        help="give fair-queues to the nodes in the scenarios of resets and overload")
+                        help="give fair-queues to the nodes in the scenarios of resets, overload and coroutines")
     parser.add_argument("--only", default="", metavar="TEXT[,TEXT..]", help="only cases whose name contains a TEXT")
     parser.add_argument("--part", choices=("cluster", "actors", "upgrade"), help="only this part of the suite")
     parser.add_argument("--build-release", action="store_true", help="build what the part 'upgrade' needs, and exit")
@@ -83,7 +83,8 @@ def parse_options():
 
 
 def has_fair_queues(options, scenario):
-    return options.fair_queues and scenario.run.__module__ in (overload.__name__, resets.__name__)
+    return options.fair_queues and scenario.run.__module__ in (coroutines.__name__, overload.__name__,
+                                                               resets.__name__)
 
 
 def all_cases(options):

@@ -8,7 +8,7 @@
 // With "presents": "certificate" or "secret", the node also loads the secret in "pki" and accepts both.
 // With "voting": false the node is a non-voting member. "stable_after_ms" sets that
 // time. With "workers": N, streams, recipients and entities run on that many workers.
-// "io_loops" sets the number of I/O loops.
+// "io_loops" sets the number of I/O loops. "fair_queues" and "flush_on_leave" turn those settings on.
 //
 // Each input line is "COMMAND [JSON object]", and is answered by a JSON line whose "event" is COMMAND.
 // Cluster events, "status" and "metrics" use the field names of muster-node.
@@ -63,6 +63,8 @@ muster::RemoteAdapterConfig config_of(const json::value& options) {
         config.transport.io_loops = json::value_to<std::size_t>(*loops);
     if (const auto* fair = options.as_object().if_contains("fair_queues"))
         config.transport.fair_queues = fair->as_bool();
+    if (const auto* flush = options.as_object().if_contains("flush_on_leave"))
+        config.daemon.flush_on_leave = flush->as_bool();
     for (const auto& seed : options.at("seeds").as_array())
         config.daemon.cluster.seed_nodes.push_back(address_of(seed));
     if (!field<bool>(options, "same_host")) config.transport.same_host = muster::SameHost::Off;
@@ -90,7 +92,7 @@ void print_event(const muster::ClusterEvent& event) {
 class Application {
 public:
     Application(muster::net::Runtime& runtime, muster::ClusterDaemonHandle& node)
-        : runtime_(runtime), node_(node), recipients_(node), entities_(node, print) {
+        : runtime_(runtime), node_(node), recipients_(runtime, node), entities_(node, print) {
         node.on_stopped([this](muster::ShutdownReason reason) {
             print_final_report(to_string(reason));
             muster::stderr_log_sink()->flush(std::chrono::seconds{5}); // the harness reads the log
@@ -203,7 +205,8 @@ private:
         return {{"sent", sent},
                 {"received", recipients_.arrivals().report()},
                 {"entities", entities_.report()},
-                {"retained_bytes", recipients_.retained_bytes()}};
+                {"retained_bytes", recipients_.retained_bytes()},
+                {"open_calls_max", recipients_.open_calls_max()}};
     }
 
     muster::net::Runtime& runtime_;
