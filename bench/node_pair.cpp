@@ -8,6 +8,7 @@
 // mode=idle     the CPU of both processes during window_ms without messages
 //
 // to=handler or to=actor: the recipients are handlers with mailboxes on the receiver's worker, or Actors.
+// to=coroutine: for asks, those handlers are coroutines that do not suspend.
 // Under `valgrind --tool=callgrind --instr-atstart=no`, the first two modes count only what follows `warmup`.
 #include <future>
 
@@ -52,8 +53,8 @@ struct Meeting {
 struct Setup {
     explicit Setup(const Options& given) : options(given) {
         if (!is_counted && mode != "idle") fail(program, "mode: use tells, asks or idle");
-        if (!to_actors && options.text("to", "handler") != "handler")
-            fail(program, "to: use handler or actor");
+        if (!to_actors && !to_coroutines && options.text("to", "handler") != "handler")
+            fail(program, "to: use handler or actor, or coroutine with mode=asks");
     }
 
     const Options& options;
@@ -61,6 +62,7 @@ struct Setup {
     const std::string mode = options.text("mode", "");
     const bool is_counted = mode == "tells" || mode == "asks";
     const bool to_actors = options.text("to", "handler") == "actor";
+    const bool to_coroutines = options.text("to", "handler") == "coroutine" && mode == "asks";
     const Number count = number("count", 1000, 1, 100'000'000),
                  warmup = number("warmup", 1000, 1, 100'000'000);
     Meeting& meeting = shared_by_all<Meeting>(program);
@@ -147,6 +149,20 @@ void start_counting(RunningNode& running) {
     _exit(0); // nothing needs a graceful leave
 }
 
+boost::asio::awaitable<void> reply_in_coroutine(const muster::Delivery& ask) {
+    ask.reply("ok", ask.payload());
+    co_return;
+}
+
+/// It is a template because the program is also built against baselines that refuse a coroutine.
+template <class Mailbox = muster::MailboxOptions>
+muster::result<muster::Registration> receive_in_coroutine(muster::Node& node, const std::string& path) {
+    if constexpr (requires(Mailbox options) { options.calls_max; })
+        return node.receive(path, &reply_in_coroutine, Mailbox{muster::on_worker(0)});
+    else
+        fail(program, "to: this library has no coroutine handlers");
+}
+
 [[noreturn]] void run_receiver(const Setup& setup) {
     Meeting& meeting = setup.meeting;
     RunningNode running{1, 0, make_runtime(program, setup.options)};
@@ -158,8 +174,12 @@ void start_counting(RunningNode& running) {
     if (setup.mode == "tells")
         handler = [&meeting](const muster::Delivery&) { meeting.handled.finish_one(); };
     NumberedPath account{account_prefix};
-    for (std::size_t i = 0; !setup.to_actors && i < recipients; ++i)
-        running.node.receive(std::string{account.of(i)}, handler, muster::on_worker(0)).value().detach();
+    for (std::size_t i = 0; !setup.to_actors && i < recipients; ++i) {
+        const std::string path{account.of(i)};
+        auto received = setup.to_coroutines ? receive_in_coroutine(running.node, path)
+                                            : running.node.receive(path, handler, muster::on_worker(0));
+        received.value().detach();
+    }
     meeting.wait_for_sender();
     start_counting<ReceiverLoop, ReceiverWorker>(running);
     meeting.wait_for_sender();
