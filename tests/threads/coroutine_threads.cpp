@@ -3,6 +3,7 @@
 #include "running_node.hpp"
 #include <array>
 #include <atomic>
+#include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/redirect_error.hpp>
@@ -72,7 +73,10 @@ TEST(CoroutineThreads, EndAndWaitOutlastsACallThatAwaitsAnotherThreadWhileItsAsk
         std::latch released{1};
         bool has_returned = false;
         const auto handle = [&](const Delivery&) -> boost::asio::awaitable<void> {
-            auto blocked = co_spawn(pool, block_coroutine_until(begun, released), boost::asio::use_awaitable);
+            // The token that guide/tells.md recommends for blocking work.
+            auto blocked = co_spawn(
+                pool, block_coroutine_until(begun, released),
+                bind_cancellation_slot(boost::asio::cancellation_slot{}, boost::asio::use_awaitable));
             co_await std::move(blocked);
             has_returned = true;
         };
