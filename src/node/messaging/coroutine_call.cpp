@@ -4,16 +4,19 @@
 #include "base/what_of.hpp"
 #include "forwarding.hpp"
 #include "open_calls.hpp"
-#include <boost/asio/bind_cancellation_slot.hpp>
-#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/cancellation_state.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/prefer.hpp>
 #include <muster/ensure.hpp>
 #include <typeinfo>
 #include <utility>
 
 namespace muster {
 namespace {
+
+/// What Asio runs for each co_spawn. It is internal to Asio, and the same in Boost 1.81 and 1.90.
+using CoroutineChain = boost::asio::detail::awaitable_thread<boost::asio::any_io_executor>;
 
 /// What has to be copied of `tell`. A payload with an owner is shared instead.
 ReceivedTell without_shared_payload(ReceivedTell tell) noexcept {
@@ -62,12 +65,14 @@ CoroutineCall::CoroutineCall(std::shared_ptr<HandlerMailbox> mailbox, std::share
 
 // --- running
 
+/// This does the work of co_spawn without its dispatch and its final post, which cost as much as the rest of
+/// a call. The caller is already on the executor, and nobody waits for a completion.
 void CoroutineCall::start(Owner call) {
-    // The completion keeps the signal, which must outlive the coroutine.
     const std::shared_ptr<CoroutineCall> self = call->shared_from_this();
-    boost::asio::co_spawn(self->executor_, run(std::move(call)),
-                          boost::asio::bind_cancellation_slot(self->cancellation_.slot(),
-                                                              [self](const std::exception_ptr&) {}));
+    const boost::asio::cancellation_slot slot = self->cancellation_.slot();
+    const boost::asio::cancellation_state state{slot};
+    CoroutineChain chain{run(std::move(call), self), self->executor_, slot, state};
+    chain.launch();
 }
 
 void CoroutineCall::start_later(Owner call) {
@@ -75,8 +80,10 @@ void CoroutineCall::start_later(Owner call) {
     boost::asio::post(executor, [owner = std::move(call)]() mutable { start(std::move(owner)); });
 }
 
-/// The call ends in here, and not in the completion of co_spawn, which Asio posts if nothing has suspended.
-boost::asio::awaitable<void> CoroutineCall::run(Owner owner) {
+/// `signal_owner` keeps the cancellation signal until Asio has finished with the coroutine.
+CoroutineCall::EntryPoint CoroutineCall::run(Owner owner,
+                                             [[maybe_unused]] std::shared_ptr<CoroutineCall> signal_owner) {
+    const boost::asio::any_io_executor outstanding_work = owner->track_work();
     const Owner call = std::move(owner);
     if (call->is_cancelled()) {
         call->note_skipped();
@@ -89,6 +96,11 @@ boost::asio::awaitable<void> CoroutineCall::run(Owner owner) {
     } catch (...) {
         call->note_thrown(std::current_exception());
     }
+}
+
+boost::asio::any_io_executor CoroutineCall::track_work() const {
+    if (loop_) return {};
+    return boost::asio::prefer(executor_, boost::asio::execution::outstanding_work.tracked);
 }
 
 void CoroutineCall::note_skipped() const {

@@ -86,7 +86,12 @@ public:
     std::vector<mail::Token> kept; ///< until its end
 
 private:
-    static boost::asio::awaitable<void> run(Owner owner);
+    /// Asio's type for the outermost coroutine of a chain.
+    using EntryPoint = boost::asio::awaitable<boost::asio::detail::awaitable_thread_entry_point>;
+
+    static EntryPoint run(Owner owner, std::shared_ptr<CoroutineCall> signal_owner);
+    /// While the result lives, an application's io_context does not run out of work. Empty on a loop.
+    boost::asio::any_io_executor track_work() const;
     /// It may be used after the call's loop was destroyed.
     const boost::asio::any_io_executor& lasting_executor() const noexcept;
     /// Not on a loop.
