@@ -72,7 +72,13 @@ void CoroutineCall::start(Owner call) {
     const boost::asio::cancellation_slot slot = self->cancellation_.slot();
     const boost::asio::cancellation_state state{slot};
     CoroutineChain chain{run(std::move(call), self), self->executor_, slot, state};
-    chain.launch();
+    try {
+        chain.launch();
+    } catch (...) {
+        // Asio initiates an operation after the coroutine has suspended, so run() cannot catch what that
+        // throws.
+        if (self->mailbox_) self->note_thrown(std::current_exception());
+    }
 }
 
 void CoroutineCall::start_later(Owner call) {

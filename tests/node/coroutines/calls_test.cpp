@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The calls of a coroutine handler: their limit, their order, their arguments and their replies.
 #include "fixture.hpp"
+#include <boost/asio/post.hpp>
 #include <boost/asio/this_coro.hpp>
 #include <muster/node/typed.hpp>
 #include <stdexcept>
@@ -195,6 +196,31 @@ TEST_F(CoroutineMailboxes, CloseWhenTheContextOfTheirExecutorEndsBeforeTheirDisp
     context.reset();
     dispatcher.deliver("/store", "", {}, std::nullopt); // must not use the strand
     EXPECT_EQ(begun, Texts{});
+}
+
+TEST_F(CoroutineMailboxes, KeepTheirExecutorFromRunningOutOfWorkWhileACallIsOpen) {
+    UniqueFunction<void()> resume;
+    // Unlike a timer, this operation does not count as work of the executor.
+    const auto suspend = [&resume](auto handler) {
+        resume = [waiting = std::move(handler)]() mutable { boost::asio::post(std::move(waiting)); };
+    };
+    const auto wait = [&](const Delivery& message) -> awaitable<void> {
+        auto resumption =
+            boost::asio::async_initiate<decltype(use_awaitable), void()>(suspend, use_awaitable);
+        co_await std::move(resumption);
+        finished.emplace_back(message.path());
+    };
+    Dispatcher dispatcher;
+    const Registration handler = dispatcher.receive("/store", wait, at(Place::Executor)).value();
+    dispatcher.deliver("/store", "", {}, std::nullopt);
+    executor.poll();
+    ASSERT_TRUE(resume);
+    EXPECT_FALSE(executor.stopped());
+
+    resume();
+    executor.poll();
+    EXPECT_EQ(finished, (Texts{"/store"}));
+    EXPECT_TRUE(executor.stopped());
 }
 
 TEST_F(CoroutineMailboxes, ResumeTheirSendersIfTheExecutorStopsWhileACallIsOpen) {

@@ -3,6 +3,7 @@
 #include "fixture.hpp"
 #include <boost/asio/co_spawn.hpp>
 #include <muster/sharding/topics.hpp>
+#include <stdexcept>
 
 namespace muster::test {
 namespace {
@@ -65,6 +66,20 @@ TEST_P(SharedCoroutineSubscribers, HoldTheirMailboxOneAfterTheOther) {
     EXPECT_EQ(begun, (Texts{"a", "a"}));
     release_one();
     EXPECT_EQ(begun, (Texts{"a", "a", "plain b"}));
+}
+
+TEST_P(SharedCoroutineSubscribers, GetAMessageAfterAnotherOneHasFailedToInitiateAnOperation) {
+    const auto refuse = [](auto /*handler*/) { throw std::runtime_error{"cannot initiate"}; };
+    const auto fail = [&refuse](const Delivery&) -> awaitable<void> {
+        auto operation = boost::asio::async_initiate<decltype(use_awaitable), void()>(refuse, use_awaitable);
+        co_await std::move(operation);
+    };
+    const Topics::SharedMailbox shared = topics->make_mailbox("view", here()).value();
+    const Registration failing = shared.co_subscribe("news", fail).value();
+    registration = shared.co_subscribe("news", echo_later()).value();
+    publish("news", {"a"});
+    EXPECT_EQ(begun, (Texts{"a"}));
+    EXPECT_THAT(log(), testing::HasSubstr("cannot initiate"));
 }
 
 TEST_P(SharedCoroutineSubscribers, EndWithoutCancellingTheOthers) {
