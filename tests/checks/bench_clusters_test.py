@@ -855,8 +855,8 @@ class Headline(unittest.TestCase):
                      '| Time until all have removed it | muster | 4.00 s | 5.00 s | 9.00 s |\n'
                      '| | memberlist | 6.00 s | 10.0 s | 30.0 s |\n'
                      '| Packets that an idle node sends | muster | 40.0/s | 40.0/s | 40.0/s |\n',
-                     'muster 7.1.0 with `--defaults=0.11` and memberlist 0.4.1 ran on one host with 2 cores, '
-                     'which limit some figures from 100 nodes on.'):
+                     'muster 7.1.0 with `--defaults=0.11` and memberlist 0.4.1 ran on one host with 2 cores. '
+                     'Some measurements filled the cores, even among 100 nodes.'):
             self.assertIn(line, text)
         self.assertNotIn(report.SATURATION_SIGN, text)
 
@@ -870,7 +870,7 @@ class Headline(unittest.TestCase):
         pages = self.published(told)
         self.assertIn('a join | muster | 0.0400 s | | |\n| | memberlist | 0.300 s | | |\n'
                       '| Time until all have seen a leave | muster | 0.0800 s |', pages['README.md'])
-        self.assertIn('Among 10 nodes, an idle node of muster sent 18 times as many packets', pages['README.md'])
+        self.assertIn('Among 10 nodes, an idle node of muster with `defaults` sent 18 times', pages['README.md'])
         self.assertIn('| 10 | memberlist | 0.300 s (0.300 to 0.300) | 0.600 s', pages['performance.md'])
         self.assertIn('leave/memberlist/nodes:10', [one['name'] for one in google_benchmark.entries(told)])
 

@@ -81,7 +81,7 @@ def _conditions(result: Result, too_large: set[int]) -> str:
     text = f"{MUSTER} {result['build']['version']} with `{RELEASE_FLAG}` and {peer} ran on {report.hardware(result)}"
     if limited := [run["nodes"] for run in result["runs"] if run["nodes"] not in too_large
                    and any(was_saturated(run["measurements"].get(name, {})) for name in _IN_A_SENTENCE)]:
-        text += f", which limit some figures from {_count(min(limited))} nodes on"
+        text += f". Some measurements filled the cores, even among {_count(min(limited))} nodes"
     if too_large:
         text += f". {_count(min(too_large))} nodes were too many for these machines"
     return f"{text}. {report.mixed_back_ends(result)}".rstrip()
@@ -117,8 +117,8 @@ def packets_sentence(result: Result) -> str:
                  for side in (_OWN, _PEER))
     if not own or not peer:
         return ""
-    return (f"Among {_count(nodes)} nodes, an idle node of {MUSTER} sent {figure(own / peer, 2)} times as many packets "
-            f"as one of {MEMBERLIST}.")
+    return (f"Among {_count(nodes)} nodes, an idle node of {MUSTER} with `defaults` sent {figure(own / peer, 2)} times "
+            f"as many packets as one of {MEMBERLIST}.")
 
 
 def by_size(result: Result) -> str:
@@ -126,7 +126,7 @@ def by_size(result: Result) -> str:
     rows = [_row(result, one, side) for one in _FIGURES for side in (_OWN, *one.peers)]
     sentences = [_conditions(result, _too_large(result)), packets_sentence(result)]
     if any(_LEFT_OUT in row for row in rows):
-        sentences.append(f"A figure of {MEMBERLIST} is {_LEFT_OUT} if it comes from a single trial on full cores.")
+        sentences.append(f"A time of {MEMBERLIST} is {_LEFT_OUT} if it comes from a single trial on full cores.")
     back_ends = []
     if components.KEY in result:
         rows.append(["Gossip deltas that one core encodes, decodes and applies", MUSTER,
