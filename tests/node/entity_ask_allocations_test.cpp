@@ -3,13 +3,34 @@
 #include "../../bench/allocations.hpp"
 
 #include <algorithm>
+#include <ctime>
 #include <gtest/gtest.h>
 #include <limits>
 #include <muster/log.hpp>
 #include <muster/node/remote_adapter.hpp>
 #include <muster/runtime.hpp>
 #include <muster/sharding/actors.hpp>
+#include <optional>
 #include <string>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+namespace {
+
+/// While it is set, this thread's monotonic clock stands at that time.
+thread_local std::optional<timespec> stopped_clock;
+
+} // namespace
+
+/// Replaces the function of the C library. The clock stands for about a second at most, so that no test
+/// hangs.
+// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name)
+extern "C" int clock_gettime(clockid_t clock, timespec* time) noexcept {
+    const auto status = static_cast<int>(::syscall(SYS_clock_gettime, clock, time));
+    if (clock == CLOCK_MONOTONIC && stopped_clock && time->tv_sec <= stopped_clock->tv_sec + 1)
+        *time = *stopped_clock;
+    return status;
+}
 
 namespace muster::test {
 namespace {
@@ -46,10 +67,19 @@ protected:
         for (int i = 0; i < 6000 && left > 0; ++i) runtime->run_until(runtime->monotonic_now() + 10ms);
         ASSERT_EQ(left, 0);
     }
+    /// A shard queues its next message after a slow call, and that allocates. With the clock stopped until
+    /// the last reply, no call is slow, whatever the speed of the machine and of the build.
+    void ask_in_no_time(int count) {
+        timespec now{};
+        ASSERT_EQ(::clock_gettime(CLOCK_MONOTONIC, &now), 0);
+        stopped_clock = now;
+        ask(count);
+    }
     void next() {
         proxy->async_ask(key, CountUp{}, 60s, [this](const result<int>& reply) {
             ASSERT_TRUE(reply) << reply.error().message();
-            if (--left > 0) next();
+            if (--left > 0) return next();
+            stopped_clock.reset();
         });
     }
 
@@ -66,7 +96,7 @@ TEST_F(EntityAskAllocations, AreOneForAnAskWithACallback) {
     std::uint64_t least = std::numeric_limits<std::uint64_t>::max();
     for (int round = 0; round < 200 && least / asks > 1; ++round) {
         const std::uint64_t before = bench::allocations();
-        ask(asks);
+        ask_in_no_time(asks);
         least = std::min(least, bench::allocations() - before);
     }
     EXPECT_EQ(least / asks, 1U) << least << " allocations";
