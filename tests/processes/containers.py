@@ -134,7 +134,7 @@ class ComposeProject:
 
     def start_name_server(self, i):
         program = shutil.which("dnsmasq", path=f"{os.environ['PATH']}:/usr/sbin")
-        assert program, "dnsmasq is missing; run src/tools/setup test"
+        assert program, "dnsmasq is missing; run src/tools/setup unit"
         log = self.folder / f"dns{i}.log"
         with log.open("w") as output:
             self.name_servers[i] = subprocess.Popen(
