@@ -487,6 +487,28 @@ TEST_F(DurableNodes, ARepeatedAskGetsItsReplyWithoutATurnForAnHour) {
     EXPECT_EQ(store->row({"test", "default", "probes"}, "b").value().reminders.size(), 4096U);
 }
 
+TEST_F(DurableNodes, AnIdempotencyKeyOutlivesItsTemporaryString) {
+    add_journals(1);
+    const auto ledger =
+        SingletonActor<Ledger>::start(world[0].daemon(), {.name = "ledger", .store = store}).value();
+    run_for(2s);
+    // Stands for a temporary whose memory is used again.
+    std::string memory = "first";
+    const auto temporary = [&memory]() -> std::string&& { return std::move(memory); };
+    const auto journal_once = journals.at(0).with_idempotency_key(temporary()).with_trace_context({});
+    const auto ledger_once = ledger.with_idempotency_key(temporary());
+
+    for (const char* const later_text : {"other", "again"}) {
+        memory = later_text;
+        std::vector<std::string> replies;
+        const auto keep = [&replies](result<std::string> reply) { replies.push_back(reply.value()); };
+        journal_once.async_ask("a", with<Add>("1"), 1s, keep);
+        ledger_once.async_ask(with<Add>("1"), 1s, keep);
+        run_for(2s);
+        EXPECT_THAT(replies, ElementsAre("1", "1"));
+    }
+}
+
 TEST_F(DurableNodes, AnAskWhoseKeptReplyCannotBeReadFailsWithTheCauseAndHoldsUpNoOther) {
     play("stop", [](Journal& self) { self.passivate(); });
     add_journals(1);

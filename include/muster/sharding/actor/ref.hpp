@@ -4,9 +4,11 @@
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <chrono>
+#include <memory>
 #include <muster/sharding/actor/base.hpp>
 #include <muster/wire/serializer.hpp>
 #include <new>
+#include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
@@ -82,6 +84,10 @@ constexpr void refuse_awaited_temporary() noexcept {
                   "muster::Actor: g++ 12 destroys this temporary twice in co_await; pass a named message");
 #endif
 }
+
+/// `Argument` is a forwarding reference's.
+template <class Argument>
+concept TemporaryString = std::is_same_v<std::remove_const_t<Argument>, std::string>;
 
 template <class Outcome>
 class DecodedReply;
@@ -277,7 +283,7 @@ public:
     /// A copy whose messages carry `context` (Tell::trace_context) in place of the turn's. It borrows the
     /// bytes.
     [[nodiscard]] ActorsRef with_trace_context(std::span<const std::byte> context) const noexcept {
-        return ActorsRef{{link_.sender, link_.tag, context, link_.idempotency_key}};
+        return ActorsRef{{link_.sender, link_.tag, context, link_.idempotency_key}, owned_key_};
     }
     /// A copy for the asks of one request to a DurableActor. Once its turn has committed, a repetition gets
     /// the same reply without a turn. Replies are kept for DurableActorOptions::replies_kept_for. It
@@ -287,10 +293,24 @@ public:
     {
         return ActorsRef{{link_.sender, link_.tag, link_.trace_context, request}};
     }
+    /// The same for a temporary string, of which the result keeps a copy.
+    template <detail::TemporaryString Text>
+    [[nodiscard]] ActorsRef with_idempotency_key(Text&& request) const
+        requires detail::Durable<Self>
+    {
+        const auto key = std::make_shared<const std::string>(request);
+        return ActorsRef{{link_.sender, link_.tag, link_.trace_context, *key}, key};
+    }
 
 private:
     using Purpose = detail::ActorLink::Purpose;
+
+    ActorsRef(detail::ActorLink link, std::shared_ptr<const std::string> owned_key) noexcept
+        : link_(std::move(link)), owned_key_(std::move(owned_key)) {}
+
     detail::ActorLink link_;
+    std::shared_ptr<const std::string>
+        owned_key_; ///< what link_.idempotency_key views, unless it is borrowed
 };
 
 /// ActorsRef for a singleton, which has no key.
@@ -331,6 +351,12 @@ public:
         requires detail::Durable<Self>
     {
         return SingletonRef{actors_.with_idempotency_key(request)};
+    }
+    template <detail::TemporaryString Text>
+    [[nodiscard]] SingletonRef with_idempotency_key(Text&& request) const
+        requires detail::Durable<Self>
+    {
+        return SingletonRef{actors_.with_idempotency_key(std::forward<Text>(request))};
     }
 
 private:
