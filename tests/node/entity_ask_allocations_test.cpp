@@ -22,8 +22,8 @@ thread_local std::optional<timespec> stopped_clock;
 
 } // namespace
 
-/// Replaces the function of the C library. The clock stands for about a second at most, so that no test
-/// hangs.
+/// Replaces the function of the C library.
+/// The clock resumes after at most two seconds, so that no test hangs.
 // NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name)
 extern "C" int clock_gettime(clockid_t clock, timespec* time) noexcept {
     const auto status = static_cast<int>(::syscall(SYS_clock_gettime, clock, time));

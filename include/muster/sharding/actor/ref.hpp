@@ -85,7 +85,7 @@ constexpr void refuse_awaited_temporary() noexcept {
 #endif
 }
 
-/// `Argument` is a forwarding reference's.
+/// True if a forwarding reference that deduced `Argument` is bound to an rvalue std::string.
 template <class Argument>
 concept TemporaryString = std::is_same_v<std::remove_const_t<Argument>, std::string>;
 
