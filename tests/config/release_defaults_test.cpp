@@ -113,7 +113,7 @@ TEST(DefaultsSetting, RefusesAnUnknownRelease) {
     for (const EarlyExit& early :
          {exit_from({}, {"--defaults=0.99"}), exit_from({.release_defaults = "0.99"}, {})}) {
         EXPECT_EQ(early.code, ExitCode::Usage);
-        EXPECT_THAT(early.output, AllOf(HasSubstr("--defaults"), HasSubstr("0.99"), HasSubstr("0.13")));
+        EXPECT_THAT(early.output, AllOf(HasSubstr("--defaults"), HasSubstr("0.99"), HasSubstr("0.14")));
     }
 }
 

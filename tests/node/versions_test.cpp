@@ -20,6 +20,10 @@ namespace newer = wire::newer;
 
 /// With this feature alone the recorded node passes for one inside the upgrade window.
 constexpr wire::Agreement admissible{1, wire::feature_release_0_12};
+/// The last bits of these releases, without the features whose frames the recording lacks.
+constexpr wire::Agreement as_0_11_0{1, wire::feature_release_0_11};
+constexpr wire::Agreement as_0_12_0{1, as_0_11_0.features | wire::feature_release_0_12};
+constexpr wire::Agreement as_0_13_0{1, as_0_12_0.features | wire::feature_release_0_13};
 /// The recording has no session.
 constexpr wire::Offer newer_replayed{wire_version_min, newer::version,
                                      newer::offer.features & ~std::uint64_t{wire::feature_sessions}};
@@ -199,6 +203,30 @@ TEST_F(AcrossVersions, ANodeOfTheFirstReleaseIsRefusedInWordsThatItCanRead) {
               (wire::HelloAccepted{1, 0}));
     EXPECT_TRUE(of_kind<Welcome>(told).empty());
     EXPECT_NE(of_kind<JoinRefused>(told).at(0).reason.find("to 0.12.0 first"), std::string::npos);
+}
+
+TEST_F(AcrossVersions, ANodeOfThePreviousReleaseIsAdmitted) {
+    start({});
+    replay({wire::Offer{1, 1, as_0_13_0.features}, as_0_13_0});
+    live_through([] {});
+    expect_nothing_went_wrong();
+}
+
+TEST_F(AcrossVersions, ANodeOfTheOldestReleaseInTheWindowIsAdmitted) {
+    start({});
+    replay({wire::Offer{1, 1, as_0_12_0.features}, as_0_12_0});
+    live_through([] {});
+    expect_nothing_went_wrong();
+}
+
+TEST_F(AcrossVersions, ANodeOfTheLastReleaseBeforeTheWindowIsRefused) {
+    start({});
+    replay({wire::Offer{1, 1, as_0_11_0.features}, as_0_11_0});
+    world_.network.run_for(10s);
+    EXPECT_TRUE(alone());
+    const auto told = told_in_version_1();
+    EXPECT_TRUE(of_kind<Welcome>(told).empty());
+    EXPECT_NE(of_kind<JoinRefused>(told).at(0).reason.find("0.11.0 or earlier"), std::string::npos);
 }
 
 TEST_F(AcrossVersions, ANewerNodeSendsANodeOfWireVersion1NothingItDoesNotKnow) {

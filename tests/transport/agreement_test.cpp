@@ -14,6 +14,8 @@ using namespace std::chrono_literals;
 class Agreement : public TransportTest {
 protected:
     static constexpr std::uint64_t of_0_11_0 = wire::features_offered & (wire::feature_release_0_12 - 1);
+    static constexpr std::uint64_t of_0_12_0 = wire::features_offered & (wire::feature_release_0_13 - 1);
+    static constexpr std::uint64_t of_0_13_0 = wire::features_offered & (wire::feature_release_0_14 - 1);
 
     void SetUp() override {
         auto with = options();
@@ -81,7 +83,7 @@ TEST_P(Agreement, TheHelloSaysWhatThisBuildOffers) {
     raw.accept_sessions();
     dialled_by_node(raw, accepts_all);
     EXPECT_EQ(raw.first<wire::Hello>()->offer(), wire::Offer{});
-    EXPECT_NE(wire::features_offered, 0U);
+    EXPECT_NE(wire::features_offered & wire::feature_release_0_14, 0U);
     EXPECT_TRUE(run_until([&] { return raw.has_received(Told{}.text); }));
     EXPECT_TRUE(node_->handler.older.empty());
 }
@@ -95,7 +97,14 @@ TEST_P(Agreement, AnOlderPeerIsReportedOnlyIfItAnswersAtItsAddress) {
 }
 
 TEST_P(Agreement, APeerOfThePreviousReleaseIsNotReported) {
-    const std::uint64_t of_0_12_0 = wire::features_offered & (wire::feature_release_0_13 - 1);
+    RawPeer raw{*runtime_};
+    raw.accept_sessions();
+    dialled_by_node(raw, wire::HelloAccepted{1, of_0_13_0});
+    EXPECT_TRUE(run_until([&] { return raw.has_received(Told{}.text); }));
+    EXPECT_TRUE(node_->handler.older.empty());
+}
+
+TEST_P(Agreement, APeerOfTheOldestReleaseInTheWindowIsNotReported) {
     RawPeer raw{*runtime_};
     raw.accept_sessions();
     dialled_by_node(raw, wire::HelloAccepted{1, of_0_12_0});

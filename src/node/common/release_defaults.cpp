@@ -27,9 +27,9 @@ void apply_defaults_of_0_11(RemoteAdapterConfig& config) {
     resolver.yields_to_provider = true;
 }
 
-constexpr std::array defaults_by_release{ReleaseDefaults{"0.11", apply_defaults_of_0_11},
-                                         ReleaseDefaults{"0.12", apply_defaults_of_0_11},
-                                         ReleaseDefaults{"0.13", apply_defaults_of_0_11}};
+constexpr std::array defaults_by_release{
+    ReleaseDefaults{"0.11", apply_defaults_of_0_11}, ReleaseDefaults{"0.12", apply_defaults_of_0_11},
+    ReleaseDefaults{"0.13", apply_defaults_of_0_11}, ReleaseDefaults{"0.14", apply_defaults_of_0_11}};
 
 } // namespace
 
