@@ -9,8 +9,9 @@ HERE = pathlib.Path(__file__).resolve().parent
 # Oldest first. Compare releases by their position here, because as text 0.10.0 sorts before 0.9.0.
 COMMITS = {'0.1.0': '0f72c34', '0.2.0': '5f064bc', '0.3.0': 'fafd130', '0.4.0': 'ad4706d8', '0.5.0': 'ba81c75f',
            '0.6.0': '7d27a532', '0.7.0': 'fbb22fe0', '0.8.0': '3718619b', '0.9.0': 'ad02fc0d',
-           '0.10.0': '79109b28', '0.11.0': '7583252f', '0.12.0': '65e92a14'}
-PREVIOUS = '0.12.0'  # the one from which nodes upgrade one by one
+           '0.10.0': '79109b28', '0.11.0': '7583252f', '0.12.0': '65e92a14', '0.13.0': '67d26e4f'}
+WINDOW = ('0.12.0', '0.13.0')  # those from which nodes upgrade one by one
+OLDEST, PREVIOUS = WINDOW[0], WINDOW[-1]
 OUTSIDE = '0.11.0'  # the newest one outside the upgrade window
 
 
