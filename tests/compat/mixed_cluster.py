@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Upgrades a cluster of the previous release node by node, with default settings and with the recommended ones.
+"""Upgrades a cluster of each release in the upgrade window node by node, with default and with recommended settings.
 
-The release is built from git history, into build-releases beside OUT, unless
-MUSTER_RELEASED_PREFIX_0_12_0 names an installation of it.
+A release is built from git history, into build-releases beside OUT, unless a variable such as
+MUSTER_RELEASED_PREFIX_0_13_0 names an installation of it.
 """
 import itertools
 import os
@@ -74,6 +74,8 @@ def upgrade(report, name, cluster):
 
 def upgrade_from(version, report, new, out, io_loops):
     old = releases.installation(version, out.parent / 'build-releases', with_node=True)
+    out /= version
+    out.mkdir(exist_ok=True)
     sides = (('old', old, 0), ('new', new, io_loops))
     secrets = shutil.copy(HERE / 'fafd130' / 'secrets.txt', out)
     os.chmod(secrets, 0o600)
@@ -91,7 +93,7 @@ def upgrade_from(version, report, new, out, io_loops):
 
 def main():
     new, out, versions, io_loops = parse_arguments(
-        __doc__, [releases.PREVIOUS], {'io-loops': 'give N I/O loops to each node of this build'})
+        __doc__, releases.WINDOW, {'io-loops': 'give N I/O loops to each node of this build'})
     mp.clean_up_on_exit()
     report = Report()
     for version in versions:

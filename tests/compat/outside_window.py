@@ -6,12 +6,13 @@ import sys
 
 from harness import Report, mp, parse_arguments
 from release_cluster import Cluster, build_node
-from releases import OUTSIDE, PREVIOUS, installation
+from releases import OLDEST, OUTSIDE, installation
 
 SHARDS = 20
 LEFT, REFUSED = 0, 3  # exit codes of window_node
 
 # The running members, oldest first; the joiners; their seed; their exit code.
+# A 'previous' node runs the oldest release in the window, which admits both the old and the new one.
 CASES = (
     (('new', 'new'), ('old',), 0, REFUSED),
     (('old', 'old'), ('new',), 0, REFUSED),
@@ -67,7 +68,7 @@ class Counting:
 def expect_reason_in(cluster, nodes):
     lines = [line for node in nodes for line in node.log_path.read_text().splitlines()]
     names = [f'{node.address} runs muster {OUTSIDE}' for node in cluster.started if node.release == 'old']
-    assert any(name in line and f'to {PREVIOUS} first' in line for line in lines for name in names), \
+    assert any(name in line and f'to {OLDEST} first' in line for line in lines for name in names), \
         f'no log names the old node and the step to take; see {cluster.folder}'
 
 
@@ -108,7 +109,7 @@ def join_by_mistake(folder, commands, case, joiner_is_lowest, meet_late):
 
 def run_cases(report, old, new, out):
     prefixes = {'old': installation(old, out.parent / 'build-releases'),
-                'previous': installation(PREVIOUS, out.parent / 'build-releases'), 'new': new}
+                'previous': installation(OLDEST, out.parent / 'build-releases'), 'new': new}
     commands = {release: build_node('window_node', prefix, out / release) for release, prefix in prefixes.items()}
     for number, case in enumerate(CASES):
         running, joining, seed, _ = case
@@ -124,7 +125,7 @@ def main():
     mp.clean_up_on_exit()
     report = Report()
     for old in versions:
-        report.case(f'{old} and {PREVIOUS} are installed', run_cases, report, old, new, out)
+        report.case(f'{old} and {OLDEST} are installed', run_cases, report, old, new, out)
     return report.finish()
 
 

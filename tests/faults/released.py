@@ -14,8 +14,13 @@ HERE = pathlib.Path(__file__).resolve().parent
 MODULES = {"load": ["muster"], "actor_load": ["muster-config", "muster-store"]}
 
 
+def load_program(options, folder="load"):
+    """The program of the release that --release names."""
+    return build_program(options.build, options.release, folder)
+
+
 @functools.cache
-def load_program(build, version=releases.PREVIOUS, folder="load"):
+def build_program(build, version, folder):
     """The program and the release go into build-releases, beside `build`."""
     out = build.parent / "build-releases"
     out.mkdir(exist_ok=True)

@@ -4,7 +4,7 @@
 
 Prints a line per case and ends with "N passed, N failed". A case that the machine forbids prints
 "not run: NAME (cause and cure)". The logs of a failed case stay in BUILD/tests/faults/logs.
-A scenario with a release builds it from git history, unless a variable such as MUSTER_RELEASED_PREFIX_0_12_0 names it.
+A scenario with a release builds it from git history, unless a variable such as MUSTER_RELEASED_PREFIX_0_13_0 names it.
 """
 
 import argparse
@@ -26,6 +26,7 @@ sys.path[1:1] = [str(ROOT / "src" / "tools"),
                  *(str(ROOT / "tests" / folder) for folder in ("processes", "compat", "store"))]
 sys.dont_write_bytecode = True
 import released  # noqa: E402
+import releases  # noqa: E402
 from catalog import SCENARIOS  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from machine import NotRun, standard_environment, uring_unavailable  # noqa: E402
@@ -54,6 +55,8 @@ def parse_options():
                         help="give fair-queues to the nodes in the scenarios of resets, overload and coroutines")
     parser.add_argument("--only", default="", metavar="TEXT[,TEXT..]", help="only cases whose name contains a TEXT")
     parser.add_argument("--part", choices=("cluster", "actors", "upgrade"), help="only this part of the suite")
+    parser.add_argument("--release", default=releases.PREVIOUS, choices=releases.WINDOW,
+                        help="the release from which the part 'upgrade' starts (default: %(default)s)")
     parser.add_argument("--build-release", action="store_true", help="build what the part 'upgrade' needs, and exit")
     parser.add_argument("--repeat", type=int, default=1, metavar="N", help="run each case N times")
     parser.add_argument("--list", action="store_true", help="print the selected cases and exit")
@@ -160,7 +163,7 @@ def main():
         return 0
     if options.build_release:
         for folder in released.MODULES:
-            released.load_program(options.build, folder=folder)
+            released.load_program(options, folder=folder)
         return 0
     standard_environment.enter()
     sys.stdout.reconfigure(line_buffering=True)

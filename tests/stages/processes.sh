@@ -55,16 +55,22 @@ stage_faults() {
     counted bench-hosts "$checks/bench_hosts_test.py" "$root/build-test"
 }
 
-ahead_upgrade() { CXX=$clangxx "${fault_suite[@]}" --build-release; }
-stage_upgrade() {
+upgrade_and_roll_back() { # NAME [OPTION..]
     local backend backends=(epoll)
     need ci-programs || return
     if [ "$tier" = full ]; then backends+=(uring); fi
     for backend in "${backends[@]}"; do
-        CXX=$clangxx counted "upgrade-$backend" "${fault_suite[@]}" --part upgrade --backend "$backend"
-        CXX=$clangxx counted "upgrade-io-loops-$backend" "${fault_suite[@]}" --part upgrade --backend "$backend" \
-            "${upgrades_with_io_loops[@]}"
+        CXX=$clangxx counted "$1-$backend" "${fault_suite[@]}" --part upgrade --backend "$backend" "${@:2}"
+        CXX=$clangxx counted "$1-io-loops-$backend" "${fault_suite[@]}" --part upgrade --backend "$backend" \
+            "${upgrades_with_io_loops[@]}" "${@:2}"
     done
+}
+
+ahead_upgrade() { CXX=$clangxx "${fault_suite[@]}" --build-release; }
+stage_upgrade() { upgrade_and_roll_back upgrade; }
+
+stage_upgrade-oldest() {
+    upgrade_and_roll_back upgrade-oldest --release "$(PYTHONPATH=tests/compat python3 -B -c 'import releases; print(releases.OLDEST)')"
 }
 
 stage_mixed-cluster() {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node with an application on top, for the fault suite. It reports what happens and judges nothing.
-// It uses only the public API. The upgrade scenarios also build it against the previous release.
+// It uses only the public API. The upgrade scenarios also build it against earlier releases.
 //
 //   muster-load '{"backend": "epoll", "listen": "127.0.0.1:2551", "seeds": ["127.0.0.1:2551"],
 //                 "same_host": false, "pki": null}'

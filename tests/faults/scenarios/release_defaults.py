@@ -25,7 +25,7 @@ class Rollout(StoredLists):
     """Starts as a cluster of the previous release, under load."""
 
     def __init__(self, c, database):
-        self.previous = Version(released.load_program(c.options.build, folder="actor_load"), ())
+        self.previous = Version(released.load_program(c.options, folder="actor_load"), ())
         self.plain = Version(c.options.actor_load, ("--run-service",))
         self.with_defaults = Version(c.options.actor_load, (*self.plain.flags, *DEFAULTS, "--no-bootstrap"))
         self.previous_with_defaults = Version(self.previous.program, self.with_defaults.flags)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters with real nodes of the previous release."""
+"""Clusters with real nodes of the previous release, or of the one that --release names."""
 
 import actor_checker as rules
 import released
@@ -15,7 +15,7 @@ from scenarios.stored_actors import GROUPS, KEYS, StoredLists
 
 @scenario()
 def resets_lose_no_tell_between_the_releases(c):
-    old, new = c.form(2, programs=[released.load_program(c.options.build)])
+    old, new = c.form(2, programs=[released.load_program(c.options)])
     for sender, receiver in (old, new), (new, old):
         c.check_exactly_once([reset_with_a_backlog(c, sender, receiver, resets=10)])
     c.agree()
@@ -61,7 +61,7 @@ def replace_under_load(c, entities, node, program):
 
 @scenario("plain", workers=True)
 def the_release_upgrades_and_rolls_back_with_entities(c):
-    old, new = released.load_program(c.options.build), c.options.load
+    old, new = released.load_program(c.options), c.options.load
     entities = Entities(c, 3, state_bytes=10_000, program=old)
     load_everything(c)
     # Host 0 has the leader, and the oldest node coordinates the shards. Both roles pass in both directions.
@@ -110,7 +110,7 @@ def crossings(lists, event, subject):
 
 
 def upgrade_with_a_store(c, database):
-    old, new = released.load_program(c.options.build, folder="actor_load"), c.options.actor_load
+    old, new = released.load_program(c.options, folder="actor_load"), c.options.actor_load
     lists = StoredLists(c, database, entity_type="reminded-lists", program=old)
     # Host 3 is the client, so clients of both releases meet hosts of both.
     for program, hosts in (new, (2, 0, 3, 1)), (old, (1, 2, 3, 0)):
@@ -161,7 +161,7 @@ def replace_in_bank(bank, host):
 
 def upgrade_a_bank(c, database, *flags):
     """The client repeats payments throughout, so each release also answers from the other one's kept replies."""
-    old, new = released.load_program(c.options.build, folder="actor_load"), c.options.actor_load
+    old, new = released.load_program(c.options, folder="actor_load"), c.options.actor_load
 
     def upgrade_and_roll_back(bank):
         for program, hosts in (new, (2, 0, 3, 1)), (old, (1, 2, 3, 0)):
