@@ -114,6 +114,8 @@ fresh_machine
 expect "tests/run gets its compiler and test libraries" eval 'run_setup unit && called " clang-16 .* libgtest-dev"'
 expect "but no browser, linter or benchmark library" eval '! called "chromium\|tidy\|mypy\|benchmark\|doxygen"'
 expect "the tools of checks and compat are a group of their own" eval 'run_setup checks && called "install clang-format-16 git make$"'
+expect "CI gets no browser" eval 'run_setup test && called " shellcheck " && ! called "install.*\(chromium\|fonts\)"'
+expect "the browser is a group of its own" eval 'run_setup browser && called "install chromium-headless-shell fonts-dejavu-core$"'
 expect "docs has doxygen" eval 'run_setup docs && called "install doxygen$"'
 
 fresh_machine

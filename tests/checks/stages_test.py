@@ -99,7 +99,34 @@ class Stages(unittest.TestCase):
         for stage in 'checks', 'compat':
             self.assertIn('groups: unit checks.', self.output('--serial', '--only', f'setup,{stage}'))
         self.assertIn('groups: test.', self.output('--ci', '--only', 'setup'))
-        self.assertIn('groups: test bench docs roots protobuf.', self.output('--ci', '--full', '--only', 'setup'))
+        self.assertIn('groups: test browser bench docs roots protobuf.',
+                      self.output('--ci', '--full', '--only', 'setup'))
+        self.stages('stage_browser() { pass; }; stage_quick-start() { pass; }')
+        self.assertIn('groups: unit browser.', self.output('--only', 'setup,browser'))
+        self.assertIn('groups: unit.', self.output('--only', 'setup,quick-start'))
+
+    def test_only_a_full_run_has_the_browser_the_quick_start_and_the_oldest_upgrade(self):
+        self.stages('for name in "${all_stages[@]}"; do eval "stage_$name() { pass; }"; done')
+        moved = {'browser', 'quick-start', 'upgrade-oldest'}
+        kept = {'sanitizers', 'fuzz', 'threads', 'upgrade', 'includes', 'models'}
+        for tier, expected in ('--ci', kept), ('--full', kept | moved):
+            stages = set(re.findall(r'(?m)^== (\S+)$', self.output(tier, '--serial')))
+            self.assertEqual(stages & (kept | moved), expected)
+
+    def test_only_the_stage_browser_builds_its_programs(self):
+        of_browser = ['tests/sim/timeline_browser/sample', 'tests/management/status-page-application']
+        programs = ' '.join(['tests/node/tests', 'tests/faults/load', *of_browser])
+        self.script('bin/ninja', f'''case $* in
+            *'-t targets'*) printf '%s: cpp_LINKER\\n' {programs} ;;
+            *'-t query'*) printf '    %s\\n' {programs} ;;
+            *-k*) echo "$*" >>built ;;
+            esac''')
+        self.stages('suites() { pass; }; counted() { pass; }; stage_faults() { need ci-programs; }')
+        for stage, expected in ('faults', ['tests/faults/load']), ('browser', of_browser):
+            (self.root / 'built').write_text('')
+            self.output('--only', stage)
+            self.assertEqual(re.findall(r'tests/\S+', (self.root / 'built').read_text()),
+                             ['tests/node/tests', *expected])
 
     def stages(self, text):
         """Replaces stages. `await FILE` waits for another process to create that file."""

@@ -71,7 +71,7 @@ stage_fair-queues() {
 }
 
 stage_browser() {
-    need ci-programs || return
+    need browser-programs || return
     suites browser build-test --only timeline-browser
     counted status-page tests/management/status_page/run "$root/build-test/src/tools/muster-node" \
         "$root/build-test/tests/management/status-page-application"
