@@ -16,6 +16,17 @@ void stop_forked_child(ForkStamp before_handler) noexcept {
         abort_after_fork(orphaned_by_fork("the Runtime"));
 }
 
+/// With a `report`, an exception of `handlers` is reported and ends here.
+template <class Handlers>
+void run_reporting(UniqueFunction<void()>* report, const Handlers& handlers) {
+    if (!report) return handlers();
+    try {
+        handlers();
+    } catch (...) {
+        (*report)();
+    }
+}
+
 } // namespace
 
 LoopContext::Scope::Scope(LoopContext& loop) : loop_(loop), entry_(&loop, loop.recycled_) {
@@ -123,21 +134,13 @@ void LoopContext::stop() noexcept {
 }
 
 void LoopContext::turn(Instant limit, UniqueFunction<void()>* report) {
-    const auto step = [report](const auto& handlers) {
-        if (!report) return handlers();
-        try {
-            handlers();
-        } catch (...) {
-            (*report)();
-        }
-    };
     const SendBudget::Iteration iteration{*this};
     take_inbox();
-    step([this] { run_timers(); });
-    step([this] { run_ready(); });
+    run_timers(report);
+    run_reporting(report, [this] { run_ready(); });
     // Also after stop(): operations that handlers have started reach the kernel before run() returns.
     const bool wait = ready_.empty() && !stop_requested();
-    step([&] { poll(wait ? std::min(timers_.next(), limit) : Instant::min()); });
+    run_reporting(report, [&] { poll(wait ? std::min(timers_.next(), limit) : Instant::min()); });
 }
 
 void LoopContext::take_inbox() noexcept {
@@ -157,22 +160,25 @@ void LoopContext::take_inbox() noexcept {
     }
 }
 
-void LoopContext::run_timers() {
+void LoopContext::run_timers(UniqueFunction<void()>* report) {
     if (timers_.empty()) return;
     const Instant time = now();
     SendBudget::of_this_thread().note_iteration_start(time);
-    const std::uint64_t mark = timers_.mark();
+    TimerHeap::Pass pass{timers_, time};
     const ForkStamp process;
     while (!stop_requested()) {
-        auto due = timers_.take_due(time, mark);
+        auto due = pass.take();
         if (!due) return;
         if (lateness_) {
             lateness_->record(
                 static_cast<std::uint64_t>(std::max<Duration::rep>((time - due->when).count(), 0)));
         }
-        due->action();
-        stop_forked_child(process);
-        recycled_.rethrow_pending_exception();
+        // The pass goes on after an exception, because the same timer may be the first of every pass.
+        run_reporting(report, [&] {
+            due->action();
+            stop_forked_child(process);
+            recycled_.rethrow_pending_exception();
+        });
     }
 }
 

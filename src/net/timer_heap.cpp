@@ -9,22 +9,47 @@ namespace {
 constexpr std::size_t arity = 4;
 } // namespace
 
+TimerHeap::Pass::Pass(TimerHeap& heap, Instant now) noexcept : heap_(heap), mark_(heap.mark()) {
+    MUSTER_ENSURE(heap.pass_time_ == Instant::min(), "a heap has one pass at a time");
+    heap.pass_time_ = now;
+}
+
+TimerHeap::Pass::~Pass() {
+    heap_.pass_time_ = Instant::min();
+    for (const Overdue& timer : heap_.overdue_) {
+        const std::uint32_t slot = heap_.slot_of(timer.id);
+        if (slot == no_slot) continue;
+        const std::size_t position = heap_.slots_[slot].position;
+        heap_.sift_up(position, Entry{timer.when, heap_.heap_[position].sequence, slot});
+    }
+    heap_.overdue_.clear();
+}
+
 TimerId TimerHeap::put(Instant when, Action action) {
+    const bool is_overdue = when < pass_time_;
+    if (is_overdue) overdue_.push_back({.when = when}); // first, because it may throw
     const std::uint32_t index = take_slot();
     Slot& slot = slots_[index];
     slot.action = std::move(action);
     slot.pending = true;
     heap_.emplace_back();
-    sift_up(heap_.size() - 1, Entry{when, sequence_++, index});
-    return TimerId{(static_cast<std::uint64_t>(slot.generation) << 32) | index};
+    sift_up(heap_.size() - 1, Entry{std::max(when, pass_time_), sequence_++, index});
+    const TimerId id{(static_cast<std::uint64_t>(slot.generation) << 32) | index};
+    if (is_overdue) overdue_.back().id = id;
+    return id;
+}
+
+std::uint32_t TimerHeap::slot_of(TimerId id) const noexcept {
+    const auto index = static_cast<std::uint32_t>(static_cast<std::uint64_t>(id));
+    const auto generation = static_cast<std::uint32_t>(static_cast<std::uint64_t>(id) >> 32);
+    if (index >= slots_.size()) return no_slot;
+    return slots_[index].pending && slots_[index].generation == generation ? index : no_slot;
 }
 
 std::optional<TimerHeap::Action> TimerHeap::cancel(TimerId id) noexcept {
-    const auto index = static_cast<std::uint32_t>(static_cast<std::uint64_t>(id));
-    const auto generation = static_cast<std::uint32_t>(static_cast<std::uint64_t>(id) >> 32);
-    if (index >= slots_.size()) return std::nullopt;
+    const std::uint32_t index = slot_of(id);
+    if (index == no_slot) return std::nullopt;
     Slot& slot = slots_[index];
-    if (!slot.pending || slot.generation != generation) return std::nullopt;
     Action action = std::move(slot.action);
     remove(slot.position);
     free_slot(index);

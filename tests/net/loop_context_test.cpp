@@ -123,6 +123,45 @@ TEST(TimerHeap, NeverReusesAnId) {
     EXPECT_FALSE(heap.cancel(TimerId::None));
 }
 
+TEST(TimerHeap, ATimerThatIsPutDuringAPassKeepsItsDeadlineAndMayBeCancelled) {
+    TimerHeap heap;
+    std::string order;
+    const auto put = [&](Duration when, char name) {
+        return heap.put(Instant{when}, [&order, name] { order += name; });
+    };
+    put(5s, 'a');
+    put(9s, 'b');
+    {
+        TimerHeap::Pass pass{heap, Instant{9s}};
+        put(9s, 'f');
+        put(3s, 'd');
+        const TimerId cancelled = put(1s, 'x');
+        put(2s, 'c');
+        EXPECT_TRUE(heap.cancel(cancelled));
+        put(3s, 'e'); // in the slot of the cancelled one
+        while (auto due = pass.take()) due->action();
+        EXPECT_EQ(order, "ab");
+    }
+    EXPECT_EQ(heap.next(), Instant{2s});
+    while (auto due = heap.take_any()) due->action();
+    EXPECT_EQ(order, "abcdef");
+}
+
+TEST(LoopContext, ATimerThatIsBehindAndKeepsThrowingHoldsUpNoOtherTimer) {
+    TestLoop loop;
+    int thrown = 0;
+    std::function<void()> behind = [&] {
+        loop.schedule(Instant{-2s}, behind);
+        throw std::runtime_error{"again"};
+    };
+    loop.schedule(Instant{-2s}, behind);
+    loop.schedule(Instant{-1s}, [&] { loop.stop(); });
+    loop.run_catching([&] {
+        if (++thrown == 100) loop.stop();
+    });
+    EXPECT_EQ(thrown, 1);
+}
+
 TEST(LoopContext, RunsTimersInOrderOfTimeAndThenOfScheduling) {
     TestLoop loop;
     std::string order;

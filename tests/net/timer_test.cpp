@@ -57,6 +57,20 @@ TEST_P(Timers, OneInThePastFiresSoon) {
     EXPECT_TRUE(fired);
 }
 
+TEST_P(Timers, APeriodicOneThatHasFallenBehindHoldsUpNoOther) {
+    Instant due = runtime().monotonic_now() - 1h;
+    int ticks = 0;
+    std::function<void()> tick = [&] {
+        if (++ticks == 1000) return stage().stop();
+        runtime().schedule(due += 16ms, tick);
+    };
+    runtime().schedule(due, tick);
+    runtime().schedule(runtime().monotonic_now(), [&] { stage().stop(); });
+    stage().run();
+    EXPECT_EQ(ticks, 1);
+    stage().destroy();
+}
+
 TEST_P(Timers, ACancelledOneIsDestroyedUnrun) {
     auto token = std::make_shared<int>(1);
     bool fired = false;

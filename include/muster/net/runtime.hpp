@@ -147,7 +147,8 @@ public:
     Now now() const noexcept { return {monotonic_now(), wall_now()}; }
 
     /// Calls `action` once at or after `when`, on the Runtime's thread, never from inside schedule(). Equal
-    /// times fire in the order they were scheduled.
+    /// times fire in the order they were scheduled. A timer that the action of another one sets fires in a
+    /// later loop iteration, so a periodic timer that has fallen behind holds up no other.
     virtual TimerId schedule(Instant when, UniqueFunction<void()> action) = 0;
     /// Cancels a timer. True when it was still pending; its action is then destroyed without being called.
     virtual bool cancel(TimerId id) noexcept = 0;

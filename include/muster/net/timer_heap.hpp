@@ -19,6 +19,23 @@ public:
         Action action;
     };
 
+    /// Takes the timers that are due at `now`, and none that is put during its lifetime. Those keep their
+    /// deadlines, but until its end they stay behind the others. So a periodic timer that has fallen behind
+    /// fires once in each pass, and holds up no other timer. A heap has one pass at a time.
+    class Pass {
+    public:
+        Pass(TimerHeap& heap, Instant now) noexcept;
+        ~Pass();
+        Pass(const Pass&) = delete;
+        Pass& operator=(const Pass&) = delete;
+
+        std::optional<Due> take() noexcept { return heap_.take_due(heap_.pass_time_, mark_); }
+
+    private:
+        TimerHeap& heap_;
+        const std::uint64_t mark_;
+    };
+
     /// The id is never reused by this heap.
     TimerId put(Instant when, Action action);
     /// The action of `id` when it was pending (to be destroyed by the caller, after the heap is consistent).
@@ -52,8 +69,15 @@ private:
         bool pending = false;
         Action action;
     };
+    /// A timer that was put during a Pass, with a deadline before the time of that pass.
+    struct Overdue {
+        TimerId id = TimerId::None;
+        Instant when;
+    };
     static constexpr std::uint32_t no_slot = 0xffff'ffff;
 
+    /// no_slot unless the timer is pending.
+    std::uint32_t slot_of(TimerId id) const noexcept;
     std::uint32_t take_slot();
     void free_slot(std::uint32_t slot) noexcept;
     void remove(std::size_t position) noexcept;
@@ -65,6 +89,8 @@ private:
     std::vector<Slot> slots_;
     std::uint32_t free_ = no_slot;
     std::uint64_t sequence_ = 0;
+    Instant pass_time_ = Instant::min(); ///< Instant::min() outside a Pass
+    std::vector<Overdue> overdue_;       ///< until the Pass ends, their entries have pass_time_
 };
 
 } // namespace muster::net

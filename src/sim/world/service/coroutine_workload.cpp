@@ -71,6 +71,7 @@ private:
     static constexpr Duration interval = 500ms;
     static constexpr Duration long_call_max = 5s;
     static constexpr std::size_t burst_max = 24;
+    static constexpr int late_ticks_max = 8;
     /// Longer than the timeout of a session and a reconnect.
     static constexpr Duration recovery_max = 90s;
 
@@ -194,6 +195,7 @@ private:
         Process* const to = draw_process();
         if (from == nullptr || to == nullptr || to->busy_until > world_.now() || random_.chance(1, 2)) return;
         send_burst(*from, *to);
+        if (random_.chance(1, 8)) to->loop->post([this, to] { fall_behind(*to); });
         world_.after(1ms * random_.between(1, 50), [this, to] { ask_beside_backlog(*to); });
     }
 
@@ -250,6 +252,25 @@ private:
             to.has_answered = true;
             if (reply->manifest != manifest || reply->payload.text() != payload)
                 report("call-reply", to, fmt::format("gives ask {} a wrong reply", manifest));
+        });
+    }
+
+    // --- a periodic timer that has fallen behind, on the loop where the calls sleep
+
+    void fall_behind(const Process& process) {
+        const Instant now = process.loop->monotonic_now();
+        const auto has_other_fired = std::make_shared<bool>(false);
+        process.loop->schedule(now, [has_other_fired] { *has_other_fired = true; });
+        catch_up(process, now - 1s, 0, has_other_fired);
+    }
+
+    void catch_up(const Process& process, Instant due, int ticks,
+                  const std::shared_ptr<bool>& has_other_fired) {
+        if (ticks == 2 && !*has_other_fired)
+            report("timer-starved", process, "fires one timer twice while another one is due");
+        if (ticks == late_ticks_max) return;
+        process.loop->schedule(due, [this, &process, due, ticks, has_other_fired] {
+            catch_up(process, due + 16ms, ticks + 1, has_other_fired);
         });
     }
 
