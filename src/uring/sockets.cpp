@@ -2,6 +2,7 @@
 #include "sockets.hpp"
 
 #include "base/parent_descriptors.hpp"
+#include "net/accept_errors.hpp"
 #include "net/congestion.hpp"
 #include "net/descriptor_reserve.hpp"
 #include "net/port_wait.hpp"
@@ -219,7 +220,6 @@ public:
 
 private:
     using Accepted = result<std::unique_ptr<net::Connection>>;
-    static bool is_peers_fault(int error) noexcept;
     Error closed_error() const { return {Errc::closed, local_.to_string(), {}, {}}; }
     std::optional<Accepted> try_accept();
     void orphan() noexcept override {
@@ -239,27 +239,9 @@ private:
     std::shared_ptr<bool> open_ = std::make_shared<bool>(true); ///< outlives us in a waiting accept()
 };
 
-/// accept(2): these belong to the connection that is already gone, not to the listener.
-bool Listener::is_peers_fault(int error) noexcept {
-    switch (error) {
-    case EINTR:
-    case ECONNABORTED:
-    case EPROTO:
-    case ENETDOWN:
-    case ENOPROTOOPT:
-    case EHOSTDOWN:
-    case ENONET:
-    case EHOSTUNREACH:
-    case EOPNOTSUPP:
-    case ENETUNREACH:
-    case EPERM: return true;
-    default: return false;
-    }
-}
-
 /// Nothing when the backlog is empty.
 std::optional<Listener::Accepted> Listener::try_accept() {
-    for (;;) {
+    for (unsigned failures = 0;;) {
         net::SocketAddress peer;
         const int accepted =
             net::accept_socket(descriptor_.get(), &peer, SOCK_CLOEXEC, options_.uses_descriptor_reserve);
@@ -275,10 +257,9 @@ std::optional<Listener::Accepted> Listener::try_accept() {
         }
         if (errno == EAGAIN || errno == EWOULDBLOCK) return std::nullopt;
         const int error = errno;
-        if (is_peers_fault(error)) continue;
+        if (!net::is_error_of_listener(error) && ++failures < net::failed_accepts_in_a_row_max) continue;
         context_->counters().accept_failed.add();
-        return Accepted(
-            from_errno(error, local_.to_string(), "raise RLIMIT_NOFILE or accept fewer connections"));
+        return Accepted(net::accept_error(error, local_));
     }
 }
 

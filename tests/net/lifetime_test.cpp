@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "../support/not_run.hpp"
 #include "descriptors.hpp"
+#include "seccomp_filter.hpp"
 #include "suite.hpp"
 
 #include "net/descriptor_table.hpp"
@@ -8,6 +10,7 @@
 #include <fstream>
 #include <sys/resource.h>
 #include <sys/wait.h>
+#include <thread>
 #include <unistd.h>
 
 namespace muster::net::test {
@@ -230,6 +233,29 @@ TEST_P(Exhaustion, AcceptSaysNoDescriptorsAndRecovers) {
     ASSERT_TRUE(WIFEXITED(status));
     EXPECT_EQ(WEXITSTATUS(status), 0)
         << "1 connect, 2 connect's error, 3 accept's error, 4 recovery, 5 bytes, 6 end";
+}
+
+TEST_P(Exhaustion, AcceptReportsARefusalThatLasts) {
+    for (const unsigned refusal : {EPERM, EACCES}) {
+        // The filter ends with its thread.
+        std::jthread{[refusal] {
+            if (filter_calls(__NR_accept4, SECCOMP_RET_ERRNO | refusal) != 0)
+                return muster::test::NotRun::seccomp().report("no filter can be installed");
+            const auto stage = GetParam().make(RuntimeOptions{});
+            const auto listener = stage->runtime().listen(Endpoint::loopback_v4(0), ListenOptions{}).value();
+            std::string error;
+            const auto accept_once = [&]() -> Task<void> {
+                const auto accepted = co_await listener->accept();
+                if (!accepted && accepted.error() == Errc::permission_denied) error = accepted.error().advice;
+                stage->stop();
+            };
+            TaskGroup group(stage->runtime());
+            group.spawn(accept_once());
+            stage->run();
+            EXPECT_NE(error.find("seccomp"), std::string::npos);
+            stage->destroy();
+        }}.join();
+    }
 }
 
 /// In a child, whose table has room only for what is open: this process has made Runtimes before.

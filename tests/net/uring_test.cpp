@@ -4,6 +4,7 @@
 #include "descriptors.hpp"
 #include "net/connection_transfer.hpp"
 #include "on_loop.hpp"
+#include "seccomp_filter.hpp"
 #include "suite.hpp"
 
 #include <algorithm>
@@ -11,7 +12,6 @@
 #include <cstring>
 #include <fstream>
 #include <linux/audit.h>
-#include <linux/filter.h>
 #include <linux/io_uring.h>
 #include <linux/seccomp.h>
 #include <muster/runtime.hpp>
@@ -576,19 +576,6 @@ TEST_F(Uring, StartThreadRunsTheLoopUntilTheRuntimeIsDestroyed) {
 }
 
 namespace {
-
-/// Has the system answer `verdict` whenever this thread makes the system call `number`. Below 0: it cannot.
-int filter_calls(unsigned number, unsigned verdict, unsigned flags = 0) {
-    sock_filter filter[] = {
-        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, number, 0, 1),
-        BPF_STMT(BPF_RET | BPF_K, verdict),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
-    };
-    const sock_fprog program{static_cast<unsigned short>(std::size(filter)), filter};
-    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0) return -1;
-    return static_cast<int>(::syscall(__NR_seccomp, SECCOMP_SET_MODE_FILTER, flags, &program));
-}
 
 /// Makes the system call `call` fail in this process with `error`, as a container's seccomp profile does.
 bool deny_io_uring(int error, unsigned call) {

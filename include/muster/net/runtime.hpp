@@ -82,6 +82,7 @@ public:
     virtual ~Listener() = default;
     /// The next connection. Errors: cancelled, closed, and no_descriptors / no_memory, after which the caller
     /// waits a little and accepts again: the listener stays usable and a pending peer stays in the backlog.
+    /// The same holds for permission_denied, if a seccomp filter or a security module keeps refusing.
     virtual Task<result<std::unique_ptr<Connection>>> accept() = 0;
     virtual void close() = 0;
     virtual const Endpoint&

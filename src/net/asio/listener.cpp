@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/parent_descriptors.hpp"
+#include "net/accept_errors.hpp"
 #include "net/congestion.hpp"
 #include "net/port_wait.hpp"
 #include "net/reads.hpp"
@@ -167,7 +168,7 @@ result<std::shared_ptr<Stream>> Acceptor::take() {
         shared_->loop.next_turn(*this);
         return std::shared_ptr<Stream>{};
     }
-    while (may_accept_) {
+    for (unsigned failures = 0; may_accept_;) {
         Fd fd(accept_socket(fd_.get(), nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC,
                             options_.uses_descriptor_reserve));
         if (!fd) {
@@ -176,16 +177,8 @@ result<std::shared_ptr<Stream>> Acceptor::take() {
                 may_accept_ = false;
                 break;
             }
-            // The caller waits out errors that the next accept() would meet as well; any other error belongs
-            // to the one connection that left the backlog with it.
-            if (cause == EMFILE || cause == ENFILE || cause == ENOBUFS || cause == ENOMEM)
-                return from_errno(cause, local_.to_string(),
-                                  "raise RLIMIT_NOFILE or accept fewer connections");
-            if (cause == EBADF || cause == EINVAL || cause == ENOTSOCK)
-                return from_errno(cause, local_.to_string());
-            if (++taken_ < accepts_per_turn) continue;
-            shared_->loop.next_turn(*this);
-            break;
+            if (!is_error_of_listener(cause) && ++failures < failed_accepts_in_a_row_max) continue;
+            return accept_error(cause, local_);
         }
         ++taken_;
         keep_from_children(fd.get());
