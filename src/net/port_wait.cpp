@@ -2,10 +2,8 @@
 #include "port_wait.hpp"
 
 #include "sockaddr.hpp"
-#include <boost/asio/detail/call_stack.hpp>
-#include <boost/asio/detail/thread_context.hpp>
-#include <boost/asio/detail/thread_info_base.hpp>
 #include <cerrno>
+#include <muster/net/asio_runtime.hpp>
 #include <sys/socket.h>
 #include <thread>
 #include <unistd.h>
@@ -16,11 +14,7 @@ namespace {
 constexpr std::chrono::milliseconds pause_between_binds{2};
 
 /// muster's loops are on Asio's call stack, as an io_context is.
-bool is_inside_a_handler() noexcept {
-    namespace asio_detail = boost::asio::detail;
-    return asio_detail::call_stack<asio_detail::thread_context, asio_detail::thread_info_base>::top() !=
-           nullptr;
-}
+bool is_inside_a_handler() noexcept { return detail::AsioThread::CallStack::top() != nullptr; }
 
 int bind_within(int socket, const Endpoint& at, std::chrono::milliseconds patience) {
     const SocketAddress address{at};

@@ -2,7 +2,6 @@
 #pragma once
 /// The Runtime on epoll: for machines and containers that forbid io_uring, and for programs that already run
 /// a boost::asio::io_context. No hidden threads: asio's resolver is not used.
-#include <boost/asio/detail/call_stack.hpp>
 #include <boost/asio/detail/thread_context.hpp>
 #include <boost/asio/detail/thread_info_base.hpp>
 #include <memory>
@@ -20,6 +19,11 @@ namespace muster::net {
 result<std::unique_ptr<Runtime>> make_asio_runtime(RuntimeOptions options = {});
 
 namespace detail {
+
+/// Gives access to Asio's call stack of this thread, whose template arguments differ between releases.
+struct AsioThread : boost::asio::detail::thread_context {
+    using CallStack = thread_call_stack;
+};
 
 /// Implements make_asio_runtime(context); takes the caller's mark on Asio's call stack of this thread.
 result<std::unique_ptr<Runtime>> make_hosted_runtime(boost::asio::io_context& context, RuntimeOptions options,
@@ -41,11 +45,9 @@ inline result<std::unique_ptr<Runtime>> make_asio_runtime(boost::asio::io_contex
     if (auto ok = flags::check({flags::has_epoll, flags::has_handler_tracking, flags::has_typeid}); !ok)
         return ok.error();
 
-    using boost::asio::detail::thread_context;
-    using boost::asio::detail::thread_info_base;
-    thread_context mark;
-    thread_info_base info;
-    const boost::asio::detail::call_stack<thread_context, thread_info_base>::context entry(&mark, info);
+    boost::asio::detail::thread_context mark;
+    boost::asio::detail::thread_info_base info;
+    const detail::AsioThread::CallStack::context entry(&mark, info);
     return detail::make_hosted_runtime(context, std::move(options), mark);
 }
 
