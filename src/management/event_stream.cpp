@@ -23,7 +23,7 @@ void EventStream::add(const ClusterEvent& event) {
     append_event(unread_, event);
     if (unread_.size() > unread_bytes_max_) {
         overflown_ = true;
-        unread_ = {};
+        std::string{}.swap(unread_);
         state_.clear();
     }
     if (changed_) changed_();

@@ -70,7 +70,7 @@ void PeerLink::on_eagerness(bool was_eager) {
     await_digest();
     if (is_eager()) return;
     cursors_ = decltype(cursors_){}; // frees the memory, unlike clear()
-    queue_ = {};
+    queue_ = decltype(queue_){};
 }
 
 void PeerLink::await_digest() noexcept {

@@ -70,7 +70,7 @@ bool Holdings::prepare_move(Shard shard) {
         if (pinned_.insert(shard).second) ++version_;
         return false;
     }
-    held.state = {};
+    std::string{}.swap(held.state);
     held.origin = StateOrigin::Lost;
     return true;
 }
@@ -116,8 +116,7 @@ void Holdings::on_returned(Shard shard, Returned returned, Instant now) {
 void Holdings::on_begin_returned(Shard shard, Held& held, const Returned& returned, Instant now) {
     if (returned.kind == Returned::Kind::Threw) on_begin_failed(shard, held, returned.text, now);
     if (returned.kind != Returned::Kind::Succeeded) return on_parked(shard, held);
-    held.state = {};
-    held.state.shrink_to_fit();
+    std::string{}.swap(held.state);
     held.is_unlent = false;
     held.failed_begins = 0;
     if (failures_.on_succeeded(shard)) ++version_;

@@ -103,7 +103,7 @@ std::optional<Recovery::Missing> Recovery::conclude(bool is_demanded) {
     forget_missing();
     is_needed_ = false;
     survey_.reset();
-    highest_ = {};
+    std::vector<Sighting>{}.swap(highest_);
     return missing;
 }
 
