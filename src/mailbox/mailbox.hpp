@@ -174,6 +174,8 @@ protected:
     virtual void on_lane_paused(const Origin& origin) = 0;
     /// Who reports this mailbox if it stays full; null for nobody. Called by the sender's thread.
     virtual BacklogMonitor* backlog_monitor(const Origin& /*origin*/) const noexcept { return nullptr; }
+    /// By the clock of the deadlines of asks. Empty if it is unknown. Called under the mailbox's lock.
+    virtual std::optional<Instant> node_time(const Origin& /*origin*/) const { return std::nullopt; }
     /// Those whose tells were taken before progress() passed `position`. Any thread.
     virtual std::size_t open_calls_before(std::uint64_t /*position*/) const noexcept { return 0; }
     /// Memory that handle() is going to read.

@@ -70,6 +70,18 @@ protected:
         for (int i = 0; i < count; ++i, world->run_for(20ms)) ask(from);
     }
 
+    /// A client that asks again after each reply.
+    void keep_asking(std::size_t from, std::chrono::milliseconds timeout) {
+        if (!(*world)[from].running()) return;
+        const auto again = [this, from, timeout, began = world->now()](const result<Answer>& answer) {
+            ++(answer ? answered : failed);
+            longest_ask = std::max(longest_ask, world->now() - began);
+            if (answer) keep_asking(from, timeout);
+        };
+        node(from).async_ask(node(0).actor("/store"), text(next_of(from)), timeout, again);
+        ++sent[from];
+    }
+
     sim::WorldOptions options{.nodes = 4, .config = release_defaults("0.13").value(), .check = false};
     Duration call_time = 1ms;
     std::string reply = "done";
@@ -135,6 +147,55 @@ TEST_F(AsksBesideABacklog, LeaveThreeOfFourCallsToTheBacklog) {
     EXPECT_NEAR(handled_asks, 250, 5);
     EXPECT_NEAR(handled_tells - tells_before, 750, 5);
     EXPECT_NEAR(sent[2], sent[3], 1) << "the senders take turns";
+}
+
+TEST_F(AsksBesideABacklog, GetOneOfSixteenCallsInTheLongRunIfTheyHaveTime) {
+    start_overloaded();
+    for (int client = 0; client < 5; ++client) keep_asking(2, 10s);
+    world->run_for(2s);
+    const int asks_before = handled_asks;
+    world->run_for(1600ms);
+    EXPECT_NEAR(handled_asks - asks_before, 100, 3);
+}
+
+TEST_F(AsksBesideABacklog, GetMoreCallsOnceTheyHaveWaitedForAThirdOfTheirTimeout) {
+    start_overloaded();
+    for (int client = 0; client < 20; ++client) keep_asking(2, 450ms); // 20 early passes take 320 ms
+    world->run_for(3s);
+    longest_ask = {};
+    world->run_for(1s);
+    EXPECT_EQ(failed, 0);
+    EXPECT_GE(longest_ask, 150ms);
+    EXPECT_LT(longest_ask, 240ms);
+}
+
+TEST_F(AsksBesideABacklog, LetAMailboxCatchUpAfterAPause) {
+    start();
+    call_time = 500ms;
+    tell(1);
+    world->run_for(10ms);
+    call_time = 1ms;
+    for (int client = 0; client < 5; ++client) keep_asking(2, 10s);
+    for (int step = 0; step < 2000; ++step, world->run_for(5ms)) // 80 % of the handler's time
+        for (int i = 0; i < 4; ++i) tell(1);
+    EXPECT_EQ(accepted_tells, 8001);
+    EXPECT_LT(accepted_tells - handled_tells, 200);
+    EXPECT_EQ(failed, 0);
+}
+
+TEST_F(AsksBesideABacklog, GetOnlyOneOfSixteenCallsDuringALeaveHoweverLongTheyHaveWaited) {
+    options.config.transport.association_bytes_max = 4096 * kib;
+    start();
+    for (int step = 0; step < 60; ++step, world->run_for(5ms))
+        for (int i = 0; i < 100; ++i) tell(1);
+    for (int client = 0; client < 10; ++client) keep_asking(0, 240ms); // a leave pauses other nodes
+    world->run_for(2s);
+    node(0).leave();
+    world->run_for(500ms);
+    const int asks_before = handled_asks;
+    world->run_for(1600ms);
+    ASSERT_GT(accepted_tells - handled_tells, 200);
+    EXPECT_NEAR(handled_asks - asks_before, 100, 3);
 }
 
 TEST_F(AsksBesideABacklog, KeepTheirPlaceWithoutFairQueues) {

@@ -140,6 +140,13 @@ bool HandlerMailbox::handle(const ReceivedTell& tell, const mail::Origin& origin
     return true;
 }
 
+std::optional<Instant> HandlerMailbox::node_time(const mail::Origin& origin) const {
+    std::optional<Instant> now;
+    if (origin.port)
+        origin.port->node.gate->pass([&now](const net::Runtime& runtime) { now = runtime.monotonic_now(); });
+    return now;
+}
+
 void HandlerMailbox::drop(const ReceivedTell& tell, const mail::Origin& origin, mail::Drop reason) {
     report_drop(tell, origin, reason, open_calls() != nullptr);
 }

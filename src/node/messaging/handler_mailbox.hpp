@@ -103,6 +103,7 @@ private:
     mail::BacklogMonitor* backlog_monitor(const mail::Origin& origin) const noexcept override {
         return origin.port ? origin.port->backlogs.get() : nullptr;
     }
+    std::optional<Instant> node_time(const mail::Origin& origin) const override;
     std::size_t open_calls_before(std::uint64_t position) const noexcept override;
     bool may_expire(const ReceivedTell& tell, const Delivery::Port* port) const noexcept {
         return tell.time && port != nullptr && asks_expire_.value_or(port->asks_expire);
