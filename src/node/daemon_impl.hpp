@@ -285,7 +285,9 @@ private:
     bool ends_gracefully() const;
     void flush_as_member(UniqueFunction<void()> done);
     Instant leave_flush_end(Duration phase_reserve) const;
-    void explain_flush(Instant began, const MailboxFlush& mailboxes);
+    /// The present wait ends after `stall_max` without progress, and the mailboxes then get `later_waits`.
+    void explain_flush(Instant began, const MailboxFlush& mailboxes, Duration stall_max,
+                       Duration later_waits);
     void finish_leave_flush();
     void limit_drain();
     void stop_intake();

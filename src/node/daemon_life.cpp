@@ -27,11 +27,20 @@ constexpr std::chrono::milliseconds leave_flush_phase_reserve{100};
 /// if that is later. They need the rest for their last messages.
 constexpr std::chrono::seconds routing_phase_reserve{5};
 constexpr std::string_view leave_flush_task = "muster.flush";
+constexpr std::string_view long_call_advice =
+    "a call that has not ended by then is given up; for longer calls raise both the phase-timeout of "
+    "before-actor-system-terminate and quarantine-removed-after";
 
 /// From the node's removal. It leaves time for the flush before the peers quarantine the node.
 std::chrono::milliseconds drain_time_max(const DaemonConfig& config) {
     const std::chrono::milliseconds accepted_for = config.cluster.quarantine_removed_node_after;
     return accepted_for - std::min(config.transport_shutdown_timeout, accepted_for * 2 / 5);
+}
+
+/// The timeout of its phase may end the drain earlier.
+std::chrono::milliseconds drain_time_in_phase(const DaemonConfig& config) {
+    return std::min(drain_time_max(config),
+                    config.shutdown_phase(ShutdownPhase::BeforeActorSystemTerminate).timeout);
 }
 
 } // namespace
@@ -196,7 +205,7 @@ void Daemon::flush_as_member(UniqueFunction<void()> done) {
             flushed_mailboxes_ = std::make_shared<MailboxFlush>(messaging_.port()->handlers);
         const auto poll = [this](Instant now) { return flushed_mailboxes_->poll(now); };
         const auto explain = [this, began = runtime_.monotonic_now()] {
-            explain_flush(began, *flushed_mailboxes_);
+            explain_flush(began, *flushed_mailboxes_, LeaveFlush::stall_max, drain_time_in_phase(config_));
         };
         leave_flush_->start(core_.state()->latest(),
                             {has_time, replies()->watch_waiting(), poll, explain, std::move(done)});
@@ -207,15 +216,22 @@ Instant Daemon::leave_flush_end(Duration phase_reserve) const {
     return std::min(leave_flush_ends_by_, shutdown_->phase_ends_at() - phase_reserve);
 }
 
-void Daemon::explain_flush(Instant began, const MailboxFlush& mailboxes) {
+void Daemon::explain_flush(Instant began, const MailboxFlush& mailboxes, Duration stall_max,
+                           Duration later_waits) {
     const Instant now = runtime_.monotonic_now();
     if (!leave_waits_->take_log_turn(began, now)) return;
 
     std::string awaited = mailboxes.describe();
-    if (awaited.empty() || leave_flush_->awaits_peers())
+    Instant end = leave_flush_end(leave_flush_phase_reserve);
+    std::string_view advice = LeaveWaits::backlog_advice;
+    if (awaited.empty() || leave_flush_->awaits_peers()) {
         awaited += std::string{awaited.empty() ? "" : "; "} + "peers to confirm this node's tells";
-    const Duration left = leave_flush_end(leave_flush_phase_reserve) - now;
-    runtime_.log().warning("node.stop.waiting", {}, LeaveWaits::log_fields(std::move(awaited), left));
+    } else if (const Instant stalled = mailboxes.latest_end(stall_max); stalled < end - later_waits) {
+        end = stalled + later_waits;
+        advice = long_call_advice;
+    }
+    runtime_.log().warning("node.stop.waiting", {},
+                           LeaveWaits::log_fields(std::move(awaited), end - now, advice));
 }
 
 void Daemon::finish_leave_flush() {
@@ -247,9 +263,7 @@ bool Daemon::poll_member_drain() {
     // The shard groups need the other half of their phase for their last messages.
     const Duration half = (shutdown_->phase_ends_at() - member_drain_.began_at(*phase).value_or(now)) / 2;
     MemberDrain::Limits limits;
-    limits.time_max =
-        std::min<Duration>({drain_time_max(config_),
-                            config_.shutdown_phase(ShutdownPhase::BeforeActorSystemTerminate).timeout, half});
+    limits.time_max = std::min<Duration>(drain_time_in_phase(config_), half);
     const std::set<std::string>& routing_tasks = leave_waits_->tasks_with_staying_host();
     if (leave_flush_ && phase == ShutdownPhase::ClusterExiting && !routing_tasks.empty())
         limits.backlog_ends_by = leave_flush_end(std::min<Duration>(half, routing_phase_reserve));
@@ -266,7 +280,8 @@ bool Daemon::poll_member_drain() {
         leave_flush_->refuse_bursts();
     }
     if (const MailboxFlush* const backlog = member_drain_.backlog())
-        explain_flush(member_drain_.began_at(*phase).value_or(now), *backlog);
+        explain_flush(member_drain_.began_at(*phase).value_or(now), *backlog, limits.time_max,
+                      LeaveFlush::stall_max + drain_time_in_phase(config_));
     return false;
 }
 

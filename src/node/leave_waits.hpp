@@ -28,6 +28,9 @@ public:
     static constexpr std::chrono::milliseconds drain_reserve_max{500};
     static constexpr std::chrono::seconds log_after{2};
     static constexpr std::chrono::seconds log_interval{5};
+    static constexpr std::string_view backlog_advice =
+        "the node stays a member while this backlog makes progress; set exit-deadline below the time after "
+        "which the process is killed";
 
     /// The waits that precede the exit deadline, in their order.
     enum class Wait : std::uint8_t { LastMessages, Workers, Transport, LastTells };
@@ -74,12 +77,12 @@ public:
         next_log_at_ = now + log_interval;
         return true;
     }
-    static LogFields log_fields(std::string awaited, Duration left) {
+    static LogFields log_fields(std::string awaited, Duration left,
+                                std::string_view advice = backlog_advice) {
         const auto seconds = std::chrono::ceil<std::chrono::seconds>(std::max(left, Duration{}));
         return {{"waits_for", std::move(awaited)},
                 {"at_most_s", std::to_string(seconds.count())},
-                {"advice", "the node stays a member while it waits for this backlog; set exit-deadline below "
-                           "the time after which the process is killed"}};
+                {"advice", std::string{advice}}};
     }
 
 private:

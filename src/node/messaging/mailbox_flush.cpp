@@ -9,6 +9,7 @@ namespace muster {
 namespace {
 
 constexpr std::size_t mailboxes_per_poll_max = 4096;
+constexpr std::size_t counted_steps_max = 1024;
 constexpr int marking_steps_per_poll_max = 16;
 
 } // namespace
@@ -40,6 +41,19 @@ Instant MailboxFlush::poll(Instant now) {
         if (!mailbox->has_finished(next.position)) marks_.push_back(std::move(next));
     }
     return marks_.empty() && !is_marking() ? Instant::min() : progress_at_;
+}
+
+Instant MailboxFlush::latest_end(Duration stall_max) const {
+    if (unmarked_on_loops_ != 0 || unmarked_on_executors_ != 0 || marks_.size() > counted_steps_max)
+        return Instant::max();
+    std::size_t steps = 0;
+    for (const Mark& mark : marks_)
+        if (const auto mailbox = mark.mailbox.lock()) {
+            // Each call ends. A waiting tell also begins its call, and may let an ask pass.
+            steps += std::max<std::size_t>(1, mailbox->unfinished() + 2 * mailbox->waiting_tells());
+            if (steps > counted_steps_max) return Instant::max();
+        }
+    return progress_at_ + stall_max * static_cast<Duration::rep>(steps);
 }
 
 std::string MailboxFlush::describe() const {

@@ -159,6 +159,32 @@ TEST_P(CoroutinesOfAnEndingNode, FailALeaveThatHasToGiveUp) {
     EXPECT_LT(leave_time, 7s) << "the flush and the drain wait 3 s each";
 }
 
+TEST_P(CoroutinesOfAnEndingNode, HaveTheTimeOfASingleCallInTheLog) {
+    start();
+    serve(here());
+    tell(1, {"long"});
+    begin_leave();
+    run_until_stopped();
+    EXPECT_NEAR(leave_time / 1.0s, 6, 0.5);
+    EXPECT_THAT(log(), testing::ContainsRegex("node.stop.waiting[^\n]*at_most_s=4 [^\n]*phase-timeout"))
+        << "after 2 s";
+}
+
+TEST_P(CoroutinesOfAnEndingNode, MayTakeLongerWithTheSettingsThatTheLogNames) {
+    options.config.daemon.cluster.quarantine_removed_node_after = 33s;
+    options.config.daemon.shutdown_phases
+        .at(static_cast<std::size_t>(ShutdownPhase::BeforeActorSystemTerminate))
+        .timeout = 30s;
+    start();
+    serve(here());
+    tell(1, {"long"});
+    begin_leave();
+    run_until_stopped(25s);
+    EXPECT_EQ(outcome, "left");
+    EXPECT_EQ(finished_at_end, 1U);
+    EXPECT_THAT(log(), testing::ContainsRegex("node.stop.waiting[^\n]*at_most_s=31 "));
+}
+
 TEST_P(CoroutinesOfAnEndingNode, DoNotProlongALeaveByTheEndsOfLaterCalls) {
     start();
     const auto poll = [echo = echo_later()](const Delivery& message) -> awaitable<void> {
