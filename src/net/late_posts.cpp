@@ -2,13 +2,12 @@
 #include "late_posts.hpp"
 
 #include "base/own_thread.hpp"
-#include <muster/ensure.hpp>
 
 namespace muster::net {
 
 void LatePosts::serve(LoopContext& loop) {
     std::unique_lock lock{mutex_};
-    MUSTER_ENSURE(!is_stopped_, "no loop is served after stop()");
+    is_stopped_ = false;
     loops_.push_back(&loop);
     LoopQueue waiting = loop.divert_posts(shared_from_this());
     if (waiting.empty()) return;

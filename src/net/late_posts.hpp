@@ -24,12 +24,13 @@ public:
     /// Posters stop waiting once a single task has taken this long: it may be waiting for one of them.
     static constexpr std::chrono::seconds patience{2};
 
-    /// Takes the posts of `loop`, also those in its inbox. Once per loop, after LoopContext::discard_work().
+    /// Takes the posts of `loop`, also those in its inbox. Call it after LoopContext::discard_work(), and for
+    /// the same loop again only after stop().
     void serve(LoopContext& loop);
     /// Waits for the tasks that it has taken. Later posts stay in the loops' inboxes. Call it before those
     /// loops are closed.
     void stop() noexcept;
-    /// False after stop().
+    /// False between stop() and serve().
     bool destroy(LoopContext& loop, LoopTask* task);
 
 private:

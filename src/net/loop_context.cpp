@@ -61,9 +61,10 @@ bool LoopContext::destroy_late_posts() noexcept {
     return true;
 }
 
-LoopQueue LoopContext::divert_posts(std::shared_ptr<LatePosts> late_posts) noexcept {
-    MUSTER_ENSURE(closing_ && !late_posts_, "the posts of a loop are diverted once, after its end");
-    late_posts_ = std::move(late_posts);
+LoopQueue LoopContext::divert_posts(const std::shared_ptr<LatePosts>& late_posts) noexcept {
+    if (!late_posts_) late_posts_ = late_posts; // a poster may still be reading it from an earlier diversion
+    MUSTER_ENSURE(closing_ && late_posts_ == late_posts,
+                  "the posts of a loop are diverted after its end, and always to the same place");
     LoopQueue waiting;
     for (LoopTask* task = inbox_.exchange(&diverted_); task != nullptr;)
         waiting.push(std::exchange(task, task->next_));

@@ -3,7 +3,7 @@
 
 #include "base/own_thread.hpp"
 #include "base/what_of.hpp"
-#include "late_posts.hpp"
+#include "loop_runtime.hpp"
 #include "worker_loops.hpp"
 #include <muster/ensure.hpp>
 #include <new>
@@ -13,6 +13,7 @@ namespace muster::net {
 
 result<void> OwnedLoop::launch(std::size_t resolve_queue_max) {
     const std::string name = (is_worker() ? "muster-w" : "muster-io") + std::to_string(role_.index);
+    note_loop_of(*this);
     resolver_.emplace(*this, resolve_queue_max);
     try {
         thread_ = own_thread(name, [this] { serve(); });
@@ -38,8 +39,6 @@ void OwnedLoop::discard_work() noexcept {
     resolver_.reset();
     loop_.discard_work();
 }
-
-void OwnedLoop::divert_posts(LatePosts& late_posts) { late_posts.serve(loop_); }
 
 TimerId OwnedLoop::schedule(Instant when, UniqueFunction<void()> action) {
     return loop_.schedule(when, std::move(action));

@@ -36,8 +36,10 @@ public:
     void discard_work() noexcept;
     /// As LoopContext::destroy_late_posts().
     bool destroy_late_posts() noexcept { return loop_.destroy_late_posts(); }
-    void divert_posts(LatePosts& late_posts);
+    /// Closes the loop's own descriptors, after discard_work().
+    virtual void release_io() noexcept = 0;
 
+    LoopContext& loop() const noexcept { return loop_; }
     const LoopRole& role() const noexcept { return role_; }
     /// Takes the descriptor of `socket`, whose owner has the same back end. This loop's thread.
     /// Errors: no_memory, limit_reached.

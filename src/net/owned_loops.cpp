@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "owned_loops.hpp"
 
+#include "held_loops.hpp"
 #include "late_posts.hpp"
+#include "loop_holds.hpp"
 #include "loop_loan.hpp"
+#include "runtime_gate.hpp"
 #include "worker_loops.hpp"
 #include <utility>
 
@@ -20,6 +23,15 @@ result<void> check_io_loop(std::size_t index, bool is_ending) {
 OwnedLoops::OwnedLoops(Runtime& owner, const RuntimeOptions& options, MakeIoLoop make_io_loop)
     : owner_(owner), idle_(options.idle), resolve_queue_max_(options.resolve_queue_max),
       make_io_loop_(std::move(make_io_loop)) {}
+
+OwnedLoops::~OwnedLoops() { HeldLoops::free_released(); }
+
+template <class Visit>
+void OwnedLoops::for_each_loop(const Visit& visit) {
+    for (const Loops* const loops : {&workers_, &io_loops_})
+        for (const auto& loop : *loops)
+            if (loop) visit(*loop);
+}
 
 result<Runtime*> OwnedLoops::worker(std::size_t index) {
     const std::scoped_lock lock{mutex_};
@@ -83,19 +95,40 @@ void OwnedLoops::discard_work(LoopContext& owners_loop) noexcept {
 }
 
 void OwnedLoops::discard_late_posts(LoopContext& owners_loop) {
-    late_posts_ = std::make_shared<LatePosts>();
+    if (!late_posts_) late_posts_ = std::make_shared<LatePosts>();
     late_posts_->serve(owners_loop);
-    for (const Loops* const loops : {&workers_, &io_loops_})
-        for (const auto& loop : *loops)
-            if (loop) loop->divert_posts(*late_posts_);
+    for_each_loop([this](OwnedLoop& loop) { late_posts_->serve(loop.loop()); });
+}
+
+bool OwnedLoops::stay_held(LoopContext& owners_loop) noexcept {
+    const auto is_held = [&] {
+        bool has_hold = LoopHolds::of(owners_loop).has_any();
+        for_each_loop([&](OwnedLoop& loop) { has_hold = has_hold || LoopHolds::of(loop.loop()).has_any(); });
+        return has_hold;
+    };
+    if (!is_held()) return false;
+    discard_work(owners_loop);
+    return is_held();
+}
+
+void OwnedLoops::keep(std::unique_ptr<LoopContext> owners_loop) noexcept {
+    close_lifetime_gate(*owners_loop);
+    for_each_loop([](OwnedLoop& loop) {
+        close_lifetime_gate(loop.loop());
+        loop.release_io();
+    });
+    discard_late_posts(*owners_loop);
+
+    auto held = std::make_unique<HeldLoops>();
+    held->owners_loop = std::move(owners_loop);
+    held->late_posts = std::move(late_posts_);
+    for (Loops* const loops : {&workers_, &io_loops_})
+        for (auto& loop : *loops)
+            if (loop) held->owned.push_back(std::move(loop));
+    HeldLoops::keep(std::move(held));
 }
 
 void OwnedLoops::end_each(void (OwnedLoop::*end)() noexcept, LoopContext& owners_loop) noexcept {
-    const auto for_each_loop = [this](const auto& visit) {
-        for (const Loops* const loops : {&workers_, &io_loops_})
-            for (const auto& loop : *loops)
-                if (loop) visit(*loop);
-    };
     for_each_loop([end](OwnedLoop& loop) { (loop.*end)(); });
 
     // A late post may own an object whose destructor uses any loop, so all are destroyed before the first

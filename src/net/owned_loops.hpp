@@ -4,6 +4,7 @@
 ///
 /// The owner's destructor calls stop_workers(), stops its own thread, calls stop_io_loops(), closes its own
 /// loop, and calls terminate(). Workers stop first, because their running handlers may wait for the others.
+/// If stay_held() is true, it releases the I/O of its loop and calls keep() in place of the last two steps.
 #include "owned_loop.hpp"
 #include <functional>
 #include <memory>
@@ -17,6 +18,9 @@ public:
     using MakeIoLoop = std::function<result<std::unique_ptr<OwnedLoop>>(LoopRole role)>;
 
     OwnedLoops(Runtime& owner, const RuntimeOptions& options, MakeIoLoop make_io_loop);
+    ~OwnedLoops();
+    OwnedLoops(const OwnedLoops&) = delete;
+    OwnedLoops& operator=(const OwnedLoops&) = delete;
 
     /// As Runtime::worker(). Workers use epoll with either back end, since they have no sockets of a node.
     result<Runtime*> worker(std::size_t index);
@@ -33,6 +37,10 @@ public:
     void discard_work(LoopContext& owners_loop) noexcept;
     /// As Haltable::discard_late_posts(), until the next stop_workers().
     void discard_late_posts(LoopContext& owners_loop);
+    /// Whether any loop has a hold (loop_holds.hpp) that outlasts discard_work(), which it calls if need be.
+    bool stay_held(LoopContext& owners_loop) noexcept;
+    /// Hands all loops to HeldLoops.
+    void keep(std::unique_ptr<LoopContext> owners_loop) noexcept;
 
 private:
     /// By index; null where none was started. Constant once stopped.
@@ -40,6 +48,8 @@ private:
 
     result<Runtime*> launch(Loops& loops, result<std::unique_ptr<OwnedLoop>> made);
     void note_workers();
+    template <class Visit>
+    void for_each_loop(const Visit& visit);
     void end_each(void (OwnedLoop::*end)() noexcept, LoopContext& owners_loop) noexcept;
     void stop(const Loops& loops) noexcept;
 

@@ -51,4 +51,8 @@ std::shared_ptr<RuntimeGate> lifetime_gate(net::Runtime& runtime) {
     return LoopGates::of(runtime, &LoopGates::until_destruction);
 }
 
+void close_lifetime_gate(boost::asio::execution_context& loop) {
+    if (const auto gate = boost::asio::use_service<LoopGates>(loop).until_destruction) gate->close();
+}
+
 } // namespace muster

@@ -3,6 +3,7 @@
 /// The way from any thread to a node's Runtime and transport (architecture.md, Threads).
 #include "base/call_gate.hpp"
 #include "base/fork.hpp"
+#include <boost/asio/execution_context.hpp>
 #include <memory>
 #include <muster/net/runtime.hpp>
 
@@ -41,5 +42,7 @@ private:
 std::shared_ptr<RuntimeGate> context_gate(net::Runtime& runtime);
 /// A gate that closes once that work is destroyed, for handles that may outlive `runtime`. Any thread.
 std::shared_ptr<RuntimeGate> lifetime_gate(net::Runtime& runtime);
+/// For a loop that outlives its Runtime.
+void close_lifetime_gate(boost::asio::execution_context& loop);
 
 } // namespace muster

@@ -5,6 +5,7 @@
 #include "net/connection_transfer.hpp"
 #include "net/descriptor_reserve.hpp"
 #include "net/io_loops.hpp"
+#include "net/loop_runtime.hpp"
 #include "socket.hpp"
 #include <algorithm>
 #include <boost/asio/deferred.hpp>
@@ -158,6 +159,7 @@ public:
               [this] { return process_.wall_now(); }, options.log),
           resolve_queue_max_(options.resolve_queue_max) {
         process_.set_runtime(*this);
+        net::note_loop_of(*this);
         metrics_->gauge("runtime.backend.sim").set(1);
         log_.count_into(*metrics_);
         process_.measure(metrics_->histogram("runtime.timer.lateness_ns"));
@@ -171,6 +173,7 @@ public:
           resolve_queue_max_(parent.resolve_queue_max_), parent_(&parent) {
         if (worker_index) as_worker_ = {*worker_index, this};
         process_.follow(parent.process_, as_worker_);
+        net::note_loop_of(*this);
     }
 
     ~SimRuntime() override {

@@ -112,6 +112,11 @@ Context::Context(const Options& options, Metrics& metrics, std::unique_ptr<Ring>
 
 Context::~Context() {
     close(); // coroutines die; what they own finds nothing in flight and closes in place
+    release_io();
+}
+
+void Context::release_io() noexcept {
+    if (!ring_) return;
     while (!waiting_.empty()) cancel(waiting_.front());
     while (!dependents_.empty()) {
         Dependent& dependent = dependents_.front();
@@ -121,6 +126,7 @@ Context::~Context() {
     MUSTER_ENSURE(in_flight_.empty(), "the end of a run leaves nothing in flight");
     for (const auto& group : buffers_) group->detach(*ring_);
     ring_.reset();
+    buffers_ = {};
     ::close(wake_descriptor_);
 }
 

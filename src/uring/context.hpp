@@ -67,6 +67,8 @@ public:
     Instant now() const noexcept override;
     /// Destroys all coroutines and queued work; the rest goes with the destructor. Nobody runs it any more.
     void shut_down() noexcept { close(); }
+    /// Closes the ring, and the sockets that users still hold. The work has been destroyed. Idempotent.
+    void release_io() noexcept;
     using LoopContext::closing;
     net::RuntimeOwner& owner() noexcept { return owner_; }
 

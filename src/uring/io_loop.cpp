@@ -28,6 +28,7 @@ public:
     result<std::unique_ptr<net::Connection>> adopt(net::DetachedSocket& socket) override {
         return std::make_unique<Connection>(Stream::adopt(*context_, socket), context_->get_executor());
     }
+    void release_io() noexcept override { context_->release_io(); }
 
 private:
     void close_loop() noexcept override { context_->shut_down(); }

@@ -4,6 +4,7 @@
 #include "base/own_thread.hpp"
 #include "io_loop.hpp"
 #include "net/descriptor_table.hpp"
+#include "net/loop_runtime.hpp"
 #include "net/owned_run.hpp"
 #include "self_test.hpp"
 #include "sockets.hpp"
@@ -43,6 +44,7 @@ result<std::unique_ptr<net::Runtime>> Runtime::create(Options options) {
     if (!context) return context.error();
     runtime->context_ = std::move(*context);
     runtime->context_->owner().allow_takeover();
+    net::note_loop_of(*runtime);
     runtime->resolver_.emplace(*runtime, options.resolve_queue_max);
     runtime->metrics_->gauge("runtime.backend.uring").set(1);
     auto missing = found.missing();
@@ -84,6 +86,11 @@ Runtime::~Runtime() {
     join_threads();
     if (!context_) return;
     // The coroutines die while everything they use is there, also through this Runtime.
+    if (owned_.stay_held(*context_)) {
+        context_->release_io();
+        owned_.keep(std::move(context_));
+        return;
+    }
     context_->shut_down();
     owned_.terminate(*context_);
 }

@@ -22,7 +22,6 @@ HEAD = '''\
 #include <array>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
@@ -33,6 +32,7 @@ HEAD = '''\
 #include <muster/config/service.hpp>
 #include <muster/management/server.hpp>
 #include <muster/muster.hpp>
+#include <muster/net/spawn_blocking.hpp>
 #include <muster/node/typed.hpp>
 #include <muster/sharding/actors.hpp>
 #include <muster/sharding/typed.hpp>

@@ -8,6 +8,7 @@
 #include "notify_socket.hpp"
 #include "scratch_file.hpp"
 #include <atomic>
+#include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -19,6 +20,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <latch>
+#include <muster/net/spawn_blocking.hpp>
 #include <muster/sharding/actors.hpp>
 #include <set>
 #include <stop_token>
@@ -97,6 +99,19 @@ struct Room : Actor<Room, Visit> {
 
     long state = 0;
     Counted counted;
+};
+
+/// Its turn awaits a pool.
+struct SlowRoom : Actor<SlowRoom, Visit> {
+    explicit SlowRoom(std::function<asio::awaitable<void>()> blocking_call)
+        : call(std::move(blocking_call)) {}
+    asio::awaitable<long> on(Visit) {
+        co_await call();
+        co_return state;
+    }
+
+    long state = 0;
+    std::function<asio::awaitable<void>()> call;
 };
 
 class RunService : public ::testing::Test {
@@ -314,6 +329,59 @@ TEST_F(RunService, EndsACoroutineThatAwaitsAPoolBeforeThatPoolIsJoined) {
         EXPECT_EQ(run_service(joiner({"--workers=1", "--backend", backend}), application), 0);
         EXPECT_EQ(starts, 2);
     }
+}
+
+TEST_F(RunService, LetsCallsAndTurnsAwaitAPoolThatOutlivesIt) {
+    for (const bool is_entity : {false, true})
+        for (const char* const backend : {"auto", "epoll"}) {
+            asio::thread_pool pool{2};
+            std::atomic<int> coroutines{0};
+            std::array<std::latch, 2> released{std::latch{1}, std::latch{1}}; // for the downed incarnations
+            std::size_t starts = 0;
+            std::function<void()> end_node;
+            const auto await_pool = [&]() -> asio::awaitable<void> {
+                const Counted counted{coroutines};
+                const asio::steady_timer timer{co_await asio::this_coro::executor, 1h};
+                const auto work = [&latch = released.at(starts - 1),
+                                   end = end_node]() -> asio::awaitable<void> {
+                    end();
+                    co_await block_until(latch);
+                };
+                auto uncancelled = bind_cancellation_slot(asio::cancellation_slot{}, asio::use_awaitable);
+                auto blocked = is_entity ? spawn_blocking(pool, work, asio::use_awaitable)
+                                         : co_spawn(pool, work(), uncancelled);
+                co_await std::move(blocked);
+            };
+            const auto application = [&](Service& service) {
+                Node& node = service.node();
+                if (++starts == 3) return run_until_up(service);
+                if (starts == 2) { // the first incarnation's Runtime is gone
+                    released[0].count_down();
+                    while (coroutines != 0) std::this_thread::yield();
+                }
+                end_node = [&] { service.runtime().post([&] { down(node); }); };
+                const auto handler =
+                    node.receive(
+                            "/store", [&](const Delivery&) { return await_pool(); }, on_worker(0))
+                        .value();
+                const auto rooms =
+                    Actors<SlowRoom>::start(node, {.name = "rooms", .role = "host"}, await_pool).value();
+                node.on_member_up([&] {
+                    if (is_entity)
+                        rooms.ref().async_ask("a", Visit{}, 60s, [](const result<long>&) {});
+                    else
+                        node.tell(node.actor("/store"), {});
+                });
+                return service.run();
+            };
+            EXPECT_EQ(run_service(joiner({"--workers=1", "--role=host", "--backend", backend}), application),
+                      0);
+            EXPECT_EQ(starts, 3U);
+            EXPECT_EQ(coroutines, 1);
+            released[1].count_down();
+            pool.join();
+            EXPECT_EQ(coroutines, 0);
+        }
 }
 
 TEST_F(RunService, FailsTheFuturesOfThreadsThatPostWhileTheLoopsEnd) {

@@ -82,14 +82,13 @@ check_first_path() {
 check_echo_server() {
     cat >build-manual/echo.cpp <<CPP
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <muster/config/service.hpp>
 boost::asio::awaitable<void> serve(muster::net::Runtime& runtime) {
 $(section_of src/doc/reference/alternatives.md 'Sockets of the Runtime' | block_of cpp)
 }
 int main(int argc, char** argv) {
     return muster::config::run_service(muster::config::load_or_exit(argc, argv), [](muster::config::Service& service) {
-        co_spawn(service.runtime().executor(), serve(service.runtime()), boost::asio::detached);
+        co_spawn(service.runtime().executor(), serve(service.runtime()), muster::log_uncaught);
         return service.run();
     });
 }

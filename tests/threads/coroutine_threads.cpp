@@ -15,6 +15,7 @@
 #include <future>
 #include <gtest/gtest.h>
 #include <latch>
+#include <muster/net/spawn_blocking.hpp>
 #include <muster/sharding/topics.hpp>
 #include <thread>
 #include <vector>
@@ -73,7 +74,7 @@ TEST(CoroutineThreads, EndAndWaitOutlastsACallThatAwaitsAnotherThreadWhileItsAsk
         std::latch released{1};
         bool has_returned = false;
         const auto handle = [&](const Delivery&) -> boost::asio::awaitable<void> {
-            // The token that guide/tells.md recommends for blocking work.
+            // The token that reference/behaviour.md recommends for a co_spawn on another thread.
             auto blocked = co_spawn(
                 pool, block_coroutine_until(begun, released),
                 bind_cancellation_slot(boost::asio::cancellation_slot{}, boost::asio::use_awaitable));
@@ -89,6 +90,42 @@ TEST(CoroutineThreads, EndAndWaitOutlastsACallThatAwaitsAnotherThreadWhileItsAsk
         }};
         registration.end_and_wait();
         EXPECT_TRUE(has_returned);
+    }
+}
+
+TEST(CoroutineThreads, ADowningSkipsTheBlockingWorkThatWaitsAndTheRestOutlastsTheRuntime) {
+    for (const MailboxOptions& place :
+         {MailboxOptions{.calls_max = 4}, MailboxOptions{.worker = 0, .calls_max = 4}}) {
+        boost::asio::thread_pool pool{1};
+        std::latch spawned{5}; // four calls, and the work of the first
+        std::latch skipped{3};
+        std::latch released{1};
+        const auto calls = std::make_shared<int>();
+        int begun = 0;
+        const auto handle = [&](const Delivery&) -> boost::asio::awaitable<void> {
+            const std::shared_ptr<void> open{calls.get(), [&skipped, calls](void*) {
+                                                 if (!skipped.try_wait()) skipped.count_down();
+                                             }};
+            const auto work = [&] {
+                if (++begun == 1) spawned.count_down();
+                released.wait();
+            };
+            spawned.count_down();
+            co_await spawn_blocking(pool, work, boost::asio::use_awaitable);
+        };
+        {
+            RunningNode server{nullptr, 1};
+            const Registration registration = server.node->receive("/store", handle, place).value();
+            for (int i = 0; i < 4; ++i) server.node->tell(server.node->actor("/store"), {});
+            spawned.wait();
+            server.node->down(server.node->address());
+            skipped.wait();
+        }
+        EXPECT_EQ(calls.use_count(), 2) << "one call is open";
+        released.count_down();
+        pool.join();
+        EXPECT_EQ(calls.use_count(), 1);
+        EXPECT_EQ(begun, 1);
     }
 }
 

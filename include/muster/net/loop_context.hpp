@@ -181,11 +181,11 @@ private:
     class Run;
     void turn(Instant limit, UniqueFunction<void()>* report = nullptr);
     void take_inbox() noexcept;
-    void run_timers();
+    void run_timers(UniqueFunction<void()>* report);
     void run_ready();
     void destroy_queued() noexcept;
     /// Posts from other threads go to `late_posts`, until end_diversion(). Returns those in the inbox.
-    LoopQueue divert_posts(std::shared_ptr<LatePosts> late_posts) noexcept;
+    LoopQueue divert_posts(const std::shared_ptr<LatePosts>& late_posts) noexcept;
     void end_diversion() noexcept;
     /// Also destroys what the destructors post to this loop.
     void destroy_diverted(LoopTask* task) noexcept;

@@ -18,6 +18,7 @@
 #include <muster/net/build_flags.hpp>
 #include <muster/net/endpoint.hpp>
 #include <muster/net/idle_policy.hpp>
+#include <muster/net/log_uncaught.hpp>
 #include <muster/time.hpp>
 #include <muster/unique_function.hpp>
 #include <span>

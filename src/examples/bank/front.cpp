@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/beast/core.hpp>
@@ -110,7 +109,8 @@ Front::Front(muster::config::Service& service, muster::ActorsRef<Account> accoun
       requests_(service.runtime().metrics().counter("bank.requests")),
       failures_(service.runtime().metrics().counter("bank.requests.failed")), acceptor_(thread_, address),
       servers_(clients_max) {
-    for (std::size_t i = 0; i < clients_max; ++i) asio::co_spawn(thread_, serve_clients(), asio::detached);
+    for (std::size_t i = 0; i < clients_max; ++i)
+        asio::co_spawn(thread_, serve_clients(), muster::log_uncaught);
     // This phase comes before the hand-over of the shards, so the last requests still reach their entities.
     service.node().add_shutdown_task(muster::ShutdownPhase::ServiceUnbind, "front",
                                      [this](muster::UniqueFunction<void()> done) { stop(std::move(done)); });

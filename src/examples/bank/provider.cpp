@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "provider.hpp"
 
-#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/beast/core.hpp>
 #include <boost/beast/http.hpp>
+#include <muster/net/spawn_blocking.hpp>
 #include <stdexcept>
 
 namespace bank {
@@ -47,8 +47,8 @@ asio::awaitable<Verdict> post_payout(ProviderAddress address, std::string id, Tr
 
 CallProvider http_provider(asio::any_io_executor executor, ProviderAddress address) {
     return [executor = std::move(executor), address = std::move(address)](std::string id, Transfer transfer) {
-        return asio::co_spawn(executor, post_payout(address, std::move(id), std::move(transfer)),
-                              asio::use_awaitable);
+        return muster::spawn_blocking(executor, post_payout(address, std::move(id), std::move(transfer)),
+                                      asio::use_awaitable);
     };
 }
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The backend of a game: players, rooms that tick, a matchmaker, and a gateway with bots (README.md).
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <iostream>
 #include <map>
@@ -198,7 +197,7 @@ int run_gateway(muster::config::Service& service, int bots) {
             boost::asio::co_spawn(
                 service.runtime().executor(),
                 Bot::play({"bot-" + std::to_string(i), players.ref(), rooms.ref(), matchmaker.ref()}),
-                boost::asio::detached);
+                muster::log_uncaught);
     });
     return service.run();
 }

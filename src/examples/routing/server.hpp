@@ -2,7 +2,6 @@
 #pragma once
 /// Stands for your existing server, and knows nothing of muster. It replies to each line with a line.
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/read_until.hpp>
@@ -11,6 +10,7 @@
 #include <boost/asio/write.hpp>
 #include <functional>
 #include <iostream>
+#include <muster/net/log_uncaught.hpp>
 #include <string>
 #include <thread>
 
@@ -26,7 +26,7 @@ public:
 
     Server(const tcp::endpoint& address, Handler handler)
         : handler_(std::move(handler)), acceptor_(context_, address) {
-        for (std::size_t i = 0; i < connections_max; ++i) co_spawn(context_, accept(), asio::detached);
+        for (std::size_t i = 0; i < connections_max; ++i) co_spawn(context_, accept(), muster::log_uncaught);
         thread_ = std::jthread{[this] { context_.run(); }};
     }
     ~Server() { context_.stop(); }

@@ -4,7 +4,6 @@
 #include "journal.hpp"
 #include "upload.hpp"
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <iostream>
 #include <muster/config/service.hpp>
@@ -107,8 +106,9 @@ int run(config::Service& service, const Options& options) {
     const tcp::endpoint address{asio::ip::make_address(options.ingest_host), options.ingest_port};
     const auto acceptor = std::make_shared<tcp::acceptor>(threads.ingest, address);
     for (std::size_t i = 0; i < options.producers_max; ++i)
-        co_spawn(threads.ingest, serve_producers(acceptor, streams.ref()), asio::detached);
-    if (!options.upload.empty()) co_spawn(threads.upload, upload_to_archives(node, options), asio::detached);
+        co_spawn(threads.ingest, serve_producers(acceptor, streams.ref()), muster::log_uncaught);
+    if (!options.upload.empty())
+        co_spawn(threads.upload, upload_to_archives(node, options), muster::log_uncaught);
 
     const int exit_code = service.run();
     threads.stop(); // an upload uses the node

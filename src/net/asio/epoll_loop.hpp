@@ -91,7 +91,14 @@ public:
     Instant now() const noexcept override;
     ParkingLot& parking_lot() noexcept { return *parking_lot_; }
     /// Destroys all coroutines and queued work; called by the Runtime while it is still whole.
-    virtual void terminate() noexcept { close(); }
+    void terminate() noexcept { close(); }
+    /// The user's io_context, if any, runs no further turn. It precedes the destruction of the work.
+    virtual void leave_host() noexcept {}
+    /// Closes the loop's own descriptors. The work has been destroyed.
+    virtual void release_io() noexcept {
+        event_.reset();
+        epoll_.reset();
+    }
     /// What the Runtime decides: how the loop idles, and where it counts.
     void configure(const IdlePolicy& idle, Metrics& metrics) {
         spinner_ = Spinner(idle, metrics);

@@ -25,6 +25,7 @@ public:
     result<std::unique_ptr<Connection>> adopt(DetachedSocket& socket) override {
         return epoll::adopt(shared_, socket);
     }
+    void release_io() noexcept override { epoll_->release_io(); }
 
 private:
     void close_loop() noexcept override { epoll_->terminate(); }

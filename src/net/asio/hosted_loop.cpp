@@ -4,6 +4,7 @@
 #include <boost/asio/posix/stream_descriptor.hpp>
 #include <boost/asio/post.hpp>
 #include <cerrno>
+#include <optional>
 #include <sys/epoll.h>
 #include <sys/timerfd.h>
 
@@ -19,11 +20,12 @@ namespace {
 class HostedLoop final : public EpollLoop {
 public:
     explicit HostedLoop(asio::io_context& context)
-        : context_(context), descriptor_(context), link_(std::make_shared<Link>(Link{this})) {}
+        : context_(context), descriptor_(std::in_place, context), link_(std::make_shared<Link>(Link{this})) {}
 
     ~HostedLoop() override {
-        HostedLoop::terminate();
-        if (descriptor_.is_open()) descriptor_.release(); // epoll_ closes it
+        HostedLoop::leave_host();
+        close();
+        HostedLoop::release_io();
     }
 
     result<void> start() {
@@ -35,7 +37,7 @@ public:
         if (epoll_ctl(epoll_->get(), EPOLL_CTL_ADD, timer_.get(), &event) != 0)
             return from_errno(errno, "epoll_ctl");
         boost::system::error_code ec;
-        descriptor_.assign(epoll_->get(), ec);
+        descriptor_->assign(epoll_->get(), ec);
         if (ec) return from_errno(ec.value(), "epoll in an io_context");
         pump_soon();
         return {};
@@ -43,10 +45,16 @@ public:
 
     bool hosted() const noexcept override { return true; }
 
-    void terminate() noexcept override {
+    void leave_host() noexcept override {
         link_->loop = nullptr;
         if (std::exchange(asleep_, false)) awake();
-        close();
+    }
+
+    void release_io() noexcept override {
+        if (descriptor_ && descriptor_->is_open()) descriptor_->release(); // epoll_ closes it
+        descriptor_.reset();
+        timer_.reset();
+        EpollLoop::release_io();
     }
 
     void disown() noexcept override { link_->loop = nullptr; }
@@ -86,10 +94,10 @@ private:
         asleep_ = !has_ready() && !others_wait() && prepare_sleep();
         if (!asleep_) return pump_soon();
         arm(next_timer());
-        descriptor_.async_wait(asio::posix::stream_descriptor::wait_read,
-                               [link = link_](const boost::system::error_code&) {
-                                   if (link->loop) link->loop->pump();
-                               });
+        descriptor_->async_wait(asio::posix::stream_descriptor::wait_read,
+                                [link = link_](const boost::system::error_code&) {
+                                    if (link->loop) link->loop->pump();
+                                });
     }
 
     void pump_soon() {
@@ -116,7 +124,7 @@ private:
     Fd timer_;
     Instant armed_ = Instant::max();
     bool asleep_ = false;
-    asio::posix::stream_descriptor descriptor_;
+    std::optional<asio::posix::stream_descriptor> descriptor_; ///< the loop may outlive the io_context
     std::shared_ptr<Link> link_;
 };
 

@@ -2,6 +2,7 @@
 #include "base/own_thread.hpp"
 #include "net/descriptor_table.hpp"
 #include "net/haltable.hpp"
+#include "net/loop_runtime.hpp"
 #include "net/owned_loops.hpp"
 #include "net/owned_run.hpp"
 #include "sockets.hpp"
@@ -37,6 +38,7 @@ public:
         log_.count_into(shared_->metrics);
         loop_->configure(options.idle, shared_->metrics);
         loop_->owner().allow_takeover();
+        note_loop_of(*this);
     }
 
     static void operator delete(AsioRuntime* runtime, std::destroying_delete_t) noexcept {
@@ -48,7 +50,13 @@ public:
     ~AsioRuntime() override {
         MUSTER_ENSURE(!in_runtime_thread(), "a Runtime is not destroyed from inside itself");
         join_threads();
+        loop_->leave_host();
         // Coroutines are destroyed while everything that their destructors may call still exists.
+        if (owned_.stay_held(*loop_)) {
+            loop_->release_io();
+            owned_.keep(std::move(loop_));
+            return;
+        }
         loop_->terminate();
         owned_.terminate(*loop_);
     }

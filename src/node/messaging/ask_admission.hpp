@@ -3,6 +3,8 @@
 /// AskAdmission: applies asks_expire to one queue, which is a mailbox or the tells that a loop delivers.
 #include "delivery_port.hpp"
 #include "mailbox/queue_pace.hpp"
+#include <string>
+#include <utility>
 
 namespace muster {
 
@@ -10,7 +12,8 @@ namespace muster {
 class AskAdmission {
 public:
     /// For an ask with a deadline, just before its handler. If false, the ask has failed and is counted.
-    bool admits(const Delivery& ask, const Delivery::Port& port) {
+    /// The error names a `reached_calls_max` other than 0 as the likely cause.
+    bool admits(const Delivery& ask, const Delivery::Port& port, std::size_t reached_calls_max = 0) {
         const std::optional<Instant> now = port.now();
         if (!now) return false; // no reply can leave a node that has ended
         admitted_at_ = *now;
@@ -18,8 +21,10 @@ public:
             return true;
 
         port.node.gate->pass([&](net::Runtime&) { port.asks_expired.add(); });
-        ask.fail(
-            Error{Errc::overloaded, {}, "it has waited too long to be answered in time, and has not run"});
+        std::string cause = "it has waited too long to be answered in time, and has not run";
+        if (reached_calls_max != 0)
+            cause += "; its handler has reached its calls_max of " + std::to_string(reached_calls_max);
+        ask.fail(Error{Errc::overloaded, {}, std::move(cause)});
         return false;
     }
     /// The call has ended. Only for a queue with a single handler, whose turns can be compared.

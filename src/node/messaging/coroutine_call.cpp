@@ -6,6 +6,7 @@
 #include "open_calls.hpp"
 #include <boost/asio/cancellation_state.hpp>
 #include <boost/asio/error.hpp>
+#include <boost/asio/multiple_exceptions.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/prefer.hpp>
 #include <muster/ensure.hpp>
@@ -36,6 +37,8 @@ bool reports_cancellation(const std::exception_ptr& thrown) noexcept {
         return error.error() == Errc::cancelled || error.error() == Errc::closed;
     } catch (const boost::system::system_error& error) {
         return error.code() == boost::asio::error::operation_aborted;
+    } catch (const boost::asio::multiple_exceptions& errors) { // of both operands of || or &&
+        return reports_cancellation(errors.first_exception());
     } catch (...) {
         return false;
     }
@@ -50,7 +53,8 @@ void CoroutineCall::Asker::fail(std::string_view cause) const {
 CoroutineCall::CoroutineCall(std::shared_ptr<HandlerMailbox> mailbox, std::shared_ptr<CoroutineCallee> callee,
                              const Delivery& tell, boost::asio::any_io_executor executor)
     : mailbox_(std::move(mailbox)), callee_(std::move(callee)), callee_id_(callee_.get()),
-      loop_(mailbox_->home_loop()), executor_(std::move(executor)), position_(mailbox_->progress()),
+      loop_(mailbox_->home_loop()), loop_hold_(loop_ ? loop_->hold() : nullptr),
+      executor_(std::move(executor)), position_(mailbox_->progress()),
       admitted_at_(mailbox_->admitted_at(tell)),
       shared_payload_(tell.raw().payload_owner != nullptr ? tell.retain() : Slice{}),
       letter_(mail::Letter::size_of(without_shared_payload(tell.raw()))),

@@ -108,6 +108,8 @@ private:
     std::shared_ptr<CoroutineCallee> callee_;   ///< null after end()
     const CoroutineCallee* const callee_id_;    ///< only compared
     const std::shared_ptr<LoopMessaging> loop_; ///< null on an application's executor
+    /// The call may await another thread, which posts to the loop even after the end of its Runtime.
+    const std::shared_ptr<const void> loop_hold_;
     const boost::asio::any_io_executor executor_;
     const std::thread::id opened_on_ = std::this_thread::get_id();
     const std::uint64_t position_;

@@ -126,7 +126,8 @@ bool HandlerMailbox::handle(const ReceivedTell& tell, const mail::Origin& origin
     try {
         if (expires) {
             if (!admission_) admission_ = std::make_unique<AskAdmission>();
-            if (!admission_->admits(delivery, *port)) return true;
+            const std::size_t calls_max = is_coroutine_ ? open_calls()->reached_limit() : 0;
+            if (!admission_->admits(delivery, *port, calls_max)) return true;
         }
         net::note_application_call();
         handler_(delivery);

@@ -60,7 +60,8 @@ LoopMessaging::LoopMessaging(net::Runtime& runtime, std::shared_ptr<RuntimeGate>
                              std::uint64_t first_ask, Asks::FailureObserver observer,
                              std::shared_ptr<AskDiagnosis> diagnosis)
     : runtime_(runtime), gate_(index == 0 ? node : context_gate(runtime)), executor_(runtime.executor()),
-      lasting_executor_(LastingExecutor{runtime}), context_(&context_of(executor_)), index_(index),
+      lasting_executor_(LastingExecutor{runtime}), context_(&context_of(executor_)),
+      holds_(net::LoopHolds::of(context_of(executor_))), index_(index),
       inbox_(std::make_shared<mail::Inbox>(gate_, std::move(node))), futures_(gate_, context_, index),
       asks_(runtime.metrics(), first_ask, Asks::asks_max, std::move(observer), std::move(diagnosis)) {}
 

@@ -8,6 +8,7 @@
 #include "mailbox/inbox.hpp"
 #include "member_uids.hpp"
 #include "net/blocking_watch.hpp"
+#include "net/loop_holds.hpp"
 #include "net/runtime_gate.hpp"
 #include "net/timer_slot.hpp"
 #include <atomic>
@@ -76,6 +77,8 @@ public:
     const boost::asio::any_io_executor& executor() const noexcept { return executor_; }
     /// Where the application's operations complete by default. It may outlive the loop.
     const boost::asio::any_io_executor& lasting_executor() const noexcept { return lasting_executor_; }
+    /// As LoopHolds::take(). The loop's thread.
+    std::shared_ptr<const void> hold() const noexcept { return holds_.take(); }
     /// As Completable::context().
     const void* context() const noexcept { return context_; }
     std::size_t index() const noexcept { return index_; }
@@ -95,6 +98,7 @@ private:
     const boost::asio::any_io_executor executor_;
     const boost::asio::any_io_executor lasting_executor_;
     const void* const context_;
+    const net::LoopHolds& holds_; ///< valid on the loop's thread
     const std::size_t index_;
     const net::BlockingWatch blocking_watch_ =
         index_ == 0 ? net::BlockingWatch{runtime_} : net::BlockingWatch{};

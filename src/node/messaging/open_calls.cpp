@@ -60,6 +60,7 @@ void OpenCalls::open(const std::shared_ptr<CoroutineCallee>& callee, const Deliv
         (has_strand_ ? CoroutineCall::start
                      : CoroutineCall::start_later)(CoroutineCall::Owner{std::move(call)});
     if (!is_at_limit()) return;
+    has_reached_limit_.store(true, std::memory_order_relaxed);
     update_stall(*mailbox);
     if (port) watch_->start(port);
 }

@@ -49,6 +49,8 @@ public:
 
     /// Empty once all callees and their calls have ended.
     std::optional<mail::CallCounts> counts() const;
+    /// calls_max, once so many calls have been suspended together. Until then 0.
+    std::size_t reached_limit() const noexcept { return has_reached_limit_ ? calls_max_ : 0; }
     /// As Mailbox::open_calls_before().
     std::size_t count_before(std::uint64_t position) const;
 
@@ -66,6 +68,7 @@ private:
     const std::shared_ptr<StuckCallWatch> watch_;
     std::atomic<std::size_t> open_{0};    ///< the size of calls_
     std::atomic<std::size_t> callees_{0}; ///< that have not ended
+    std::atomic<bool> has_reached_limit_{false};
 
     mutable std::mutex mutex_; ///< of everything below
     std::condition_variable has_removed_;

@@ -139,6 +139,7 @@ TEST_P(CoroutineCalls, CountInFullForTheExpiryOfAsks) {
     EXPECT_EQ(begun.back(), "slow");
     ASSERT_EQ(errors.size(), 1U);
     EXPECT_EQ(errors[0], Errc::overloaded);
+    EXPECT_THAT(errors[0].advice, HasSubstr("calls_max of 1"));
 }
 
 TEST_P(CoroutineCalls, ShareTheLimitOfTheirPrefix) {
@@ -172,6 +173,55 @@ TEST_P(CoroutineCalls, AreNotNamedWhileCallsEndOrNoTellWaits) {
 }
 
 class CoroutineMailboxes : public CoroutineFixture {};
+
+TEST_F(CoroutineMailboxes, DoNotBlameCallsMaxForAnAskThatExpiresBehindCallsThatNeverSuspend) {
+    start();
+    const auto compute = [this](const Delivery&) -> awaitable<void> {
+        dynamic_cast<sim::Runtime&>(*node(0).workers()[0]).spend(2s);
+        co_return;
+    };
+    registration = node(0).receive("/store", compute, on_worker(0)).value();
+    tell(1, {"slow"});
+    ask(1, "too late", 2050ms);
+    run_for(3s);
+    ASSERT_EQ(errors.size(), 1U);
+    EXPECT_EQ(errors[0], Errc::overloaded);
+    EXPECT_THAT(errors[0].advice, Not(HasSubstr("calls_max")));
+}
+
+/// guide/tells.md, Handlers that ask each other.
+TEST_F(CoroutineMailboxes, RecoverFromAPauseOnlyIfTheInnerAskHasAHandlerOfItsOwn) {
+    start();
+    std::string inner_path;
+    std::vector<Registration> handlers;
+    for (std::size_t index = 0; index < 3; ++index) {
+        const auto serve = [&, index](const Delivery& request) -> awaitable<void> {
+            if (request.text() == "outer") {
+                const ActorAddress owner = node((index + 1) % 3).actor(inner_path);
+                const Tell inner = text("inner");
+                const auto answer =
+                    co_await node(index).async_ask(owner, inner, *request.time_left(), use_awaitable);
+                if (!answer) co_return;
+            }
+            static_cast<void>(request.reply(text("done")));
+        };
+        for (const char* const path : {"/front", "/store"})
+            handlers.push_back(node(index).receive(path, serve, {.calls_max = 4}).value());
+    }
+    const auto answered_after_pause = [&](const char* path) {
+        inner_path = path;
+        world->pause(0, 300ms);
+        for (std::size_t step = 0; step < 1500; ++step, run_for(2ms)) {
+            store = node(step % 3).actor("/front");
+            ask(2, "outer", 500ms);
+            if (step == 999) replies.clear();
+        }
+        run_for(1s);
+        return replies.size();
+    };
+    EXPECT_GE(answered_after_pause("/store"), 500U);
+    EXPECT_LT(answered_after_pause("/front"), 250U);
+}
 
 TEST_F(CoroutineMailboxes, RefuseOptionsThatCannotWork) {
     start();

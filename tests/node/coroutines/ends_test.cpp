@@ -3,6 +3,7 @@
 #include "fixture.hpp"
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/experimental/awaitable_operators.hpp>
 
 namespace muster::test {
 namespace {
@@ -28,6 +29,25 @@ TEST_P(EndedCoroutine, LogsNoErrorForTheExceptionOfACancellation) {
         static_cast<void>(co_await turnstile.wait()); // throws
     };
     registration = node(0).receive("/store", wait_twice, here()).value();
+    ask(1, "a");
+    run_for(20ms);
+    registration.end();
+    run_for(20ms);
+    EXPECT_THAT(errors, testing::ElementsAre(Errc::closed));
+    EXPECT_EQ(metric("node.mailbox.handler_failed"), 0);
+}
+
+TEST_P(EndedCoroutine, LogsNoErrorIfBothOperandsOfAnOrThrowForTheCancellation) {
+    using namespace boost::asio::experimental::awaitable_operators;
+    const auto wait_or_throw = [this]() -> awaitable<void> {
+        const result<void> released = co_await turnstile.wait();
+        released.value();
+    };
+    const auto race = [&](const Delivery&) -> awaitable<void> {
+        auto either = wait_or_throw() || wait_or_throw();
+        co_await std::move(either);
+    };
+    registration = node(0).receive("/store", race, here()).value();
     ask(1, "a");
     run_for(20ms);
     registration.end();
