@@ -108,15 +108,15 @@ bool OwnedLoops::stay_held(LoopContext& owners_loop) noexcept {
     };
     if (!is_held()) return false;
     discard_work(owners_loop);
-    return is_held();
+    if (!is_held()) return false;
+
+    close_lifetime_gate(owners_loop);
+    for_each_loop([](OwnedLoop& loop) { close_lifetime_gate(loop.loop()); });
+    return true;
 }
 
 void OwnedLoops::keep(std::unique_ptr<LoopContext> owners_loop) noexcept {
-    close_lifetime_gate(*owners_loop);
-    for_each_loop([](OwnedLoop& loop) {
-        close_lifetime_gate(loop.loop());
-        loop.release_io();
-    });
+    for_each_loop([](OwnedLoop& loop) { loop.release_io(); });
     discard_late_posts(*owners_loop);
 
     auto held = std::make_unique<HeldLoops>();

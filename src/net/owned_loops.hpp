@@ -38,6 +38,7 @@ public:
     /// As Haltable::discard_late_posts(), until the next stop_workers().
     void discard_late_posts(LoopContext& owners_loop);
     /// Whether any loop has a hold (loop_holds.hpp) that outlasts discard_work(), which it calls if need be.
+    /// If so, it closes the lifetime gates, so that no handle reaches the Runtime any more.
     bool stay_held(LoopContext& owners_loop) noexcept;
     /// Hands all loops to HeldLoops.
     void keep(std::unique_ptr<LoopContext> owners_loop) noexcept;

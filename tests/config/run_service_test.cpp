@@ -331,57 +331,68 @@ TEST_F(RunService, EndsACoroutineThatAwaitsAPoolBeforeThatPoolIsJoined) {
     }
 }
 
-TEST_F(RunService, LetsCallsAndTurnsAwaitAPoolThatOutlivesIt) {
-    for (const bool is_entity : {false, true})
-        for (const char* const backend : {"auto", "epoll"}) {
-            asio::thread_pool pool{2};
-            std::atomic<int> coroutines{0};
-            std::array<std::latch, 2> released{std::latch{1}, std::latch{1}}; // for the downed incarnations
-            std::size_t starts = 0;
-            std::function<void()> end_node;
-            const auto await_pool = [&]() -> asio::awaitable<void> {
-                const Counted counted{coroutines};
-                const asio::steady_timer timer{co_await asio::this_coro::executor, 1h};
-                const auto work = [&latch = released.at(starts - 1),
-                                   end = end_node]() -> asio::awaitable<void> {
-                    end();
-                    co_await block_until(latch);
-                };
-                auto uncancelled = bind_cancellation_slot(asio::cancellation_slot{}, asio::use_awaitable);
-                auto blocked = is_entity ? spawn_blocking(pool, work, asio::use_awaitable)
-                                         : co_spawn(pool, work(), uncancelled);
-                co_await std::move(blocked);
-            };
-            const auto application = [&](Service& service) {
-                Node& node = service.node();
-                if (++starts == 3) return run_until_up(service);
-                if (starts == 2) { // the first incarnation's Runtime is gone
-                    released[0].count_down();
-                    while (coroutines != 0) std::this_thread::yield();
-                }
-                end_node = [&] { service.runtime().post([&] { down(node); }); };
-                const auto handler =
-                    node.receive(
-                            "/store", [&](const Delivery&) { return await_pool(); }, on_worker(0))
-                        .value();
-                const auto rooms =
-                    Actors<SlowRoom>::start(node, {.name = "rooms", .role = "host"}, await_pool).value();
-                node.on_member_up([&] {
-                    if (is_entity)
-                        rooms.ref().async_ask("a", Visit{}, 60s, [](const result<long>&) {});
-                    else
-                        node.tell(node.actor("/store"), {});
-                });
-                return service.run();
-            };
-            EXPECT_EQ(run_service(joiner({"--workers=1", "--role=host", "--backend", backend}), application),
-                      0);
-            EXPECT_EQ(starts, 3U);
-            EXPECT_EQ(coroutines, 1);
-            released[1].count_down();
-            pool.join();
-            EXPECT_EQ(coroutines, 0);
+enum class Awaiter : std::uint8_t { CallOnWorker, CallOnTheLoopsExecutor, Turn };
+
+class PoolThatOutlivesRunService : public RunService,
+                                   public testing::WithParamInterface<std::tuple<Awaiter, const char*>> {};
+INSTANTIATE_TEST_SUITE_P(By, PoolThatOutlivesRunService,
+                         testing::Values(std::tuple{Awaiter::CallOnWorker, "auto"},
+                                         std::tuple{Awaiter::CallOnWorker, "epoll"},
+                                         std::tuple{Awaiter::CallOnTheLoopsExecutor, "epoll"},
+                                         std::tuple{Awaiter::Turn, "auto"}));
+
+/// The work of the first incarnation ends during the second one, and that of the second after the last.
+TEST_P(PoolThatOutlivesRunService, MayBeAwaitedAtADowning) {
+    const Awaiter awaiter = std::get<0>(GetParam());
+    asio::thread_pool pool{2};
+    std::atomic<int> coroutines{0};
+    std::array<std::latch, 2> released{std::latch{1}, std::latch{1}};
+    std::size_t starts = 0;
+    std::function<void()> end_node;
+    const auto await_pool = [&]() -> asio::awaitable<void> {
+        const Counted counted{coroutines};
+        const asio::steady_timer timer{co_await asio::this_coro::executor, 1h};
+        const auto work = [&latch = released.at(starts - 1), end = end_node]() -> asio::awaitable<void> {
+            end();
+            co_await block_until(latch);
+        };
+        // A call needs no spawn_blocking to keep its loop.
+        auto uncancelled = bind_cancellation_slot(asio::cancellation_slot{}, asio::use_awaitable);
+        auto blocked = awaiter == Awaiter::Turn ? spawn_blocking(pool, work, asio::use_awaitable)
+                                                : co_spawn(pool, work(), uncancelled);
+        co_await std::move(blocked);
+    };
+    const auto call = [&](const Delivery&) { return await_pool(); };
+
+    const auto application = [&](Service& service) {
+        if (++starts == 3) return run_until_up(service);
+        if (starts == 2) {
+            released[0].count_down();
+            while (coroutines != 0) std::this_thread::yield();
         }
+        Node& node = service.node();
+        end_node = [&] { service.runtime().post([&] { down(node); }); };
+        const MailboxOptions place =
+            awaiter == Awaiter::CallOnWorker ? on_worker(0) : MailboxOptions{service.runtime().executor()};
+        const auto handler = node.receive("/store", call, place).value();
+        const auto rooms =
+            Actors<SlowRoom>::start(node, {.name = "rooms", .role = "host"}, await_pool).value();
+        node.on_member_up([&] {
+            if (awaiter == Awaiter::Turn)
+                rooms.async_ask("hall", Visit{}, 60s, [](const result<long>&) {});
+            else
+                node.tell(node.actor("/store"), {});
+        });
+        return service.run();
+    };
+    EXPECT_EQ(run_service(joiner({"--workers=1", "--role=host", "--backend", std::get<1>(GetParam())}),
+                          application),
+              0);
+    EXPECT_EQ(starts, 3U);
+    EXPECT_EQ(coroutines, 1);
+    released[1].count_down();
+    pool.join();
+    EXPECT_EQ(coroutines, 0);
 }
 
 TEST_F(RunService, FailsTheFuturesOfThreadsThatPostWhileTheLoopsEnd) {

@@ -2,11 +2,13 @@
 /// spawn_blocking between the loops of a real Runtime and a thread pool.
 #include <muster/net/spawn_blocking.hpp>
 
+#include "net/runtime_gate.hpp"
 #include <array>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/experimental/awaitable_operators.hpp>
+#include <boost/asio/experimental/parallel_group.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/strand.hpp>
@@ -20,6 +22,11 @@
 #include <stdexcept>
 #include <string>
 #include <thread>
+
+#if BOOST_VERSION >= 108600
+#include <boost/asio/as_tuple.hpp>
+#include <boost/asio/cancel_after.hpp>
+#endif
 
 namespace muster::blocking_test {
 namespace {
@@ -157,6 +164,27 @@ TEST_F(SpawnBlocking, SkipsWorkThatHasNotBegunWhenItLosesInAnOr) {
     }
 }
 
+TEST_F(SpawnBlocking, IsCancelledOnTheCallersLoopByTokensThatUseItsExecutor) {
+    std::latch released{1};
+    occupy_pool(released);
+    run_on(runtime->executor(), [&]() -> awaitable<void> {
+        const auto work = [] { ADD_FAILURE() << "the work was not skipped"; };
+        asio::steady_timer timer{runtime->executor(), 1ms};
+        auto group = asio::experimental::make_parallel_group(spawn_blocking(pool, work, asio::deferred),
+                                                             timer.async_wait(asio::deferred));
+        auto race = group.async_wait(asio::experimental::wait_for_one{}, use_awaitable);
+        const auto outcome = co_await std::move(race);
+        EXPECT_TRUE(is_aborted(std::get<1>(outcome)));
+#if BOOST_VERSION >= 108600
+        auto timed = spawn_blocking(pool, work, asio::cancel_after(1ms, asio::as_tuple(use_awaitable)));
+        const auto thrown = co_await std::move(timed);
+        EXPECT_TRUE(is_aborted(std::get<0>(thrown)));
+#endif
+    });
+    released.count_down();
+    drain_pool();
+}
+
 TEST_F(SpawnBlocking, WaitsForWorkThatHasBegunAndKeepsTheCancellationFromIt) {
     for (const auto& caller : callers()) {
         std::latch begun{1};
@@ -276,7 +304,9 @@ TEST_P(WorkThatOutlastsItsRuntime, DestroysItsCallerWhenItEndsAndThenLetsTheLoop
             host.poll();
             runtime->run_until(runtime->monotonic_now() + 1ms);
         }
+        const auto gate = lifetime_gate(place);
         runtime.reset();
+        EXPECT_TRUE(gate->is_closed()) << "no handle reaches the Runtime";
         host.run(); // it has no work left
     }
     EXPECT_TRUE(log.expired()) << "only the loops outlive the Runtime";

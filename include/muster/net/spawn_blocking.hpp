@@ -30,6 +30,8 @@ namespace detail {
 
 /// If `context` is a loop of a Runtime, it stays allocated while the result lives.
 std::shared_ptr<const void> hold_loop(boost::asio::execution_context& context);
+/// The executor of the loop that this thread is running, or else `fallback`.
+boost::asio::any_io_executor running_loop_or(const boost::asio::any_io_executor& fallback);
 /// A boost::system::system_error with the code operation_aborted.
 std::exception_ptr aborted_work(const char* cause);
 
@@ -52,14 +54,18 @@ using WorkValueOf = typename WorkValue<std::invoke_result_t<Work&>>::Type;
 template <class Work, class Handler, class... Value>
 class BlockingWork {
 public:
-    BlockingWork(boost::asio::any_io_executor executor, Work work, Handler handler)
-        : hold_(hold_of(boost::asio::get_associated_executor(handler, executor))), work_(std::move(work)),
-          waiter_(std::in_place, track(boost::asio::get_associated_executor(handler, executor)),
-                  std::move(handler)) {}
+    using HandlerExecutor = boost::asio::associated_executor_t<Handler, boost::asio::any_io_executor>;
 
-    static void start(const boost::asio::any_io_executor& executor, Work work, Handler handler) {
+    BlockingWork(Work work, Handler handler, const HandlerExecutor& of_handler)
+        : hold_(hold_of(of_handler)), work_(std::move(work)),
+          waiter_(std::in_place, track(of_handler), std::move(handler)) {}
+
+    /// The handler runs on `caller` unless it has an executor of its own.
+    static void start(const boost::asio::any_io_executor& executor, Work work, Handler handler,
+                      const boost::asio::any_io_executor& caller) {
         auto slot = boost::asio::get_associated_cancellation_slot(handler);
-        auto self = std::make_shared<BlockingWork>(executor, std::move(work), std::move(handler));
+        const HandlerExecutor of_handler = boost::asio::get_associated_executor(handler, caller);
+        auto self = std::make_shared<BlockingWork>(std::move(work), std::move(handler), of_handler);
         // The slot is never cleared, because it may belong to another thread than the one that completes.
         if (slot.is_connected())
             slot.assign([weak = std::weak_ptr{self}](boost::asio::cancellation_type /*any*/) {
@@ -72,7 +78,6 @@ public:
     }
 
 private:
-    using HandlerExecutor = boost::asio::associated_executor_t<Handler, boost::asio::any_io_executor>;
     static auto track(const HandlerExecutor& executor) {
         return boost::asio::prefer(executor, boost::asio::execution::outstanding_work.tracked);
     }
@@ -156,13 +161,15 @@ private:
 template <class... Value>
 struct StartBlockingWork {
     using executor_type = boost::asio::any_io_executor;
-    executor_type get_executor() const noexcept { return executor; }
+    /// cancel_after sets its timer here. On a busy pool, that timer would fire too late.
+    executor_type get_executor() const noexcept { return caller; }
     template <class Handler, class Work>
     void operator()(Handler handler, Work work) const {
-        BlockingWork<Work, Handler, Value...>::start(executor, std::move(work), std::move(handler));
+        BlockingWork<Work, Handler, Value...>::start(executor, std::move(work), std::move(handler), caller);
     }
 
     executor_type executor;
+    executor_type caller = running_loop_or(executor);
 };
 
 template <class... Value, class Token, class Work>
@@ -183,13 +190,15 @@ auto initiate_blocking_work(boost::asio::any_io_executor executor, Work work, To
 ///     const std::string text = co_await muster::spawn_blocking(pool, std::move(read), use_awaitable);
 ///
 /// The completion signature is that of co_spawn: void(std::exception_ptr, T), or void(std::exception_ptr). A
-/// handler without an executor of its own runs on `executor`. Any thread may call the function.
+/// handler without an executor of its own runs on the loop or worker that has called the function, or else on
+/// `executor`. Any thread may call the function.
 ///
 /// A cancellation skips work that has not begun. It never reaches work that has begun: the operation then
 /// waits, and completes as without the cancellation. Work that is skipped, or that the end of the executor's
 /// context destroys, completes with a boost::system::system_error whose code is operation_aborted.
 ///
-/// The work may outlast the caller's Runtime. The caller is then destroyed, and not resumed, when it ends.
+/// The work may outlast the caller's Runtime, unless that is simulated. The caller is then never resumed, but
+/// destroyed when the work ends.
 template <class Work, class Token>
     requires std::invocable<Work&> || detail::is_asio_awaitable<Work>
 auto spawn_blocking(boost::asio::any_io_executor executor, Work work, Token&& token) {

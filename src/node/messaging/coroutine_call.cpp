@@ -3,12 +3,14 @@
 
 #include "base/what_of.hpp"
 #include "forwarding.hpp"
+#include "net/loop_holds.hpp"
 #include "open_calls.hpp"
 #include <boost/asio/cancellation_state.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/multiple_exceptions.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/prefer.hpp>
+#include <boost/asio/query.hpp>
 #include <muster/ensure.hpp>
 #include <typeinfo>
 #include <utility>
@@ -27,6 +29,11 @@ ReceivedTell without_shared_payload(ReceivedTell tell) noexcept {
 
 std::string_view own_path_of(const ReceivedTell& tell, const Delivery::Port* port) noexcept {
     return port != nullptr ? port->own_path(tell.target_path) : tell.target_path;
+}
+
+/// The application's executor may be that of a loop.
+std::shared_ptr<const void> hold_context_of(const boost::asio::any_io_executor& executor) {
+    return net::LoopHolds::of(boost::asio::query(executor, boost::asio::execution::context)).take();
 }
 
 /// What a coroutine throws when it follows a cancellation.
@@ -53,7 +60,7 @@ void CoroutineCall::Asker::fail(std::string_view cause) const {
 CoroutineCall::CoroutineCall(std::shared_ptr<HandlerMailbox> mailbox, std::shared_ptr<CoroutineCallee> callee,
                              const Delivery& tell, boost::asio::any_io_executor executor)
     : mailbox_(std::move(mailbox)), callee_(std::move(callee)), callee_id_(callee_.get()),
-      loop_(mailbox_->home_loop()), loop_hold_(loop_ ? loop_->hold() : nullptr),
+      loop_(mailbox_->home_loop()), loop_hold_(loop_ ? loop_->hold() : hold_context_of(executor)),
       executor_(std::move(executor)), position_(mailbox_->progress()),
       admitted_at_(mailbox_->admitted_at(tell)),
       shared_payload_(tell.raw().payload_owner != nullptr ? tell.retain() : Slice{}),
