@@ -27,9 +27,9 @@ constexpr std::chrono::milliseconds leave_flush_phase_reserve{100};
 /// if that is later. They need the rest for their last messages.
 constexpr std::chrono::seconds routing_phase_reserve{5};
 constexpr std::string_view leave_flush_task = "muster.flush";
-constexpr std::string_view long_call_advice =
-    "a call that has not ended by then is given up; for longer calls raise both the phase-timeout of "
-    "before-actor-system-terminate and quarantine-removed-after";
+constexpr std::string_view long_call_advice = "unless a call ends, the open calls and waiting tells are "
+                                              "given up; for longer calls raise both the phase-timeout of "
+                                              "before-actor-system-terminate and quarantine-removed-after";
 
 /// From the node's removal. It leaves time for the flush before the peers quarantine the node.
 std::chrono::milliseconds drain_time_max(const DaemonConfig& config) {
@@ -222,16 +222,23 @@ void Daemon::explain_flush(Instant began, const MailboxFlush& mailboxes, Duratio
     if (!leave_waits_->take_log_turn(began, now)) return;
 
     std::string awaited = mailboxes.describe();
-    Instant end = leave_flush_end(leave_flush_phase_reserve);
-    std::string_view advice = LeaveWaits::backlog_advice;
+    const Instant flush_end = leave_flush_end(leave_flush_phase_reserve);
     if (awaited.empty() || leave_flush_->awaits_peers()) {
         awaited += std::string{awaited.empty() ? "" : "; "} + "peers to confirm this node's tells";
-    } else if (const Instant stalled = mailboxes.latest_end(stall_max); stalled < end - later_waits) {
-        end = stalled + later_waits;
-        advice = long_call_advice;
+        return runtime_.log().warning("node.stop.waiting", {},
+                                      LeaveWaits::log_fields(std::move(awaited), flush_end - now));
     }
-    runtime_.log().warning("node.stop.waiting", {},
-                           LeaveWaits::log_fields(std::move(awaited), end - now, advice));
+
+    const auto time_left = [&](Instant stalled) {
+        return std::min(stalled, flush_end - later_waits) + later_waits - now;
+    };
+    const bool is_stalled = now - mailboxes.progress_at() >= stall_max / 2;
+    LogFields fields = LeaveWaits::log_fields(std::move(awaited), time_left(mailboxes.latest_end(stall_max)),
+                                              is_stalled ? long_call_advice : LeaveWaits::backlog_advice);
+    // Before the advice, which is long.
+    fields.insert(fields.end() - 1, {"without_progress_s",
+                                     LeaveWaits::seconds_of(time_left(mailboxes.progress_at() + stall_max))});
+    runtime_.log().warning("node.stop.waiting", {}, std::move(fields));
 }
 
 void Daemon::finish_leave_flush() {

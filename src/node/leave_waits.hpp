@@ -77,11 +77,13 @@ public:
         next_log_at_ = now + log_interval;
         return true;
     }
+    static std::string seconds_of(Duration left) {
+        return std::to_string(std::chrono::ceil<std::chrono::seconds>(std::max(left, Duration{})).count());
+    }
     static LogFields log_fields(std::string awaited, Duration left,
                                 std::string_view advice = backlog_advice) {
-        const auto seconds = std::chrono::ceil<std::chrono::seconds>(std::max(left, Duration{}));
         return {{"waits_for", std::move(awaited)},
-                {"at_most_s", std::to_string(seconds.count())},
+                {"at_most_s", seconds_of(left)},
                 {"advice", std::string{advice}}};
     }
 

@@ -21,6 +21,7 @@ public:
     /// marking. Returns the time of the latest progress on marked tells, or Instant::min() if no marked tell
     /// is left.
     Instant poll(Instant now);
+    Instant progress_at() const noexcept { return progress_at_; }
     /// The end of a wait that gives up after `stall_max` without progress, if each step of a marked tell
     /// comes at the last moment. Instant::max() if there are too many to count.
     Instant latest_end(Duration stall_max) const;

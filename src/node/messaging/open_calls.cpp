@@ -83,7 +83,10 @@ std::vector<mail::Token> OpenCalls::remove(CoroutineCall& call) noexcept {
     lock.unlock();
 
     if (next) CoroutineCall::start_later(*std::move(next));
-    if (const auto mailbox = was_at_limit ? mailbox_.lock() : nullptr) update_stall(*mailbox);
+    if (const auto mailbox = was_at_limit ? mailbox_.lock() : nullptr) {
+        if (has_reached_limit_ && mailbox->waiting_tells() == 0) has_reached_limit_ = false;
+        update_stall(*mailbox);
+    }
     return kept;
 }
 

@@ -49,7 +49,7 @@ public:
 
     /// Empty once all callees and their calls have ended.
     std::optional<mail::CallCounts> counts() const;
-    /// calls_max, once so many calls have been suspended together. Until then 0.
+    /// calls_max if so many calls were suspended together since the mailbox was last found empty, or else 0.
     std::size_t reached_limit() const noexcept { return has_reached_limit_ ? calls_max_ : 0; }
     /// As Mailbox::open_calls_before().
     std::size_t count_before(std::uint64_t position) const;

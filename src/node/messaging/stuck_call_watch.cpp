@@ -61,10 +61,9 @@ void StuckCallWatch::report(const Delivery::Port& port, const mail::Mailbox& mai
              {"calls_max", std::to_string(calls_max_)},
              {"waiting", std::to_string(mailbox.waiting_tells())},
              {"for_s", std::to_string(std::chrono::round<std::chrono::seconds>(stuck_for).count())},
-             {"advice",
-              "no call has ended while tells wait; if a call asks its own handler, also on another node, "
-              "give "
-              "that ask a handler of its own, because a backlog fills any MailboxOptions::calls_max"}});
+             {"advice", "no call has ended while tells wait; if a call asks its own handler, also on another "
+                        "node, give that ask a handler of its own, because a backlog fills any "
+                        "MailboxOptions::calls_max"}});
     });
 }
 

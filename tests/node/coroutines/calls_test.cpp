@@ -174,13 +174,16 @@ TEST_P(CoroutineCalls, AreNotNamedWhileCallsEndOrNoTellWaits) {
 
 class CoroutineMailboxes : public CoroutineFixture {};
 
-TEST_F(CoroutineMailboxes, DoNotBlameCallsMaxForAnAskThatExpiresBehindCallsThatNeverSuspend) {
+TEST_F(CoroutineMailboxes, DoNotBlameCallsMaxForAnAskThatExpiresBehindACallThatComputes) {
     start();
-    const auto compute = [this](const Delivery&) -> awaitable<void> {
-        dynamic_cast<sim::Runtime&>(*node(0).workers()[0]).spend(2s);
-        co_return;
+    auto& worker = dynamic_cast<sim::Runtime&>(*node(0).workers()[0]);
+    const auto compute = [&worker](const Delivery& message) -> awaitable<void> {
+        if (message.text() == "slow") co_return worker.spend(2s);
+        static_cast<void>(co_await worker.sleep_for(1ms));
     };
     registration = node(0).receive("/store", compute, on_worker(0)).value();
+    tell(1, {"an earlier call that suspends"});
+    run_for(20ms);
     tell(1, {"slow"});
     ask(1, "too late", 2050ms);
     run_for(3s);

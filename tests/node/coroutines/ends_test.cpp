@@ -190,6 +190,16 @@ TEST_P(CoroutinesOfAnEndingNode, HaveTheTimeOfASingleCallInTheLog) {
         << "after 2 s";
 }
 
+TEST_P(CoroutinesOfAnEndingNode, HaveTheirTimeWithoutProgressInTheLogIfManyAreOpen) {
+    start();
+    serve(here({.calls_max = 64}));
+    tell(1, Texts(20, "long"));
+    begin_leave();
+    run_until_stopped();
+    EXPECT_NEAR(leave_time / 1.0s, 6, 0.5);
+    EXPECT_THAT(log(), testing::ContainsRegex("at_most_s=5. without_progress_s=4 [^\n]*phase-timeout"));
+}
+
 TEST_P(CoroutinesOfAnEndingNode, MayTakeLongerWithTheSettingsThatTheLogNames) {
     options.config.daemon.cluster.quarantine_removed_node_after = 33s;
     options.config.daemon.shutdown_phases
