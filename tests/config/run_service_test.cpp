@@ -2,6 +2,7 @@
 /// run_service() inside the test's process, beside a seed that stays.
 #include <muster/config/service.hpp>
 
+#include "../support/loop_life.hpp"
 #include "../support/not_run.hpp"
 #include "../tls/pki.hpp"
 #include "node/common/restart_policy.hpp"
@@ -348,6 +349,7 @@ TEST_P(PoolThatOutlivesRunService, MayBeAwaitedAtADowning) {
     std::atomic<int> coroutines{0};
     std::array<std::latch, 2> released{std::latch{1}, std::latch{1}};
     std::size_t starts = 0;
+    std::weak_ptr<void> downed_loop;
     std::function<void()> end_node;
     const auto await_pool = [&]() -> asio::awaitable<void> {
         const Counted counted{coroutines};
@@ -371,6 +373,7 @@ TEST_P(PoolThatOutlivesRunService, MayBeAwaitedAtADowning) {
             while (coroutines != 0) std::this_thread::yield();
         }
         Node& node = service.node();
+        downed_loop = test::LoopLife::of(service.runtime());
         end_node = [&] { service.runtime().post([&] { down(node); }); };
         const MailboxOptions place =
             awaiter == Awaiter::CallOnWorker ? on_worker(0) : MailboxOptions{service.runtime().executor()};
@@ -390,6 +393,7 @@ TEST_P(PoolThatOutlivesRunService, MayBeAwaitedAtADowning) {
               0);
     EXPECT_EQ(starts, 3U);
     EXPECT_EQ(coroutines, 1);
+    EXPECT_FALSE(downed_loop.expired());
     released[1].count_down();
     pool.join();
     EXPECT_EQ(coroutines, 0);

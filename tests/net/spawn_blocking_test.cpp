@@ -2,6 +2,7 @@
 /// spawn_blocking between the loops of a real Runtime and a thread pool.
 #include <muster/net/spawn_blocking.hpp>
 
+#include "../support/loop_life.hpp"
 #include "net/runtime_gate.hpp"
 #include <array>
 #include <boost/asio/bind_cancellation_slot.hpp>
@@ -256,14 +257,6 @@ TEST_F(SpawnBlocking, FailsIfItsExecutorIsDestroyedBeforeOrDuringTheWork) {
 
 enum class Loop : std::uint8_t { Auto, Epoll, Hosted };
 
-/// An Asio service, which ends when its loop is freed.
-struct LoopLife final : asio::execution_context::service {
-    static inline asio::execution_context::id id;
-    explicit LoopLife(asio::execution_context& loop) : service(loop) {}
-    void shutdown() override {}
-    std::shared_ptr<int> token = std::make_shared<int>();
-};
-
 class WorkThatOutlastsItsRuntime : public testing::TestWithParam<std::tuple<Loop, bool>> {};
 INSTANTIATE_TEST_SUITE_P(OnLoopOrWorker, WorkThatOutlastsItsRuntime,
                          testing::Combine(testing::Values(Loop::Auto, Loop::Epoll, Loop::Hosted),
@@ -275,7 +268,7 @@ TEST_P(WorkThatOutlastsItsRuntime, DestroysItsCallerWhenItEndsAndThenLetsTheLoop
     std::latch released{1};
     std::atomic<bool> has_begun{false};
     std::weak_ptr<int> coroutine;
-    std::weak_ptr<int> loop;
+    std::weak_ptr<void> loop;
     std::weak_ptr<LogSink> log;
     const auto call = [&](asio::any_io_executor main_loop) -> awaitable<void> {
         const auto alive = std::make_shared<int>();
@@ -297,7 +290,7 @@ TEST_P(WorkThatOutlastsItsRuntime, DestroysItsCallerWhenItEndsAndThenLetsTheLoop
                 ? make_runtime(host, std::move(options))
                 : make_runtime(kind == Loop::Auto ? Backend::Auto : Backend::Epoll, std::move(options))
                       .value();
-        loop = asio::use_service<LoopLife>(asio::query(runtime->executor(), asio::execution::context)).token;
+        loop = test::LoopLife::of(*runtime);
         net::Runtime& place = is_on_worker ? *runtime->worker(0).value() : *runtime;
         co_spawn(place.executor(), call(runtime->executor()), log_uncaught);
         while (!has_begun) {
