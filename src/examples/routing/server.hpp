@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Stands for your existing server, and knows nothing of muster. It replies to each line with a line.
+/// Stands for your existing server, and knows nothing of the cluster. It replies to each line with a line.
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
