@@ -2,8 +2,8 @@
 #include "port_wait.hpp"
 
 #include "sockaddr.hpp"
+#include <boost/asio/detail/thread_context.hpp>
 #include <cerrno>
-#include <muster/net/asio_runtime.hpp>
 #include <sys/socket.h>
 #include <thread>
 #include <unistd.h>
@@ -14,7 +14,9 @@ namespace {
 constexpr std::chrono::milliseconds pause_between_binds{2};
 
 /// muster's loops are on Asio's call stack, as an io_context is.
-bool is_inside_a_handler() noexcept { return detail::AsioThread::CallStack::top() != nullptr; }
+struct ThreadOfAsio : boost::asio::detail::thread_context {
+    static bool is_inside_a_handler() noexcept { return thread_call_stack::top() != nullptr; }
+};
 
 int bind_within(int socket, const Endpoint& at, std::chrono::milliseconds patience) {
     const SocketAddress address{at};
@@ -31,7 +33,7 @@ int bind_within(int socket, const Endpoint& at, std::chrono::milliseconds patien
 } // namespace
 
 int bind_when_free(int socket, const Endpoint& at) {
-    return bind_within(socket, at, is_inside_a_handler() ? brief_port_patience : port_patience);
+    return bind_within(socket, at, ThreadOfAsio::is_inside_a_handler() ? brief_port_patience : port_patience);
 }
 
 bool stays_taken(const Endpoint& at) {
