@@ -24,7 +24,6 @@ Logger& log_without_runtime() {
 void log_uncaught_exception(const std::exception_ptr& thrown) noexcept {
     try {
         net::Runtime* const runtime = net::running_runtime();
-        if (runtime != nullptr) runtime->metrics().counter("runtime.coroutine.threw").add();
         Logger& log = runtime != nullptr ? runtime->log() : log_without_runtime();
         log.error("runtime.coroutine.threw", {}, {{"error", what_of(thrown)}});
     } catch (const std::bad_alloc&) { // NOLINT(bugprone-empty-catch): the record needs memory too

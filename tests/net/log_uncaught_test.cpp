@@ -35,7 +35,6 @@ TEST_P(LogUncaught, LogsAnExceptionOnceAndANormalEndNotAtAll) {
                  [&](const std::exception_ptr&, int) { runtime.post([this] { stage->stop(); }); });
         stage->run();
     }
-    EXPECT_EQ(runtime.metrics().value("runtime.coroutine.threw"), 2);
     ASSERT_EQ(log->count("runtime.coroutine.threw"), 2U);
     EXPECT_THAT(log->records().back().to_line(), testing::HasSubstr("the reader has a bug"));
 }
