@@ -237,6 +237,10 @@ void add_joining(Settings& s, Draft& d) {
         .known_as("coordinated-shutdown.phases.");
     s.add("flush-on-leave", boolean(daemon.flush_on_leave),
           "A leaving node stays a member while its queued tells are being confirmed.");
+    s.add(
+        "withdraw-on-broken-link", boolean(daemon.withdraw_on_broken_link),
+        "With --failover-after, a host hands its shards over while a broken link separates it from an older "
+        "voter or from two voters.");
     s.add("transport-shutdown-timeout", duration(daemon.transport_shutdown_timeout, 1ms),
           "Time for sending the last messages at shutdown.");
     s.add("quarantine-removed-after", duration(c.quarantine_removed_node_after, 1ms),

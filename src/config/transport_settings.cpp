@@ -127,6 +127,10 @@ void add_limits(Settings& s, Config& config) {
           "Maximum bytes of unacknowledged tells per peer.");
     s.add("fair-queues", boolean(t.fair_queues),
           "Lets a backlog delay only its own recipient, between nodes that both have this setting.");
+    s.add(
+        "bounded-backlogs", boolean(t.bounded_backlogs),
+        "With fair queues, a full mailbox pauses its senders after as many tells again, or after one second "
+        "of its handler's work if that is more.");
     s.add("pace-bursts", boolean(t.pace_bursts),
           "Keeps streams of async_tell and async_publish at the pace of the link.");
     s.add("priority-bytes-max", size(t.priority_bytes_max, 1),

@@ -12,6 +12,9 @@ namespace {
 constexpr std::size_t backlog_name_bytes_max = 512;
 constexpr std::string_view deadlock_advice =
     "a recipient that holds a lane must not wait for room; limit its senders with credit instead";
+constexpr std::string_view mailbox_deadlock_advice =
+    "handlers in a cycle must not all await their tells; limit the messages in the cycle, or let one step "
+    "call tell and handle Full";
 
 struct BacklogWords {
     std::string_view noun;
@@ -20,7 +23,7 @@ struct BacklogWords {
     std::string_view state = "Full";
 };
 
-/// Not for a Deadlock, which has its own texts.
+/// Not for the deadlocks, which have their own texts.
 const BacklogWords& words_of(Backlog::Kind kind) noexcept {
     static constexpr std::array<BacklogWords, 4> words{{{"mailbox", "dropped", 5},
                                                         {"topic", "dropped", 4},
@@ -77,19 +80,32 @@ std::string backlog_problem(const Backlog& backlog, std::string_view where, doub
                        has_public_name(backlog.kind));
 }
 
+bool is_mailbox_deadlock(const BacklogTable::Entry& entry) noexcept {
+    return entry.backlog.kind == Backlog::Kind::MailboxDeadlock;
+}
+
 bool is_deadlock(const BacklogTable::Entry& entry) noexcept {
-    return entry.backlog.kind == Backlog::Kind::Deadlock;
+    return entry.backlog.kind == Backlog::Kind::Deadlock || is_mailbox_deadlock(entry);
 }
 
 std::string deadlock_seconds(const BacklogTable::Entry& entry) {
-    return std::to_string((Backlog::deadlock_sampled_after + entry.full_for()).count());
+    const std::chrono::seconds before_samples = is_mailbox_deadlock(entry)
+                                                    ? Backlog::mailbox_deadlock_sampled_after
+                                                    : Backlog::deadlock_sampled_after;
+    return std::to_string((before_samples + entry.full_for()).count());
+}
+
+std::string deadlock_text(const BacklogTable::Entry& entry, std::string_view node) {
+    if (is_mailbox_deadlock(entry))
+        return fmt::format("this mailbox on {} has handled nothing for {} s, while a tell waits for {}; {}",
+                           node, deadlock_seconds(entry), entry.backlog.awaited, mailbox_deadlock_advice);
+    return fmt::format("{} has held this peer's lane for {} s, while {} KiB wait for the peer; {}", node,
+                       deadlock_seconds(entry), (entry.backlog.bytes + 1023) / 1024, deadlock_advice);
 }
 
 /// It is the cause of full mailboxes and lanes, so it weighs more than they do.
-std::string deadlock_problem(const BacklogTable::Entry& entry, std::string_view holder) {
-    const std::string text =
-        fmt::format("{} has held this peer's lane for {} s, while {} KiB wait for the peer; {}", holder,
-                    deadlock_seconds(entry), (entry.backlog.bytes + 1023) / 1024, deadlock_advice);
+std::string deadlock_problem(const BacklogTable::Entry& entry, std::string_view node) {
+    const std::string text = deadlock_text(entry, node);
     return fmt::format(R"({{"cause":"Likely deadlock","weight":1e9,"name":{},"text":{},)"
                        R"("waitingBytes":{},"publicName":{:d}}})",
                        backlog_json_string(entry.backlog.name), backlog_json_string(text),
@@ -98,6 +114,15 @@ std::string deadlock_problem(const BacklogTable::Entry& entry, std::string_view 
 
 void log_backlog_due(net::Runtime& runtime, const BacklogTable::Entry& entry) {
     if (!is_deadlock(entry)) return runtime.log().warning("node.backlog.full", {}, backlog_fields(entry));
+    if (is_mailbox_deadlock(entry))
+        return runtime.log().warning(
+            "node.mailbox.deadlock", {},
+            {{"reason", "likely deadlock: a full mailbox handles nothing, while an async_tell of this node "
+                        "waits for a paused recipient"},
+             {"mailbox", entry.backlog.name},
+             {"recipient", entry.backlog.awaited},
+             {"for_s", deadlock_seconds(entry)},
+             {"advice", std::string{mailbox_deadlock_advice}}});
     runtime.log().warning(
         "transport.lane.deadlock", entry.backlog.name,
         {{"reason",
@@ -109,6 +134,9 @@ void log_backlog_due(net::Runtime& runtime, const BacklogTable::Entry& entry) {
 
 void log_backlog_cleared(net::Runtime& runtime, const BacklogTable::Entry& entry) {
     if (!is_deadlock(entry)) return runtime.log().info("node.backlog.cleared", {}, backlog_fields(entry));
+    if (is_mailbox_deadlock(entry))
+        return runtime.log().info("node.mailbox.deadlock_ended", {},
+                                  {{"mailbox", entry.backlog.name}, {"for_s", deadlock_seconds(entry)}});
     runtime.log().info("transport.lane.deadlock_ended", entry.backlog.name,
                        {{"for_s", deadlock_seconds(entry)}});
 }
@@ -175,7 +203,7 @@ void BacklogMonitor::tick(net::Runtime& runtime) {
 
 void BacklogMonitor::set_gauges(Metrics& metrics) {
     std::vector<const BacklogTable::Entry*> lasting = table_.lasting();
-    // The lanes of a deadlock have entries of their own.
+    // The queues of a deadlock have entries of their own.
     std::erase_if(lasting, [](const BacklogTable::Entry* entry) { return is_deadlock(*entry); });
     if (lasting.empty() && gauged_queues_ == 0) return;
     std::int64_t bytes = 0;

@@ -23,6 +23,7 @@ void BacklogTable::add(Backlog sample, Instant now) {
         entry.since = now;
     } else if (entry.sampled_at == now) {
         sample.bytes += entry.backlog.bytes;
+        sample.activity += entry.backlog.activity;
         if (sample.messages) *sample.messages += entry.backlog.messages.value_or(0);
     } else if (sample.messages < entry.backlog.messages) {
         entry.shrunk_at = now;
@@ -34,7 +35,36 @@ void BacklogTable::add(Backlog sample, Instant now) {
     entry.idle_ticks = 0;
 }
 
+const BacklogTable::Entry* BacklogTable::longest_awaited() const {
+    const Entry* longest = nullptr;
+    for (const auto& [key, entry] : entries_)
+        if (key.first == Backlog::Kind::Awaited && (!longest || entry.since < longest->since))
+            longest = &entry;
+    return longest;
+}
+
+void BacklogTable::sample_mailbox_deadlocks() {
+    const Entry* const awaited = longest_awaited();
+    for (auto& [key, entry] : entries_) {
+        if (key.first != Backlog::Kind::Mailbox) break; // they come first
+        const std::uint64_t activity = entry.backlog.activity;
+        const bool has_handled = std::exchange(entry.ticked_activity, activity) != activity;
+        const bool is_stuck = awaited != nullptr && entry.idle_ticks == 0 && !has_handled;
+        entry.stuck_ticks = is_stuck ? entry.stuck_ticks + 1 : 0;
+        if (awaited == nullptr ||
+            std::chrono::seconds{entry.stuck_ticks} < Backlog::mailbox_deadlock_sampled_after)
+            continue;
+        add({.kind = Backlog::Kind::MailboxDeadlock,
+             .name = entry.backlog.name,
+             .messages = entry.backlog.messages,
+             .bytes = entry.backlog.bytes,
+             .awaited = awaited->backlog.name},
+            entry.sampled_at);
+    }
+}
+
 BacklogTable::Changes BacklogTable::tick() {
+    sample_mailbox_deadlocks();
     Changes changes;
     for (auto at = entries_.begin(); at != entries_.end();) {
         Entry& entry = at->second;
@@ -47,7 +77,8 @@ BacklogTable::Changes BacklogTable::tick() {
         }
         if (entry.idle_ticks == 0) {
             ++entry.full_ticks;
-            if (entry.full_ticks % reminder_ticks == lasting_ticks) changes.due.push_back(entry);
+            if (entry.is_lasting() && entry.full_ticks % reminder_ticks == lasting_ticks)
+                changes.due.push_back(entry);
         }
         if (entry.is_lasting())
             changes.dropped +=

@@ -10,6 +10,9 @@
 /// An overloaded recipient alternates between short pauses and longer times without a pause. So the samples
 /// of a recipient add up across gaps of `pause_gap_ticks_max`. A recipient that had only one long pause is
 /// cleared after `gap_ticks_max`, like any other queue.
+///
+/// The table makes the samples of a MailboxDeadlock itself, from those of a mailbox and of an awaited
+/// recipient.
 #include "base/backlog.hpp"
 #include <map>
 #include <muster/time.hpp>
@@ -27,7 +30,9 @@ public:
     static constexpr unsigned reminder_ticks = 60;
 
     struct Entry {
-        bool is_lasting() const noexcept { return full_ticks >= lasting_ticks; }
+        bool is_lasting() const noexcept {
+            return full_ticks >= lasting_ticks && backlog.kind != Backlog::Kind::Awaited;
+        }
         std::chrono::seconds full_for() const noexcept {
             return std::chrono::round<std::chrono::seconds>(sampled_at - since);
         }
@@ -37,9 +42,11 @@ public:
         Instant sampled_at;
         std::optional<Instant> shrunk_at; ///< of the last sample with fewer messages than the one before
         std::uint64_t full_ticks = 0;
-        std::uint64_t reported_drops = 0; ///< in Changes::dropped
-        unsigned idle_ticks = 0;          ///< that have ended since the last sample
-        bool is_recurring = false;        ///< it has outlasted a gap of more than gap_ticks_max
+        std::uint64_t ticked_activity = 0; ///< Backlog::activity at the last tick
+        unsigned stuck_ticks = 0;          ///< in a row without activity, while a recipient was awaited
+        std::uint64_t reported_drops = 0;  ///< in Changes::dropped
+        unsigned idle_ticks = 0;           ///< that have ended since the last sample
+        bool is_recurring = false;         ///< it has outlasted a gap of more than gap_ticks_max
     };
     struct Changes {
         std::vector<Entry> due;     ///< they have become lasting, or need a reminder
@@ -59,6 +66,9 @@ public:
 
 private:
     bool are_mailboxes_draining(Instant now) const;
+    /// Null if no async_tell waits.
+    const Entry* longest_awaited() const;
+    void sample_mailbox_deadlocks();
 
     std::map<std::pair<Backlog::Kind, std::string>, Entry> entries_;
 };

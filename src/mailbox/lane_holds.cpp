@@ -12,8 +12,9 @@ bool LaneHolds::Lane::hold_whole() {
     return true;
 }
 
-void LaneHolds::Lane::hold(const PrefixPaths& paths, const Mailbox& holder) {
-    if (std::shared_ptr<void> held = origin->recipient_gate->try_hold(paths))
+void LaneHolds::Lane::hold(const PrefixPaths& paths, const Mailbox& holder,
+                           const std::shared_ptr<wire::BacklogBound>& bound) {
+    if (std::shared_ptr<void> held = origin->recipient_gate->try_hold(paths, bound))
         recipients.emplace(paths->pattern.path, Recipient{&holder, std::move(held), position});
     else
         hold_whole();
@@ -42,7 +43,7 @@ bool LaneHolds::hold_recipient(const Origin& origin, std::string_view target, co
         own->second.position = position;
         return false;
     }
-    lane.hold(prefix ? prefix : wire::paths_of_target(target), holder);
+    lane.hold(prefix ? prefix : wire::paths_of_target(target), holder, bound_);
     return true;
 }
 
@@ -61,7 +62,7 @@ void LaneHolds::replace_recipients(const Mailbox& holder, const PrefixPaths& pre
             const auto one = at++;
             if (one->second.holder == &holder) former.insert(lane.recipients.extract(one));
         }
-        if (prefix && !former.empty()) lane.hold(prefix, holder);
+        if (prefix && !former.empty()) lane.hold(prefix, holder, bound_);
     }
 }
 

@@ -10,8 +10,9 @@
 #include <vector>
 
 namespace muster::wire {
+class BacklogBound;
 struct RecipientPaths;
-}
+} // namespace muster::wire
 
 namespace muster::detail::mail {
 
@@ -23,6 +24,11 @@ class LaneHolds {
 public:
     /// A place in the queue, in the queue's own unit.
     using Position = std::uint64_t;
+
+    /// For the holds of single recipients from now on.
+    void set_bound(std::shared_ptr<wire::BacklogBound> bound) noexcept { bound_ = std::move(bound); }
+    /// Null if there is none.
+    wire::BacklogBound* bound() const noexcept { return bound_.get(); }
 
     // These need an origin with a gate. They return true if they have added a hold.
     bool hold_lane(const Origin& origin, Position position = 0);
@@ -63,7 +69,8 @@ private:
     };
     struct Lane {
         bool hold_whole();
-        void hold(const PrefixPaths& paths, const Mailbox& holder);
+        void hold(const PrefixPaths& paths, const Mailbox& holder,
+                  const std::shared_ptr<wire::BacklogBound>& bound);
 
         std::shared_ptr<const Origin> origin;
         std::optional<std::shared_ptr<void>> whole{};
@@ -73,6 +80,7 @@ private:
     Lane& lane_at(const Origin& origin, Position position);
 
     std::vector<Lane> lanes_;
+    std::shared_ptr<wire::BacklogBound> bound_;
 };
 
 } // namespace muster::detail::mail

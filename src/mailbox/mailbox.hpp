@@ -17,7 +17,8 @@
 /// ever. Therefore nobody waits for the whole load to shrink: a hold ends when at most half a mailbox is left
 /// up to the hold's last tell, local workers get a WorkerShare, and the asks of quiet senders pass the
 /// backlog. Such an ask is handled as a copy. Its original stays in the load, so every position keeps its
-/// meaning.
+/// meaning. With bounded-backlogs the holds share a wire::BacklogBound, for which the mailbox measures its
+/// recipient's rate at all times: a stall must find that rate known.
 #include "base/backlog.hpp"
 #include "base/call_gate.hpp"
 #include "base/prefetch.hpp"
@@ -176,6 +177,8 @@ protected:
     virtual BacklogMonitor* backlog_monitor(const Origin& /*origin*/) const noexcept { return nullptr; }
     /// By the clock of the deadlines of asks. Empty if it is unknown. Called under the mailbox's lock.
     virtual std::optional<Instant> node_time(const Origin& /*origin*/) const { return std::nullopt; }
+    /// Whether the asks from `origin` fail unhandled once they cannot be answered in time.
+    virtual bool expires_asks(const Origin& /*origin*/) const noexcept { return false; }
     /// Those whose tells were taken before progress() passed `position`. Any thread.
     virtual std::size_t open_calls_before(std::uint64_t /*position*/) const noexcept { return 0; }
     /// Memory that handle() is going to read.
@@ -200,6 +203,7 @@ private:
     static constexpr std::size_t bytes_of(Load load) noexcept {
         return load & ((Load{1} << tells_shift) - 1);
     }
+    static constexpr bool is_rate_sample_due(Load position) noexcept;
     static Load cost_of(const ReceivedTell& tell) noexcept {
         return cost_of(tell.payload.size() + Letter::text_bytes_of(tell));
     }
@@ -267,6 +271,10 @@ private:
     bool admits_overrun(Load load) const;
     std::optional<Drop> refusal(const ReceivedTell& tell) const noexcept;
     bool hold_lane(const ReceivedTell& tell, const Origin& origin, Load load);
+    /// Made at the first call for an origin whose node has bounded-backlogs. Null until then.
+    wire::BacklogBound* bound_for(const Origin& origin);
+    /// `position` is progress() before a tell from `origin` is taken.
+    void sample_rate(const Origin& origin, Load position);
     bool is_within_budget(const Origin& origin, Load load) const noexcept;
     bool is_beside_excess(const Origin& origin) const noexcept;
     void release_lanes_beside_excess();
@@ -329,6 +337,7 @@ private:
     LetterQueue resumed_; ///< goes ahead of queue_ after the running call
     std::map<Address, PausedPeer> paused_;
     LaneHolds held_;
+    Load sampled_at_ = 0; ///< the position of the last sample_rate()
     PrefixPaths prefix_;
     std::unique_ptr<Overload> overload_;   ///< from the first hold of a recipient until held_ is empty
     std::unique_ptr<PassingAsks> passing_; ///< only with overload_ and has_had_asks_

@@ -5,6 +5,7 @@
 ///
 /// A report takes the gate's lock, so consecutive tells of one lane and recipient are reported together.
 #include "letters.hpp"
+#include "wire/recipient_gate.hpp"
 #include <memory>
 #include <string>
 
@@ -13,17 +14,22 @@ namespace muster::detail::mail {
 /// Not thread-safe.
 class ProgressReport {
 public:
-    /// `letter` is a tell with a gate. With `is_of_prefix` all targets belong to one recipient.
+    /// `bound` is that of the mailbox, or null.
+    explicit ProgressReport(const wire::BacklogBound* bound) noexcept : handled_{.bound = bound} {}
+
+    /// `letter` is a tell with a RecipientGate. With `is_of_prefix` all targets belong to one recipient.
     void add(const Letter& letter, bool is_of_prefix) {
         const ReceivedTell tell = letter.view();
-        if (gate_ != letter.origin->gate || (!is_of_prefix && target_ != tell.target_path)) flush();
-        if (tells_ == 0) {
-            gate_ = letter.origin->gate;
+        wire::RecipientGate* const gate = letter.origin->recipient_gate;
+        if (gate_.get() != gate || (!is_of_prefix && target_ != tell.target_path)) flush();
+        if (handled_.tells == 0) {
+            gate_ = {letter.origin->gate, gate};
             target_ = tell.target_path;
         }
-        ++tells_;
-        payload_bytes_ += tell.payload.size();
-        if (tells_ >= batch_tells_max || payload_bytes_ >= batch_bytes_max) flush();
+        ++handled_.tells;
+        handled_.payload_bytes += tell.payload.size();
+        if (tell.time) ++handled_.timed_asks;
+        if (handled_.tells >= batch_tells_max || handled_.payload_bytes >= batch_bytes_max) flush();
     }
 
 private:
@@ -31,14 +37,13 @@ private:
     static constexpr std::size_t batch_bytes_max = std::size_t{32} << 10;
 
     void flush() {
-        if (tells_ != 0) gate_->report_progress_at(target_, tells_, payload_bytes_);
-        tells_ = payload_bytes_ = 0;
+        if (handled_.tells != 0) gate_->report_handled(target_, handled_);
+        handled_ = {.bound = handled_.bound};
     }
 
-    std::shared_ptr<DeliveryGate> gate_;
+    std::shared_ptr<wire::RecipientGate> gate_;
     std::string target_;
-    std::size_t tells_ = 0;
-    std::size_t payload_bytes_ = 0;
+    wire::HeldRecipients::Handled handled_;
 };
 
 } // namespace muster::detail::mail

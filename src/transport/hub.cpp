@@ -176,7 +176,7 @@ void Hub::check_deadlines() {
     const Instant at = now();
     for (Association* association : table_.running()) association->sweep(at);
     // The loopback does not run while it has nothing to deliver, as during a pause.
-    if (const auto loopback = table_.find(identity.address())) loopback->report_paused_refusals();
+    if (const auto loopback = table_.find(identity.address())) loopback->report_paused_recipients();
     acceptor_.sweep(at);
     sessions_.sweep(at);
     deadlocks_.sweep(table_.running(), sessions_, reporter, at);

@@ -35,10 +35,17 @@ std::size_t HeldRecipients::Entry::queued_bytes() const noexcept {
     return tells * queued_head_bytes_min + payload_bytes;
 }
 
-bool HeldRecipients::hold(const RecipientPaths& paths) {
+HeldRecipients::Shares::iterator HeldRecipients::Entry::share_of(const BacklogBound* bound) noexcept {
+    return std::ranges::find_if(
+        shares, [bound](const BacklogBound::Share& share) { return share.bound().get() == bound; });
+}
+
+bool HeldRecipients::hold(const RecipientPaths& paths, const std::shared_ptr<BacklogBound>& bound) {
     if (!can_be_paused(paths.pattern)) return false;
 
     PatternMap<Entry> added; // all memory first
+    Shares new_share;
+    if (bound) new_share.emplace_back(bound);
     std::size_t bytes = path_bytes_;
     const auto prepare = [&](const PathPattern& pattern) {
         if (!entries_.contains(pattern) && added.try_emplace(pattern).second) bytes += pattern.path.size();
@@ -54,24 +61,38 @@ bool HeldRecipients::hold(const RecipientPaths& paths) {
     Entry& entry = entries_.at(paths.pattern);
     ++entry.uses;
     ++entry.holds;
+    if (const auto share = entry.share_of(bound.get()); share != entry.shares.end())
+        ++share->holds;
+    else
+        entry.shares.splice(share, new_share);
     return true;
 }
 
-void HeldRecipients::release(const RecipientPaths& paths) noexcept {
+void HeldRecipients::release(const RecipientPaths& paths, const BacklogBound* bound,
+                             const ExcessLimits& limits, std::size_t of_other_lanes) noexcept {
     const auto found = entries_.find(paths.pattern);
     MUSTER_ENSURE(found != entries_.end() && found->second.holds != 0, "each hold ends once");
-    if (Entry& entry = found->second; --entry.holds == 0) {
+    Entry& entry = found->second;
+    if (const auto share = entry.share_of(bound); share != entry.shares.end() && --share->holds == 0)
+        entry.shares.erase(share);
+    const bool begins_to_keep =
+        bound != nullptr && entry.is_paused && limits.keeps_pauses && !std::exchange(entry.is_kept, true);
+
+    if (--entry.holds == 0) {
         resume(entry);
         excess_ -= entry.excess();
-        entry = {.uses = entry.uses};
+        entry = {.uses = entry.uses, .is_paused = entry.is_paused, .is_kept = entry.is_kept};
+    } else if (bound != nullptr && may_resume(entry, limits, of_other_lanes + excess_)) {
+        resume(entry); // the other holds may never report
     }
+    if (begins_to_keep) return; // its rule and the exceptions stay in use
     stop_using(paths.pattern);
     for (const PathPattern& exception : paths.exceptions) stop_using(exception);
 }
 
 void HeldRecipients::resume(Entry& entry) noexcept {
     if (std::exchange(entry.is_beyond_budget, false)) --beyond_budget_;
-    if (!std::exchange(entry.is_paused, false)) return;
+    if (entry.is_kept || !std::exchange(entry.is_paused, false)) return;
     --paused_;
     ++version_;
 }
@@ -104,10 +125,12 @@ void HeldRecipients::count(Entry& entry, const ReceivedTell& tell, const ExcessL
     entry.text_bytes += tell.target_path.size() + tell.manifest.size() +
                         tell.sender_path.value_or("").size() + tell.trace_context.size();
     excess_ += entry.excess();
+    for (BacklogBound::Share& share : entry.shares) share.add(tell);
 
     const std::size_t total = of_other_lanes + excess_;
-    if (!is_burst(entry, limits_for_pausing(limits, entry.handled_in_pauses), total) &&
-        !std::exchange(entry.is_paused, true)) {
+    const bool must_pause = !is_burst(entry, limits_for_pausing(limits, entry.handled_in_pauses), total) ||
+                            std::ranges::any_of(entry.shares, &BacklogBound::Share::must_pause);
+    if (must_pause && !std::exchange(entry.is_paused, true)) {
         ++paused_;
         ++version_;
     }
@@ -120,6 +143,11 @@ void HeldRecipients::count(Entry& entry, const ReceivedTell& tell, const ExcessL
 bool HeldRecipients::is_burst(const Entry& entry, const ExcessLimits& limits, std::size_t total) noexcept {
     return entry.queued_bytes() < limits.burst_bytes &&
            (total < limits.bytes_max / 4 || total + 4 * entry.excess() < limits.bytes_max / 2);
+}
+
+bool HeldRecipients::may_resume(const Entry& entry, const ExcessLimits& limits, std::size_t total) noexcept {
+    return is_burst(entry, limits_for_resuming(limits, entry.handled_in_pauses), total) &&
+           std::ranges::all_of(entry.shares, &BacklogBound::Share::may_resume);
 }
 
 void HeldRecipients::subtract(std::string_view target, Handled handled, const ExcessLimits& limits,
@@ -138,11 +166,12 @@ void HeldRecipients::subtract(std::string_view target, Handled handled, const Ex
     entry.text_bytes -= tells == entry.tells ? entry.text_bytes : entry.text_bytes / entry.tells * tells;
     entry.tells -= tells;
     excess_ += entry.excess();
+    if (const auto share = entry.share_of(handled.bound); share != entry.shares.end())
+        share->remove(handled.tells, handled.timed_asks);
     if (!entry.is_paused) return;
 
-    entry.handled_in_pauses += queued_before - entry.queued_bytes();
-    if (is_burst(entry, limits_for_resuming(limits, entry.handled_in_pauses), of_other_lanes + excess_))
-        resume(entry);
+    if (entry.shares.empty()) entry.handled_in_pauses += queued_before - entry.queued_bytes();
+    if (may_resume(entry, limits, of_other_lanes + excess_)) resume(entry);
 }
 
 void HeldRecipients::reconsider(const ExcessLimits& limits, std::size_t of_other_lanes) noexcept {
@@ -155,6 +184,14 @@ void HeldRecipients::reconsider(const ExcessLimits& limits, std::size_t of_other
 bool HeldRecipients::is_paused(std::string_view target) const noexcept {
     const auto* const found = paused_ != 0 ? match_pattern(entries_, target) : nullptr;
     return found != nullptr && found->second.is_paused;
+}
+
+std::shared_ptr<BacklogBound> HeldRecipients::sink_bound_of(std::string_view target) const noexcept {
+    const auto* const found = match_pattern(entries_, target);
+    if (found == nullptr) return nullptr;
+    for (const BacklogBound::Share& share : found->second.shares)
+        if (share.bound()->owner() == BacklogBound::Owner::Sink) return share.bound();
+    return nullptr;
 }
 
 std::vector<HeldRecipients::Paused> HeldRecipients::paused(std::size_t count_max) const {
@@ -182,8 +219,9 @@ void HeldRecipients::check() const noexcept {
     std::size_t beyond_budget = 0;
     for (const auto& [pattern, entry] : entries_) {
         MUSTER_ENSURE(entry.uses != 0 && entry.holds <= entry.uses, "an entry lasts only while it is used");
-        MUSTER_ENSURE(entry.holds != 0 || (entry.excess() == 0 && !entry.is_paused),
-                      "a pause ends with its hold");
+        MUSTER_ENSURE(entry.holds != 0 || (entry.excess() == 0 && entry.is_paused == entry.is_kept),
+                      "a pause ends with its hold, unless it is kept");
+        MUSTER_ENSURE(entry.shares.size() <= entry.holds, "a share ends with its hold");
         MUSTER_ENSURE(entry.is_paused || !entry.is_beyond_budget, "only a paused recipient needs the lane");
         path_bytes += pattern.path.size();
         excess += entry.excess();

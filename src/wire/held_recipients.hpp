@@ -11,10 +11,13 @@
 /// the budget, unless the lane's own excess is below ExcessLimits::exempt_bytes. Only a held recipient has an
 /// excess.
 ///
-/// A stream that stays too fast would keep a whole burst waiting, ahead of every other sender's message. So
-/// the burst of a recipient shrinks during its pauses, and has its full size again in the next hold.
+/// A stream that stays too fast would keep a whole burst waiting, ahead of every other sender's message. So a
+/// hold may have a BacklogBound, which also pauses the recipient. Without one, the burst of a recipient
+/// shrinks during its pauses, and has its full size again in the next hold.
+#include "backlog_bound.hpp"
 #include "pause_rules.hpp"
 #include <cstdint>
+#include <list>
 #include <muster/wire/tell.hpp>
 
 namespace muster::wire {
@@ -24,6 +27,9 @@ struct ExcessLimits {
     std::size_t burst_bytes = 0; ///< the size of a sender's queue
     /// A lane with less excess is not held for the excess of other lanes.
     std::size_t exempt_bytes = 0;
+    /// A recipient that is paused when a hold with a bound ends stays paused for good. For a node that
+    /// leaves: the tells that a resumed sender would queue could no longer be handled.
+    bool keeps_pauses = false;
 };
 
 class HeldRecipients {
@@ -41,12 +47,15 @@ public:
     struct Handled {
         std::size_t tells = 0;
         std::size_t payload_bytes = 0;
+        std::size_t timed_asks = 0;          ///< among the tells
+        const BacklogBound* bound = nullptr; ///< of the queue that has handled them, if it has one
     };
 
     /// False, and nothing changes, if the table is full or no rule can name these paths.
-    bool hold(const RecipientPaths& paths);
-    /// Once for each hold() that has returned true.
-    void release(const RecipientPaths& paths) noexcept;
+    bool hold(const RecipientPaths& paths, const std::shared_ptr<BacklogBound>& bound = nullptr);
+    /// Once for each hold() that has returned true, with the same `paths` and `bound`.
+    void release(const RecipientPaths& paths, const BacklogBound* bound, const ExcessLimits& limits,
+                 std::size_t of_other_lanes) noexcept;
     /// Before `tells` are delivered. `of_other_lanes` is their excess.
     void count(std::span<const ReceivedTell> tells, const ExcessLimits& limits,
                std::size_t of_other_lanes) noexcept;
@@ -60,6 +69,8 @@ public:
     std::size_t excess() const noexcept { return excess_; }
     bool needs_lane() const noexcept { return beyond_budget_ != 0; }
     bool is_paused(std::string_view target) const noexcept;
+    /// Null unless a sink holds `target` with a bound.
+    std::shared_ptr<BacklogBound> sink_bound_of(std::string_view target) const noexcept;
     std::vector<Paused> paused(std::size_t count_max) const;
     PauseRules rules() const;
     /// Rises whenever rules() may have changed.
@@ -68,7 +79,9 @@ public:
     void check() const noexcept;
 
 private:
+    using Shares = std::list<BacklogBound::Share>;
     struct Entry {
+        Shares::iterator share_of(const BacklogBound* bound) noexcept;
         std::size_t excess() const noexcept { return tells * overhead_bytes + payload_bytes + text_bytes; }
         /// What the excess would take in a sender's queue.
         std::size_t queued_bytes() const noexcept;
@@ -83,11 +96,14 @@ private:
         std::size_t handled_in_pauses = 0; ///< of this hold, counted as queued_bytes()
         bool is_paused = false;
         bool is_beyond_budget = false;
+        bool is_kept = false; ///< by ExcessLimits::keeps_pauses
+        Shares shares{};      ///< one for each bound among its holds
     };
     void count(Entry& entry, const ReceivedTell& tell, const ExcessLimits& limits,
                std::size_t of_other_lanes) noexcept;
     /// `total` is the excess of all lanes.
     static bool is_burst(const Entry& entry, const ExcessLimits& limits, std::size_t total) noexcept;
+    static bool may_resume(const Entry& entry, const ExcessLimits& limits, std::size_t total) noexcept;
     void resume(Entry& entry) noexcept;
     void stop_using(const PathPattern& pattern) noexcept;
 

@@ -11,7 +11,8 @@ ExcessLimits RecipientGate::current_limits() const noexcept {
     const bool accepts_bursts = is_local_ || budget_->accepts_bursts.load(std::memory_order_relaxed);
     return {.bytes_max = excess_bytes_max(),
             .burst_bytes = accepts_bursts ? budget_->limits.burst_bytes : 0,
-            .exempt_bytes = has_exemption ? budget_->exempt_bytes_per_lane() : 0};
+            .exempt_bytes = has_exemption ? budget_->exempt_bytes_per_lane() : 0,
+            .keeps_pauses = !accepts_bursts};
 }
 
 /// Calls `change(limits, of_other_lanes)` under the lock, and carries out the result.
@@ -46,41 +47,67 @@ void RecipientGate::update(const Change& change) {
 
 class RecipientGate::Hold {
 public:
-    Hold(std::shared_ptr<RecipientGate> gate, std::shared_ptr<const RecipientPaths> paths) noexcept
-        : gate_(std::move(gate)), paths_(std::move(paths)) {}
+    Hold(std::shared_ptr<RecipientGate> gate, std::shared_ptr<const RecipientPaths> paths,
+         std::shared_ptr<BacklogBound> bound) noexcept
+        : gate_(std::move(gate)), paths_(std::move(paths)), bound_(std::move(bound)) {}
     ~Hold() {
-        if (has_begun_)
-            gate_->update([this](const ExcessLimits&, std::size_t) { gate_->held_.release(*paths_); });
+        if (!has_begun_) return;
+        gate_->update([this](const ExcessLimits& limits, std::size_t of_other_lanes) {
+            gate_->held_.release(*paths_, bound_.get(), limits, of_other_lanes);
+        });
     }
     Hold(const Hold&) = delete;
     Hold& operator=(const Hold&) = delete;
 
     bool begin() {
-        gate_->update([this](const ExcessLimits&, std::size_t) { has_begun_ = gate_->held_.hold(*paths_); });
+        gate_->update(
+            [this](const ExcessLimits&, std::size_t) { has_begun_ = gate_->held_.hold(*paths_, bound_); });
         return has_begun_;
     }
 
 private:
     const std::shared_ptr<RecipientGate> gate_;
     const std::shared_ptr<const RecipientPaths> paths_;
+    const std::shared_ptr<BacklogBound> bound_;
     bool has_begun_ = false;
 };
 
 std::shared_ptr<void> RecipientGate::hold_recipient_at(std::string_view path) {
-    std::shared_ptr<void> held = try_hold(paths_of_target(path));
+    std::shared_ptr<void> held = try_hold(paths_of_target(path), nullptr);
+    return held ? std::move(held) : hold();
+}
+
+std::shared_ptr<void> RecipientGate::hold_full_mailbox_at(std::string_view path,
+                                                          std::size_t mailbox_tells_max) {
+    SinkBounds* const bounds = sink_bounds();
+    if (bounds == nullptr) return hold_recipient_at(path);
+    const std::shared_ptr<const RecipientPaths> paths = paths_of_target(path);
+    std::shared_ptr<void> held = try_hold(paths, bounds->of(paths->pattern.path, mailbox_tells_max));
     return held ? std::move(held) : hold();
 }
 
 void RecipientGate::report_progress_at(std::string_view path, std::size_t tells, std::size_t payload_bytes) {
     if (!holds_recipients()) return;
+    std::shared_ptr<BacklogBound> bound;
     update([&](const ExcessLimits& limits, std::size_t of_other_lanes) {
-        held_.subtract(path, {tells, payload_bytes}, limits, of_other_lanes);
+        if (has_bounded_backlogs()) bound = held_.sink_bound_of(path);
+        held_.subtract(path, {.tells = tells, .payload_bytes = payload_bytes, .bound = bound.get()}, limits,
+                       of_other_lanes);
+    });
+    if (bound) sink_bounds()->note_taken(*bound, tells);
+}
+
+void RecipientGate::report_handled(std::string_view path, const HeldRecipients::Handled& handled) {
+    if (!holds_recipients()) return;
+    update([&](const ExcessLimits& limits, std::size_t of_other_lanes) {
+        held_.subtract(path, handled, limits, of_other_lanes);
     });
 }
 
-std::shared_ptr<void> RecipientGate::try_hold(std::shared_ptr<const RecipientPaths> paths) {
+std::shared_ptr<void> RecipientGate::try_hold(std::shared_ptr<const RecipientPaths> paths,
+                                              std::shared_ptr<BacklogBound> bound) {
     if (!can_hold_recipients()) return nullptr;
-    auto held = std::make_shared<Hold>(shared_from_this(), std::move(paths));
+    auto held = std::make_shared<Hold>(shared_from_this(), std::move(paths), std::move(bound));
     if (!held->begin()) return nullptr;
     return held;
 }
@@ -89,7 +116,9 @@ void RecipientGate::set_budget(std::shared_ptr<ExcessBudget> budget, bool is_of_
     const std::scoped_lock lock{mutex_};
     excess_bytes_max_ = budget ? budget->limits.bytes_max / (is_of_member ? 1 : 8) : 0;
     may_be_exempt_ = budget && is_of_member;
-    if (!budget_) budget_ = std::move(budget);
+    if (budget_ || !budget) return;
+    budget_ = std::move(budget);
+    sink_bounds_.store(budget_->sink_bounds.get(), std::memory_order_release);
 }
 
 void RecipientGate::set_local_budget(std::shared_ptr<ExcessBudget> budget) {

@@ -98,15 +98,21 @@ TEST(DefaultsSetting, YieldsToEverySettingThatIsGivenEvenInAWeakerSource) {
     EXPECT_THAT(without_resolver.warnings, IsEmpty());
 }
 
-TEST(DefaultsSetting, TakesEveryReleaseFromTheFirstSetToThisOneForTheSameValues) {
+TEST(DefaultsSetting, TakesEveryReleaseFromTheFirstSetToThisOneAndKeepsTheValuesOfEach) {
     const auto values_of = [](const std::string& release) {
         std::map<std::string, Items> values;
         for (const EffectiveSetting& setting : config_from({}, {"--defaults", release}).settings)
             if (setting.name != "defaults") values[setting.name] = setting.values;
         return values;
     };
-    for (int minor = 12; minor <= version_minor; ++minor)
-        EXPECT_EQ(values_of("0." + std::to_string(minor)), values_of("0.11")) << minor;
+    std::map<std::string, Items> expected = values_of("0.11");
+    for (int minor = 12; minor <= version_minor; ++minor) {
+        if (minor == 14) {
+            for (const char* const added : {"bounded-backlogs", "withdraw-on-broken-link"})
+                EXPECT_EQ(std::exchange(expected.at(added), {"true"}), Items{"false"}) << added;
+        }
+        EXPECT_EQ(values_of("0." + std::to_string(minor)), expected) << minor;
+    }
 }
 
 TEST(DefaultsSetting, RefusesAnUnknownRelease) {

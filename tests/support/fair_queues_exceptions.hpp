@@ -50,4 +50,20 @@ inline constexpr std::array fair_queues_exceptions{
     "*/CongestionControl.HasLittleToSendAtBothEndsOfALinkSoThatAHeartbeatIsNotHeldUp/*",
 };
 
+/// The tests that get fair-queues, but not bounded-backlogs.
+inline constexpr std::array bounded_backlogs_exceptions{
+    // These choose the setting for each node.
+    "BoundedBacklog*",
+
+    // These put a burst into a small mailbox, and expect that only its bytes limit it.
+    "AsksBesideABacklog.GetOnlyOneOfSixteenCallsDuringALeaveHoweverLongTheyHaveWaited",
+    "AsksBesideABacklog.LetAMailboxCatchUpAfterAPause",
+    "OverloadedMailbox.IsWorkedOffByALeaveWhichPausesNoOtherRecipient",
+    "PausedRecipient.FirstTakesABurstThatFitsIntoTheQueue",
+
+    // These expect a burst to shrink while the overload lasts.
+    "AsksBesideABacklog.WaitForAnEarlierTellOfTheirSenderAndPassOnceThatIsHandled",
+    "OverloadedMailbox.KeepsLittleMoreThanItsLimitAheadOfASecondSenderWhileTheOverloadLasts",
+};
+
 } // namespace muster::test

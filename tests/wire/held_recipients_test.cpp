@@ -28,7 +28,7 @@ TEST(HeldRecipientsTable, StatesRulesThatPauseTheSamePathsAndEndsEmpty) {
             if (step % 5 == 0)
                 held.subtract(tell.target_path, {.tells = 3}, {.bytes_max = 2000, .burst_bytes = 20}, 0);
         } else {
-            is_held[which] ? held.release(recipients[which])
+            is_held[which] ? held.release(recipients[which], nullptr, {}, 0)
                            : static_cast<void>(held.hold(recipients[which]));
             is_held[which].flip();
         }
@@ -42,7 +42,7 @@ TEST(HeldRecipientsTable, StatesRulesThatPauseTheSamePathsAndEndsEmpty) {
         ASSERT_FALSE(held.is_paused("/temp/ask/watch"));
     }
     for (std::size_t which = 0; which < recipients.size(); ++which)
-        if (is_held[which]) held.release(recipients[which]);
+        if (is_held[which]) held.release(recipients[which], nullptr, {}, 0);
     EXPECT_TRUE(held.empty() && held.excess() == 0 && !held.needs_lane());
 }
 
@@ -165,6 +165,89 @@ TEST_F(GateWithBudget, ExemptsALimitedNumberOfQuietMembersFromAFullBudget) {
     EXPECT_EQ(lanes, 256);
     holds.clear();
     EXPECT_EQ(budget->exempt_bytes, 0U);
+}
+
+class GateWithBoundedBacklogs : public GateWithBudget {
+protected:
+    GateWithBoundedBacklogs() {
+        budget = std::make_shared<ExcessBudget>(ExcessLimits{.bytes_max = 1 << 30, .burst_bytes = 8000},
+                                                std::make_unique<SinkBounds>([this] { return now; }));
+        gate->set_budget(budget);
+    }
+    int fill(RecipientGate& lane) {
+        int tells = 0;
+        for (; tells < 2000 && !lane.refuses("/abc"); ++tells) lane.count_excess(empty_tell);
+        return tells;
+    }
+
+    Instant now{};
+};
+
+TEST_F(GateWithBoundedBacklogs, PausesNoSenderWithSixtyFourTellsOrAnEqualPart) {
+    std::vector<std::shared_ptr<void>> holds;
+    for (const int tells : {301, 151, 101, 76, 65, 65}) {
+        gate = std::make_shared<LaneCountingGate>();
+        gate->set_budget(budget);
+        holds.push_back(gate->hold_full_mailbox_at("/abc", 300));
+        EXPECT_EQ(fill(*gate), tells);
+    }
+}
+
+TEST_F(GateWithBoundedBacklogs, KeepsTheLimitInBytesAndDoesNotShrinkIt) {
+    const auto hold = gate->hold_full_mailbox_at("/abc", 5000);
+    for (int pauses = 0; pauses < 3; ++pauses) {
+        EXPECT_EQ(fill(*gate), 1000);
+        gate->report_progress_at("/abc", 1000, 0);
+    }
+}
+
+TEST_F(GateWithBoundedBacklogs, EndsThePauseOfABoundWithItsHoldAlthoughAnotherHoldLasts) {
+    const auto without_bound = gate->hold_recipient_at("/abc");
+    auto with_bound = gate->hold_full_mailbox_at("/abc", 100);
+    EXPECT_EQ(fill(*gate), 101);
+    with_bound.reset();
+    EXPECT_EQ(fill(*gate), 899);
+}
+
+TEST_F(GateWithBoundedBacklogs, CountsEachTellOnceAcrossOverlappingHolds) {
+    auto hold = gate->hold_full_mailbox_at("/abc", 100);
+    for (int i = 0; i < 100; ++i) {
+        const auto former = std::exchange(hold, gate->hold_full_mailbox_at("/abc", 100));
+        gate->count_excess(empty_tell);
+    }
+    EXPECT_EQ(fill(*gate), 1);
+}
+
+TEST_F(GateWithBoundedBacklogs, KeepsThePauseOfAHoldWithABoundOnANodeThatLeaves) {
+    for (const auto& [is_leaving, has_bound] : {std::pair{false, true}, {true, false}, {true, true}}) {
+        auto hold = has_bound ? gate->hold_full_mailbox_at("/abc", 100) : gate->hold_recipient_at("/abc");
+        fill(*gate);
+        budget->accepts_bursts = !is_leaving;
+        hold.reset();
+        EXPECT_EQ(gate->sweep(1).size(), is_leaving && has_bound ? 1U : 0U);
+        EXPECT_EQ(budget->bytes, 0U);
+    }
+}
+
+TEST(HandlerRate, RisesAtOnceAndLosesAtMostHalfInAStall) {
+    using namespace std::chrono_literals;
+    HandlerRate rate;
+    Instant now{};
+    for (int samples = 0; samples < 20; ++samples) rate.sample(64, now += 1ms, /*has_backlog=*/false);
+    EXPECT_NEAR(rate.per_second(), 64'000, 1);
+    rate.sample(64, now += 1min, /*has_backlog=*/true);
+    EXPECT_NEAR(rate.per_second(), 32'000, 1);
+    for (int samples = 0; samples < 100; ++samples) rate.sample(64, now += 128ms, /*has_backlog=*/true);
+    EXPECT_NEAR(rate.per_second(), 500, 1);
+}
+
+TEST(HandlerRate, CountsTheGapsBetweenTheBatchesOfAHandlerThatIsBehind) {
+    using namespace std::chrono_literals;
+    HandlerRate rate;
+    Instant now{};
+    for (int samples = 0; samples < 100; ++samples)
+        rate.sample(64, now += samples % 8 == 0 ? 1s : 0s, /*has_backlog=*/true);
+    EXPECT_NEAR(rate.per_second(), 512, 1);
 }
 
 TEST(PauseRuleFrames, HaveFixedBytesAndAreValidated) {

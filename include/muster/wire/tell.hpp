@@ -142,7 +142,15 @@ public:
     [[nodiscard]] virtual std::shared_ptr<void> hold_recipient_at(std::string_view /*path*/) {
         return hold();
     }
-    /// Reports that the recipient which hold_recipient_at(path) holds has taken so many tells of this gate
+    /// As hold_recipient_at(), for a recipient whose mailbox is full at `mailbox_tells_max` tells. With
+    /// bounded-backlogs its senders together may then add as many tells again, or as many as it reports in
+    /// one second if that is more. What they have queued when they are paused still arrives. Use it together
+    /// with report_progress_at(). The first hold of a path sets the size, until all its holds have ended.
+    [[nodiscard]] virtual std::shared_ptr<void> hold_full_mailbox_at(std::string_view path,
+                                                                     std::size_t /*mailbox_tells_max*/) {
+        return hold_recipient_at(path);
+    }
+    /// Reports that the recipient which one of those two holds at `path` has taken so many tells of this gate
     /// out of its queue, with so many bytes of payload together. Only the tells that still wait then count
     /// against the burst, and a paused sender resumes before the hold ends. Without reports, every tell
     /// counts until the hold ends. Has no effect if the path is not held. Any thread; a call takes a lock.

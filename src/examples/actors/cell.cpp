@@ -53,10 +53,11 @@ bool Cell::admit(const Message& message, const std::shared_ptr<muster::DeliveryG
     const std::scoped_lock lock{mutex_};
     if (!can_hold && mailbox_bytes_ >= mailbox_bytes_max) return false;
     mailbox_bytes_ += bytes_of(message);
-    if (can_hold && mailbox_bytes_ >= mailbox_bytes_full) {
+    const std::uint64_t waiting = ++arrived_ - taken_;
+    if (can_hold && (waiting >= mailbox_messages_full || mailbox_bytes_ >= mailbox_bytes_full)) {
         Hold& hold = holds_[gate.get()];
-        if (!hold.gate) hold = {gate, gate->hold_recipient_at(path_)};
-        hold.ends_at = taken_bytes_ + mailbox_bytes_ - mailbox_bytes_full / 2;
+        if (!hold.gate) hold = {gate, gate->hold_full_mailbox_at(path_, mailbox_messages_full)};
+        hold.last_message = arrived_;
     }
     return true;
 }
@@ -64,10 +65,10 @@ bool Cell::admit(const Message& message, const std::shared_ptr<muster::DeliveryG
 void Cell::note_taken(const Received& taken) {
     const std::scoped_lock lock{mutex_};
     mailbox_bytes_ -= bytes_of(taken.message);
-    taken_bytes_ += bytes_of(taken.message);
+    ++taken_;
     if (const auto held = holds_.find(taken.gate); held != holds_.end())
         held->second.gate->report_progress_at(path_, 1, taken.message.body.size());
-    std::erase_if(holds_, [this](const auto& held) { return held.second.ends_at <= taken_bytes_; });
+    std::erase_if(holds_, [this](const auto& held) { return held.second.last_message <= taken_; });
 }
 
 void Cell::stop() { enqueue(Stop{}); }

@@ -17,7 +17,8 @@ class System;
 
 class Cell final : public Context, public std::enable_shared_from_this<Cell> {
 public:
-    /// From this size on the mailbox holds a sender, until that sender's messages are in the first half.
+    /// From either size on the mailbox holds a sender, until the actor has taken that sender's messages.
+    static constexpr std::uint64_t mailbox_messages_full = 1000;
     static constexpr std::size_t mailbox_bytes_full = std::size_t{1} << 20;
     /// From this size on it drops the messages of senders that cannot be held.
     static constexpr std::size_t mailbox_bytes_max = std::size_t{256} << 20;
@@ -53,7 +54,7 @@ private:
     struct Hold {
         std::shared_ptr<muster::DeliveryGate> gate;
         std::shared_ptr<void> token;
-        std::uint64_t ends_at = 0; ///< a value of taken_bytes_
+        std::uint64_t last_message = 0; ///< that found the mailbox full, as a value of arrived_
     };
 
     Outbox::Post poster();
@@ -74,9 +75,10 @@ private:
     const boost::asio::strand<boost::asio::any_io_executor> strand_;
     const std::shared_ptr<muster::ActorLife> life_ = std::make_shared<muster::ActorLife>();
 
-    std::mutex mutex_;              ///< of the next three
+    std::mutex mutex_;              ///< of the next four
     std::size_t mailbox_bytes_ = 0; ///< includes what is on its way to the strand
-    std::uint64_t taken_bytes_ = 0;
+    std::uint64_t arrived_ = 0;     ///< messages since the start
+    std::uint64_t taken_ = 0;
     std::unordered_map<muster::DeliveryGate*, Hold> holds_;
 
     std::unique_ptr<Actor> actor_; ///< null once it has ended

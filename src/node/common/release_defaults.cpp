@@ -27,9 +27,15 @@ void apply_defaults_of_0_11(RemoteAdapterConfig& config) {
     resolver.yields_to_provider = true;
 }
 
+void apply_defaults_of_0_14(RemoteAdapterConfig& config) {
+    apply_defaults_of_0_11(config);
+    config.transport.bounded_backlogs = true;
+    config.daemon.withdraw_on_broken_link = true;
+}
+
 constexpr std::array defaults_by_release{
     ReleaseDefaults{"0.11", apply_defaults_of_0_11}, ReleaseDefaults{"0.12", apply_defaults_of_0_11},
-    ReleaseDefaults{"0.13", apply_defaults_of_0_11}, ReleaseDefaults{"0.14", apply_defaults_of_0_11}};
+    ReleaseDefaults{"0.13", apply_defaults_of_0_11}, ReleaseDefaults{"0.14", apply_defaults_of_0_14}};
 
 } // namespace
 

@@ -105,8 +105,14 @@ private:
     }
     std::optional<Instant> node_time(const mail::Origin& origin) const override;
     std::size_t open_calls_before(std::uint64_t position) const noexcept override;
+    bool expires_asks(const mail::Origin& origin) const noexcept override {
+        return expires_asks_of(origin.port.get());
+    }
+    bool expires_asks_of(const Delivery::Port* port) const noexcept {
+        return port != nullptr && asks_expire_.value_or(port->asks_expire);
+    }
     bool may_expire(const ReceivedTell& tell, const Delivery::Port* port) const noexcept {
-        return tell.time && port != nullptr && asks_expire_.value_or(port->asks_expire);
+        return tell.time && expires_asks_of(port);
     }
     void make_open_calls(std::size_t calls_max);
     /// On a loop, after the last call.

@@ -225,17 +225,20 @@ void Association::report_full_lanes() {
     }
 }
 
-void Association::report_paused_refusals() {
+void Association::report_paused_recipients() {
     for (const auto& [path, refused] : tells().take_paused_refusals())
         context_.reporter.report(event::LaneBacklog{{.kind = muster::detail::Backlog::Kind::Recipient,
                                                      .name = path + " at " + address_.host_port(),
                                                      .dropped = refused}});
+    if (const std::optional<std::string> path = tells().longest_awaited_pause())
+        context_.reporter.report(event::LaneBacklog{
+            {.kind = muster::detail::Backlog::Kind::Awaited, .name = *path + " at " + address_.host_port()}});
 }
 
 void Association::sweep(Instant now) {
     report_stall(now);
     report_full_lanes();
-    report_paused_refusals();
+    report_paused_recipients();
     // There is no room as long as nobody answers, and callers hear that before the queued tells are given up.
     if (dialler_.dialling().unanswered(now))
         context_.counters.tells_refused_unreachable.add(tells().sum([](LaneQueue& queue) {

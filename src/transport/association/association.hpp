@@ -82,7 +82,7 @@ public:
     /// Checks the deadlines of the session, of the link, and of tells that wait for room.
     void sweep(Instant now);
     /// A part of sweep().
-    void report_paused_refusals();
+    void report_paused_recipients();
 
     /// Sums over the lanes whose queue is more than half full, and so may have no room for a large tell.
     struct Backpressure {

@@ -24,6 +24,14 @@ TcpTransportOptions completed(TcpTransportOptions options) {
     return options;
 }
 
+wire::SinkBounds::Clock clock_of(std::shared_ptr<Lifeline> lifeline) {
+    return [lifeline = std::move(lifeline)] {
+        std::optional<Instant> now;
+        lifeline->use([&now](const net::Runtime& loop, const Counters&) { now = loop.monotonic_now(); });
+        return now;
+    };
+}
+
 SplitMix64 seeded(net::Runtime& runtime) {
     std::uint64_t seed = 0;
     runtime.fill_entropy(std::as_writable_bytes(std::span{&seed, 1}));
@@ -98,7 +106,7 @@ Context::Context(net::Runtime& r, TcpTransportOptions o, std::unique_ptr<Guard> 
       counters(r.metrics()), identity(options.cluster_name, std::move(self)), guard(std::move(g)),
       handshake_turns(net::TurnQueue::of(r)),
       lifeline(std::make_shared<Lifeline>(r, node ? node->runtime : r, counters)),
-      budgets(node ? node->budgets : std::make_shared<NodeBudgets>(options)),
+      budgets(node ? node->budgets : std::make_shared<NodeBudgets>(options, clock_of(lifeline))),
       links_begun(node ? node->links_begun : std::make_shared<std::atomic<std::uint64_t>>(0)), tasks(r),
       turns(r, counters), interner(LoopInterner::of(r.executor())), random(seeded(r)) {}
 

@@ -17,22 +17,24 @@
 
 namespace muster::transport {
 
-inline std::shared_ptr<wire::ExcessBudget> excess_budget_of(const TcpTransportOptions& options) {
+inline std::shared_ptr<wire::ExcessBudget> excess_budget_of(const TcpTransportOptions& options,
+                                                            wire::SinkBounds::Clock clock) {
     if (!options.fair_queues) return nullptr;
     return std::make_shared<wire::ExcessBudget>(
         wire::ExcessLimits{.bytes_max = 4 * std::min(options.retained_bytes_max, SIZE_MAX / 8),
-                           .burst_bytes = options.association_bytes_max});
+                           .burst_bytes = options.association_bytes_max},
+        options.bounded_backlogs ? std::make_unique<wire::SinkBounds>(std::move(clock)) : nullptr);
 }
 
 /// Thread-safe.
 struct NodeBudgets {
     /// `options` have no limit left at 0 that follows from others.
-    explicit NodeBudgets(const TcpTransportOptions& options)
+    NodeBudgets(const TcpTransportOptions& options, wire::SinkBounds::Clock clock)
         : retained(std::make_shared<RetainedBytes>(options.retained_bytes_max)),
           kept(std::make_shared<RetainedBytes>(options.retained_bytes_max)),
           assembly(options.assembly_bytes_max), aside(options.assembly_bytes_max),
           texts(options.interned_bytes_max), text_credits(options.interned_bytes_max),
-          excess(excess_budget_of(options)) {}
+          excess(excess_budget_of(options, std::move(clock))) {}
 
     const std::shared_ptr<RetainedBytes> retained;    ///< receive buffers; each counts whole
     const std::shared_ptr<RetainedBytes> kept;        ///< copies and assembled tells that sinks keep

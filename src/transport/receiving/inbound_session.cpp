@@ -105,11 +105,13 @@ bool InboundSession::may_postpone_acks(Instant now) const noexcept {
 }
 
 /// Two nodes that end together would otherwise wait for each other's confirmations until their deadlines.
+/// And a sender whose recipient stays paused would wait until it has quarantined this node.
 bool InboundSession::owes_lane_closed() noexcept {
     if (context_.takes(wire::Lane::Ordinary) || has_sent_lane_closed_) [[likely]]
         return false;
     const UndeliveredBytes& lane = receiver_.undelivered(wire::Lane::Ordinary);
-    return lane.backlog() != 0 || lane.awaits_detour();
+    const bool keeps_pause = context_.options.bounded_backlogs && stated_rules_ && !stated_rules_->empty();
+    return lane.backlog() != 0 || lane.awaits_detour() || keeps_pause;
 }
 
 void InboundSession::schedule_rules() {

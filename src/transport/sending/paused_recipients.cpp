@@ -88,6 +88,14 @@ PausedRecipients::Refusals PausedRecipients::take_refusals() {
     return std::exchange(refusals_, {});
 }
 
+std::optional<std::string> PausedRecipients::longest_awaited() const {
+    const std::scoped_lock lock{mutex_};
+    const std::list<Waiting>& oldest = sent_.empty() ? unsent_ : sent_;
+    const wire::PathPattern* const pause =
+        oldest.empty() ? nullptr : pause_of(oldest.front().tell.view().target_path);
+    return pause != nullptr ? std::optional{pause->path} : std::nullopt;
+}
+
 void PausedRecipients::count_refusal(std::string_view path) {
     if (const auto known = refusals_.find(path); known != refusals_.end())
         ++known->second;

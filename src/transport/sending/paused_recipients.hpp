@@ -28,6 +28,8 @@ public:
     bool refuses(std::string_view target);
     /// The refusals since the last call.
     Refusals take_refusals();
+    /// The paused path or prefix for which a call has waited longest. Empty if none waits.
+    std::optional<std::string> longest_awaited() const;
     // As those of LaneQueue, to which they go on unless the recipient is paused.
     void tell_when_room(const Tell& tell, Outbox::Done done);
     result<void> when_room(RoomWaiter waiter);

@@ -77,6 +77,10 @@ public:
     }
     /// Closed queues take no rules.
     void set_pause_rules(wire::PauseRules rules);
+    /// As PausedRecipients::longest_awaited().
+    std::optional<std::string> longest_awaited_pause() const {
+        return has_pauses() ? paused_->longest_awaited() : std::nullopt;
+    }
     /// As PausedRecipients::send_waiting().
     void send_paused_tells() {
         if (has_pauses()) paused_->send_waiting();
