@@ -223,6 +223,13 @@ json::object why_json(const ConvergenceReport& report, const MembershipState& st
     return why;
 }
 
+json::object withdrawn_json(const UniqueAddress& self, std::span<const std::string> types,
+                            std::span<const UniqueAddress> peers) {
+    json::array names;
+    for (const std::string& type : types) names.emplace_back(to_utf8(type));
+    return {{"node", text_of(self)}, {"types", std::move(names)}, {"brokenLinksTo", texts_of(peers)}};
+}
+
 json::array loops_json(std::span<const ClusterDaemonHandle::LoopStatus> loops) {
     json::array list;
     for (const ClusterDaemonHandle::LoopStatus& loop : loops) {

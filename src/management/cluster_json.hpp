@@ -33,6 +33,9 @@ boost::json::object why_json(const ConvergenceReport& report, const MembershipSt
 boost::json::array holds_json(std::span<const BootstrapHold> holds);
 /// The member "joinWait" of /cluster/why.
 boost::json::object join_wait_json(const JoinWait& wait);
+/// The member "withdrawn" of /cluster/why.
+boost::json::object withdrawn_json(const UniqueAddress& self, std::span<const std::string> types,
+                                   std::span<const UniqueAddress> peers);
 /// The member "recentDownings" of /cluster/why, latest first.
 boost::json::array downings_json(std::span<const DownedMember> downings, WallTime now);
 boost::json::object peers_json(std::span<const PeerHealth> peers);

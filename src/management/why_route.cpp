@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/// GET /cluster/why: what the cluster waits for, and which members were downed recently.
+/// GET /cluster/why: what the cluster waits for, which members were downed recently, and whether this host
+/// has withdrawn because of a broken link.
 ///
 /// A process that was restarted after a crash has not seen its own downing. So the first request in a
 /// converged cluster also asks the oldest other member for its list of downings.
 #include "cluster_json.hpp"
+#include "node/group_reporter.hpp"
 #include "routes.hpp"
 #include "wire/service_path.hpp"
 #include <chrono>
@@ -55,12 +57,16 @@ private:
 
     void report(Responder responder) {
         boost::json::array recent = downings_json(RecentDownings::of(daemon_).list(), runtime_.now().wall);
+        const auto groups = sharding::GroupReporter::find(NodeServices{daemon_});
         daemon_.not_converged_report(
             [waiting = std::move(responder), state = daemon_.snapshot().state, wait = daemon_.join_wait(),
+             withdrawal = groups ? groups->withdrawal() : sharding::WithdrawalReport{},
              downings = std::move(recent)](const ConvergenceReport& convergence) mutable {
                 boost::json::object why = why_json(convergence, *state);
                 if (wait) why["joinWait"] = join_wait_json(*wait);
                 if (!downings.empty()) why["recentDownings"] = std::move(downings);
+                if (!withdrawal.types.empty())
+                    why["withdrawn"] = withdrawn_json(state->self, withdrawal.types, withdrawal.peers);
                 waiting(json_response(why));
             });
     }

@@ -17,6 +17,7 @@
 #include "messaging/member_drain.hpp"
 #include "messaging/messaging.hpp"
 #include "net/timer_slot.hpp"
+#include "own_stalls.hpp"
 #include "removal/service.hpp"
 #include "service_state.hpp"
 #include "shutdown/graceful_leave.hpp"
@@ -105,6 +106,7 @@ public:
     ServiceState& services() noexcept { return services_; }
     const LoopMonitor& loop_monitor() const noexcept { return loop_monitor_; }
     RecentDownings& downings() noexcept { return downings_; }
+    std::shared_ptr<const detail::OwnStalls> own_stalls() const noexcept { return own_stalls_; }
     bool are_removals_settled();
     std::vector<UniqueAddress> monitored() const;
     const DaemonConfig& config() const noexcept { return config_; } ///< constant
@@ -317,6 +319,7 @@ private:
     /// The protocol then pauses as a frozen process would. Otherwise the node would go on with some peers
     /// and not with others, which looks like broken links.
     bool is_io_loop_stalled_ = false;
+    const std::shared_ptr<detail::OwnStalls> own_stalls_ = std::make_shared<detail::OwnStalls>();
     net::Notifier io_loops_replied_{runtime_};
     struct Publication {
         std::shared_ptr<const MembershipState> state;

@@ -21,12 +21,14 @@ Duration Daemon::io_loop_probe_interval() const noexcept {
 
 void Daemon::on_io_loop_stalled() {
     is_io_loop_stalled_ = true;
+    own_stalls_->set_io_loop_stalled(true);
     loop_monitor_.on_stalled();
 }
 
 void Daemon::on_io_loops_replied(Instant sent) {
     loop_monitor_.on_replied();
     is_io_loop_stalled_ = false;
+    own_stalls_->set_io_loop_stalled(false);
     note_tick(sent);
     io_loops_replied_.notify();
     // Heartbeats may still wait when these fire. After note_tick() the core accuses nobody for that.

@@ -92,6 +92,7 @@ net::Task<void> Daemon::heartbeats() {
     while (!tasks_.stopping()) {
         if (run_due_timer(CoreTimer::Beat)) {
             const Duration late = core_.heartbeats().last_tick_lateness();
+            own_stalls_->on_timer(late, runtime_.monotonic_now());
             lateness.record(static_cast<std::uint64_t>(late / std::chrono::microseconds{1}));
         }
         auto due = heartbeat_due_.wait();
@@ -102,6 +103,8 @@ net::Task<void> Daemon::heartbeats() {
 void Daemon::note_tick(Instant due) {
     report_order_loss();
     feed([&](const Now& now, Effects& out) { core_.note_tick(due, now, out); });
+    const Instant ticked_at = runtime_.monotonic_now();
+    own_stalls_->on_timer(ticked_at - due, ticked_at);
     runtime_.metrics().gauge("cluster.local_health").set(core_.local_health().score());
 }
 

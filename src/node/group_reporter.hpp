@@ -25,6 +25,12 @@ struct LabelledMetric {
     std::variant<std::uint64_t, Distribution> value; ///< times are in microseconds
 };
 
+/// The groups from which this host has withdrawn because of broken links.
+struct WithdrawalReport {
+    std::vector<std::string> types;   ///< sorted; empty if there is none
+    std::vector<UniqueAddress> peers; ///< the other ends of those links, sorted
+};
+
 /// For the Runtime's thread.
 class GroupReporter {
 public:
@@ -40,6 +46,8 @@ public:
 
     /// One reason for each group that is refused or can take no shard. The node is not ready meanwhile.
     virtual std::vector<Error> obstacles() const = 0;
+    /// Such a withdrawal is no obstacle, because the node still routes requests.
+    virtual WithdrawalReport withdrawal() const = 0;
     /// The series of the types and their stores.
     virtual std::vector<LabelledMetric> metrics() const = 0;
 };

@@ -53,6 +53,10 @@ void detail::wait_for_calls_on_executors(const ClusterDaemonHandle& node) {
     NodeServices{node}.messaging().wait_for_calls_on_executors();
 }
 
+std::shared_ptr<const detail::OwnStalls> detail::OwnStalls::of(const ClusterDaemonHandle& node) {
+    return ClusterDaemonHandle::Daemon::of(node)->own_stalls();
+}
+
 Registration NodeServices::call_after(std::chrono::milliseconds delay, SyncFunction<void()> callback) const {
     return messaging().call_after(*messaging().loops().front(), delay, std::move(callback));
 }

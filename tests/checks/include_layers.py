@@ -166,7 +166,8 @@ def layer_of(path):
             return 'transport'
         return 'transport/wiring' if len(rest) == 2 or rest[1] == 'loops' else f'transport/{rest[1]}'
     if parts[:2] == ('src', 'node'):
-        if rest[1] in ('group_reporter.hpp', 'leave_waits.hpp', 'paced_send.hpp'):  # higher layers use them too
+        # Higher layers use them too.
+        if rest[1] in ('group_reporter.hpp', 'leave_waits.hpp', 'own_stalls.hpp', 'paced_send.hpp'):
             return 'node'
         return 'node/daemon' if len(rest) == 2 else f'node/{rest[1]}'
     return rest[0] if rest[0] in ALLOWED else None

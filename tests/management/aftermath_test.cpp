@@ -6,6 +6,7 @@
 #include <boost/json/parse.hpp>
 #include <gmock/gmock.h>
 #include <muster/node/services.hpp>
+#include <muster/sharding/shard_group.hpp>
 
 namespace muster::test::aftermath_test {
 namespace {
@@ -28,12 +29,13 @@ protected:
         ASSERT_TRUE(
             run_until([&] { return node.snapshot().state->unreachable_addresses().size() >= count; }));
     }
-    std::string why(SimNode& node) {
+    std::string why(SimNode& node) { return body_of(node, "/cluster/why"); }
+    std::string body_of(SimNode& node, const std::string& path, bool ready_needs_quorum = true) {
+        management::ManagementOptions options = ManagedWorld::with_writes();
+        options.ready_needs_quorum = ready_needs_quorum;
         const auto server =
-            management::ManagementServer::start(*node.runtime, node.daemon(), ManagedWorld::with_writes())
-                .value();
-        const HttpClient client(*this, node.host, server.local(),
-                                get("/cluster/why", ManagedWorld::write_token));
+            management::ManagementServer::start(*node.runtime, node.daemon(), options).value();
+        const HttpClient client(*this, node.host, server.local(), get(path, ManagedWorld::write_token));
         EXPECT_TRUE(run_until([&] { return client.closed(); }));
         return client.body();
     }
@@ -61,6 +63,38 @@ TEST_F(Aftermath, AMinorityWarnsBeforeItHasNoticedAllOfItsLosses) {
     cut_off_first(1);
     await_unreachable(*nodes[0], 1);
     EXPECT_THAT(why(*nodes[0]), HasSubstr("have yet to confirm this view"));
+}
+
+TEST_F(Aftermath, AHostBehindABrokenLinkNamesItsWithdrawalWhichDoesNotFailReady) {
+    for (std::size_t node = 0; node < 3; ++node) add_host();
+    std::vector<ShardGroup> groups;
+    for (std::size_t node = 0; node < 3; ++node) {
+        RemoteAdapterConfig settings = config(node);
+        settings.daemon.sbr->stable_after = 20s;
+        settings.daemon.sbr->failover_after = 3s;
+        settings.daemon.withdraw_on_broken_link = true;
+        ShardHost host{.begin = [](const ShardStart&) {}, .end = [](std::size_t) { return std::string{}; }};
+        SimNode& started = start(node, std::move(settings));
+        groups.push_back(ShardGroup::start(started.daemon(), {.name = "carts"}, std::move(host)).value());
+        ASSERT_TRUE(run_until([&] { return agree(all()); }));
+    }
+    network.run_for(5s);
+    cut({hosts[0]}, {hosts[1]});
+    network.run_for(8s);
+
+    const boost::json::object expected{{"node", address_of(1).to_string()},
+                                       {"types", boost::json::array{"carts"}},
+                                       {"brokenLinksTo", boost::json::array{address_of(0).to_string()}}};
+    EXPECT_EQ(boost::json::parse(why(*nodes[1])).at("withdrawn"), expected);
+    EXPECT_THAT(why(*nodes[0]), Not(HasSubstr("brokenLinksTo")));
+
+    // While the link is broken, /ready fails only because the resolver would down this node.
+    EXPECT_EQ(body_of(*nodes[1], "/ready", /*ready_needs_quorum=*/false), "OK\n");
+    heal();
+    ASSERT_TRUE(run_until([&] { return agree(all()); }));
+    network.run_for(2s);
+    EXPECT_EQ(body_of(*nodes[1], "/ready"), "OK\n");
+    EXPECT_TRUE(groups[1].status().is_failing);
 }
 
 TEST_F(Aftermath, EveryNodeShowsADowningAndTheReturn) {

@@ -9,7 +9,7 @@ test('sharding', executable('muster-sharding-tests',
           'shards_test.cpp', 'availability_test.cpp', 'crash_loop_test.cpp', 'failover_after_test.cpp', 'placed_entities_test.cpp',
           'awaited_tells_test.cpp', 'paced_streams_test.cpp', 'late_replies_test.cpp', 'waiting_tells_test.cpp', 'receipts_test.cpp',
           'direct_messages_test.cpp', 'large_asks_test.cpp', 'stale_members_test.cpp', 'handover_test.cpp', 'large_groups_test.cpp',
-          'leave_backlog_test.cpp'),
+          'leave_backlog_test.cpp', 'link_withdrawal_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
   protocol: 'gtest', suite: 'sharding', timeout: 300, priority: 10)
 test('actors', executable('muster-actor-tests',

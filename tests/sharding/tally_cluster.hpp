@@ -53,12 +53,14 @@ protected:
         settings.configure = [this](std::size_t node, RemoteAdapterConfig& config) {
             config.daemon.cluster.app_version = AppVersion::parse(roles[node].version).value();
             config.daemon.sbr->failover_after = failover_after;
+            if (configure) configure(config);
             const auto running = world->running();
             if (running.empty()) return;
             config.daemon.cluster.seed_nodes = {(*world)[running.front()].address,
                                                 (*world)[running.back()].address};
         };
         settings.application = [this](std::size_t node, ClusterRemoteAdapter& adapter) {
+            if (prepare) prepare(node, adapter);
             return std::make_shared<Entities>(start_type(node, adapter, options));
         };
         world.emplace(std::move(settings));
@@ -173,6 +175,8 @@ protected:
     ShardGroupOptions options{.name = "tallies", .count = 30};
     std::size_t workers = 0;
     std::chrono::milliseconds failover_after{}; ///< of the processes that start next
+    std::function<void(RemoteAdapterConfig&)> configure;
+    std::function<void(std::size_t node, ClusterDaemonHandle&)> prepare; ///< before the type starts
     Duration end_time{};
     Duration work_time = 10ms;
     std::map<std::size_t, Role> roles; ///< by node

@@ -174,6 +174,13 @@ TEST(Url, TakesWhatPeopleWrite) {
         EXPECT_EQ(parts(bad), "bad") << bad;
 }
 
+TEST(Views, WhyNamesAWithdrawalWithBothEndsOfItsLink) {
+    const auto why = boost::json::parse(R"({"converged":true,"withdrawn":{"node":"akka.tcp://s@b:22",
+        "types":["carts","users"],"brokenLinksTo":["akka.tcp://s@a:1"]}})");
+    EXPECT_EQ(why_view(why, false),
+              "converged\n  b:22 has withdrawn as a host: its link to a:1 broke; types: carts,users\n");
+}
+
 TEST(Views, StatusListsRecentDowningsOfAConvergedCluster) {
     const auto why = boost::json::parse(R"({"converged":true,"recentDownings":[
         {"node":"akka.tcp://s@c:3","downedAt":"T3"},

@@ -51,7 +51,8 @@ struct ShardGroupStatus {
     std::size_t entities = 0;          ///< ShardHost::entities
     std::optional<Error> refusal;      ///< why this node takes no part: it differs from the others
     std::optional<Error> last_failure; ///< of a begin(), an end() or a hand-over on this node
-    bool is_failing = false;           ///< this host gets no shards for a while: its begins or its store fail
+    /// This host gets no shards for a while: its begins or its store fail, or it is behind a broken link.
+    bool is_failing = false;
     /// Why this host takes no shard: it does not reach its store, or a type that it calls is missing.
     std::optional<Error> obstacle{};
 };

@@ -24,8 +24,8 @@ struct SingletonHost {
     bool on_workers = false; ///< on the first one
 };
 
-/// A ShardGroup with one shard. It begins on the oldest host, and stays there until that host leaves or is
-/// removed. Every node's Singleton is a proxy for it. Movable; any thread.
+/// A ShardGroup with one shard. It begins on the oldest host, and stays there until that host leaves,
+/// withdraws or is removed. Every node's Singleton is a proxy for it. Movable; any thread.
 class Singleton {
 public:
     /// Ignores `options.count` and `options.placement`. Errors: those of ShardGroup::start.

@@ -212,6 +212,11 @@ std::string why_view(const json::value& why, bool coloured) {
             fmt::format("reported by {}; reachable from: {}", addresses(list_at(one, "observedBy")),
                         list_at(one, "reachableFor").empty() ? "none"
                                                              : addresses(list_at(one, "reachableFor"))));
+    if (const json::value& withdrawn = at(why, "withdrawn"); withdrawn.is_object())
+        add(fmt::format("{} has withdrawn as a host",
+                        for_terminal(short_address(text_at(withdrawn, "node")))),
+            fmt::format("its link to {} broke; types: {}", addresses(list_at(withdrawn, "brokenLinksTo")),
+                        joined(list_at(withdrawn, "types"))));
     for (const json::value& one : list_at(why, "leaderWaitsFor")) add("the leader waits", text_of(one));
     add("the resolver waits", text_at(why, "resolverWaitsFor"));
     add("the bootstrap waits", text_at(why, "bootstrapWaitsFor"));

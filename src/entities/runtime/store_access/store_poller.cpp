@@ -294,7 +294,11 @@ void StorePoller::check_health(Instant now) {
     group_->set_obstacle(is_withdrawn && health_.has_witness(now) ? std::optional{why} : std::nullopt);
     if (std::exchange(was_withdrawn_, is_withdrawn) == is_withdrawn) return;
     group_->set_withdrawn(is_withdrawn);
-    if (!is_withdrawn) return group_->node().log(LogLevel::Info, "sharding.host.returned", {{"name", name}});
+    if (!is_withdrawn) {
+        if (!group_->link_withdrawal().is_withdrawn())
+            group_->node().log(LogLevel::Info, "sharding.host.returned", {{"name", name}});
+        return;
+    }
     group_->node().count("sharding.host.withdrawn");
     group_->node().log(LogLevel::Error, "sharding.host.withdrawn",
                        {{"name", name}, {"error", why.message()}});

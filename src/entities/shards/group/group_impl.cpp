@@ -73,6 +73,7 @@ bool ShardGroup::Impl::has_role(const NodeServices& node, const std::string& rol
 
 result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<ShardHost> host) {
     if (host && has_role(node_, options_.role)) lease_.emplace(node);
+    watch_links(node);
     const auto wake_later = [weak = weak_from_this()] {
         if (const auto self = weak.lock()) self->wake();
     };
@@ -166,6 +167,7 @@ void ShardGroup::Impl::release_loop_state() {
     ensure_on_loop();
     if (core_) core_->quit();
     takeover_.end();
+    peer_releases_.reset();
     set_timer(Instant::max());
     running_ = 0;
     publish_status();
@@ -198,7 +200,8 @@ void ShardGroup::Impl::tend() {
     const Instant time = now();
     poll(time);
     note_halt();
-    Instant due = core_ ? core_->tend(time) : Instant::max();
+    Instant due = tend_withdrawal(time);
+    if (core_) due = std::min(due, core_->tend(time));
     if (core_) router_->set_misfit(core_->misfit_of_all_hosts());
     due = std::min(due, router_->tend(time));
     due = std::min(due, tend_leave(time));
@@ -260,6 +263,7 @@ void ShardGroup::Impl::update_members() {
         if (const auto why = misfit()) core_->set_misfit(why->advice);
     }
     core_->on_accused(accused_in(*state));
+    if (peer_releases_) link_withdrawal_.on_accusers(sharding::accusers_across_links(*state), now());
     const auto before = std::exchange(membership_, state);
     if (before && before->latest().members().data() == members.data())
         return router_->hold(presumed_dead_in(*state));
@@ -285,7 +289,7 @@ void ShardGroup::Impl::on_prepared(const sharding::HostTraits& traits) {
 void ShardGroup::Impl::set_withdrawn(bool is_withdrawn) {
     ensure_on_loop();
     is_withdrawn_ = is_withdrawn;
-    if (core_) core_->set_withdrawn(is_withdrawn || (traits_ && misfit()));
+    if (core_) core_->set_withdrawn(is_withdrawn || link_withdrawal_.is_withdrawn() || (traits_ && misfit()));
     wake();
 }
 

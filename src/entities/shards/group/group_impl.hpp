@@ -9,6 +9,7 @@
 /// when its handle is destroyed, which may be on any thread. A stopped group takes no input. Only the node's
 /// loop touches GroupCore.
 #include "../protocol/group_core.hpp"
+#include "../protocol/link_withdrawal.hpp"
 #include "base/fork.hpp"
 #include "entities/shards/activity/type_meter.hpp"
 #include "hosting.hpp"
@@ -19,7 +20,13 @@
 
 namespace muster {
 
+namespace detail {
+class OwnStalls;
+}
+
 namespace sharding {
+
+class PeerReleases;
 
 /// When shards end for good, the groups of a higher rank go first, so that they can still call the others.
 struct StopRank {
@@ -93,7 +100,7 @@ public:
     void insist_on_delivery() noexcept { insists_on_delivery_ = true; }
     /// On the Runtime's thread. See Extras::traits.
     void on_prepared(const sharding::HostTraits& traits);
-    /// On the Runtime's thread. As Standings::set_withdrawn.
+    /// On the Runtime's thread. As Standings::set_withdrawn. A broken link withdraws the host too.
     void set_withdrawn(bool is_withdrawn);
     /// On the Runtime's thread. The entity of a SingletonActor starts after its shard has begun, so its
     /// attempts are counted here, by the rules for begins.
@@ -107,6 +114,8 @@ public:
     void demand_shards();
     /// On the Runtime's thread. Null until the node is a member.
     const sharding::GroupCore* core() const noexcept { return core_ ? &*core_ : nullptr; }
+    /// On the Runtime's thread.
+    const sharding::LinkWithdrawal& link_withdrawal() const noexcept { return link_withdrawal_; }
 
     const ForkStamp fork_stamp{};
 
@@ -152,6 +161,12 @@ private:
     bool may_send_to(const Impl& other, Instant now) const;
     void note_halt();
     void finish();
+
+    // group_withdrawal.cpp: withdraw-on-broken-link
+    void watch_links(const ClusterDaemonHandle& node);
+    void learn_release_of(const UniqueAddress& peer);
+    Instant tend_withdrawal(Instant now);
+    void log_withdrawal() const;
 
     // group_port.cpp: sharding::Port
     unsigned patience() override { return node_.patience(); }
@@ -205,6 +220,8 @@ private:
     std::optional<sharding::Router> router_;
     std::optional<sharding::ReceiptExchange> receipts_;
     std::unique_ptr<sharding::Hosting> hosting_;
+    std::shared_ptr<sharding::PeerReleases> peer_releases_; ///< of a host with withdraw-on-broken-link
+    std::shared_ptr<const detail::OwnStalls> own_stalls_;   ///< likewise
 
     // Only start() and stop() use these.
     std::shared_ptr<sharding::GroupRegistry> registry_;
@@ -220,6 +237,7 @@ private:
     std::shared_ptr<const MembershipState> membership_;
     std::optional<sharding::HostTraits> traits_ = extras_.traits;
     bool is_withdrawn_ = false; ///< by set_withdrawn()
+    sharding::LinkWithdrawal link_withdrawal_;
     Registration takeover_;
     std::shared_ptr<sharding::HandoverWindows> handover_windows_; ///< from the first move on
     net::TimerSlot timer_;

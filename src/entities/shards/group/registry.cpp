@@ -7,6 +7,7 @@
 #include "wire/shard_report.hpp"
 #include <algorithm>
 #include <iterator>
+#include <set>
 
 namespace muster::sharding {
 namespace {
@@ -94,6 +95,19 @@ std::vector<Error> GroupRegistry::obstacles() const {
     for (const ShardGroupStatus& group : statuses(*node_))
         if (const auto& why = group.refusal ? group.refusal : group.obstacle) all.push_back(*why);
     return all;
+}
+
+WithdrawalReport GroupRegistry::withdrawal() const {
+    WithdrawalReport report;
+    std::set<UniqueAddress> peers;
+    for (const auto& group : groups(*node_)) {
+        const LinkWithdrawal& withdrawal = group->link_withdrawal();
+        if (!withdrawal.is_withdrawn()) continue;
+        report.types.push_back(group->options().name);
+        peers.insert(withdrawal.peers().begin(), withdrawal.peers().end());
+    }
+    report.peers.assign(peers.begin(), peers.end());
+    return report;
 }
 
 std::vector<LabelledMetric> GroupRegistry::metrics() const { return activity_metrics(*node_); }

@@ -23,6 +23,7 @@ public:
     void remove(const std::string& name);
 
     std::vector<Error> obstacles() const override;
+    WithdrawalReport withdrawal() const override;
     std::vector<LabelledMetric> metrics() const override;
 
 private:

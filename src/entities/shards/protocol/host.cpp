@@ -26,7 +26,11 @@ void Host::on(NodeId from, const Suggest& suggest) {
     for (const auto& [shard, target] : suggest.moves) {
         if (departures_.target(shard) == target) continue;
         const bool is_free = holdings_.find(shard) != nullptr && departures_.target(shard) == NodeId::None;
-        if (is_free && !homeless_.contains(shard) && target != roster_.self() && roster_.participant(target))
+        // An advisor behind a broken link lacks the target's standing. The target would pass the shard back.
+        const Standing* const standing = standings_.of(target);
+        const bool is_shunned = standing != nullptr && std::ranges::binary_search(standing->shunned, shard);
+        if (is_free && !is_shunned && !homeless_.contains(shard) && target != roster_.self() &&
+            roster_.participant(target))
             departures_.start(shard, target, from);
         else
             roster_.send(from, Decline{shard});

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// LinkWithdrawal: decides when a host withdraws because of a broken link, and when it returns
+/// (internals/sharding.md, Broken links). It has no clock: call check() at next_due().
+///
+/// The resolver downs the younger end of a broken link only after stable-after, and until then the other end
+/// cannot reach its shards. A withdrawn host hands them over by ordinary moves, so a wrong decision costs
+/// moves and never safety.
+#include <chrono>
+#include <cstdint>
+#include <muster/cluster/state/membership.hpp>
+#include <muster/time.hpp>
+#include <vector>
+
+namespace muster::sharding {
+
+/// The other ends of the broken links for which the resolver would blame this node: the voters of its data
+/// center that accuse it, and that no third member accuses. Empty unless they are two, or one is older than
+/// this node. Sorted.
+std::vector<UniqueAddress> accusers_across_links(const MembershipState& state);
+
+/// What is known about the releases of a group's other hosts. One before 0.14.0 follows a suggestion to move
+/// a shard to a withdrawn host, which passes it back, for as long as the link is broken.
+enum class OtherHosts : std::uint8_t {
+    None,      ///< no other host could take its shards
+    Unknown,   ///< none is known to be older, but one has not named its release yet
+    SomeOlder, ///< one runs a release before 0.14.0
+    AllCurrent,
+};
+
+class LinkWithdrawal {
+public:
+    /// The records from a pause or a healed cut are withdrawn within this time.
+    static constexpr std::chrono::seconds withdraw_after{1};
+    /// A stall explains the accusations that follow it. An accuser may pause several times before it has
+    /// withdrawn its record, while the members that would accuse it pause too.
+    static constexpr std::chrono::seconds withdraw_after_stall{10};
+    /// A link that loses packets comes and goes, and must not move the shards each time.
+    static constexpr std::chrono::seconds return_after{20};
+    /// While the host is accused or withdrawn. Otherwise nothing is due.
+    static constexpr std::chrono::milliseconds check_interval{100};
+    /// A check that is this late shows a stall, which the node may not have reported yet.
+    static constexpr std::chrono::milliseconds check_lateness_max{350};
+
+    /// Takes accusers_across_links() of each new membership state.
+    void on_accusers(std::vector<UniqueAddress> accusers, Instant now);
+    /// `stalled_at`: the end of this node's latest stall.
+    void check(OtherHosts hosts, Instant stalled_at, Instant now);
+    Instant next_due() const noexcept;
+
+    bool is_withdrawn() const noexcept { return !peers_.empty(); }
+    /// As on_accusers() has set them.
+    const std::vector<UniqueAddress>& accusers() const noexcept { return accusers_; }
+    /// The other ends of the links that were broken last. Empty unless the host is withdrawn.
+    const std::vector<UniqueAddress>& peers() const noexcept { return peers_; }
+
+private:
+    bool is_accused() const noexcept { return !accusers_.empty(); }
+
+    std::vector<UniqueAddress> accusers_;
+    std::vector<UniqueAddress> peers_;
+    Instant changed_at_{}; ///< when is_accused() last changed
+    Instant checked_at_{};
+    Instant late_at_ = Instant::min(); ///< of the latest check that was late
+};
+
+} // namespace muster::sharding
