@@ -90,6 +90,45 @@ TEST(ScenarioDefaults, ReachTwoOfThreeProcessesInAMixedCluster) {
     EXPECT_EQ(with_line, 2U);
 }
 
+TEST(ScenarioDefaults, IncludeTheSettingsOf014OnlyFromThatReleaseOn) {
+    const Scenario older = Scenario::from_json(R"({"defaults": "0.13"})").value();
+    EXPECT_FALSE(older.bounded_backlogs || older.withdraw_on_broken_link);
+    EXPECT_EQ(older.to_json().find("bounded_backlogs"), std::string::npos);
+    const Scenario newer = Scenario::from_json(R"({"defaults": "0.14"})").value();
+    EXPECT_TRUE(newer.bounded_backlogs && newer.withdraw_on_broken_link);
+
+    const Scenario without = Scenario::from_json(R"({"defaults": "0.14", "bounded_backlogs": false,
+        "withdraw_on_broken_link": false})")
+                                 .value();
+    EXPECT_FALSE(without.bounded_backlogs || without.withdraw_on_broken_link);
+    EXPECT_EQ(Scenario::from_json(without.to_json()).value(), without);
+}
+
+TEST(ScenarioDefaults, TheCombinedScenarioDrawsTheSettingsOf014ForNoSomeOrAllProcesses) {
+    std::set<std::pair<std::size_t, std::size_t>> drawn;
+    for (std::uint64_t seed = 1; seed <= 300; ++seed) {
+        const Scenario s = Scenario::named("combined", 30, seed).value();
+        EXPECT_EQ(Scenario::from_json(s.to_json()).value(), s) << seed;
+        if (s.defaults_mixed) continue;
+        World world({.nodes = 3});
+        const Replicas replicas(s.nodes);
+        const PodList pods(world);
+        Random random(1);
+        NodeSettings settings(world, s, replicas, pods, random);
+
+        std::pair<std::size_t, std::size_t> processes;
+        for (std::size_t node = 0; node < 3; ++node) {
+            RemoteAdapterConfig config = WorldOptions::default_config();
+            config.daemon.cluster.seed_nodes = {world[0].address};
+            settings.configure(node, config);
+            if (config.transport.bounded_backlogs) ++processes.first;
+            if (config.daemon.withdraw_on_broken_link) ++processes.second;
+        }
+        drawn.insert(processes);
+    }
+    EXPECT_EQ(drawn, (decltype(drawn){{0, 0}, {2, 2}, {2, 3}, {3, 2}, {3, 3}}));
+}
+
 /// The workload expects the defaults, whatever `config` says. A node leaves over a narrow link.
 std::string violation_of(decltype(&make_ask_expiry_workload) make, const RemoteAdapterConfig& config) {
     const Scenario s = with_defaults();

@@ -133,6 +133,14 @@ json::object to_object(const Scenario& s) {
     if (s.pace_bursts) o["pace_bursts"] = true;
     if (has_defaults || s.fair_queues) o["fair_queues"] = s.fair_queues;
     if (s.fair_queues_mixed) o["fair_queues_mixed"] = true;
+    // Earlier releases refuse these keys, and can still read a scenario that needs none of them.
+    Scenario recommended;
+    if (has_defaults) static_cast<void>(recommended.apply_defaults(s.defaults));
+    if (recommended.bounded_backlogs || s.bounded_backlogs) o["bounded_backlogs"] = s.bounded_backlogs;
+    if (s.bounded_backlogs_mixed) o["bounded_backlogs_mixed"] = true;
+    if (recommended.withdraw_on_broken_link || s.withdraw_on_broken_link)
+        o["withdraw_on_broken_link"] = s.withdraw_on_broken_link;
+    if (s.withdraw_on_broken_link_mixed) o["withdraw_on_broken_link_mixed"] = true;
     if (s.slow_recipients) o["slow_recipients"] = true;
     if (s.coroutine_handlers) o["coroutine_handlers"] = true;
     o["fault_time_ms"] = to_ms(s.fault_time);
@@ -350,6 +358,9 @@ void fill_in_defaults(Scenario& s, const json::object& given) {
     Scenario recommended = s;
     if (auto ok = recommended.apply_defaults(s.defaults); !ok) throw BadField{ok.error()};
     if (!given.contains("fair_queues")) s.fair_queues = recommended.fair_queues;
+    if (!given.contains("bounded_backlogs")) s.bounded_backlogs = recommended.bounded_backlogs;
+    if (!given.contains("withdraw_on_broken_link"))
+        s.withdraw_on_broken_link = recommended.withdraw_on_broken_link;
     if (!given.contains("unstable_guard")) s.unstable_guard = recommended.unstable_guard;
     if (!given.contains("stable_after_ms")) s.stable_after = recommended.stable_after;
 
@@ -423,6 +434,10 @@ Scenario scenario_from(const json::value& value) {
     fields.boolean("pace_bursts", s.pace_bursts);
     fields.boolean("fair_queues", s.fair_queues);
     fields.boolean("fair_queues_mixed", s.fair_queues_mixed);
+    fields.boolean("bounded_backlogs", s.bounded_backlogs);
+    fields.boolean("bounded_backlogs_mixed", s.bounded_backlogs_mixed);
+    fields.boolean("withdraw_on_broken_link", s.withdraw_on_broken_link);
+    fields.boolean("withdraw_on_broken_link_mixed", s.withdraw_on_broken_link_mixed);
     fields.boolean("slow_recipients", s.slow_recipients);
     fields.boolean("coroutine_handlers", s.coroutine_handlers);
     fields.text("defaults", s.defaults);

@@ -138,6 +138,8 @@ private:
         with([](Scenario& s) { s.slow_recipients = false; });
         with([](Scenario& s) { s.defaults_mixed = false; });
         with([](Scenario& s) { s.defaults.clear(); });
+        with([](Scenario& s) { s.bounded_backlogs = s.bounded_backlogs_mixed = false; });
+        with([](Scenario& s) { s.withdraw_on_broken_link = s.withdraw_on_broken_link_mixed = false; });
         with([](Scenario& s) { s.fair_queues = s.fair_queues_mixed = false; });
         with([](Scenario& s) { s.certificates = false; });
         with([](Scenario& s) { s.tls = false; });

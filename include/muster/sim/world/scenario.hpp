@@ -285,11 +285,16 @@ struct Scenario {
     /// The release whose recommended values each process starts from; empty: none. The fields above win, so
     /// set it with apply_defaults().
     std::string defaults{};
-    /// One process in three runs without `defaults`, `fair_queues` and `failover_after`.
+    /// One process in three runs without `defaults`, `fair_queues`, `failover_after`, `bounded_backlogs` and
+    /// `withdraw_on_broken_link`.
     bool defaults_mixed = false;
     /// Every process has a handler that is a coroutine (muster-sim.md, Coroutine handlers). Needs
     /// `orchestrated`.
     bool coroutine_handlers = false;
+    bool bounded_backlogs = false;              ///< TcpTransportOptions::bounded_backlogs
+    bool bounded_backlogs_mixed = false;        ///< one process in three runs without it
+    bool withdraw_on_broken_link = false;       ///< DaemonConfig::withdraw_on_broken_link
+    bool withdraw_on_broken_link_mixed = false; ///< one process in three runs without it
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
@@ -302,10 +307,10 @@ struct Scenario {
     /// "combined:a,b" draws only the conditions a and b, and "combined:all" any.
     static result<Scenario> named(std::string_view name, std::size_t nodes, std::uint64_t seed);
     static std::vector<std::string_view> names();
-    /// Sets `defaults`, and gives stable_after, unstable_guard, fair_queues, failover_after and crash_after
-    /// the values of muster::release_defaults(). The last two are off unless the other fields allow them.
-    /// What you assign afterwards wins. Errors: invalid_argument for an unknown release, which changes
-    /// nothing.
+    /// Sets `defaults`, and gives stable_after, unstable_guard, fair_queues, bounded_backlogs,
+    /// withdraw_on_broken_link, failover_after and crash_after the values of muster::release_defaults(). The
+    /// last two are off unless the other fields allow them. What you assign afterwards wins. Errors:
+    /// invalid_argument for an unknown release, which changes nothing.
     result<void> apply_defaults(std::string_view release);
     std::string to_json() const;
     /// Errors: malformed or invalid_argument, with the field as subject.

@@ -28,6 +28,8 @@ result<void> Scenario::apply_defaults(std::string_view release) {
 
     defaults = release;
     fair_queues = config->transport.fair_queues;
+    bounded_backlogs = config->transport.bounded_backlogs;
+    withdraw_on_broken_link = config->daemon.withdraw_on_broken_link;
     stable_after = resolver.stable_after;
     unstable_guard = resolver.down_all_when_unstable.limit(resolver.stable_after).has_value();
     failover_after = resolver.failover_after;
@@ -40,15 +42,24 @@ result<void> Scenario::apply_defaults(std::string_view release) {
 void draw_defaults(Scenario& s) {
     if (s.seed % 4 < 2) return; // the parity alone decides how a run ends
     const Scenario drawn = s;
-    s.apply_defaults("0.11").value();
+    Random random(s.seed ^ defaults_salt);
+    const bool is_mixed = random.chance(1, 4);
+    s.apply_defaults(random.chance(2, 3) ? "0.14" : "0.11").value();
     s.stable_after = drawn.stable_after;
     if (drawn.failover_after != Duration{}) s.failover_after = drawn.failover_after;
     if (drawn.crash_after != Duration{}) s.crash_after = drawn.crash_after;
-    s.defaults_mixed = Random(s.seed ^ defaults_salt).chance(1, 4);
+    s.defaults_mixed = is_mixed;
+    s.bounded_backlogs_mixed = s.bounded_backlogs && random.chance(1, 4);
+    s.withdraw_on_broken_link_mixed = s.withdraw_on_broken_link && random.chance(1, 4);
 }
 
 bool omits_defaults(const Scenario& s, const World::Node& node) {
     return s.defaults_mixed && (s.seed + node.index + node.lives) % 3 == 0;
+}
+
+bool withdraws_on_broken_link(const Scenario& s, const World::Node& node) {
+    return s.withdraw_on_broken_link && !omits_defaults(s, node) &&
+           (!s.withdraw_on_broken_link_mixed || (s.seed + node.index + node.lives) % 3 != 2);
 }
 
 void apply_defaults_of(const Scenario& s, const World::Node& node, RemoteAdapterConfig& config) {

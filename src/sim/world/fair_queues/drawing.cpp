@@ -38,4 +38,9 @@ bool has_fair_queues(const Scenario& s, const World::Node& node) {
            (!s.fair_queues_mixed || (s.seed + node.index + node.lives) % 3 != 0);
 }
 
+bool has_bounded_backlogs(const Scenario& s, const World::Node& node) {
+    return s.bounded_backlogs && !omits_defaults(s, node) &&
+           (!s.bounded_backlogs_mixed || (s.seed + node.index + node.lives) % 3 != 1);
+}
+
 } // namespace muster::sim

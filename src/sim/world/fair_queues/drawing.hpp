@@ -14,5 +14,7 @@ void draw_fair_queues(Scenario& scenario);
 void draw_slow_recipients(Scenario& scenario);
 /// Of the latest process on `node`.
 bool has_fair_queues(const Scenario& scenario, const World::Node& node);
+/// Likewise.
+bool has_bounded_backlogs(const Scenario& scenario, const World::Node& node);
 
 } // namespace muster::sim

@@ -52,6 +52,8 @@ void NodeSettings::configure(std::size_t node, RemoteAdapterConfig& config) {
     config.transport.io_loops = s_.io_loops;
     config.transport.pace_bursts = s_.pace_bursts;
     config.transport.fair_queues = has_fair_queues(s_, world_[node]);
+    config.transport.bounded_backlogs = has_bounded_backlogs(s_, world_[node]);
+    config.daemon.withdraw_on_broken_link = withdraws_on_broken_link(s_, world_[node]);
     if (s_.balanced_shards && random_.chance(1, 3)) cluster.app_version = AppVersion::parse("2.0.0").value();
     cluster.bootstrap = bootstrap_expect_.has_value();
     cluster.bootstrap_expect = bootstrap_expect_.value_or(0);
