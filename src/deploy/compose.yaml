@@ -18,7 +18,7 @@ services:
       - --bootstrap-expect=3
       - --tls-secret=/run/secrets/muster
       # Only for muster-node. Your program names its defaults in the code, and rejoins through run_service.
-      - --defaults=0.13
+      - --defaults=0.14
       - --rejoin
       - --status-interval=0s
     secrets: [muster]

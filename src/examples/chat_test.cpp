@@ -35,7 +35,7 @@ protected:
     int last = 0;
     muster::sim::World world{{.seed = 3,
                               .nodes = 4,
-                              .config = muster::release_defaults("0.13").value(),
+                              .config = muster::release_defaults("0.14").value(),
                               .application = muster::sim::each_runs<example::Chat>()}};
 };
 

@@ -41,7 +41,7 @@ protected:
     }
     muster::sim::World world{{.seed = 5,
                               .nodes = 5,
-                              .config = muster::release_defaults("0.13").value(),
+                              .config = muster::release_defaults("0.14").value(),
                               .application = muster::sim::each_runs<example::Registry>()}};
 };
 

@@ -50,7 +50,7 @@ protected:
     std::array<std::uint64_t, Counters::count> done{};
     muster::sim::World world{{.seed = 11,
                               .nodes = 5,
-                              .config = muster::release_defaults("0.13").value(),
+                              .config = muster::release_defaults("0.14").value(),
                               .application = muster::sim::each_runs<Counters>()}};
 };
 

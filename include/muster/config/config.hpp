@@ -45,7 +45,7 @@ struct Program {
     /// True: arguments that are not settings, and all after "--", go to Config::arguments. False: they are
     /// errors.
     bool takes_arguments = false;
-    /// The release whose recommended values the node starts from, such as "0.13" (reference/defaults.md).
+    /// The release whose recommended values the node starts from, such as "0.14" (reference/defaults.md).
     /// This is the program's value of muster's setting `defaults`. Every setting that is given wins.
     std::string release_defaults{};
 };
@@ -54,7 +54,7 @@ struct Program {
 struct EffectiveSetting {
     std::string name;
     Items values;
-    std::string from; ///< "default", "defaults 0.13", "program", "flag", "MUSTER_LISTEN" or "node.toml:12"
+    std::string from; ///< "default", "defaults 0.14", "program", "flag", "MUSTER_LISTEN" or "node.toml:12"
     std::string about;
     bool is_list = false;
 };

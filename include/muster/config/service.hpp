@@ -4,7 +4,7 @@
 ///
 ///     int main(int argc, char** argv) {
 ///         namespace config = muster::config;
-///         const auto settings = config::load_or_exit(argc, argv, {.release_defaults = "0.13"});
+///         const auto settings = config::load_or_exit(argc, argv, {.release_defaults = "0.14"});
 ///         return config::run_service(settings, [](config::Service& service) {
 ///             // Build the application on service.node(), in local variables.
 ///             return service.run();

@@ -28,7 +28,7 @@ struct RemoteAdapterConfig {
 /// SbrSettings lacks the recommended times. The values of a release never change. A program that loads its
 /// settings uses config::Program::release_defaults. Errors: invalid_argument for an unknown release.
 ///
-///     auto config = muster::release_defaults("0.13").value();
+///     auto config = muster::release_defaults("0.14").value();
 ///     muster::sim::EntityKit kit{{.nodes = 3, .config = config}};
 result<RemoteAdapterConfig> release_defaults(std::string_view release);
 

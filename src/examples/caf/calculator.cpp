@@ -52,7 +52,7 @@ std::uint16_t port_of(std::string_view text) {
 
 int run(std::uint16_t port, std::uint16_t server_port) {
     const auto server = muster::Address::remote("akka.tcp", "calculator", "127.0.0.1", server_port);
-    auto node_config = muster::release_defaults("0.13").value();
+    auto node_config = muster::release_defaults("0.14").value();
     node_config.transport.cluster_name = server.system;
     node_config.transport.listen_host = "127.0.0.1";
     node_config.transport.listen_port = port;
