@@ -154,6 +154,8 @@ void measure(std::string_view program, const Workload& workload, Receive receive
         return meter.handled() != from.handled && (workload.rate == 0 || meter.samples != from.samples);
     });
     const Reading to{program, meter};
+    // With one ask in flight, a lost reply stops the count, and its timeout may come after the window.
+    if (workload.asks == 1) processes.wait_for([&] { return meter.handled() != to.handled; });
     if (waitpid(-1, nullptr, WNOHANG) != 0) fail(program, "one of the processes failed");
     if (to.samples > meter.latencies.size()) fail(program, "too many latency samples; lower window_ms");
     print_window(meter, from, to);

@@ -11,7 +11,8 @@
 // with of_incarnation(), sender=1 calls Delivery::sender(), and temporary=1 makes a new sender for each tell.
 // api=struct: api=typed with the plain struct of the guide. There, coroutine=1 makes the handlers coroutines.
 // await=1: a coroutine on the sender's loop awaits each async_tell. With api=actor, zero_copy=1 then sends a
-// zero_copy_tell. Workload, Wiring, NodeSetup and defaults_of() have the other options.
+// zero_copy_tell. With api=struct and coroutine=1, asks=1 awaits one async_ask at a time instead, and each
+// handler returns its reply. Workload, Wiring, NodeSetup and defaults_of() have the other options.
 #include "actor_node.hpp"
 
 #include <boost/asio/co_spawn.hpp>
@@ -67,8 +68,8 @@ struct Setup : bench::NodeSetup {
             bench::fail(program, "api: use actor, typed, struct, route or sink");
         if (api != "sink" && (names_incarnation || reads_sender || has_temporary_senders))
             bench::fail(program, "incarnation, sender and temporary need api=sink");
-        if (api != "actor" && (workload.asks != 0 || workload.rate != 0))
-            bench::fail(program, "asks and rate need api=actor");
+        if (api != "actor" && ((workload.asks != 0 && !awaits) || workload.rate != 0))
+            bench::fail(program, "rate, and asks without await, need api=actor");
         if (api != "actor" && (workers != 0 || on_executor || work_seconds > 0 || nodes != 1))
             bench::fail(program, "workers, executor, work_ns and nodes need api=actor");
         if ((api == "typed" || api == "struct") &&
@@ -80,9 +81,10 @@ struct Setup : bench::NodeSetup {
         if (workload.actors < nodes) bench::fail(program, "use at least as many actors as nodes");
         if (awaits && api != "actor" && api != "struct")
             bench::fail(program, "await needs api=actor or api=struct");
-        if (awaits &&
-            (workload.asks != 0 || workload.rate != 0 || workload.threads != 1 || in_flight_max != 0))
-            bench::fail(program, "use await without asks, rate, threads and in_flight");
+        if (awaits && (workload.rate != 0 || workload.threads != 1 || in_flight_max != 0))
+            bench::fail(program, "use await without rate, threads and in_flight");
+        if (awaits && workload.asks != 0 && (workload.asks != 1 || !has_coroutine_handlers))
+            bench::fail(program, "await with asks needs asks=1 and coroutine=1");
         if (is_zero_copy && (!awaits || api != "actor" || traced))
             bench::fail(program, "zero_copy needs await=1 and api=actor, without trace");
         if (has_coroutine_handlers && api != "struct") bench::fail(program, "coroutine needs api=struct");
@@ -121,11 +123,16 @@ std::shared_ptr<wire::Codec> make_codec() {
     return codec;
 }
 
-/// The handler does not suspend. This is a template because the program is also built against baselines that
-/// refuse a coroutine.
+/// The handler does not suspend. One that `replies` leaves the counting to the asker. This is a template
+/// because the program is also built against baselines that refuse a coroutine.
 template <class Typed, class Mailbox = MailboxOptions>
-result<Registration> receive_in_coroutine(Typed& typed, const std::string& path, bench::Tally& tally) {
+result<Registration> receive_in_coroutine(Typed& typed, const std::string& path, bench::Tally& tally,
+                                          bool replies) {
     if constexpr (requires(Mailbox options) { options.calls_max; }) {
+        const auto echo = [](const Payment& payment) -> boost::asio::awaitable<Payment> {
+            co_return payment;
+        };
+        if (replies) return typed.template receive<Payment>(path, echo);
         return typed.template receive<Payment>(path,
                                                [&tally](const Payment&) -> boost::asio::awaitable<void> {
                                                    tally.add();
@@ -219,7 +226,8 @@ private:
             bench::Tally& tally = meter_.tallies[setup_.thread_of(actor)];
             if (setup_.api == "typed")
                 return typed.receive<Transfer>(path, [&tally](const Transfer&) { tally.add(); });
-            if (setup_.has_coroutine_handlers) return receive_in_coroutine(typed, path, tally);
+            if (setup_.has_coroutine_handlers)
+                return receive_in_coroutine(typed, path, tally, setup_.workload.asks != 0);
             if (setup_.api == "struct")
                 return typed.receive<Payment>(path, [&tally](const Payment&) { tally.add(); });
             if (setup_.workers != 0)
@@ -268,6 +276,8 @@ public:
         runtime_->start_thread();
         node_.async_up(boost::asio::use_future).get().value();
         if (setup_.api == "sink") make_sink_addresses();
+        if (setup_.awaits && setup_.workload.asks != 0)
+            co_spawn(runtime_->executor(), await_asks(), boost::asio::use_future).get();
         if (setup_.awaits) await_tells();
         if (setup_.workload.asks != 0) {
             runtime_->post([this] {
@@ -368,6 +378,19 @@ private:
         bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {
             return setup_.checked(typed.tell(accounts_[message.recipient], value, clients_[message.sender]));
         });
+    }
+
+    /// Never returns.
+    boost::asio::awaitable<void> await_asks() {
+        TypedNode typed{node_, make_codec()};
+        Payment payment;
+        for (bench::Traffic traffic{setup_.workload, 0};; ++payment.id) {
+            const ActorAddress& to = accounts_[traffic.next().recipient];
+            const auto reply = co_await typed.async_ask<Payment>(to, payment, 2s, boost::asio::use_awaitable);
+            if (!reply) bench::fail(setup_.program, reply.error().message());
+            if (reply->id != payment.id) bench::fail(setup_.program, "a reply belongs to another ask");
+            meter_.tallies[0].add();
+        }
     }
 
     /// Never returns.

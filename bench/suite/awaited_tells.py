@@ -4,7 +4,7 @@
 import dataclasses
 import functools
 from pathlib import Path
-from typing import Callable
+from typing import Callable, Mapping
 
 from . import series, spread
 from .actor_report import method_sentence
@@ -28,26 +28,32 @@ _SMALL_WAYS = {"plain `tell` of bytes": (), "awaited bytes": ("await=1",), "awai
                "awaited struct, to coroutine handlers": (*AWAITED_STRUCT, "coroutine=1")}
 _LARGE = {"16 KiB": 16 * KIB, "256 KiB": 256 * KIB, "1 MiB": MIB}
 _LARGE_WAYS = {"awaited bytes": ("await=1",), "awaited `zero_copy_tell`": ZERO_COPY}
+_ROUND_TRIP = "round trip"
+_ROUND_TRIP_WAYS = {"awaited typed ask, to a coroutine handler": (*AWAITED_STRUCT, "coroutine=1", "asks=1")}
 
-# With these, the 14 cells take less than three minutes.
+# With these, the 16 cells take about three minutes.
 _ROUNDS_MAX = 8
 _WINDOW_MS_MAX = 600
 # ZeroMQ sends a number of messages, which takes about one window at this rate.
 _ZEROMQ_BYTES_PER_MS = 2_000_000
+_ZEROMQ_ROUND_TRIPS_PER_MS = 20
 _QUEUE_BYTES = 8 * MIB  # muster's association-bytes-max
 
 
-def _zeromq(build: Path, method: Method, size: int) -> Callable[[], Run]:
-    count = max(4, int(min(ZEROMQ.messages_per_ms, _ZEROMQ_BYTES_PER_MS / size) * method.window_ms))
-    command = [str(build / ZEROMQ.file), f"payload={size}", f"n={count}", f"cc={congestion_control()}",
-               f"zero_copy={size != _SMALL_BYTES:d}"]
+def _zeromq(build: Path, method: Method, size: int, is_round_trip: bool) -> Callable[[], Run]:
+    per_ms = _ZEROMQ_ROUND_TRIPS_PER_MS if is_round_trip else min(ZEROMQ.messages_per_ms, _ZEROMQ_BYTES_PER_MS / size)
+    command = [str(build / ZEROMQ.file), f"payload={size}", f"n={max(4, int(per_ms * method.window_ms))}",
+               f"cc={congestion_control()}", f"zero_copy={size != _SMALL_BYTES:d}"]
+    if is_round_trip:
+        # The program would add the time of a warm-up to that of the n round trips.
+        command += ["mode=pingpong", "warmup=0"]
 
     def run(tuning: str) -> Run:
         told = told_by([*command, *tuning.split()], method.seconds_max)
         return {**told, "ops_per_s": told["msgs_per_s"]}
 
-    tunings = [f"pin={pin}{queue}" for pin in (1, 0) for queue in ("", f" queue={_QUEUE_BYTES // size}")]
-    return series.Fastest(run, tunings)
+    queues = [""] if is_round_trip else ["", f" queue={_QUEUE_BYTES // size}"]
+    return series.Fastest(run, [f"pin={pin}{queue}" for pin in (1, 0) for queue in queues])
 
 
 def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
@@ -56,14 +62,17 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
         method = dataclasses.replace(method, rounds=min(method.rounds, _ROUNDS_MAX),
                                      window_ms=min(method.window_ms, _WINDOW_MS_MAX))
 
-    def sides(size: int, handlers: int, ways: dict[str, tuple[str, ...]]) -> dict[str, Callable[[], Run]]:
+    def sides(size: int, handlers: int, ways: Mapping[str, tuple[str, ...]],
+              is_round_trip: bool = False) -> dict[str, Callable[[], Run]]:
         command = [str(build / _PROGRAM), f"defaults={RELEASE_DEFAULTS}", f"payload={size}", f"actors={handlers}",
                    *method.window_words]
         own = {way: functools.partial(told_by, [*command, *words], method.seconds_max) for way, words in ways.items()}
-        return {**own, **({ZEROMQ.name: _zeromq(build, method, size)} if (build / ZEROMQ.file).is_file() else {})}
+        peer = {ZEROMQ.name: _zeromq(build, method, size, is_round_trip)} if (build / ZEROMQ.file).is_file() else {}
+        return {**own, **peer}
 
     cells = {_SMALL: sides(_SMALL_BYTES, 1000, _SMALL_WAYS),
-             **{label: sides(size, 1, _LARGE_WAYS) for label, size in _LARGE.items()}}
+             **{label: sides(size, 1, _LARGE_WAYS) for label, size in _LARGE.items()},
+             _ROUND_TRIP: sides(_SMALL_BYTES, 1, _ROUND_TRIP_WAYS, is_round_trip=True)}
     return {"question": NAME, "title": TITLE, "machine": machine(), "method": method.described,
             **series.measure(cells, method.rounds, say)}
 
@@ -85,8 +94,14 @@ def details(result: Result) -> str:
     large = ([case, side, _cell(result, case, side, "msgs_per_s", size / 1e6, " MB/s"),
               _cell(result, case, side, "cpu_ns_per_msg", 1e-3, " µs"), _relative_cpu(result, case, side)]
              for case, size in _LARGE.items() for side in result["runs"][case])
+    # Results from before 0.14.0 lack this case.
+    trips = [[side, _cell(result, _ROUND_TRIP, side, "msgs_per_s", 1, "/s"),
+              _cell(result, _ROUND_TRIP, side, "cpu_ns_per_msg", 1e-3, " µs"), _relative_cpu(result, _ROUND_TRIP, side)]
+             for side in result["runs"].get(_ROUND_TRIP, {})]
+    trips_head = [f"Round trips of {_SMALL}, one at a time", "Rate", "CPU per round trip", head[-1]]
     has_peer = ZEROMQ.name in result["runs"][_SMALL] or result["failed"]
     return "\n\n".join([
         f"{method_sentence(result)} ZeroMQ sends a fixed number of messages instead.",
         table([f"{_SMALL} to 1 000 handlers", *head], small), table(["Payload", "To one handler", *head], large),
+        *([table(trips_head, trips)] if trips else []),
         *([] if has_peer else [f"Not run: {ZEROMQ.name} is not installed."]), *series.notes(result)])

@@ -218,10 +218,10 @@ class Suite(unittest.TestCase):
         self.measure_patterns('defaults-tells')
         self.assert_refused('the headline needs Erlang')
 
-    def measure_awaited_tells(self):
-        self.program(awaited_tells.TARGETS[0], 'case "$*" in *coroutine=1*) rate=1e6;; *zero_copy=1*) rate=2000;; '
-                                               '*) rate=4e6;; esac\n' + REPORT)
-        return self.measure('--rounds=2', only='awaited-tells')
+    def measure_awaited_tells(self, asking='rate=3e4', status=0):
+        self.program(awaited_tells.TARGETS[0], f'case "$*" in *asks=1*) {asking};; *coroutine=1*) rate=1e6;; '
+                                               '*zero_copy=1*) rate=2000;; *) rate=4e6;; esac\n' + REPORT)
+        return self.measure('--rounds=2', only='awaited-tells', status=status)
 
     def test_awaited_tells_have_the_defaults_and_are_published_beside_zeromq_at_its_fastest(self):
         self.program(actors.ZEROMQ.file, 'case "$*" in *pin=0*queue=*) rate=3000;; *) rate=10;; esac\n'
@@ -236,6 +236,30 @@ class Suite(unittest.TestCase):
                       '| 250 ns (250 to 250) | 0.50 (0.50 to 0.50) |', page)
         self.assertIn('| 1 MiB | awaited `zero_copy_tell` | 2 100 MB/s (2 100 to 2 100) | 0.250 µs', page)
         self.assertIn('| 1 MiB | ZeroMQ | 3 150 MB/s (3 150 to 3 150) | 0.500 µs (0.500 to 0.500) | |', page)
+
+    def test_the_typed_ask_is_published_beside_zeromqs_request_and_reply(self):
+        self.program(actors.ZEROMQ.file, 'case "$*" in *mode=pingpong*warmup=0*pin=0*) rate=2e4;; *) rate=10;; esac\n'
+                     + REPORT.replace('250', '1000'))
+        result, _ = self.measure_awaited_tells()
+        words = result['runs']['round trip']['awaited typed ask, to a coroutine handler'][0]['words'].split()
+        self.assertLessEqual({'api=struct', 'await=1', 'coroutine=1', 'asks=1', 'actors=1'}, set(words))
+        self.assertEqual(self.publish().returncode, 0)
+        self.assertIn('| awaited typed ask, to a coroutine handler | 30 000/s (30 000 to 30 000) '
+                      '| 0.250 µs (0.250 to 0.250) | 0.25 (0.25 to 0.25) |\n'
+                      '| ZeroMQ | 20 000/s (20 000 to 20 000) | 1.00 µs (1.00 to 1.00) | |', self.pages(self.root)[1])
+
+    def test_awaited_tells_with_a_failed_ask_are_not_published(self):
+        self.measure_awaited_tells(asking='exit 1', status=1)
+        self.assert_refused('a program failed: round trip, awaited typed ask')
+
+    def test_awaited_tells_without_a_round_trip_have_no_table_for_it(self):
+        result, _ = self.measure_awaited_tells()
+        del result['runs']['round trip']
+        self.assertNotIn('Round trips', awaited_tells.details(result))
+
+    def test_the_published_awaited_tells_give_the_tables_of_the_manual(self):
+        result = json.loads((ROOT / 'bench/published/awaited-tells.json').read_text('utf-8'))
+        self.assertIn(awaited_tells.details(result), self.pages(ROOT)[1])
 
     def test_awaited_tells_say_that_zeromq_is_missing(self):
         self.assertIn('Not run: ZeroMQ is not installed.', self.measure_awaited_tells()[1])
