@@ -41,7 +41,7 @@ struct Wiring {
     bool has_unix_sockets = false;
 };
 
-/// defaults=0.11 starts from the recommended values of that release.
+/// defaults=0.14 starts from the recommended values of that release.
 inline RemoteAdapterConfig defaults_of(std::string_view program, const Options& options) {
     const std::string release = options.text("defaults", "");
     if (release.empty()) return {};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The patterns of pattern.hpp between Actors, whose keys are their numbers. Prints one JSON line.
 // It also takes the options of backend.hpp and of Wiring. With workers=0 the Actors run on the node's loop.
-// pin=1 gives each node one core. defaults=0.11 starts from the recommended values of that release.
+// pin=1 gives each node one core. defaults=0.14 starts from the recommended values of that release.
 //
 //     patterns pattern=pairs flight=1 nodes=2 tls=1              a round trip
 //     patterns pattern=pairs flight=1 nodes=2 timed=1 payload=56 its percentiles, with 56 bytes each way

@@ -67,5 +67,7 @@ def updated(readme: str, result: Result) -> str:
     if question == overview.NAME:
         return replace_block(readme, "by-size", overview.by_size(result))
     workloads = _MESSAGES[question](result)
-    return replace_rows(readme, "messages", list(workloads),
+    # A row replaces its predecessor even if that one was measured with other defaults.
+    subjects = [workload.removesuffix(f"`{RELEASE_FLAG}`") for workload in workloads]
+    return replace_rows(readme, "messages", subjects,
                         ([workload, _release(result), *cells] for workload, cells in workloads.items()))

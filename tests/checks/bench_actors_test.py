@@ -186,7 +186,7 @@ class Suite(unittest.TestCase):
         self.assertIn('Not run: Erlang is not installed.', self.pages(self.root)[1])
 
     def measure_patterns(self, only='patterns'):
-        for library, rates in (('muster', '*defaults=0.11*) r=5.4e5;; *nodes=1?workers=1*) r=1e6;; '
+        for library, rates in (('muster', '*defaults=0.14*) r=5.4e5;; *nodes=1?workers=1*) r=1e6;; '
                                           '*workers=1*) r=6e5;; *) r=1;;'),
                                ('CAF', '*sharing=1*) r=2e5;; *nodes=2*) r=1e5;; *) r=4e6;;')):
             self.program(patterns.PROGRAMS[library], f'case "$*" in {rates} esac; echo "{{\\"ops_per_s\\":$r}}"')
@@ -211,7 +211,7 @@ class Suite(unittest.TestCase):
         readme, page = self.pages(self.root)
         self.assertIn('| muster | 600 000/s (600 000 to 600 000) | 0.90 (0.90 to 0.90) |', page)
         changed = [line for line in readme.splitlines() if line not in self.pages(ROOT)[0]]
-        self.assertEqual(changed, ['| Tells on two nodes, half remote, `--defaults=0.11` '
+        self.assertEqual(changed, ['| Tells on two nodes, half remote, `--defaults=0.14` '
                                    f'| {result["build"]["version"]} | 540 000/s | Erlang: 510 000/s |'])
 
     def test_tells_without_a_peer_are_not_published(self):

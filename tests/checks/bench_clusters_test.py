@@ -578,10 +578,10 @@ class Driver(unittest.TestCase):
         rack |= changes
         small = {'muster': rack, 'memberlist': rack, 'muster, tuned for detection': frozen,
                  'memberlist, tuned for throughput': {'metadata'},
-                 'muster, defaults 0.11': frozen | changes | {'metadata'},
+                 'muster, defaults 0.14': frozen | changes | {'metadata'},
                  'memberlist, user broadcasts': {'metadata'}}
         large = {'muster, slower heartbeats': rack, 'memberlist, slower heartbeats': rack,
-                 'muster, defaults 0.11, slower heartbeats': frozen | changes | {'metadata'},
+                 'muster, defaults 0.14, slower heartbeats': frozen | changes | {'metadata'},
                  'memberlist, user broadcasts, slower heartbeats': {'metadata'}}
         runs = self.run_all(plan=plans.HEADLINE)
         self.assertEqual([{run['system']: set(run['measurements']) - {'start', 'idle'} for run in runs
@@ -614,7 +614,7 @@ class Driver(unittest.TestCase):
                          plan=headline_parts.plan_of(name, plans.HEADLINE), **hosts)
             return found
 
-        own, slowed = '--defaults=0.11 --bootstrap-expect=0', '--failure-detection=wan --fast-heartbeat-interval=2s'
+        own, slowed = '--defaults=0.14 --bootstrap-expect=0', '--failure-detection=wan --fast-heartbeat-interval=2s'
         self.assertEqual(measured('defaults-clusters'),
                          [(size, title, flags) for size, flags in ((10, own), (100, own), (1000, f'{own} {slowed}'))
                           for title in (plans.FREEZES, plans.BATCHES, plans.UPDATES)])
@@ -808,7 +808,7 @@ class Headline(unittest.TestCase):
     def test_the_recommended_defaults_come_first_with_the_cpu_per_delivery(self):
         self.assertRegex(self.published(self.whole())['performance.md'],
                          r'(?s)\A[^|]*\| Nodes \| System \| Updates \| CPU per delivery [^\n]*\n[^\n]*\n'
-                         r'\| 10 \| muster, defaults 0.11 \| 200 000/s \| 0.500 µs \|')
+                         r'\| 10 \| muster, defaults 0.14 \| 200 000/s \| 0.500 µs \|')
 
     def test_the_best_rate_of_memberlist_is_unknown_while_one_of_its_ways_is_unmeasured(self):
         told = self.whole()
@@ -822,14 +822,14 @@ class Headline(unittest.TestCase):
         for busy, text in ((1, 'overloaded'), (0.5, '0/s')):
             told['runs'][-4]['measurements']['metadata'] = rates.conclusion([step(1, 0.5, busy)])
             self.assertIn(f'| muster | 200 000/s | 8 000/s | {text} |', overview.by_size(told))
-            self.assertIn(f'| muster, defaults 0.11, slower heartbeats | {text} | | 1.00 s |', overview.points(told))
+            self.assertIn(f'| muster, defaults 0.14, slower heartbeats | {text} | | 1.00 s |', overview.points(told))
 
     def test_the_whole_headline_publishes_each_row_with_defaults_once(self):
         told = self.whole()
         pages = self.published(told)
         self.assertIn(overview.by_size(told), pages['README.md'])
-        self.assertEqual(pages['performance.md'].count('| 100 | muster, defaults 0.11 |'), 1)
-        self.assertIn('| 100 | muster, defaults 0.11 | 8 000/s | 12.5 µs | 1.00 s | 5.00 s | 4.50 s |',
+        self.assertEqual(pages['performance.md'].count('| 100 | muster, defaults 0.14 |'), 1)
+        self.assertIn('| 100 | muster, defaults 0.14 | 8 000/s | 12.5 µs | 1.00 s | 5.00 s | 4.50 s |',
                       pages['performance.md'])
 
     def test_the_rack_is_published_alone_unless_it_was_aborted(self):
@@ -855,7 +855,7 @@ class Headline(unittest.TestCase):
                      '| Time until all have removed it | muster | 4.00 s | 5.00 s | 9.00 s |\n'
                      '| | memberlist | 6.00 s | 10.0 s | 30.0 s |\n'
                      '| Packets that an idle node sends | muster | 40.0/s | 40.0/s | 40.0/s |\n',
-                     'muster 7.1.0 with `--defaults=0.11` and memberlist 0.4.1 ran on one host with 2 cores. '
+                     'muster 7.1.0 with `--defaults=0.14` and memberlist 0.4.1 ran on one host with 2 cores. '
                      'Some measurements filled the cores, even among 100 nodes.'):
             self.assertIn(line, text)
         self.assertNotIn(report.SATURATION_SIGN, text)
@@ -926,7 +926,7 @@ class Headline(unittest.TestCase):
         told = self.result()
         told |= {'runs': told['runs'][:3], 'hosts': [{'name': name, 'cores': 8} for name in 'ab']}
         self.assertEqual(overview.by_size(told).splitlines()[-1],
-                         'muster 7.1.0 with `--defaults=0.11` and memberlist ran on 2 hosts with 16 cores in all.')
+                         'muster 7.1.0 with `--defaults=0.14` and memberlist ran on 2 hosts with 16 cores in all.')
 
     def test_the_reason_for_a_missing_figure_is_printed_but_not_published(self):
         told = self.result()

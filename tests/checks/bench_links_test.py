@@ -118,7 +118,7 @@ class Tables(unittest.TestCase):
 
     def test_a_result_is_published_on_four_pages_with_a_chart(self):
         self.assertEqual(self.publish(result()), '')
-        for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN, `--defaults=0.11` | 7.1.0 | 0.200 ms '
+        for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN, `--defaults=0.14` | 7.1.0 | 0.200 ms '
                                          '| plain TCP: 0.400 ms |'),
                            ('bench/results.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
                            ('src/doc/performance.md', 'This host emulates 500 Mbit/s'),
@@ -141,9 +141,9 @@ class Tables(unittest.TestCase):
 
     def test_the_row_with_defaults_is_published_without_the_others(self):
         self.assertEqual(self.publish(result(situations=['defaults'])), '')
-        self.assertIn('LAN, `--defaults=0.11` | 7.1.0 | 0.200 ms |', (self.root / 'README.md').read_text('utf-8'))
+        self.assertIn('LAN, `--defaults=0.14` | 7.1.0 | 0.200 ms |', (self.root / 'README.md').read_text('utf-8'))
         page = (self.root / 'src/doc/performance.md').read_text('utf-8')
-        self.assertIn('with defaults 0.11 | 100 Mbit/s | 0.50 (', page)
+        self.assertIn('with defaults 0.14 | 100 Mbit/s | 0.50 (', page)
         self.assertEqual(page.count('Ask beside'), 1)
 
     def test_each_table_needs_all_its_situations(self):
@@ -209,7 +209,7 @@ class Programs(unittest.TestCase):
         with mock.patch.dict(SITUATIONS, probes):
             found = driver.measure(BUILD, driver.Plan(list(probes), [2], [100], 1, quick=True), lambda _: None, None)
         self.assertEqual([found['runs'][f'{name}, 2 ms'][MUSTER][0]['settings'] for name in probes],
-                         [[], ['MUSTER_PACE_BURSTS=true'], ['MUSTER_FAIR_QUEUES=true'], ['MUSTER_DEFAULTS=0.11']])
+                         [[], ['MUSTER_PACE_BURSTS=true'], ['MUSTER_FAIR_QUEUES=true'], ['MUSTER_DEFAULTS=0.14']])
 
     def test_a_connection_counts_only_for_the_program_that_has_it(self):
         with open_network(BUILD, Link(2, 100)) as network:
