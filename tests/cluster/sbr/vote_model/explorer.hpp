@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// An explicit-state model of the resolver's vote (src/doc/protocol/properties.md).
+/// An explicit-state model of the resolver's vote (src/doc/internals/protocol/properties.md).
 ///
 /// The network is not part of the state. Any request or reply may be lost, and before each of its steps a
 /// node may merge any views that were ever gossiped. That covers every sequence of topologies.
