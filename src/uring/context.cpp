@@ -287,6 +287,7 @@ void Context::enter_and_wait(Instant deadline) {
         for (const auto& group : buffers_) group->trim();
         next_trim_ = start + buffer_trim_interval;
     }
+    if (deadline <= start) return enter(); // a timer is due, so only the ring's own work needs a system call
     if (deadline != Instant::max()) timeout = deadline - start;
     counters_.enters.add();
     counters_.waits.add();

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "suite.hpp"
 
+#include <arpa/inet.h>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_future.hpp>
+#include <muster/net/asio_runtime.hpp>
 #include <thread>
+#include <unistd.h>
 
 namespace muster::net::test {
 
@@ -196,6 +200,46 @@ TEST_P(Posts, FromManyThreadsKeepTheOrderOfEach) {
     for (auto& poster : posters) poster.join();
     EXPECT_EQ(total, threads * each);
     EXPECT_TRUE(ordered);
+}
+
+/// The peer is a plain socket, so the loop submits nothing that would make it look for completions anyway.
+TEST_P(Posts, ATimerThatIsAlwaysDueCostsNoEnterAndHidesNoCompletion) {
+    const auto listener = runtime().listen(Endpoint::loopback_v4(0), {}).value();
+    const sockaddr_in to{AF_INET, htons(listener->local().port), {htonl(INADDR_LOOPBACK)}, {}};
+    const int peer = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ASSERT_EQ(::connect(peer, reinterpret_cast<const sockaddr*>(&to), sizeof to), 0);
+
+    int iterations = 0;
+    TimerId timer = TimerId::None;
+    const std::function<void()> tick = [&] {
+        if (++iterations == 1000) {
+            EXPECT_EQ(::send(peer, "x", 1, 0), 1);
+        }
+        timer = runtime().schedule(runtime().monotonic_now(), tick);
+    };
+    auto body = [&]() -> Task<void> {
+        auto accepted = co_await listener->accept();
+        CO_ASSERT_OK(accepted);
+        const std::int64_t enters = runtime().metrics().value("runtime.uring.enters");
+        tick();
+        const std::string received = co_await receive_text(**accepted, 1);
+        runtime().cancel(timer);
+        EXPECT_EQ(received, "x");
+        EXPECT_LT(runtime().metrics().value("runtime.uring.enters") - enters, 20);
+    };
+    run(body());
+    ::close(peer);
+}
+
+TEST(HostedLoop, LetsItsHostRunBesideATimerThatIsAlwaysDue) {
+    boost::asio::io_context host;
+    const auto loop = make_asio_runtime(host, {}).value();
+    const std::function<void()> tick = [&] { loop->schedule(loop->monotonic_now(), tick); };
+    tick();
+    boost::asio::steady_timer of_host{host, 1ms};
+    of_host.async_wait([&host](const boost::system::error_code&) { host.stop(); });
+    host.run_for(1min);
+    EXPECT_TRUE(host.stopped());
 }
 
 TEST_P(Posts, WakeASleepingLoop) {

@@ -91,7 +91,8 @@ private:
     }
 
     void sleep() {
-        asleep_ = !has_ready() && !others_wait() && prepare_sleep();
+        // A timer that is due already would cost a timerfd_settime and a wait in the io_context.
+        asleep_ = !has_ready() && !others_wait() && next_timer() > now() && prepare_sleep();
         if (!asleep_) return pump_soon();
         arm(next_timer());
         descriptor_->async_wait(asio::posix::stream_descriptor::wait_read,
