@@ -136,7 +136,8 @@ std::optional<TellResult> PreparedNodeTell::try_tell() const {
 }
 
 std::shared_ptr<AwaitedSend> PreparedNodeTell::start() const {
-    const std::optional<TellResult> told = error_ ? std::nullopt : try_tell();
+    std::optional<TellResult> told;
+    if (!error_) told = try_tell();
     if (told == TellResult::Queued && may_go_on_sending()) [[likely]]
         return nullptr;
 

@@ -114,7 +114,7 @@ void GracefulLeave::on_published(const MembershipState& state) {
 void GracefulLeave::on_downed(ShutdownRunner& shutdown) {
     const Instant now = runtime_.monotonic_now();
     if (!config_.cluster.patient_leave || (leave_deadline_ && *leave_deadline_ <= now)) return;
-    leave_deadline_ = now;
+    leave_deadline_ = std::optional{now};
     shutdown.restart_timeout(ShutdownPhase::ClusterExiting);
 }
 
