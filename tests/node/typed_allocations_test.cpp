@@ -39,7 +39,6 @@ protected:
         runtime = make_runtime(Backend::Epoll, std::move(options)).value();
         there.emplace(start_node(*runtime, "test", "127.0.0.1:0").value());
         here.emplace(start_node(*runtime, "test", "127.0.0.1:0", {there->address().host_port()}).value());
-        auto codec = std::make_shared<wire::Codec>();
         codec->add<Payment>("a-payment-with-a-long-name").value();
         codec->add<std::uint64_t>("cents").value();
         client.emplace(*here, codec);
@@ -68,6 +67,7 @@ protected:
 
     std::unique_ptr<net::Runtime> runtime;
     std::optional<ClusterRemoteAdapter> there, here;
+    const std::shared_ptr<wire::Codec> codec = std::make_shared<wire::Codec>();
     std::optional<TypedNode> client;
     Registration bank;
     ActorAddress to;
@@ -109,6 +109,23 @@ TEST_F(TypedAllocations, AreOneForAnAskWithACallback) {
         });
     };
     const std::uint64_t expected = round_trips + 3 * new_values + 1;
+    EXPECT_LE(least(expected), expected);
+}
+
+/// Two tasks carry the ask to its mailbox, and the call itself takes none.
+TEST_F(TypedAllocations, AreTwoMoreIfTheHandlerIsACoroutine) {
+    bank.end();
+    const auto book = [](const Payment& booked) -> boost::asio::awaitable<std::uint64_t> {
+        co_return booked.cents;
+    };
+    bank = TypedNode{*there, codec}.receive<Payment>("/user/bank", book).value();
+    send = [&] {
+        client->async_ask<std::uint64_t>(to, payment, 10s, [this](const result<std::uint64_t>& cents) {
+            EXPECT_EQ(cents.value(), payment.cents);
+            on_reply();
+        });
+    };
+    const std::uint64_t expected = 3 * round_trips + 3 * new_values + 1;
     EXPECT_LE(least(expected), expected);
 }
 

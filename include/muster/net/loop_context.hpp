@@ -225,12 +225,16 @@ public:
 
     LoopContext& context() const noexcept { return *loop_; }
     bool running_in_this_thread() const noexcept { return loop_->running_in_this_thread(); }
+    /// Whether execute() would run its function inside the call.
+    bool executes_inline() const noexcept {
+        return may_block_ && loop_->running_in_this_thread() && !loop_->closing();
+    }
 
     /// Runs `function` on the loop: inside the call when blocking.possibly (the default) and already on the
     /// loop's thread, otherwise queued. Any thread.
     template <class F>
     void execute(F&& function) const {
-        if (may_block_ && loop_->running_in_this_thread() && !loop_->closing()) {
+        if (executes_inline()) {
             std::decay_t<F> taken(std::forward<F>(function));
             try {
                 std::move(taken)();

@@ -58,6 +58,9 @@ inline constexpr bool is_future_executor = false;
 template <template <class, class> class Executor, class T>
 inline constexpr bool is_future_executor<Executor<T, boost::asio::execution::blocking_t::possibly_t>> = true;
 
+/// Whether `executor` is that of a muster loop, and would run a dispatched function inside the call.
+bool loop_executes_inline(const boost::asio::any_io_executor& executor) noexcept;
+
 /// Completes once: with a value from the library, or with Errc::cancelled by the caller, whichever comes
 /// first. The handler runs on `Executor`, and not inside complete(). Until then the executor's context has
 /// work. Afterwards it holds nothing of the caller's, even if the library keeps its reference.
@@ -80,14 +83,19 @@ public:
         const auto executor = claim();
         if (!executor) return;
         if constexpr (has_own_executor) {
-            boost::asio::dispatch(*executor, call(std::move(value)));
-        } else { // what dispatch() would come to, without its allocation
-            try {
-                run(std::move(value));
-            } catch (...) {
-                boost::asio::post(*executor,
-                                  [thrown = std::current_exception()] { std::rethrow_exception(thrown); });
+            if (!dispatches_inline(*executor)) {
+                boost::asio::dispatch(*executor, call(std::move(value)));
+                return;
             }
+        }
+        try { // what dispatch() would come to, without its allocation
+            run(std::move(value));
+        } catch (...) {
+            auto rethrow = [thrown = std::current_exception()] { std::rethrow_exception(thrown); };
+            if constexpr (has_own_executor)
+                boost::asio::dispatch(*executor, std::move(rethrow));
+            else
+                boost::asio::post(*executor, std::move(rethrow));
         }
     }
     bool is_over() const noexcept final { return claimed_.load(std::memory_order_relaxed); }
@@ -112,6 +120,12 @@ protected:
     virtual void run(T&& value) = 0;
 
 private:
+    static bool dispatches_inline([[maybe_unused]] const Tracked& executor) noexcept {
+        if constexpr (std::is_same_v<Tracked, boost::asio::any_io_executor>)
+            return loop_executes_inline(executor);
+        else
+            return false;
+    }
     T outcome_of_cancellation() const {
         if constexpr (std::is_same_v<T, result<void>>)
             if (is_queued_.load(std::memory_order_acquire)) return {};

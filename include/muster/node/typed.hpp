@@ -172,12 +172,49 @@ struct ReusedValue {
     T value{};
 };
 
+/// The argument of a coroutine handler.
+template <class T>
+class CallValue {
+public:
+    CallValue(const wire::Codec& codec, const Delivery& delivery)
+        : value_(codec.decode<T>(delivery.manifest(), delivery.payload()).value()) {}
+    const T& get() const noexcept { return value_; }
+
+private:
+    const T value_;
+};
+/// A plain one borrows the memory of the thread's ReusedValue, which a suspended call must not keep locked.
+template <class T>
+    requires(PlainValue<T>::value && !std::is_trivially_copyable_v<T> && !has_address_sanitizer)
+class CallValue<T> {
+public:
+    CallValue(const wire::Codec& codec, const Delivery& delivery)
+        : is_reused_(delivery.payload().size() <= reused_bytes_max) {
+        if (const ThreadSpare<ReusedValue<T>> spare; spare.get() && is_reused_) {
+            value_ = std::move(spare.get()->value);
+            value_ = spare.get()->initial; // serialize() may skip fields, or append to them
+        }
+        codec.decode_into(value_, delivery.manifest(), delivery.payload()).value();
+    }
+    ~CallValue() {
+        if (const ThreadSpare<ReusedValue<T>> spare; spare.get() && is_reused_)
+            spare.get()->value = std::move(value_);
+    }
+    CallValue(const CallValue&) = delete;
+    CallValue& operator=(const CallValue&) = delete;
+    const T& get() const noexcept { return value_; }
+
+private:
+    T value_{};
+    const bool is_reused_;
+};
+
 /// Takes an Answer and hands the Reply in it to `handler`. It returns what that does, for refuse_coroutine().
 template <class Reply, class Handler>
 struct DecodingHandler {
     Handler handler;
     std::shared_ptr<const wire::Codec> codec;
-    decltype(auto) operator()(result<Answer> answer) {
+    decltype(auto) operator()(result<Answer>&& answer) {
         result<Reply> reply = answer
                                   ? codec->template decode<Reply>(answer->manifest, answer->payload.bytes())
                                   : result<Reply>{std::move(answer).error()};
@@ -428,13 +465,14 @@ private:
         else
             return handler_for<T>(std::move(handler));
     }
-    /// The manifest names T. The value lives in the coroutine, so it is never a reused one.
+    /// The manifest names T. The value lives in the coroutine.
     template <class T, class Handler>
     static boost::asio::awaitable<void> co_handle(const wire::Codec& codec, const Delivery& delivery,
                                                   Handler& handler, bool priority) {
         using Result = detail::TypedResult<Handler, T>;
         constexpr bool takes_delivery = std::invocable<Handler&, const T&, const Delivery&>;
-        const T value = codec.decode<T>(delivery.manifest(), delivery.payload()).value();
+        const detail::CallValue<T> decoded{codec, delivery};
+        const T& value = decoded.get();
         if constexpr (!detail::LazyCoroutine<Result>) {
             answer(codec, delivery, handler, value, priority);
         } else if constexpr (std::is_void_v<typename Result::value_type>) {

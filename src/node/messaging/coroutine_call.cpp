@@ -5,27 +5,30 @@
 #include "forwarding.hpp"
 #include "net/loop_holds.hpp"
 #include "open_calls.hpp"
-#include <boost/asio/cancellation_state.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/deferred.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/multiple_exceptions.hpp>
 #include <boost/asio/post.hpp>
-#include <boost/asio/prefer.hpp>
 #include <boost/asio/query.hpp>
+#include <boost/asio/this_coro.hpp>
 #include <muster/ensure.hpp>
+#include <muster/net/log_uncaught.hpp>
 #include <typeinfo>
 #include <utility>
 
 namespace muster {
 namespace {
 
-/// What Asio runs for each co_spawn. It is internal to Asio, and the same in Boost 1.81 and 1.90.
-using CoroutineChain = boost::asio::detail::awaitable_thread<boost::asio::any_io_executor>;
+/// A busy loop then spawns its coroutines anew, which is rare enough to cost nothing.
+constexpr std::chrono::seconds parked_time_max{1};
 
-/// What has to be copied of `tell`. A payload with an owner is shared instead.
-ReceivedTell without_shared_payload(ReceivedTell tell) noexcept {
-    if (std::exchange(tell.payload_owner, nullptr) != nullptr) tell.payload = {};
-    return tell;
-}
+/// With bind_cancellation_slot, co_spawn would dispatch each signal, perhaps beyond the end of its call.
+struct CancellableSpawn : detail::LogUncaught {
+    using cancellation_slot_type = boost::asio::cancellation_slot;
+    cancellation_slot_type get_cancellation_slot() const noexcept { return slot; }
+    cancellation_slot_type slot;
+};
 
 std::string_view own_path_of(const ReceivedTell& tell, const Delivery::Port* port) noexcept {
     return port != nullptr ? port->own_path(tell.target_path) : tell.target_path;
@@ -57,39 +60,43 @@ void CoroutineCall::Asker::fail(std::string_view cause) const {
     port->replies->reject(node, path, AskFailure::Failed, cause);
 }
 
-CoroutineCall::CoroutineCall(std::shared_ptr<HandlerMailbox> mailbox, std::shared_ptr<CoroutineCallee> callee,
-                             const Delivery& tell, boost::asio::any_io_executor executor)
-    : mailbox_(std::move(mailbox)), callee_(std::move(callee)), callee_id_(callee_.get()),
-      loop_(mailbox_->home_loop()), loop_hold_(loop_ ? loop_->hold() : hold_context_of(executor)),
-      executor_(std::move(executor)), position_(mailbox_->progress()),
-      admitted_at_(mailbox_->admitted_at(tell)),
-      shared_payload_(tell.raw().payload_owner != nullptr ? tell.retain() : Slice{}),
-      letter_(mail::Letter::size_of(without_shared_payload(tell.raw()))),
-      tell_(letter_.add(nullptr, without_shared_payload(tell.raw()), *detail::MailboxCall::of(tell).origin)
-                .view()),
-      context_{mailbox_.get(), &executor_, letter_.front().origin},
-      delivery_(tell_, own_path_of(tell_, origin().port.get()), origin().port.get(), &context_) {
-    if (shared_payload_.owner() == nullptr) return;
-    tell_.payload = shared_payload_.bytes();
-    tell_.payload_owner = shared_payload_.owner();
+CoroutineCall::CoroutineCall(std::shared_ptr<LoopMessaging> loop, boost::asio::any_io_executor executor,
+                             std::shared_ptr<ParkedCalls> parked)
+    : loop_(std::move(loop)), loop_hold_(loop_ ? loop_->hold() : hold_context_of(executor)),
+      executor_(std::move(executor)), parked_(std::move(parked)) {}
+
+void CoroutineCall::assign(std::shared_ptr<HandlerMailbox> mailbox, std::shared_ptr<CoroutineCallee> callee,
+                           const Delivery& tell) {
+    const mail::Origin& from = *detail::MailboxCall::of(tell).origin;
+    letter_.assign(tell.raw(), from);
+    context_.mailbox = mailbox.get();
+    context_.origin = &from;
+    delivery_.emplace(letter_.tell(), own_path_of(letter_.tell(), from.port.get()), from.port.get(),
+                      &context_);
+
+    opened_on_ = std::this_thread::get_id();
+    position_ = mailbox->progress();
+    admitted_at_ = tell.raw().time ? mailbox->admitted_at(tell) : std::nullopt;
+    is_ask_settled_.store(false, std::memory_order_relaxed);
+    callee_id_ = callee.get();
+    callee_ = std::move(callee);
+    mailbox_ = std::move(mailbox);
+}
+
+void CoroutineCall::unassign() noexcept {
+    callee_.reset();
+    mailbox_.reset();
+    letter_.clear();
 }
 
 // --- running
 
-/// This does the work of co_spawn without its dispatch and its final post, which cost as much as the rest of
-/// a call. The caller is already on the executor, and nobody waits for a completion.
 void CoroutineCall::start(Owner call) {
-    const std::shared_ptr<CoroutineCall> self = call->shared_from_this();
-    const boost::asio::cancellation_slot slot = self->cancellation_.slot();
-    const boost::asio::cancellation_state state{slot};
-    CoroutineChain chain{run(std::move(call), self), self->executor_, slot, state};
-    try {
-        chain.launch();
-    } catch (...) {
-        // Asio initiates an operation after the coroutine has suspended, so run() cannot catch what that
-        // throws.
-        if (self->mailbox_) self->note_thrown(std::current_exception());
-    }
+    const boost::asio::any_io_executor executor = call->executor_;
+    const CancellableSpawn token{{}, call->cancellation_.slot()};
+    // co_spawn keeps the function, and with it the cancellation signal, until it has finished.
+    boost::asio::co_spawn(
+        executor, [owner = std::move(call)] { return owner->serve(); }, token);
 }
 
 void CoroutineCall::start_later(Owner call) {
@@ -97,27 +104,62 @@ void CoroutineCall::start_later(Owner call) {
     boost::asio::post(executor, [owner = std::move(call)]() mutable { start(std::move(owner)); });
 }
 
-/// `signal_owner` keeps the cancellation signal until Asio has finished with the coroutine.
-CoroutineCall::EntryPoint CoroutineCall::run(Owner owner,
-                                             [[maybe_unused]] std::shared_ptr<CoroutineCall> signal_owner) {
-    const boost::asio::any_io_executor outstanding_work = owner->track_work();
-    const Owner call = std::move(owner);
-    if (call->is_cancelled()) {
-        call->note_skipped();
-        co_return;
-    }
+void CoroutineCall::resume() {
     try {
-        auto work = call->callee_->handler().start(call->delivery_);
-        co_await std::move(work);
-        call->note_returned();
+        suspended_.resume();
     } catch (...) {
-        call->note_thrown(std::current_exception());
+        // Asio initiates an operation after the coroutine has suspended, so serve() cannot catch what that
+        // throws.
+        if (mailbox_) note_thrown(std::current_exception());
     }
 }
 
-boost::asio::any_io_executor CoroutineCall::track_work() const {
-    if (loop_) return {};
-    return boost::asio::prefer(executor_, boost::asio::execution::outstanding_work.tracked);
+auto CoroutineCall::next_call() {
+    auto suspend = [this](auto handler) {
+        suspended_.set(std::move(handler));
+        if (!mailbox_) return park();
+        shared_from_this()->resume(); // which catches for the first call too
+    };
+    return boost::asio::async_initiate<const boost::asio::deferred_t&, void()>(std::move(suspend),
+                                                                               boost::asio::deferred);
+}
+
+boost::asio::awaitable<void> CoroutineCall::serve() {
+    for (;;) {
+        auto assigned = next_call();
+        co_await std::move(assigned);
+        try {
+            if (is_cancelled()) {
+                note_skipped();
+            } else {
+                auto work = callee_->handler().start(*delivery_);
+                co_await std::move(work);
+                note_returned();
+            }
+        } catch (...) {
+            note_thrown(std::current_exception());
+        }
+
+        const bool is_at_home = parked_ && (detail::loop_executes_inline(executor_) || runs_in_this_thread());
+        // An application's executor gets no timer, so there a call parks only for a backlog.
+        const bool is_needed = loop_ || !mailbox_->is_empty();
+        end(is_at_home);
+        if (!is_at_home || !is_needed || is_cancelled() || parked_->is_full()) co_return;
+        // The handler may have changed both.
+        co_await boost::asio::this_coro::reset_cancellation_state();
+        co_await boost::asio::this_coro::throw_if_cancelled(true);
+    }
+}
+
+void CoroutineCall::park() try {
+    mail::Token token = parked_->add(shared_from_this());
+    if (!token) return;
+    if (loop_)
+        loop_->keep_for(parked_time_max, std::move(token));
+    else
+        boost::asio::post(executor_, [kept = std::move(token)] {});
+} catch (const std::bad_alloc&) {
+    end_parked();
 }
 
 void CoroutineCall::note_skipped() const {
@@ -133,8 +175,8 @@ void CoroutineCall::note_returned() {
 void CoroutineCall::note_thrown(const std::exception_ptr& thrown) {
     if (!origin().port || (is_cancelled() && reports_cancellation(thrown))) return;
     const std::string what = what_of(thrown);
-    origin().port->note_handler_failed(delivery_.path(), what);
-    if (!is_ask_settled_.exchange(true)) delivery_.fail(what);
+    origin().port->note_handler_failed(delivery_->path(), what);
+    if (!is_ask_settled_.exchange(true)) delivery_->fail(what);
 }
 
 // --- ending
@@ -164,7 +206,7 @@ bool CoroutineCall::needs_this_thread() const {
 std::optional<CoroutineCall::Asker> CoroutineCall::take_asker() {
     if (is_ask_settled_.load(std::memory_order_acquire) || is_ask_settled_.exchange(true))
         return std::nullopt;
-    const ReplyTarget target{tell_, origin().port.get()};
+    const ReplyTarget target{letter_.tell(), origin().port.get()};
     if (!origin().port || !target || !awaits_answer(target.path())) return std::nullopt;
     return Asker{origin().port, target.node(), std::string{target.path()}};
 }
@@ -183,17 +225,16 @@ std::optional<CoroutineCall::Asker> CoroutineCall::cancel(bool spares_own_reply,
     return asker;
 }
 
-void CoroutineCall::end() noexcept {
+void CoroutineCall::end(bool is_at_home) noexcept {
     try {
         if (const std::optional<Asker> asker = take_asker())
             asker->fail(is_cancelled() ? OpenCalls::handler_ended : OpenCalls::executor_stopped);
     } catch (const std::bad_alloc&) { // NOLINT(bugprone-empty-catch): the ask times out
     }
     callee_.reset(); // first, because the handler's captures may tell
-    const std::shared_ptr<HandlerMailbox> mailbox = std::exchange(mailbox_, nullptr);
-    const std::vector<mail::Token> tokens = mailbox->open_calls()->remove(*this);
-    letter_.clear();
-    shared_payload_ = {};
+    const std::shared_ptr<HandlerMailbox> mailbox = std::move(mailbox_);
+    const std::vector<mail::Token> tokens = mailbox->open_calls()->remove(*this, *mailbox, is_at_home);
+    unassign();
 }
 
 } // namespace muster

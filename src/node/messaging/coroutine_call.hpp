@@ -1,13 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// CoroutineCall: one call of a coroutine handler, from its tell to the end of its coroutine
-/// (internals/workers.md, Coroutine handlers).
+/// CoroutineCall: runs the calls of coroutine handlers, one after the other, each from its tell to the end of
+/// the handler's coroutine (internals/workers.md, Coroutine handlers).
 ///
-/// It owns a copy of the letter, so the handler's Delivery is valid while the coroutine lives. The coroutine
-/// owns the call through a CoroutineCall::Owner. So the call ends exactly once: when the coroutine returns or
-/// throws, or when a closing loop or executor destroys it. An ask that the handler has not seen through
-/// fails.
+/// It owns a copy of the letter, so the handler's Delivery is valid while the handler runs. Its own coroutine
+/// awaits the handler, and then *parks* until the object gets another tell, because a co_spawn costs more
+/// than the rest of a call. Only open() of OpenCalls resumes it, so no call begins inside other code of the
+/// program. An object whose call was cancelled is not used again, since the signal may still be on its way.
+///
+/// That coroutine owns the object through a CoroutineCall::Owner. So a call ends exactly once: when its
+/// handler returns or throws, or when a closing loop or executor destroys it. An ask that the handler has not
+/// seen through fails.
+#include "call_letter.hpp"
 #include "handler_mailbox.hpp"
+#include "parked_calls.hpp"
+#include "parked_handler.hpp"
 #include <atomic>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/cancellation_signal.hpp>
@@ -31,7 +38,7 @@ using CallStrand = boost::asio::strand<boost::asio::any_io_executor>;
 class CoroutineCall : public boost::intrusive::list_base_hook<>,
                       public std::enable_shared_from_this<CoroutineCall> {
 public:
-    /// Ends the call when it is destroyed.
+    /// Ends the present call when it is destroyed.
     class Owner {
     public:
         explicit Owner(std::shared_ptr<CoroutineCall> call) noexcept : call_(std::move(call)) {}
@@ -40,7 +47,7 @@ public:
         Owner(const Owner&) = delete;
         Owner& operator=(const Owner&) = delete;
         ~Owner() {
-            if (call_) call_->end();
+            if (call_ && call_->mailbox_) call_->end(/*is_at_home=*/false);
         }
         CoroutineCall* operator->() const noexcept { return call_.get(); }
 
@@ -57,13 +64,22 @@ public:
         std::string path;
     };
 
-    /// Inside the call of `mailbox` for `tell`. The coroutine is going to run on `executor`.
-    CoroutineCall(std::shared_ptr<HandlerMailbox> mailbox, std::shared_ptr<CoroutineCallee> callee,
-                  const Delivery& tell, boost::asio::any_io_executor executor);
+    /// Its coroutine is going to run on `executor`, which belongs to `loop` unless that is null.
+    CoroutineCall(std::shared_ptr<LoopMessaging> loop, boost::asio::any_io_executor executor,
+                  std::shared_ptr<ParkedCalls> parked);
 
     // Without the lock.
-    /// Where the call runs. The coroutine starts inside this function.
+    /// Prepares the next call, inside the call of `mailbox` for `tell`.
+    void assign(std::shared_ptr<HandlerMailbox> mailbox, std::shared_ptr<CoroutineCallee> callee,
+                const Delivery& tell);
+    /// In place of a start.
+    void unassign() noexcept;
+    /// For a new object, where the call runs. The handler starts inside this function, unless the executor
+    /// never blocks.
     static void start(Owner call);
+    /// The same for one that was parked. The caller keeps it.
+    void resume();
+    void end_parked() noexcept { suspended_.reset(); }
     /// It never runs inside this call. Any thread.
     static void start_later(Owner call);
 
@@ -86,12 +102,11 @@ public:
     std::vector<mail::Token> kept; ///< until its end
 
 private:
-    /// Asio's type for the outermost coroutine of a chain.
-    using EntryPoint = boost::asio::awaitable<boost::asio::detail::awaitable_thread_entry_point>;
-
-    static EntryPoint run(Owner owner, std::shared_ptr<CoroutineCall> signal_owner);
-    /// While the result lives, an application's io_context does not run out of work. Empty on a loop.
-    boost::asio::any_io_executor track_work() const;
+    boost::asio::awaitable<void> serve();
+    /// An operation that completes in resume(), at once if a call is assigned already.
+    auto next_call();
+    /// Hands the suspended coroutine to `parked_`.
+    void park();
     /// It may be used after the call's loop was destroyed.
     const boost::asio::any_io_executor& lasting_executor() const noexcept;
     /// Not on a loop.
@@ -102,28 +117,30 @@ private:
     void note_skipped() const;
     void note_returned();
     void note_thrown(const std::exception_ptr& thrown);
-    void end() noexcept;
+    /// `is_at_home`: this is the mailbox's loop or strand. A handler may have moved to another executor.
+    void end(bool is_at_home) noexcept;
 
-    std::shared_ptr<HandlerMailbox> mailbox_;   ///< null after end()
-    std::shared_ptr<CoroutineCallee> callee_;   ///< null after end()
-    const CoroutineCallee* const callee_id_;    ///< only compared
     const std::shared_ptr<LoopMessaging> loop_; ///< null on an application's executor
-    /// The call may await another thread, which posts to the loop even after the end of its Runtime.
+    /// A call may await another thread, which posts to the loop even after the end of its Runtime.
     const std::shared_ptr<const void> loop_hold_;
     const boost::asio::any_io_executor executor_;
-    const std::thread::id opened_on_ = std::this_thread::get_id();
-    const std::uint64_t position_;
-    const std::optional<Instant> admitted_at_; ///< of an ask that may expire
-
-    Slice shared_payload_; ///< empty if the payload is in letter_
-    mail::Block letter_;
-    ReceivedTell tell_;
-    const detail::MailboxCall context_;
-    const Delivery delivery_;
-
+    const std::shared_ptr<ParkedCalls> parked_; ///< null if it serves only one call
+    ParkedHandler suspended_;
     boost::asio::cancellation_signal cancellation_;
     std::atomic<bool> is_cancelled_{false};
+
+    // Of the present call.
+    std::shared_ptr<HandlerMailbox> mailbox_;    ///< null if there is none
+    std::shared_ptr<CoroutineCallee> callee_;    ///< null if there is none
+    const CoroutineCallee* callee_id_ = nullptr; ///< only compared
+    std::thread::id opened_on_;
+    std::uint64_t position_ = 0;
+    std::optional<Instant> admitted_at_; ///< of an ask that may expire
     std::atomic<bool> is_ask_settled_{false};
+
+    CallLetter letter_;
+    detail::MailboxCall context_{nullptr, &executor_, nullptr};
+    std::optional<Delivery> delivery_;
 };
 
 } // namespace muster

@@ -149,6 +149,10 @@ Registration LoopMessaging::call_after(Duration delay, SyncFunction<void()> call
     return Registration{std::move(call)};
 }
 
+void LoopMessaging::keep_for(Duration time, mail::Token token) const {
+    runtime_.schedule(runtime_.monotonic_now() + time, [kept = std::move(token)] {});
+}
+
 /// Makes those that are due, and sets the timer for the next one.
 void LoopMessaging::make_later_calls() {
     const Instant now = runtime_.monotonic_now();

@@ -11,6 +11,7 @@
 #include "net/loop_holds.hpp"
 #include "net/runtime_gate.hpp"
 #include "net/timer_slot.hpp"
+#include "parked_calls.hpp"
 #include <atomic>
 #include <memory>
 #include <optional>
@@ -42,6 +43,9 @@ public:
     bool is_running_here() const;
     /// As ClusterDaemonHandle::call_after. `callback` must not throw.
     Registration call_after(Duration delay, SyncFunction<void()> callback);
+    /// Destroys `token` after `time`, or when the loop closes. The loop's thread.
+    void keep_for(Duration time, mail::Token token) const;
+    const std::shared_ptr<ParkedCalls>& parked_calls() const noexcept { return parked_calls_; }
 
     /// The ask's number; nothing, and `asker` is left, when too many wait.
     std::optional<std::uint64_t> add_ask(const ActorAddress& to, const PublishedState& members,
@@ -104,6 +108,7 @@ private:
         index_ == 0 ? net::BlockingWatch{runtime_} : net::BlockingWatch{};
     const std::shared_ptr<mail::Inbox> inbox_;
     std::shared_ptr<mail::Mailbox> answers_; ///< set by make()
+    const std::shared_ptr<ParkedCalls> parked_calls_ = std::make_shared<ParkedCalls>();
     FutureWatch futures_;
     MemberUids uids_;
     Asks asks_;

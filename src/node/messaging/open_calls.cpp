@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <boost/asio/dispatch.hpp>
+#include <boost/asio/query.hpp>
 #include <boost/asio/system_executor.hpp>
 #include <muster/ensure.hpp>
 #include <thread>
@@ -26,52 +27,75 @@ bool is_started_by(const CoroutineCall& call, const CoroutineCallee* callee) noe
     return call.is_started && (callee == nullptr || call.is_of(callee));
 }
 
+std::shared_ptr<ParkedCalls> parked_calls_of(const HandlerMailbox& mailbox) {
+    const std::shared_ptr<LoopMessaging> loop = mailbox.home_loop();
+    return loop ? loop->parked_calls() : std::make_shared<ParkedCalls>();
+}
+
 } // namespace
 
 OpenCalls::OpenCalls(const std::shared_ptr<HandlerMailbox>& mailbox, std::size_t calls_max, bool has_strand)
-    : mailbox_(mailbox), calls_max_(calls_max), has_strand_(has_strand),
+    : mailbox_(mailbox), calls_max_(calls_max), parked_(has_strand ? parked_calls_of(*mailbox) : nullptr),
       watch_(std::make_shared<StuckCallWatch>(mailbox, calls_max)) {}
 
-void OpenCalls::open(const std::shared_ptr<CoroutineCallee>& callee, const Delivery& tell) {
+std::shared_ptr<CoroutineCall> OpenCalls::new_call(const HandlerMailbox& mailbox,
+                                                   const boost::asio::any_io_executor& executor) const {
+    namespace execution = boost::asio::execution;
+    if (!parked_) return std::make_shared<CoroutineCall>(nullptr, CallStrand{executor}, nullptr);
+    // On such an executor co_spawn only queues a call, which a parked one could then overtake.
+    const bool never_blocks = boost::asio::query(executor, execution::blocking) == execution::blocking.never;
+    return std::make_shared<CoroutineCall>(mailbox.home_loop(), executor, never_blocks ? nullptr : parked_);
+}
+
+void OpenCalls::open(std::shared_ptr<CoroutineCallee> callee, const Delivery& tell) {
     const detail::MailboxCall& context = detail::MailboxCall::of(tell);
     const std::shared_ptr<Delivery::Port>& port = context.origin->port;
-    const std::shared_ptr<HandlerMailbox> mailbox = mailbox_.lock();
     const auto drop = [&] {
         HandlerMailbox::report_drop(tell.raw(), *context.origin, mail::Drop::Ended, true);
     };
-    if (!mailbox) return drop();
-    auto call = std::make_shared<CoroutineCall>(
-        mailbox, callee, tell,
-        has_strand_ ? *context.executor : boost::asio::any_io_executor{CallStrand{*context.executor}});
+    std::shared_ptr<HandlerMailbox> owner = mailbox_.lock();
+    if (!owner) return drop();
+    HandlerMailbox* const mailbox = owner.get(); // a mailbox outlives its handle()
+    const CoroutineCallee& handler = *callee;
+
+    // Only this function adds a call, so one that could start now can also start under the lock.
+    const bool resumes = parked_ && parked_->last() != nullptr && !is_at_limit();
+    std::shared_ptr<CoroutineCall> call = resumes ? nullptr : new_call(*mailbox, *context.executor);
+    CoroutineCall& chosen = resumes ? *parked_->last() : *call;
+    chosen.assign(std::move(owner), std::move(callee), tell);
 
     // Whoever ends one of these three cancels the calls afterwards, under this lock.
     std::unique_lock lock{mutex_};
-    if (callee->has_ended() || mailbox->has_ended() || (port && port->has_ended_calls)) {
+    if (handler.has_ended() || mailbox->has_ended() || (port && port->has_ended_calls)) {
         lock.unlock();
+        chosen.unassign();
         return drop();
     }
+    if (resumes) call = parked_->take_last();
     const bool starts = call->is_started = !is_at_limit();
     if (!starts) unstarted_.emplace_back(call);
     calls_.push_back(*call);
-    ++open_;
+    open_.store(open_.load(std::memory_order_relaxed) + 1, std::memory_order_release);
     lock.unlock();
 
-    if (starts)
-        (has_strand_ ? CoroutineCall::start
-                     : CoroutineCall::start_later)(CoroutineCall::Owner{std::move(call)});
+    if (resumes)
+        call->resume();
+    else if (starts)
+        (parked_ ? CoroutineCall::start : CoroutineCall::start_later)(CoroutineCall::Owner{std::move(call)});
     if (!is_at_limit()) return;
     has_reached_limit_.store(true, std::memory_order_relaxed);
-    update_stall(*mailbox);
+    mailbox->set_stall([this] { return is_at_limit(); });
     if (port) watch_->start(port);
 }
 
-std::vector<mail::Token> OpenCalls::remove(CoroutineCall& call) noexcept {
+std::vector<mail::Token> OpenCalls::remove(CoroutineCall& call, HandlerMailbox& mailbox,
+                                           bool is_at_home) noexcept {
     std::optional<CoroutineCall::Owner> next;
     std::unique_lock lock{mutex_};
     MUSTER_ENSURE(call.is_linked() && call.is_started, "a call ends once, and after its start");
     calls_.erase(calls_.iterator_to(call));
     const bool was_at_limit = is_at_limit();
-    --open_;
+    open_.store(open_.load(std::memory_order_relaxed) - 1, std::memory_order_release);
     ++ended_;
     if (!unstarted_.empty()) {
         next.emplace(std::move(unstarted_.front()));
@@ -79,19 +103,19 @@ std::vector<mail::Token> OpenCalls::remove(CoroutineCall& call) noexcept {
         (*next)->is_started = true;
     }
     std::vector<mail::Token> kept = std::move(call.kept);
-    has_removed_.notify_all();
+    if (waiting_threads_ != 0) [[unlikely]] {
+        ++removals_;
+        removals_.notify_all();
+    }
     lock.unlock();
 
     if (next) CoroutineCall::start_later(*std::move(next));
-    if (const auto mailbox = was_at_limit ? mailbox_.lock() : nullptr) {
-        if (has_reached_limit_ && mailbox->waiting_tells() == 0) has_reached_limit_ = false;
-        update_stall(*mailbox);
-    }
+    if (!was_at_limit) return kept;
+    if (has_reached_limit_ && mailbox.waiting_tells() == 0) has_reached_limit_ = false;
+    // Only open() begins a stall, and no other thread is inside it while this one is at home.
+    if (!is_at_home || mailbox.is_stalled())
+        mailbox.set_stall([&] { return mailbox.is_stalled() && is_at_limit(); });
     return kept;
-}
-
-void OpenCalls::update_stall(HandlerMailbox& mailbox) const {
-    mailbox.set_stall([this] { return is_at_limit(); });
 }
 
 // --- ending
@@ -143,7 +167,14 @@ void OpenCalls::wait(const CoroutineCallee* callee) {
 
     if (executor && runs_this_thread(executor)) return;
     lock.lock();
-    has_removed_.wait(lock, [&] { return std::ranges::none_of(calls_, is_awaited); });
+    ++waiting_threads_;
+    while (std::ranges::any_of(calls_, is_awaited)) {
+        const std::uint32_t seen = removals_;
+        lock.unlock();
+        removals_.wait(seen);
+        lock.lock();
+    }
+    --waiting_threads_;
 }
 
 std::optional<mail::CallCounts> OpenCalls::counts() const {

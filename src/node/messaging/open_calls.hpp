@@ -5,12 +5,12 @@
 /// A call is *open* from the moment its tell is taken until its coroutine has ended. The mailbox is stalled
 /// exactly while the limit is reached, so it takes no tell that cannot start. Only a mailbox that several
 /// subscribers share can exceed the limit: one message opens a call for each, and these start one by one.
+#include "base/brief_mutex.hpp"
 #include "coroutine_call.hpp"
 #include "mailbox/coroutine_recipient.hpp"
 #include "stuck_call_watch.hpp"
 #include <atomic>
 #include <boost/intrusive/list.hpp>
-#include <condition_variable>
 #include <functional>
 #include <list>
 #include <memory>
@@ -34,9 +34,10 @@ public:
 
     /// As CoroutineRecipient::open_call(). It drops the tell if the callee, the mailbox or the node has
     /// ended.
-    void open(const std::shared_ptr<CoroutineCallee>& callee, const Delivery& tell);
-    /// For a call that has ended. Returns the tokens that it has kept.
-    std::vector<mail::Token> remove(CoroutineCall& call) noexcept;
+    void open(std::shared_ptr<CoroutineCallee> callee, const Delivery& tell);
+    /// For a call that has ended. Returns the tokens that it has kept. `is_at_home`: the caller is on the
+    /// loop or in the strand of `mailbox`.
+    std::vector<mail::Token> remove(CoroutineCall& call, HandlerMailbox& mailbox, bool is_at_home) noexcept;
 
     /// Cancels the open calls, and fails their asks.
     void cancel(const CoroutineCallee* callee);
@@ -58,20 +59,24 @@ private:
     friend class CoroutineCallee;
 
     bool is_at_limit() const noexcept { return open_ >= calls_max_; }
-    void update_stall(HandlerMailbox& mailbox) const;
+    std::shared_ptr<CoroutineCall> new_call(const HandlerMailbox& mailbox,
+                                            const boost::asio::any_io_executor& executor) const;
     void cancel_if(const std::function<bool(const CoroutineCall&)>& is_chosen, bool spares_own_reply,
                    std::string_view cause);
 
     const std::weak_ptr<HandlerMailbox> mailbox_;
     const std::size_t calls_max_;
-    const bool has_strand_;
+    /// Null if the mailbox has neither a loop nor a strand. Each call then gets a strand of its own.
+    const std::shared_ptr<ParkedCalls> parked_;
     const std::shared_ptr<StuckCallWatch> watch_;
     std::atomic<std::size_t> open_{0};    ///< the size of calls_
     std::atomic<std::size_t> callees_{0}; ///< that have not ended
     std::atomic<bool> has_reached_limit_{false};
 
-    mutable std::mutex mutex_; ///< of everything below
-    std::condition_variable has_removed_;
+    mutable BriefMutex mutex_; ///< of everything below
+    std::uint32_t waiting_threads_ = 0;
+    std::atomic<std::uint32_t> removals_{
+        0}; ///< what those threads wait on; it rises only while there are any
     boost::intrusive::list<CoroutineCall, boost::intrusive::constant_time_size<false>>
         calls_;                                 ///< oldest first
     std::list<CoroutineCall::Owner> unstarted_; ///< at most one for each subscriber of a topic

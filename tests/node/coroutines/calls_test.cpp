@@ -373,6 +373,14 @@ TEST_F(TypedCoroutines, KeepTheirOwnValueAndReplyWithWhatTheyReturn) {
     EXPECT_EQ(replies, (Texts{"value of " + std::string(100, 'a'), "value of " + std::string(100, 'b')}));
 }
 
+TEST_F(TypedCoroutines, InheritNothingFromTheValueOfAnEarlierCall) {
+    const auto read = [](const Get& get) -> awaitable<std::string> { co_return get.key; };
+    registration = typed(0).receive<Get>("/store", read).value();
+    for (const std::size_t size : {100U, 0U, 50U}) ask_value(Get{std::string(size, 'a')});
+    run_for(20ms);
+    EXPECT_EQ(replies, (Texts{std::string(100, 'a'), "", std::string(50, 'a')}));
+}
+
 TEST_F(TypedCoroutines, KeepAnArgumentThatWasConverted) {
     const auto repeat = [this](const std::string_view& word) -> awaitable<std::string> {
         static_cast<void>(co_await turnstile.wait());
