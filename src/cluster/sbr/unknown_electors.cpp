@@ -3,7 +3,6 @@
 
 #include "base/sorted_cursor.hpp"
 #include "base/sorted_vector.hpp"
-#include "cluster/protocol/electorate.hpp"
 #include "electorate.hpp"
 
 namespace muster {
@@ -11,13 +10,16 @@ namespace muster {
 void UnknownElectors::look(const DowningStrategy& strategy, const SbrModel& model, const Gossip& gossip,
                            std::span<const UniqueAddress> removed, Instant now) {
     nodes_.clear();
-    if (!model.electorate()) return since_.reset();
+    if (!model.electorate() || model.electorate()->id == all_known_in_) return since_.reset();
 
     SortedCursor members{model.all_members(), &Member::unique_address};
     for (const ElectorateEntry& entry : model.electorate()->entries)
         if (entry.status == ElectorStatus::Voting && members.find(entry.node) == nullptr &&
-            !gossip.is_tombstoned(entry.node) && !sorted_contains(removed, entry.node))
+            !sorted_contains(removed, entry.node))
             nodes_.push_back(entry.node);
+    if (nodes_.empty()) all_known_in_ = model.electorate()->id;
+    // A tombstone may expire, so it does not make an elector known for good.
+    std::erase_if(nodes_, [&](const UniqueAddress& node) { return gossip.is_tombstoned(node); });
 
     if (!nodes_.empty()) {
         std::vector<UniqueAddress> running = model.downable();

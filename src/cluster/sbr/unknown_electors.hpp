@@ -6,6 +6,7 @@
 /// A decree can reach a member before the gossip that has the new elector. If all members that know the new
 /// elector then end, nobody can accuse or down that elector, so neither the resolver nor unanimity ends the
 /// wait.
+#include "cluster/protocol/electorate.hpp"
 #include <muster/cluster/protocol/effects.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
 #include <muster/cluster/state/gossip.hpp>
@@ -31,6 +32,9 @@ public:
 
 private:
     std::vector<UniqueAddress> nodes_; ///< empty while a quorum is left
+    /// A version whose electors were all members or in `removed`. A member that goes enters `removed` and
+    /// stays while it has an entry, so this version needs no further pass.
+    std::optional<ElectorateId> all_known_in_;
     std::optional<Instant> since_;
     Instant next_warning_ = Instant::min();
 };
