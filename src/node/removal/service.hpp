@@ -71,6 +71,9 @@ public:
     // --- effects
     /// Only for a message that the Resolver owns.
     void carry_out(effect::Send& send);
+    /// Call this before sending any other message. The vote requests that wait for the receiver of gossip or
+    /// Converged go with it: that member wakes anyway, and its replies can share a packet.
+    void send_votes_ahead_of(const ClusterMessage& message);
     void carry_out(const effect::Down& down);
     void carry_out(const effect::Evidence& evidence);
     void carry_out(effect::Record& record);
