@@ -109,5 +109,35 @@ TEST_F(EvidenceTest, ARemovedMemberIsAccusedNoMore) {
     EXPECT_EQ(links.find(b), nullptr);
 }
 
+/// Among so many members, of which this node is the first monitor.
+template <std::size_t Size>
+struct EvidenceAmong : EvidenceTest {
+    EvidenceAmong() : EvidenceTest(members()) {}
+
+    static std::vector<UniqueAddress> members() {
+        std::vector nodes{a};
+        while (nodes.size() < Size) nodes.push_back(node("n" + std::to_string(nodes.size())));
+        return nodes;
+    }
+    Duration wait_after_goodbye_of_exiting_member() {
+        const UniqueAddress leaver = heartbeats.watched().front();
+        const std::int32_t up_number = core.gossip().find(leaver)->up_number();
+        change(core.gossip().update(std::vector{member(leaver, MemberStatus::Exiting, up_number)}));
+        out.clear();
+        tell(leaver, LinkEvent::GoodbyeStopping);
+        return of_type<effect::SetTimer>(out).at(0).delay;
+    }
+};
+using EvidenceAmong50 = EvidenceAmong<50>;
+using EvidenceAmong150 = EvidenceAmong<150>;
+
+TEST_F(EvidenceAmong50, WaitsAQuarterOfASecondForTheConfirmationOfAnExit) {
+    EXPECT_EQ(wait_after_goodbye_of_exiting_member(), milliseconds{250});
+}
+
+TEST_F(EvidenceAmong150, WaitsFourMillisecondsPerMemberForTheConfirmationOfAnExit) {
+    EXPECT_EQ(wait_after_goodbye_of_exiting_member(), milliseconds{600});
+}
+
 } // namespace
 } // namespace muster::testing
