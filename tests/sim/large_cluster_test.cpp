@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/metrics.hpp>
+#include <muster/node/ownership_lease.hpp>
 #include <muster/sharding/shard_group.hpp>
 #include <muster/sim/world.hpp>
 
@@ -125,6 +126,87 @@ TEST(LargeCluster, FindsTheCrashOfOneMemberOfAFrozenRack) {
     world.run_for(7s);
     EXPECT_EQ(world[line.front()].snapshot().state->members().size(), size - 1);
 }
+
+enum class Quorums : std::uint8_t { None, ByStatus, ByElectorate };
+
+WorldOptions options_with(Quorums quorums, std::size_t nodes) {
+    WorldOptions options = options_for(nodes);
+    DaemonConfig& daemon = options.config.daemon;
+    if (quorums == Quorums::ByStatus) daemon.sbr->indirect = SbrSettings::Indirect::All;
+    if (quorums == Quorums::None) daemon.sbr.reset();
+    daemon.cluster.down_removal_margin = 1s;
+    daemon.cluster.failure_detector = FailureDetectorSettings::wan();
+    daemon.cluster.failure_detector.fast_heartbeat_interval = 2s;
+    return options;
+}
+
+TEST(LargeCluster, ConvergesOnceForAJoinAndOnceForALeave) {
+    constexpr std::size_t size = 110;
+    World world{options_with(Quorums::ByElectorate, size)};
+    world.start_all();
+    ASSERT_TRUE(settles(world, size, 10s));
+    world.run_for(2s);
+    int convergences = 0;
+    const SubscriptionHandle events = world[size / 2].daemon().events().subscribe(
+        EventCategory::Convergence, [&](const ClusterEvent& event) {
+            const auto* const change = std::get_if<Convergence>(&event);
+            if (change != nullptr && change->converged) ++convergences;
+        });
+    world.run_for(10ms);
+
+    convergences = 0;
+    world.start(world.add_node());
+    ASSERT_TRUE(settles(world, size + 1, 2s)) << world.disagreement();
+    EXPECT_EQ(std::exchange(convergences, 0), 1);
+    world.leave(size);
+    ASSERT_TRUE(settles(world, size, 2s)) << world.disagreement();
+    EXPECT_EQ(convergences, 1);
+}
+
+class LargeClusterTakeover : public testing::TestWithParam<Quorums> {};
+
+/// Without a resolver, the second removal makes the takeover count from the convergence of the first.
+TEST_P(LargeClusterTakeover, IsNotDelayedBySteadyJoinsAndASlowLeave) {
+    constexpr std::size_t size = 150;
+    World world{options_with(GetParam(), size)};
+    world.start_all();
+    ASSERT_TRUE(settles(world, size, 10s));
+    const std::vector<std::size_t> line = first_in_line(world, size);
+    World::Node& leader = world[line[0]];
+    World::Node& heir = world[line[1]];
+    const OwnershipLease lease{heir.daemon()};
+    const OwnershipLease lost_lease{world[line[100]].daemon()};
+    world.run_for(7s);
+    ASSERT_TRUE(lost_lease.is_valid());
+
+    world[line[90]].daemon().add_shutdown_task(ShutdownPhase::ClusterExiting, "slow",
+                                               [](UniqueFunction<void()>) {});
+    world.leave(line[90]);
+    for (int i = 0; i < 25; ++i) world.after(i * 300ms, [&world] { world.start(world.add_node()); });
+    world.run_for(1s);
+
+    const auto remove = [&](std::size_t node) {
+        const UniqueAddress gone = *world[node].identity;
+        world.crash(node);
+        leader.daemon().down(gone.address());
+        return world.run_until([&] { return !heir.snapshot().state->latest().has_member(gone); }, 5s);
+    };
+    ASSERT_TRUE(remove(line[100]));
+    const Instant removed_at = world.now();
+    EXPECT_TRUE(world.run_until([&] { return heir.snapshot().converged; }, 2s));
+    const Duration until_converged = world.now() - removed_at;
+    ASSERT_TRUE(remove(line[101]));
+
+    bool has_taken_over = false;
+    const Registration takeover = lease.take_over(0, [&](OwnershipLease::Epoch) { has_taken_over = true; });
+    ASSERT_TRUE(world.run_until([&] { return has_taken_over; }, 10s));
+    EXPECT_FALSE(lost_lease.is_valid());
+    EXPECT_LT(until_converged, 50ms);
+    EXPECT_LT(world.now() - removed_at, 5625ms + 50ms);
+}
+
+INSTANTIATE_TEST_SUITE_P(Quorums, LargeClusterTakeover,
+                         testing::Values(Quorums::None, Quorums::ByStatus, Quorums::ByElectorate));
 
 TEST(LargeCluster, AShardGroupReceivesTheReplyToAGreetingThatHasTimedOut) {
     World world{options_for(3)};

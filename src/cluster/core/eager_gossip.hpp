@@ -107,7 +107,10 @@ public:
     /// The state is the same, but something changed that convergence may have waited for.
     void look_again() noexcept { look_again_ = true; }
     void await_no_more(const UniqueAddress& node) { books_.await_no_more(node); }
-    void on_removed(const UniqueAddress& node) { books_.forget(node); }
+    void on_removed(const UniqueAddress& node) {
+        books_.forget(node);
+        is_announcement_urgent_ = true;
+    }
     /// Invariants (ENSURE), at the end of an input.
     void check() const;
 
@@ -125,6 +128,9 @@ private:
     const MembershipState& state() const noexcept { return *core_.membership(); }
     const Gossip& gossip() const noexcept { return core_.gossip(); }
     void follow_version(std::span<const UniqueAddress> excused, Instant now, Effects& out);
+    bool may_withhold_announcement() const;
+    /// For the leader under convergence: sends Converged, or sets the timer for it.
+    void announce_when_due(Instant now, Effects& out);
     std::vector<UniqueAddress> ack_targets() const;
     std::vector<UniqueAddress> forward_targets(Instant now, Effects& out);
     /// Up to `n` of `nodes` at random. One without a link is replaced by one with, or needs the budget.
@@ -183,6 +189,12 @@ private:
     bool has_unshared_news_ = false;
     unsigned repairs_ = 0;
     std::optional<Instant> last_awaited_ack_; ///< of this version
+
+    /// Followers may not have seen a removal converge, and count the removed member's lease from then
+    /// (protocol.md §23). A new leader assumes so, because it does not know what the last one has announced.
+    bool is_announcement_urgent_ = true;
+    /// Set by the first Converged that is withheld after an announcement, whatever versions follow.
+    std::optional<Instant> withheld_until_;
 };
 
 } // namespace muster

@@ -490,5 +490,86 @@ TEST(EagerGossipSubject, InALargeClusterAnAuthorLeavesAMassFailureToItsRounds) {
     EXPECT_TRUE(author.eager.awaits_leader());
 }
 
+/// The first of `size` members, which has announced its first version. Its hold limit is 4 ms per member.
+struct LeaderAmong : EagerOf {
+    explicit LeaderAmong(std::size_t size) : EagerOf(a, AuthorAmong::cluster_of(size)) {}
+
+    /// Whether Converged is sent when all have seen `next`.
+    bool announces(const Gossip& next, Duration when, const std::vector<UniqueAddress>& excused = {}) {
+        Gossip seen = next.increment(a).clear_seen();
+        for (const Member& member : next.members())
+            if (std::ranges::count(excused, member.unique_address()) == 0)
+                seen = seen.seen(member.unique_address());
+        core.held().install(std::move(seen), Origin::Here);
+        core.held().publish();
+        return looks_and_announces(when, excused);
+    }
+    bool looks_and_announces(Duration when, const std::vector<UniqueAddress>& excused = {}) {
+        out.clear();
+        if (eager.begin_look()) eager.look(excused, at(when).monotonic, out);
+        return !targets<Converged>(out).empty();
+    }
+    Gossip with(const Member& changed) const { return core.gossip().update(std::vector{changed}); }
+    Gossip with_joiner(const std::string& host) const {
+        return with(member(muster::testing::node(host), MemberStatus::Joining));
+    }
+    Gossip without(const UniqueAddress& removed) {
+        eager.on_removed(removed);
+        return core.gossip().remove(std::vector{removed}, at().wall);
+    }
+};
+
+TEST(EagerGossipSubject, InALargeClusterConvergedWaitsForTheNextStepOfAJoinOrALeave) {
+    for (const MemberStatus status : {MemberStatus::Leaving, MemberStatus::Exiting}) {
+        LeaderAmong leader(101);
+        EXPECT_FALSE(leader.announces(leader.with(member(d, status, 4)), seconds{1}));
+    }
+    LeaderAmong leader(100);
+    EXPECT_FALSE(leader.announces(leader.with_joiner("x"), seconds{1}));
+    EXPECT_TRUE(leader.announces(leader.with(up(node("x"), 101)), seconds{1}));
+}
+
+TEST(EagerGossipSubject, AmongAHundredMembersConvergedNeverWaits) {
+    LeaderAmong leader(99);
+    EXPECT_TRUE(leader.announces(leader.with_joiner("x"), seconds{1}));
+}
+
+TEST(EagerGossipSubject, ConvergedWaitsOneHoldLimitInAllHoweverManyVersionsFollow) {
+    LeaderAmong leader(149);
+    EXPECT_FALSE(leader.announces(leader.with_joiner("x"), seconds{1}));
+    EXPECT_FALSE(leader.announces(leader.with_joiner("y"), milliseconds{1500}));
+    const effect::SetTimer timer = of_type<effect::SetTimer>(leader.out).back();
+    EXPECT_EQ(timer.delay, milliseconds{100});
+
+    const auto& [kind, number] = timer.key;
+    EXPECT_EQ(kind, CoreTimer::EagerRepair);
+    EXPECT_EQ(leader.eager.on_repair_timer(number), EagerGossip::Due::Acks);
+    EXPECT_TRUE(leader.looks_and_announces(milliseconds{1600}));
+    EXPECT_FALSE(leader.announces(leader.with_joiner("z"), milliseconds{1700})) << "a new wait begins";
+}
+
+TEST(EagerGossipSubject, ConvergedDoesNotWaitUntilARemovalHasBeenAnnounced) {
+    LeaderAmong leader(150);
+    EXPECT_FALSE(leader.announces(leader.with_joiner("x"), seconds{1}));
+    leader.change(leader.without(d));
+    EXPECT_FALSE(leader.looks_and_announces(seconds{1})) << "it has not converged";
+    EXPECT_TRUE(leader.announces(leader.with_joiner("y"), seconds{1}));
+    EXPECT_FALSE(leader.announces(leader.with_joiner("z"), seconds{1}));
+}
+
+TEST(EagerGossipSubject, ARemovalStaysUrgentAfterAConvergedThatExcusesAMember) {
+    LeaderAmong leader(150);
+    EXPECT_FALSE(leader.announces(leader.with(member(c, MemberStatus::Leaving, 3)), seconds{1}));
+    EXPECT_TRUE(leader.announces(leader.without(d), seconds{1}, {c}));
+    EXPECT_TRUE(leader.announces(leader.with_joiner("x"), seconds{1}));
+}
+
+TEST(EagerGossipSubject, ANewLeaderDoesNotWithholdItsFirstConverged) {
+    LeaderAmong leader(150);
+    const UniqueAddress first = node("0");
+    EXPECT_FALSE(leader.announces(leader.with(up(first, 151)), seconds{1})) << "it follows";
+    EXPECT_TRUE(leader.announces(leader.with(member(first, MemberStatus::Exiting, 151)), seconds{2}));
+}
+
 } // namespace
 } // namespace muster::testing
