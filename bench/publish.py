@@ -9,7 +9,7 @@ before it. In the main README the rows of messages name it, and a result replace
 A figure on which the two halves of the rounds disagree is marked as unsteady (suite/spread.py), and counted here.
 Charts are copied without their padding (suite/lean_svg.py).
 Results that no page shows are skipped, and so are the figures of a --baseline.
-Nothing is written if a result is incomplete or comes from a --quick run.
+Nothing is written if a result is incomplete, comes from a --quick run, or has other defaults than the pages name.
 The clusters may have marks in place of figures, if at least one cluster of muster had CPU to spare and lost no node."""
 
 import argparse
@@ -25,9 +25,10 @@ sys.dont_write_bytecode = True
 from suite import ask_timeouts, awaited_tells, busy_peers, defaults_tells  # noqa: E402
 from suite import actor_report, actors, bars, builds, bulk, clusters, durable, entities, headline  # noqa: E402
 from suite import instructions, io_loops, links, markdown, patterns, removal, round_trips, spread  # noqa: E402
-from suite.clusters import components, google_benchmark, headline_parts, overview, report  # noqa: E402
+from suite.clusters import components, google_benchmark, overview, report  # noqa: E402
 from suite.lean_svg import lean  # noqa: E402
 from suite.links import report as link_report  # noqa: E402
+from suite.programs import RELEASE_DEFAULTS  # noqa: E402
 
 Result = dict[str, Any]
 
@@ -57,9 +58,7 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     entities.NAME: [(RESULTS, "entities", entities.details)],
     removal.NAME: [(RESULTS, "removal", removal.details)],
     instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],
-    overview.NAME: [(PERFORMANCE, "headline", headline_parts.other_points)],
-    headline_parts.WITH_DEFAULTS: [(PERFORMANCE, headline_parts.WITH_DEFAULTS, headline_parts.points)],
-    headline_parts.RACK: [(RESULTS, headline_parts.RACK, headline_parts.points)],
+    overview.NAME: [(PERFORMANCE, "headline", overview.published)],
     clusters.NAME: [(CLUSTERS, "clusters", report.circumstances), (CLUSTERS, "start", report.start),
                     (CLUSTERS, "idle", partial(report.idle, cites_headline=True)),
                     (CLUSTERS, "detection", partial(report.detection, cites_headline=True)),
@@ -67,6 +66,9 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
                     (CLUSTERS, "largest", report.largest),
                     (CLUSTERS, "faults", report.kinds_of_fault), (CLUSTERS, "changes", report.other_changes)],
 }
+# The pages say that these were measured with the recommended defaults.
+WITH_DEFAULTS = (defaults_tells.NAME, awaited_tells.NAME, link_report.DEFAULTS_PART, removal.NAME, overview.NAME,
+                 clusters.NAME)
 # bench/run has drawn the charts of these beside their JSON.
 DRAWN = {overview.NAME: "clusters.svg", removal.NAME: "removal.svg"}
 # The charts of these are drawn here. performance.md shows all charts, outside its blocks.
@@ -80,6 +82,9 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
     question = result["question"]
     if result.get("method", {}).get("quick"):
         raise ValueError("a --quick run measures nothing")
+    if question in WITH_DEFAULTS and result.get("defaults") != RELEASE_DEFAULTS:
+        raise ValueError(f"the pages name the defaults {RELEASE_DEFAULTS}, but this file was measured with "
+                         f"{result.get('defaults', 'earlier ones')}; measure it again")
     if failures := actors.failures(result) if question == actors.NAME else result.get("failed"):
         raise ValueError(f"a program failed: {failures[0]}")
     if question == overview.NAME:
@@ -110,8 +115,6 @@ def publish(path: Path, root: Path, pages: dict[Path, str]) -> None:
         print(f"skipped {path}: no page shows {result['question']}")
         return
     parts = link_report.publishable_parts(result) if result["question"] == links.NAME else [result]
-    if result["question"] == overview.NAME:
-        parts += headline_parts.of_headline(result)
     if unsteady := sum(render(part, root, pages) for part in parts):
         print(f"{path}: figures marked as {spread.UNSTEADY}: {unsteady}; run it again on a quiet machine")
     if chart := DRAWN.get(str(result["question"])):

@@ -74,7 +74,7 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
              **{label: sides(size, 1, _LARGE_WAYS) for label, size in _LARGE.items()},
              _ROUND_TRIP: sides(_SMALL_BYTES, 1, _ROUND_TRIP_WAYS, is_round_trip=True)}
     return {"question": NAME, "title": TITLE, "machine": machine(), "method": method.described,
-            **series.measure(cells, method.rounds, say)}
+            "defaults": RELEASE_DEFAULTS, **series.measure(cells, method.rounds, say)}
 
 
 def _cell(result: Result, case: str, side: str, key: str, scale: float, unit: str) -> str:

@@ -26,7 +26,7 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
     own = {side: functools.partial(told_by, command + more, method.seconds_max) for side, more in _OWN_SIDES.items()}
     peers = patterns.peer_sides(build, patterns.PEERS, words, CASE.nodes, CASE.workers)
     return {"question": NAME, "title": TITLE, "machine": machine(), "method": method.described,
-            **series.measure({CASE.label: {**own, **peers}}, method.rounds, say)}
+            "defaults": RELEASE_DEFAULTS, **series.measure({CASE.label: {**own, **peers}}, method.rounds, say)}
 
 
 def rates(result: Result) -> dict[str, list[float]]:

@@ -8,15 +8,16 @@ from typing import Any, Sequence
 
 from . import defaults_tells, durable, links, patterns, round_trips
 from .clusters import overview
-from .clusters.systems import RELEASE_FLAG
 from .links import report as link_report
 from .links.situations import TIME
 from .markdown import figure, replace_block, replace_rows
+from .programs import RELEASE_DEFAULTS
 
 Result = dict[str, Any]
 Row = list[str]
 
 _LAN_ROUND_TRIP_MS = 0.2
+_RELEASE_FLAG = f"--defaults={RELEASE_DEFAULTS}"
 
 
 def _release(result: Result) -> str:
@@ -33,7 +34,7 @@ def _of_tells(result: Result) -> dict[str, Row]:
         raise ValueError(f"the headline needs {' and '.join(missing)}; run src/tools/setup peers bench")
     peer = max(patterns.PEERS, key=lambda peer: statistics.median(rates[peer]))
     own = _median(rates[defaults_tells.WITH_DEFAULTS])
-    return {f"Tells on two nodes, half remote, `{RELEASE_FLAG}`": [own, f"{peer}: {_median(rates[peer])}"]}
+    return {f"Tells on two nodes, half remote, `{_RELEASE_FLAG}`": [own, f"{peer}: {_median(rates[peer])}"]}
 
 
 def _of_round_trips(result: Result) -> dict[str, Row]:
@@ -52,7 +53,7 @@ def _of_durable(result: Result) -> dict[str, Row]:
 def _of_links(result: Result) -> dict[str, Row]:
     own, plain = (_median(link_report.values(result, "defaults", _LAN_ROUND_TRIP_MS, side), TIME)
                   for side in (links.MUSTER, links.TCP))
-    return {f"Ask beside a stream, 100 Mbit/s LAN, `{RELEASE_FLAG}`": [own, f"plain TCP: {plain}"]}
+    return {f"Ask beside a stream, 100 Mbit/s LAN, `{_RELEASE_FLAG}`": [own, f"plain TCP: {plain}"]}
 
 
 # Each gives the cells of muster and of the peer, by workload.
@@ -68,6 +69,6 @@ def updated(readme: str, result: Result) -> str:
         return replace_block(readme, "by-size", overview.by_size(result))
     workloads = _MESSAGES[question](result)
     # A row replaces its predecessor even if that one was measured with other defaults.
-    subjects = [workload.removesuffix(f"`{RELEASE_FLAG}`") for workload in workloads]
+    subjects = [workload.removesuffix(f"`{_RELEASE_FLAG}`") for workload in workloads]
     return replace_rows(readme, "messages", subjects,
                         ([workload, _release(result), *cells] for workload, cells in workloads.items()))

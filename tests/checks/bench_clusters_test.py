@@ -30,7 +30,11 @@ from suite.clusters.delays import NEVER  # noqa: E402
 from suite.clusters.observations import Observations  # noqa: E402
 from suite.clusters.saturation import CpuHistory, CpuSample, is_saturated  # noqa: E402
 from suite.clusters.testbed import Usage  # noqa: E402
+from suite.programs import RELEASE_DEFAULTS  # noqa: E402
 from suite.rounds import Failed  # noqa: E402
+
+BASELINE = systems.baseline_flags(RELEASE_DEFAULTS)
+UNTUNED = systems.Muster(BASELINE)
 
 
 class Statistics(unittest.TestCase):
@@ -231,16 +235,6 @@ class Racks(unittest.TestCase):
         self.assertIn('| 19.8 s | 23.0 s |', overview.points(told))
         self.assertIn('rack_removal/muster/nodes:100', [one['name'] for one in google_benchmark.entries(told)])
 
-    def test_only_a_rack_that_the_largest_cluster_had_time_for_is_published(self):
-        def published(outcomes_by_size):
-            runs = [{'library': systems.MUSTER, 'tuning': systems.DEFAULTS, 'nodes': nodes, 'settings': {},
-                     'measurements': {racks.NAME: outcome}} for nodes, outcome in outcomes_by_size.items()]
-            return [run['nodes'] for part in headline_parts.of_headline({'runs': runs}) for run in part['runs']]
-
-        done = self.measure(28)
-        self.assertEqual(published({100: done, 1000: done}), [1000])
-        self.assertEqual(published({100: done, 1000: outcomes.marked(outcomes.OUT_OF_TIME, 'late')}), [])
-
     def test_one_missing_removal_is_a_failure(self):
         self.assertRaisesRegex(cluster.Broken, '6 frozen nodes were not removed', self.measure, NEVER)
 
@@ -289,11 +283,8 @@ class FrozenNodes(unittest.TestCase):
                 for name in (freezes.SUSPICION, freezes.REMOVAL)], max(counts)
 
     def test_both_systems_of_the_readme_have_as_many_trials_with_one_frozen_node(self):
-        for system in systems.muster(systems.RELEASE_SLOWED, 1000), systems.slowed_memberlist(2):
+        for system in UNTUNED, systems.slowed_memberlist(2):
             self.assertEqual(self.measure(system), ([(3, 1000), (3, 5000)], 1))
-
-    def test_the_long_wait_of_the_resolver_is_timed_once(self):
-        self.assertEqual(self.measure(systems.muster(systems.SLOWED, 1000)), ([(3, 1000), (1, 5000)], 1))
 
     def test_no_further_node_is_frozen_after_a_missed_removal(self):
         self.assertEqual(self.measure(systems.Memberlist(), NEVER), ([(1, 1000), (1, None)], 1))
@@ -438,12 +429,12 @@ class Driver(unittest.TestCase):
         def start_cluster(one, found, _):
             if one.size > size_max:
                 raise cluster.Broken('late')
-            cost = slowed_cpu_ms if one.system.flags else 2
+            cost = slowed_cpu_ms if set(one.system.flags) - set(BASELINE) else 2
             found |= {'start': IDLE, 'idle': outcomes.measured(IDLE['figures'] | {'cpu_ms_per_s': cost}, 0)}
 
         runs = self.run_all(start_cluster, plan=dataclasses.replace(plans.PUBLISHED, counts=(100, 1000)), **more)
-        return {(run['nodes'], run['system']): ' '.join(run['settings']['flags']) for run in runs
-                if run['nodes'] > 100 and 'figures' in run['measurements'].get(updates.NAME, {})}
+        return {(run['nodes'], run['system']): ' '.join(one for one in run['settings']['flags'] if one not in BASELINE)
+                for run in runs if run['nodes'] > 100 and 'figures' in run['measurements'].get(updates.NAME, {})}
 
     def test_a_thousand_nodes_get_slower_heartbeats_only_on_few_cores(self):
         self.assertEqual(self.large_runs(), {
@@ -467,13 +458,13 @@ class Driver(unittest.TestCase):
             return titles, [(run['system'], run['nodes'], run['settings']['flags']) for run in runs]
 
         self.assertEqual(measured('joins', muster_flags=('--x',)),
-                         (set(), [('muster', 10, ('--x',)), ('muster', 100, ('--x',))]))
+                         (set(), [('muster', 10, (*BASELINE, '--x')), ('muster', 100, (*BASELINE, '--x'))]))
         self.assertEqual(measured('agreement', simulated_counts=())[0], {plans.UPDATES, plans.BATCHES, plans.CHURN})
         self.assertEqual(measured('crashes')[0], {plans.SUSPICION, plans.SUSPICION_LOADED, plans.REMOVAL, plans.PAUSES})
 
     def test_an_error_in_the_benchmark_costs_one_measurement(self):
         def divide(title, one):
-            if (title, one.size, one.system) == (plans.REMOVAL, 100, systems.Muster()):
+            if (title, one.size, one.system) == (plans.REMOVAL, 100, UNTUNED):
                 raise ZeroDivisionError
 
         with contextlib.redirect_stderr(io.StringIO()):
@@ -527,7 +518,7 @@ class Driver(unittest.TestCase):
         used = {}
 
         def measure(title, one):
-            if (one.size, one.system) == (100, systems.Muster()):
+            if (one.size, one.system) == (100, UNTUNED):
                 used.setdefault(one, []).append(title)
                 if title == plans.REMOVAL:
                     raise cluster.Broken('lost')
@@ -543,12 +534,12 @@ class Driver(unittest.TestCase):
                       if run['library'] == library and run['tuning'] != systems.WITH_TYPES}
                      for library in ('muster', 'memberlist'))
         self.assertEqual((own, len(own)), (peer, 9))
-        self.assertEqual([bool(run['settings']['flags']) for run in runs[:6]], [False] * 2 + [True] * 4)
+        self.assertEqual([run['settings']['flags'] not in ((), BASELINE) for run in runs[:6]], [False] * 2 + [True] * 4)
         self.assertIn('-probe-interval=50ms', runs[3]['settings']['flags'])  # 40 packets a second
 
     def test_muster_is_tuned_as_the_manual_advises_and_memberlist_to_the_same_pause(self):
         flags = [run['settings']['flags'] for run in self.run_all() if run['tuning'] == systems.DETECTION]
-        self.assertEqual(flags[0], ('--failover-after=1500ms',))
+        self.assertEqual(flags[0], (*BASELINE, '--failover-after=1500ms',))
         self.assertEqual([flags[1][-1], flags[3][-1]], ['-suspicion-mult=40', '-suspicion-mult=20'])  # 10 and 100 nodes
 
     def test_the_headline_starts_a_second_cluster_only_for_the_rack_and_a_failing_size_costs_no_other(self):
@@ -559,7 +550,7 @@ class Driver(unittest.TestCase):
 
         used = set()
         self.run_all(start_cluster, lambda _, one: used.add(one), plans.HEADLINE)
-        self.assertEqual(sorted(one.size for one in used), [10] * 8 + [1000] * 6)
+        self.assertEqual(sorted(one.size for one in used), [10] * 7 + [1000] * 5)
         self.assertEqual({case.split()[0] for case, _ in self.marks()}, {'100'})
 
     def test_the_clusters_of_the_readme_run_first_and_leave_the_others_no_share_of_the_time(self):
@@ -567,10 +558,21 @@ class Driver(unittest.TestCase):
         self.run_all(measure=lambda _, one: left.update({(one.size, one.system): one._deadline - monotonic()}),
                      plan=plans.HEADLINE)
         cases = list(left)
-        self.assertEqual([size for size, _ in cases], [10] * 4 + [100] * 4 + [1000] * 3 + [10, 10, 100, 100, 1000])
-        self.assertEqual([isinstance(system, systems.Muster) and systems.RELEASE_FLAG not in system.flags
-                          for _, system in cases], [False] * 11 + [True] * 5)
+        self.assertEqual([size for size, _ in cases], [10] * 4 + [100] * 4 + [1000] * 3 + [10, 100])
+        self.assertEqual([systems.RECOMMENDED in system.flags for _, system in cases], [False] * 11 + [True] * 2)
         self.assertGreater(left[cases[10]], 0.9 * plans.HEADLINE.seconds_max)
+
+    def test_every_cluster_of_muster_in_every_form_has_the_recommended_defaults(self):
+        for plan in (plans.HEADLINE, plans.SHORT, plans.PUBLISHED, plans.FULL, plans.QUICK):
+            runs = self.run_all(plan=dataclasses.replace(plan, simulated_counts=()))
+            self.assertEqual({run['settings']['flags'][0] for run in runs if run['library'] == 'muster'},
+                             {f'--defaults={RELEASE_DEFAULTS}'})
+
+    def test_other_defaults_are_recorded_and_not_mixed_by_a_resumed_run(self):
+        runs = self.run_all(plan=dataclasses.replace(plans.HEADLINE, defaults='0.13'))
+        self.assertEqual((runs[0]['settings']['flags'][0], json.loads(self.path.read_text())['defaults']),
+                         ('--defaults=0.13', '0.13'))
+        self.assertRaisesRegex(Failed, 'not measured with the defaults', self.run_all, plan=plans.HEADLINE, resume=[])
 
     def test_the_headline_keeps_its_released_rows(self):
         frozen, rack = {'SIGSTOP, idle', 'removal'}, {'SIGSTOP, idle', 'removal', 'metadata', 'rack removal'}
@@ -578,10 +580,8 @@ class Driver(unittest.TestCase):
         rack |= changes
         small = {'muster': rack, 'memberlist': rack, 'muster, tuned for detection': frozen,
                  'memberlist, tuned for throughput': {'metadata'},
-                 'muster, defaults 0.14': frozen | changes | {'metadata'},
                  'memberlist, user broadcasts': {'metadata'}}
         large = {'muster, slower heartbeats': rack, 'memberlist, slower heartbeats': rack,
-                 'muster, defaults 0.14, slower heartbeats': frozen | changes | {'metadata'},
                  'memberlist, user broadcasts, slower heartbeats': {'metadata'}}
         runs = self.run_all(plan=plans.HEADLINE)
         self.assertEqual([{run['system']: set(run['measurements']) - {'start', 'idle'} for run in runs
@@ -594,7 +594,7 @@ class Driver(unittest.TestCase):
 
         sizes = []
         self.run_all(start_cluster, plan=plans.HEADLINE)
-        self.assertEqual([size for size in sizes if size > 100], [1000, 650, 650, 650, 650])
+        self.assertEqual([size for size in sizes if size > 100], [1000, 650, 650, 650])
 
     def test_updates_follow_frozen_nodes_only_in_a_cluster_that_has_recovered(self):
         def measure(title, one):
@@ -604,7 +604,7 @@ class Driver(unittest.TestCase):
         for recovery, is_shared in ([True], True), ([False], False), ([cluster.Broken('lost')], False):
             used = {}
             self.run_all(measure=measure, plan=plans.HEADLINE, recovers=mock.Mock(side_effect=recovery * 99))
-            self.assertEqual(list(used.values()).count([plans.FREEZES, plans.BATCHES, plans.UPDATES]), 3 * is_shared)
+            self.assertEqual(list(used.values()).count([plans.FREEZES, plans.BATCHES, plans.UPDATES]), 2 * is_shared)
             self.assertEqual(self.marks(), {})
 
     def test_a_part_of_the_headline_runs_only_its_clusters_and_measurements(self):
@@ -618,9 +618,9 @@ class Driver(unittest.TestCase):
         self.assertEqual(measured('defaults-clusters'),
                          [(size, title, flags) for size, flags in ((10, own), (100, own), (1000, f'{own} {slowed}'))
                           for title in (plans.FREEZES, plans.BATCHES, plans.UPDATES)])
-        self.assertEqual(measured('rack'), [(1000, plans.RACK, slowed)])
-        self.assertEqual(measured('rack', cores=8), [(1000, plans.RACK, '')])
-        self.assertEqual(measured('rack', memory_mb=5000), [(500, plans.RACK, slowed)])
+        self.assertEqual(measured('rack'), [(1000, plans.RACK, f'{own} {slowed}')])
+        self.assertEqual(measured('rack', cores=8), [(1000, plans.RACK, own)])
+        self.assertEqual(measured('rack', memory_mb=5000), [(500, plans.RACK, f'{own} {slowed}')])
 
     def test_the_short_form_measures_everything_at_one_count_whichever_are_given(self):
         for counts, main in (((10, 100, 300), 100), ((20, 50), 50), ((200, 500), 200)):
@@ -641,7 +641,7 @@ class Driver(unittest.TestCase):
     def test_a_cluster_above_the_main_count_leaves_time_for_its_peer(self):
         left = {}
         self.run_all(measure=lambda _, one: left.update({(one.size, one.system): one._deadline - monotonic()}))
-        self.assertLess(left[300, systems.Muster()], 0.7 * plans.PUBLISHED.seconds_max)
+        self.assertLess(left[300, UNTUNED], 0.7 * plans.PUBLISHED.seconds_max)
 
     def test_load_before_a_calm_window_does_not_excuse_a_failure(self):
         testbed = mock.Mock()
@@ -662,7 +662,7 @@ def result(**changed):
     found = dict.fromkeys(names, outcomes.failed('late', 1))
     found['SIGSTOP, idle'] = outcomes.measured(delays.summary([0.7654, NEVER]), 0.5)
     found['partition, idle'] = outcomes.marked(outcomes.SKIPPED, 'a partition needs root')
-    return {'question': 'clusters', 'method': {'form': 'short', 'seconds': 500},
+    return {'question': 'clusters', 'defaults': RELEASE_DEFAULTS, 'method': {'form': 'short', 'seconds': 500},
             'hosts': [{'name': 'localhost', 'cores': 2}], 'runs': [run_of(**found | changed)], 'simulated': [],
             'build': {'version': '7.1.0', 'commit': 'abc1234', 'compiler': 'c++ 12', 'optimization': '3'},
             'machine': {'cores': 2, 'cpu': 'a CPU', 'kernel': '6.1'}}
@@ -761,6 +761,9 @@ class Tables(unittest.TestCase):
 
 
 class Headline(unittest.TestCase):
+    PAGES = ('README.md', 'src/doc/performance.md', 'bench/results.md', 'bench/clusters.md',
+             'src/doc/charts/clusters.svg')
+
     @staticmethod
     def result():
         def run(library, tuning, nodes, rate, removed):
@@ -786,29 +789,20 @@ class Headline(unittest.TestCase):
         outcome['figures']['seen_by_all'] = 2 * rate
         return outcome
 
-    def with_defaults(self):
-        def run(tuning, nodes, rate, removed):
-            figures = {**delays.summary([removed]), 'pause_ms': 900 * removed}
-            return run_of('muster', tuning, nodes, idle=IDLE, removal=outcomes.measured(figures, 0),
-                          metadata=self.updates(rate), **{freezes.SUSPICION: outcomes.measured(delays.summary([1]), 0)})
-
-        return result() | {'question': 'defaults-clusters', 'runs': [
-            run(systems.RELEASE, 10, 200_000, 4), run(systems.RELEASE, 100, 8000, 5),
-            run(systems.RELEASE_SLOWED, 1000, 200, 9)]}
-
     def whole(self):
         broadcasts = [run_of('memberlist', tuning, nodes, idle=IDLE, metadata=self.updates(rate))
                       for tuning, nodes, rate in ((systems.BROADCASTS, 10, 4000), (systems.BROADCASTS, 100, 50),
                                                   (systems.BROADCASTS_SLOWED, 1000, 20))]
-        return self.result() | {'runs': self.result()['runs'] + self.with_defaults()['runs'] + broadcasts}
+        return self.result() | {'runs': self.result()['runs'] + broadcasts}
 
-    def test_a_part_leaves_the_readme_with_the_figures_of_one_run(self):
-        self.assertEqual(list(self.published(self.with_defaults())), ['performance.md'])
+    def test_a_part_has_no_table(self):
+        for name in headline_parts.TITLES:
+            self.assertEqual(self.published(self.result() | {'question': name}), {})
 
-    def test_the_recommended_defaults_come_first_with_the_cpu_per_delivery(self):
+    def test_the_table_has_the_cpu_per_delivery(self):
         self.assertRegex(self.published(self.whole())['performance.md'],
                          r'(?s)\A[^|]*\| Nodes \| System \| Updates \| CPU per delivery [^\n]*\n[^\n]*\n'
-                         r'\| 10 \| muster, defaults 0.14 \| 200 000/s \| 0.500 µs \|')
+                         r'\| 10 \| muster \| 300 000/s \| 0.333 µs \|')
 
     def test_the_best_rate_of_memberlist_is_unknown_while_one_of_its_ways_is_unmeasured(self):
         told = self.whole()
@@ -820,39 +814,29 @@ class Headline(unittest.TestCase):
     def test_a_search_without_a_rate_has_no_cost_and_is_overloaded_only_on_full_cores(self):
         told = self.whole()
         for busy, text in ((1, 'overloaded'), (0.5, '0/s')):
-            told['runs'][-4]['measurements']['metadata'] = rates.conclusion([step(1, 0.5, busy)])
-            self.assertIn(f'| muster | 200 000/s | 8 000/s | {text} |', overview.by_size(told))
-            self.assertIn(f'| muster, defaults 0.14, slower heartbeats | {text} | | 1.00 s |', overview.points(told))
+            told['runs'][7]['measurements']['metadata'] = rates.conclusion([step(1, 0.5, busy)])
+            self.assertIn(f'| muster | 300 000/s | 9 000/s | {text} |', overview.by_size(told))
+            self.assertIn(f'| muster, slower heartbeats | {text} | | 0.700 s |', overview.points(told))
 
-    def test_the_whole_headline_publishes_each_row_with_defaults_once(self):
-        told = self.whole()
-        pages = self.published(told)
-        self.assertIn(overview.by_size(told), pages['README.md'])
-        self.assertEqual(pages['performance.md'].count('| 100 | muster, defaults 0.14 |'), 1)
-        self.assertIn('| 100 | muster, defaults 0.14 | 8 000/s | 12.5 µs | 1.00 s | 5.00 s | 4.50 s |',
-                      pages['performance.md'])
-
-    def test_the_rack_is_published_alone_unless_it_was_aborted(self):
-        def rack(outcome):
-            run = run_of('muster', systems.SLOWED, 1000, idle=IDLE, **{racks.NAME: outcome})
-            return result() | {'question': 'rack', 'runs': [run]}
-
-        pages = self.published(rack(outcomes.measured(delays.summary([44]), 0)))
-        self.assertEqual(list(pages), ['results.md'])
-        before, _, after = pages['results.md'].partition('<!-- bench: rack -->')
-        self.assertTrue((ROOT / 'bench/results.md').read_text('utf-8').startswith(before))
-        self.assertRegex(after, r'(?s)\| 1 000 \| muster, slower heartbeats \| 44.0 s \|.*Measured on 7\.1\.0')
-        self.assertRaisesRegex(ValueError, 'aborted', headline_parts.points, rack(outcomes.marked('aborted', '')))
+    def test_a_result_with_other_or_unrecorded_defaults_is_refused(self):
+        files = [json.loads((ROOT / f'bench/published/{name}.json').read_text('utf-8'))
+                 for name in ('headline', 'defaults-tells', 'defaults-links', 'awaited-tells')]
+        results_of_runs = [self.whole() | {'question': name} for name in ('clusters', 'removal')]
+        for told in files + results_of_runs:
+            for defaults in ({}, {'defaults': '0.11'}):
+                with self.assertRaises(subprocess.CalledProcessError) as refusal:
+                    self.publish({key: value for key, value in told.items() if key != 'defaults'} | defaults)
+                self.assertIn('but this file was measured with', refusal.exception.stderr)
 
     def test_a_cell_is_of_its_size_and_settings_and_the_conditions_are_in_words(self):
         text = overview.by_size(self.whole() | {'memberlist_version': '0.4.1'})
         for line in ('| | System | 10 nodes | 100 nodes | 1 000 nodes, slower heartbeats |',
-                     '| Metadata updates a second | muster | 200 000/s | 8 000/s | 200/s |\n'
+                     '| Metadata updates a second | muster | 300 000/s | 9 000/s | 100/s |\n'
                      '| | memberlist, best settings | 26.0/s | 70.0/s | 3.00/s |\n'
                      '| | memberlist, user broadcasts instead | 4 000/s | 50.0/s | 20.0/s |\n'
-                     '| Time until a frozen node is suspected | muster | 1.00 s | 1.00 s | 1.00 s |\n'
+                     '| Time until a frozen node is suspected | muster | 0.700 s | 0.700 s | 0.700 s |\n'
                      '| | memberlist | 0.700 s | 0.700 s | 0.700 s |\n'
-                     '| Time until all have removed it | muster | 4.00 s | 5.00 s | 9.00 s |\n'
+                     '| Time until all have removed it | muster | 21.0 s | 22.0 s | 25.0 s |\n'
                      '| | memberlist | 6.00 s | 10.0 s | 30.0 s |\n'
                      '| Packets that an idle node sends | muster | 40.0/s | 40.0/s | 40.0/s |\n',
                      'muster 7.1.0 with `--defaults=0.14` and memberlist 0.4.1 ran on one host with 2 cores. '
@@ -862,7 +846,7 @@ class Headline(unittest.TestCase):
 
     def test_joins_leaves_and_idle_packets_are_of_the_recommended_defaults_and_of_untuned_memberlist(self):
         told = self.whole()
-        for index, seconds, packets in ((0, 9, 9), (2, 0.3, 2), (9, 0.04, 36), (12, 9, 9)):
+        for index, seconds, packets in ((0, 0.04, 36), (1, 9, 9), (2, 0.3, 2), (9, 9, 9)):
             told['runs'][index]['measurements'] |= {
                 'joins': outcomes.measured(delays.summary([seconds] * 3), 0),
                 'leaves': outcomes.measured(delays.summary([2 * seconds] * 3), 0),
@@ -870,12 +854,12 @@ class Headline(unittest.TestCase):
         pages = self.published(told)
         self.assertIn('a join | muster | 0.0400 s | | |\n| | memberlist | 0.300 s | | |\n'
                       '| Time until all have seen a leave | muster | 0.0800 s |', pages['README.md'])
-        self.assertIn('Among 10 nodes, an idle node of muster with `defaults` sent 18 times', pages['README.md'])
+        self.assertIn('Among 10 nodes, an idle node of muster sent 18 times', pages['README.md'])
         self.assertIn('| 10 | memberlist | 0.300 s (0.300 to 0.300) | 0.600 s', pages['performance.md'])
         self.assertIn('leave/memberlist/nodes:10', [one['name'] for one in google_benchmark.entries(told)])
 
     def test_only_a_peers_single_trial_on_full_cores_is_left_out(self):
-        for index, trials, busy, is_shown in ((8, 1, 1, False), (8, 2, 1, True), (8, 1, 0.5, True), (11, 1, 1, True)):
+        for index, trials, busy, is_shown in ((8, 1, 1, False), (8, 2, 1, True), (8, 1, 0.5, True), (7, 1, 1, True)):
             told = self.whole()
             run = told['runs'][index]
             run['measurements']['removal'] = outcomes.measured({**delays.summary([51] * trials), 'pause_ms': 1}, busy)
@@ -910,7 +894,7 @@ class Headline(unittest.TestCase):
 
     def test_a_failure_and_a_size_that_did_not_fit_are_named(self):
         told = self.whole()
-        told['runs'][9]['measurements']['metadata'] = outcomes.failed('late', 1)
+        told['runs'][0]['measurements']['metadata'] = outcomes.failed('late', 1)
         told['runs'].append(run_of('muster', systems.SLOWED, 2000, idle=IDLE) | {'fitting_nodes': 1000})
         self.assertRegex(overview.by_size(told), r'(?s)a second \| muster \| overloaded .* 2 000 nodes were too many')
 
@@ -925,8 +909,7 @@ class Headline(unittest.TestCase):
     def test_hosts_with_cpu_to_spare_are_not_called_a_limit(self):
         told = self.result()
         told |= {'runs': told['runs'][:3], 'hosts': [{'name': name, 'cores': 8} for name in 'ab']}
-        self.assertEqual(overview.by_size(told).splitlines()[-1],
-                         'muster 7.1.0 with `--defaults=0.14` and memberlist ran on 2 hosts with 16 cores in all.')
+        self.assertIn('and memberlist ran on 2 hosts with 16 cores in all. Among', overview.by_size(told))
 
     def test_the_reason_for_a_missing_figure_is_printed_but_not_published(self):
         told = self.result()
@@ -961,7 +944,7 @@ class Headline(unittest.TestCase):
         told = self.whole()
         points = [(setup, point) for panel in charts.HEADLINE for setup in systems.SETUPS
                   for point in charts.points_of(told, panel, setup)]
-        self.assertEqual(len(points), 46)
+        self.assertEqual(len(points), 34)
         for setup, point in points:
             self.assertRegex(overview.details(told).replace('1 000', '1000'),
                              rf'\| {point.nodes} \| {setup.name} \|.* {markdown.figure(point.value)}[ /]')
@@ -1008,22 +991,25 @@ class Headline(unittest.TestCase):
             self.assertGreater(after['cpu_time'], before['cpu_time'])
             self.assertEqual(after | {'real_time': 0, 'cpu_time': 0}, for_scripts)
 
-    def published(self, told):
-        """The files that publishing changes."""
+    def publish(self, told):
+        """The checkout in which `told` was published."""
         root = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)
-        pages = ('README.md', 'src/doc/performance.md', 'bench/results.md', 'bench/clusters.md',
-                 'src/doc/charts/clusters.svg')
-        for page in pages:
+        for page in self.PAGES:
             (root / page).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / page, root / page)
         (root / 'it.json').write_text(json.dumps(told))
         (root / 'it.svg').write_text('<svg/>')
         for suffix in google_benchmark.SUFFIXES:
-            google_benchmark.write(told, root / f'it{suffix}')
+            (root / f'it{suffix}').write_text('{}')
         subprocess.run([sys.executable, '-S', ROOT / 'bench/publish.py', '--root', root, *root.glob('*.json')],
-                       check=True, stdout=subprocess.DEVNULL)
-        return {(root / page).name: text for page in pages
+                       check=True, capture_output=True, text=True)
+        return root
+
+    def published(self, told):
+        """The files that publishing changes."""
+        root = self.publish(told)
+        return {(root / page).name: text for page in self.PAGES
                 if (text := (root / page).read_text('utf-8')) != (ROOT / page).read_text('utf-8')}
 
     def test_it_is_published_with_its_chart_beside_older_tables(self):

@@ -50,6 +50,7 @@ def result(run=half_of_tcp, situations=tuple(SITUATIONS), round_trips=links.ROUN
     with mock.patch('time.sleep'):
         measured = driver.measure_rounds(plan, [MUSTER, TCP], run, lambda _: None)
     return {'question': 'links', 'title': 'T', 'method': vars(plan), 'baseline': None, **measured,
+            'defaults': '0.14',
             'emulated': {'mbit': 500, 'share': 0.97, 'idle_ms': [0.3], 'congestion_control': 'cubic',
                          'send_buffer_max': 4 << 20},
             'build': {'version': '7.1.0', 'commit': 'abc1234', 'compiler': 'c++ 12', 'optimization': '3'},

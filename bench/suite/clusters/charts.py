@@ -11,8 +11,7 @@ from ..charts import COLOURS
 from . import batches, churn, freezes, updates
 from .outcomes import is_one_trial_on_full_cores, was_saturated
 from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, RECOMMENDED, SLOWED, THROUGHPUT, Setup
-from .systems import BROADCASTS, BROADCASTS_SLOWED, BROADCAST_TUNINGS, RELEASE, RELEASE_FLAG, RELEASE_SLOWED
-from .systems import RELEASE_TUNINGS
+from .systems import BROADCASTS, BROADCASTS_SLOWED, BROADCAST_TUNINGS
 
 Result = dict[str, Any]
 
@@ -22,7 +21,7 @@ class Panel(NamedTuple):
     measurement: str
     key: str
     scale: float = 1
-    tunings: tuple[str, ...] = (DEFAULTS, DETECTION, THROUGHPUT, SLOWED, *RELEASE_TUNINGS, *BROADCAST_TUNINGS)
+    tunings: tuple[str, ...] = (DEFAULTS, DETECTION, THROUGHPUT, SLOWED, *BROADCAST_TUNINGS)
 
 
 class Point(NamedTuple):
@@ -42,7 +41,7 @@ HEADLINE = (*(Panel(f"Seconds until all have seen a {change}\n(median; less is b
               for change, name in zip(("join", "leave"), batches.NAMES)),
             _SUSPICION, _REMOVAL, _UPDATES,
             Panel("Packets a second of an idle node\n(less is better)", "idle", "packets_per_s",
-                  tunings=(DEFAULTS, DETECTION, SLOWED, *RELEASE_TUNINGS)))
+                  tunings=(DEFAULTS, DETECTION, SLOWED)))
 # By the suffix of the file's name.
 CHARTS = {
     "": (_UPDATES, _IDLE_CPU, _SUSPICION, _REMOVAL),
@@ -65,11 +64,9 @@ CHARTS = {
 _COLOURS = {MUSTER: COLOURS[0], MEMBERLIST: COLOURS[1]}
 # The marker and the line.
 _STYLES = {DEFAULTS: ("o", "-"), DETECTION: ("s", "--"), THROUGHPUT: ("D", ":"), SLOWED: ("^", ""),
-           RELEASE: ("P", "-."), RELEASE_SLOWED: ("v", ""), BROADCASTS: ("X", "-."), BROADCASTS_SLOWED: ("<", "")}
+           BROADCASTS: ("X", "-."), BROADCASTS_SLOWED: ("<", "")}
 _LEGEND = {
-    Setup(MUSTER, RELEASE): f"muster, {RELEASE_FLAG}",
-    Setup(MUSTER, RELEASE_SLOWED): f"muster, {RELEASE_FLAG} and heartbeats every 2 s",
-    Setup(MUSTER, DEFAULTS): "muster, default settings",
+    Setup(MUSTER, DEFAULTS): "muster, recommended defaults",
     Setup(MUSTER, DETECTION): f"muster, {RECOMMENDED}",
     Setup(MUSTER, THROUGHPUT): "muster, tuned for throughput: fewer heartbeats, larger batches",
     Setup(MUSTER, SLOWED): "muster, heartbeats every 2 s to fit the cores",

@@ -76,9 +76,8 @@ def measure_both(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
         frozen_at, = cluster.retire([step])
         suspicions += detection.await_suspicions(cluster, [step], [frozen_at])
         suspicion_busy = max(suspicion_busy, cluster.testbed.busiest(frozen_at, time.monotonic()))
-        if not (removals and cluster.system.removes_slowly()):
-            removals.append(_await_removal(cluster, step.node, frozen_at))
-            removal_busy = max(removal_busy, cluster.testbed.busiest(frozen_at, time.monotonic()))
+        removals.append(_await_removal(cluster, step.node, frozen_at))
+        removal_busy = max(removal_busy, cluster.testbed.busiest(frozen_at, time.monotonic()))
         if NEVER in removals:
             break
         # In a large cluster a join can take minutes, and changes its size too little to matter.

@@ -7,7 +7,7 @@ from . import batches, churn, detection, freezes, plans, racks, rates, updates
 from .cluster import Cluster
 from .outcomes import Outcome
 from .plans import Plan
-from .systems import BROADCASTS, BROADCASTS_SLOWED, DEFAULTS, DETECTION, RELEASE, RELEASE_SLOWED, SLOWED, THROUGHPUT
+from .systems import BROADCASTS, BROADCASTS_SLOWED, DEFAULTS, DETECTION, SLOWED, THROUGHPUT
 from .testbed import Usage
 
 
@@ -36,7 +36,7 @@ _ALL = (
                 {DEFAULTS: 12, DETECTION: 5}),
     Measurement(plans.REMOVAL, (freezes.REMOVAL,), lambda cluster, _: freezes.measure_removal(cluster),
                 {DEFAULTS: 20, DETECTION: 5}),
-    Measurement(plans.BATCHES, batches.NAMES, batches.measure, {DEFAULTS: 4}),
+    Measurement(plans.BATCHES, batches.NAMES, batches.measure, {DEFAULTS: 10}),
     Measurement(plans.SUSPICION_LOADED, detection.names("loaded"),
                 lambda cluster, _: detection.measure(cluster, "loaded"), {DEFAULTS: 9, DETECTION: 5}),
     Measurement(plans.PAUSES, tuple(freezes.PAUSES.values()), lambda cluster, _: freezes.measure_pauses(cluster),
@@ -47,12 +47,11 @@ _ALL = (
 _OF_HEADLINE = (plans.BATCHES, plans.RACK)
 _BRIEF = (
     Measurement(plans.FREEZES, (freezes.SUSPICION, freezes.REMOVAL), freezes.measure_both,
-                {DEFAULTS: 35, DETECTION: 15, SLOWED: 40, RELEASE: 20, RELEASE_SLOWED: 20}),
-    Measurement(plans.BATCHES, batches.NAMES, batches.measure_singly,
-                {DEFAULTS: 12, RELEASE: 12, SLOWED: 15, RELEASE_SLOWED: 15}, needs_health=True),
+                {DEFAULTS: 35, DETECTION: 15, SLOWED: 40}),
+    Measurement(plans.BATCHES, batches.NAMES, batches.measure_singly, {DEFAULTS: 30, SLOWED: 30}, needs_health=True),
     Measurement(plans.UPDATES, (updates.NAME,), updates.measure_rate,
-                {**dict.fromkeys((DEFAULTS, THROUGHPUT, RELEASE, BROADCASTS), 22),
-                 **dict.fromkeys((SLOWED, RELEASE_SLOWED, BROADCASTS_SLOWED), 40)}, overloads=True, needs_health=True),
+                {**dict.fromkeys((DEFAULTS, THROUGHPUT, BROADCASTS), 22),
+                 **dict.fromkeys((SLOWED, BROADCASTS_SLOWED), 40)}, overloads=True, needs_health=True),
     Measurement(plans.RACK, (racks.NAME,), lambda cluster, _: racks.measure(cluster), {DEFAULTS: 30, SLOWED: 50},
                 overloads=True),
 )

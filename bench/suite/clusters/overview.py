@@ -7,8 +7,7 @@ from typing import Any, NamedTuple, Optional
 from ..markdown import figure, table
 from . import batches, components, freezes, racks, rates, report, updates
 from .outcomes import ABORTED, OUT_OF_TIME, SATURATED, SKIPPED, Outcome, is_one_trial_on_full_cores, was_saturated
-from .systems import BROADCAST_TUNINGS, DEFAULTS, MEMBERLIST, MUSTER, RELEASE_FLAG, RELEASE_TUNINGS, SLOWED
-from .systems import SLOWED_TUNINGS, THROUGHPUT
+from .systems import BROADCAST_TUNINGS, DEFAULTS, MEMBERLIST, MUSTER, SLOWED, SLOWED_TUNINGS, THROUGHPUT
 
 NAME = "headline"
 TITLE = "Gossip throughput and failure detection by node count, beside memberlist"
@@ -23,7 +22,7 @@ class Side(NamedTuple):
     tunings: tuple[str, ...]  # the one with the highest rate is shown
 
 
-_OWN = Side(MUSTER, MUSTER, RELEASE_TUNINGS)
+_OWN = Side(MUSTER, MUSTER, (DEFAULTS, SLOWED))
 _PEER = Side(MEMBERLIST, MEMBERLIST, (DEFAULTS, SLOWED))
 
 
@@ -78,7 +77,8 @@ def _text(outcome: Optional[Outcome], key: str) -> str:
 
 def _conditions(result: Result, too_large: set[int]) -> str:
     peer = " ".join(filter(None, [MEMBERLIST, result.get("memberlist_version")]))
-    text = f"{MUSTER} {result['build']['version']} with `{RELEASE_FLAG}` and {peer} ran on {report.hardware(result)}"
+    own = f"{MUSTER} {result['build']['version']} with `--defaults={result['defaults']}`"
+    text = f"{own} and {peer} ran on {report.hardware(result)}"
     if limited := [run["nodes"] for run in result["runs"] if run["nodes"] not in too_large
                    and any(was_saturated(run["measurements"].get(name, {})) for name in _IN_A_SENTENCE)]:
         text += f". Some measurements filled the cores, even among {_count(min(limited))} nodes"
@@ -117,7 +117,7 @@ def packets_sentence(result: Result) -> str:
                  for side in (_OWN, _PEER))
     if not own or not peer:
         return ""
-    return (f"Among {_count(nodes)} nodes, an idle node of {MUSTER} with `defaults` sent {figure(own / peer, 2)} times "
+    return (f"Among {_count(nodes)} nodes, an idle node of {MUSTER} sent {figure(own / peer, 2)} times "
             f"as many packets as one of {MEMBERLIST}.")
 
 
@@ -160,6 +160,11 @@ def points(result: Result) -> str:
     filled = [any(column) for column in zip(*rows)]
     head, *rows = (list(itertools.compress(row, filled)) for row in (head, *rows))
     return f"{table(head, rows)}\n\n{report.hosts_and_settings(result)}"
+
+
+def published(result: Result) -> str:
+    """The tables of performance.md."""
+    return "\n\n".join(filter(None, [points(result), packets_sentence(result), components.details(result)]))
 
 
 def details(result: Result) -> str:

@@ -5,8 +5,8 @@ import math
 from dataclasses import dataclass, replace
 from typing import Optional
 
-from .systems import BROADCAST_TUNINGS, DEFAULTS, DETECTION, MEMBERLIST, MUSTER, RELEASE_TUNINGS, SLOWED, THROUGHPUT
-from .systems import Setup
+from ..programs import RELEASE_DEFAULTS
+from .systems import BROADCAST_TUNINGS, DEFAULTS, DETECTION, MEMBERLIST, MUSTER, SLOWED, THROUGHPUT, Setup
 
 # The titles of the measurements.
 UPDATES = "metadata updates"
@@ -51,6 +51,7 @@ class Plan:
     main_count_max: Optional[int] = None  # without it, no count is the main one
     setups: tuple[Setup, ...] = ()  # if there are any, only these run, also if they have only a start
     first: tuple[Setup, ...] = ()  # these run before the others at all counts, and leave them no share of the time
+    defaults: str = RELEASE_DEFAULTS  # the value of that setting on every node of muster
     muster_flags: tuple[str, ...] = ()  # beside those of the tuning
     all_brief: bool = False  # see is_brief()
 
@@ -96,11 +97,11 @@ SHORT = replace(PUBLISHED, name="short", counts=(10, 100), seconds_max=585, tria
                 search_seconds=20, search_precision=1.35, trial_seconds=0,
                 simulated_counts=(1000,), simulated_seconds_max=60, omitted=frozenset({(THROUGHPUT, CHURN)}),
                 slow=_WAITS_OF_DEFAULTS | _UNDER_LOAD | {(DETECTION, PAUSES), (DEFAULTS, CHURN), (THROUGHPUT, UPDATES)})
-_OF_README = (*(Setup(MUSTER, tuning) for tuning in RELEASE_TUNINGS),
+_OF_README = (*(Setup(MUSTER, tuning) for tuning in (DEFAULTS, SLOWED)),
               *(Setup(MEMBERLIST, tuning) for tuning in (*BROADCAST_TUNINGS, THROUGHPUT, DEFAULTS, SLOWED)))
 HEADLINE = replace(SHORT, name="headline", counts=(10, 100, 1000), seconds_max=2280, search_precision=1.2,
                    search_seconds=25, batch_seconds=8, simulated_counts=(), all_brief=True, first=_OF_README,
-                   setups=(*_OF_README, *(Setup(MUSTER, tuning) for tuning in (DEFAULTS, DETECTION, SLOWED))))
+                   setups=(*_OF_README, Setup(MUSTER, DETECTION)))
 # Shows that everything runs. Its figures mean nothing.
 QUICK = Plan("quick", (10,), seconds_max=math.inf, patience=4, settle_seconds=0, idle_seconds=4,
              trials_min=1, main_trials_min=1, removal_trials=1, pause_seconds=0, pause_trials_max=1, batch_seconds=0,

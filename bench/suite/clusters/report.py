@@ -9,7 +9,7 @@ from . import batches, churn, freezes, rates, updates
 from .detection import FAULTS
 from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, all_of, was_saturated
 from .plans import HEADLINE
-from .systems import DEFAULTS, MUSTER, RELEASE, WITH_TYPES, Setup
+from .systems import DEFAULTS, MUSTER, WITH_TYPES, Setup
 
 Result = dict[str, Any]
 Run = dict[str, Any]
@@ -209,8 +209,9 @@ def other_changes(result: Result) -> str:
     real = _joined("CPU, bytes and packets are per change and member.",
                    f"The first updates of an idle cluster, at {updates.RATES.first} a second:", first,
                    *changes, "Churn, where a change is one join and one leave:", _search(result, churn.NAME))
-    return (f"{real}\n\nCounted in virtual time, for muster with its defaults. These are not measurements of real "
-            f"processes, and exclude TCP's headers and acknowledgements:\n\n{_simulated(result)}")
+    return (f"{real}\n\nCounted in virtual time, for muster with the recommended defaults. These are not "
+            f"measurements of real processes, and exclude TCP's headers and acknowledgements:\n\n"
+            f"{_simulated(result)}")
 
 
 def largest(result: Result) -> str:
@@ -224,7 +225,7 @@ def largest(result: Result) -> str:
                 and marks.isdisjoint((SATURATED, FAILED)))
 
     rows = []
-    for tuning in (DEFAULTS, RELEASE, WITH_TYPES):
+    for tuning in (DEFAULTS, WITH_TYPES):
         held = [run for run in result["runs"] if (run["library"], run["tuning"]) == (MUSTER, tuning) and has_held(run)]
         if run := max(held, key=lambda run: int(run["nodes"]), default=None):
             types, shards = run["settings"]["types"], run["settings"]["shards"]

@@ -35,25 +35,20 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import ClassVar, NamedTuple
 
-from ..programs import RELEASE_DEFAULTS
-
 MUSTER = "muster"
 MEMBERLIST = "memberlist"
 
 # The tunings.
-DEFAULTS = "defaults"
+DEFAULTS = "defaults"  # of muster: the recommended ones, from which its other tunings start too
 DETECTION = "tuned for detection"
 THROUGHPUT = "tuned for throughput"
 WITH_TYPES = "5 entity types"
 SLOWED = "slower heartbeats"
-RELEASE = f"defaults {RELEASE_DEFAULTS}"
-RELEASE_SLOWED = f"{RELEASE}, {SLOWED}"
-RELEASE_TUNINGS = (RELEASE, RELEASE_SLOWED)  # only the headline has these
 BROADCASTS = "user broadcasts"
 BROADCASTS_SLOWED = f"{BROADCASTS}, {SLOWED}"
 BROADCAST_TUNINGS = (BROADCASTS, BROADCASTS_SLOWED)  # of memberlist; only the headline has these
 # These replace all others in a cluster that is large for its hosts.
-SLOWED_TUNINGS = (SLOWED, RELEASE_SLOWED, BROADCASTS_SLOWED)
+SLOWED_TUNINGS = (SLOWED, BROADCASTS_SLOWED)
 
 
 class Setup(NamedTuple):
@@ -69,25 +64,18 @@ class Setup(NamedTuple):
 # In the order of running: memberlist is tuned to the packets and the tolerated pause of muster.
 SETUPS = (*(Setup(library, tuning) for tuning in (DEFAULTS, DETECTION, THROUGHPUT) for library in (MUSTER, MEMBERLIST)),
           Setup(MUSTER, WITH_TYPES), Setup(MUSTER, SLOWED), Setup(MEMBERLIST, SLOWED),
-          *(Setup(MUSTER, tuning) for tuning in RELEASE_TUNINGS),
           *(Setup(MEMBERLIST, tuning) for tuning in BROADCAST_TUNINGS))
 
 TYPES = 5
 SHARDS_PER_NODE = 10  # as limits.md advises
 RECOMMENDED = "--failover-after=1500ms"  # by the manual, for a faster removal
-RELEASE_FLAG = f"--defaults={RELEASE_DEFAULTS}"
-# The setting requires a rule for the bootstrap. This is the one that all other tunings have.
-_RELEASE_FLAGS = (RELEASE_FLAG, "--bootstrap-expect=0")
-_SLOWED_FLAGS = ("--failure-detection=wan", "--fast-heartbeat-interval=2s")
 _MUSTER_FLAGS = {
     # The heartbeats stay as they are, and so do the packets.
     DETECTION: (RECOMMENDED,),
     # Fewer heartbeats, and more membership changes in a batch. Metadata has no setting.
     THROUGHPUT: ("--failure-detection=wan", "--eager-interval-min=20ms", "--eager-join-batch=50ms",
                  "--eager-repair-after=100ms"),
-    SLOWED: _SLOWED_FLAGS,
-    RELEASE: _RELEASE_FLAGS,
-    RELEASE_SLOWED: _RELEASE_FLAGS + _SLOWED_FLAGS,
+    SLOWED: ("--failure-detection=wan", "--fast-heartbeat-interval=2s"),
 }
 _SLOWED_START_GAP_SECONDS = 0.01
 _PROBE_INTERVAL_DEFAULT_MS = 1000  # of memberlist
@@ -133,10 +121,6 @@ class System(abc.ABC):
         """A node that sends more packets a second is not idle yet."""
         return math.inf
 
-    def removes_slowly(self) -> bool:
-        """Whether a frozen node stays for a long and fixed time, so that one trial of its removal is enough."""
-        return False
-
 
 @dataclass(frozen=True)
 class Muster(System):
@@ -161,9 +145,6 @@ class Muster(System):
 
     def first_rate(self, size: int) -> int:
         return math.ceil(2e6 / math.pow(size, 1.5))
-
-    def removes_slowly(self) -> bool:
-        return RECOMMENDED not in self.flags and RELEASE_FLAG not in self.flags
 
 
 @dataclass(frozen=True)
@@ -202,11 +183,16 @@ class BroadcastingMemberlist(Memberlist):
         return math.ceil(64_000 / math.pow(size, 1.2))
 
 
-def muster(tuning: str, size: int) -> Muster:
+def baseline_flags(defaults: str) -> tuple[str, ...]:
+    """The recommended defaults require a rule for the bootstrap. With this one, the first seed starts the cluster."""
+    return f"--defaults={defaults}", "--bootstrap-expect=0"
+
+
+def muster(tuning: str, size: int, defaults: str) -> Muster:
+    flags = baseline_flags(defaults) + _MUSTER_FLAGS.get(tuning, ())
     if tuning == WITH_TYPES:
-        return Muster(types=TYPES, shards=SHARDS_PER_NODE * size)
-    return Muster(_MUSTER_FLAGS.get(tuning, ()),
-                  start_gap_seconds=_SLOWED_START_GAP_SECONDS if tuning in SLOWED_TUNINGS else 0)
+        return Muster(flags, types=TYPES, shards=SHARDS_PER_NODE * size)
+    return Muster(flags, start_gap_seconds=_SLOWED_START_GAP_SECONDS if tuning == SLOWED else 0)
 
 
 def slowed_memberlist(factor: float) -> Memberlist:
