@@ -23,7 +23,8 @@ sys.dont_write_bytecode = True
 from suite import builds, headline, markdown, removal  # noqa: E402
 from suite.clusters import delays, detection, driver, launcher, outcomes, parts, report, start, updates  # noqa: E402
 from suite.clusters import charts, churn, cluster, freezes, measurements, plans, rates, results, systems  # noqa: E402
-from suite.clusters import batches, components, google_benchmark, headline_parts, overview, racks  # noqa: E402
+from suite.clusters import batches, ceilings, components, google_benchmark, headline_parts  # noqa: E402
+from suite.clusters import overview, racks  # noqa: E402
 from suite.clusters.clocks import DRIFT_MAX, HostClock  # noqa: E402
 from suite.clusters.costs import Cost  # noqa: E402
 from suite.clusters.delays import NEVER  # noqa: E402
@@ -149,6 +150,44 @@ class Searches(unittest.TestCase):
         found = search(mock.Mock(side_effect=[step(20), step(160, 0.1)]),
                        **{'await_agreement.side_effect': [None, None, cluster.Broken('no agreement')]})
         self.assertEqual(found['figures']['limit']['offered_per_s'], 160)
+
+
+class Ceilings(unittest.TestCase):
+    SYSTEM = systems.memberlist(systems.BROADCASTS, 10, 2)
+
+    def best(self, cpu_rate, system=SYSTEM, second=None):
+        """The updates of the best run, and the intervals that were tried. `second` is that attempt's outcome."""
+        def attempt(one):
+            tried.append(one.gossip_ms)
+            rate = round(min(cpu_rate, one.rate_max(), 1e9 / one.gossip_ms))
+            found = rates.conclusion([step(rate), step(2 * rate, 0.5, busy=2 * rate > cpu_rate)])
+            return {'measurements': {updates.NAME: second if second and len(tried) == 2 else found}}
+
+        tried = []
+        return ceilings.best_run(system, attempt)['measurements'][updates.NAME], tried
+
+    def test_the_first_flags_grow_with_the_cores(self):
+        self.assertEqual([round(systems.memberlist(systems.BROADCASTS, 100, cores).rate_max()) for cores in (2, 20)],
+                         [500, 5000])
+
+    def test_the_formula_has_the_limit_of_the_peers_datagrams(self):
+        self.assertIn(f'updatesPerDatagramMax = {systems._UPDATES_PER_DATAGRAM_MAX}\n',
+                      (ROOT / 'bench/peers/memberlist_broadcasts.go').read_text())
+
+    def test_the_interval_is_halved_until_the_cpus_limit_the_rate(self):
+        for cpu_rate, intervals in ((3000, [15]), (8000, [15, 7.5]), (20_000, [15, 7.5, 3.75, 1.875])):
+            found, tried = self.best(cpu_rate)
+            self.assertEqual((rates.rate_of(found), tried), (cpu_rate, intervals))
+
+    def test_a_rate_that_the_shortest_interval_limits_is_withheld(self):
+        for tuning in (systems.BROADCASTS, systems.THROUGHPUT):
+            self.assertEqual(self.best(1e12, systems.memberlist(tuning, 10, 2))[0].get('mark'), 'limited')
+
+    def test_only_a_finished_or_overloaded_attempt_clears_the_rate_before_it(self):
+        for second, mark in ((outcomes.marked('out of time', ''), 'limited'), (outcomes.failed('', 0), 'limited'),
+                             (rates.conclusion([step(20)]), 'limited'), (outcomes.marked('aborted', ''), 'aborted'),
+                             (outcomes.failed('', 1), None)):
+            self.assertEqual(self.best(20_000, second=second)[0].get('mark'), mark)
 
 
 class Series(unittest.TestCase):
@@ -568,6 +607,19 @@ class Driver(unittest.TestCase):
             self.assertEqual({run['settings']['flags'][0] for run in runs if run['library'] == 'muster'},
                              {f'--defaults={RELEASE_DEFAULTS}'})
 
+    def test_the_file_never_has_a_limited_rate_and_ends_with_the_flags_of_the_best(self):
+        def measure(_, one):
+            saved, = json.loads(self.path.read_text())['runs']
+            self.assertNotIn('figures', saved['measurements'][updates.NAME])
+            rate = min(16_000, round(one.system.rate_max()))
+            return {updates.NAME: rates.conclusion([step(rate), step(2 * rate, 0.5, busy=1)])}
+
+        plan = dataclasses.replace(plans.HEADLINE, counts=(10,),
+                                   setups=(systems.Setup('memberlist', systems.BROADCASTS),))
+        run, = self.run_all(measure=measure, plan=plan)
+        self.assertEqual(rates.rate_of(run['measurements'][updates.NAME]), 16_000)
+        self.assertIn('-gossip-interval=7.5ms', run['settings']['flags'])
+
     def test_other_defaults_are_recorded_and_not_mixed_by_a_resumed_run(self):
         runs = self.run_all(plan=dataclasses.replace(plans.HEADLINE, defaults='0.13'))
         self.assertEqual((runs[0]['settings']['flags'][0], json.loads(self.path.read_text())['defaults']),
@@ -807,7 +859,8 @@ class Headline(unittest.TestCase):
     def test_the_best_rate_of_memberlist_is_unknown_while_one_of_its_ways_is_unmeasured(self):
         told = self.whole()
         for outcome, text in ((outcomes.failed('late', 1), '60.0/s'), (outcomes.marked('aborted', ''), 'aborted'),
-                              (outcomes.marked('out of time', ''), 'out of time')):
+                              (outcomes.marked('out of time', ''), 'out of time'),
+                              (outcomes.marked('limited', ''), 'limited')):
             told['runs'][6]['measurements']['metadata'] = outcome
             self.assertIn(f'| | memberlist, best settings | 26.0/s | {text} | 3.00/s |', overview.by_size(told))
 

@@ -5,6 +5,7 @@
     measurements.py   the order of the measurements on one cluster
     systems.py        muster and memberlist, their settings, and the protocol of their node programs
     budget.py         the share of the CPUs to which a large cluster is fitted
+    ceilings.py       repeats a cluster of memberlist whose flags may have limited its rate
     launcher.py       reaches a host, where the package `host` runs the nodes; clocks.py converts its times
     testbed.py        all hosts together; saturation.py judges their CPUs
     cluster.py        one running cluster; observations.py keeps what its nodes report

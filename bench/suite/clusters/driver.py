@@ -12,15 +12,15 @@ from typing import Any, Callable, Optional, Sequence, Union
 from .. import builds
 from ..programs import machine
 from ..rounds import Failed
-from . import NAME, TITLE, budget, freezes, measurements, results, simulated, start, systems
+from . import NAME, TITLE, budget, ceilings, freezes, measurements, results, simulated, start, systems
 from .cluster import Broken, Cluster, OutOfTime
 from .launcher import Host, HostFailed
 from .measurements import Measurement
 from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, all_of, marked
 from .plans import QUICK, Plan
 from .saturation import is_saturated
-from .systems import BROADCAST_TUNINGS, DEFAULTS, DETECTION, MUSTER, SLOWED, SLOWED_TUNINGS, THROUGHPUT, WITH_TYPES
-from .systems import Memberlist, Muster, Setup, System
+from .systems import BROADCASTS, BROADCAST_TUNINGS, DEFAULTS, DETECTION, MUSTER, SLOWED, SLOWED_TUNINGS, THROUGHPUT
+from .systems import WITH_TYPES, Memberlist, Muster, Setup, System
 from .testbed import Testbed, Usage, open_testbed
 
 Result = dict[str, Any]
@@ -35,6 +35,7 @@ _UNSETTLED_COUNTS_MAX = 2  # a single one may have met a noisy period of the hos
 _NOT_REACHED = marked(ABORTED, "the benchmark ended before this measurement")
 _START_SECONDS = 8  # about what the start and the idle cost take in the short form
 _START_WITH_TYPES_SECONDS = 20
+_TUNED_ATTEMPTS = 2  # about how many clusters ceilings.py needs
 
 
 def _seconds_min(size: int) -> float:
@@ -82,6 +83,7 @@ class _Trial:
         self._new_cluster = new_cluster
         self._progress = functools.partial(progress, self)
         self._clusters = [new_cluster()]
+        self.system = self._cluster.system
         self._began = time.monotonic()
         self._nodes_lost = 0
         self.outcomes: dict[str, Outcome] = {}
@@ -116,7 +118,7 @@ class _Trial:
         return None
 
     def facts(self) -> Run:
-        return {"measurements": self.outcomes, "settings": vars(self._cluster.system),
+        return {"measurements": self.outcomes, "settings": vars(self.system),
                 "nodes_lost": self._nodes_lost,
                 # A delay is the difference of two times.
                 "clock_error_ms": 2000 * max(cluster.clock_error for cluster in self._clusters),
@@ -211,16 +213,25 @@ class _Driver:
         self._runs[setup, size] = _marked_run(run, measurements.planned(self._plan, setup.tuning, size), rest)
 
     def _run(self, setup: Setup, size: int) -> None:
+        def attempt(system: Union[System, Outcome]) -> Run:
+            self._attempt(setup, size, system, deadline)
+            return self._runs[setup, size]
+
+        system = self._system(setup, size)
+        deadline = self._deadline()
+        self._runs[setup, size] = ceilings.best_run(system, attempt) if isinstance(system, System) else attempt(system)
+
+    def _attempt(self, setup: Setup, size: int, system: Union[System, Outcome], deadline: float) -> None:
         def progress(trial: _Trial, text: str) -> None:
-            self._record(setup, size, trial.facts())
+            self._record(setup, size, ceilings.withheld(trial.system, trial.facts()))
             self._save()
             self._progress(text)
 
         found: Run = {}
-        system = self._system(setup, size)
-        deadline = self._deadline()
         if not isinstance(system, System):
             rest: Optional[Outcome] = system
+        elif self.aborted_by:
+            rest = self._abort_mark()
         elif (needed_mb := system.memory_mb(size)) > self._testbed.memory_mb:
             rest = {**marked(SKIPPED, f"{size} nodes of {setup.library} need about {needed_mb:.0f} MB of memory"),
                     "fitting_nodes": size // 2}
@@ -269,7 +280,8 @@ class _Driver:
             peer = systems.slowed_memberlist(budget.memberlist_slowdown(smaller, size, self._testbed.cores))
             return dataclasses.replace(peer, quiet_joins=quiet_joins)
         if setup.tuning != DETECTION:
-            return dataclasses.replace(systems.memberlist(setup.tuning, size), quiet_joins=quiet_joins)
+            peer = systems.memberlist(setup.tuning, size, self._testbed.cores)
+            return dataclasses.replace(peer, quiet_joins=quiet_joins)
         idle, removal = (self._latest(name, Setup(MUSTER, DETECTION), size) for name in ("idle", freezes.REMOVAL))
         if idle and removal and removal.get("pause_ms"):
             return systems.matching_memberlist(size, idle["packets_per_s"], removal["pause_ms"])
@@ -304,7 +316,9 @@ class _Driver:
         """How long a cluster takes, relative to others. Most of its waits do not grow with its size."""
         planned = measurements.planned(self._plan, setup.tuning, size)
         start_seconds = _START_WITH_TYPES_SECONDS if setup.tuning == WITH_TYPES else _START_SECONDS
-        return (start_seconds + sum(one.seconds[setup.tuning] for one in planned)) * (400 + size)
+        is_tuned = setup.library != MUSTER and setup.tuning in (THROUGHPUT, BROADCASTS)
+        attempts = _TUNED_ATTEMPTS if is_tuned else 1
+        return attempts * (start_seconds + sum(one.seconds[setup.tuning] for one in planned)) * (400 + size)
 
     def _deadline(self) -> float:
         """The time that is left is shared by weight. The next cluster counts twice, as most end early.

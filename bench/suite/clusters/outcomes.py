@@ -14,6 +14,7 @@ Outcome = dict[str, Any]
 SATURATED = "saturated"  # it did not finish, and a host had no CPU time to spare
 FAILED = "failed"  # the system did not do it in time, although the hosts had time to spare
 SKIPPED = "skipped"  # something that it needs is missing
+LIMITED = "limited"  # a flag that the benchmark chose may have limited the rate
 OUT_OF_TIME = "out of time"
 ABORTED = "aborted"  # the user, the failure of a host or an error in the benchmark ended it
 

@@ -6,7 +6,8 @@ from typing import Any, NamedTuple, Optional
 
 from ..markdown import figure, table
 from . import batches, components, freezes, racks, rates, report, updates
-from .outcomes import ABORTED, OUT_OF_TIME, SATURATED, SKIPPED, Outcome, is_one_trial_on_full_cores, was_saturated
+from .outcomes import ABORTED, LIMITED, OUT_OF_TIME, SATURATED, SKIPPED, Outcome, is_one_trial_on_full_cores
+from .outcomes import was_saturated
 from .systems import BROADCAST_TUNINGS, DEFAULTS, MEMBERLIST, MUSTER, SLOWED, SLOWED_TUNINGS, THROUGHPUT
 
 NAME = "headline"
@@ -57,7 +58,7 @@ def _outcome(result: Result, side: Side, nodes: int, measurement: str) -> Option
     found = [run["measurements"][measurement] for run in result["runs"]
              if (run["library"], run["nodes"]) == (side.library, nodes) and run["tuning"] in side.tunings
              and measurement in run["measurements"]]
-    unmeasured = [one for one in found if one.get("mark") in (ABORTED, OUT_OF_TIME, SKIPPED)]
+    unmeasured = [one for one in found if one.get("mark") in (ABORTED, LIMITED, OUT_OF_TIME, SKIPPED)]
     return max(unmeasured or found, key=rates.rate_of) if found else None
 
 

@@ -81,7 +81,8 @@ _SLOWED_START_GAP_SECONDS = 0.01
 _PROBE_INTERVAL_DEFAULT_MS = 1000  # of memberlist
 _GOSSIP_INTERVAL_DEFAULT_MS = 200  # of memberlist
 # For user broadcasts. A datagram costs memberlist far more than a message in it, so few and full ones are best.
-_DATAGRAMS_PER_SECOND = 3333  # of all nodes together
+_DATAGRAMS_PER_CORE = 1667  # a second, of all nodes together
+_UPDATES_PER_DATAGRAM_MAX = 120  # as in memberlist_broadcasts.go
 _DATAGRAMS_PER_NODE_MIN = 5  # a second; with fewer, an update takes too long to reach 1 000 nodes
 _SMALL_SIZE_MAX = 100
 _LARGER_HEAP_MB = 13  # what -gc-percent=400 adds to a node
@@ -175,7 +176,30 @@ class Memberlist(System):
         return 1.1 * self.packets_per_second + 1  # with room for the periodic exchanges
 
 
-class BroadcastingMemberlist(Memberlist):
+class TunedMemberlist(Memberlist):
+    """Tuned for the rate of updates. Its gossip interval is a first guess, which ceilings.py shortens."""
+
+    @property
+    def gossip_ms(self) -> float:
+        return self._number("-gossip-interval")
+
+    def with_gossip_ms(self, ms: float) -> "TunedMemberlist":
+        return replace(self, flags=tuple(f"-gossip-interval={ms:g}ms" if flag.startswith("-gossip-interval=") else flag
+                                         for flag in self.flags))
+
+    def rate_max(self) -> float:
+        """The updates a second that the flags allow, or infinity if there is no formula."""
+        return math.inf
+
+    def _number(self, name: str) -> float:
+        return float(dict(flag.split("=") for flag in self.flags)[name].removesuffix("ms"))
+
+
+class BroadcastingMemberlist(TunedMemberlist):
+    def rate_max(self) -> float:
+        datagrams = self._number("-gossip-nodes") * 1000 / self.gossip_ms
+        return datagrams * _UPDATES_PER_DATAGRAM_MAX / self._number("-broadcasts")
+
     def memory_mb(self, size: int) -> float:
         return super().memory_mb(size) + (size * _LARGER_HEAP_MB if size <= _SMALL_SIZE_MAX else 0)
 
@@ -210,11 +234,12 @@ def matching_memberlist(size: int, packets_per_second: float, pause_ms: float) -
                        f"-suspicion-mult={multiplier}"), packets_per_second)
 
 
-def _broadcasting_memberlist(size: int, is_slowed: bool) -> Memberlist:
+def _broadcasting_memberlist(size: int, is_slowed: bool, cores: int) -> Memberlist:
     # Gossip with so many transmissions misses some member for at most about 3 % of the updates.
     transmissions = math.ceil(3 * math.log10(size)) + 2
     recipients = 5 if size <= _SMALL_SIZE_MAX else 3
-    gossip_ms = round(1000 * recipients / max(_DATAGRAMS_PER_SECOND / size, _DATAGRAMS_PER_NODE_MIN))
+    datagrams = max(_DATAGRAMS_PER_CORE * min(cores / size, 1), _DATAGRAMS_PER_NODE_MIN)  # of one node
+    gossip_ms = round(1000 * recipients / datagrams)
     flags = [f"-broadcasts={transmissions}", f"-gossip-interval={gossip_ms}ms", f"-gossip-nodes={recipients}",
              "-datagram-bytes=16000", "-compression=false", "-handoff-depth=16384"]
     if size <= _SMALL_SIZE_MAX:
@@ -226,12 +251,12 @@ def _broadcasting_memberlist(size: int, is_slowed: bool) -> Memberlist:
                                   Memberlist.packets_per_second / _BROADCASTS_SLOWED_PROBE_SECONDS)
 
 
-def memberlist(tuning: str, size: int) -> Memberlist:
+def memberlist(tuning: str, size: int, cores: int) -> Memberlist:
     """Every tuning saves the CPU time of compression. Gossip rounds without news send no packet."""
     if tuning in BROADCAST_TUNINGS:
-        return _broadcasting_memberlist(size, tuning == BROADCASTS_SLOWED)
+        return _broadcasting_memberlist(size, tuning == BROADCASTS_SLOWED, cores)
     if tuning == THROUGHPUT:
-        # All nodes together run about 1 000 rounds a second.
-        gossip_ms = max(10, min(size, _GOSSIP_INTERVAL_DEFAULT_MS))
-        return Memberlist((f"-gossip-interval={gossip_ms}ms", "-datagram-bytes=16000", "-compression=false"))
+        # All nodes together run about 500 rounds a second for each core.
+        gossip_ms = max(10, min(2 * size // cores, _GOSSIP_INTERVAL_DEFAULT_MS))
+        return TunedMemberlist((f"-gossip-interval={gossip_ms}ms", "-datagram-bytes=16000", "-compression=false"))
     return Memberlist()
