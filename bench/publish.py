@@ -25,7 +25,7 @@ sys.dont_write_bytecode = True
 from suite import ask_timeouts, awaited_tells, busy_peers, defaults_tells  # noqa: E402
 from suite import actor_report, actors, bars, builds, bulk, clusters, durable, entities, headline  # noqa: E402
 from suite import instructions, io_loops, links, markdown, patterns, removal, round_trips, spread  # noqa: E402
-from suite.clusters import components, google_benchmark, overview, report  # noqa: E402
+from suite.clusters import google_benchmark, overview, report  # noqa: E402
 from suite.lean_svg import lean  # noqa: E402
 from suite.links import report as link_report  # noqa: E402
 from suite.programs import RELEASE_DEFAULTS  # noqa: E402
@@ -89,8 +89,6 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
         raise ValueError(f"a program failed: {failures[0]}")
     if question == overview.NAME:
         report.largest(result)  # refuses a result in which no cluster has held
-        if components.has_failed(result):
-            raise ValueError("gossip_throughput failed; complete the run with --resume")
 
     def read(page: str) -> str:
         return pages.get(root / page) or (root / page).read_text(encoding="utf-8")

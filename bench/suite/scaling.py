@@ -49,7 +49,7 @@ class Scaling:
     run: Callable[[list], dict] = gossip_figures
 
 
-_GOSSIP = (("rounds at rest", "round"), ("deltas", "delta"), ("whole gossips", "envelope"), ("merges", "merge"))
+_GOSSIP = (("rounds at rest", "round"), ("deltas of reachability", "delta"), ("whole gossips", "envelope"), ("merges", "merge"))
 _GOSSIP_COUNTS = (5, 10, 20, 50, 100, 200, 500, 1000, 2000, 10000)
 
 SCALINGS = (

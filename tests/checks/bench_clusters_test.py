@@ -279,14 +279,42 @@ class Racks(unittest.TestCase):
 
 
 class SingleChanges(unittest.TestCase):
+    @staticmethod
+    def measure(busy_windows=0):
+        """The outcomes, and when each change began. The cluster takes 1 s of CPU time and 1 000 packets a second.
+
+        A change adds 0.1 s at once, 0.2 s for its vote after 1.5 s, and then 0.3 s in each busy window of 2 s."""
+        now, changes = [0], []
+
+        def change(_):
+            changes.append(now[0])
+            return [now[0]]
+
+        def usage():
+            work = [(0, 0.1), (1.5, 0.2), *((3 + 2 * window, 0.3) for window in range(busy_windows))]
+            done = [cpu for began in changes for after, cpu in work if began + after < now[0]]
+            return Usage(now[0], now[0] + sum(done), 0, 1000 * now[0] + 5000 * done.count(0.3))
+
+        one = mock.Mock(size=100, plan=dataclasses.replace(plans.HEADLINE, batch_seconds=0), time_factor=1,
+                        agreement_seconds_max=20, load_processes=lambda count: [7] * count, join=change, retire=change,
+                        sleep=lambda seconds: now.insert(0, now[0] + seconds),
+                        **{'seen.times': lambda *_: [changes[-1], changes[-1] + 1], 'testbed.usage': usage,
+                           'testbed.busiest.return_value': 0})
+        with mock.patch('time.monotonic', lambda: now[0]):
+            found = batches.measure_singly(one, Usage(1, 0.5, 0, 1000))
+        return [outcome['figures'] for outcome in found.values()], changes
+
     def test_one_node_at_a_time_joins_and_leaves_until_there_are_three_trials(self):
-        one = mock.Mock(size=100, plan=dataclasses.replace(plans.HEADLINE, batch_seconds=0),
-                        load_processes=lambda count: [7] * count, join=lambda _: [1], retire=lambda _: [2],
-                        **{'seen.times.return_value': [2.5, 3]})
-        with mock.patch.object(Cost, 'add'):
-            found = batches.measure_singly(one, None)
-        self.assertEqual([[outcome['figures'][key] for key in ('batch', 'samples', 'p50_ms')]
-                          for outcome in found.values()], [[1, 3, 2000], [1, 3, 1000]])
+        self.assertEqual([[figures[key] for key in ('batch', 'samples', 'p50_ms')] for figures in self.measure()[0]],
+                         [[1, 3, 1000]] * 2)
+
+    def test_a_change_includes_its_vote_and_the_next_waits_until_the_traffic_is_idle(self):
+        for busy_windows, cpu_us, gap in ((0, 3000, 4), (2, 9000, 8)):
+            found, changes = self.measure(busy_windows)
+            self.assertEqual(([round(figures['cpu_us']) for figures in found], changes[1]), ([cpu_us] * 2, gap))
+
+    def test_traffic_that_never_settles_gives_no_figure(self):
+        self.assertRaisesRegex(cluster.Broken, 'did not settle', self.measure, 99)
 
     def test_only_the_first_nodes_of_memberlist_keep_quiet_about_joins(self):
         testbed = mock.Mock(connections=[mock.Mock()])
@@ -901,15 +929,19 @@ class Headline(unittest.TestCase):
         told = self.whole()
         for index, seconds, packets in ((0, 0.04, 36), (1, 9, 9), (2, 0.3, 2), (9, 9, 9)):
             told['runs'][index]['measurements'] |= {
-                'joins': outcomes.measured(delays.summary([seconds] * 3), 0),
-                'leaves': outcomes.measured(delays.summary([2 * seconds] * 3), 0),
+                'joins': outcomes.measured(delays.summary([seconds] * 3) | {'cpu_us': 100 * packets}, 0),
+                'leaves': outcomes.measured(delays.summary([2 * seconds] * 3) | {'cpu_us': 200 * packets}, 0),
                 'idle': outcomes.measured(IDLE['figures'] | {'packets_per_s': packets}, 0)}
         pages = self.published(told)
         self.assertIn('a join | muster | 0.0400 s | | |\n| | memberlist | 0.300 s | | |\n'
                       '| Time until all have seen a leave | muster | 0.0800 s |', pages['README.md'])
         self.assertIn('Among 10 nodes, an idle node of muster sent 18 times', pages['README.md'])
         self.assertIn('| 10 | memberlist | 0.300 s (0.300 to 0.300) | 0.600 s', pages['performance.md'])
-        self.assertIn('leave/memberlist/nodes:10', [one['name'] for one in google_benchmark.entries(told)])
+        self.assertIn('a join, for each member | muster | 3 600 µs | | |\n| | memberlist | 200 µs | | |\n'
+                      '| CPU time of a leave, for each member | muster | 7 200 µs |', pages['README.md'])
+        self.assertIn('(0.600 to 0.600) | 200 µs | 400 µs | 26.0/s |', pages['performance.md'])
+        self.assertIn(('leave/memberlist/nodes:10', 600, 0.4),
+                      [(one['name'], one['real_time'], one['cpu_time']) for one in google_benchmark.entries(told)])
 
     def test_only_a_peers_single_trial_on_full_cores_is_left_out(self):
         for index, trials, busy, is_shown in ((8, 1, 1, False), (8, 2, 1, True), (8, 1, 0.5, True), (7, 1, 1, True)):
@@ -920,30 +952,22 @@ class Headline(unittest.TestCase):
             points = charts.points_of(told, charts.HEADLINE[3], systems.Setup(run['library'], run['tuning']))
             self.assertEqual(('51.0 s' in text, 'single trial' not in text, bool(points)), (is_shown,) * 3)
 
-    def with_components(self, gossip, busy_peers):
+    def with_back_ends(self, script):
         with tempfile.TemporaryDirectory() as build:
-            for file, script in zip(components.TARGETS, (gossip, busy_peers)):
-                path = pathlib.Path(build, file)
-                path.parent.mkdir(parents=True, exist_ok=True)
-                path.write_text(f'#!/bin/sh\n{script}\n')
-                path.chmod(0o755)
-            return self.whole() | {components.KEY: components.measure(pathlib.Path(build), (10, 100, 1000), False)}
+            path = pathlib.Path(build, components.PROGRAM)
+            path.parent.mkdir(parents=True)
+            path.write_text(f'#!/bin/sh\n{script}\n')
+            path.chmod(0o755)
+            return self.whole() | {components.KEY: components.measure(pathlib.Path(build), False)}
 
-    GOSSIP = ('for last; do echo; done; printf \'{"benchmarks":[{"name":"delta/","run_type":"iteration",'
-              '"frame_bytes":1,"items_per_second":%s}]}\' $((900000 / ${1#nodes=})) >${last#*=}')
-
-    def test_the_deltas_of_each_size_and_both_back_ends_are_published_once_on_each_page(self):
-        pages = self.published(self.with_components(
-            self.GOSSIP, """echo '{"epoll":[{"cpu_us":10}],"uring":[{"cpu_us":8}]}'"""))
-        self.assertIn('and applies | muster | 90 000/s | 9 000/s | 900/s |', pages['README.md'])
+    def test_both_back_ends_are_published_once_on_each_page(self):
+        pages = self.published(self.with_back_ends("""echo '{"epoll":[{"cpu_us":10}],"uring":[{"cpu_us":8}]}'"""))
         self.assertIn('32 busy peers | 8.00 µs | 10.0 µs | 0.80 |', pages['README.md'])
-        self.assertEqual([pages['performance.md'].count(row) for row in ('| 1 000 | 900/s', 'peers | 8.00 µs')], [1, 1])
+        self.assertEqual(pages['performance.md'].count('peers | 8.00 µs'), 1)
 
-    def test_a_host_without_io_uring_is_no_failure_but_a_failing_gossip_throughput_is(self):
-        told = self.with_components(self.GOSSIP, 'echo forbidden >&2; exit 1')
-        self.assertFalse(components.has_failed(told))
-        self.assertRegex(overview.details(told), r'(?s)busy peers \| skipped .*- Skipped: .*forbidden')
-        self.assertTrue(components.has_failed(self.with_components('exit 1', 'exit 1')))
+    def test_a_host_without_io_uring_has_no_figure_for_it(self):
+        self.assertRegex(overview.details(self.with_back_ends('echo forbidden >&2; exit 1')),
+                         r'(?s)busy peers \| skipped .*- Skipped: .*forbidden')
 
     def test_a_failure_and_a_size_that_did_not_fit_are_named(self):
         told = self.whole()

@@ -4,8 +4,8 @@
 import time
 from dataclasses import dataclass, field
 
-from . import delays
-from .cluster import Cluster, Step
+from . import delays, start
+from .cluster import Broken, Cluster, Step
 from .costs import Cost
 from .delays import NEVER
 from .outcomes import Outcome, measured
@@ -13,6 +13,8 @@ from .testbed import Usage
 
 JOINS, LEAVES = NAMES = ("joins", "leaves")
 _BATCH_MAX = 20
+# muster's vote on a change may follow it, after a wait of up to half a second and a tick (protocol.md §15.12).
+_VOTE_SECONDS = 2
 
 
 @dataclass
@@ -24,6 +26,18 @@ class _Changes:
         """`began` has the time at which each node of the batch was told to join or leave."""
         cluster.wait(lambda: cluster.all_reported(kind, began, cluster.members), cluster.change_seconds_max)
         self.delays += [max(cluster.seen.times(kind, node, cluster.members)) - began[node] for node in began]
+
+    def await_end(self, cluster: Cluster, before: Usage, idle: Usage) -> None:
+        """Votes and retransmissions belong to the cost of this batch, and must not delay the next one."""
+        cluster.sleep(_VOTE_SECONDS * cluster.time_factor)
+        cluster.await_agreement()
+        if cluster.plan.needs_spare_cpu:  # on full CPUs, low traffic does not show that the work is done
+            cluster.wait(cluster.has_spare_cpu, cluster.change_seconds_max)
+        if not (window := start.calm_window(cluster, idle, cluster.agreement_seconds_max)):
+            raise Broken("the traffic did not settle after a join or a leave")
+        first, last = window
+        # The speed of a host drifts, so the idle cost is that of the window which follows.
+        self.cost.add_between(cluster, before, first, last - first)
 
     def outcome(self, batch: int, members: int) -> Outcome:
         seen_by_all = len(self.delays) - self.delays.count(NEVER)
@@ -39,14 +53,12 @@ def measure(cluster: Cluster, idle: Usage, batch_max: int = _BATCH_MAX, batches_
         nodes = cluster.load_processes(batch)
         before = cluster.testbed.usage()
         joins.await_batch(cluster, "up", dict(zip(nodes, cluster.join(nodes))))
-        joins.cost.add(cluster, before, idle)
-        cluster.await_agreement()
+        joins.await_end(cluster, before, idle)
 
         before = cluster.testbed.usage()
         times = cluster.retire([Step(0, node, "leave") for node in nodes])
         leaves.await_batch(cluster, "removed", dict(zip(nodes, times)))
-        leaves.cost.add(cluster, before, idle)
-        cluster.await_agreement()
+        leaves.await_end(cluster, before, idle)
     return {name: changes.outcome(batch, cluster.size) for name, changes in zip(NAMES, (joins, leaves))}
 
 

@@ -47,7 +47,8 @@ def _times(measurement: str, figures: dict[str, Any]) -> Entry:
     if figures["p50_ms"] is None:
         return {}
     pause = {"tolerated_pause_ms": figures["pause_ms"]} if figures.get("pause_ms") else {}
-    return {"iterations": figures["samples"], "real_time": figures["p50_ms"], "cpu_time": figures["p50_ms"],
+    cpu_ms = figures["cpu_us"] / 1000 if "cpu_us" in figures else figures["p50_ms"]
+    return {"iterations": figures["samples"], "real_time": figures["p50_ms"], "cpu_time": cpu_ms,
             "time_unit": "ms", **pause}
 
 

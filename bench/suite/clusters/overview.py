@@ -37,6 +37,8 @@ class Figure(NamedTuple):
 _RACK_TITLE = f"{racks.PERCENT} % frozen, removed"
 _FIGURES = (Figure("Time until all have seen a join", batches.JOINS, "p50_ms"),
             Figure("Time until all have seen a leave", batches.LEAVES, "p50_ms"),
+            Figure("CPU time of a join, for each member", batches.JOINS, "cpu_us"),
+            Figure("CPU time of a leave, for each member", batches.LEAVES, "cpu_us"),
             Figure("Metadata updates a second", updates.NAME, "per_s", (
                 Side(f"{MEMBERLIST}, best settings", MEMBERLIST, (DEFAULTS, THROUGHPUT, SLOWED)),
                 Side(f"{MEMBERLIST}, user broadcasts instead", MEMBERLIST, BROADCAST_TUNINGS))),
@@ -65,14 +67,14 @@ def _outcome(result: Result, side: Side, nodes: int, measurement: str) -> Option
 def _text(outcome: Optional[Outcome], key: str) -> str:
     if not outcome:
         return ""
-    if key == "cpu_us":
-        return f"{figure(outcome['figures'][key])} µs" if rates.rate_of(outcome) else ""
     if "mark" in outcome:
         return "overloaded" if outcome["mark"] == SATURATED else str(outcome["mark"])
     if key == "per_s":
         return "overloaded" if was_saturated(outcome) and not rates.rate_of(outcome) else report.sustained_rate(outcome)
     if (value := outcome["figures"][key]) is None:
         return "overloaded" if was_saturated(outcome) else "missed"
+    if key == "cpu_us":
+        return f"{figure(value)} µs"
     return f"{figure(value / 1000)} s" if key.endswith("_ms") else f"{figure(value)}/s"
 
 
@@ -128,12 +130,8 @@ def by_size(result: Result) -> str:
     sentences = [_conditions(result, _too_large(result)), packets_sentence(result)]
     if any(_LEFT_OUT in row for row in rows):
         sentences.append(f"A time of {MEMBERLIST} is {_LEFT_OUT} if it comes from a single trial on full cores.")
-    back_ends = []
-    if components.KEY in result:
-        rows.append(["Gossip deltas that one core encodes, decodes and applies", MUSTER,
-                     *(components.delta_rate(result, nodes) for nodes in sizes(result))])
-        back_ends.append(components.back_ends(result))
-    return "\n\n".join([table(_head(result), rows), *back_ends, " ".join(filter(None, sentences))])
+    parts = [table(_head(result), rows), components.back_ends(result), " ".join(filter(None, sentences))]
+    return "\n\n".join(filter(None, parts))
 
 
 def points(result: Result) -> str:
@@ -145,18 +143,19 @@ def points(result: Result) -> str:
 
     def cells(run: Run) -> list[str]:
         found = run["measurements"]
-        idle = found["idle"].get("figures")
+        idle, search = found["idle"].get("figures"), found.get(updates.NAME, {})
         return [_count(run["nodes"]), run["system"], *(trials(found.get(name)) for name in batches.NAMES),
-                *(_text(found.get(updates.NAME), key) for key in ("per_s", "cpu_us")),
+                *(_text(found.get(name), "cpu_us") for name in batches.NAMES), _text(search, "per_s"),
+                _text(search, "cpu_us") if rates.rate_of(search) else "",
                 trials(found.get(freezes.SUSPICION)), trials(found.get(freezes.REMOVAL)),
                 _text(found.get(freezes.REMOVAL), "pause_ms"), _text(found.get(racks.NAME), "p50_ms"),
                 _text(found["idle"], "packets_per_s"),
                 f"{figure(idle['cpu_ms_per_s'])} ms/s" if idle else "",
                 ", ".join(name for key, name in _IN_A_SENTENCE.items() if was_saturated(found.get(key, {})))]
 
-    head = ["Nodes", "System", "Join seen by all", "Leave seen by all", "Updates", "CPU per delivery",
-            "First suspicion", "Removed by all", "Earliest removal", _RACK_TITLE, "Idle packets", "Idle CPU",
-            "Full cores limited"]
+    head = ["Nodes", "System", "Join seen by all", "Leave seen by all", "CPU per join", "CPU per leave", "Updates",
+            "CPU per delivery", "First suspicion", "Removed by all", "Earliest removal", _RACK_TITLE, "Idle packets",
+            "Idle CPU", "Full cores limited"]
     rows = [cells(run) for run in result["runs"] if "settings" in run]
     filled = [any(column) for column in zip(*rows)]
     head, *rows = (list(itertools.compress(row, filled)) for row in (head, *rows))
@@ -165,10 +164,10 @@ def points(result: Result) -> str:
 
 def published(result: Result) -> str:
     """The tables of performance.md."""
-    return "\n\n".join(filter(None, [points(result), packets_sentence(result), components.details(result)]))
+    return "\n\n".join(filter(None, [points(result), packets_sentence(result), components.back_ends(result, True)]))
 
 
 def details(result: Result) -> str:
     """Also gives the reasons for missing figures."""
     reasons = "\n".join([*report.reasons(result), *components.reasons(result)])
-    return "\n\n".join(filter(None, [points(result), components.details(result), reasons]))
+    return "\n\n".join(filter(None, [points(result), components.back_ends(result, True), reasons]))

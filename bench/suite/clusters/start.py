@@ -154,23 +154,23 @@ def measure(cluster: Cluster, outcomes: dict[str, Outcome], seconds_max: float) 
     return last - first
 
 
-def _calms_down(cluster: Cluster, idle: Usage, seconds_max: float) -> bool:
-    """Waits until the traffic has fallen to that of `idle`."""
+def calm_window(cluster: Cluster, idle: Usage, seconds_max: float) -> Optional[tuple[Usage, Usage]]:
+    """Waits until the traffic has fallen to that of `idle`. Returns the usage at both ends of that window, or None."""
     packets_max = _PACKETS_RATIO_MAX * idle.packets / idle.seconds + _PACKETS_NOISE * cluster.size
     end = time.monotonic() + seconds_max
     while time.monotonic() < end:
         before = cluster.testbed.usage()
         cluster.sleep(_CALM_SECONDS)
-        used = cluster.testbed.usage() - before
-        if used.packets / used.seconds <= packets_max:
-            return True
-    return False
+        after = cluster.testbed.usage()
+        if after.packets - before.packets <= packets_max * (after.seconds - before.seconds):
+            return before, after
+    return None
 
 
 def recovers(cluster: Cluster, idle: Usage) -> bool:
     """Waits until a used cluster is healthy: its traffic is idle, the hosts have CPU time, and its members agree."""
     seconds_max = 2 * cluster.change_seconds_max
-    return (_calms_down(cluster, idle, seconds_max)
+    return (calm_window(cluster, idle, seconds_max) is not None
             and (not cluster.plan.needs_spare_cpu or cluster.wait(cluster.has_spare_cpu, seconds_max))
             and not cluster.disagreeing())
 
@@ -179,7 +179,7 @@ def repeat(cluster: Cluster, idle: Usage) -> None:
     """Starts all nodes without measuring, and waits until their traffic has fallen to that of `idle`."""
     _start_nodes(cluster, cluster.load_processes(cluster.size))
     cluster.await_agreement()
-    if not _calms_down(cluster, idle, cluster.agreement_seconds_max):
+    if not calm_window(cluster, idle, cluster.agreement_seconds_max):
         raise Broken("the traffic of a new cluster did not settle")
     if cluster.plan.needs_spare_cpu:
         cluster.wait(cluster.has_spare_cpu, 2 * cluster.change_seconds_max)
