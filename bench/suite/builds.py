@@ -72,5 +72,7 @@ def provenance(result: dict[str, Any]) -> str:
     level = f"-O{build['optimization']}"
     if "library_optimization" in build:
         level = f"the library at -O{build['library_optimization']} and the programs at {level}"
-    return (f"Measured on {build['version']} (commit {build['commit']}): {build['compiler']}, "
-            f"{level}, {machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}.")
+    hosts = [host for host in result.get("hosts", ()) if host["name"] != "localhost"] or [machine]
+    kinds = dict.fromkeys(f"{host['cores']} cores ({host['cpu']}), Linux {host['kernel']}" for host in hosts)
+    hardware = (f"{len(hosts)} hosts with " if len(hosts) > 1 else "") + " or ".join(kinds)
+    return f"Measured on {build['version']} (commit {build['commit']}): {build['compiler']}, {level}, {hardware}."

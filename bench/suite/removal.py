@@ -95,13 +95,14 @@ def matching_memberlist(own: Point) -> Memberlist:
     return systems.matching_memberlist(NODES, own["idle"]["packets_per_s"], own["pause_ms"])
 
 
-def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
+def measure(build: Path, method: Method, say: Callable[[str], None], hosts: list[launcher.Host]) -> Result:
     build = build.resolve()
     pairs: dict[str, dict[str, Point]] = {}
     failed = []
-    with open_testbed([launcher.local_host()], [str(build / program) for program in TARGETS]) as testbed:
-        if testbed.host_without(str(build / Muster.PROGRAM)):
-            raise Failed(f"{build / Muster.PROGRAM} is not built")
+    with open_testbed(hosts, [str(build / program) for program in TARGETS]) as testbed:
+        if host := testbed.host_without(str(build / Muster.PROGRAM)):
+            raise Failed(f"{host} lacks {build / Muster.PROGRAM}")
+        described = testbed.describe()
         for flag, count in (_QUICK_TRIALS if method.quick else _TRIALS).items():
             try:
                 say(f"{MUSTER} {flag}")
@@ -117,4 +118,4 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
                 failed.append(f"{MEMBERLIST + ' beside' if flag in pairs else MUSTER} {flag}: {error}")
                 say(failed[-1])
     return {"question": NAME, "title": TITLE, "machine": machine(), "defaults": RELEASE_DEFAULTS,
-            "nodes": NODES, "pairs": pairs, "failed": failed}
+            "hosts": described, "nodes": NODES, "pairs": pairs, "failed": failed}

@@ -7,7 +7,7 @@ from typing import Any
 
 from .charts import COLOURS
 from .clusters.outcomes import was_saturated
-from .clusters.report import SATURATION_SIGN, median_and_range
+from .clusters.report import SATURATION_SIGN, median_and_range, remote_hosts
 from .clusters.systems import MEMBERLIST, MUSTER
 from .markdown import figure, table
 
@@ -29,7 +29,7 @@ def _pause(point: Point) -> str:
 
 def details(result: Result) -> str:
     points = [(library, point) for pair in result["pairs"].values() for library, point in pair.items()]
-    return table(
+    figures = table(
         ["System", "Settings", "Packets", "CPU", "Tolerated pause",
          *(f"{fault}: {reaction}" for fault in FAULTS for reaction in ("first suspicion", "removal")),
          "Trials", "Falsely suspected", "Broken clusters"],
@@ -38,6 +38,7 @@ def details(result: Result) -> str:
           *(median_and_range(point[reaction][fault]) for fault in FAULTS for reaction in ("suspected", "removed")),
           str(point["removed"][FREEZE]["samples"]), str(point["falsely_suspected"]), str(point["broken"])]
          for library, point in points))
+    return "\n\n".join(filter(None, [figures, remote_hosts(result)]))
 
 
 def _draw_panel(axes: Any, result: Result, fault: str) -> None:

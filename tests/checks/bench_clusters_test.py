@@ -7,6 +7,7 @@ import io
 import itertools
 import json
 import pathlib
+import platform
 import random
 import shutil
 import subprocess
@@ -30,7 +31,7 @@ from suite.clusters.costs import Cost  # noqa: E402
 from suite.clusters.delays import NEVER  # noqa: E402
 from suite.clusters.observations import Observations  # noqa: E402
 from suite.clusters.saturation import CpuHistory, CpuSample, is_saturated  # noqa: E402
-from suite.clusters.testbed import Usage  # noqa: E402
+from suite.clusters.testbed import Usage, open_testbed  # noqa: E402
 from suite.programs import RELEASE_DEFAULTS  # noqa: E402
 from suite.rounds import Failed  # noqa: E402
 
@@ -432,6 +433,28 @@ class Hosts(unittest.TestCase):
             self.addCleanup(connection.close)
             self.assertEqual(connection.call('describe', ['/bin/sh', '/no/such'])['missing'], ['/no/such'])
 
+    def test_each_host_has_its_cpu_its_kernel_and_the_round_trip_to_the_next(self):
+        hosts = [launcher.Host(name, f'127.0.0.{number}', ('env',)) for number, name in enumerate('ab', 1)]
+        with open_testbed(hosts, []) as testbed, \
+                mock.patch.object(testbed.connections[1], 'call', wraps=testbed.connections[1].call) as call:
+            described = testbed.describe()
+        call.assert_called_with('round_trip_ms', '127.0.0.1', cluster.FIRST_PORT)
+        self.assertEqual([(host['kernel'], bool(host['cpu']), host['round_trip_ms'] > 0) for host in described],
+                         [(platform.release(), True, True)] * 2)
+
+    def test_the_tables_name_the_hosts_and_not_the_drivers_machine(self):
+        told = result() | {'hosts': [host_of('a'), host_of('b', None)]}
+        for text in (report.circumstances(told), removal.details(told | {'pairs': {}})):
+            self.assertIn('| a | 8 | CPU a | 6.1 | 0.250 ms |\n| b | 8 | CPU b | 6.1 | unknown |', text)
+        self.assertIn('2 hosts with 8 cores (CPU a), Linux 6.1 or 8 cores (CPU b)', builds.provenance(told))
+
+    def test_removal_runs_on_the_given_hosts(self):
+        with tempfile.TemporaryDirectory() as empty:
+            done = subprocess.run([sys.executable, '-S', ROOT / 'bench/run', '--only=removal', '--build', empty,
+                                   '--out', empty, '--hosts', 'far=127.0.0.1', '--launch', 'env HOST={host}'],
+                                  capture_output=True, text=True)
+        self.assertIn('far lacks', done.stderr)
+
     def test_the_agent_samples_the_cpus_while_it_acts(self):
         connection = launcher.Connection(launcher.Host('here', '127.0.0.1', ('env',)))
         self.addCleanup(connection.close)
@@ -731,6 +754,10 @@ class Driver(unittest.TestCase):
         self.assertEqual(one.outcome_of(cluster.Broken('lost'))['mark'], 'failed')
 
 
+def host_of(name, round_trip_ms=0.25):
+    return {'name': name, 'cores': 8, 'cpu': f'CPU {name}', 'kernel': '6.1', 'round_trip_ms': round_trip_ms}
+
+
 def run_of(library='muster', tuning=systems.DEFAULTS, nodes=30, lost=0, **found):
     return {'system': systems.Setup(library, tuning).name, 'library': library, 'tuning': tuning, 'nodes': nodes,
             'nodes_lost': lost, 'settings': {'types': 0, 'shards': 1}, 'measurements': found}
@@ -985,7 +1012,7 @@ class Headline(unittest.TestCase):
 
     def test_hosts_with_cpu_to_spare_are_not_called_a_limit(self):
         told = self.result()
-        told |= {'runs': told['runs'][:3], 'hosts': [{'name': name, 'cores': 8} for name in 'ab']}
+        told |= {'runs': told['runs'][:3], 'hosts': [host_of(name) for name in 'ab']}
         self.assertIn('and memberlist ran on 2 hosts with 16 cores in all. Among', overview.by_size(told))
 
     def test_the_reason_for_a_missing_figure_is_printed_but_not_published(self):

@@ -59,6 +59,10 @@ class TwoHosts(unittest.TestCase):
             self.assertLessEqual(abs(host['clock_offset_s'] - offset), host['clock_error_s'])
             self.assertLess(host['clock_error_s'], DELAY_MS_MAX / 1000)
 
+    def test_each_host_has_a_round_trip_to_the_other(self):
+        for host in self.result['hosts']:
+            self.assertTrue(0 < host['round_trip_ms'] < DELAY_MS_MAX, host)
+
     def test_all_clusters_start_and_their_idle_traffic_is_counted(self):
         self.assertEqual(len(self.runs), 4)
         for run in self.runs.values():

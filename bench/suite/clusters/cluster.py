@@ -14,10 +14,9 @@ from .outcomes import OUT_OF_TIME, Outcome, failed, marked
 from .plans import Plan
 from .saturation import STRETCH_SECONDS, is_saturated
 from .systems import System
-from .testbed import Testbed
+from .testbed import FIRST_PORT, Testbed
 
 SEEDS = 3
-FIRST_PORT = 21000  # below Linux's ephemeral ports
 POLL_SECONDS = 0.05
 # Full CPUs this long before a failure may be its cause: a resolver decides after 20 s and more.
 _CAUSE_SECONDS = 40

@@ -282,6 +282,14 @@ def mixed_back_ends(result: Result) -> str:
             "Check the limit of locked memory (`ulimit -l`).")
 
 
+def remote_hosts(result: Result) -> str:
+    """Empty if the nodes ran on the driver's machine."""
+    rows = [[host["name"], str(host["cores"]), host["cpu"], host["kernel"],
+             f"{figure(host['round_trip_ms'])} ms" if host["round_trip_ms"] else "unknown"]
+            for host in result["hosts"] if host["name"] != "localhost"]
+    return table(["Host", "Cores", "CPU", "Linux", "Round trip to the next host"], rows) if rows else ""
+
+
 def hosts_and_settings(result: Result) -> str:
     hosts = result["hosts"]
     text = f"The nodes share {hardware(result)}."
@@ -289,7 +297,7 @@ def hosts_and_settings(result: Result) -> str:
         text += f" The hosts' clocks add at most {figure(error, 2)} ms of error to a delay."
     if any(host["name"] != "localhost" for host in hosts):
         text += " Bytes and packets include the events sent to the driver, if those use the nodes' interface."
-    return "\n\n".join(filter(None, [text, mixed_back_ends(result), _settings(result)]))
+    return "\n\n".join(filter(None, [text, remote_hosts(result), mixed_back_ends(result), _settings(result)]))
 
 
 def circumstances(result: Result) -> str:

@@ -9,6 +9,8 @@ from typing import Any, Iterator, Optional
 from .launcher import Connection, Host
 from .saturation import CpuHistory, CpuSample
 
+FIRST_PORT = 21000  # of the nodes; below Linux's ephemeral ports
+
 
 @dataclass(frozen=True)
 class Usage:
@@ -40,10 +42,13 @@ class Testbed:
         self.memory_mb: float = len(connections) * min(one["available_bytes"] for one in self._descriptions) / 1e6
 
     def describe(self) -> list[dict[str, Any]]:
+        """Each round trip is to the next host, and from the last to the first. No node may run meanwhile."""
         hosts = []
-        for one, description in self._described():
+        for (one, description), following in zip(self._described(), [*self.connections[1:], self.connections[0]]):
             host_time = one.call("poll")["cpu"][-1][0]
-            hosts.append({"name": one.host.name, "address": one.host.address, "cores": description["cores"],
+            hosts.append({"name": one.host.name, "address": one.host.address,
+                          **{key: description[key] for key in ("cores", "cpu", "kernel")},
+                          "round_trip_ms": one.call("round_trip_ms", following.host.address, FIRST_PORT),
                           "clock_offset_s": host_time - one.clock.to_driver(host_time),
                           "clock_error_s": one.clock.error(host_time)})
         return hosts

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Serves the driver's requests on stdin and stdout, one line of JSON each. It ends its nodes when stdin closes."""
 
+import errno
 import json
 import os
 import resource
 import signal
+import socket
+import statistics
 import sys
 import time
-from typing import Any
+from typing import Any, Optional
 
 from . import counters
 from .firewall import Firewall
@@ -16,6 +19,7 @@ from .processes import Processes
 PARTITION = "partition"
 _SIGNALS = {"SIGKILL": signal.SIGKILL, "SIGSTOP": signal.SIGSTOP, "SIGCONT": signal.SIGCONT}
 _SAMPLE_SECONDS = 0.1
+_ROUND_TRIPS = 9
 
 
 def _cpu_sample() -> tuple[float, float, float]:
@@ -34,8 +38,21 @@ class Agent:
 
     def describe(self, programs: list[str]) -> dict[str, Any]:
         return {"cores": counters.cores(), "partition_obstacle": self._partition_obstacle,
-                "available_bytes": counters.available_bytes(),
+                "available_bytes": counters.available_bytes(), "cpu": counters.cpu_model(),
+                "kernel": os.uname().release,
                 "missing": [program for program in programs if not os.access(program, os.X_OK)]}
+
+    def round_trip_ms(self, address: str, port: int) -> Optional[float]:
+        """The median time until a connection to a port without a listener is refused. None if no refusal comes."""
+        times = []
+        for _ in range(_ROUND_TRIPS):
+            with socket.socket() as probe:
+                probe.settimeout(1)
+                began = time.monotonic()
+                if probe.connect_ex((address, port)) != errno.ECONNREFUSED:
+                    return None
+                times.append(time.monotonic() - began)
+        return 1000 * statistics.median(times)
 
     def spawn(self, commands: list[tuple[int, list[str]]]) -> None:
         for port, command in commands:

@@ -17,6 +17,11 @@ def cores() -> int:
     return len(os.sched_getaffinity(0))
 
 
+def cpu_model() -> str:
+    fields = (line.partition(":") for line in Path("/proc/cpuinfo").read_text().splitlines())
+    return next((value.strip() for name, _, value in fields if name.strip() == "model name"), os.uname().machine)
+
+
 def idle_seconds() -> float:
     """The idle time of the CPUs that this process may use. Time that a hypervisor steals is not idle."""
     usable = {f"cpu{number}" for number in os.sched_getaffinity(0)}
