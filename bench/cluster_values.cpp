@@ -5,20 +5,19 @@
 // compares the cost per member at 10 000 with that at 100: caches make it a few times higher, quadratic work
 // a hundred times. More than `growth_limit` times is a defect, and the exit code is 1. All options of Google
 // Benchmark apply (--benchmark_filter, ..).
-#include <benchmark/benchmark.h>
+#include <algorithm>
 #include <fmt/format.h>
 #include <map>
 #include <memory>
 #include <muster/cluster/core/core.hpp>
 #include <muster/cluster/core/gossip_targets.hpp>
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
-#include <muster/cluster/failure/heartbeat_ring.hpp>
 #include <muster/cluster/sbr/runtime.hpp>
 #include <muster/cluster/state/events.hpp>
 #include <muster/cluster/state/membership.hpp>
 #include <string>
 #include <vector>
 
+#include "checked_rows.hpp"
 #include "settled_cluster.hpp"
 
 namespace {
@@ -59,109 +58,86 @@ MembershipState state(Gossip g) {
 
 std::size_t size_of(const benchmark::State& run) { return static_cast<std::size_t>(run.range(0)); }
 
-// --- vector clocks
+template <class Wanted, class Variants>
+std::size_t count_of(const Variants& all) {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(all, [](const auto& one) { return std::holds_alternative<Wanted>(one); }));
+}
+
+bool is_leaving(const Gossip& g, std::size_t which) {
+    return g.members()[which].status() == MemberStatus::Leaving;
+}
+
+void by_size(benchmark::internal::Benchmark* row) { row->RangeMultiplier(10)->Range(10, large_size); }
+
+// --- gossip
 
 void clock_compare_same(benchmark::State& run) {
     const auto a = clock(size_of(run));
     const auto b = clock(size_of(run));
-    for (auto _ : run) benchmark::DoNotOptimize(a.compare(b));
+    repeat(run, [&] { return a.compare(b) == VectorRelation::Same; });
 }
-
-void clock_merge_concurrent(benchmark::State& run) {
-    auto a = clock(size_of(run));
-    auto b = clock(size_of(run));
-    a.tick(node(0));
-    b.tick(node(1));
-    for (auto _ : run) {
-        auto merged = a;
-        merged.merge(b);
-        benchmark::DoNotOptimize(merged);
-    }
-}
-
-void clock_tick(benchmark::State& run) {
-    const auto a = clock(size_of(run));
-    for (auto _ : run) {
-        auto ticked = a;
-        ticked.tick(node(size_of(run) / 2));
-        benchmark::DoNotOptimize(ticked);
-    }
-}
-
-// --- gossip
-
-void gossip_merge_same(benchmark::State& run) {
-    const auto a = gossip(size_of(run));
-    const auto b = gossip(size_of(run));
-    for (auto _ : run) benchmark::DoNotOptimize(a.merge(b));
-}
-
-void gossip_merge_newer(benchmark::State& run) {
-    const auto a = gossip(size_of(run));
-    const auto b = changed(gossip(size_of(run)), size_of(run) / 2);
-    for (auto _ : run) benchmark::DoNotOptimize(a.merge(b));
-}
+BENCHMARK(clock_compare_same)->Apply(by_size);
 
 void gossip_merge_concurrent(benchmark::State& run) {
-    const auto a = changed(gossip(size_of(run)), 1);
-    const auto b = changed(gossip(size_of(run)), size_of(run) / 2);
-    for (auto _ : run) benchmark::DoNotOptimize(a.merge(b));
+    const auto n = size_of(run);
+    const auto a = changed(gossip(n), 1);
+    const auto b = changed(gossip(n), n / 2);
+    repeat(run, [&] { return is_leaving(a.merge(b), n / 2); });
 }
+BENCHMARK(gossip_merge_concurrent)->Apply(by_size);
 
 void gossip_merge_with_rows(benchmark::State& run) {
     const auto n = size_of(run);
     const auto a = changed(gossip(n), 1).with_reachability(one_percent_rows(n, 0));
-    const auto b = changed(gossip(n), n / 2).with_reachability(one_percent_rows(n, 50 % n));
-    for (auto _ : run) benchmark::DoNotOptimize(a.merge(b));
+    const auto b = changed(gossip(n), n / 2).with_reachability(one_percent_rows(n, 4));
+    repeat(run, [&] { return !a.merge(b).reachability().is_reachable(node(4)); });
 }
+BENCHMARK(gossip_merge_with_rows)->Apply(by_size);
 
 void gossip_update_one(benchmark::State& run) {
-    const auto g = gossip(size_of(run));
-    for (auto _ : run) benchmark::DoNotOptimize(changed(g, size_of(run) / 2));
+    const auto n = size_of(run);
+    const auto g = gossip(n);
+    repeat(run, [&] { return is_leaving(changed(g, n / 2), n / 2); });
 }
+BENCHMARK(gossip_update_one)->Apply(by_size);
 
 void gossip_seen(benchmark::State& run) {
     const auto g = gossip(size_of(run)).clear_seen();
     const auto who = node(size_of(run) / 2);
-    for (auto _ : run) benchmark::DoNotOptimize(g.seen(who).version_id());
+    repeat(run, [&] { return g.seen(who).seen_by(who); });
 }
-
-// --- reachability
-
-void reachability_merge_one_percent(benchmark::State& run) {
-    const auto n = size_of(run);
-    const auto allowed = addresses(members(n));
-    const auto a = one_percent_rows(n, 0);
-    const auto b = one_percent_rows(n, 50 % n);
-    for (auto _ : run) benchmark::DoNotOptimize(a.merge(allowed, b));
-}
+BENCHMARK(gossip_seen)->Apply(by_size);
 
 // --- membership queries
 
 void convergence(benchmark::State& run) {
     const auto s = state(gossip(size_of(run)));
-    for (auto _ : run) benchmark::DoNotOptimize(s.convergence());
+    repeat(run, [&] { return s.convergence(); });
 }
+BENCHMARK(convergence)->Apply(by_size);
 
 void convergence_with_rows(benchmark::State& run) {
     const auto n = size_of(run);
     const auto s = state(gossip(n).with_reachability(one_percent_rows(n, 1)));
-    for (auto _ : run) benchmark::DoNotOptimize(s.convergence());
+    repeat(run, [&] { return !s.convergence(); });
 }
+BENCHMARK(convergence_with_rows)->Apply(by_size);
 
 void role_leaders(benchmark::State& run) {
     const auto s = state(gossip(size_of(run)));
-    for (auto _ : run) benchmark::DoNotOptimize(s.role_leaders());
+    repeat(run, [&] { return s.role_leaders().contains("web"); });
 }
+BENCHMARK(role_leaders)->Apply(by_size);
 
+/// The leader's choice.
 void gossip_target(benchmark::State& run) {
     const auto s = state(gossip(size_of(run)));
-    const auto settings = ClusterSettings::classic();
-    const RandomSource random = [x = std::uint64_t{1}]() mutable {
-        return x = x * 6364136223846793005ULL + 1;
-    };
-    for (auto _ : run) benchmark::DoNotOptimize(select_gossip_target(s, settings, random));
+    const ClusterSettings settings;
+    const RandomSource random = random_source();
+    repeat(run, [&] { return select_gossip_target(s, settings, random).has_value(); });
 }
+BENCHMARK(gossip_target)->Apply(by_size);
 
 // --- events
 
@@ -169,112 +145,99 @@ void diff_seen_only(benchmark::State& run) {
     const auto g = gossip(size_of(run));
     const auto before = state(g.clear_seen().seen(node(0)));
     const auto after = state(g);
-    for (auto _ : run) benchmark::DoNotOptimize(diff_events(&before, &after));
+    repeat(run, [&] { return !diff_events(&before, &after).empty(); });
 }
+BENCHMARK(diff_seen_only)->Apply(by_size);
 
 void diff_one_member(benchmark::State& run) {
-    const auto before = state(gossip(size_of(run)));
-    const auto after = state(changed(gossip(size_of(run)), size_of(run) / 2));
-    for (auto _ : run) benchmark::DoNotOptimize(diff_events(&before, &after));
+    const auto g = gossip(size_of(run));
+    const auto before = state(g);
+    const auto after = state(changed(g, size_of(run) / 2));
+    repeat(run, [&] { return count_of<MemberLeft>(diff_events(&before, &after)) == 1; });
 }
+BENCHMARK(diff_one_member)->Apply(by_size);
 
 void diff_everybody_new(benchmark::State& run) {
     const auto after = state(gossip(size_of(run)));
-    for (auto _ : run) benchmark::DoNotOptimize(diff_events(nullptr, &after));
+    repeat(run, [&] { return count_of<MemberUp>(diff_events(nullptr, &after)) == size_of(run); });
 }
+BENCHMARK(diff_everybody_new)->Apply(by_size);
 
 void diff_many_unreachable(benchmark::State& run) {
     const auto n = size_of(run);
     const auto before = state(gossip(n));
     const auto after = state(gossip(n).with_reachability(one_percent_rows(n, 1)));
-    for (auto _ : run) benchmark::DoNotOptimize(diff_events(&before, &after));
+    repeat(run, [&] { return count_of<UnreachableMember>(diff_events(&before, &after)) >= (n + 99) / 100; });
 }
+BENCHMARK(diff_many_unreachable)->Apply(by_size);
 
 // --- whole nodes
-
-/// A status of a peer that holds the same version in its own memory: only the comparison of clocks may grow.
-void core_status_unchanged(benchmark::State& run) {
-    const auto g = gossip(size_of(run));
-    auto core = core_in(g);
-    const ClusterMessage status =
-        GossipStatus{node(1), node(0), clock(size_of(run)), g.version_id(), g.seen_digest()};
-    Effects out;
-    for (auto _ : run) {
-        out.clear();
-        core.on_message(status, at().monotonic, at(), out);
-        benchmark::DoNotOptimize(out);
-    }
-}
-
-/// The same with a clock whose comparison is free: the rest is O(1), apart from the look-up of the sender.
-void core_status_unchanged_but_clock(benchmark::State& run) {
-    const auto g = gossip(size_of(run));
-    auto core = core_in(g);
-    const ClusterMessage status =
-        GossipStatus{node(1), node(0), g.version(), g.version_id(), g.seen_digest()};
-    Effects out;
-    for (auto _ : run) {
-        out.clear();
-        core.on_message(status, at().monotonic, at(), out);
-        benchmark::DoNotOptimize(out);
-    }
-}
 
 void core_envelope_same(benchmark::State& run) {
     auto core = core_in(gossip(size_of(run)));
     const ClusterMessage envelope =
         GossipEnvelope{node(1), node(0), std::make_shared<const Gossip>(gossip(size_of(run)))};
-    Effects out;
-    for (auto _ : run) {
-        out.clear();
+    repeat(run, [&] {
+        Effects out;
         core.on_message(envelope, at().monotonic, at(), out);
-        benchmark::DoNotOptimize(out);
-    }
+        return has_count(out, "cluster.gossip.same");
+    });
 }
+BENCHMARK(core_envelope_same)->Apply(by_size);
 
-/// Everybody acknowledges one version; the last ack makes the leader tell that it is settled.
+/// Everybody acknowledges one version, so that it converges at the leader.
 void core_acks_of_one_version(benchmark::State& run) {
     const auto g = gossip(size_of(run)).increment(node(0)).only_seen(node(0));
     std::vector<ClusterMessage> acks;
     for (std::size_t i = 1; i < size_of(run); ++i)
         acks.emplace_back(SeenAck{node(i), node(0), g.version_id()});
-    for (auto _ : run) {
+    repeat(run, [&] {
         run.PauseTiming();
         auto core = core_in(g);
         Effects out;
         core.tick_gossip(at(), out); // its first input, on which it learns what it waits for
         run.ResumeTiming();
         for (const auto& ack : acks) core.on_message(ack, at().monotonic, at(), out);
-        benchmark::DoNotOptimize(out);
-    }
+        return core.state()->convergence();
+    });
 }
+BENCHMARK(core_acks_of_one_version)->Apply(by_size);
 
+/// The joins come in batches, because a node lets only 4 096 wait.
 void core_join_storm(benchmark::State& run) {
+    constexpr std::size_t batch = 4000;
     std::vector<ClusterMessage> joins;
     for (std::size_t i = 1; i < size_of(run); ++i) joins.emplace_back(Join{node(i), {"web"}, {}});
     const auto alone = gossip(1);
-    for (auto _ : run) {
+    repeat(run, [&] {
         auto core = core_in(alone);
         Effects out;
-        for (const auto& join : joins) core.on_message(join, at().monotonic, at(), out);
-        core.on_timer({CoreTimer::JoinBatch, 0}, at(std::chrono::milliseconds{10}), out);
-        benchmark::DoNotOptimize(out);
-    }
+        std::chrono::milliseconds elapsed{};
+        for (std::size_t i = 1; i <= joins.size(); ++i) {
+            core.on_message(joins[i - 1], at(elapsed).monotonic, at(elapsed), out);
+            if (i % batch != 0 && i != joins.size()) continue;
+            elapsed += core.settings().eager.join_batch;
+            core.on_timer({CoreTimer::JoinBatch, 0}, at(elapsed), out);
+        }
+        return core.state()->members().size() == size_of(run);
+    });
 }
+BENCHMARK(core_join_storm)->Apply(by_size);
 
 void core_welcome(benchmark::State& run) {
     const auto n = size_of(run);
     const Member joining{node(n), MemberStatus::Joining};
     const auto g = std::make_shared<const Gossip>(gossip(n).update(std::span(&joining, 1)));
-    for (auto _ : run) {
+    repeat(run, [&] {
         ClusterCore core(node(n), {}, random_source());
         core.check_invariants(false);
         Effects out;
         core.join(node(0).address(), at(), out);
         core.on_message(Welcome{node(0), node(n), g}, at().monotonic, at(), out);
-        benchmark::DoNotOptimize(out);
-    }
+        return core.is_joined();
+    });
 }
+BENCHMARK(core_welcome)->Apply(by_size);
 
 /// A resolver's decision against half of the cluster.
 void core_down_half(benchmark::State& run) {
@@ -282,52 +245,16 @@ void core_down_half(benchmark::State& run) {
     const auto g = gossip(n);
     std::vector<UniqueAddress> half;
     for (std::size_t i = n / 2; i < n; ++i) half.push_back(node(i));
-    for (auto _ : run) {
+    repeat(run, [&] {
         run.PauseTiming();
         auto core = core_in(g);
         Effects out;
         run.ResumeTiming();
         core.down(half, at(), out);
-        benchmark::DoNotOptimize(out);
-    }
+        return core.state()->members().back().status() == MemberStatus::Down;
+    });
 }
-
-void core_leader_tick(benchmark::State& run) {
-    auto core = core_in(gossip(size_of(run)));
-    Effects out;
-    for (auto _ : run) {
-        out.clear();
-        core.tick_leader_actions(at(), out);
-        benchmark::DoNotOptimize(out);
-    }
-}
-
-// --- failure detection and the resolver
-
-/// Half of the members become unreachable, and reachable again, at once.
-void heartbeats_half_unreachable(benchmark::State& run) {
-    const auto all = members(size_of(run));
-    const auto s = state(gossip(size_of(run)));
-    std::vector<ClusterEvent> up, gone, back;
-    for (std::size_t i = 0; i < all.size(); ++i) {
-        up.emplace_back(MemberUp{all[i]});
-        if (i < all.size() / 2) continue;
-        gone.emplace_back(UnreachableMember{all[i]});
-        back.emplace_back(ReachableMember{all[i]});
-    }
-    HeartbeatMonitor monitor(node(0), {});
-    monitor.on_published(s, up, at());
-    for (auto _ : run) {
-        monitor.on_published(s, gone, at());
-        monitor.on_published(s, back, at());
-    }
-}
-
-void ring_monitors(benchmark::State& run) {
-    HeartbeatRing ring(node(0), 9);
-    ring.add(addresses(members(size_of(run))));
-    for (auto _ : run) benchmark::DoNotOptimize(ring.monitors(node(size_of(run) / 2)));
-}
+BENCHMARK(core_down_half)->Apply(by_size);
 
 /// The events of a cluster that comes up, of its half that goes, is downed and removed.
 void resolver_half_removed(benchmark::State& run) {
@@ -342,49 +269,16 @@ void resolver_half_removed(benchmark::State& run) {
         removed.emplace_back(
             MemberRemoved{down.copy_with_status(MemberStatus::Removed).value(), MemberStatus::Down});
     }
-    for (auto _ : run) {
+    repeat(run, [&] {
         SbrRuntime resolver(node(0), "default", SbrSettings{});
+        resolver.consult_members();
+        require(resolver.keep_electorate());
         Effects out;
         for (const auto* events : {&up, &gone, &downed, &removed}) resolver.on_events(*events, at(), out);
-        benchmark::DoNotOptimize(out);
-    }
+        return resolver.model().all_members().size() == all.size() / 2;
+    });
 }
-
-struct Operation {
-    const char* name;
-    void (*run)(benchmark::State&);
-};
-constexpr Operation operations[] = {
-    {"clock_compare_same", clock_compare_same},
-    {"clock_merge_concurrent", clock_merge_concurrent},
-    {"clock_tick", clock_tick},
-    {"gossip_merge_same", gossip_merge_same},
-    {"gossip_merge_newer", gossip_merge_newer},
-    {"gossip_merge_concurrent", gossip_merge_concurrent},
-    {"gossip_merge_with_rows", gossip_merge_with_rows},
-    {"gossip_update_one", gossip_update_one},
-    {"gossip_seen", gossip_seen},
-    {"reachability_merge_one_percent", reachability_merge_one_percent},
-    {"convergence", convergence},
-    {"convergence_with_rows", convergence_with_rows},
-    {"role_leaders", role_leaders},
-    {"gossip_target", gossip_target},
-    {"diff_seen_only", diff_seen_only},
-    {"diff_one_member", diff_one_member},
-    {"diff_everybody_new", diff_everybody_new},
-    {"diff_many_unreachable", diff_many_unreachable},
-    {"core_status_unchanged", core_status_unchanged},
-    {"core_status_unchanged_but_clock", core_status_unchanged_but_clock},
-    {"core_envelope_same", core_envelope_same},
-    {"core_acks_of_one_version", core_acks_of_one_version},
-    {"core_join_storm", core_join_storm},
-    {"core_welcome", core_welcome},
-    {"core_down_half", core_down_half},
-    {"core_leader_tick", core_leader_tick},
-    {"heartbeats_half_unreachable", heartbeats_half_unreachable},
-    {"ring_monitors", ring_monitors},
-    {"resolver_half_removed", resolver_half_removed},
-};
+BENCHMARK(resolver_half_removed)->Apply(by_size);
 
 /// Remembers the nanoseconds per member of every run.
 class PerMember : public benchmark::ConsoleReporter {
@@ -430,11 +324,6 @@ private:
 int main(int argc, char** argv) {
     benchmark::Initialize(&argc, argv);
     if (benchmark::ReportUnrecognizedArguments(argc, argv)) return 2;
-    for (const auto& operation : operations) {
-        benchmark::RegisterBenchmark(operation.name, operation.run)
-            ->RangeMultiplier(10)
-            ->Range(10, large_size);
-    }
     PerMember reporter;
     benchmark::RunSpecifiedBenchmarks(&reporter);
     benchmark::Shutdown();

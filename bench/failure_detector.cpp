@@ -1,94 +1,118 @@
 // SPDX-License-Identifier: Apache-2.0
-// What does failure detection cost a node: a heartbeat, phi, the reaper's pass over all monitored nodes, a
-// tick of the monitor, a resolver's decision?
-#include <benchmark/benchmark.h>
+// What failure detection costs a node: a heartbeat, the reaper's pass over the monitored nodes, the choice of
+// those nodes, and a resolver's decision.
+#include <deque>
+#include <map>
 #include <memory>
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
+#include <muster/cluster/sbr/blame.hpp>
 #include <muster/cluster/sbr/model.hpp>
+#include <muster/cluster/sbr/settings.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
-#include <string>
 #include <vector>
+
+#include "checked_rows.hpp"
+#include "settled_cluster.hpp"
 
 namespace {
 
 using namespace muster;
+using namespace muster::bench;
 using std::chrono::milliseconds;
 
-Instant at(std::int64_t ms) { return Instant{milliseconds{ms}}; }
-
-UniqueAddress node(std::int64_t i) {
-    return {Address::remote("akka.tcp", "bench", "node-" + std::to_string(i) + ".example", 2551),
-            Uid{i * 7919 + 1}};
+MembershipState cluster_of(std::int64_t count) {
+    return {node(0), "default", std::make_shared<const Gossip>(gossip(static_cast<std::size_t>(count)))};
 }
 
-/// A detector whose history is full, with some jitter.
-PhiAccrualFailureDetector full_detector() {
-    PhiAccrualFailureDetector detector;
-    for (std::int64_t i = 0; i < 1100; ++i) detector.heartbeat(at(i * 1000 + i % 7 * 11));
-    return detector;
-}
-
-void phi_value(benchmark::State& state) {
-    const PhiAccrualFailureDetector detector = full_detector();
-    std::int64_t ms = 1'100'000;
-    for (auto _ : state) benchmark::DoNotOptimize(detector.phi(at(ms += 3)));
-}
-BENCHMARK(phi_value);
-
-void phi_heartbeat(benchmark::State& state) {
-    PhiAccrualFailureDetector detector = full_detector();
-    std::int64_t ms = 1'100'000;
-    for (auto _ : state) benchmark::DoNotOptimize(detector.heartbeat(at(ms += 1000)));
-}
-BENCHMARK(phi_heartbeat);
-
-std::shared_ptr<const MembershipState> cluster_of(std::int64_t count) {
-    std::vector<Member> members;
-    for (std::int64_t i = 0; i < count; ++i)
-        members.emplace_back(node(i), MemberStatus::Up, std::vector<std::string>{},
-                             static_cast<std::int32_t>(i + 1));
-    auto gossip = Gossip::from_parts(std::move(members), {}, Reachability(), VectorClock(), {});
-    return std::make_shared<const MembershipState>(node(0), "default",
-                                                   std::make_shared<const Gossip>(std::move(gossip).value()));
-}
-
-HeartbeatMonitor monitor_of(const MembershipState& state) {
-    HeartbeatMonitor monitor(node(0), ClusterSettings{});
-    monitor.on_published(state, diff_events(nullptr, &state), {at(0), {}});
-    Effects effects;
-    for (const UniqueAddress& peer : monitor.own().active())
-        monitor.on_reply({peer, 1, 0}, {at(1), {}}, effects);
-    return monitor;
-}
-
-void monitor_tick(benchmark::State& state) {
-    const auto cluster = cluster_of(state.range(0));
-    HeartbeatMonitor monitor = monitor_of(*cluster);
-    Effects effects;
-    std::int64_t ms = 0;
-    for (auto _ : state) {
-        effects.clear();
-        monitor.tick({at(ms += 1000), {}}, effects);
+/// All members of a cluster, which exchange their heartbeats without delay.
+class BeatingCluster {
+public:
+    explicit BeatingCluster(std::int64_t count) : due_(static_cast<std::size_t>(count)) {
+        const GossipPtr shared = cluster_of(count).gossip;
+        for (const Member& member : shared->members()) {
+            const MembershipState state{member.unique_address(), "default", shared};
+            const std::size_t index = nodes_.size();
+            index_of_[state.self.uid()] = index;
+            nodes_.emplace_back(state.self, ClusterSettings{});
+            nodes_.back().on_published(state, diff_events(nullptr, &state), at().monotonic);
+            nodes_.back().arm(at(), out_);
+            take_effects(index);
+        }
     }
-}
-BENCHMARK(monitor_tick)->Arg(10)->Arg(100)->Arg(1000)->Arg(10'000);
 
+    /// Returns the number of heartbeats that arrived.
+    std::int64_t run_for(milliseconds time) {
+        std::int64_t beats = 0;
+        for (const Instant end = now_ + time; now_ < end; now_ += milliseconds{10}) {
+            for (std::size_t i = 0; i < nodes_.size(); ++i) {
+                if (due_[i] > now_) continue;
+                nodes_[i].on_timer({now_, {}}, out_);
+                take_effects(i);
+            }
+            for (; !sent_.empty(); ++beats) deliver_last();
+        }
+        return beats;
+    }
+
+private:
+    void deliver_last() {
+        const effect::Send send = std::move(sent_.back());
+        sent_.pop_back();
+        require(std::holds_alternative<Beat>(send.message)); // anything else is a suspicion
+        const std::size_t to = index_of_.at(send.to.uid.value_or(Uid{}));
+        nodes_[to].on_beat(std::get<Beat>(send.message), {now_, {}}, out_);
+        take_effects(to);
+    }
+
+    void take_effects(std::size_t index) {
+        for (Effect& one : out_) {
+            if (const auto* timer = std::get_if<effect::SetTimer>(&one)) due_[index] = now_ + timer->delay;
+            if (auto* send = std::get_if<effect::Send>(&one)) sent_.push_back(std::move(*send));
+        }
+        out_.clear();
+    }
+
+    std::deque<MutualHeartbeats> nodes_;
+    std::map<Uid, std::size_t> index_of_;
+    std::vector<Instant> due_;
+    std::vector<effect::Send> sent_;
+    Effects out_;
+    Instant now_ = at().monotonic;
+};
+
+/// An iteration is one second of the whole cluster. An item is one heartbeat, sent and received.
+void heartbeats(benchmark::State& state) {
+    BeatingCluster cluster{state.range(0)};
+    cluster.run_for(milliseconds{10'000}); // long enough to suspect a member whose heartbeats are ignored
+    std::int64_t total = 0;
+    repeat(state, [&] {
+        const std::int64_t beats = cluster.run_for(milliseconds{1000});
+        total += beats;
+        return beats >= state.range(0);
+    });
+    state.SetItemsProcessed(total);
+}
+BENCHMARK(heartbeats)->Arg(10)->Arg(100)->Arg(1000);
+
+/// One of the monitored nodes is dead.
 void monitor_unavailable(benchmark::State& state) {
     const auto cluster = cluster_of(state.range(0));
-    const HeartbeatMonitor monitor = monitor_of(*cluster);
-    for (auto _ : state) benchmark::DoNotOptimize(monitor.unavailable(at(2000)));
+    HeartbeatMonitor monitor(node(0), ClusterSettings{});
+    monitor.on_published(cluster, diff_events(nullptr, &cluster), at());
+    monitor.mark_dead(monitor.watched().at(0));
+    repeat(state, [&] { return monitor.unavailable(at().monotonic).size() == 1; });
 }
 BENCHMARK(monitor_unavailable)->Arg(10)->Arg(100)->Arg(1000)->Arg(10'000);
 
 /// A whole cluster appears at once: must not cost more per member than a small one does.
 void monitor_join_storm(benchmark::State& state) {
     const auto cluster = cluster_of(state.range(0));
-    const auto events = diff_events(nullptr, cluster.get());
-    for (auto _ : state) {
+    const auto events = diff_events(nullptr, &cluster);
+    repeat(state, [&] {
         HeartbeatMonitor monitor(node(0), ClusterSettings{});
-        monitor.on_published(*cluster, events, {at(0), {}});
-        benchmark::DoNotOptimize(monitor.own().active().size());
-    }
+        monitor.on_published(cluster, events, at());
+        return !monitor.watched().empty();
+    });
     state.counters["per_member"] =
         benchmark::Counter(static_cast<double>(state.range(0)),
                            benchmark::Counter::kIsIterationInvariantRate | benchmark::Counter::kInvert);
@@ -100,7 +124,7 @@ void resolver_decision(benchmark::State& state) {
     SbrModel model(node(0), "default");
     std::vector<Reachability::Record> rows;
     const auto cluster = cluster_of(state.range(0));
-    const auto members = cluster->members();
+    const auto members = cluster.members();
     for (std::size_t i = 0; i < members.size(); ++i) {
         if (i < members.size() / 2) {
             model.add(members[i]);
@@ -113,8 +137,10 @@ void resolver_decision(benchmark::State& state) {
     model.set_reachability(Reachability(
         std::move(rows), {{members[0].unique_address(), static_cast<std::int64_t>(members.size())}}));
     const KeepMajorityStrategy strategy;
-    for (auto _ : state)
-        benchmark::DoNotOptimize(nodes_to_down(strategy, model, strategy.decide(model).decision));
+    repeat(state, [&] {
+        const auto verdict = verdict_of(strategy, model, SbrSettings{}.indirect);
+        return nodes_to_down(strategy, model, verdict).nodes.size() == members.size() / 2;
+    });
 }
 BENCHMARK(resolver_decision)->Arg(10)->Arg(100)->Arg(1000)->Arg(10'000);
 

@@ -5,7 +5,8 @@
 //   gossip_throughput nodes=100 trials=10 trial_ms=50
 //
 // Each message is made and encoded as its sender does, then decoded and given to a ClusterCore, which
-// installs and publishes what is new. There are no sockets. What is counted:
+// installs and publishes what is new. There are no sockets, and neither the resolver nor the
+// ownership lease sees the changes. What is counted:
 // - round: a periodic round at rest: the choice of a target, and a status that changes nothing
 // - delta: a newer version, as what changed. One member becomes unreachable or reachable in each
 // - envelope: the same as a whole gossip
@@ -70,11 +71,7 @@ public:
     /// `counter`: what the core has to count it as.
     std::size_t take(const ClusterMessage& message, std::string_view counter) {
         const std::size_t bytes = deliver(message);
-        const auto counts_it = [&](const Effect& effect) {
-            const auto* const count = std::get_if<effect::Count>(&effect);
-            return count != nullptr && count->id == counter;
-        };
-        if (std::ranges::none_of(effects_, counts_it))
+        if (!bench::has_count(effects_, counter))
             bench::fail(program, fmt::format("a message was not counted as {}", counter));
         return bytes;
     }
@@ -89,7 +86,10 @@ public:
                 if (send == nullptr || !std::holds_alternative<GossipStatus>(send->message)) continue;
                 auto status = std::get<GossipStatus>(send->message);
                 std::swap(status.from, status.to);
-                return deliver(status);
+                const std::size_t bytes = deliver(status);
+                if (bench::has_count(effects_, "cluster.gossip.ignored"))
+                    bench::fail(program, "a status was ignored");
+                return bytes;
             }
         }
         bench::fail(program, "a round at rest sent no status");

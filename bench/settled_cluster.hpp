@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The state of a cluster of any size in which all are Up and agree, and a core that holds it.
-#include <fmt/format.h>
+#include <algorithm>
 #include <memory>
 #include <muster/cluster/core/core.hpp>
 #include <string>
@@ -10,7 +10,8 @@
 namespace muster::bench {
 
 inline UniqueAddress node(std::size_t i) {
-    return {Address::remote("akka.tcp", "bench", fmt::format("node-{:05}.cluster.example", i), 2551),
+    const std::string five_digits = std::to_string(100'000 + i).substr(1); // so that addresses sort by `i`
+    return {Address::remote("akka.tcp", "bench", "node-" + five_digits + ".cluster.example", 2551),
             Uid{static_cast<std::int64_t>(i * 0x9e3779b97f4a7c15ULL)}};
 }
 
@@ -58,6 +59,13 @@ inline ClusterCore core_in(const Gossip& g, ClusterSettings settings = {}, std::
                                                {.gossip = std::make_shared<const Gossip>(g)}, at());
     core.check_invariants(false);
     return core;
+}
+
+inline bool has_count(const Effects& effects, std::string_view counter) {
+    return std::ranges::any_of(effects, [&](const Effect& effect) {
+        const auto* const count = std::get_if<effect::Count>(&effect);
+        return count != nullptr && count->id == counter;
+    });
 }
 
 } // namespace muster::bench

@@ -8,7 +8,6 @@
 //   sim_speed --benchmark_filter=join     1 000 nodes through three seeds
 //   sim_speed --benchmark_filter=rapid    the fault scripts of Rapid (ATC'18, §7)
 #include <algorithm>
-#include <benchmark/benchmark.h>
 #include <chrono>
 #include <cmath>
 #include <malloc.h>
@@ -17,6 +16,7 @@
 #include <set>
 #include <vector>
 
+#include "checked_rows.hpp"
 #include "process_memory.hpp"
 
 namespace {
@@ -25,6 +25,7 @@ using namespace muster;
 using namespace std::chrono_literals;
 using bench::forget_peak;
 using bench::peak_resident_bytes;
+using bench::require;
 using bench::resident_bytes;
 using sim::LinkFaults;
 using sim::World;
@@ -40,9 +41,9 @@ double sent_bytes(const World& world) {
 }
 
 /// Half a millisecond between any two machines, in the mean.
-std::unique_ptr<World> make_world(std::size_t nodes, std::uint64_t seed = 1) {
+std::unique_ptr<World> make_world(std::size_t nodes) {
     sim::WorldOptions options;
-    options.seed = seed;
+    options.config = release_defaults("0.14").value();
     options.nodes = nodes;
     options.seed_nodes = 3;
     options.log_lines_max = 10;
@@ -59,7 +60,7 @@ void steady(benchmark::State& state) {
     const auto nodes = static_cast<std::size_t>(state.range(0));
     const auto world = make_world(nodes);
     world->start_all();
-    if (!world->run_until_agreed(600s)) return state.SkipWithError("no agreement");
+    require(world->run_until_agreed(600s));
     world->run_for(15s); // the traffic of joining is over
     const Duration slice = nodes >= 1000 ? 1s : nodes >= 100 ? 10s : 100s;
     const auto before = world->network().trace_count();
@@ -74,7 +75,7 @@ void steady(benchmark::State& state) {
     state.counters["events/node_second"] =
         static_cast<double>(world->network().trace_count() - before) / node_seconds;
     state.counters["sent_bytes/node_second"] = (sent_bytes(*world) - sent_before) / node_seconds;
-    if (!world->agreed()) state.SkipWithError("the nodes do not agree any more");
+    require(world->agreed() && sent_bytes(*world) > sent_before);
 }
 BENCHMARK(steady)->Arg(7)->Arg(10)->Arg(100)->Arg(1000)->Unit(benchmark::kMillisecond)->MinTime(3);
 
@@ -89,7 +90,7 @@ void join(benchmark::State& state) {
         const double before = resident_bytes();
         const auto world = make_world(nodes);
         world->start_all();
-        const bool agreed = world->run_until_agreed(600s);
+        require(world->run_until_agreed(600s));
         const double virtual_seconds = seconds(world->elapsed());
         state.counters["virtual_s"] = virtual_seconds;
         state.counters["rounds"] = std::floor(virtual_seconds / seconds(ClusterSettings{}.gossip_interval));
@@ -98,7 +99,6 @@ void join(benchmark::State& state) {
         state.counters["memory_bytes/node"] = (peak_resident_bytes() - before) / static_cast<double>(nodes);
         state.counters["node_seconds/s"] =
             benchmark::Counter(virtual_seconds * static_cast<double>(nodes), benchmark::Counter::kIsRate);
-        if (!agreed) return state.SkipWithError(world->disagreement().c_str());
     }
 }
 BENCHMARK(join)->Arg(10)->Arg(100)->Arg(400)->Arg(1000)->Unit(benchmark::kSecond)->Iterations(1);
@@ -154,6 +154,7 @@ public:
         return left;
     }
     std::size_t sizes_seen() const noexcept { return sizes_.size(); }
+    bool has_seen_unreachable() const noexcept { return has_seen_unreachable_; }
 
 private:
     /// One node's members at a sample: most nodes hold the same list for many samples.
@@ -175,6 +176,7 @@ private:
         View& view = views_[node];
         const auto snapshot = world_[node].snapshot();
         const auto members = snapshot.members();
+        if (!snapshot.state->latest().reachability().is_all_reachable()) has_seen_unreachable_ = true;
         if (view.state && view.list == members.data()) return view;
         view = {snapshot.state, members.data(), members.size(), true, {}};
         for (const auto& member : members) {
@@ -204,6 +206,7 @@ private:
     std::set<std::size_t> sizes_;
     std::vector<View> views_;
     std::optional<Hash128> seen_; // by all healthy nodes
+    bool has_seen_unreachable_ = false;
     Instant settled_ = world_.now();
 };
 
@@ -224,7 +227,7 @@ void rapid(benchmark::State& state) {
         state.PauseTiming();
         const auto world = make_world(nodes);
         world->start_all();
-        if (!world->run_until_agreed(600s)) return state.SkipWithError("no agreement");
+        require(world->run_until_agreed(600s));
         world->run_for(30s);
         state.ResumeTiming();
         const auto victims =
@@ -251,6 +254,7 @@ void rapid(benchmark::State& state) {
             break;
         }
         const bool alike = watch.run_until_alike(script == Script::Crashes, 120s);
+        require(watch.has_seen_unreachable());
         state.counters["virtual_s"] = seconds(world->now() - began);
         state.counters["agree_s"] = alike ? seconds(watch.settled() - began) : -1.0; // of the last change
         state.counters["wrongly_removed"] = static_cast<double>(watch.wrongly_removed());

@@ -3,6 +3,7 @@
 """Tests of the benchmark suite's rule of measuring (bench/suite/rounds.py), and of what it tells its programs."""
 import json
 import pathlib
+import re
 import stat
 import sys
 import tempfile
@@ -13,7 +14,7 @@ sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
 from suite import rounds, scaling  # noqa: E402
-from suite.programs import Runner  # noqa: E402
+from suite.programs import RELEASE_DEFAULTS, Runner  # noqa: E402
 from suite.questions import QUESTIONS, Point, Program  # noqa: E402
 
 
@@ -146,6 +147,18 @@ class Scaling(unittest.TestCase):
     def test_the_99th_of_100_is_not_the_slowest_of_more_than_a_hundred(self):
         self.assertEqual(scaling.summary([float(i) for i in range(1, 201)])['p99'], 198.0)
         self.assertEqual(scaling.summary([1.0, 2.0, 50.0])['p99'], 50.0)
+
+
+class Sources(unittest.TestCase):
+    def test_simulated_nodes_have_the_recommended_defaults(self):
+        for name in ('sim_speed', 'simulated_costs'):
+            self.assertIn(f'release_defaults("{RELEASE_DEFAULTS}")', (ROOT / f'bench/{name}.cpp').read_text('utf-8'))
+
+    def test_every_row_of_google_benchmark_checks_its_result(self):
+        rows = [row for path in (ROOT / 'bench').glob('*.cpp') for row in
+                re.findall(r'^void \w+\(benchmark::State& \w+\) \{.*?^\}', path.read_text('utf-8'), re.S | re.M)]
+        self.assertGreater(len(rows), 20)
+        self.assertEqual([row for row in rows if not re.search(r'\b(repeat|require|measure)\(', row)], [])
 
 
 class Questions(unittest.TestCase):
