@@ -671,6 +671,16 @@ class Driver(unittest.TestCase):
         self.assertEqual(rates.rate_of(run['measurements'][updates.NAME]), 16_000)
         self.assertIn('-gossip-interval=7.5ms', run['settings']['flags'])
 
+    def test_a_driver_that_is_killed_after_the_search_leaves_no_limited_rate(self):
+        def measure(title, _):
+            if title == plans.CHURN:
+                raise SystemExit
+            return {updates.NAME: rates.conclusion([step(400), step(500, 0.5)])}
+
+        plan = dataclasses.replace(plans.FULL, counts=(10,), setups=(systems.Setup('memberlist', systems.THROUGHPUT),))
+        self.assertRaises(SystemExit, self.run_all, measure=measure, plan=plan)
+        self.assertEqual(self.marks()['10 nodes, memberlist, tuned for throughput', updates.NAME], 'limited')
+
     def test_other_defaults_are_recorded_and_not_mixed_by_a_resumed_run(self):
         runs = self.run_all(plan=dataclasses.replace(plans.HEADLINE, defaults='0.13'))
         self.assertEqual((runs[0]['settings']['flags'][0], json.loads(self.path.read_text())['defaults']),
