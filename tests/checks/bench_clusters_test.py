@@ -184,6 +184,11 @@ class Ceilings(unittest.TestCase):
         for tuning in (systems.BROADCASTS, systems.THROUGHPUT):
             self.assertEqual(self.best(1e12, systems.memberlist(tuning, 10, 2))[0].get('mark'), 'limited')
 
+    def test_full_cpus_above_the_lowest_failed_rate_do_not_clear_the_flags(self):
+        found = rates.conclusion([step(100), step(800, 0.1, busy=1), step(120, 0.5, busy=0.2)])
+        run = ceilings.withheld(systems.memberlist(systems.THROUGHPUT, 10, 2), {'measurements': {updates.NAME: found}})
+        self.assertEqual(run['measurements'][updates.NAME].get('mark'), 'limited')
+
     def test_only_a_finished_or_overloaded_attempt_clears_the_rate_before_it(self):
         for second, mark in ((outcomes.marked('out of time', ''), 'limited'), (outcomes.failed('', 0), 'limited'),
                              (rates.conclusion([step(20)]), 'limited'), (outcomes.marked('aborted', ''), 'aborted'),

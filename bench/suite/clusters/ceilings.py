@@ -33,7 +33,10 @@ def _has_limit(run: Run) -> bool:
 def _may_be_limited(system: System, run: Run) -> bool:
     if not isinstance(system, TunedMemberlist) or not _has_limit(run):
         return False
-    has_filled_cpus = any(map(was_saturated, _search_of(run)["steps"]))
+    search = _search_of(run)
+    failed_rate = search["figures"]["limit"]["offered_per_s"]
+    # A step far above the limit can fill the CPUs whatever limits the rate.
+    has_filled_cpus = any(was_saturated(step) for step in search["steps"] if step["offered_per_s"] <= failed_rate)
     return not has_filled_cpus or _rate_of(run) > _SHARE_OF_CEILING_MAX * system.rate_max()
 
 
