@@ -15,6 +15,7 @@
 #include <muster/cluster/state/events.hpp>
 #include <muster/cluster/state/membership.hpp>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "checked_rows.hpp"

@@ -9,6 +9,7 @@
 #include <muster/cluster/sbr/model.hpp>
 #include <muster/cluster/sbr/settings.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
+#include <variant>
 #include <vector>
 
 #include "checked_rows.hpp"

@@ -5,6 +5,8 @@
 #include <memory>
 #include <muster/cluster/core/core.hpp>
 #include <string>
+#include <string_view>
+#include <variant>
 #include <vector>
 
 namespace muster::bench {
