@@ -51,7 +51,7 @@ class Statistics(unittest.TestCase):
                          {'samples': 5, 'missed': 2, 'p50_ms': 3, 'p99_ms': None, 'min_ms': 1, 'max_ms': None})
 
     def test_a_cost_excludes_the_idle_cost_of_the_same_time_and_is_not_negative(self):
-        self.assertEqual(Usage(2, 5, 1000, 1).beyond(Usage(4, 2, 400, 40)), Usage(2, 4, 800, 0))
+        self.assertEqual(Usage(2, 5, 1000, 1).beyond(Usage(4, 2, 400, 40)), Usage(2, 4, 800, -19))
 
     def test_a_cost_is_per_member_and_change_that_all_have_seen(self):
         cost = Cost(cpu_seconds=1, bytes=800, packets=20)
@@ -189,11 +189,18 @@ class Ceilings(unittest.TestCase):
         run = ceilings.withheld(systems.memberlist(systems.THROUGHPUT, 10, 2), {'measurements': {updates.NAME: found}})
         self.assertEqual(run['measurements'][updates.NAME].get('mark'), 'limited')
 
-    def test_only_a_finished_or_overloaded_attempt_clears_the_rate_before_it(self):
+    def test_only_a_finished_or_overloaded_attempt_clears_a_rate_below_its_ceiling(self):
         for second, mark in ((outcomes.marked('out of time', ''), 'limited'), (outcomes.failed('', 0), 'limited'),
                              (rates.conclusion([step(20)]), 'limited'), (outcomes.marked('aborted', ''), 'aborted'),
-                             (outcomes.failed('', 1), None)):
+                             (outcomes.failed('', 1), 'limited')):
             self.assertEqual(self.best(20_000, second=second)[0].get('mark'), mark)
+        self.assertIsNone(self.best(6000, second=outcomes.failed('', 1))[0].get('mark'))
+
+    def test_the_rate_of_a_slowed_cluster_with_cpu_time_to_spare_is_withheld(self):
+        for busy, mark in ((0.2, 'limited'), (1, None)):
+            found = rates.conclusion([step(100), step(120, 0.5, busy=busy)])
+            run = ceilings.withheld(systems.slowed_memberlist(2.5), {'measurements': {updates.NAME: found}})
+            self.assertEqual(run['measurements'][updates.NAME].get('mark'), mark)
 
 
 class Series(unittest.TestCase):

@@ -8,12 +8,13 @@ from typing import Any, Callable
 
 from . import rates, updates
 from .outcomes import ABORTED, LIMITED, SATURATED, Outcome, marked, was_saturated
-from .systems import System, TunedMemberlist
+from .systems import SlowedMemberlist, System, TunedMemberlist
 
 Run = dict[str, Any]
 
 _INTERVAL_MS_MIN = 1
 _SHARE_OF_CEILING_MAX = 0.5
+_SHARE_AT_CEILING = 0.9
 _GAIN_MIN = 1.2  # half the interval would double a rate that only the interval limits
 
 
@@ -31,7 +32,7 @@ def _has_limit(run: Run) -> bool:
 
 
 def _may_be_limited(system: System, run: Run) -> bool:
-    if not isinstance(system, TunedMemberlist) or not _has_limit(run):
+    if not isinstance(system, (SlowedMemberlist, TunedMemberlist)) or not _has_limit(run):
         return False
     search = _search_of(run)
     failed_rate = search["figures"]["limit"]["offered_per_s"]
@@ -62,6 +63,8 @@ def best_run(system: System, attempt: Callable[[System], Run]) -> Run:
         if _rate_of(found) > _GAIN_MIN * _rate_of(best):
             system, best = faster, found
         elif mark == SATURATED or _has_limit(found):
+            if _rate_of(found) < _rate_of(best) and _rate_of(best) > _SHARE_AT_CEILING * system.rate_max():
+                break  # an interval between the two might allow more
             return max(best, found, key=_rate_of)
         else:
             break

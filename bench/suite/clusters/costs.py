@@ -33,4 +33,4 @@ class Cost:
     def figures(self, changes: int, members: int) -> Figures:
         """Per change and member. `changes` are those that all members saw, so losing one does not lower the cost."""
         totals = {"cpu_us": 1e6 * self.cpu_seconds, "bytes": self.bytes, "packets": self.packets}
-        return {key: total / changes / members if changes else None for key, total in totals.items()}
+        return {key: max(0.0, total) / changes / members if changes else None for key, total in totals.items()}

@@ -175,6 +175,14 @@ class Memberlist(System):
     def idle_packets_max(self) -> float:
         return 1.1 * self.packets_per_second + 1  # with room for the periodic exchanges
 
+    def rate_max(self) -> float:
+        """The updates a second that the flags allow, or infinity if there is no formula."""
+        return math.inf
+
+
+class SlowedMemberlist(Memberlist):
+    """Its intervals must stay, so ceilings.py can only withhold its rate."""
+
 
 class TunedMemberlist(Memberlist):
     """Tuned for the rate of updates. Its gossip interval is a first guess, which ceilings.py shortens."""
@@ -186,10 +194,6 @@ class TunedMemberlist(Memberlist):
     def with_gossip_ms(self, ms: float) -> "TunedMemberlist":
         return replace(self, flags=tuple(f"-gossip-interval={ms:g}ms" if flag.startswith("-gossip-interval=") else flag
                                          for flag in self.flags))
-
-    def rate_max(self) -> float:
-        """The updates a second that the flags allow, or infinity if there is no formula."""
-        return math.inf
 
     def _number(self, name: str) -> float:
         return float(dict(flag.split("=") for flag in self.flags)[name].removesuffix("ms"))
@@ -220,9 +224,9 @@ def muster(tuning: str, size: int, defaults: str) -> Muster:
 
 
 def slowed_memberlist(factor: float) -> Memberlist:
-    return Memberlist((f"-probe-interval={factor * _PROBE_INTERVAL_DEFAULT_MS:.0f}ms",
-                       f"-gossip-interval={factor * _GOSSIP_INTERVAL_DEFAULT_MS:.0f}ms", "-compression=false"),
-                      Memberlist.packets_per_second / factor)
+    return SlowedMemberlist((f"-probe-interval={factor * _PROBE_INTERVAL_DEFAULT_MS:.0f}ms",
+                             f"-gossip-interval={factor * _GOSSIP_INTERVAL_DEFAULT_MS:.0f}ms", "-compression=false"),
+                            Memberlist.packets_per_second / factor)
 
 
 def matching_memberlist(size: int, packets_per_second: float, pause_ms: float) -> Memberlist:

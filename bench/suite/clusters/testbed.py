@@ -26,10 +26,9 @@ class Usage:
                      self.bytes - other.bytes, self.packets - other.packets)
 
     def beyond(self, idle: "Usage") -> "Usage":
-        """Without what an idle cluster uses in the same time."""
+        """Without what an idle cluster uses in the same time. Noise can make it negative, and cancels in a sum."""
         share = self.seconds / idle.seconds
-        return Usage(self.seconds, max(0.0, self.cpu_seconds - share * idle.cpu_seconds),
-                     max(0.0, self.bytes - share * idle.bytes), max(0.0, self.packets - share * idle.packets))
+        return self - Usage(0, share * idle.cpu_seconds, share * idle.bytes, share * idle.packets)
 
 
 class Testbed:
