@@ -193,6 +193,9 @@ private:
     /// Followers may not have seen a removal converge, and count the removed member's lease from then
     /// (protocol.md §23). A new leader assumes so, because it does not know what the last one has announced.
     bool is_announcement_urgent_ = true;
+    /// A member whose own change arrives until then may have made it before the last urgent Converged, and so
+    /// have ignored that.
+    Instant urgency_returns_until_ = Instant::min();
     /// Set by the first Converged that is withheld after an announcement, whatever versions follow.
     std::optional<Instant> withheld_until_;
 };

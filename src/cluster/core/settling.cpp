@@ -16,17 +16,18 @@ void Settling::on_new_version() noexcept {
     if (last_ && last_->version_id == gossip().version_id()) settled_ = last_->version_id;
 }
 
-void Settling::announce(Effects& out) {
+bool Settling::announce(Effects& out) {
     const Hash128 id = gossip().version_id();
     settled_ = id;
     const bool first = !announced_ || announced_->first != id;
     // Members that do not count for convergence may ack later: once everybody has, it is said again.
     const bool grown = !first && announced_->second != gossip().seen_digest() &&
                        unseen_gossip_targets(*core_.membership()).empty();
-    if (!first && !grown) return;
+    if (!first && !grown) return false;
     announced_ = {id, gossip().seen_digest()};
     for (const Member& m : gossip().members())
         if (sender_.is_valid_target(m.unique_address())) send_converged(m.unique_address(), out);
+    return true;
 }
 
 void Settling::send_converged(const UniqueAddress& to, Effects& out) const {

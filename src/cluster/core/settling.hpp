@@ -21,8 +21,8 @@ public:
     void on_new_version() noexcept;
     /// For the leader under convergence, or when only unreachable members keep it from that: tells every
     /// valid member once a version, and again when the last member has seen it that convergence did not wait
-    /// for.
-    void announce(Effects& out);
+    /// for. Returns whether it has sent anything.
+    bool announce(Effects& out);
 
     /// The installed gossip with what `m` knows of its seen set; nullopt: `m` says nothing about it.
     std::optional<Gossip> on_converged(const Converged& m, Effects& out);

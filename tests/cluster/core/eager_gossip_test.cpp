@@ -500,7 +500,7 @@ struct LeaderAmong : EagerOf {
         for (const Member& member : next.members())
             if (std::ranges::count(excused, member.unique_address()) == 0)
                 seen = seen.seen(member.unique_address());
-        core.held().install(std::move(seen), Origin::Here);
+        core.held().install(std::move(seen), origin);
         core.held().publish();
         return looks_and_announces(when, excused);
     }
@@ -517,6 +517,8 @@ struct LeaderAmong : EagerOf {
         eager.on_removed(removed);
         return core.gossip().remove(std::vector{removed}, at().wall);
     }
+
+    Origin origin = Origin::Here; ///< of the versions in announces()
 };
 
 TEST(EagerGossipSubject, InALargeClusterConvergedWaitsForTheNextStepOfAJoinOrALeave) {
@@ -562,6 +564,35 @@ TEST(EagerGossipSubject, ARemovalStaysUrgentAfterAConvergedThatExcusesAMember) {
     EXPECT_FALSE(leader.announces(leader.with(member(c, MemberStatus::Leaving, 3)), seconds{1}));
     EXPECT_TRUE(leader.announces(leader.without(d), seconds{1}, {c}));
     EXPECT_TRUE(leader.announces(leader.with_joiner("x"), seconds{1}));
+}
+
+TEST(EagerGossipSubject, ARemovalIsUrgentAgainIfAFollowerMayHaveMovedOnBeforeItsConverged) {
+    for (const auto& [when, is_urgent] : {std::pair{milliseconds{1100}, true}, {milliseconds{2000}, false}}) {
+        LeaderAmong leader(150);
+        EXPECT_TRUE(leader.announces(leader.without(d), seconds{1}));
+        leader.origin = Origin::Elsewhere;
+        EXPECT_EQ(leader.announces(leader.with_joiner("x"), when), is_urgent);
+    }
+}
+
+TEST(EagerGossipSubject, ARemovalStaysUrgentIfItsFullConvergenceWasNotSent) {
+    LeaderAmong leader(150);
+    EXPECT_FALSE(leader.announces(leader.with(member(c, MemberStatus::Leaving, 3)), seconds{1}));
+    EXPECT_FALSE(leader.announces(leader.with_joiner("x"), seconds{1}));
+    EXPECT_TRUE(leader.announces(leader.without(d), seconds{1}, {c, node("x")}));
+    leader.core.held().install(leader.core.gossip().seen(c), Origin::Here);
+    leader.core.held().publish();
+    EXPECT_FALSE(leader.looks_and_announces(seconds{1})) << "the joiner has not seen it";
+    EXPECT_TRUE(leader.announces(leader.with_joiner("y"), seconds{1}));
+}
+
+TEST(EagerGossipSubject, ConvergedWaitsAtMostTwoGossipIntervals) {
+    LeaderAmong leader(200);
+    std::vector<Member> more;
+    for (std::int32_t i = 201; i < 1000; ++i) more.push_back(up(node("more" + std::to_string(i)), i));
+    EXPECT_TRUE(leader.announces(leader.core.gossip().update(more), seconds{5}));
+    EXPECT_FALSE(leader.announces(leader.with_joiner("x"), seconds{10}));
+    EXPECT_EQ(of_type<effect::SetTimer>(leader.out).back().delay, seconds{2});
 }
 
 TEST(EagerGossipSubject, ANewLeaderDoesNotWithholdItsFirstConverged) {

@@ -128,10 +128,10 @@ struct EvidenceAmong : EvidenceTest {
         return of_type<effect::SetTimer>(out).at(0).delay;
     }
 };
-using EvidenceAmong50 = EvidenceAmong<50>;
+using EvidenceAmong100 = EvidenceAmong<100>;
 using EvidenceAmong150 = EvidenceAmong<150>;
 
-TEST_F(EvidenceAmong50, WaitsAQuarterOfASecondForTheConfirmationOfAnExit) {
+TEST_F(EvidenceAmong100, WaitsAQuarterOfASecondForTheConfirmationOfAnExit) {
     EXPECT_EQ(wait_after_goodbye_of_exiting_member(), milliseconds{250});
 }
 
