@@ -149,8 +149,9 @@ Registration LoopMessaging::call_after(Duration delay, SyncFunction<void()> call
     return Registration{std::move(call)};
 }
 
-void LoopMessaging::keep_for(Duration time, mail::Token token) const {
-    runtime_.schedule(runtime_.monotonic_now() + time, [kept = std::move(token)] {});
+void LoopMessaging::keep_for(Duration time, mail::Token token) {
+    if (is_stopped()) return;
+    keep_timer_ = runtime_.schedule(runtime_.monotonic_now() + time, [kept = std::move(token)] {});
 }
 
 /// Makes those that are due, and sets the timer for the next one.
@@ -173,6 +174,7 @@ void LoopMessaging::end_timers() {
     ask_timer_.cancel(runtime_);
     later_timer_.cancel(runtime_);
     later_calls_.clear();
+    if (keep_timer_ != net::TimerId::None) runtime_.cancel(std::exchange(keep_timer_, net::TimerId::None));
 }
 
 void LoopMessaging::stop() {

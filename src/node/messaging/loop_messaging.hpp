@@ -43,8 +43,9 @@ public:
     bool is_running_here() const;
     /// As ClusterDaemonHandle::call_after. `callback` must not throw.
     Registration call_after(Duration delay, SyncFunction<void()> callback);
-    /// Destroys `token` after `time`, or when the loop closes. The loop's thread.
-    void keep_for(Duration time, mail::Token token) const;
+    /// Destroys `token` after `time`, or when the node stops or the loop closes. One token at a time. The
+    /// loop's thread.
+    void keep_for(Duration time, mail::Token token);
     const std::shared_ptr<ParkedCalls>& parked_calls() const noexcept { return parked_calls_; }
 
     /// The ask's number; nothing, and `asker` is left, when too many wait.
@@ -119,6 +120,7 @@ private:
     UniqueAddress self_;
     std::uint64_t self_version_ = 0;
     net::TimerSlot ask_timer_;
+    net::TimerId keep_timer_ = net::TimerId::None; ///< it may have fired
     LaterCalls later_calls_;
     net::TimerSlot later_timer_;
     bool are_later_calls_paused_ = false; ///< their time budget is used up until later_timer_ fires
