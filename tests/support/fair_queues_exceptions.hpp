@@ -58,6 +58,7 @@ inline constexpr std::array bounded_backlogs_exceptions{
     // These put a burst into a small mailbox, and expect that only its bytes limit it.
     "AsksBesideABacklog.GetOnlyOneOfSixteenCallsDuringALeaveHoweverLongTheyHaveWaited",
     "AsksBesideABacklog.LetAMailboxCatchUpAfterAPause",
+    "MailboxThreads.*",
     "OverloadedMailbox.IsWorkedOffByALeaveWhichPausesNoOtherRecipient",
     "PausedRecipient.FirstTakesABurstThatFitsIntoTheQueue",
 
