@@ -13,7 +13,6 @@ namespace {
 
 constexpr std::chrono::milliseconds sweep_interval_min{5};
 constexpr std::chrono::milliseconds sweep_interval_max{1000};
-constexpr std::chrono::minutes quarantine_warning_interval{1};
 
 /// Fills in the limits that follow from others.
 TcpTransportOptions completed(TcpTransportOptions options) {
@@ -135,13 +134,10 @@ void Context::refused_by_tls(const Error& error, LogPeer peer, LogLevel level) {
                 {{"error", error.message()}, {"side", "dialler"}});
 }
 
-LogLevel Context::level_of(const action::Log& record) noexcept {
-    if (!record.is_quarantine_notice) return record.level;
-    std::atomic<Instant>& next = budgets->next_quarantine_warning;
-    Instant due = next.load();
-    if (now() < due) return LogLevel::Info;
-    const bool is_first = next.compare_exchange_strong(due, now() + quarantine_warning_interval);
-    return is_first ? record.level : LogLevel::Info;
+LogLevel Context::level_of(const action::Log& record) {
+    const bool is_repeated = (record.is_quarantine_notice && !budgets->quarantine_warning.is_due(now())) ||
+                             (!record.alias.empty() && !budgets->aliases.add(record.alias));
+    return is_repeated ? LogLevel::Info : record.level;
 }
 
 void Context::arm_sweep() {

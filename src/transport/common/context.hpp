@@ -152,8 +152,9 @@ struct Context : std::enable_shared_from_this<Context> {
     /// Counts and logs why a dialled connection came to nothing before Hello, or behind it.
     void refused_by_tls(const Error& error, LogPeer peer, LogLevel level);
     /// The level at which to write `record`. Every member tells a removed node of its quarantine, on every
-    /// connection, so only one such notice a minute is a warning, whichever loop gets it.
-    LogLevel level_of(const action::Log& record) noexcept;
+    /// connection, so only one such notice a minute is a warning, whichever loop gets it. A seed under an
+    /// alias is dialled again and again, so only the first refusal of each alias is a warning.
+    LogLevel level_of(const action::Log& record);
     /// To be called when something starts that has deadlines, which `sweep` checks.
     void arm_sweep();
     /// Tells the node, later in this loop iteration.

@@ -2,7 +2,9 @@
 #pragma once
 /// NodeBudgets holds the memory limits and the state that all loops of a node share, so that adding I/O loops
 /// does not multiply a limit (io-loops.md, Budgets).
+#include "base/once_a_minute.hpp"
 #include "retained.hpp"
+#include "seen_aliases.hpp"
 #include "side_source.hpp"
 #include "transport/link/block_pool.hpp"
 #include "transport/link/memory_budget.hpp"
@@ -46,7 +48,10 @@ struct NodeBudgets {
     const std::shared_ptr<BlockPool> blocks = std::make_shared<BlockPool>();
     /// Rises whenever a lane waits for assembly memory, which a stalled tell on another loop may hold.
     std::atomic<std::uint64_t> assembly_shortages{0};
-    std::atomic<Instant> next_quarantine_warning{Instant::min()}; ///< see Context::level_of()
+
+    // See Context::level_of().
+    OnceAMinute quarantine_warning;
+    SeenAliases aliases;
 
     // Sums of a BudgetShare for each loop.
     std::atomic<std::size_t> credit_windows{0};

@@ -76,6 +76,7 @@ struct Log {
     std::string_view code;
     LogFields fields;
     bool is_quarantine_notice = false; ///< a peer has quarantined this node; see Context::level_of()
+    std::string alias{};               ///< a host name that leads to a node with another address; likewise
 };
 struct Report {
     UniqueAddress peer;

@@ -242,7 +242,8 @@ private:
 
     // link_handshake.cpp
     void judge_hello(const FrameReader::Frame& frame, LinkActions& out);
-    void reply(wire::HelloReply reply, LinkActions& out);
+    /// `alias` is the host name and port that the peer has dialled, if this node advertises something else.
+    void reply(wire::HelloReply reply, LinkActions& out, const std::string& alias = {});
     bool is_proof_needed() const noexcept { return proof_ && proof_->is_needed(); }
     void distrust(const Error& why, LinkActions& out);
     bool is_proven_here(const wire::Hello& hello, LinkActions& out);

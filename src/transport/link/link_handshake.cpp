@@ -3,6 +3,7 @@
 #include "link.hpp"
 
 #include <fmt/format.h>
+#include <muster/net/endpoint.hpp>
 #include <utility>
 
 namespace muster::transport {
@@ -12,6 +13,13 @@ using wire::GoodbyeReason;
 using wire::RefusalReason;
 
 namespace {
+
+/// The host and port of `dialled`, if that is a host name which has led to a node with another address.
+std::string alias_of(const Address& advertised, const Address& dialled) {
+    const bool is_name = dialled.host && !net::Endpoint::parse(*dialled.host, 0);
+    const bool is_alias = is_name && dialled.system == advertised.system && dialled.host != advertised.host;
+    return is_alias ? dialled.host_port() : std::string{};
+}
 
 /// A texts' memory that is half in use is for those who have agreed already.
 void spare(const MemoryBudget& texts, bool acquainted, wire::Offer& offer) {
@@ -70,7 +78,7 @@ void Link::judge_hello(const FrameReader::Frame& frame, LinkActions& out) {
         offer_same_host(answer);
     if (const auto side = node_.side_report_for(hello->from, is_quarantined))
         wire::add_extension(answer.extensions, *side);
-    reply(std::move(answer), out);
+    reply(std::move(answer), out, alias_of(mine.self.address(), hello->to));
 }
 
 /// Who does not prove itself over an encrypted connection learns nothing of this node, nor why.
@@ -124,19 +132,26 @@ bool Link::redeem(const wire::SameHostToken& token, Instant now) {
     return about_.redeemed;
 }
 
-void Link::reply(wire::HelloReply reply, LinkActions& out) {
+void Link::reply(wire::HelloReply reply, LinkActions& out, const std::string& alias) {
     phase_ = Phase::Replying;
     if (auto* refused = std::get_if<wire::HelloRefused>(&reply.answer)) {
         refuses_ = true;
         count(Counted::handshakes_refused, out);
-        out.emplace_back(
-            action::Log{refused->reason == RefusalReason::Stopping ? LogLevel::Info : LogLevel::Warning,
-                        "transport.handshake.refused",
-                        {{"reason", wire::to_string(refused->reason)},
-                         {"detail", refused->detail},
-                         {"by", "this node"},
-                         {"from", remote_},
-                         {"side", "acceptor"}}});
+        action::Log record{refused->reason == RefusalReason::Stopping ? LogLevel::Info : LogLevel::Warning,
+                           "transport.handshake.refused",
+                           {{"reason", wire::to_string(refused->reason)},
+                            {"detail", refused->detail},
+                            {"by", "this node"},
+                            {"from", remote_},
+                            {"side", "acceptor"}}};
+        if (refused->reason == RefusalReason::WrongAddress && !alias.empty()) {
+            record.fields.push_back(
+                {"advice", fmt::format("if that name is this node's own, start it with --advertise {}; until "
+                                       "then it does not recognise itself in the list of seeds",
+                                       alias)});
+            record.alias = "this node as " + alias; // it may have dialled the same name itself
+        }
+        out.emplace_back(std::move(record));
         refused->reason = wire::said_to_peer(refused->reason, about_.agreement);
     }
     if (proof_) proof_->sign(reply, about_.peer);
@@ -283,13 +298,15 @@ void Link::refused(const wire::HelloReply& reply, const wire::HelloRefused& refu
     // Only for itself: an acceptor at one address must not speak for the node of another.
     const bool speaks_for_itself = reply.from.address() == dialled_;
     if (stops_too && speaks_for_itself) out.emplace_back(action::PeerStops{reply.from});
+    const bool is_misaddressed = reason == RefusalReason::WrongAddress;
     out.emplace_back(action::Log{stops_too ? LogLevel::Info : LogLevel::Warning,
                                  "transport.handshake.refused",
                                  {{"reason", wire::to_string(refused.reason)},
                                   {"detail", refused.detail},
                                   {"by", reply.from.to_string()},
                                   {"side", "dialler"}},
-                                 reason == RefusalReason::Quarantined});
+                                 reason == RefusalReason::Quarantined,
+                                 is_misaddressed ? alias_of(reply.from.address(), dialled_) : std::string{}});
     action::Shaken shaken{is_for_good(refused.reason) ? Outcome::RefusedForGood : Outcome::RefusedForNow,
                           reply.from, std::nullopt};
     shaken.cause = fmt::format("{} refused it and said \"{}\"", reply.from.address().host_port(),
