@@ -3,6 +3,7 @@
 
 #include <exception>
 #include <fmt/format.h>
+#include <muster/actor_address.hpp>
 
 namespace muster::wire::detail {
 
@@ -12,6 +13,16 @@ std::string place(std::size_t offset) { return fmt::format("byte {}", offset); }
 
 void refuse(std::size_t offset, std::string_view why) {
     fail(Errc::malformed, place(offset), std::string{why});
+}
+
+void serialize_actor_address(OArchive& ar, const ActorAddress& address) { ar.put_text(address.text()); }
+
+void serialize_actor_address(IArchive& ar, ActorAddress& address) {
+    const std::size_t at = ar.offset();
+    const std::string_view text = ar.get_text();
+    auto parsed = text.empty() ? result<ActorAddress>{ActorAddress{}} : ActorAddress::parse(text);
+    if (!parsed) refuse(at, "this is not the address of an actor: " + parsed.error().message());
+    address = *std::move(parsed);
 }
 
 void refuse_count(std::size_t offset, std::uint64_t count, std::size_t remaining) {

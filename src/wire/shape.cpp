@@ -46,6 +46,7 @@ ShapeWord shape_word(std::string_view word) {
         {"variant", Variant, std::nullopt},
         {"struct", Struct, std::nullopt},
         {"class", Class},
+        {"actor_address", Actor},
         {"duration", Chrono, 1},
         {"time_point", Chrono, 1},
         {"hh_mm_ss", Chrono, 1},

@@ -37,6 +37,7 @@ public:
         Struct,
         Class, ///< with a serialize()
         Chrono,
+        Actor, ///< an ActorAddress
     };
     /// A field, an alternative or an element.
     struct Part {
@@ -51,7 +52,7 @@ public:
     struct Node {
         /// Whether its bytes have the frame of an object.
         bool is_object() const noexcept {
-            return kind == Kind::Struct || kind == Kind::Class || kind == Kind::Chrono;
+            return kind == Kind::Struct || kind == Kind::Class || kind == Kind::Chrono || kind == Kind::Actor;
         }
 
         Kind kind = Kind::Unknown;

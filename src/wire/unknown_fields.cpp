@@ -57,6 +57,7 @@ private:
         case Variant: skip_alternative(node); break;
         case Struct:
         case Class:
+        case Actor:
         case Chrono: archive_.get_bytes(archive_.get_varint<std::uint64_t>() / 2); break;
         }
         archive_.leave();

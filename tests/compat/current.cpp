@@ -9,6 +9,16 @@
 #include <muster/node/daemon.hpp>
 #include <muster/node/services.hpp>
 #include <muster/sim/world/scenario.hpp>
+#include <muster/wire/detail/shape_of.ipp>
+
+// Programs of 0.13.0 had to write this themselves. This one keeps only the path.
+namespace boost::serialization {
+template <class Archive>
+void serialize(Archive& archive, muster::ActorAddress& address, unsigned /*version*/) {
+    std::string path{address.path()};
+    archive& path;
+}
+} // namespace boost::serialization
 
 // A program's own name, which must not become ambiguous.
 constexpr bool mail = true;
@@ -77,9 +87,16 @@ void scenarios() {
               !Scenario::from_json(R"({"faults_ms":1000,"fault_time_ms":1000})"));
 }
 
+void own_serialize_of_an_address() {
+    const ActorAddress address = ActorAddress::of(node(1).address(), "/a").value();
+    check("a program's own serialize() of an ActorAddress is used",
+          wire::encode(address)->text() == "\2/a" && wire::detail::shape_of<ActorAddress>() == "class");
+}
+
 } // namespace
 
 int main() {
+    own_serialize_of_an_address();
     views();
     scenarios();
 }

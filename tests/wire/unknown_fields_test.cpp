@@ -4,6 +4,7 @@
 #include <muster/wire/detail/shape_of.ipp>
 
 #include <gtest/gtest.h>
+#include <muster/actor_address.hpp>
 #include <random>
 
 namespace muster::evolving {
@@ -17,7 +18,7 @@ enum class Mood { Calm, Far = 1000 };
 using Everything =
     std::tuple<bool, char, std::int8_t, wire::Int128, double, char32_t, Mood, std::optional<int>,
                std::map<int, std::string>, std::array<short, 2>, std::variant<int, std::string>,
-               std::vector<std::monostate>, std::chrono::seconds>;
+               std::vector<std::monostate>, std::chrono::seconds, ActorAddress>;
 
 struct OldLine {
     long count = 0;
@@ -57,7 +58,8 @@ NewOrder new_order() {
              {300, 4},
              "two",
              {{}, {}},
-             std::chrono::seconds{9}},
+             std::chrono::seconds{9},
+             ActorAddress::parse("p://s@h:1/a").value()},
             "ada",
             {1, {2, "best"}},
             {{3, "first"}, {4, "second"}},

@@ -29,7 +29,8 @@ void serialize_root(Archive& ar, T& value) {
     if constexpr (FinalWithoutFields<T>) {
         NoFields none;
         ar& none;
-    } else if constexpr (!has_class_codec<T> || std::is_empty_v<T> || is_chrono<T> || BoostUuid<T>) {
+    } else if constexpr (!has_class_codec<T> || std::is_empty_v<T> || is_chrono<T> || BoostUuid<T> ||
+                         is_actor_address<T>) {
         ar& value;
     } else if constexpr (has_serialize<Archive, T>() || PlainAggregate<T>) {
         ar& value;

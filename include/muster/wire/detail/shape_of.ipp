@@ -214,6 +214,8 @@ private:
         else if constexpr (has_serialize<OArchive, T>() || has_serialize<IArchive, T>() || BoostUuid<T> ||
                            !std::is_default_constructible_v<T>)
             text_ += "class";
+        else if constexpr (is_actor_address<T>)
+            text_ += "actor_address";
         else if constexpr (is_chrono<T>)
             chrono<T>();
         else

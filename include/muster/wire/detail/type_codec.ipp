@@ -30,6 +30,10 @@ template <class, std::size_t, class>
 class bounded_array; // NOLINT(readability-identifier-naming)
 } // namespace boost::numeric::ublas
 
+namespace muster {
+class ActorAddress;
+} // namespace muster
+
 namespace muster::wire::detail {
 
 // --- finding serialize()
@@ -174,6 +178,14 @@ void load_bounded_array(IArchive& ar, boost::numeric::ublas::bounded_array<T, N,
     for (T& element : elements) ar >> element;
 }
 
+// --- ActorAddress: a class whose one field is its text. A serialize() of the program wins.
+
+template <class T>
+inline constexpr bool is_actor_address = std::is_same_v<T, ActorAddress>;
+
+void serialize_actor_address(OArchive& ar, const ActorAddress& address);
+void serialize_actor_address(IArchive& ar, ActorAddress& address);
+
 // --- classes
 
 template <class T>
@@ -227,7 +239,8 @@ struct ClassCodec {
         static_assert(!tracked,
                       "muster::wire: this class asks for object tracking (track_always), which has no "
                       "bincode form; use track_never or leave the default");
-        static_assert(serializable || std::is_empty_v<T> || is_chrono<T> || BoostUuid<T> || PlainAggregate<T>,
+        static_assert(serializable || std::is_empty_v<T> || is_chrono<T> || BoostUuid<T> ||
+                          is_actor_address<T> || PlainAggregate<T>,
                       "muster::wire: this class has no serialize(); give it a member "
                       "template <class Archive> void serialize(Archive&, unsigned), or a free one, as "
                       "for Boost.Serialization, or make it a struct of public fields without constructors; "
@@ -246,6 +259,8 @@ struct ClassCodec {
                 ar.save_binary(value.begin(), value.size());
             else
                 ar.load_binary(value.begin(), value.size());
+        } else if constexpr (is_actor_address<T>) {
+            detail::serialize_actor_address(ar, value);
         } else if constexpr (is_chrono<T>) {
             serialize_chrono(ar, value);
         } else if constexpr (PlainAggregate<T>) {
