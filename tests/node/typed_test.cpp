@@ -58,6 +58,29 @@ public:
     Texts got;
 };
 
+TEST_F(TypedTells, TryTellSucceedsExactlyForTheTellsThatArrive) {
+    start(small_queues);
+    const auto keep = [&](const TextValue&, const Delivery& tell) {
+        got.push_back(tell.sender().to_string());
+    };
+    const auto actor = values(1).receive<TextValue>(path, keep).value();
+    const TypedNode client = values(0);
+    std::size_t queued = 0;
+    for (int i = 0; i < 2000; ++i) {
+        const result<void> sent = client.try_tell(worker(1), TextValue{std::string(kib, 'x')}, worker(0));
+        queued += sent ? 1 : 0;
+        ASSERT_TRUE(sent || sent.error() == Errc::limit_reached);
+    }
+    world.network.run_for(5s);
+    EXPECT_LT(queued, 2000U);
+    EXPECT_EQ(got, Texts(queued, worker(0).to_string()));
+
+    const Error no_route = client.try_tell(ActorAddress::parse("p://other@h:1/a").value(), 1).error();
+    EXPECT_THAT(no_route.message(), testing::HasSubstr("p://other@h:1/a"));
+    EXPECT_EQ(no_route, Errc::not_found);
+    EXPECT_EQ(client.try_tell(worker(1), 1.5).error(), client.tell(worker(1), 1.5).error().code);
+}
+
 TEST_F(TypedTells, OnePathTakesSeveralTypesAndFailsAsksOfOthers) {
     start();
     auto handler =

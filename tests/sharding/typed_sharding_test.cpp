@@ -48,6 +48,17 @@ TEST_F(TypedSharding, EntitiesReceiveAndAnswerValues) {
     EXPECT_EQ(wait().value(), 110);
 }
 
+TEST_F(TypedSharding, TryTellSucceedsExactlyForTheTellsThatArrive) {
+    constexpr int tells = 5000; // more than a shard's window
+    const Typed typed{types.at(0), codec};
+    int queued = 0;
+    for (int i = 0; i < tells; ++i) queued += typed.try_tell("alice", 1) ? 1 : 0;
+    EXPECT_EQ(typed.try_tell("alice", 1).error(), Errc::limit_reached);
+    run_for(5s);
+    typed.async_ask<int>("alice", 0, 5s, keep());
+    EXPECT_EQ(wait().value(), queued);
+}
+
 TEST_F(TypedSharding, TellsThatWaitForRoomCarryValues) {
     constexpr int tells = 5000; // more than a shard's window
     int queued = 0;
@@ -101,6 +112,7 @@ TEST_F(TypedSharding, SingletonsAndTopicsCarryValues) {
     const auto singleton = Singleton::start(node, {.name = "adder"}, work).value();
     const Typed adder{singleton, codec};
     EXPECT_EQ(adder.tell(1).value(), TellResult::Queued);
+    EXPECT_TRUE(adder.try_tell(0));
     adder.async_ask<int>(2, 5s, keep());
     EXPECT_EQ(wait().value(), 3);
 

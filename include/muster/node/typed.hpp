@@ -15,6 +15,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -209,6 +210,15 @@ private:
     const bool is_reused_;
 };
 
+/// The error of a try_tell() to `to` that was refused.
+Error refused_tell(TellResult refusal, std::string_view to);
+
+inline result<void> queued_or_error(result<TellResult>&& told, std::string_view to) {
+    if (!told) return std::move(told).error();
+    if (*told == TellResult::Queued) return {};
+    return refused_tell(*told, to);
+}
+
 /// Takes an Answer and hands the Reply in it to `handler`. It returns what that does, for refuse_coroutine().
 template <class Reply, class Handler>
 struct DecodingHandler {
@@ -321,7 +331,18 @@ public:
             }};
     }
 
-    /// Errors: those of Codec::encode.
+    /// Queues a tell if there is room now, and never waits.
+    ///
+    /// Errors: limit_reached (the receiver is behind), not_found (there is no route to its node), too_large,
+    /// and those of Codec::encode. After an error nothing has been sent.
+    template <class T>
+    [[nodiscard]] result<void> try_tell(const ActorAddress& to, const T& value,
+                                        const ActorAddress& sender = {}) const {
+        return detail::queued_or_error(tell(to, value, sender), to.text());
+    }
+
+    /// Prefer try_tell(). This result is true also if the tell was refused, so `if (!typed.tell(..))` misses
+    /// lost messages: compare its value with TellResult::Queued. Errors: those of Codec::encode.
     template <class T>
     result<TellResult> tell(const ActorAddress& to, const T& value, const ActorAddress& sender = {}) const {
         detail::TypedTell encoded{*codec_, value, options()};

@@ -62,7 +62,14 @@ public:
     Typed(const Target& target, std::shared_ptr<const wire::Codec> codec) noexcept
         : target_(&target), codec_(std::move(codec)) {}
 
-    /// The result has a value also if the tell was refused: compare that with TellResult::Queued.
+    /// As TypedNode::try_tell(): a refusal is an error.
+    template <class T>
+        requires std::same_as<Target, Entities>
+    [[nodiscard]] result<void> try_tell(std::string_view key, const T& value) const {
+        return detail::queued_or_error(tell(key, value), "an entity");
+    }
+    /// Prefer try_tell(). This result is true also if the tell was refused: compare its value with
+    /// TellResult::Queued.
     template <class T>
         requires std::same_as<Target, Entities>
     result<TellResult> tell(std::string_view key, const T& value) const {
@@ -83,6 +90,12 @@ public:
         return ask<Reply>(target_->asks(), question, timeout, std::forward<Token>(token), std::string{key});
     }
 
+    template <class T>
+        requires std::same_as<Target, Singleton>
+    [[nodiscard]] result<void> try_tell(const T& value) const {
+        return detail::queued_or_error(tell(value), "a singleton");
+    }
+    /// Prefer try_tell(), as for Entities.
     template <class T>
         requires std::same_as<Target, Singleton>
     result<TellResult> tell(const T& value) const {
