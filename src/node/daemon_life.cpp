@@ -5,6 +5,7 @@
 #include "metadata/service.hpp"
 #include "node/common/downing.hpp"
 #include "node/common/exit_deadline.hpp"
+#include "node/common/peer_contact.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
 #include <set>
@@ -158,6 +159,8 @@ void Daemon::begin_shutdown(ShutdownReason reason) {
     }
     shutdown_->start(reason);
 }
+
+bool detail::has_met_peers(const ClusterDaemonHandle& node) { return Daemon::of(node)->has_met_peers(); }
 
 void detail::set_exit_deadline(const ClusterDaemonHandle& node, Instant deadline) {
     Daemon::of(node)->post([deadline](Daemon& daemon) { daemon.set_exit_deadline(deadline); });

@@ -2,8 +2,10 @@
 #include <muster/node/event_bus.hpp>
 
 #include "base/fork.hpp"
+#include "bus_node.hpp"
 #include "cluster/state/credibility.hpp"
 #include "net/application_calls.hpp"
+#include "net/dropped_subscriptions.hpp"
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -87,6 +89,8 @@ struct SubscriptionHandle::Subscription {
     std::weak_ptr<ClusterEventBus::Impl> bus;
     const ForkStamp fork_stamp{};
     bool is_reader = false;
+    net::DroppedSubscriptions::Start start{};
+    std::atomic<bool> has_delivered{false};
 
     // Guarded by the bus's mutex.
     std::deque<Notice> queue;
@@ -147,6 +151,9 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
         s->callbacks = std::move(subscriber);
         s->bus = weak_from_this();
         s->is_reader = is_reader;
+        if (node)
+            node->gate->pass(
+                [&](net::Runtime& runtime) { s->start = net::DroppedSubscriptions::Start::now(runtime); });
         bool ready = false;
         {
             const std::lock_guard lock{mutex};
@@ -167,8 +174,14 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     }
 
     void remove(const Subscription& gone) {
-        const std::lock_guard lock{mutex};
-        std::erase_if(subscriptions, [&](const auto& s) { return s.get() == &gone; });
+        {
+            const std::lock_guard lock{mutex};
+            std::erase_if(subscriptions, [&](const auto& s) { return s.get() == &gone; });
+            if (!node || removed || gone.has_delivered) return;
+        }
+        node->gate->pass([&](net::Runtime& runtime) {
+            dropped_subscriptions.on_end_without_delivery(gone.start, runtime, "cluster events");
+        });
     }
 
     /// The status callbacks that these events release, with the mutex held.
@@ -279,8 +292,9 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     }
 
     template <class Callback>
-    void call(const Subscription& s, Callback&& callback) {
+    void call(Subscription& s, Callback&& callback) {
         if (!s.active()) return;
+        s.has_delivered = true;
         ++counters.delivered;
         guarded(callback);
     }
@@ -304,7 +318,8 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
 
     const Options options;
     bool follows_credible_records = false;
-    std::shared_ptr<const detail::ReaderExecutor> reader_executor; ///< null without a node
+    std::shared_ptr<const detail::BusNode> node; ///< null without a node
+    net::DroppedSubscriptions dropped_subscriptions;
     mutable std::mutex mutex;
     std::vector<SubscriptionPtr> subscriptions; ///< in the order of subscribing
     StatePtr state;
@@ -372,13 +387,11 @@ SubscriptionHandle ClusterEventBus::subscribe(Subscriber subscriber) {
     return SubscriptionHandle{impl_->subscribe(std::move(subscriber), /*is_reader=*/false)};
 }
 
-void ClusterEventBus::set_reader_executor(std::shared_ptr<const detail::ReaderExecutor> executor) noexcept {
-    impl_->reader_executor = std::move(executor);
+void ClusterEventBus::set_node(std::shared_ptr<const detail::BusNode> node) noexcept {
+    impl_->node = std::move(node);
 }
 
-const detail::ReaderExecutor* ClusterEventBus::reader_executor() const noexcept {
-    return impl_->reader_executor.get();
-}
+const detail::BusNode* ClusterEventBus::node() const noexcept { return impl_->node.get(); }
 
 SubscriptionHandle ClusterEventBus::subscribe_reader(Subscriber subscriber) {
     return SubscriptionHandle{impl_->subscribe(std::move(subscriber), /*is_reader=*/true)};

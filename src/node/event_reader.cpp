@@ -2,8 +2,8 @@
 #include <muster/node/event_reader.hpp>
 
 #include "base/fork.hpp"
+#include "bus_node.hpp"
 #include "net/reads.hpp"
-#include "reader_executor.hpp"
 #include <boost/asio/system_executor.hpp>
 #include <deque>
 #include <functional>
@@ -61,7 +61,7 @@ public:
     }
 
     boost::asio::any_io_executor default_executor() const {
-        if (const ReaderExecutor* const executor = bus_.reader_executor()) return executor->get();
+        if (const BusNode* const node = bus_.node()) return node->reader_executor();
         return boost::asio::system_executor{};
     }
 

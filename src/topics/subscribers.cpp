@@ -36,7 +36,10 @@ struct Subscribers::Subscriber final : Registration::Entry {
         mailbox.end();
         if (coroutine) coroutine->end();
         if (queue) queue->close();
-        if (const auto table = owner.lock()) table->remove(*this);
+        if (const auto table = owner.lock()) {
+            table->remove(*this);
+            table->warn_if_dropped(*this);
+        }
         consumer_use.reset();
     }
     void wait() noexcept override {
@@ -60,6 +63,8 @@ struct Subscribers::Subscriber final : Registration::Entry {
     const std::shared_ptr<Consumer> consumer;
     std::shared_ptr<Consumer> consumer_use; ///< keeps the consumer's mailbox open
     std::atomic<bool> has_ended{false};
+    std::atomic<bool> was_addressed{false}; ///< a message has arrived since `start`
+    net::DroppedSubscriptions::Start start{};
     List::iterator place; ///< under the table's lock
 };
 
@@ -84,6 +89,8 @@ result<std::shared_ptr<Consumer>> Subscribers::make_consumer(Dispatcher& dispatc
 
 result<Registration> Subscribers::add(const std::string& topic, Recipient recipient) {
     const auto subscriber = std::make_shared<Subscriber>(weak_from_this(), topic, std::move(recipient));
+    services_.with_runtime(
+        [&](net::Runtime& runtime) { subscriber->start = net::DroppedSubscriptions::Start::now(runtime); });
     const std::scoped_lock lock{mutex_};
     if (has_stopped_) return topics_stopped();
     if (topics_.size() == Topics::subscribed_max && !topics_.contains(topic))
@@ -116,6 +123,13 @@ void Subscribers::remove(const Subscriber& subscriber) {
     on_change_(subscriber.topic, false);
 }
 
+void Subscribers::warn_if_dropped(const Subscriber& subscriber) {
+    if (has_stopped_ || subscriber.was_addressed) return;
+    services_.with_runtime([&](net::Runtime& runtime) {
+        dropped_.on_end_without_delivery(subscriber.start, runtime, "topic " + subscriber.topic);
+    });
+}
+
 std::shared_ptr<const Subscribers::Audience> Subscribers::audience_of(std::string_view topic) {
     const std::scoped_lock lock{mutex_};
     const auto found = topics_.find(topic);
@@ -126,6 +140,7 @@ std::shared_ptr<const Subscribers::Audience> Subscribers::audience_of(std::strin
     auto audience = std::make_shared<Audience>();
     audience->gate = entry.gate;
     for (const auto& subscriber : entry.list) {
+        subscriber->was_addressed = true;
         if (!subscriber->consumer) {
             (subscriber->handler ? audience->on_loop : audience->with_mailbox).push_back(subscriber);
             continue;

@@ -7,6 +7,7 @@
 #include "base/call_gate.hpp"
 #include "holds.hpp"
 #include "mailbox/coroutine_recipient.hpp"
+#include "net/dropped_subscriptions.hpp"
 #include "subscription_queue.hpp"
 #include <atomic>
 #include <list>
@@ -76,6 +77,7 @@ private:
     };
 
     void remove(const Subscriber& subscriber);
+    void warn_if_dropped(const Subscriber& subscriber);
     /// Null if the topic has no subscriber.
     std::shared_ptr<const Audience> audience_of(std::string_view topic);
     /// The handler of a consumer's mailbox, on its thread.
@@ -88,6 +90,7 @@ private:
     CallGate calls_; ///< as Consumer::calls, for the handlers on the Runtime's thread
     std::atomic<bool> has_stopped_{false};
     std::atomic<std::uint64_t> last_consumer_{0};
+    net::DroppedSubscriptions dropped_;
     std::mutex mutex_;
     std::map<std::string, Topic, std::less<>> topics_;
 };

@@ -4,12 +4,14 @@
 #include "mailbox/backlog_monitor.hpp"
 #include "net/reads.hpp"
 #include <muster/ensure.hpp>
+#include <muster/net/runtime.hpp>
 
 namespace muster::topics {
 
-SubscriptionQueue::SubscriptionQueue(NodeServices services, std::string_view topic, std::size_t messages_max)
+SubscriptionQueue::SubscriptionQueue(NodeServices services, std::string_view topic, std::size_t messages_max,
+                                     std::shared_ptr<OnceAMinute> gap_warning)
     : services_(std::move(services)), subject_("subscription to " + std::string{topic}),
-      messages_max_(messages_max) {}
+      messages_max_(messages_max), gap_warning_(std::move(gap_warning)) {}
 
 void SubscriptionQueue::put(std::span<const std::byte> payload) {
     // A copy, because a shared payload would keep its whole receive buffer.
@@ -66,16 +68,31 @@ void SubscriptionQueue::wait(Timeout timeout, Reader reader) {
 }
 
 result<Slice> SubscriptionQueue::take() {
-    const std::scoped_lock lock{mutex_};
+    std::unique_lock lock{mutex_};
     MUSTER_ENSURE(!waiting_.reader || (messages_.empty() && !is_closed_),
                   "a message or the end wakes the reader");
-    if (missed_ != 0)
-        return Error{Errc::limit_reached, subject_,
-                     "its queue was full and dropped " + std::to_string(std::exchange(missed_, 0)) +
-                         " messages; read faster, or subscribe with a mailbox"};
+    if (const std::uint64_t missed = std::exchange(missed_, 0); missed != 0) {
+        lock.unlock();
+        return report_gap(missed);
+    }
     if (!messages_.empty()) return pop();
     return is_closed_ ? Error{Errc::closed, subject_, "it, its Topics or its node has ended"}
                       : second_reader();
+}
+
+Error SubscriptionQueue::report_gap(std::uint64_t missed) const {
+    services_.with_runtime([&](net::Runtime& runtime) {
+        if (!gap_warning_->is_due(runtime.monotonic_now())) return;
+        runtime.log().warning(
+            "sharding.topics.reader_behind", {},
+            {{"reader", subject_},
+             {"dropped", std::to_string(missed)},
+             {"advice", "next() has failed with limit_reached; a loop that ends at an error "
+                        "has stopped reading, although later messages follow"}});
+    });
+    return {Errc::limit_reached, subject_,
+            "its queue was full and dropped " + std::to_string(missed) +
+                " messages; read faster, or subscribe with a mailbox"};
 }
 
 Slice SubscriptionQueue::pop() {

@@ -6,6 +6,7 @@
 /// waits only while the queue is empty and open. *Missed* messages were dropped for lack of room, and the
 /// next take() reports them.
 #include "base/backlog.hpp"
+#include "base/once_a_minute.hpp"
 #include <deque>
 #include <muster/node/services.hpp>
 #include <muster/sharding/topic_subscription.hpp>
@@ -20,7 +21,9 @@ public:
     using Reader = std::shared_ptr<detail::Completable<result<void>>>;
     static constexpr std::size_t bytes_max = std::size_t{8} << 20;
 
-    SubscriptionQueue(NodeServices services, std::string_view topic, std::size_t messages_max);
+    /// `gap_warning` is shared by the queues of a node.
+    SubscriptionQueue(NodeServices services, std::string_view topic, std::size_t messages_max,
+                      std::shared_ptr<OnceAMinute> gap_warning);
 
     void put(std::span<const std::byte> payload);
     /// The waiting messages can still be taken.
@@ -40,12 +43,14 @@ private:
     /// Releases `lock`, and then completes the reader, if one waits.
     void wake(std::unique_lock<std::mutex>& lock);
     Error second_reader() const;
+    Error report_gap(std::uint64_t missed) const;
     /// As BacklogMonitor::Probe.
     std::optional<detail::Backlog> sample_backlog();
 
     const NodeServices services_;
     const std::string subject_;
     const std::size_t messages_max_;
+    const std::shared_ptr<OnceAMinute> gap_warning_;
 
     std::mutex mutex_;
     std::deque<Slice> messages_;

@@ -3,6 +3,7 @@
 
 #include "base/fork.hpp"
 #include "base/incarnation_path.hpp"
+#include "base/once_a_minute.hpp"
 #include "base/setting_limits.hpp"
 #include "catch_up.hpp"
 #include "confirmations.hpp"
@@ -209,7 +210,8 @@ public:
         if (messages_max == 0)
             return Error{Errc::invalid_argument, "subscription to " + name,
                          "messages_max must be at least 1"};
-        const auto queue = std::make_shared<topics::SubscriptionQueue>(services_, topic, messages_max);
+        const auto queue =
+            std::make_shared<topics::SubscriptionQueue>(services_, topic, messages_max, gap_warning_);
         const auto fill = [queue, wanted = std::string{manifest}](const Delivery& message) {
             if (message.manifest() == wanted) queue->put(message.payload());
         };
@@ -231,7 +233,9 @@ public:
         if (auto ok = check_topic(topic); !ok) return std::move(ok).error();
         const Route route = route_of(topic, message, nullptr);
         const Published direct = publisher_->publish(topic, message, view_of(route.direct));
-        return Published{direct.queued + route.awaited.queued, direct.dropped + route.awaited.dropped};
+        const Published all{direct.queued + route.awaited.queued, direct.dropped + route.awaited.dropped};
+        if (all.dropped != 0) warn_of_drop(topic, message, all.dropped);
+        return all;
     }
 
     void publish_when_room(std::string_view topic, const Tell& message, WaitOptions options,
@@ -261,6 +265,18 @@ private:
         std::shared_ptr<const topics::Directory::Nodes> direct{};
         Published awaited{}; ///< as CatchUp::Outcome
     };
+
+    /// The result of publish() is true also then, and an entity never sees it.
+    void warn_of_drop(std::string_view topic, const Tell& message, std::size_t nodes) {
+        const auto now = runtime_now();
+        if (!now || !drop_warning_.is_due(*now)) return;
+        const char* const advice =
+            publisher_->is_too_large(message)
+                ? "send less, or raise tell-bytes-max on all nodes"
+                : "those nodes are behind or out of reach; async_publish waits for room";
+        services_.log(LogLevel::Warning, "sharding.topics.publication_dropped",
+                      {{"topic", std::string{topic}}, {"nodes", std::to_string(nodes)}, {"advice", advice}});
+    }
 
     /// Also gives the message to the catch-up, while that lasts.
     Route route_of(std::string_view topic, const Tell& message,
@@ -494,6 +510,8 @@ private:
     Registration updates_;
     Registration sessions_;
     SubscriptionHandle members_;
+    OnceAMinute drop_warning_;
+    const std::shared_ptr<OnceAMinute> gap_warning_ = std::make_shared<OnceAMinute>();
 
     mutable std::mutex mutex_;
     bool has_stopped_ = false;

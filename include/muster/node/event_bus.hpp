@@ -21,7 +21,7 @@ namespace muster {
 class ClusterEventReader; // node/event_reader.hpp
 namespace detail {
 class ClusterEventQueue;
-struct ReaderExecutor;
+struct BusNode;
 
 template <class Callback, class Argument>
 concept CoroutineOf = LazyCoroutine<std::invoke_result_t<Callback&, const Argument&>>;
@@ -206,12 +206,12 @@ private:
     /// Makes the unreachable members in events and snapshots follow the credible records (protocol.md §4.6).
     /// To be called before the bus is used.
     void follow_credible_records();
+    /// To be called before the bus is used.
+    void set_node(std::shared_ptr<const detail::BusNode> node) noexcept;
 
     // For the readers.
     friend class detail::ClusterEventQueue;
-    /// To be called before the bus is used.
-    void set_reader_executor(std::shared_ptr<const detail::ReaderExecutor> executor) noexcept;
-    const detail::ReaderExecutor* reader_executor() const noexcept;
+    const detail::BusNode* node() const noexcept; ///< null without a node
     /// The executor of `subscriber` learns that a publication waits, or that reading has ended. It does not
     /// run what it is given, because only deliver_next() calls this subscriber.
     SubscriptionHandle subscribe_reader(Subscriber subscriber);

@@ -35,8 +35,8 @@ public:
         log.warning(
             "node.tell.no_handler", tell.from ? tell.from->to_string() : std::string{},
             {{"path", std::string{path}},
-             {"advice", "tells to this path are dropped; check its spelling, and register its handler "
-                        "before the node joins"}});
+             {"advice", "tells to this path are dropped; check its spelling, register its handler before the "
+                        "node joins, and keep the Registration, whose end removes the handler"}});
     }
 
 private:

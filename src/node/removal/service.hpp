@@ -3,6 +3,7 @@
 /// removal::Service drives a node's Resolver, which does no I/O itself. The service runs the resolver's
 /// timers, sends its frames, and keeps the decisions that other threads read. The rules are in
 /// cluster/removal.
+#include "base/once_a_minute.hpp"
 #include "cluster/core/operator_downs.hpp"
 #include "cluster/removal/resolver.hpp"
 #include "net/timer_slot.hpp"
@@ -111,6 +112,7 @@ private:
     void check_removals_settled();
     bool do_others_go_on_alone() const;
     void send_votes_when_due();
+    bool is_or_was_just_member(const Address& node) const;
     void send_down_notices(std::span<const DownNotice> notices);
     void on_down_notice(const UniqueAddress& peer, std::span<const std::byte> fields);
     void send_shortage_notice(const ShortageNotice& notice);
@@ -125,6 +127,7 @@ private:
         provider_strategy_; ///< of DaemonConfig::downing_provider, or null
     Resolver resolver_;
     OperatorDowns operator_downs_;
+    OnceAMinute unknown_down_warning_;
     std::optional<OwnSide> shared_side_; ///< as the transport has it
     Receiver down_notices_{*this, &Service::on_down_notice};
     Receiver shortage_notices_{*this, &Service::on_shortage_notice};

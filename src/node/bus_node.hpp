@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Lets the event bus of a node name an executor, although its installed header includes nothing of Asio.
+/// What an event bus needs of its node. The installed header of the bus includes nothing of Asio.
+#include "net/runtime_gate.hpp"
 #include <boost/asio/any_io_executor.hpp>
 #include <functional>
+#include <memory>
 
 namespace muster::detail {
 
-struct ReaderExecutor {
+struct BusNode {
     /// Where a read that the calling thread starts completes, if its token has no executor. Any thread.
-    std::function<boost::asio::any_io_executor()> get;
+    std::function<boost::asio::any_io_executor()> reader_executor;
+    std::shared_ptr<RuntimeGate> gate;
 };
 
 } // namespace muster::detail
