@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// DurableActor: turns as transactions, sends and idempotency keys.
 #include "probe_nodes.hpp"
+#include <memory_resource>
 #include <muster/node/services.hpp>
 #include <muster/sharding/memory_entity_store.hpp>
 #include <muster/sharding/topics.hpp>
@@ -401,6 +402,17 @@ TEST_F(DurableNodes, APublishedTellIsCopiedInTheCall) {
     EXPECT_EQ(heard, "first");
 }
 
+TEST_F(DurableNodes, APublicationThatIsDroppedAfterTheCommitGetsAWarning) {
+    add_journals(1);
+    auto topics = Topics::start(world[0].daemon()).value();
+    const auto news = topics.subscribe("news", [](const Delivery&) {}).value();
+    const std::string large(NodeServices{world[0].daemon()}.messenger().tell_bytes_max() + 1, 'x');
+    play("!", [&](Journal& self) { self.entity_context().publish(topics, "news", text(large)); });
+    EXPECT_TRUE(write("a", "!"));
+    run_for(1s);
+    EXPECT_EQ(world[0].log->count("sharding.topics.publication_dropped"), 1U);
+}
+
 TEST_F(DurableNodes, AMessageThatCannotArriveFailsItsTurn) {
     play("large", [](Journal& self) { self.send("b", with<Add>(std::string(1 << 20, 'x'))); });
     play("tell", [](Journal& self) { self.actors().tell(std::string(1025, 'k'), Later{}).value(); });
@@ -485,6 +497,25 @@ TEST_F(DurableNodes, ARepeatedAskGetsItsReplyWithoutATurnForAnHour) {
         if (request % 100 == 99) run_for(20ms);
     }
     EXPECT_EQ(store->row({"test", "default", "probes"}, "b").value().reminders.size(), 4096U);
+}
+
+static_assert(!muster::detail::TemporaryString<std::string_view> &&
+              !muster::detail::TemporaryString<std::string&> &&
+              !muster::detail::TemporaryString<const char*>);
+
+TEST_F(DurableNodes, AnIdempotencyKeyOutlivesATemporaryStringOfAnyType) {
+    add_journals(1);
+    std::pmr::string memory = "first";
+    const auto temporary = [&memory]() -> std::pmr::string&& { return std::move(memory); };
+    const auto once = journals.at(0).with_idempotency_key(temporary());
+    std::vector<std::string> replies;
+    for (const char* const later_text : {"other", "again"}) {
+        memory = later_text;
+        once.async_ask("a", with<Add>("1"), 1s,
+                       [&](result<std::string> reply) { replies.push_back(reply.value()); });
+        run_for(2s);
+    }
+    EXPECT_THAT(replies, ElementsAre("1", "1"));
 }
 
 TEST_F(DurableNodes, AnIdempotencyKeyOutlivesItsTemporaryString) {

@@ -85,9 +85,10 @@ constexpr void refuse_awaited_temporary() noexcept {
 #endif
 }
 
-/// True if a forwarding reference that deduced `Argument` is bound to an rvalue std::string.
+/// True if a forwarding reference that deduced `Argument` is bound to an rvalue that may own its text.
 template <class Argument>
-concept TemporaryString = std::is_same_v<std::remove_const_t<Argument>, std::string>;
+concept TemporaryString = std::is_class_v<Argument> && std::is_convertible_v<Argument, std::string_view> &&
+                          !std::is_same_v<std::remove_const_t<Argument>, std::string_view>;
 
 template <class Outcome>
 class DecodedReply;
@@ -293,12 +294,13 @@ public:
     {
         return ActorsRef{{link_.sender, link_.tag, link_.trace_context, request}};
     }
-    /// The same for a temporary string, of which the result keeps a copy.
+    /// The same for a temporary string of any type, of which the result keeps a copy.
     template <detail::TemporaryString Text>
     [[nodiscard]] ActorsRef with_idempotency_key(Text&& request) const
         requires detail::Durable<Self>
     {
-        const auto key = std::make_shared<const std::string>(request);
+        const auto copy = [](std::string_view text) { return std::make_shared<const std::string>(text); };
+        const auto key = copy(std::forward<Text>(request));
         return ActorsRef{{link_.sender, link_.tag, link_.trace_context, *key}, key};
     }
 
