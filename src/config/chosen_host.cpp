@@ -4,8 +4,6 @@
 #include "net/sockaddr.hpp"
 #include "value_parts.hpp"
 #include <algorithm>
-#include <arpa/inet.h>
-#include <array>
 #include <cerrno>
 #include <fmt/format.h>
 #include <ifaddrs.h>
@@ -26,32 +24,77 @@ bool is_link_local_or_loopback(const net::Endpoint& address) {
 constexpr unsigned interface_lower_up = 1U << 16U;
 
 struct Candidates {
+    bool contains(const std::string& host) const { return std::ranges::binary_search(hosts, host); }
+    bool keeps(const HostChoice& previous) const { return previous.is_proven && contains(previous.host); }
+    /// A machine with one candidate starts without waiting for DNS.
+    bool needs_lookups(const HostChoice& previous) const { return hosts.size() > 1 && !keeps(previous); }
+
+    net::Endpoint listen;
     /// Sorted. An interface without a carrier counts too: the right one may still be waiting for it.
-    Items hosts;
-    bool has_carrier = false; ///< any of them
+    Items hosts{};
+    std::string with_carrier{}; ///< the first of them that has one; may be empty
 };
 
-result<Candidates> candidate_hosts(int family) {
+result<Candidates> candidate_hosts(const std::string& listen_host) {
     ifaddrs* first = nullptr;
     if (::getifaddrs(&first) != 0)
         return from_errno(errno, "the list of network interfaces", "give the address with --advertise");
     const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> list{first, ::freeifaddrs};
 
-    Items hosts;
-    bool has_carrier = false;
+    Candidates found{.listen = net::Endpoint::parse(listen_host, 0).value()};
     for (const ifaddrs* entry = list.get(); entry != nullptr; entry = entry->ifa_next) {
-        if (entry->ifa_addr == nullptr || entry->ifa_addr->sa_family != family) continue;
+        if (entry->ifa_addr == nullptr || entry->ifa_addr->sa_family != net::family_of(found.listen))
+            continue;
         if ((entry->ifa_flags & (IFF_UP | IFF_LOOPBACK)) != IFF_UP) continue;
         const net::Endpoint address = net::to_endpoint(entry->ifa_addr);
         if (is_link_local_or_loopback(address)) continue;
-        std::array<char, INET6_ADDRSTRLEN> text{};
-        ::inet_ntop(family, address.bytes.data(), text.data(), text.size());
-        hosts.emplace_back(text.data());
-        if ((entry->ifa_flags & (IFF_RUNNING | interface_lower_up)) != 0) has_carrier = true;
+        found.hosts.push_back(host_text(address));
+        if ((entry->ifa_flags & (IFF_RUNNING | interface_lower_up)) != 0 && found.with_carrier.empty())
+            found.with_carrier = found.hosts.back();
     }
-    std::ranges::sort(hosts);
-    hosts.erase(std::unique(hosts.begin(), hosts.end()), hosts.end());
-    return Candidates{std::move(hosts), has_carrier};
+    std::ranges::sort(found.hosts);
+    found.hosts.erase(std::unique(found.hosts.begin(), found.hosts.end()), found.hosts.end());
+    return found;
+}
+
+Error why_no_choice(Candidates found) {
+    const bool is_v6 = found.listen.family == net::Endpoint::Family::V6;
+    const std::string_view version = is_v6 ? "IPv6" : "IPv4";
+    if (is_v6)
+        for (std::string& host : found.hosts) host = fmt::format("[{}]", host); // as --advertise takes them
+    if (!found.with_carrier.empty())
+        return {
+            Errc::invalid_argument, "--advertise",
+            fmt::format("this machine has several {} addresses: {}; set the one that peers can connect to",
+                        version, joined(found.hosts))};
+
+    // They may be those of idle bridges, such as docker0, while the right interface still waits for DHCP.
+    std::string lack =
+        fmt::format("this machine has no {} address apart from loopback and link-local ones", version);
+    if (found.hosts.size() == 1)
+        lack = fmt::format("this machine's only address, {}, is on an interface without a carrier",
+                           found.hosts.front());
+    else if (!found.hosts.empty())
+        lack = fmt::format("this machine's addresses, {}, are on interfaces without a carrier",
+                           joined(found.hosts));
+    return {Errc::address_not_available, "--advertise",
+            lack + "; wait for the network, or set an address that peers can connect to"};
+}
+
+result<HostChoice> choose_among(const Candidates& found, const PeerRoutes& routes,
+                                const HostChoice& previous) {
+    if (found.keeps(previous)) return previous;
+    Items routed = found.hosts;
+    std::erase_if(routed,
+                  [&](const std::string& host) { return std::ranges::count(routes.sources, host) == 0; });
+    const bool has_several = found.hosts.size() > 1;
+    if (has_several && routed.size() == 1) return HostChoice{.host = routed.front()};
+    if (found.contains(previous.host)) return previous;
+
+    // The route may come later, as when a VPN or a bridge is up before DHCP has replied.
+    const bool lacks_route = routed.empty() && routes.is_incomplete;
+    if (found.with_carrier.empty() || (has_several && !lacks_route)) return why_no_choice(found);
+    return HostChoice{.host = found.with_carrier, .lacks_route = lacks_route, .is_guess = has_several};
 }
 
 } // namespace
@@ -61,39 +104,34 @@ bool listens_on_all_addresses(const TcpTransportOptions& transport) {
     return at && at->bytes == net::Endpoint{}.bytes;
 }
 
-result<std::string> choose_host(const std::string& listen_host, const std::string& previous) {
-    const int family = net::family_of(net::Endpoint::parse(listen_host, 0).value());
-    auto found = candidate_hosts(family);
+result<HostChoice> choose_host(const std::string& listen_host, const FirstPeers& peers,
+                               const HostChoice& previous) {
+    const auto found = candidate_hosts(listen_host);
     if (!found) return found.error();
-    Items& hosts = found->hosts;
-    if (std::ranges::count(hosts, previous) != 0) return previous;
-    if (hosts.size() == 1 && found->has_carrier) return hosts.front();
+    if (!found->needs_lookups(previous))
+        return choose_among(*found, routes_without_lookups(peers, found->listen), previous);
+    const auto routes = wait_for_routes(peers, found->listen);
+    if (!routes) return routes.error();
+    return choose_among(*found, *routes, previous);
+}
 
-    // It may be that of an idle bridge, such as docker0, while the right interface still waits for DHCP.
-    if (hosts.size() == 1)
-        return Error{Errc::address_not_available, "--advertise",
-                     fmt::format("this machine's only address, {}, is on an interface without a carrier; "
-                                 "wait for the network, or set an address that peers can connect to",
-                                 hosts.front())};
-
-    const std::string_view version = family == AF_INET ? "IPv4" : "IPv6";
-    if (hosts.empty())
-        return Error{Errc::address_not_available, "--advertise",
-                     fmt::format("this machine has no {} address apart from loopback and link-local ones; "
-                                 "set an address that peers can connect to",
-                                 version)};
-    if (family == AF_INET6)
-        for (std::string& host : hosts) host = fmt::format("[{}]", host); // as --advertise takes them
-    return Error{Errc::address_not_available, "--advertise",
-                 fmt::format("this machine has several {} addresses: {}; "
-                             "set the one that peers can connect to",
-                             version, joined(hosts))};
+net::Task<result<HostChoice>> co_choose_host(net::Runtime& runtime, std::string listen_host, FirstPeers peers,
+                                             HostChoice previous) {
+    const auto found = candidate_hosts(listen_host);
+    if (!found) co_return found.error();
+    if (!found->needs_lookups(previous))
+        co_return choose_among(*found, routes_without_lookups(peers, found->listen), previous);
+    const PeerRoutes routes = co_await find_routes(runtime, std::move(peers), found->listen);
+    co_return choose_among(*found, routes, previous);
 }
 
 result<void> choose_host_again(ChosenHost& chosen, RemoteAdapterConfig& node) {
-    auto host = choose_host(node.transport.listen_host, chosen.host);
-    if (!host) return host.error();
-    if (*host == chosen.host) return {};
+    auto choice = choose_host(node.transport.listen_host, chosen.peers, chosen);
+    // The addresses are changing, so a later attempt may find the routes in agreement.
+    if (!choice && choice.error() == Errc::invalid_argument)
+        return Error{Errc::address_not_available, choice.error().subject, choice.error().advice};
+    if (!choice) return choice.error();
+    if (choice->host == chosen.host) return {};
 
     // Another node may get the old address. Under one owner's name, both would hold the lease.
     if (node.daemon.lease) {
@@ -101,13 +139,13 @@ result<void> choose_host_again(ChosenHost& chosen, RemoteAdapterConfig& node) {
             return Error{Errc::invalid_argument, "the program's lease",
                          fmt::format("this machine's address has changed from {} to {}; start the process "
                                      "again, so that the lease gets its new owner",
-                                     chosen.host, *host)};
-        auto lease = chosen.make_lease(*host);
+                                     chosen.host, choice->host)};
+        auto lease = chosen.make_lease(choice->host);
         if (!lease) return lease.error();
         node.daemon.lease = std::move(*lease);
         chosen.lease = node.daemon.lease;
     }
-    chosen.host = std::move(*host);
+    static_cast<HostChoice&>(chosen) = std::move(*choice);
     node.transport.advertised_host = chosen.host;
     return {};
 }

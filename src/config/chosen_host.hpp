@@ -2,8 +2,10 @@
 #pragma once
 /// The host that a node advertises if it listens on all addresses and was given no --advertise (settings.md).
 ///
-/// load() chooses it, and each rejoin chooses again. It is no setting: the effective settings leave it out,
-/// so that replicas can share them, and a reload does not look at the network interfaces.
+/// load() chooses it, and run_service() chooses again: before each restart, and while the node has not
+/// joined. It is no setting: the effective settings leave it out, so that replicas can share them, and a
+/// reload does not look at the network interfaces.
+#include "peer_routes.hpp"
 #include <functional>
 #include <memory>
 #include <muster/node/remote_adapter.hpp>
@@ -14,9 +16,17 @@ namespace muster::config {
 /// Makes the resolver's lease for a node that advertises `host`. Blocks while it reads files.
 using LeaseMaker = std::function<result<std::shared_ptr<Lease>>(const std::string& host)>;
 
-/// A choice, and what was derived from it.
-struct ChosenHost {
-    std::string host;
+struct HostChoice {
+    std::string host{};
+    bool lacks_route = false; ///< it leads to no peer so far
+    bool is_guess = false;    ///< it lacks a route, and the machine has other candidates
+    /// A peer has reached this process there, so the host is kept for as long as the machine has it.
+    bool is_proven = false;
+};
+
+/// A choice, what it was made from, and what was derived from it.
+struct ChosenHost : HostChoice {
+    FirstPeers peers{};
     std::weak_ptr<Lease> lease{}; ///< names `host` as its owner
     LeaseMaker make_lease{};      ///< empty if the settings ask for no lease
 };
@@ -24,14 +34,21 @@ struct ChosenHost {
 /// Whether the node listens on 0.0.0.0 or [::].
 bool listens_on_all_addresses(const TcpTransportOptions& transport);
 
-/// This machine's only address in the family of `listen_host`, apart from loopback and link-local ones. Among
-/// several, `previous` is chosen again. Errors: address_not_available, whose advice lists the candidates, and
-/// those of the system.
-result<std::string> choose_host(const std::string& listen_host, const std::string& previous = {});
+/// Chooses among this machine's addresses in the family of `listen_host`, apart from loopback and link-local
+/// ones. Among several it takes the one that leads to `peers`, or else `previous`, and blocks for the
+/// lookups.
+///
+/// Errors: address_not_available if the machine has no usable address yet; invalid_argument, whose advice
+/// lists the candidates, if the routes do not decide among them; those of the system.
+result<HostChoice> choose_host(const std::string& listen_host, const FirstPeers& peers,
+                               const HostChoice& previous = {});
+/// The same with the lookups on `runtime`, which it does not block.
+net::Task<result<HostChoice>> co_choose_host(net::Runtime& runtime, std::string listen_host, FirstPeers peers,
+                                             HostChoice previous);
 
-/// Before a rejoin: updates `chosen`, and the advertised host and the lease of `node`. An error changes
-/// nothing. Blocks. Errors: those of choose_host() and of the LeaseMaker, and invalid_argument if the host
-/// has changed under a lease of the program's own.
+/// Before a restart: updates `chosen`, and the advertised host and the lease of `node`. An error changes
+/// nothing. Blocks. Errors: address_not_available if there is no choice, those of the system and of the
+/// LeaseMaker, and invalid_argument if the host has changed under a lease of the program's own.
 result<void> choose_host_again(ChosenHost& chosen, RemoteAdapterConfig& node);
 
 } // namespace muster::config

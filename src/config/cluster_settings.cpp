@@ -171,7 +171,7 @@ void add_membership(Settings& s, Draft& d) {
         .known_as("listen_host");
     s.add("advertise", host_and_optional_port(transport.advertised_host, transport.advertised_port),
           "Address at which other nodes reach this one, if it differs from --listen. "
-          "With 0.0.0.0 or [::] there, the default is this machine's only address.")
+          "With 0.0.0.0 or [::] there, the default is the address from which this machine reaches its peers.")
         .known_as("advertised_host");
     s.add("seed", node_names(d.seeds, Value::Shape::CommaList),
           "Seed nodes, the same list on every node. The default port is this node's. "

@@ -18,6 +18,7 @@
 #include "start_checks.hpp"
 #include "value_parts.hpp"
 #include <algorithm>
+#include <array>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
@@ -193,6 +194,25 @@ private:
         }
     }
 
+    /// A line that is appended to a file belongs to its last table. A few names of settings are ordinary
+    /// keys.
+    void warn_of_settings_in_metadata(const GivenSettings& in_file) {
+        constexpr std::array<std::string_view, 5> ordinary_keys{"backend", "dc", "protocol", "role",
+                                                                "weight"};
+        const auto pairs = in_file.find("metadata");
+        if (pairs == in_file.end() || is_own("metadata")) return;
+        for (const std::string& pair : pairs->second.values) {
+            const std::string key = pair.substr(0, pair.find('='));
+            std::string name = key;
+            std::ranges::replace(name, '.', '-');
+            if (settings_.find(name) == nullptr || std::ranges::count(ordinary_keys, name) != 0) continue;
+            warn("metadata",
+                 fmt::format("'{}' is a key of the metadata, and does not set --{}; if it should, "
+                             "move it above [metadata]",
+                             key, name));
+        }
+    }
+
     /// merge() keeps what is there, so the order is that of precedence.
     result<void> gather() {
         draft_.config.warnings = std::move(line_.warnings);
@@ -207,6 +227,7 @@ private:
             auto in_file = read_config(file, settings_);
             if (!in_file) return in_file.error();
             std::erase_if(*in_file, [](const auto& entry) { return entry.second.values.empty(); });
+            warn_of_settings_in_metadata(*in_file);
             given.merge(*in_file);
         }
         given.merge(given_);
@@ -333,6 +354,9 @@ private:
     }
 
     EarlyExit failure(const Error& error) const {
+        // The settings are valid and the network may still come up, so a supervisor must try again.
+        if (error == Errc::address_not_available)
+            return {for_output(refusal("advertise", error.advice).subject), ExitCode::CannotStart};
         std::string message = problem_text(error);
         // A parser may quote any part of a database's URL that has strayed to its setting.
         for (const auto& [name, given] : given_) {

@@ -38,11 +38,19 @@ result<void> apply_chosen_host(Draft& draft) {
         return {};
     }
     if (!draft.chosen_host) {
-        auto host = choose_host(transport.listen_host);
-        if (!host && host.error() == Errc::address_not_available)
-            return refusal("advertise", host.error().advice);
-        if (!host) return refusal("listen", host.error().message());
-        draft.chosen_host = ChosenHost{std::move(*host)};
+        const DaemonConfig& daemon = draft.config.node.daemon;
+        // A lookup of pods depends on the address of the pod that makes it.
+        FirstPeers peers{daemon.cluster.seed_nodes, draft.discovers_pods() ? nullptr : daemon.discovery};
+        auto choice = choose_host(transport.listen_host, peers);
+        if (!choice && choice.error() == Errc::address_not_available) return choice.error();
+        if (!choice && choice.error() == Errc::invalid_argument)
+            return refusal("advertise", choice.error().advice);
+        if (!choice) return refusal("listen", choice.error().message());
+        if (choice->lacks_route)
+            draft.config.warnings.push_back(fmt::format(
+                "--advertise: this machine has no route to another node yet, so {} may be the wrong address",
+                choice->host));
+        draft.chosen_host = ChosenHost{std::move(*choice), std::move(peers)};
     }
     transport.advertised_host = draft.chosen_host->host;
     return {};
@@ -91,7 +99,10 @@ result<void> apply_lease(Draft& draft, SbrSettings& sbr) {
         transport.advertised_host.empty() ? transport.listen_host : transport.advertised_host;
     auto lease = (*make_lease)(host);
     if (!lease) return lease.error();
-    if (draft.chosen_host) draft.chosen_host = ChosenHost{host, *lease, *make_lease};
+    if (draft.chosen_host) {
+        draft.chosen_host->lease = *lease;
+        draft.chosen_host->make_lease = *make_lease;
+    }
     sbr.lease_implementation = draft.lease_backend;
     draft.config.node.daemon.lease = std::move(*lease);
     return {};
@@ -182,8 +193,8 @@ result<void> resolve_node(Draft& draft, const GivenSettings& given) {
     if (!net::Endpoint::parse(transport.listen_host, transport.listen_port))
         return refusal("listen", fmt::format("'{}' is not an IP address; put a host name in --advertise",
                                              transport.listen_host));
-    if (auto ok = apply_chosen_host(draft); !ok) return ok;
     if (auto ok = apply_joining(draft); !ok) return ok;
+    if (auto ok = apply_chosen_host(draft); !ok) return ok;
     apply_detection(draft, given);
     apply_io_loops(draft);
     config.runtime.idle.spin_always = draft.idle_spin == "always";

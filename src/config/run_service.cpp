@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Starts a Service's node and application again after the cluster has downed them (configuration.md).
+/// Starts a Service's node and application again after the cluster has downed them (configuration.md), or
+/// when a node that has not joined needs another address (settings.md, The advertised address).
 ///
 /// The log, the signal handlers and the reloaded settings belong to the process. Everything else belongs to
 /// one incarnation, and ends in this order: the node, the threads and coroutines of its Runtime, the calls of
@@ -11,16 +12,20 @@
 #include "net/haltable.hpp"
 #include "node/common/calls_on_executors.hpp"
 #include "node/common/dependent_settings.hpp"
+#include "node/common/peer_contact.hpp"
 #include "node/common/restart_policy.hpp"
 #include "node/common/strategy_objects.hpp"
 #include "service_impl.hpp"
 #include <algorithm>
+#include <boost/asio/co_spawn.hpp>
+#include <muster/net/log_uncaught.hpp>
 #include <muster/node/services.hpp>
 
 namespace muster::config {
 namespace {
 
 constexpr std::chrono::hours rejoin_delay_max{1};
+constexpr std::chrono::seconds host_check_interval{1};
 
 /// Returns whether failover-after was turned on automatically.
 bool apply_rejoin_defaults(Config& config) {
@@ -50,8 +55,10 @@ public:
         if (auto started = start(); !started) return fail(started.error());
         for (;;) {
             started_at_ = impl_.runtime->monotonic_now();
+            if (impl_.chosen_host)
+                boost::asio::co_spawn(impl_.runtime->executor(), watch_host(), log_uncaught);
             const int code = application(service_);
-            if (!restart_ || code != static_cast<int>(ExitCode::Downed)) return code;
+            if (!restart_ || code != static_cast<int>(impl_.exit_code)) return code;
             const ThreadStarter::Scope rejoining{*impl_.thread_starter};
             finish_late_posts();
             const result<bool> has_restarted = restart(*restart_);
@@ -87,6 +94,39 @@ private:
         return impl_.start_watchdog();
     }
 
+    /// Ends a node that has not joined, if the machine now has a better address for it. The end of the
+    /// incarnation destroys this coroutine.
+    net::Task<void> watch_host() {
+        net::Runtime& runtime = *impl_.runtime;
+        const auto is_waiting = [this] {
+            const DaemonSnapshot node = impl_.node->snapshot();
+            return !node.joined && !node.shutdown_reason;
+        };
+        while (true) {
+            const auto slept = co_await runtime.sleep_for(host_check_interval);
+            if (!slept || !is_waiting()) co_return;
+            const bool was_proven = note_proof();
+            const ChosenHost& chosen = *impl_.chosen_host;
+            auto choosing =
+                co_choose_host(runtime, impl_.config.node.transport.listen_host, chosen.peers, chosen);
+            const auto choice = co_await std::move(choosing);
+            if (!choice || choice->host == chosen.host || note_proof() != was_proven || !is_waiting())
+                continue;
+
+            runtime.log().warning("node.address.changed", {}, {{"from", chosen.host}, {"to", choice->host}});
+            has_wrong_host_ = true;
+            impl_.node->shutdown();
+            co_return;
+        }
+    }
+
+    /// Returns whether a peer has ever reached this process at its chosen host.
+    bool note_proof() {
+        ChosenHost& chosen = *impl_.chosen_host;
+        chosen.is_proven = chosen.is_proven || muster::detail::has_met_peers(*impl_.node);
+        return chosen.is_proven;
+    }
+
     /// Runs inside Service::run(), while the application still exists.
     void end_incarnation() {
         const NodeServices node{*impl_.node};
@@ -94,6 +134,13 @@ private:
             impl_.exit_code = ExitCode::Downed;
         if (impl_.exit_code == ExitCode::Downed)
             restart_ = policy_.on_downed(node, impl_.runtime->monotonic_now() - started_at_);
+        if (impl_.chosen_host) note_proof();
+        if (std::exchange(has_wrong_host_, false) && impl_.exit_code == ExitCode::Stopped &&
+            !impl_.stopping) {
+            // Should the application not pass this code on, a supervisor starts the process again.
+            impl_.exit_code = ExitCode::CannotStart;
+            restart_ = RestartPolicy::Restart{impl_.config.node.daemon.former_cluster, {}};
+        }
 
         impl_.watchdog.proceed(impl_.running_calls(), restart_ ? rejoin_limit() : impl_.exit_limit());
         impl_.halt();
@@ -183,6 +230,7 @@ private:
     Instant started_at_{};
     RestartPolicy policy_{impl_.options.rejoin_delay};
     std::uint64_t restarts_ = 0;
+    bool has_wrong_host_ = false; ///< watch_host() is ending the node
 
     // Set between two incarnations.
     std::optional<RestartPolicy::Restart> restart_;

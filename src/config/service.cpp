@@ -149,6 +149,12 @@ void Service::Impl::watch_liveness() {
 
 result<void> Service::Impl::start() {
     if (config.systemd_notify) enable_journal_priorities();
+    // Only run_service() would correct a wrong guess.
+    if (chosen_host && chosen_host->is_guess && !rejoins)
+        return Error{
+            Errc::address_not_available, "--advertise",
+            "this machine has several addresses, and no route to another node; wait for the network, "
+            "or set the address that peers can connect to"};
     if (auto ok = start_node(); !ok) return ok;
     if (auto ok = start_management(); !ok) return ok;
     watch_credentials();

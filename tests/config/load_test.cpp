@@ -100,6 +100,18 @@ TEST(MetadataSetting, WarnsOfSeveralPairsInOneItem) {
     EXPECT_THAT(loaded({"--metadata", "zones=a,b", "--metadata", "dn=cn=a,ou=b"}).warnings, IsEmpty());
 }
 
+TEST(MetadataSetting, WarnsOfASettingThatWasAppendedBelowItsTable) {
+    const auto warnings = [](const std::string& lines) {
+        return loaded({"--config", ScratchFile{"[metadata]\nzone = 'a'\n" + lines}.path()}).warnings;
+    };
+    for (const std::string key : {"tls-secret", "tls.secret", "tls", "seed", "listen", "defaults"})
+        EXPECT_THAT(warnings(key + " = 'x'"),
+                    ElementsAre(HasSubstr("'" + key + "' is a key of the metadata")));
+    EXPECT_THAT(warnings("bootstrap-expect = 3"), ElementsAre(HasSubstr("does not set --bootstrap-expect")));
+    EXPECT_THAT(warnings("role = 'db'\nhttp-port = 80"), IsEmpty());
+    EXPECT_THAT(loaded({"--metadata", "seed=1"}).warnings, IsEmpty());
+}
+
 TEST(ListOfPairs, MayBeATableThatIsStillAPrefixOfOtherSettings) {
     const ScratchFile file{"role-min-members = {db = 2}\n"
                            "[metadata]\nzone = 'a'\napp.version = 1.10\nunset = ''\nurl = 'own'\n"};

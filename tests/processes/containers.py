@@ -56,9 +56,9 @@ def advertised(c, network, listen):
     return address
 
 
-def refusal_of(c, network, listen):
-    done = run_on(c, network, "--listen", listen)
-    assert done.returncode == 2, done
+def refusal_of(c, network, listen, *flags, code=2):
+    done = run_on(c, network, "--listen", listen, *flags)
+    assert done.returncode == code, done
     (line,) = done.stderr.splitlines()
     assert "--advertise: " in line, line
     return line
@@ -82,11 +82,11 @@ def a_node_on_every_address_advertises_the_only_one_of_its_machine(c):
 
         change_address(network, 0, "del", "10.98.0.1/24", "spare")
         change_address(network, 0, "del", "10.99.0.1/24")
-        assert "no IPv4 address" in refusal_of(c, network, EVERY_ADDRESS)
+        assert "no IPv4 address" in refusal_of(c, network, EVERY_ADDRESS, code=3)
 
         network.ip(network.hosts[0], "ip", "link", "add", "idle", "up", "type", "veth", "peer", "name", "unplugged")
         change_address(network, 0, "add", "172.17.0.1/16", "idle")
-        assert "172.17.0.1, is on an interface without a carrier" in refusal_of(c, network, EVERY_ADDRESS)
+        assert "172.17.0.1, is on an interface without a carrier" in refusal_of(c, network, EVERY_ADDRESS, code=3)
 
 
 def a_node_on_every_ipv6_address_advertises_the_only_one_of_its_machine(c):
@@ -96,7 +96,7 @@ def a_node_on_every_ipv6_address_advertises_the_only_one_of_its_machine(c):
             change_address(network, 0, "add", "fe80::7/64")
         except AssertionError as error:
             raise NotRun(Cause.IPV6, error) from error
-        assert "no IPv6 address" in refusal_of(c, network, listen)
+        assert "no IPv6 address" in refusal_of(c, network, listen, code=3)
         change_address(network, 0, "add", "fd00::1/64")
         assert advertised(c, network, listen) == f"[fd00::1]:{PORT}"
         change_address(network, 0, "add", "fd00::2/64")

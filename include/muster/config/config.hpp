@@ -24,7 +24,7 @@ enum class ExitCode : std::uint8_t {
     Stopped = 0,          ///< left, or was asked to stop
     Internal = 1,         ///< a defect
     Usage = 2,            ///< an invalid setting
-    CannotStart = 3,      ///< no event loop, port in use, unusable lease
+    CannotStart = 3,      ///< no event loop or address, port in use, unusable lease
     Downed = 4,           ///< another member or the resolver removed this node
     JoinUnsuccessful = 5, ///< no seed admitted it
     Incompatible = 6,     ///< its settings differ from the cluster's

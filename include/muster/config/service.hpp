@@ -45,6 +45,8 @@ class Service;
 /// (configuration.md). Returns the exit code for main(), and prints why if a node cannot start.
 /// The program's own LogSink gets that cause too. The calling thread need not be the main thread.
 /// After a downing, a missing address or a port in use is tried again for five minutes.
+/// It also restarts a node that has not joined, if its chosen address turns out to be wrong (settings.md,
+/// The advertised address). Service::run() then returns ExitCode::CannotStart.
 ///
 /// `application` is called on this thread, once for each incarnation. It builds the application in local
 /// variables, and returns the result of Service::run(). When run() returns, the workers have stopped and

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Nodes that listen on 0.0.0.0, on machines with further addresses or with a network that comes late."""
+
+import contextlib
+import pathlib
+import subprocess
+import time
+
+import management
+from containers import EVERY_ADDRESS, PORT, change_address, refusal_of, run_on
+from machine import Cause, NotRun
+from network import Network
+
+ADDRESSES = [f"{Network.address(i)}:{PORT}" for i in range(3)]
+
+
+def add_interface(network, i, name, address):
+    network.ip(network.hosts[i], "ip", "link", "add", name, "up", "type", "veth", "peer", "name", f"{name}p")
+    network.ip(network.hosts[i], "ip", "link", "set", f"{name}p", "up")
+    change_address(network, i, "add", address, name)
+
+
+def start(c, network, i, seeds, *flags):
+    c.nodes[ADDRESSES[i]] = c.start(EVERY_ADDRESS, seeds, *flags, prefix=network.prefix(i))
+    del c.nodes[EVERY_ADDRESS]
+    return c.nodes[ADDRESSES[i]]
+
+
+def first_address(c, network, *flags, listen=EVERY_ADDRESS):
+    with contextlib.closing(c.start(listen, [], *flags, prefix=network.prefix(0))) as node:
+        return node.wait_event("listening")["address"]
+
+
+def a_node_advertises_the_address_that_leads_to_its_peers(c):
+    with contextlib.closing(Network(1)) as network:
+        add_interface(network, 0, "vpn", "10.98.0.1/24")
+        listed = pathlib.Path(c.log_dir, "nodes")
+        listed.write_text("10.98.0.7:2551\n")
+        assert first_address(c, network, "--seed=10.99.0.7", "--seed=192.0.2.1") == f"10.99.0.1:{PORT}"
+        assert first_address(c, network, f"--discovery=file:{listed}", "--no-bootstrap") == f"10.98.0.1:{PORT}"
+
+        for seeds in (["--seed=10.99.0.7", "--seed=10.98.0.7"], ["--seed=127.0.0.1:2552"]):
+            assert ": 10.98.0.1, 10.99.0.1;" in refusal_of(c, network, EVERY_ADDRESS, *seeds)
+        assert "no route to another node" in run_on(c, network, "--listen", EVERY_ADDRESS, "--seed=192.0.2.1").stderr
+        assert run_on(c, network, "--listen", EVERY_ADDRESS, "--seed=192.0.2.1").returncode == 3
+
+
+def a_node_advertises_no_temporary_ipv6_address(c):
+    with contextlib.closing(Network(1)) as network:
+        try:
+            network.ip(network.hosts[0], "sh", "-ec",
+                       "cd /proc/sys/net/ipv6/conf/eth0; echo 2 >use_tempaddr; echo 0 >accept_dad")
+            network.ip(network.hosts[0], "ip", "addr", "add", "fd00::1/64", "dev", "eth0", "nodad", "mngtmpaddr")
+        except AssertionError as error:
+            raise NotRun(Cause.IPV6, error) from error
+        management.wait_until("the kernel prefers a temporary address", lambda: "src fd00::1 " not in subprocess.check_output(
+            [*network.prefix(0), "ip", "route", "get", "fd00::7"], text=True))
+        assert first_address(c, network, "--seed=[fd00::7]", listen=f"[::]:{PORT}") == f"[fd00::1]:{PORT}"
+
+
+def the_settings_are_valid_without_a_route_or_a_name_server(c):
+    with contextlib.closing(Network(1)) as network:
+        checked = run_on(c, network, "--listen", EVERY_ADDRESS, "--seed=192.0.2.1", "--check-config")
+        assert checked.returncode == 0 and "no route to another node" in checked.stderr, checked
+        checked = run_on(c, network, "--listen", EVERY_ADDRESS, "--seed=10.99.0.7", "--check-config")
+        assert checked.returncode == 0 and "route" not in checked.stderr, checked
+
+        add_interface(network, 0, "vpn", "10.98.0.1/24")
+        silent_server = ["--discovery=dns:nodes", "--discovery-dns-server=10.99.0.7:53", "--no-bootstrap"]
+        checked = run_on(c, network, "--listen", EVERY_ADDRESS, *silent_server, "--check-config")
+        assert checked.returncode == 0 and "no route to another node" in checked.stderr, checked
+
+
+def nodes_that_start_before_dhcp_join_once_it_has_replied(c):
+    with contextlib.closing(Network(3)) as network:
+        for i in (1, 2):
+            change_address(network, i, "del", f"{Network.address(i)}/24")
+            add_interface(network, i, "vpn", f"10.98.0.{i}/24")
+        add_interface(network, 2, "bridge0", "172.17.0.1/16")
+        for i in range(3):
+            start(c, network, i, ADDRESSES, "--rejoin", "--bootstrap-expect=3").wait_event("listening")
+        for i in (1, 2):
+            change_address(network, i, "add", f"{Network.address(i)}/24")
+        c.agree(ADDRESSES)
+        assert [c.log_of(address).count("node.address.changed") for address in ADDRESSES] == [0, 1, 1]
+
+
+def a_waiting_node_keeps_an_address_that_a_peer_has_reached_until_the_machine_loses_it(c):
+    with contextlib.closing(Network(2)) as network:
+        nodes = [start(c, network, i, ADDRESSES, "--rejoin", "--bootstrap-expect=3") for i in range(2)]
+        management.wait_until("the nodes have met", lambda: "committed=2" in c.log_of(ADDRESSES[0]))
+        change_address(network, 1, "add", "10.99.0.3/24")
+        network.ip(network.hosts[1], "ip", "route", "replace", "10.99.0.0/24", "dev", "eth0", "src", "10.99.0.3")
+        time.sleep(2.5)  # two checks of the address, which must change nothing
+        assert "node.address.changed" not in c.log_of(ADDRESSES[1])
+
+        mark = nodes[1].mark()
+        network.ip(network.hosts[1], "ip", "addr", "flush", "dev", "eth0")
+        change_address(network, 1, "add", "10.99.0.3/24")
+        assert nodes[1].wait_event("listening", since=mark)["address"] == ADDRESSES[2]
+        nodes[1].process.terminate()
+        assert nodes[1].wait_exit() == 0
+
+
+TESTS = [a_node_advertises_the_address_that_leads_to_its_peers,
+         a_node_advertises_no_temporary_ipv6_address,
+         the_settings_are_valid_without_a_route_or_a_name_server,
+         nodes_that_start_before_dhcp_join_once_it_has_replied,
+         a_waiting_node_keeps_an_address_that_a_peer_has_reached_until_the_machine_loses_it]
