@@ -3,7 +3,9 @@
 """Checks that no shipped deployment can bootstrap beside a survivor, and that every alert has an action."""
 import pathlib
 import re
+import subprocess
 import sys
+import tempfile
 import unittest
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / 'src'
@@ -76,6 +78,20 @@ class Deployment(unittest.TestCase):
             start = re.search(r'ExecStart=(.*)', unit)[1]
             reload = re.findall(r'ExecReload=(.*)', unit)
             self.assertEqual(reload, ['/bin/kill -HUP $MAINPID', start + ' --check-config'])
+
+    def test_the_package_is_built_without_reading_the_secret_of_the_compose_file(self):
+        [secret] = re.findall(r'(?m)^ +file: (\S+)$', without_comments(SOURCE / 'deploy/compose.yaml'))
+        copy = re.search(r'(?s)mkdir -p "\$out/muster"\n(.*?)\ncp -r src/deploy/debian',
+                         (SOURCE / 'tools/package').read_text())[1]
+        with tempfile.TemporaryDirectory() as folder:
+            top = pathlib.Path(folder)
+            for name in 'src/deploy', 'include', 'subprojects', 'out/muster':
+                (top / name).mkdir(parents=True)
+            for name in 'meson.build', 'meson_options.txt', 'src/deploy/compose.yaml':
+                (top / name).touch()
+            (top / 'src/deploy' / secret).touch(mode=0)
+            subprocess.run(['bash', '-eo', 'pipefail', '-c', 'out=out\n' + copy], cwd=top, check=True)
+            self.assertEqual([path.name for path in (top / 'out/muster/src/deploy').iterdir()], ['compose.yaml'])
 
     def test_the_guide_has_an_action_for_each_alert(self):
         shipped = re.findall(r'alert: (\w+)', (SOURCE / 'doc/operations/alerts.yml').read_text())

@@ -114,6 +114,7 @@ class ComposeProject:
         self.grace_seconds = int(re.search(r"stop_grace_period: (\d+)s", text)[1])
         self.secret = re.search(r"secrets: \[(\w+)]", text)[1]
         self.arguments = re.findall(r"(?m)^ +- (--\S+)$", text)
+        self.health_check = re.search(r"healthcheck:\s+test: \[CMD, (.*)]", text)[1].split(", ")
         self.user = re.search(r"(?m)^USER (\d+)", (DEPLOY / "Containerfile").read_text())[1]
         self.name_servers, self.containers = {}, {}
 
@@ -158,8 +159,15 @@ class ComposeProject:
             assert self.containers.pop(i).wait_exit(self.grace_seconds) == 0
             self.publish(self.containers)
 
+    def is_healthy(self, i):
+        name, *arguments = self.health_check
+        program = pathlib.Path(self.c.options.node).parent / name
+        return subprocess.run([*self.network.prefix(i), program, *arguments], capture_output=True, timeout=30,
+                              stdin=subprocess.DEVNULL, check=False).returncode == 0
+
     def expect_one_cluster(self):
         self.c.agree([f"{Network.address(i)}:{PORT}" for i in self.containers])
+        management.wait_until("every container is healthy", lambda: all(map(self.is_healthy, self.containers)))
 
     def close(self):
         for server in self.name_servers.values():
@@ -174,7 +182,10 @@ def the_replicas_of_the_compose_file_form_a_cluster_replace_a_node_and_stop(c):
         assert settings["bootstrap-expect"] == project.replicas == 3
         assert project.grace_seconds * 1000 > max(int(settings["exit-deadline"].removesuffix("ms")), 30_000)
 
-        for i in range(project.replicas):
+        project.start(0)
+        project.containers[0].wait_event("listening")
+        assert not project.is_healthy(0), "a node that waits for its cluster is healthy"
+        for i in range(1, project.replicas):
             project.start(i)
         project.expect_one_cluster()
         project.stop(0)
