@@ -13,9 +13,13 @@
 #include <muster/node/discovery.hpp>
 #include <muster/node/event_bus.hpp>
 #include <muster/node/remote_adapter.hpp>
-#include <muster/node/shards.hpp>
 #include <muster/runtime.hpp>
 #include <muster/tls/credentials.hpp>
 #include <muster/transport/recording_sink.hpp>
 #include <muster/version.hpp>
 #include <muster/wire/codec.hpp>
+
+// A build with -Dadditions=false does not install this header.
+#if __has_include(<muster/node/shards.hpp>)
+#include <muster/node/shards.hpp>
+#endif

@@ -21,6 +21,7 @@ cmake_values = configuration_data({
   'PLATFORM_STATIC_NEEDS': cares.found() ? 'cares' : '',
   'TOML': toml.found() and cpp.get_define('TOML_HEADER_ONLY', dependencies: toml) == '0' ? 'tomlplusplus' : '',
   'WITH_CONFIG': toml.found() ? 'TRUE' : 'FALSE',
+  'WITH_SIM': with_additions ? 'TRUE' : 'FALSE',
   'WITH_STORE': with_store ? 'TRUE' : 'FALSE',
   'STATIC_NEEDS': ' '.join(static_needs),
 })

@@ -7,9 +7,19 @@
 
 namespace muster::config {
 
+#ifdef MUSTER_WITHOUT_ADDITIONS
+constexpr bool has_entity_stores = false;
+#else
+constexpr bool has_entity_stores = true;
+#endif
+
 void add_entity_store_settings(Settings& s, Draft& d) {
     std::string& field = d.config.entity_store;
     const auto parse = [&field](const std::string& location) -> result<Parsed> {
+        if (!has_entity_stores)
+            return Error{Errc::invalid_argument,
+                         "muster was built with -Dadditions=false, which leaves out the entity stores",
+                         {}};
         if (const auto engine = store::engine_of(location); !engine)
             return Error{Errc::invalid_argument, engine.error().advice, {}};
         return Parsed{{store::without_passwords(location)},

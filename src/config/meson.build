@@ -10,7 +10,7 @@ muster_config_lib = static_library('muster_config',
         'log_output.cpp', 'mistyped_values.cpp', 'release_settings.cpp', 'resolve.cpp', 'security_settings.cpp', 'service.cpp', 'service_reload.cpp', 'setting.cpp',
         'signal_thread.cpp', 'start_checks.cpp', 'store_settings.cpp', 'transport_settings.cpp', 'exit_watchdog.cpp', 'interim_management.cpp', 'run_service.cpp',
         'systemd_notifier.cpp', 'peer_routes.cpp'),
-  include_directories: includes, cpp_args: layer_args + fuzzed_args, pic: true, override_options: tool_options,
+  include_directories: includes, cpp_args: layer_args + fuzzed_args + additions_args, pic: true, override_options: tool_options,
   dependencies: [pch['tools'], muster_config_text, muster_management, muster_platform, muster_runtime, toml])
 muster_config = declare_dependency(link_with: muster_config_lib,
   dependencies: [muster_config_text, muster_management, muster_platform, muster_runtime, toml, dl])

@@ -3,7 +3,6 @@
 #include "answers.hpp"
 #include "base/problem_text.hpp"
 #include "bootstrap_command.hpp"
-#include "entities/sql/postgres_setup.hpp"
 #include "entity_command.hpp"
 #include "entity_view.hpp"
 #include "options.hpp"
@@ -20,6 +19,10 @@
 #include <exception>
 #include <fmt/format.h>
 #include <thread>
+
+#ifndef MUSTER_WITHOUT_ADDITIONS
+#include "entities/sql/postgres_setup.hpp"
+#endif
 
 namespace muster::tools {
 namespace {
@@ -239,8 +242,13 @@ MusterExit run_once(Client& client, const MusterOptions& options) {
 
 MusterExit run(const MusterOptions& options) {
     if (options.command == "store-sql") {
+#ifdef MUSTER_WITHOUT_ADDITIONS
+        return fail(Error{Errc::invalid_argument, "store-sql",
+                          "muster was built with -Dadditions=false, which leaves out the entity stores"});
+#else
         print(store::postgres_setup_script(options.argument));
         return MusterExit::Done;
+#endif
     }
     Client client(options.client);
     if (!options.conditions.empty())
