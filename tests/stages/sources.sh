@@ -34,6 +34,7 @@ stage_checks() {
     if need configured; then
         counted_beside guarantees-in-ci-self-test "$checks/guarantees_in_ci_test.py" build-test
         counted_beside guarantees-in-ci "$checks/guarantees_in_ci.py" build-test
+        check_core_configures
     fi
     wait
 }
