@@ -13,7 +13,7 @@ std::string readable_value(const Setting& setting);
 std::string help_text(const Program& program, const Settings& settings, Level level);
 std::string manual_page(const Program& program, const Settings& settings);
 std::string completion_script(const Program& program, const Settings& settings);
-/// The reference page, in Markdown.
+/// The reference page, in Markdown. A setting that the newest recommended defaults change has both values.
 std::string settings_page(const Program& program, const Settings& settings);
 
 } // namespace muster::config

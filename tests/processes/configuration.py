@@ -81,6 +81,16 @@ def the_settings_page_is_current(c):
     assert page.read_text() == node_output(c, "--settings-page").stdout, f"run muster-node --settings-page > {page}"
 
 
+def the_settings_page_has_both_values_of_what_the_recommended_defaults_change(c):
+    page = node_output(c, "--settings-page").stdout
+    release = re.search(r"`--defaults (\S+)` chooses", page)[1]
+    assert f" {release}, off | off |" in page, "it is not the newest set"
+    printed = node_output(c, "--defaults", release, "--print-config").stdout
+    changed = set(re.findall(rf"(?m)^([\w-]+) = .*# defaults {release}$", printed))
+    assert set(re.findall(r"(?m)^\| \**`([\w-]+)`.*\(without `defaults`: ", page)) == changed
+    assert "| `fair-queues` | BOOL | true (without `defaults`: false) |" in page
+
+
 def members_are_found_in_any_spelling(c):
     (address,) = c.form(1, "--management-listen", "127.0.0.1:0")
     url = management.url_of(c, address)
@@ -116,5 +126,6 @@ def a_tcp_health_check_is_counted_without_a_warning(c):
 
 TESTS = [
     released_flags_keep_their_meaning, released_keys_and_variables_mean_what_the_flags_mean,
+    the_settings_page_has_both_values_of_what_the_recommended_defaults_change,
     the_settings_page_is_current, members_are_found_in_any_spelling, probes_are_served_without_management,
     a_tcp_health_check_is_counted_without_a_warning]
