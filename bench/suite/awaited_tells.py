@@ -28,8 +28,12 @@ _SMALL_WAYS = {"plain `tell` of bytes": (), "awaited bytes": ("await=1",), "awai
                "awaited struct, to coroutine handlers": (*AWAITED_STRUCT, "coroutine=1")}
 _LARGE = {"16 KiB": 16 * KIB, "256 KiB": 256 * KIB, "1 MiB": MIB}
 _LARGE_WAYS = {"awaited bytes": ("await=1",), "awaited `zero_copy_tell`": ZERO_COPY}
-_ROUND_TRIP = "round trip"
+ROUND_TRIP = "round trip"
 _ROUND_TRIP_WAYS = {"awaited typed ask, to a coroutine handler": (*AWAITED_STRUCT, "coroutine=1", "asks=1")}
+# The case and the way of each row of the README.
+OF_README = {"Stream to coroutine handlers": (_SMALL, "awaited struct, to coroutine handlers"),
+             "Round trip to a coroutine handler": (ROUND_TRIP, *_ROUND_TRIP_WAYS),
+             "Stream to plain handlers": (_SMALL, "awaited struct")}
 
 # With these, the 16 cells take about three minutes.
 _ROUNDS_MAX = 8
@@ -72,7 +76,7 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
 
     cells = {_SMALL: sides(_SMALL_BYTES, 1000, _SMALL_WAYS),
              **{label: sides(size, 1, _LARGE_WAYS) for label, size in _LARGE.items()},
-             _ROUND_TRIP: sides(_SMALL_BYTES, 1, _ROUND_TRIP_WAYS, is_round_trip=True)}
+             ROUND_TRIP: sides(_SMALL_BYTES, 1, _ROUND_TRIP_WAYS, is_round_trip=True)}
     return {"question": NAME, "title": TITLE, "machine": machine(), "method": method.described,
             "defaults": RELEASE_DEFAULTS, **series.measure(cells, method.rounds, say)}
 
@@ -95,9 +99,9 @@ def details(result: Result) -> str:
               _cell(result, case, side, "cpu_ns_per_msg", 1e-3, " µs"), _relative_cpu(result, case, side)]
              for case, size in _LARGE.items() for side in result["runs"][case])
     # Results from before 0.14.0 lack this case.
-    trips = [[side, _cell(result, _ROUND_TRIP, side, "msgs_per_s", 1, "/s"),
-              _cell(result, _ROUND_TRIP, side, "cpu_ns_per_msg", 1e-3, " µs"), _relative_cpu(result, _ROUND_TRIP, side)]
-             for side in result["runs"].get(_ROUND_TRIP, {})]
+    trips = [[side, _cell(result, ROUND_TRIP, side, "msgs_per_s", 1, "/s"),
+              _cell(result, ROUND_TRIP, side, "cpu_ns_per_msg", 1e-3, " µs"), _relative_cpu(result, ROUND_TRIP, side)]
+             for side in result["runs"].get(ROUND_TRIP, {})]
     trips_head = [f"Round trips of {_SMALL}, one at a time", "Rate", "CPU per round trip", head[-1]]
     has_peer = ZEROMQ.name in result["runs"][_SMALL] or result["failed"]
     return "\n\n".join([

@@ -203,20 +203,14 @@ class Suite(unittest.TestCase):
                       '| 200 000/s (200 000 to 200 000) |', page)
         self.assertEqual(readme, self.pages(ROOT)[0])
 
-    def test_tells_with_defaults_change_only_their_row_of_the_readme(self):
+    def test_tells_with_defaults_leave_the_readme_as_it_is(self):
         result = self.measure_patterns('defaults-tells')
         result['runs'][patterns.HEADLINE.label]['Erlang'] = [{'ops_per_s': 5e5}, {'ops_per_s': 5.2e5}]
         self.json.write_text(json.dumps(result))
         self.assertEqual(self.publish().returncode, 0)
         readme, page = self.pages(self.root)
         self.assertIn('| muster | 600 000/s (600 000 to 600 000) | 0.90 (0.90 to 0.90) |', page)
-        changed = [line for line in readme.splitlines() if line not in self.pages(ROOT)[0]]
-        self.assertEqual(changed, ['| Tells on two nodes, half remote, `--defaults=0.14` '
-                                   f'| {result["build"]["version"]} | 540 000/s | Erlang: 510 000/s |'])
-
-    def test_tells_without_a_peer_are_not_published(self):
-        self.measure_patterns('defaults-tells')
-        self.assert_refused('the headline needs Erlang')
+        self.assertEqual(readme, self.pages(ROOT)[0])
 
     def measure_awaited_tells(self, asking='rate=3e4', status=0):
         self.program(awaited_tells.TARGETS[0], f'case "$*" in *asks=1*) {asking};; *coroutine=1*) rate=1e6;; '
@@ -247,6 +241,19 @@ class Suite(unittest.TestCase):
         self.assertIn('| awaited typed ask, to a coroutine handler | 30 000/s (30 000 to 30 000) '
                       '| 0.250 µs (0.250 to 0.250) | 0.25 (0.25 to 0.25) |\n'
                       '| ZeroMQ | 20 000/s (20 000 to 20 000) | 1.00 µs (1.00 to 1.00) | |', self.pages(self.root)[1])
+
+    def test_the_readme_has_each_way_of_its_example_beside_zeromq_doing_the_same(self):
+        self.program(actors.ZEROMQ.file, 'case "$*" in *mode=pingpong*) rate=2e4;; *) rate=3e6;; esac\n' + REPORT)
+        origin = f'| {self.measure_awaited_tells()[0]["build"]["version"]} | `"0.14"` |'
+        self.assertEqual(self.publish().returncode, 0)
+        self.assertIn(f'---|\n| Stream to coroutine handlers {origin} 1 000 000/s | ZeroMQ: 3 000 000/s |\n'
+                      f'| Round trip to a coroutine handler {origin} 33.3 µs | ZeroMQ: 50.0 µs |\n'
+                      f'| Stream to plain handlers {origin} 4 000 000/s | ZeroMQ: 3 000 000/s |\n'
+                      '| Ask beside a stream', self.pages(self.root)[0])
+
+    def test_awaited_tells_without_zeromq_are_not_published(self):
+        self.measure_awaited_tells()
+        self.assert_refused('the README needs ZeroMQ')
 
     def test_awaited_tells_with_a_failed_ask_are_not_published(self):
         self.measure_awaited_tells(asking='exit 1', status=1)
@@ -294,14 +301,13 @@ class Suite(unittest.TestCase):
                                'printf \'{"ops_per_s":%s,"p99_us":80,"cpu_ms_per_s":2}\' $r')
         return self.measure('--rounds=4', *arguments, only='round-trips')[0]
 
-    def test_the_readme_has_the_round_trip_with_tls_on_both_sides(self):
+    def test_the_round_trip_with_tls_is_published_beside_erlang(self):
         result = self.measure_round_trips('--published')
-        self.assert_refused('the headline needs Erlang')
         result['runs']['tls']['Erlang'] = [{'ops_per_s': rate} for rate in (400, 400, 500, 500)]
         self.json.write_text(json.dumps(result))
         self.assertIn('figures marked as unsteady: 2;', self.publish().stdout)  # Erlang's, and the ratio to it
         readme, page = self.pages(self.root)
-        self.assertRegex(readme, r'Round trip with TLS .* 1 250 µs \| Erlang: 2 250 µs \|')
+        self.assertEqual(readme, self.pages(ROOT)[0])
         self.assertIn('| 2 250 µs (2 000 to 2 500, unsteady) |', page)
         self.assertIn('| two nodes, without TLS | 1 000 µs (1 000 to 1 000) | 2 000 µs (2 000 to 2 000) | | |', page)
         self.assertIn('| one worker of one node | 1 000 µs', page)
@@ -462,11 +468,6 @@ class Suite(unittest.TestCase):
         following = next(i for i, block in enumerate(before) if block.startswith('io-loops'))
         self.assertIn(re.findall('Measured on .*', ''.join(before[:following + 1]))[-1], after[following])
         self.assertIn('Measured on 7.1.0 (commit abc1234): c++ 12, -O3, 2 cores (a CPU), Linux 6.1.', changed[0])
-
-    def test_the_readme_has_the_payment_beside_plain_sql(self):
-        self.write_durable()
-        self.assertEqual(self.publish().returncode, 0)
-        self.assertRegex(self.pages(self.root)[0], r'\| Stored payments.* 200/s .* 300/s ')
 
     def test_the_page_has_a_block_for_each_published_benchmark(self):
         for name in published.NAMES:

@@ -21,7 +21,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
-from suite import builds, headline, markdown, removal  # noqa: E402
+from suite import builds, markdown, removal  # noqa: E402
 from suite.clusters import delays, detection, driver, launcher, outcomes, parts, report, start, updates  # noqa: E402
 from suite.clusters import charts, churn, cluster, freezes, measurements, plans, rates, results, systems  # noqa: E402
 from suite.clusters import batches, ceilings, components, google_benchmark, headline_parts  # noqa: E402
@@ -880,13 +880,6 @@ class Tables(unittest.TestCase):
         page = '<!-- bench: x -->\n| A |\n| B 1 |\n| C |\n| D |\n<!-- bench: end -->\n| B |'
         self.assertEqual(markdown.replace_rows(page, 'x', ('B', 'C'), [['B 2'], ['B 3'], ['C 1']]),
                          '<!-- bench: x -->\n| A |\n| B 2 |\n| B 3 |\n| C 1 |\n| D |\n<!-- bench: end -->\n| B |')
-
-    def test_new_rows_of_the_readme_name_their_release_and_the_others_keep_theirs(self):
-        readme = (ROOT / 'README.md').read_text(encoding='utf-8')
-        found = {'payment': [100, 400, 900], 'plain-payment': [500]}
-        updated = headline.updated(readme, result() | {'question': 'durable', 'rates': found})
-        self.assertEqual([new for old, new in zip(readme.splitlines(), updated.splitlines()) if old != new],
-                         ['| Stored payments, 1 000 clients | 7.1.0 | 400/s | plain SQL: 500/s |'])
 
 
 class Headline(unittest.TestCase):

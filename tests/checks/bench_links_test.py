@@ -119,7 +119,7 @@ class Tables(unittest.TestCase):
 
     def test_a_result_is_published_on_four_pages_with_a_chart(self):
         self.assertEqual(self.publish(result()), '')
-        for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN, `--defaults=0.14` | 7.1.0 | 0.200 ms '
+        for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN | 7.1.0 | `"0.14"` | 0.200 ms '
                                          '| plain TCP: 0.400 ms |'),
                            ('bench/results.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
                            ('src/doc/performance.md', 'This host emulates 500 Mbit/s'),
@@ -142,7 +142,7 @@ class Tables(unittest.TestCase):
 
     def test_the_row_with_defaults_is_published_without_the_others(self):
         self.assertEqual(self.publish(result(situations=['defaults'])), '')
-        self.assertIn('LAN, `--defaults=0.14` | 7.1.0 | 0.200 ms |', (self.root / 'README.md').read_text('utf-8'))
+        self.assertIn('LAN | 7.1.0 | `"0.14"` | 0.200 ms |', (self.root / 'README.md').read_text('utf-8'))
         page = (self.root / 'src/doc/performance.md').read_text('utf-8')
         self.assertIn('with defaults 0.14 | 100 Mbit/s | 0.50 (', page)
         self.assertEqual(page.count('Ask beside'), 1)
