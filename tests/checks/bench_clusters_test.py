@@ -1006,6 +1006,18 @@ class Headline(unittest.TestCase):
         pages = self.published(self.with_back_ends("""echo '{"epoll":[{"cpu_us":10}],"uring":[{"cpu_us":8}]}'"""))
         self.assertIn('32 busy peers | 8.00 µs | 10.0 µs | 0.80 |', pages['README.md'])
         self.assertEqual(pages['performance.md'].count('peers | 8.00 µs'), 1)
+        self.assertIn("| 0.80 |\n\nThe ratio is the median of each round's own ratio", pages['README.md'])
+
+    def test_both_pages_say_which_cluster_lost_a_healthy_node_and_when(self):
+        told = self.whole()
+        self.assertIn('No healthy node of memberlist or muster exited.', overview.by_size(told))
+        told['runs'][0]['nodes_lost'] = 1
+        told['runs'][7]['lost_in'] = [plans.UPDATES, plans.RACK]
+        pages = self.published(told)
+        for page in ('README.md', 'performance.md'):
+            self.assertIn('The cluster of 10 nodes of muster lost a healthy node. The cluster of 1 000 nodes of muster '
+                          '(slower heartbeats) lost a healthy node while the benchmark measured metadata updates and '
+                          'a frozen rack. No healthy node of memberlist exited.', pages[page])
 
     def test_a_host_without_io_uring_has_no_figure_for_it(self):
         self.assertRegex(overview.details(self.with_back_ends('echo forbidden >&2; exit 1')),

@@ -19,6 +19,7 @@ PROGRAM = busy_peers.TARGETS[0]
 _ROUNDS = 12
 _ROUND_MS = 100
 _PEERS = 32
+_RATIO = "The ratio is the median of each round's own ratio, so it can differ from the quotient of the two times."
 
 
 def _back_ends(program: Path, rounds: int) -> Outcome:
@@ -57,5 +58,6 @@ def back_ends(result: Result, has_range: bool = False) -> str:
         uring, epoll = ([run["cpu_us"] for run in outcome["figures"][side]] for side in ("uring", "epoll"))
         cells = [_cell(uring, " µs", has_range), _cell(epoll, " µs", has_range),
                  _cell(spread.ratios(uring, epoll), "", has_range, 2)]
-    return table(["", "On io_uring", "On epoll", "Ratio"],
+    text = table(["", "On io_uring", "On epoll", "Ratio"],
                  [[f"CPU time per ask, on a node with {_PEERS} busy peers", *cells]])
+    return text if "mark" in outcome else f"{text}\n\n{_RATIO}"

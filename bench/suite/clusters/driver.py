@@ -86,6 +86,7 @@ class _Trial:
         self.system = self._cluster.system
         self._began = time.monotonic()
         self._nodes_lost = 0
+        self._lost_in: list[str] = []  # titles of measurements; unlike the count, also of a search
         self.outcomes: dict[str, Outcome] = {}
 
     def run(self, setup: Setup, planned: list[Measurement]) -> Optional[Outcome]:
@@ -119,7 +120,7 @@ class _Trial:
 
     def facts(self) -> Run:
         return {"measurements": self.outcomes, "settings": vars(self.system),
-                "nodes_lost": self._nodes_lost,
+                "nodes_lost": self._nodes_lost, "lost_in": self._lost_in,
                 # A delay is the difference of two times.
                 "clock_error_ms": 2000 * max(cluster.clock_error for cluster in self._clusters),
                 "seconds": time.monotonic() - self._began}
@@ -142,6 +143,8 @@ class _Trial:
             raise
         except Exception as error:
             found = dict.fromkeys(measurement.names, _mark_of_error(error))
+        if self._cluster.lost:
+            self._lost_in.append(measurement.title)
         self.outcomes |= measurement.merged(self.outcomes, found)
         return is_usable
 

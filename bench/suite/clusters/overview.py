@@ -124,13 +124,26 @@ def packets_sentence(result: Result) -> str:
             f"as many packets as one of {MEMBERLIST}.")
 
 
+def losses(result: Result) -> str:
+    """Names each cluster in which a healthy node exited, also in a measurement that the README's table lacks."""
+    def sentence(run: Run) -> str:
+        when = f" while the benchmark measured {' and '.join(run['lost_in'])}" if run.get("lost_in") else ""
+        return f"The cluster of {_count(run['nodes'])} nodes of {run['library']}" + (
+            "" if run["tuning"] == DEFAULTS else f" ({run['tuning']})") + f" lost a healthy node{when}."
+
+    lost = [run for run in result["runs"] if run.get("nodes_lost") or run.get("lost_in")]
+    intact = sorted({run["library"] for run in result["runs"] if "settings" in run} - {run["library"] for run in lost})
+    return " ".join([*map(sentence, lost), *([f"No healthy node of {' or '.join(intact)} exited."] if intact else [])])
+
+
 def by_size(result: Result) -> str:
     """The README's tables, with one figure in a cell."""
     rows = [_row(result, one, side) for one in _FIGURES for side in (_OWN, *one.peers)]
     sentences = [_conditions(result, _too_large(result)), packets_sentence(result)]
     if any(_LEFT_OUT in row for row in rows):
         sentences.append(f"A time of {MEMBERLIST} is {_LEFT_OUT} if it comes from a single trial on full cores.")
-    parts = [table(_head(result), rows), components.back_ends(result), " ".join(filter(None, sentences))]
+    parts = [table(_head(result), rows), components.back_ends(result), " ".join(filter(None, sentences)),
+             losses(result)]
     return "\n\n".join(filter(None, parts))
 
 
@@ -164,7 +177,8 @@ def points(result: Result) -> str:
 
 def published(result: Result) -> str:
     """The tables of performance.md."""
-    return "\n\n".join(filter(None, [points(result), packets_sentence(result), components.back_ends(result, True)]))
+    parts = [points(result), losses(result), packets_sentence(result), components.back_ends(result, True)]
+    return "\n\n".join(filter(None, parts))
 
 
 def details(result: Result) -> str:
