@@ -262,7 +262,8 @@ private:
     net::Task<void> run(std::unique_ptr<Stake> stake);
     net::Task<void> gossip_rounds();
     net::Task<void> heartbeats();
-    TickSchedule tick_schedule();
+    Duration first_delay(Duration interval) const;
+    void add_ticks();
     net::Task<void> ticks();
     /// Reports the lateness of a tick to the core, before its work.
     void note_tick(Instant due);
@@ -313,8 +314,7 @@ private:
     bool draining_ = false;
     CoreTimers timers_{runtime_};
     Trigger heartbeat_due_{runtime_};
-    Trigger gossip_due_{runtime_};
-    bool has_gossip_tick_ = false; ///< gossip-interval has passed since the last periodic round
+    TickSchedule schedule_;
 
     transport::TransportControl* transport_control_ = nullptr; ///< null if the transport has none
     /// The protocol then pauses as a frozen process would. Otherwise the node would go on with some peers

@@ -5,6 +5,7 @@
 #include "metadata/service.hpp"
 #include "net/send_budget.hpp"
 #include "node/common/downing.hpp"
+#include "node/common/interval.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
@@ -32,8 +33,8 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     transport_->start(*this, messaging_.dispatcher());
     loop_monitor_.start(transport_control_);
     tasks_.spawn(publisher());
-    tasks_.spawn(ticks());
     tasks_.spawn(gossip_rounds());
+    tasks_.spawn(ticks()); // after the coroutines that have an Interval
     tasks_.spawn(heartbeats());
     if (!settings.seed_nodes.empty() || (config_.former_cluster && !config_.discovery))
         execute(DaemonCmd::JoinSeedNodes{settings.seed_nodes});
@@ -47,7 +48,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     metadata_->stop();
     bus_.close();
     tasks_.cancel();
-    gossip_due_.fire();
+    schedule_.close();
     heartbeat_due_.fire();
     co_await tasks_.join();
     timers_.cancel_all();
@@ -73,16 +74,12 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     runtime_.post([last = std::move(stake)] {});
 }
 
-/// Runs a round every gossip-interval, and two more in between while few members have seen the state
-/// (protocol.md §6.5). ticks() keeps the interval, so that a round needs no wake-up of the thread for itself.
+/// Runs a round every gossip-interval. While few members have seen the state, the core sets timers for two
+/// more in between (protocol.md §6.5).
 net::Task<void> Daemon::gossip_rounds() {
-    while (!tasks_.stopping()) {
-        run_due_timer(CoreTimer::GossipSpeedUp);
-        if (std::exchange(has_gossip_tick_, false))
-            feed([&](const Now& now, Effects& out) { core_.tick_gossip(now, out); });
-        auto due = gossip_due_.wait();
-        co_await std::move(due);
-    }
+    const Duration period = config_.cluster.gossip_interval;
+    Interval interval{runtime_, schedule_, runtime_.monotonic_now() + first_delay(period), period};
+    while (co_await interval.tick()) feed([&](const Now& now, Effects& out) { core_.tick_gossip(now, out); });
 }
 
 /// Sends the heartbeats that are due, and judges the silent neighbours (protocol.md §12.8). A heartbeat that
@@ -122,21 +119,21 @@ void Daemon::tick_unmonitored() {
     if (!out.empty()) drain(out);
 }
 
-TickSchedule Daemon::tick_schedule() {
+Duration Daemon::first_delay(Duration interval) const {
+    return std::max<Duration>(interval, config_.cluster.periodic_tasks_initial_delay);
+}
+
+void Daemon::add_ticks() {
     const ClusterSettings& settings = config_.cluster;
     const Instant start = runtime_.monotonic_now();
-    TickSchedule schedule;
-    const auto first_due = [&](Duration interval) {
-        return start + std::max<Duration>(interval, settings.periodic_tasks_initial_delay);
-    };
     const auto add_for_core = [&](Duration interval, Tick tick) {
-        schedule.add(first_due(interval), [this, interval, tick] {
+        schedule_.add(start + first_delay(interval), [this, interval, tick] {
             feed([&](const Now& now, Effects& out) { (core_.*tick)(now, out); });
             return interval;
         });
     };
 
-    schedule.add(start + join_tick_interval(), [this] {
+    schedule_.add(start + join_tick_interval(), [this] {
         if (!core_.is_joined() && join_backoff_.take_turn(runtime_.monotonic_now()))
             feed([&](const Now& now, Effects& out) { core_.tick_join(now, out); });
         update_join_wait();
@@ -148,11 +145,6 @@ TickSchedule Daemon::tick_schedule() {
         loop_monitor_.sample_loads();
         return join_tick_interval();
     });
-    schedule.add(first_due(settings.gossip_interval), [this]() -> Duration {
-        has_gossip_tick_ = true;
-        gossip_due_.fire();
-        return config_.cluster.gossip_interval;
-    });
     add_for_core(settings.leader_actions_interval, &ClusterCore::tick_leader_actions);
     add_for_core(settings.unreachable_nodes_reaper_interval, &ClusterCore::tick_reaper);
     // Mutual monitoring runs in heartbeats().
@@ -161,7 +153,7 @@ TickSchedule Daemon::tick_schedule() {
     add_for_core(settings.multi_dc.heartbeat_interval, &ClusterCore::tick_cross_dc_heartbeat);
     if (const SbrSettings* const sbr = removal_->resolver().settings()) {
         const Duration interval = sbr->scaled_tick_interval();
-        schedule.add(start + interval, [this, interval] {
+        schedule_.add(start + interval, [this, interval] {
             lease_->tend();
             removal_->tick();
             return interval;
@@ -169,24 +161,24 @@ TickSchedule Daemon::tick_schedule() {
     }
     if (const Duration interval = settings.publish_stats_interval.value_or(std::chrono::milliseconds{});
         interval > Duration{})
-        schedule.add(start + interval, [this, interval] {
+        schedule_.add(start + interval, [this, interval] {
             publish_stats();
             return interval;
         });
-    return schedule;
 }
 
+/// Waits on the node's one timer for the periodic tasks and for each Interval.
 net::Task<void> Daemon::ticks() {
     auto& lateness = runtime_.metrics().histogram("node.tick.lateness_us");
-    TickSchedule schedule = tick_schedule();
+    add_ticks();
     while (!tasks_.stopping()) {
-        const Instant due = schedule.next();
+        const Instant due = schedule_.next();
         auto slept = co_await runtime_.sleep_until(due);
         while (slept && is_io_loop_stalled_) slept = co_await io_loops_replied_.wait();
-        if (!slept) co_return;
+        if (!slept || tasks_.stopping()) co_return;
         const Instant now = std::max(due, runtime_.monotonic_now());
         lateness.record(static_cast<std::uint64_t>((now - due) / std::chrono::microseconds{1}));
-        schedule.run_due(
+        schedule_.run_due(
             now, [this, due] { note_tick(due); }, [this] { return runtime_.monotonic_now(); });
     }
 }

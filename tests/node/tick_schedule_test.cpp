@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "node/common/interval.hpp"
 #include "node/common/tick_schedule.hpp"
+#include "world.hpp"
 #include <gtest/gtest.h>
+#include <muster/net/task_group.hpp>
 #include <string>
 #include <vector>
 
@@ -37,6 +40,30 @@ TEST(TickSchedule, RunsTicksTogetherAlthoughEachWakeUpIsALittleLate) {
     ticks.add('c', 3s, 3s);
     for (int i = 0; i < 6; ++i) ticks.wake(100us);
     EXPECT_EQ(ticks.wake_ups, (std::vector<std::string>{"ab", "ab", "abc", "ab", "ab", "abc"}));
+}
+
+net::Task<void> record_rounds(net::Runtime& runtime, RecordedTicks& ticks) {
+    Interval interval{runtime, ticks.schedule, ticks.now + 1s, 1s};
+    while (co_await interval.tick()) ticks.wake_ups.back() += 'i';
+}
+
+TEST(Interval, ResumesItsCoroutineInsideTheSharedWakeUpAndEndsItWithTheSchedule) {
+    World world;
+    world.start_all(1);
+    net::Runtime& runtime = *world[0].runtime;
+    RecordedTicks ticks;
+    net::TaskGroup tasks{runtime};
+    tasks.spawn(record_rounds(runtime, ticks));
+    world.network.run_for(1ms);
+    ticks.add('a', 2s, 2s);
+    for (int i = 0; i < 4; ++i) ticks.wake();
+    EXPECT_EQ(ticks.wake_ups, (std::vector<std::string>{"i", "ia", "i", "ia"}));
+
+    ticks.schedule.close();
+    tasks.spawn(record_rounds(runtime, ticks));
+    world.network.run_for(1ms);
+    EXPECT_TRUE(tasks.empty());
+    EXPECT_EQ(ticks.wake_ups.back(), "ia");
 }
 
 TEST(TickSchedule, RunsATickOnceAfterAPauseAndThenWaitsItsWholeInterval) {

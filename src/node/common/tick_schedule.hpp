@@ -21,7 +21,18 @@ public:
     /// A tick waits this long for others that are due after it.
     static constexpr Duration wait_max = std::chrono::milliseconds{2};
 
-    void add(Instant first, Tick tick) { entries_.push_back({.due = first, .tick = std::move(tick)}); }
+    /// `on_close` may be empty. It is called by close(), or here if that has been called.
+    void add(Instant first, Tick tick, UniqueFunction<void()> on_close = {}) {
+        entries_.push_back({.due = first, .tick = std::move(tick), .on_close = std::move(on_close)});
+        if (is_closed_) close();
+    }
+
+    /// Removes all ticks. Not inside run_due().
+    void close() {
+        is_closed_ = true;
+        for (Entry& entry : std::exchange(entries_, {}))
+            if (entry.on_close) entry.on_close();
+    }
 
     /// The time for the next call of run_due().
     Instant next() const {
@@ -56,9 +67,11 @@ private:
         Instant due;
         Duration interval{}; ///< zero until it has run
         Tick tick;
+        UniqueFunction<void()> on_close;
     };
 
     std::vector<Entry> entries_;
+    bool is_closed_ = false;
 };
 
 } // namespace muster
