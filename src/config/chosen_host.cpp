@@ -26,8 +26,12 @@ constexpr unsigned interface_lower_up = 1U << 16U;
 struct Candidates {
     bool contains(const std::string& host) const { return std::ranges::binary_search(hosts, host); }
     bool keeps(const HostChoice& previous) const { return previous.is_proven && contains(previous.host); }
-    /// A machine with one candidate starts without waiting for DNS.
-    bool needs_lookups(const HostChoice& previous) const { return hosts.size() > 1 && !keeps(previous); }
+    /// The only candidate that leads to a peer, if there is exactly one.
+    std::optional<std::string> routed_host(const PeerRoutes& routes) const {
+        const auto is_routed = [&](const std::string& host) { return routes.is_source(host); };
+        if (std::ranges::count_if(hosts, is_routed) != 1) return std::nullopt;
+        return *std::ranges::find_if(hosts, is_routed);
+    }
 
     net::Endpoint listen;
     /// Sorted. An interface without a carrier counts too: the right one may still be waiting for it.
@@ -81,22 +85,6 @@ Error why_no_choice(Candidates found) {
             lack + "; wait for the network, or set an address that peers can connect to"};
 }
 
-result<HostChoice> choose_among(const Candidates& found, const PeerRoutes& routes,
-                                const HostChoice& previous) {
-    if (found.keeps(previous)) return previous;
-    Items routed = found.hosts;
-    std::erase_if(routed,
-                  [&](const std::string& host) { return std::ranges::count(routes.sources, host) == 0; });
-    const bool has_several = found.hosts.size() > 1;
-    if (has_several && routed.size() == 1) return HostChoice{.host = routed.front()};
-    if (found.contains(previous.host)) return previous;
-
-    // The route may come later, as when a VPN or a bridge is up before DHCP has replied.
-    const bool lacks_route = routed.empty() && routes.is_incomplete;
-    if (found.with_carrier.empty() || (has_several && !lacks_route)) return why_no_choice(found);
-    return HostChoice{.host = found.with_carrier, .lacks_route = lacks_route, .is_guess = has_several};
-}
-
 } // namespace
 
 bool listens_on_all_addresses(const TcpTransportOptions& transport) {
@@ -108,21 +96,34 @@ result<HostChoice> choose_host(const std::string& listen_host, const FirstPeers&
                                const HostChoice& previous) {
     const auto found = candidate_hosts(listen_host);
     if (!found) return found.error();
-    if (!found->needs_lookups(previous))
-        return choose_among(*found, routes_without_lookups(peers, found->listen), previous);
-    const auto routes = wait_for_routes(peers, found->listen);
+    if (found->keeps(previous)) return previous;
+
+    // A machine with one candidate starts without waiting for DNS.
+    const bool has_several = found->hosts.size() > 1;
+    const result<PeerRoutes> routes =
+        has_several ? wait_for_routes(peers, found->listen) : routes_without_lookups(peers, found->listen);
     if (!routes) return routes.error();
-    return choose_among(*found, *routes, previous);
+    if (const auto routed = found->routed_host(*routes); routed && has_several)
+        return HostChoice{.host = *routed};
+    if (found->contains(previous.host)) return previous;
+
+    // The route may come later, as when a VPN or a bridge is up before DHCP has replied.
+    const bool lacks_route =
+        routes->is_incomplete &&
+        std::ranges::none_of(found->hosts, [&](const std::string& host) { return routes->is_source(host); });
+    if (found->with_carrier.empty() || (has_several && !lacks_route)) return why_no_choice(*found);
+    return HostChoice{.host = found->with_carrier, .lacks_route = lacks_route, .is_guess = has_several};
 }
 
-net::Task<result<HostChoice>> co_choose_host(net::Runtime& runtime, std::string listen_host, FirstPeers peers,
-                                             HostChoice previous) {
+net::Task<std::optional<std::string>> find_better_host(net::Runtime& runtime, std::string listen_host,
+                                                       ChosenHost present) {
     const auto found = candidate_hosts(listen_host);
-    if (!found) co_return found.error();
-    if (!found->needs_lookups(previous))
-        co_return choose_among(*found, routes_without_lookups(peers, found->listen), previous);
-    const PeerRoutes routes = co_await find_routes(runtime, std::move(peers), found->listen);
-    co_return choose_among(*found, routes, previous);
+    if (!found || found->keeps(present) || found->hosts.empty()) co_return std::nullopt;
+    if (found->hosts.size() == 1 && found->contains(present.host)) co_return std::nullopt;
+    const PeerRoutes routes = co_await find_routes(runtime, present.peers, found->listen);
+    std::optional<std::string> routed = found->routed_host(routes);
+    if (routed == present.host) routed.reset();
+    co_return routed;
 }
 
 result<void> choose_host_again(ChosenHost& chosen, RemoteAdapterConfig& node) {
@@ -131,7 +132,11 @@ result<void> choose_host_again(ChosenHost& chosen, RemoteAdapterConfig& node) {
     if (!choice && choice.error() == Errc::invalid_argument)
         return Error{Errc::address_not_available, choice.error().subject, choice.error().advice};
     if (!choice) return choice.error();
-    if (choice->host == chosen.host) return {};
+    return adopt_host(chosen, std::move(*choice), node);
+}
+
+result<void> adopt_host(ChosenHost& chosen, HostChoice choice, RemoteAdapterConfig& node) {
+    if (choice.host == chosen.host) return {};
 
     // Another node may get the old address. Under one owner's name, both would hold the lease.
     if (node.daemon.lease) {
@@ -139,13 +144,13 @@ result<void> choose_host_again(ChosenHost& chosen, RemoteAdapterConfig& node) {
             return Error{Errc::invalid_argument, "the program's lease",
                          fmt::format("this machine's address has changed from {} to {}; start the process "
                                      "again, so that the lease gets its new owner",
-                                     chosen.host, choice->host)};
-        auto lease = chosen.make_lease(choice->host);
+                                     chosen.host, choice.host)};
+        auto lease = chosen.make_lease(choice.host);
         if (!lease) return lease.error();
         node.daemon.lease = std::move(*lease);
         chosen.lease = node.daemon.lease;
     }
-    static_cast<HostChoice&>(chosen) = std::move(*choice);
+    static_cast<HostChoice&>(chosen) = std::move(choice);
     node.transport.advertised_host = chosen.host;
     return {};
 }

@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <muster/node/remote_adapter.hpp>
+#include <optional>
 #include <string>
 
 namespace muster::config {
@@ -42,13 +43,18 @@ bool listens_on_all_addresses(const TcpTransportOptions& transport);
 /// lists the candidates, if the routes do not decide among them; those of the system.
 result<HostChoice> choose_host(const std::string& listen_host, const FirstPeers& peers,
                                const HostChoice& previous = {});
-/// The same with the lookups on `runtime`, which it does not block.
-net::Task<result<HostChoice>> co_choose_host(net::Runtime& runtime, std::string listen_host, FirstPeers peers,
-                                             HostChoice previous);
+
+/// Another address of this machine, if it alone leads to the peers and `present` need not be kept. The
+/// lookups run on `runtime`, and do not block it.
+net::Task<std::optional<std::string>> find_better_host(net::Runtime& runtime, std::string listen_host,
+                                                       ChosenHost present);
 
 /// Before a restart: updates `chosen`, and the advertised host and the lease of `node`. An error changes
-/// nothing. Blocks. Errors: address_not_available if there is no choice, those of the system and of the
-/// LeaseMaker, and invalid_argument if the host has changed under a lease of the program's own.
+/// nothing. Blocks. Errors: those of the LeaseMaker, and invalid_argument if the host changes under a lease
+/// of the program's own.
+result<void> adopt_host(ChosenHost& chosen, HostChoice choice, RemoteAdapterConfig& node);
+/// The same with a new choice. Further errors: address_not_available if there is none, and those of the
+/// system.
 result<void> choose_host_again(ChosenHost& chosen, RemoteAdapterConfig& node);
 
 } // namespace muster::config

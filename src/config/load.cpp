@@ -194,11 +194,9 @@ private:
         }
     }
 
-    /// A line that is appended to a file belongs to its last table. A few names of settings are ordinary
-    /// keys.
+    /// A line that is appended to a file belongs to its last table. Common metadata keys get no warning.
     void warn_of_settings_in_metadata(const GivenSettings& in_file) {
-        constexpr std::array<std::string_view, 5> ordinary_keys{"backend", "dc", "protocol", "role",
-                                                                "weight"};
+        constexpr std::array<std::string_view, 4> ordinary_keys{"backend", "protocol", "role", "weight"};
         const auto pairs = in_file.find("metadata");
         if (pairs == in_file.end() || is_own("metadata")) return;
         for (const std::string& pair : pairs->second.values) {

@@ -2,6 +2,7 @@
 #pragma once
 /// Finds the addresses from which the kernel would reach a node's seeds, or the nodes that its discovery
 /// lists. No packet goes to those nodes.
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <muster/net/runtime.hpp>
@@ -24,6 +25,8 @@ struct PeerRoutes {
     static constexpr std::chrono::seconds total_time_max{5};
     /// Further nodes of a discovery are ignored.
     static constexpr std::size_t discovered_max = 32;
+
+    bool is_source(const std::string& host) const { return std::ranges::count(sources, host) != 0; }
 
     std::vector<std::string> sources{}; ///< one for each address of a peer that has a route
     bool is_incomplete = false;         ///< a peer has no route, or a lookup has found nothing

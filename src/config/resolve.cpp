@@ -47,9 +47,11 @@ result<void> apply_chosen_host(Draft& draft) {
             return refusal("advertise", choice.error().advice);
         if (!choice) return refusal("listen", choice.error().message());
         if (choice->lacks_route)
-            draft.config.warnings.push_back(fmt::format(
-                "--advertise: this machine has no route to another node yet, so {} may be the wrong address",
-                choice->host));
+            draft.config.warnings.push_back(
+                fmt::format("--advertise: this machine has no route to another node yet, so {} may be the "
+                            "wrong address; only "
+                            "run_service and muster-node --rejoin correct it later",
+                            choice->host));
         draft.chosen_host = ChosenHost{std::move(*choice), std::move(peers)};
     }
     transport.advertised_host = draft.chosen_host->host;

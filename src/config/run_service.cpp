@@ -58,7 +58,10 @@ public:
             if (impl_.chosen_host)
                 boost::asio::co_spawn(impl_.runtime->executor(), watch_host(), log_uncaught);
             const int code = application(service_);
-            if (!restart_ || code != static_cast<int>(impl_.exit_code)) return code;
+            // An application may ignore the result of run(). A supervisor would not restart it after a 0.
+            const bool is_passed_on =
+                code == static_cast<int>(impl_.exit_code) || (better_host_ && code == 0);
+            if (!restart_ || !is_passed_on) return code;
             const ThreadStarter::Scope rejoining{*impl_.thread_starter};
             finish_late_posts();
             const result<bool> has_restarted = restart(*restart_);
@@ -102,19 +105,20 @@ private:
             const DaemonSnapshot node = impl_.node->snapshot();
             return !node.joined && !node.shutdown_reason;
         };
+        const RemoteAdapterConfig& config = impl_.config.node;
+        const Duration interval =
+            std::max<Duration>(host_check_interval, config.daemon.discovery_join_interval);
         while (true) {
-            const auto slept = co_await runtime.sleep_for(host_check_interval);
+            const auto slept = co_await runtime.sleep_for(interval);
             if (!slept || !is_waiting()) co_return;
             const bool was_proven = note_proof();
-            const ChosenHost& chosen = *impl_.chosen_host;
-            auto choosing =
-                co_choose_host(runtime, impl_.config.node.transport.listen_host, chosen.peers, chosen);
-            const auto choice = co_await std::move(choosing);
-            if (!choice || choice->host == chosen.host || note_proof() != was_proven || !is_waiting())
-                continue;
+            auto search = find_better_host(runtime, config.transport.listen_host, *impl_.chosen_host);
+            const std::optional<std::string> better = co_await std::move(search);
+            if (!better || note_proof() != was_proven || !is_waiting()) continue;
 
-            runtime.log().warning("node.address.changed", {}, {{"from", chosen.host}, {"to", choice->host}});
-            has_wrong_host_ = true;
+            runtime.log().warning("node.address.changed", {},
+                                  {{"from", impl_.chosen_host->host}, {"to", *better}});
+            better_host_ = better;
             impl_.node->shutdown();
             co_return;
         }
@@ -132,14 +136,13 @@ private:
         const NodeServices node{*impl_.node};
         if (node.is_downed_by_operator() && impl_.exit_code == ExitCode::Stopped)
             impl_.exit_code = ExitCode::Downed;
-        if (impl_.exit_code == ExitCode::Downed)
-            restart_ = policy_.on_downed(node, impl_.runtime->monotonic_now() - started_at_);
+        const Duration lifetime = impl_.runtime->monotonic_now() - started_at_;
+        if (impl_.exit_code == ExitCode::Downed) restart_ = policy_.on_downed(node, lifetime);
         if (impl_.chosen_host) note_proof();
-        if (std::exchange(has_wrong_host_, false) && impl_.exit_code == ExitCode::Stopped &&
-            !impl_.stopping) {
-            // Should the application not pass this code on, a supervisor starts the process again.
+        if (better_host_ && impl_.exit_code == ExitCode::Stopped && !impl_.stopping) {
             impl_.exit_code = ExitCode::CannotStart;
-            restart_ = RestartPolicy::Restart{impl_.config.node.daemon.former_cluster, {}};
+            restart_ =
+                RestartPolicy::Restart{impl_.config.node.daemon.former_cluster, policy_.next_delay(lifetime)};
         }
 
         impl_.watchdog.proceed(impl_.running_calls(), restart_ ? rejoin_limit() : impl_.exit_limit());
@@ -206,9 +209,16 @@ private:
         return false;
     }
 
+    result<void> update_host() {
+        if (!impl_.chosen_host) return {};
+        // A new choice could differ, because its lookups would lack what the ended Runtime remembers.
+        if (auto better = std::exchange(better_host_, std::nullopt))
+            return adopt_host(*impl_.chosen_host, {.host = std::move(*better)}, impl_.config.node);
+        return choose_host_again(*impl_.chosen_host, impl_.config.node);
+    }
+
     result<void> start_incarnation() {
-        if (impl_.chosen_host)
-            if (auto ok = choose_host_again(*impl_.chosen_host, impl_.config.node); !ok) return ok;
+        if (auto ok = update_host(); !ok) return ok;
         if (auto ok = impl_.start_node(); !ok) return ok;
 
         // Nothing comes between these two steps, during which the ports are closed.
@@ -230,7 +240,7 @@ private:
     Instant started_at_{};
     RestartPolicy policy_{impl_.options.rejoin_delay};
     std::uint64_t restarts_ = 0;
-    bool has_wrong_host_ = false; ///< watch_host() is ending the node
+    std::optional<std::string> better_host_; ///< set while watch_host() restarts the node
 
     // Set between two incarnations.
     std::optional<RestartPolicy::Restart> restart_;

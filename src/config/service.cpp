@@ -50,6 +50,8 @@ Service::Impl::Impl(Config loaded, ServiceOptions given)
     if (sources && sources->chosen_host && sources->chosen_host->host == transport.advertised_host &&
         listens_on_all_addresses(transport))
         chosen_host = sources->chosen_host;
+    // The program may have added seeds to the loaded Config.
+    if (chosen_host) chosen_host->peers.seeds = config.node.daemon.cluster.seed_nodes;
 }
 
 Service::Impl::~Impl() {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/address_text.hpp"
+#include "base/library_callback.hpp"
 #include "base/problem_text.hpp"
 #include "cluster_json.hpp"
 #include "event_stream.hpp"
@@ -68,12 +69,11 @@ Response stream(ClusterDaemonHandle& daemon, std::vector<std::string> types, std
     response.type = "text/event-stream";
     response.events = std::make_shared<EventStream>(unread_bytes_max);
     // The stream owns the subscription, whose callback therefore never outlives it.
+    const auto add = [stream = response.events.get(), types = std::move(types)](const ClusterEvent& event) {
+        if (wants_event(types, name_of(event))) stream->add(event);
+    };
     response.events->feed_by(daemon.events().subscribe(
-        EventCategory::Domain,
-        [stream = response.events.get(), types = std::move(types)](const ClusterEvent& event) {
-            if (wants_event(types, name_of(event))) stream->add(event);
-        },
-        ClusterEventBus::InitialState::Events));
+        EventCategory::Domain, LibraryCallback<ClusterEvent>{add}, ClusterEventBus::InitialState::Events));
     response.events->state_is_complete();
     return response;
 }

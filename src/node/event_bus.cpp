@@ -2,6 +2,7 @@
 #include <muster/node/event_bus.hpp>
 
 #include "base/fork.hpp"
+#include "base/library_callback.hpp"
 #include "bus_node.hpp"
 #include "cluster/state/credibility.hpp"
 #include "net/application_calls.hpp"
@@ -179,6 +180,7 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
             std::erase_if(subscriptions, [&](const auto& s) { return s.get() == &gone; });
             if (!node || removed || gone.has_delivered) return;
         }
+        if (gone.callbacks.on_event.target<LibraryCallback<ClusterEvent>>() != nullptr) return;
         node->gate->pass([&](net::Runtime& runtime) {
             dropped_subscriptions.on_end_without_delivery(gone.start, runtime, "cluster events");
         });

@@ -3,6 +3,7 @@
 
 #include "base/fork.hpp"
 #include "base/incarnation_path.hpp"
+#include "base/library_callback.hpp"
 #include "base/once_a_minute.hpp"
 #include "base/setting_limits.hpp"
 #include "catch_up.hpp"
@@ -104,7 +105,7 @@ public:
         if (!updates) return std::move(updates).error();
         updates_ = *std::move(updates);
         members_ = node.events().subscribe(EventCategory::Member | EventCategory::ReachabilityTable,
-                                           ClusterEventBus::EventCallback{[weak](const ClusterEvent& event) {
+                                           LibraryCallback<ClusterEvent>{[weak](const ClusterEvent& event) {
                                                if (const auto self = weak.lock()) self->on_event(event);
                                            }},
                                            ClusterEventBus::InitialState::Events);

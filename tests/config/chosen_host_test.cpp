@@ -138,6 +138,28 @@ TEST_F(ChangingAddresses, DoNotReplaceAHostThatTheProgramHasSet) {
     EXPECT_THAT(addresses, ElementsAre("127.0.0.1:2552", "127.0.0.1:2552"));
 }
 
+TEST_F(ChangingAddresses, RestartAWaitingNodeAlsoIfItsApplicationIgnoresTheCodeUnlessItIsStopped) {
+    if (!seed) return;
+    for (const bool is_stopped : {false, true}) {
+        Config config = config_on("0.0.0.0:2552");
+        config.node.daemon.cluster.seed_nodes = {Address::remote("akka.tcp", "muster", "10.98.0.7", 2551)};
+        Items addresses;
+        const auto application = [&](Service& service) {
+            addresses.push_back(service.node().address().host_port());
+            if (addresses.size() > 1) return 42;
+            EXPECT_TRUE(ip("address add 10.98.0.1/24 dev eth0"));
+            service.node().on_stopped([&](ShutdownReason) {
+                if (is_stopped) service.stop();
+            });
+            service.run();
+            return 0;
+        };
+        EXPECT_EQ(run_service(std::move(config), application), is_stopped ? 0 : 42);
+        EXPECT_EQ(addresses.back(), is_stopped ? "10.99.0.1:2552" : "10.98.0.1:2552");
+        ASSERT_TRUE(ip("address del 10.98.0.1/24 dev eth0"));
+    }
+}
+
 TEST_F(ChangingAddresses, DoNotAffectAReload) {
     if (!seed) return;
     const Config config = config_on("0.0.0.0:2552");

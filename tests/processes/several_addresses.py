@@ -73,29 +73,33 @@ def the_settings_are_valid_without_a_route_or_a_name_server(c):
 
 def nodes_that_start_before_dhcp_join_once_it_has_replied(c):
     with contextlib.closing(Network(3)) as network:
+        listed = pathlib.Path(c.log_dir, "nodes")
+        listed.write_text("\n".join(ADDRESSES))
         for i in (1, 2):
             change_address(network, i, "del", f"{Network.address(i)}/24")
             add_interface(network, i, "vpn", f"10.98.0.{i}/24")
         add_interface(network, 2, "bridge0", "172.17.0.1/16")
         for i in range(3):
-            start(c, network, i, ADDRESSES, "--rejoin", "--bootstrap-expect=3").wait_event("listening")
+            start(c, network, i, [], f"--discovery=file:{listed}", "--rejoin", "--bootstrap-expect=3").wait_event("listening")
         for i in (1, 2):
             change_address(network, i, "add", f"{Network.address(i)}/24")
         c.agree(ADDRESSES)
         assert [c.log_of(address).count("node.address.changed") for address in ADDRESSES] == [0, 1, 1]
 
 
-def a_waiting_node_keeps_an_address_that_a_peer_has_reached_until_the_machine_loses_it(c):
+def a_waiting_node_keeps_an_address_that_a_peer_has_reached_until_another_replaces_it(c):
     with contextlib.closing(Network(2)) as network:
         nodes = [start(c, network, i, ADDRESSES, "--rejoin", "--bootstrap-expect=3") for i in range(2)]
         management.wait_until("the nodes have met", lambda: "committed=2" in c.log_of(ADDRESSES[0]))
         change_address(network, 1, "add", "10.99.0.3/24")
         network.ip(network.hosts[1], "ip", "route", "replace", "10.99.0.0/24", "dev", "eth0", "src", "10.99.0.3")
-        time.sleep(2.5)  # two checks of the address, which must change nothing
+        time.sleep(1.5)  # a check of the address, which must change nothing
+        network.ip(network.hosts[1], "ip", "addr", "flush", "dev", "eth0")
+        add_interface(network, 1, "bridge0", "172.17.0.1/16")
+        time.sleep(1.5)  # nor must an address that leads to no peer
         assert "node.address.changed" not in c.log_of(ADDRESSES[1])
 
         mark = nodes[1].mark()
-        network.ip(network.hosts[1], "ip", "addr", "flush", "dev", "eth0")
         change_address(network, 1, "add", "10.99.0.3/24")
         assert nodes[1].wait_event("listening", since=mark)["address"] == ADDRESSES[2]
         nodes[1].process.terminate()
@@ -106,4 +110,4 @@ TESTS = [a_node_advertises_the_address_that_leads_to_its_peers,
          a_node_advertises_no_temporary_ipv6_address,
          the_settings_are_valid_without_a_route_or_a_name_server,
          nodes_that_start_before_dhcp_join_once_it_has_replied,
-         a_waiting_node_keeps_an_address_that_a_peer_has_reached_until_the_machine_loses_it]
+         a_waiting_node_keeps_an_address_that_a_peer_has_reached_until_another_replaces_it]

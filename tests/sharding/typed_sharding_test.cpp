@@ -93,6 +93,13 @@ TEST_F(TypedSharding, TellsThatWaitForRoomCarryValues) {
     EXPECT_EQ(manifests, (std::vector<std::string>{"number", "text"}));
 }
 
+TEST_F(TypedSharding, AGroupThatEndsAtOnceIsNoDroppedSubscription) {
+    const SingletonHost idle{.begin = [](const ShardStart&) {}, .end = [] { return std::string{}; }};
+    world[0].runtime->post([&] { Singleton::start(world[0].daemon(), {.name = "brief"}, idle).value(); });
+    run_for(1s);
+    EXPECT_EQ(world[0].log->count("node.subscription.dropped"), 0U);
+}
+
 TEST_F(TypedSharding, AWrongTypeFailsTheAsk) {
     const Typed typed{types.at(0), codec};
     EXPECT_EQ(typed.tell("alice", 'c').error(), Errc::not_found);

@@ -34,10 +34,14 @@ public:
     std::optional<Restart> on_downed(const NodeServices& node, Duration lifetime) {
         auto former_cluster = node.former_cluster();
         if (!former_cluster) return std::nullopt;
+        return Restart{std::move(former_cluster), next_delay(lifetime)};
+    }
 
+    /// The time until the start of the next node, after one that has run for `lifetime`.
+    std::chrono::milliseconds next_delay(Duration lifetime) {
         if (lifetime >= back_off_resets_after) restarts_in_a_row_ = 0;
         const BackOff back_off{first_delay_, back_off_factor_max * first_delay_};
-        return Restart{std::move(former_cluster), back_off.after(restarts_in_a_row_++)};
+        return back_off.after(restarts_in_a_row_++);
     }
 
     /// A new incarnation cannot start, `failing_for` after the first attempt. Returns the time until the next

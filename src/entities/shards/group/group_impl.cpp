@@ -2,6 +2,7 @@
 #include "group_impl.hpp"
 
 #include "base/failover_role.hpp"
+#include "base/library_callback.hpp"
 #include "cluster/state/credibility.hpp"
 #include "net/loop_check.hpp"
 #include "wire/service_path.hpp"
@@ -143,9 +144,9 @@ result<void> ShardGroup::Impl::listen(ClusterDaemonHandle& node) {
     registrations_.push_back(*std::move(messages));
     if (lease_)
         registrations_.push_back(lease_->on_change(input([](Impl& self, bool) { self.hosting_->retry(); })));
-    member_events_ = node.events().subscribe(EventCategory::Member | EventCategory::Reachability |
-                                                 EventCategory::ReachabilityTable,
-                                             input([](Impl&, const ClusterEvent&) {}));
+    member_events_ = node.events().subscribe(
+        EventCategory::Member | EventCategory::Reachability | EventCategory::ReachabilityTable,
+        LibraryCallback<ClusterEvent>{input([](Impl&, const ClusterEvent&) {})});
     return {};
 }
 
