@@ -19,7 +19,7 @@ TEST_F(TopicWarnings, DroppedPublicationsGetOneAMinute) {
     EXPECT_EQ(topics[0]->publish("quick", text("")).value().queued, 1U);
     EXPECT_EQ(warnings(), 0U);
 
-    const auto burst = [this] {
+    const auto burst = [&] {
         std::size_t dropped = 0;
         for (int i = 0; i < 1000; ++i)
             dropped += topics[0]->publish("quick", text(next_text())).value().dropped;
@@ -61,7 +61,7 @@ TEST_F(TopicWarnings, ASubscriptionThatIsNotKeptGetsOneAMinute) {
     for (int i = 0; i < 3; ++i) topics[1]->subscribe("news", [](const Delivery&) {}).value();
     EXPECT_EQ(warnings(), 1U);
     world.network.run_for(61s);
-    worker(1).post([this] { topics[1]->subscribe<Note>("notes").value(); });
+    worker(1).post([this] { const auto local = topics[1]->subscribe<Note>("notes").value(); });
     world.network.run_for(1s);
     EXPECT_EQ(warnings(), 2U);
 }

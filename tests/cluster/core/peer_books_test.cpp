@@ -8,7 +8,7 @@
 namespace muster::testing {
 namespace {
 
-constexpr Hash128 other{7, 7};
+constexpr Hash128 other_digest{7, 7};
 
 struct PeerBooksTest : ::testing::Test {
     Gossip gossip = all_up({a, b, c, d});
@@ -20,17 +20,17 @@ struct PeerBooksTest : ::testing::Test {
 TEST_F(PeerBooksTest, AnAckCountsForExactlyItsVersion) {
     EXPECT_FALSE(books.acked_in(gossip).has_value());
     books.note_ack(b, version);
-    books.note_ack(c, other);
+    books.note_ack(c, other_digest);
     const auto acked = books.acked_in(gossip);
     ASSERT_TRUE(acked.has_value());
     EXPECT_EQ(acked->count(), 1U);
     EXPECT_TRUE(acked->test(*gossip.index_of(b)));
-    books.note_ack(b, other);
+    books.note_ack(b, other_digest);
     EXPECT_FALSE(books.acked_in(gossip).has_value());
 }
 
 TEST_F(PeerBooksTest, UnknownAcksAreTakenOnceInOrder) {
-    books.note_unknown_ack(c, other);
+    books.note_unknown_ack(c, other_digest);
     books.note_unknown_ack(b, version);
     books.note_unknown_ack(c, version);
     EXPECT_EQ(books.unknown_acks(), 2U);
@@ -57,19 +57,19 @@ TEST_F(PeerBooksTest, ALeaderThatWasLeftOutOfAPassIsToldAgain) {
     books.begin_acks();
     EXPECT_FALSE(books.note_acked_to(b, version));
     books.begin_acks();
-    EXPECT_TRUE(books.note_acked_to(b, other));
+    EXPECT_TRUE(books.note_acked_to(b, other_digest));
     books.begin_acks();
     books.begin_acks();
-    EXPECT_TRUE(books.note_acked_to(b, other));
+    EXPECT_TRUE(books.note_acked_to(b, other_digest));
 }
 
 TEST_F(PeerBooksTest, AcksInPlaceOfAFullGossipEndUntilTheNextTerm) {
     EXPECT_TRUE(books.may_ack_again(b, version, 1));
     EXPECT_FALSE(books.may_ack_again(b, version, 1));
     EXPECT_TRUE(books.may_ack_again(c, version, 1));
-    EXPECT_TRUE(books.may_ack_again(b, other, 1));
+    EXPECT_TRUE(books.may_ack_again(b, other_digest, 1));
     books.begin_term();
-    EXPECT_TRUE(books.may_ack_again(b, other, 1));
+    EXPECT_TRUE(books.may_ack_again(b, other_digest, 1));
 }
 
 TEST_F(PeerBooksTest, WhatIsOwedIsOwedOnceAndNotToTheForgotten) {
@@ -82,7 +82,7 @@ TEST_F(PeerBooksTest, WhatIsOwedIsOwedOnceAndNotToTheForgotten) {
 }
 
 TEST_F(PeerBooksTest, WhoLacksWhatADeltaBeganFromIsTakenToHoldNothingUntilItAcknowledges) {
-    books.note_held(b, other);
+    books.note_held(b, other_digest);
     books.note_sent(b, version);
     EXPECT_TRUE(books.note_lack(b));
     EXPECT_FALSE(books.note_lack(b)) << "the next delta was in vain, too";
@@ -96,7 +96,7 @@ TEST_F(PeerBooksTest, RemembersTheLastVersionThatWasSent) {
     books.note_sent(b, version);
     EXPECT_TRUE(books.was_sent(b, version));
     EXPECT_FALSE(books.was_sent(c, version));
-    books.note_sent(b, other);
+    books.note_sent(b, other_digest);
     EXPECT_FALSE(books.was_sent(b, version));
 }
 
