@@ -55,7 +55,7 @@ def a_node_advertises_no_temporary_ipv6_address(c):
             raise NotRun(Cause.IPV6, error) from error
         management.wait_until("the kernel prefers a temporary address", lambda: "src fd00::1 " not in subprocess.check_output(
             [*network.prefix(0), "ip", "route", "get", "fd00::7"], text=True))
-        assert first_address(c, network, "--seed=[fd00::7]", listen=f"[::]:{PORT}") == f"[fd00::1]:{PORT}"
+        assert first_address(c, network, "--seed=[fd00::7]:2551", listen=f"[::]:{PORT}") == f"[fd00::1]:{PORT}"
 
 
 def the_settings_are_valid_without_a_route_or_a_name_server(c):
@@ -79,8 +79,9 @@ def nodes_that_start_before_dhcp_join_once_it_has_replied(c):
             change_address(network, i, "del", f"{Network.address(i)}/24")
             add_interface(network, i, "vpn", f"10.98.0.{i}/24")
         add_interface(network, 2, "bridge0", "172.17.0.1/16")
-        for i in range(3):
-            start(c, network, i, [], f"--discovery=file:{listed}", "--rejoin", "--bootstrap-expect=3").wait_event("listening")
+        start(c, network, 0, []).wait_event("listening")
+        start(c, network, 1, ADDRESSES[:1], "--rejoin").wait_event("listening")
+        start(c, network, 2, [], f"--discovery=file:{listed}", "--no-bootstrap", "--rejoin").wait_event("listening")
         for i in (1, 2):
             change_address(network, i, "add", f"{Network.address(i)}/24")
         c.agree(ADDRESSES)

@@ -3,7 +3,6 @@
 #include "link.hpp"
 
 #include <fmt/format.h>
-#include <muster/net/endpoint.hpp>
 #include <utility>
 
 namespace muster::transport {
@@ -16,7 +15,9 @@ namespace {
 
 /// The host and port of `dialled`, if that is a host name which has led to a node with another address.
 std::string alias_of(const Address& advertised, const Address& dialled) {
-    const bool is_name = dialled.host && !net::Endpoint::parse(*dialled.host, 0);
+    const std::string host = dialled.host.value_or("");
+    const bool is_name =
+        host.find(':') == std::string::npos && host.find_first_not_of("0123456789.") != std::string::npos;
     const bool is_alias = is_name && dialled.system == advertised.system && dialled.host != advertised.host;
     return is_alias ? dialled.host_port() : std::string{};
 }
