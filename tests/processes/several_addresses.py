@@ -90,7 +90,8 @@ def nodes_that_start_before_dhcp_join_once_it_has_replied(c):
 
 def a_waiting_node_keeps_an_address_that_a_peer_has_reached_until_another_replaces_it(c):
     with contextlib.closing(Network(2)) as network:
-        nodes = [start(c, network, i, ADDRESSES, "--rejoin", "--bootstrap-expect=3") for i in range(2)]
+        seeds = [ADDRESSES[0], "10.99.0.9"]  # without the second node, whose route to itself would keep its address
+        nodes = [start(c, network, i, seeds, "--rejoin", "--bootstrap-expect=3") for i in range(2)]
         management.wait_until("the nodes have met", lambda: "committed=2" in c.log_of(ADDRESSES[0]))
         change_address(network, 1, "add", "10.99.0.3/24")
         network.ip(network.hosts[1], "ip", "route", "replace", "10.99.0.0/24", "dev", "eth0", "src", "10.99.0.3")
