@@ -49,8 +49,7 @@ result<void> apply_chosen_host(Draft& draft) {
         if (choice->lacks_route)
             draft.config.warnings.push_back(
                 fmt::format("--advertise: this machine has no route to another node yet, so {} may be the "
-                            "wrong address; only "
-                            "run_service and muster-node --rejoin correct it later",
+                            "wrong address; only run_service and muster-node --rejoin correct it later",
                             choice->host));
         draft.chosen_host = ChosenHost{std::move(*choice), std::move(peers)};
     }

@@ -141,8 +141,9 @@ private:
         if (impl_.chosen_host) note_proof();
         if (better_host_ && impl_.exit_code == ExitCode::Stopped && !impl_.stopping) {
             impl_.exit_code = ExitCode::CannotStart;
-            restart_ =
-                RestartPolicy::Restart{impl_.config.node.daemon.former_cluster, policy_.next_delay(lifetime)};
+            const DaemonConfig& daemon = impl_.config.node.daemon;
+            restart_ = RestartPolicy::Restart{daemon.former_cluster,
+                                              policy_.on_moved(lifetime, daemon.cluster, note_proof())};
         }
 
         impl_.watchdog.proceed(impl_.running_calls(), restart_ ? rejoin_limit() : impl_.exit_limit());

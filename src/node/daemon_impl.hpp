@@ -97,7 +97,7 @@ public:
     const std::shared_ptr<Replies>& replies() const noexcept { return messaging_.port()->replies; }
     /// The Runtime's thread.
     std::optional<ClusterId> cluster_id() const noexcept { return core_.cluster_id(); }
-    bool has_met_peers() const noexcept { return ever_joined_ || was_dialled_; }
+    bool has_met_peers() const noexcept { return ever_joined_ || was_reached_; }
     /// As the functions of NodeServices.
     std::shared_ptr<const FormerCluster> former_cluster() const;
     removal::Service& removals() const noexcept { return *removal_; }
@@ -344,7 +344,7 @@ private:
     GossipPtr measured_;                 ///< the state that the tombstone gauges describe
     std::optional<Instant> diverged_at_; ///< until all have seen the state again
     bool ever_joined_ = false;           ///< has been a member; Runtime's thread
-    bool was_dialled_ = false;           ///< has accepted another node's connection
+    bool was_reached_ = false;           ///< by another node's connection or message
 
     mutable std::mutex snapshot_mutex_;
     DaemonSnapshot snapshot_;

@@ -3,6 +3,7 @@
 
 import contextlib
 import pathlib
+import re
 import subprocess
 import time
 
@@ -104,6 +105,11 @@ def a_waiting_node_keeps_an_address_that_a_peer_has_reached_until_another_replac
         mark = nodes[1].mark()
         change_address(network, 1, "add", "10.99.0.3/24")
         assert nodes[1].wait_event("listening", since=mark)["address"] == ADDRESSES[2]
+        assert int(re.search(r"node.restarting delay_ms=(\d+)", c.log_of(ADDRESSES[1]))[1]) > 3000
+        reports = c.log_of(ADDRESSES[0]).count("committed=2")
+        management.wait_until("the nodes have met again", lambda: (
+            c.log_of(ADDRESSES[0]).count("committed=2") > reports or nodes[0].status()["joined"]))
+        assert not nodes[0].status()["joined"], "one process has counted as two nodes"
         nodes[1].process.terminate()
         assert nodes[1].wait_exit() == 0
 

@@ -126,11 +126,14 @@ void BootstrapQuorum::expire(Instant now) noexcept {
         committed_to_.reset();
 }
 
-bool BootstrapQuorum::is_fresh(Instant heard, Instant now) const noexcept {
-    const ClusterSettings& settings = core_.settings();
+std::chrono::milliseconds BootstrapQuorum::silence_max(const ClusterSettings& settings) noexcept {
     // The classic preset repeats InitJoin only after the seed timeout.
     const Duration pause = settings.seed_ask_again_after ? Duration{} : settings.seed_node_timeout;
-    return now - heard < commit_counts_for + pause;
+    return std::chrono::ceil<std::chrono::milliseconds>(commit_counts_for + pause);
+}
+
+bool BootstrapQuorum::is_fresh(Instant heard, Instant now) const noexcept {
+    return now - heard < silence_max(core_.settings());
 }
 
 std::size_t BootstrapQuorum::supporters(Instant now) const {

@@ -22,6 +22,8 @@ class BootstrapQuorum {
 public:
     static constexpr std::size_t commits_max = 1024;
     static constexpr Duration forced_attempt_lasts = std::chrono::seconds{10};
+    /// A supporter that has been silent for so long no longer counts.
+    static std::chrono::milliseconds silence_max(const ClusterSettings& settings) noexcept;
 
     explicit BootstrapQuorum(const CoreState& core) noexcept : core_(core) {}
 

@@ -5,7 +5,7 @@
 
 namespace muster::detail {
 
-/// Whether the node has been a member, or another node has connected to it under its advertised address.
+/// Whether the node has been a member, or another node has reached it at its advertised address.
 /// On the Runtime's thread only.
 bool has_met_peers(const ClusterDaemonHandle& node);
 

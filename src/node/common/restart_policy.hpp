@@ -3,6 +3,7 @@
 /// Decides whether and when a process starts a new incarnation of its downed node (behaviour.md).
 /// run_service and the simulator both follow it.
 #include "base/back_off.hpp"
+#include "cluster/core/bootstrap_quorum.hpp"
 #include <algorithm>
 #include <muster/node/services.hpp>
 #include <optional>
@@ -37,11 +38,12 @@ public:
         return Restart{std::move(former_cluster), next_delay(lifetime)};
     }
 
-    /// The time until the start of the next node, after one that has run for `lifetime`.
-    std::chrono::milliseconds next_delay(Duration lifetime) {
-        if (lifetime >= back_off_resets_after) restarts_in_a_row_ = 0;
-        const BackOff back_off{first_delay_, back_off_factor_max * first_delay_};
-        return back_off.after(restarts_in_a_row_++);
+    /// The delay after a node that has not joined has stopped, so that the next one takes another address. If
+    /// it has met peers, it may have committed to a bootstrap, which must not count this process twice.
+    std::chrono::milliseconds on_moved(Duration lifetime, const ClusterSettings& settings,
+                                       bool has_met_peers) {
+        return next_delay(lifetime) +
+               (has_met_peers ? BootstrapQuorum::silence_max(settings) : std::chrono::milliseconds{});
     }
 
     /// A new incarnation cannot start, `failing_for` after the first attempt. Returns the time until the next
@@ -54,6 +56,13 @@ public:
     }
 
 private:
+    /// The time until the start of the next node, after one that has run for `lifetime`.
+    std::chrono::milliseconds next_delay(Duration lifetime) {
+        if (lifetime >= back_off_resets_after) restarts_in_a_row_ = 0;
+        const BackOff back_off{first_delay_, back_off_factor_max * first_delay_};
+        return back_off.after(restarts_in_a_row_++);
+    }
+
     static constexpr std::chrono::milliseconds retry_delay_max{4000};
     static constexpr int back_off_factor_max = 32;
     static constexpr std::chrono::minutes back_off_resets_after{1};
