@@ -158,15 +158,29 @@ TEST_F(AsksBesideABacklog, GetOneOfSixteenCallsInTheLongRunIfTheyHaveTime) {
     EXPECT_NEAR(handled_asks - asks_before, 100, 3);
 }
 
-TEST_F(AsksBesideABacklog, GetMoreCallsOnceTheyHaveWaitedForAThirdOfTheirTimeout) {
+TEST_F(AsksBesideABacklog, GetMoreCallsIfTheyWouldWaitForAThirdOfTheirTimeout) {
     start_overloaded();
     for (int client = 0; client < 20; ++client) keep_asking(2, 450ms); // 20 early passes take 320 ms
     world->run_for(3s);
     longest_ask = {};
     world->run_for(1s);
     EXPECT_EQ(failed, 0);
-    EXPECT_GE(longest_ask, 150ms);
+    EXPECT_GE(longest_ask, 146ms); // the last pass before 150 ms
     EXPECT_LT(longest_ask, 240ms);
+}
+
+TEST_F(AsksBesideABacklog, AreNotDelayedIfTheirTimeoutIsOnlyAFewCalls) {
+    start_overloaded();
+    keep_asking(3, 10s); // uses up the early passes
+    world->run_for(3s);
+    world->power_off(3);
+    world->run_for(50ms); // its last ask passes
+    call_time = 20ms;
+    world->run_for(100ms);
+    answered = failed = 0;
+    for (int i = 0; i < 100; ++i, world->run_for(101ms)) ask(2, 85ms);
+    world->run_for(1s);
+    EXPECT_EQ(answered, 100);
 }
 
 TEST_F(AsksBesideABacklog, LetAMailboxCatchUpAfterAPause) {

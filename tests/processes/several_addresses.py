@@ -54,8 +54,9 @@ def a_node_advertises_no_temporary_ipv6_address(c):
             network.ip(network.hosts[0], "ip", "addr", "add", "fd00::1/64", "dev", "eth0", "nodad", "mngtmpaddr")
         except AssertionError as error:
             raise NotRun(Cause.IPV6, error) from error
-        management.wait_until("the kernel prefers a temporary address", lambda: "src fd00::1 " not in subprocess.check_output(
-            [*network.prefix(0), "ip", "route", "get", "fd00::7"], text=True))
+        route = [*network.prefix(0), "ip", "route", "get", "fd00::7"]
+        management.wait_until("the kernel prefers a temporary address",
+                              lambda: "src fd00::1 " not in subprocess.check_output(route, text=True))
         assert first_address(c, network, "--seed=[fd00::7]:2551", listen=f"[::]:{PORT}") == f"[fd00::1]:{PORT}"
 
 
