@@ -24,6 +24,7 @@
 #include <filesystem>
 #include <fmt/format.h>
 #include <muster/config/values.hpp>
+#include <muster/net/endpoint.hpp>
 #include <muster/version.hpp>
 #include <unistd.h>
 
@@ -75,11 +76,16 @@ Settings all_settings(const Program& program, const Settings& library) {
     return settings;
 }
 
+/// Releases read "[a,b]" as a list. The brackets of "[::1]" and of "[::1]:1,[::2]" belong to the addresses.
+bool is_list_in_brackets(std::string_view text) {
+    return text.starts_with('[') && text.ends_with(']') &&
+           !net::Endpoint::parse(text.substr(0, text.find(']') + 1), 0);
+}
+
 Items split_items(const Items& items) {
     Items all;
     for (std::string_view item : items) {
-        // Releases read "[a,b]" as a list. No item of such a list ends with a bracket.
-        if (item.starts_with('[') && item.ends_with(']')) item = item.substr(1, item.size() - 2);
+        if (is_list_in_brackets(item)) item = item.substr(1, item.size() - 2);
         for (std::string& part : split_list(item)) all.push_back(std::move(part));
     }
     return all;

@@ -60,6 +60,22 @@ TEST(AddressWithoutAPort, TakesThePortThatTheNodeAdvertises) {
     EXPECT_THAT(seeds_with("--advertise=a.test:8"), ElementsAre("a.test:8", "[::1]:8", "10.0.0.2:8", "b:9"));
 }
 
+TEST(AddressWithoutAPort, KeepsTheBracketsOfAnIpv6Address) {
+    const auto seeds_of = [](const Config& config) {
+        Items seeds;
+        for (const Address& seed : config.node.daemon.cluster.seed_nodes) seeds.push_back(seed.host_port());
+        return seeds;
+    };
+    const std::string listen = "--listen=[::1]:7";
+    EXPECT_THAT(seeds_of(loaded({listen, "--seed=[fd00::7]"})), ElementsAre("[fd00::7]:7"));
+    for (const std::string list : {"[fd00::7]:7,[fd00::8]", "[fd00::7],[fd00::8]"}) {
+        EXPECT_THAT(seeds_of(loaded({listen, "--seed=" + list})), ElementsAre("[fd00::7]:7", "[fd00::8]:7"));
+        EXPECT_THAT(seeds_of(loaded({listen}, {"MUSTER_SEED=" + list})),
+                    ElementsAre("[fd00::7]:7", "[fd00::8]:7"));
+    }
+    EXPECT_THAT(seeds_of(loaded({listen, "--seed=[[fd00::7],a:9]"})), ElementsAre("[fd00::7]:7", "a:9"));
+}
+
 TEST(AddressWithoutAPort, NamesTheSameDiscoverySourceAsWithIt) {
     const Config config = loaded({"--discovery=dns:Pods.test", "--listen=127.0.0.1:7", "--no-bootstrap"});
     EXPECT_EQ(config.node.daemon.discovery->name(), "dns:pods.test:7");
