@@ -39,6 +39,16 @@ void add_route(PeerRoutes& routes, const net::Endpoint& peer, const net::Endpoin
         routes.is_incomplete = true;
 }
 
+/// systemd resolves a machine's own name to all its addresses, which says nothing about the right one.
+void add_routes_of_name(PeerRoutes& routes, std::vector<net::Endpoint> addresses,
+                        const net::Endpoint& listen) {
+    const auto is_own = [&](const net::Endpoint& address) {
+        return address.family == listen.family && source_towards(address) == host_text(address);
+    };
+    if (std::ranges::count_if(addresses, is_own) > 1) std::erase_if(addresses, is_own);
+    for (const net::Endpoint& address : addresses) add_route(routes, address, listen);
+}
+
 } // namespace
 
 std::string host_text(const net::Endpoint& address) {
@@ -74,11 +84,10 @@ net::Task<PeerRoutes> find_routes(net::Runtime& runtime, FirstPeers peers, net::
 
     for (const DiscoveredNode& node : nodes) {
         const auto addresses = co_await runtime.resolve(node.host, node.port, deadline());
-        if (!addresses) {
+        if (addresses)
+            add_routes_of_name(routes, *addresses, listen);
+        else
             routes.is_incomplete = true;
-            continue;
-        }
-        for (const net::Endpoint& address : *addresses) add_route(routes, address, listen);
     }
     co_return routes;
 }

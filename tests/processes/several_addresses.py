@@ -27,8 +27,8 @@ def start(c, network, i, seeds, *flags):
     return c.nodes[ADDRESSES[i]]
 
 
-def first_address(c, network, *flags, listen=EVERY_ADDRESS):
-    with contextlib.closing(c.start(listen, [], *flags, prefix=network.prefix(0))) as node:
+def first_address(c, network, *flags, listen=EVERY_ADDRESS, prefix=()):
+    with contextlib.closing(c.start(listen, [], *flags, prefix=(*network.prefix(0), *prefix))) as node:
         return node.wait_event("listening")["address"]
 
 
@@ -44,6 +44,17 @@ def a_node_advertises_the_address_that_leads_to_its_peers(c):
             assert ": 10.98.0.1, 10.99.0.1;" in refusal_of(c, network, EVERY_ADDRESS, *seeds)
         assert "no route to another node" in run_on(c, network, "--listen", EVERY_ADDRESS, "--seed=192.0.2.1").stderr
         assert run_on(c, network, "--listen", EVERY_ADDRESS, "--seed=192.0.2.1").returncode == 3
+
+
+def a_name_with_all_addresses_of_the_machine_does_not_decide_among_them(c):
+    with contextlib.closing(Network(1)) as network:
+        add_interface(network, 0, "bridge0", "172.17.0.1/16")
+        pathlib.Path(c.log_dir, "hosts").write_text("172.17.0.1 own.test\n10.99.0.1 own.test\n10.99.0.7 peer.test\n")
+        pathlib.Path(c.log_dir, "host.conf").write_text("multi on\n")
+        # `ip netns exec` has given the command its own mounts.
+        script = 'mount --bind "$0/hosts" /etc/hosts; export RESOLV_HOST_CONF="$0/host.conf"; exec "$@"'
+        with_names = ("sh", "-ec", script, str(c.log_dir))
+        assert first_address(c, network, "--seed=own.test,peer.test", prefix=with_names) == ADDRESSES[0]
 
 
 def a_node_advertises_no_temporary_ipv6_address(c):
@@ -116,6 +127,7 @@ def a_waiting_node_keeps_an_address_that_a_peer_has_reached_until_another_replac
 
 
 TESTS = [a_node_advertises_the_address_that_leads_to_its_peers,
+         a_name_with_all_addresses_of_the_machine_does_not_decide_among_them,
          a_node_advertises_no_temporary_ipv6_address,
          the_settings_are_valid_without_a_route_or_a_name_server,
          nodes_that_start_before_dhcp_join_once_it_has_replied,

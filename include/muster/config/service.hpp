@@ -51,7 +51,8 @@ class Service;
 /// `application` is called on this thread, once for each incarnation. It builds the application in local
 /// variables, and returns the result of Service::run(). When run() returns, the workers have stopped and
 /// the coroutines of all loops are destroyed, so none of them outlives those variables. If `application`
-/// returns another code or throws, run_service() does the same.
+/// returns another code or throws, run_service() does the same. After a change of the address, a 0 counts as
+/// the result of run().
 ///
 /// A coroutine that awaits a thread of the application outlives run(). It is destroyed on another thread,
 /// when that call ends or is dropped. So join your threads before you touch the loop's data:
