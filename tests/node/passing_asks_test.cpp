@@ -170,6 +170,7 @@ TEST_F(AsksBesideABacklog, GetMoreCallsIfTheyWouldWaitForAThirdOfTheirTimeout) {
 }
 
 TEST_F(AsksBesideABacklog, AreNotDelayedIfTheirTimeoutIsOnlyAFewCalls) {
+    options.config.daemon.asks_expire = true; // as recommended; otherwise they fill a bounded backlog
     start_overloaded();
     keep_asking(3, 10s); // uses up the early passes
     world->run_for(3s);
