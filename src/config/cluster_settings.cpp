@@ -5,7 +5,6 @@
 #include "base/address_text.hpp"
 #include "base/ascii.hpp"
 #include "base/setting_limits.hpp"
-#include "release_settings.hpp"
 #include "value_parts.hpp"
 #include <fmt/format.h>
 #include <muster/config/values.hpp>
@@ -42,26 +41,25 @@ Value app_version(AppVersion& field) {
 }
 
 Value number_of_nodes_or_all(ClusterSettings& cluster) {
-    const auto store = [&cluster](std::uint64_t number, bool is_all) {
+    const auto store = [&cluster](std::optional<std::size_t> number, bool is_all) {
         cluster.bootstrap_expect = number;
         cluster.bootstrap_expect_all = is_all;
     };
-    Value value = integer([&cluster] { return cluster.bootstrap_expect; },
+    Value value = integer([&cluster] { return cluster.bootstrap_expect.value_or(0); },
                           [store](std::uint64_t number) { store(number, false); }, 0, 1000);
     value.type += "|all";
     value.parse = [parse = std::move(value.parse), store](const Items& items) -> result<Parsed> {
         const std::string_view item = ascii::trimmed(items.front());
         if (is_keyword(item, "all")) return Parsed{{"all"}, [store] { store(0, true); }};
         if (is_keyword(item, "required"))
-            return Parsed{{"required"},
-                          [store] { store(ClusterSettings::bootstrap_expect_required, false); }};
+            return Parsed{{"required"}, [store] { store(std::nullopt, false); }};
         auto number = parse(items);
         if (number || (!item.empty() && ascii::is_digit(item.front()))) return number;
         return bad_value(item, "is neither all nor a number of nodes");
     };
     value.print = [print = std::move(value.print), &cluster] {
-        if (cluster.bootstrap_expect == ClusterSettings::bootstrap_expect_required) return Items{"required"};
-        return cluster.bootstrap_expect_all ? Items{"all"} : print();
+        if (cluster.bootstrap_expect_all) return Items{"all"};
+        return cluster.bootstrap_expect ? print() : Items{"required"};
     };
     return value;
 }
@@ -161,8 +159,6 @@ void add_membership(Settings& s, Draft& d) {
     auto& transport = d.config.node.transport;
     auto& c = d.config.node.daemon.cluster;
     s.group("Cluster");
-    s.add("defaults", release_choice(d.defaults),
-          "Release whose recommended values the other settings start from. Settings that are given win.");
     s.add("cluster", text(transport.cluster_name, "NAME"),
           "Name of the cluster. Nodes of other clusters are refused.")
         .known_as("cluster_name");
@@ -235,12 +231,6 @@ void add_joining(Settings& s, Draft& d) {
           "Runs coordinated shutdown when this node is downed.");
     s.add("phase-timeout", phase_timeouts(daemon), "Timeouts of shutdown phases, such as service-stop=5s.")
         .known_as("coordinated-shutdown.phases.");
-    s.add("flush-on-leave", boolean(daemon.flush_on_leave),
-          "A leaving node stays a member while its queued tells are being confirmed.");
-    s.add(
-        "withdraw-on-broken-link", boolean(daemon.withdraw_on_broken_link),
-        "With --failover-after, a host hands its shards over while a broken link separates it from an older "
-        "voter or from two voters.");
     s.add("transport-shutdown-timeout", duration(daemon.transport_shutdown_timeout, 1ms),
           "Time for sending the last messages at shutdown.");
     s.add("quarantine-removed-after", duration(c.quarantine_removed_node_after, 1ms),
@@ -379,21 +369,9 @@ Value auto_off_or_duration(std::optional<std::chrono::milliseconds>& field) {
                                    [&field](std::chrono::milliseconds time) { field = time; });
         },
         [&field] {
-            if (!field || *field == SbrSettings::auto_time) return Items{"auto"};
+            if (!field) return Items{"auto"};
             return Items{*field == 0ms ? "off" : duration_text(*field)};
         });
-}
-
-Value auto_or_duration(milliseconds& field) {
-    return single(
-        Value::Kind::Duration, "auto|off|DURATION",
-        [&field](const std::string& item) -> result<Parsed> {
-            if (is_keyword(item, "auto"))
-                return Parsed{{"auto"}, [&field] { field = SbrSettings::auto_time; }};
-            return parsed_duration(is_keyword(item, "off") ? "0ms" : item, 0ms, longest_duration, "auto, off",
-                                   [&field](milliseconds time) { field = time; });
-        },
-        [&field] { return Items{field == SbrSettings::auto_time ? "auto" : duration_text(field)}; });
 }
 
 void add_resolver(Settings& s, Draft& d) {
@@ -413,14 +391,14 @@ void add_resolver(Settings& s, Draft& d) {
     s.add("stable-after", duration(r.stable_after), "Time without changes after which the resolver decides.")
         .basic()
         .known_as(prefix + "stable-after");
-    s.add("failover-after", auto_or_duration(r.failover_after),
-          "Time after which a majority downs a silent member; 0 is off. Nodes must then rejoin or be "
-          "restarted. Auto is 3 s under run_service and with --rejoin, and otherwise off.")
+    s.add("failover-after", auto_off_or_duration(r.failover_after),
+          "Time after which a majority downs a silent member. Auto is 3 s if a downed node starts "
+          "again, as under run_service and in muster-node, and otherwise off.")
         .basic()
         .known_as(prefix + "failover-after");
     s.add("crash-after", auto_off_or_duration(r.crash_after),
-          "Time after which a majority downs this node if it refuses connections. Auto is 4 s under "
-          "run_service and with --rejoin, and otherwise off.")
+          "Time after which a majority downs this node if it refuses connections. Auto is 4 s if a "
+          "downed node starts again, and otherwise off.")
         .known_as(prefix + "crash-after");
     s.add("down-all-when-unstable",
           on_off_or_duration(r.down_all_when_unstable, Unstable::on(), Unstable::off(), &Unstable::after,

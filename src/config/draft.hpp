@@ -22,8 +22,7 @@ struct Draft {
     Config config;
     SbrSettings sbr;                          ///< its strategy may be "off"
     management::ManagementOptions management; ///< its host is empty for "off"
-    std::string defaults = "off";
-    std::optional<ChosenHost> chosen_host; ///< a reload starts with that of the first load
+    std::optional<ChosenHost> chosen_host;    ///< a reload starts with that of the first load
     Items seeds;
     std::string discovery;
     platform::DiscoveryOptions discovery_options; ///< without its `kubernetes`

@@ -2,6 +2,7 @@
 #include "given.hpp"
 
 #include "base/ascii.hpp"
+#include "retired_settings.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/config/values.hpp>
@@ -65,6 +66,7 @@ std::string nearest_name(std::string_view name, const Settings& known) {
     std::string contained; // "seed" for "seed-nodes"
     std::size_t least = 2 + wanted.size() / 5;
     for (const Setting& setting : known.all()) {
+        if (setting.group == retired_group) continue;
         const auto library_name =
             std::string_view{setting.library_name}.substr(setting.library_name.rfind('.') + 1);
         const std::size_t distance = library_name == wanted ? 0 : edit_distance(wanted, setting.name);

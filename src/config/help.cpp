@@ -4,8 +4,6 @@
 #include "command_line.hpp"
 #include "draft.hpp"
 #include "manual.hpp"
-#include "node/common/release_defaults.hpp"
-#include "release_settings.hpp"
 #include "value_parts.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -71,32 +69,13 @@ std::string table_cell(std::string_view text) {
     return cell;
 }
 
-/// By name, the cell "Default" of each setting that the recommended defaults of `release` change.
-std::map<std::string, std::string> recommended_cells(const std::string& release) {
-    Draft draft;
-    Settings settings;
-    add_cluster_settings(settings, draft);
-    add_security_settings(settings, draft);
-    add_transport_settings(settings, draft);
-    add_process_settings(settings, draft);
-    std::map<std::string, std::string> without;
-    for (const Setting& setting : settings.all()) without[setting.name] = readable_value(setting);
-
-    const std::set<std::string> changed = start_from_release({release}, draft, settings).value();
-    std::map<std::string, std::string> cells;
-    for (const std::string& name : changed)
-        cells[name] = fmt::format("{} (without `defaults`: {})", readable_value(*settings.find(name)),
-                                  without.at(name));
-    return cells;
-}
-
-std::string page_row(const Setting& setting, std::string_view default_cell) {
+std::string page_row(const Setting& setting) {
     const Value& value = setting.value;
     const std::string type = value.kind == Value::Kind::Boolean ? "BOOL" : table_cell(type_of(setting));
     const std::string name = fmt::format("`{}`", setting.name);
     return fmt::format("| {} | {}{}{} | {} | {}{} |\n",
                        setting.level == Level::Basic ? "**" + name + "**" : name, type,
-                       value.range.empty() ? "" : ", ", value.range, default_cell, setting.help,
+                       value.range.empty() ? "" : ", ", value.range, readable_value(setting), setting.help,
                        setting.reloads ? " Reloads." : "");
 }
 
@@ -212,22 +191,11 @@ std::string settings_page(const Program& program, const Settings& settings) {
         page += fmt::format("Only {} has {}. Every program that uses `config::Service` accepts the others.\n",
                             program.name, own);
 
-    const std::string release = releases_with_defaults().back();
-    page += fmt::format("\nThe column Default assumes [the recommended defaults](defaults.md), which "
-                        "`--defaults {}` chooses. Where a value differs without them, the cell has both.\n",
-                        release);
-    const auto recommended = recommended_cells(release);
-    const auto default_cell = [&](const Setting& setting) {
-        const bool is_from_program =
-            program.settings.find(setting.name) != nullptr || program.defaults.contains(setting.name);
-        const auto cell = recommended.find(setting.name);
-        return is_from_program || cell == recommended.end() ? readable_value(setting) : cell->second;
-    };
     for (const std::string& group : groups_of(settings)) {
         page +=
             fmt::format("\n## {}\n\n| Setting | Values | Default | Meaning |\n|---|---|---|---|\n", group);
         for (const Setting& setting : settings.all())
-            if (setting.group == group) page += page_row(setting, default_cell(setting));
+            if (setting.group == group) page += page_row(setting);
     }
     return page + "\n## Presets\n\nThe values of `failure-detection` set these defaults.\n\n" +
            presets_table() + "\n## Names in the specification\n\n" + specification_names(settings);

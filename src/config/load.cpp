@@ -13,7 +13,7 @@
 #include "flag_names.hpp"
 #include "help.hpp"
 #include "mistyped_values.hpp"
-#include "release_settings.hpp"
+#include "retired_settings.hpp"
 #include "sources.hpp"
 #include "start_checks.hpp"
 #include "value_parts.hpp"
@@ -96,7 +96,8 @@ class Loader {
 public:
     Loader(std::shared_ptr<const Sources> sources, bool is_first)
         : sources_(std::move(sources)), program_(sources_->program), is_first_(is_first),
-          library_(library_settings(draft_)), settings_(all_settings(program_, library_)) {
+          library_(library_settings(draft_)), settings_(all_settings(program_, library_)),
+          readable_(with_retired_keys(settings_)) {
         draft_.chosen_host = sources_->chosen_host;
     }
     Loader(const Loader&) = delete;
@@ -145,11 +146,14 @@ private:
         return sources;
     }
 
+    /// --defaults is an argument of a program that takes arguments, unless that names a release.
     Settings settings_with_flags() const {
-        if (!leaves_defaults_flag_to_program(*sources_)) return settings_;
+        if (!program_.takes_arguments || is_own("defaults") || !program_.release_defaults.empty() ||
+            program_.defaults.contains("defaults"))
+            return readable_;
         Settings others;
-        for (const Setting& setting : settings_.all())
-            if (setting.name != defaults_name) others.add(setting);
+        for (const Setting& setting : readable_.all())
+            if (setting.name != "defaults") others.add(setting);
         return others;
     }
 
@@ -168,10 +172,10 @@ private:
     }
 
     result<void> add_program_defaults() {
-        if (!program_.release_defaults.empty() && !is_own(defaults_name))
-            given_.emplace(defaults_name, GivenSetting{{program_.release_defaults}, "program"});
+        if (!program_.release_defaults.empty() && !is_own("defaults"))
+            given_.emplace("defaults", GivenSetting{{program_.release_defaults}, "program"});
         for (const auto& [name, value] : program_.defaults) {
-            const Setting* const setting = settings_.find(name);
+            const Setting* const setting = readable_.find(name);
             if (setting == nullptr)
                 return refusal(name, "the program has a default for it, but it is not a setting");
             if (Items items = environment_items(value, *setting); !items.empty())
@@ -222,13 +226,13 @@ private:
         draft_.config.warnings = std::move(line_.warnings);
         warn_of_hidden_names();
         GivenSettings given = std::move(line_.settings);
-        given.merge(read_environment(sources_->environment, settings_, draft_.config.warnings));
+        given.merge(read_environment(sources_->environment, readable_, draft_.config.warnings));
         std::string file = line_.config_file;
         if (file.empty() && !is_own("config"))
             file = environment_value(sources_->environment, "MUSTER_CONFIG");
         if (!file.empty()) {
             if (auto ok = check_rereadable("config", file); !ok) return ok;
-            auto in_file = read_config(file, settings_);
+            auto in_file = read_config(file, readable_);
             if (!in_file) return in_file.error();
             std::erase_if(*in_file, [](const auto& entry) { return entry.second.values.empty(); });
             warn_of_settings_in_metadata(*in_file);
@@ -240,17 +244,8 @@ private:
         return {};
     }
 
-    /// The value of muster's setting `defaults`, which one of the program may hide.
-    Items chosen_release() const {
-        const auto given = given_.find(defaults_name);
-        if (given != given_.end() && !is_own(defaults_name)) return given->second.values;
-        return program_.release_defaults.empty() ? Items{} : Items{program_.release_defaults};
-    }
-
     result<void> store() {
-        auto recommended = start_from_release(chosen_release(), draft_, library_);
-        if (!recommended) return recommended.error();
-        recommended_ = std::move(*recommended);
+        if (auto ok = skip_retired(given_, program_.settings, draft_.config.warnings); !ok) return ok;
 
         std::vector<std::function<void()>> assignments;
         for (auto& [name, given] : given_) {
@@ -321,17 +316,13 @@ private:
         return Error{Errc::invalid_argument, in_terms_of_flags(settings_, program_.settings, ok.error()), {}};
     }
 
-    std::string source_of_default(const std::string& name) const {
-        return recommended_.contains(name) && !is_own(name) ? "defaults " + draft_.defaults : "default";
-    }
-
     std::vector<EffectiveSetting> effective_settings() const {
         std::vector<EffectiveSetting> all;
         for (const Setting& setting : settings_.all()) {
             const auto given = given_.find(setting.name);
             const bool is_given = given != given_.end();
             all.push_back({setting.name, is_given ? given->second.values : value_of(setting),
-                           is_given ? given->second.from : source_of_default(setting.name), setting.help,
+                           is_given ? given->second.from : "default", setting.help,
                            setting.value.shape != Value::Shape::Single});
         }
         return all;
@@ -379,10 +370,10 @@ private:
     Draft draft_;
     const Settings library_;  ///< refer to draft_
     const Settings settings_; ///< the program's, and those of library_ that they do not hide
+    const Settings readable_; ///< settings_, and the retired keys
     CommandLine line_;
     GivenSettings given_;
-    std::set<std::string> recommended_; ///< their defaults come from the setting `defaults`
-    std::set<std::string> changed_;     ///< given, and not with the default value
+    std::set<std::string> changed_; ///< given, and not with the default value
     /// Problems that count only if the setting has an effect: 5f064bc did not check the others.
     std::map<std::string, std::string> out_of_range_;
 };

@@ -111,6 +111,7 @@ result<void> apply_lease(Draft& draft, SbrSettings& sbr) {
 
 result<void> apply_resolver(Draft& draft) {
     SbrSettings sbr = draft.sbr;
+    draft.config.node.daemon.sbr.reset();
     if (sbr.strategy == "off") return {};
     if (sbr.strategy == "keep-referee" && draft.referee.empty())
         return refusal("strategy", "keep-referee needs --referee, the node whose side survives");
@@ -200,7 +201,6 @@ result<void> resolve_node(Draft& draft, const GivenSettings& given) {
     apply_io_loops(draft);
     config.runtime.idle.spin_always = draft.idle_spin == "always";
     if (draft.idle_spin == "never") config.runtime.idle.spin_max = Duration::zero();
-    if (given.contains("strategy")) draft.sbr.yields_to_provider = false;
     if (auto ok = apply_resolver(draft); !ok) return ok;
     apply_exit_deadline(config);
     return {};

@@ -11,10 +11,8 @@
 #include "interim_management.hpp"
 #include "net/haltable.hpp"
 #include "node/common/calls_on_executors.hpp"
-#include "node/common/dependent_settings.hpp"
 #include "node/common/peer_contact.hpp"
 #include "node/common/restart_policy.hpp"
-#include "node/common/strategy_objects.hpp"
 #include "service_impl.hpp"
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
@@ -26,18 +24,6 @@ namespace {
 
 constexpr std::chrono::hours rejoin_delay_max{1};
 constexpr std::chrono::seconds host_check_interval{1};
-
-/// Returns whether failover-after was turned on automatically.
-bool apply_rejoin_defaults(Config& config) {
-    if (config.management) config.management->alive_when_stopped = true;
-
-    if (!adopt_strategy_objects(config.node.daemon)) return false; // the start reports the error
-    std::optional<SbrSettings>& sbr = config.node.daemon.sbr;
-    // The setting works with role certificates, but programs of 0.8.0 that use them have it off by default.
-    if (sbr && !sbr->crash_after && config.node.transport.tls.role_uri.empty())
-        sbr->crash_after = SbrSettings::auto_time;
-    return choose_times_for_rejoining(config.node.daemon);
-}
 
 } // namespace
 
@@ -91,9 +77,9 @@ private:
         impl_.thread_starter = std::move(*starter);
         stderr_lines().start_thread(); // its first line may be about a rejoin
 
-        const bool has_chosen_failover = apply_rejoin_defaults(impl_.config);
+        impl_.config.node.daemon.restarts_when_downed = true;
+        if (impl_.config.management) impl_.config.management->alive_when_stopped = true;
         if (auto ok = impl_.start(); !ok) return ok;
-        if (has_chosen_failover) warn_of_raised_stable_after(impl_.config.node.daemon, impl_.runtime->log());
         return impl_.start_watchdog();
     }
 
@@ -251,7 +237,6 @@ private:
 };
 
 int run_service(Config config, const std::function<int(Service&)>& application, ServiceOptions options) {
-    config.node.daemon.asks_expire = config.node.daemon.asks_expire.value_or(true);
     return Service::Supervisor{std::move(config), std::move(options)}.run(application);
 }
 

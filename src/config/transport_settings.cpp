@@ -48,17 +48,12 @@ Value io_loop_count(Draft& draft) {
     });
 }
 
-Value auto_or_boolean(std::optional<bool>& field) {
-    const auto shown = [](bool on) { return Items{on ? "on" : "off"}; };
-    return single(
-        Value::Kind::Text, "auto|on|off",
-        [&field, shown](const std::string& item) -> result<Parsed> {
-            if (is_keyword(item, "auto")) return Parsed{{"auto"}, [&field] { field.reset(); }};
-            const auto on = parse_boolean(item);
-            if (!on) return bad_value(item, "is not a valid value", "use auto, on or off");
-            return Parsed{shown(*on), [&field, stored = *on] { field = stored; }};
-        },
-        [&field, shown] { return field ? shown(*field) : Items{"auto"}; });
+/// Unlike a plain boolean, its flag always takes the next argument.
+Value on_or_off(bool& field) {
+    Value value = boolean(field);
+    value.kind = Value::Kind::Text;
+    value.type = "true|false";
+    return value;
 }
 
 using namespace std::chrono_literals;
@@ -125,12 +120,6 @@ void add_limits(Settings& s, Config& config) {
           "Maximum memory for partly received frames and tells; 0 is 16 frames.");
     s.add("association-bytes-max", size(t.association_bytes_max, 1),
           "Maximum bytes of unacknowledged tells per peer.");
-    s.add("fair-queues", boolean(t.fair_queues),
-          "Lets a backlog delay only its own recipient, between nodes that both have this setting.");
-    s.add(
-        "bounded-backlogs", boolean(t.bounded_backlogs),
-        "With fair queues, a full mailbox pauses its senders after as many tells again, or after one second "
-        "of its handler's work if that is more.");
     s.add("pace-bursts", boolean(t.pace_bursts),
           "Keeps streams of async_tell and async_publish at the pace of the link.");
     s.add("priority-bytes-max", size(t.priority_bytes_max, 1),
@@ -145,9 +134,8 @@ void add_limits(Settings& s, Config& config) {
           "Maximum bytes of waiting replies.");
     s.add("reply-timeout", duration(daemon.reply_timeout, 1ms),
           "Maximum time that a reply waits for queue space.");
-    s.add("asks-expire", auto_or_boolean(daemon.asks_expire),
-          "Fail an ask without running it if it cannot be answered in time. Auto is on under run_service "
-          "and with --rejoin, and otherwise off.");
+    s.add("asks-expire", on_or_off(daemon.asks_expire),
+          "Fails an ask without running it if it cannot be answered in time.");
     s.add("membership-queue-max", integer(t.membership_queue_max, 1),
           "Maximum unsent membership messages per peer.");
     s.add("inbound-connections-max", integer(t.inbound_connections_max, 1), "Maximum inbound connections.");

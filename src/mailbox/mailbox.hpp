@@ -12,12 +12,12 @@
 /// *ready* while it waits for a turn, in exactly one queue of its Inbox or runner, so at most one call runs
 /// at a time.
 ///
-/// With fair-queues, a handler's mailbox holds only the handler's paths, and not the whole lane
+/// A handler's mailbox holds only the handler's paths, and not the whole lane
 /// (flow-control.md). The sender then resumes as its tells are handled, so the mailbox may stay full for
 /// ever. Therefore nobody waits for the whole load to shrink: a hold ends when at most half a mailbox is left
 /// up to the hold's last tell, local workers get a WorkerShare, and the asks of quiet senders pass the
 /// backlog. Such an ask is handled as a copy. Its original stays in the load, so every position keeps its
-/// meaning. With bounded-backlogs the holds share a wire::BacklogBound, for which the mailbox measures its
+/// meaning. The holds share a wire::BacklogBound, for which the mailbox measures its
 /// recipient's rate at all times: a stall must find that rate known.
 #include "base/backlog.hpp"
 #include "base/call_gate.hpp"
@@ -271,7 +271,7 @@ private:
     bool admits_overrun(Load load) const;
     std::optional<Drop> refusal(const ReceivedTell& tell) const noexcept;
     bool hold_lane(const ReceivedTell& tell, const Origin& origin, Load load);
-    /// Made at the first call for an origin whose node has bounded-backlogs. Null until then.
+    /// Made at the first call for an origin that can hold single recipients. Null until then.
     wire::BacklogBound* bound_for(const Origin& origin);
     /// `position` is progress() before a tell from `origin` is taken.
     void sample_rate(const Origin& origin, Load position);

@@ -90,8 +90,8 @@ result<void> validate_discovery(const DaemonConfig& config) {
                                            config.discovery->name() +
                                            " may omit some; use discovery by kubernetes: or file:, or a "
                                            "source whose node_coverage() promises more");
-    if (config.cluster.voting && config.cluster.bootstrap && config.cluster.bootstrap_expect == 0 &&
-        !expects_all)
+    if (config.cluster.voting && config.cluster.bootstrap &&
+        config.cluster.bootstrap_expect.value_or(0) == 0 && !expects_all)
         return bad("discovery", "set bootstrap-expect to the number of all voters, or set no-bootstrap; with "
                                 "kubernetes: or file:, use bootstrap-expect all");
     return {};

@@ -371,7 +371,7 @@ private:
     bool may_rejoin_ = true; ///< no shutdown was requested for another reason than Downed
     const std::shared_ptr<Drain> drain_ = std::make_shared<Drain>(runtime_, messaging_);
     MemberDrain member_drain_{runtime_, messaging_};
-    std::shared_ptr<LeaveFlush> leave_flush_; ///< with flush_on_leave, from the start of a graceful end
+    std::shared_ptr<LeaveFlush> leave_flush_;         ///< from the start of a graceful end
     std::shared_ptr<MailboxFlush> flushed_mailboxes_; ///< null until the flush has its marks
     Instant leave_flush_ends_by_ = Instant::max();
     const std::shared_ptr<detail::LeaveWaits> leave_waits_ = std::make_shared<detail::LeaveWaits>();

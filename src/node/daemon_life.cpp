@@ -127,9 +127,8 @@ void Daemon::add_own_shutdown_tasks() {
             metadata_->before_exit(std::move(confirm));
         });
     });
-    if (config_.flush_on_leave)
-        shutdown_->add_task(ShutdownPhase::ClusterExiting, std::string{leave_flush_task},
-                            [this](TaskDone done) { flush_as_member(std::move(done)); });
+    shutdown_->add_task(ShutdownPhase::ClusterExiting, std::string{leave_flush_task},
+                        [this](TaskDone done) { flush_as_member(std::move(done)); });
     shutdown_->add_task(ShutdownPhase::BeforeActorSystemTerminate, "muster.drain",
                         [this](TaskDone done) { finish_accepted_work(std::move(done)); });
     shutdown_->add_task(ShutdownPhase::ActorSystemTerminate, "transport",
@@ -153,7 +152,7 @@ void Daemon::begin_shutdown(ShutdownReason reason) {
     }
     runtime_.log().info("node.shutdown.begins", {}, {{"reason", std::string(to_string(reason))}});
     const bool is_leave = reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
-    if (config_.flush_on_leave && is_leave && transport_control_ != nullptr) {
+    if (is_leave && transport_control_ != nullptr) {
         leave_flush_ = std::make_shared<LeaveFlush>(runtime_, *transport_control_);
         leave_flush_->mark(core_.state()->latest()); // a peer may be removed before the wait begins
     }

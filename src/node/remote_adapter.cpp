@@ -2,11 +2,13 @@
 #include <muster/node/remote_adapter.hpp>
 
 #include "base/address_text.hpp"
+#include "base/utf8.hpp"
 #include "messaging/messaging.hpp"
 #include "wire/tell_limits.hpp"
 #include <algorithm>
 #include <muster/cluster/state/gossip_limits.hpp>
 #include <muster/node/services.hpp>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -30,6 +32,13 @@ result<void> RemoteAdapterConfig::validate() const {
                          ", a quarter of the transport's frame_bytes_max",
                      {}};
     return transport.tls.may_claim(transport.cluster_name, cluster.roles, cluster.multi_dc.self_data_center);
+}
+
+result<RemoteAdapterConfig> release_defaults(std::string_view release) {
+    if (release == "0.11" || release == "0.12" || release == "0.13" || release == "0.14")
+        return RemoteAdapterConfig{};
+    return Error{Errc::invalid_argument, "release_defaults(\"" + to_utf8(release) + "\")",
+                 "use RemoteAdapterConfig{}"};
 }
 
 ClusterRemoteAdapter::ClusterRemoteAdapter(Address address, ClusterDaemonHandle daemon)
@@ -81,7 +90,6 @@ result<ClusterRemoteAdapter> start_node(net::Runtime& runtime, std::string_view 
     config.transport.cluster_name = cluster;
     config.transport.listen_host = self->host.value_or("");
     config.transport.listen_port = self->port.value_or(0);
-    config.daemon.sbr = SbrSettings{};
     for (const std::string& seed : seeds) {
         const auto name = NodeName::parse_with_optional_port(seed);
         const std::uint16_t own_port = config.transport.listen_port;
@@ -90,6 +98,8 @@ result<ClusterRemoteAdapter> start_node(net::Runtime& runtime, std::string_view 
         if (!address) return std::move(address).error();
         config.daemon.cluster.seed_nodes.push_back(*std::move(address));
     }
+    const std::vector<Address>& listed = config.daemon.cluster.seed_nodes;
+    config.daemon.cluster.bootstrap_expect = std::set<Address>(listed.begin(), listed.end()).size();
     auto node = ClusterRemoteAdapter::start(runtime, std::move(config));
     // Its own seed, under the port that it got.
     if (node && seeds.empty()) node->join_seed_nodes({node->address()});

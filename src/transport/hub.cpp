@@ -116,7 +116,6 @@ HandlerAdapter& Hub::attach(TransportHandler& handler, TransportControl& control
 
     wire::Offer offer = identity.offer();
     for (const ServiceTable::Entry& entry : service_table.entries()) offer.features |= entry.frame.feature;
-    if (options.fair_queues) offer.features |= wire::feature_fair_queues;
     identity.set_offer(offer);
     return adapter;
 }
@@ -161,7 +160,7 @@ bool Hub::answers_knock(const wire::Token& held, const wire::Token& challenge) {
 }
 
 void Hub::gate_opened(const Address& peer) {
-    if (options.fair_queues) state_pause_rules(peer);
+    state_pause_rules(peer);
     if (peer != identity.address()) return retry_delivery();
     if (const auto loopback = table_.find(peer)) loopback->notify();
 }

@@ -63,7 +63,7 @@ public:
     /// What this process lacks now to open or accept a connection, apart from its reserve of descriptors. It
     /// costs two system calls.
     virtual std::optional<Errc> shortage() = 0;
-    /// For the lanes that the node has beside those of the transport. Null without fair-queues.
+    /// For the lanes that the node has beside those of the transport.
     virtual std::shared_ptr<wire::ExcessBudget> excess_budget() const = 0;
 
     /// The I/O loops. If there are none, when_settled() and after_replies() call their action at once.

@@ -9,9 +9,9 @@ namespace muster::transport {
 /// A tell with a larger frame is fragmented, and takes no room from smaller ones.
 inline constexpr std::size_t unfragmented_bytes_max = 256 * 1024;
 
-/// Whether this node has fair-queues, and no handshake has shown that the peer lacks it. So it is also true
-/// before the first handshake, and for a node's route to itself.
-bool may_have_fair_queues(const TellRoute& route) noexcept;
+/// Whether a backlog on this route delays only its own recipient. That holds for every route of a
+/// TcpClusterTransport, also for the one to the node itself.
+bool has_fair_queues(const TellRoute& route) noexcept;
 
 /// Whether the transport's tell() keeps a watch's notice behind all tells that are queued or wait for room.
 bool orders_watch_messages(const TellRoute& route) noexcept;

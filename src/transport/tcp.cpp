@@ -251,7 +251,7 @@ result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Ru
     if (auto ok = validate_directory(options); !ok) return ok.error();
     auto guard = transport::Guard::make(runtime, options);
     if (!guard) return guard.error();
-    const net::ListenOptions listening{.notsent_lowat = transport::notsent_lowat_for(options),
+    const net::ListenOptions listening{.notsent_lowat = transport::notsent_lowat_min,
                                        .silence_max = options.half_open_timeout,
                                        .congestion_control = options.congestion_control,
                                        .uses_descriptor_reserve = true};

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// BacklogBound: decides which senders of one full mailbox are paused under bounded-backlogs
+/// BacklogBound: decides which senders of one full mailbox are paused
 /// (flow-control.md, The bound in tells). Users think in messages and seconds, and with small messages a
 /// limit in bytes admits minutes of work. No I/O and no clock.
 ///

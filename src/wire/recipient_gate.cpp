@@ -90,7 +90,7 @@ void RecipientGate::report_progress_at(std::string_view path, std::size_t tells,
     if (!holds_recipients()) return;
     std::shared_ptr<BacklogBound> bound;
     update([&](const ExcessLimits& limits, std::size_t of_other_lanes) {
-        if (has_bounded_backlogs()) bound = held_.sink_bound_of(path);
+        bound = held_.sink_bound_of(path);
         held_.subtract(path, {.tells = tells, .payload_bytes = payload_bytes, .bound = bound.get()}, limits,
                        of_other_lanes);
     });

@@ -88,8 +88,7 @@ public:
         return host;
     }
     Address address_of(std::size_t host) const { return world_[host].address; }
-    /// The usual settings: machines 0 and 1 are the seeds (as far as they exist), keep-majority with a
-    /// stable-after of 3 s.
+    /// The defaults, with machines 0 and 1 as the seeds (as far as they exist).
     RemoteAdapterConfig config(std::size_t host) const {
         RemoteAdapterConfig config;
         config.transport.cluster_name = "test";
@@ -98,8 +97,6 @@ public:
         config.transport.listen_port = port;
         for (std::size_t seed = 0; seed < std::min<std::size_t>(2, hosts.size()); ++seed)
             config.daemon.cluster.seed_nodes.push_back(address_of(seed));
-        config.daemon.sbr.emplace();
-        config.daemon.sbr->stable_after = 3s;
         return config;
     }
     /// A machine runs one process at a time: throws std::logic_error unless the previous one was killed.

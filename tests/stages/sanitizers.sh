@@ -78,7 +78,7 @@ stage_threads() {
         build-tsan/tests/threads/muster-threads-tests)
     counted tsan/threads "${program[@]}"
     : >"$logs/had-io-loops-tsan"
-    with_fair_queues with_io_loops "$logs/had-io-loops-tsan" counted tsan/io-loops "${program[@]}"
+    with_io_loops "$logs/had-io-loops-tsan" counted tsan/io-loops "${program[@]}"
     counted tsan/io-loops-guarantees "$checks/io_loops_run.py" threads "$logs/had-io-loops-tsan"
 }
 

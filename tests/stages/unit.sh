@@ -59,24 +59,6 @@ stage_io-loops() {
     done
 }
 
-# Every transport of the command's test programs gets fair-queues and bounded-backlogs, except in the tests of
-# fair_queues_exceptions.hpp.
-with_fair_queues() { # COMMAND..
-    local -x MUSTER_TEST_FAIR_QUEUES=1 MUSTER_TEST_BOUNDED_BACKLOGS=1
-    "$@"
-}
-
-stage_fair-queues() {
-    need default || return
-    with_fair_queues suites fair-queues build-test --only 'transport|node'
-}
-
-# As with the defaults before 0.14.
-stage_unbounded-backlogs() {
-    need default || return
-    MUSTER_TEST_FAIR_QUEUES=1 suites unbounded-backlogs build-test --only 'transport|node'
-}
-
 stage_browser() {
     need browser-programs || return
     suites browser build-test --only timeline-browser

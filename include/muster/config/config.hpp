@@ -45,8 +45,7 @@ struct Program {
     /// True: arguments that are not settings, and all after "--", go to Config::arguments. False: they are
     /// errors.
     bool takes_arguments = false;
-    /// The release whose recommended values the node starts from, such as "0.14" (reference/defaults.md).
-    /// This is the program's value of muster's setting `defaults`. Every setting that is given wins.
+    /// Selects nothing: see CHANGELOG.md.
     std::string release_defaults{};
 };
 
@@ -54,7 +53,7 @@ struct Program {
 struct EffectiveSetting {
     std::string name;
     Items values;
-    std::string from; ///< "default", "defaults 0.14", "program", "flag", "MUSTER_LISTEN" or "node.toml:12"
+    std::string from; ///< "default", "program", "flag", "MUSTER_LISTEN" or "node.toml:12"
     std::string about;
     bool is_list = false;
 };

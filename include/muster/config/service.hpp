@@ -4,7 +4,7 @@
 ///
 ///     int main(int argc, char** argv) {
 ///         namespace config = muster::config;
-///         const auto settings = config::load_or_exit(argc, argv, {.release_defaults = "0.14"});
+///         const auto settings = config::load_or_exit(argc, argv);
 ///         return config::run_service(settings, [](config::Service& service) {
 ///             // Build the application on service.node(), in local variables.
 ///             return service.run();
@@ -77,8 +77,8 @@ class Service;
 /// restart and Config::exit_deadline on a final stop, plus a second. The application's own code after run()
 /// has no limit.
 ///
-/// A signal, a leave, a down command and a failed join are final. SbrSettings::crash_after defaults to 4 s
-/// where the other settings allow it. Every call gets the same Service. Its node and Runtime last for one
+/// A signal, a leave, a down command and a failed join are final. It sets
+/// DaemonConfig::restarts_when_downed. Every call gets the same Service. Its node and Runtime last for one
 /// call, and its management() until run() returns. The Service is destroyed after the last call, before
 /// run_service() returns, so a thread that outlives `application` must use ServiceOptions::stop_token.
 MUSTER_SAME_FLAGS

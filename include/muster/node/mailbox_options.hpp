@@ -17,7 +17,7 @@ enum class MailboxOverflow : std::uint8_t {
     /// Pauses the sending node's lane until the mailbox is half empty, so its tell() eventually answers Full.
     /// Tells on that lane to other recipients wait, too. The rest of the current batch is still accepted:
     /// up to 16 tells per lane. A worker of this node gets Full at once.
-    /// Between nodes with fair-queues only this recipient pauses, as by DeliveryGate::hold_full_mailbox_at().
+    /// Between nodes only this recipient pauses, as by DeliveryGate::hold_full_mailbox_at().
     /// While such senders keep the mailbox full, workers may add one tell for every four that are handled.
     Backpressure,
     /// Drops new tells and counts them (node.mailbox.dropped.full). An ask fails with Errc::limit_reached.
@@ -28,8 +28,8 @@ struct MailboxOptions {
     /// Runs the handler. Its context must outlive the Registration (or the Runtime, after detach()). An idle
     /// mailbox is not outstanding work, so an io_context needs a work guard.
     boost::asio::any_io_executor executor{};
-    /// The mailbox is full once its waiting tells reach either limit. Both are at least 1. With
-    /// bounded-backlogs, tells_max is also how many more it takes before it pauses its senders.
+    /// The mailbox is full once its waiting tells reach either limit. Both are at least 1.
+    /// tells_max is also how many more it takes before it pauses its senders.
     std::size_t tells_max = 4096;
     std::size_t bytes_max = std::size_t{8} << 20; ///< includes paths, and about 200 bytes per tell
     MailboxOverflow overflow = MailboxOverflow::Backpressure;

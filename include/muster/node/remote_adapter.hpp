@@ -14,7 +14,9 @@ namespace muster {
 /// The configuration of a node.
 struct RemoteAdapterConfig {
     TcpTransportOptions transport;
-    DaemonConfig daemon;
+    /// Starts with the resolver keep-majority, which `daemon.sbr.reset()` turns off. Assign single fields,
+    /// because a new DaemonConfig has no resolver.
+    DaemonConfig daemon{.sbr = SbrSettings{}};
     AtomrOptions atomr{}; ///< tells to and from atomr-cluster nodes; off by default
 
     /// Whether these settings are good, each by itself and with the others: start() refuses what this
@@ -23,13 +25,8 @@ struct RemoteAdapterConfig {
     result<void> validate() const;
 };
 
-/// A configuration with the values that `release` recommends (reference/defaults.md). They are starting
-/// values, so what you assign afterwards wins. Assign single fields of `*daemon.sbr`, because a new
-/// SbrSettings lacks the recommended times. The values of a release never change. A program that loads its
-/// settings uses config::Program::release_defaults. Errors: invalid_argument for an unknown release.
-///
-///     auto config = muster::release_defaults("0.14").value();
-///     muster::sim::EntityKit kit{{.nodes = 3, .config = config}};
+/// Returns RemoteAdapterConfig{}: see CHANGELOG.md. Errors: invalid_argument unless `release` is one of
+/// "0.11" to "0.14".
 result<RemoteAdapterConfig> release_defaults(std::string_view release);
 
 /// The node of most applications: listens, then runs a daemon on that transport. Everything that
@@ -62,9 +59,9 @@ using Node = ClusterRemoteAdapter;
 
 /// Starts a node of the cluster `cluster` with the settings that most have. It listens at `listen`,
 /// "host:port" with a literal address that the others can dial, and joins through `seeds`: the same list on
-/// every node, each entry exactly as that node has it in `listen`. The first one founds the cluster when no
-/// other lets it in, so a list of two or more brings it back to its cluster when it starts again. Without
-/// seeds a node founds a cluster whenever it starts. Of a split cluster the majority goes on (keep-majority).
+/// every node, each entry exactly as that node has it in `listen`. A new cluster forms once all seeds run.
+/// With two or more, a seed that starts again returns to its cluster. Without seeds a node forms a cluster
+/// whenever it starts. Of a split cluster the majority goes on (keep-majority). A downed node stays stopped.
 /// A seed without a port takes that of `listen`, unless that is 0. For anything else fill a
 /// RemoteAdapterConfig. Errors: an address that is none, and those of ClusterRemoteAdapter::start.
 ///

@@ -120,7 +120,7 @@ public:
     /// As tell(), but waits for room up to `timeout` instead of answering Full, and completes when the
     /// message is queued. The operation may outlive the memory of `key` and `message`. Waiting tells keep
     /// their order per shard. While one waits, tell() to that shard answers Full, and async_ask() to its key
-    /// fails with limit_reached. Asks of up to 8 KiB to other keys pass it, and with fair-queues all do.
+    /// fails with limit_reached. Asks to other keys pass it.
     ///
     /// Errors, which name the group and the key: timed_out, too_large, limit_reached (64 MiB of tells wait in
     /// this group; one shard gets half of what the others leave), invalid_argument (no such shard), mismatch

@@ -39,10 +39,11 @@ struct WorldOptions {
     std::size_t seed_nodes = 2;
     std::string cluster_name = "sim";
     std::uint16_t port = 2551;
-    /// The configuration of every node; address, port, cluster name, seeds and random seed are filled in. The
-    /// resolver is keep-majority with 3 s of stable-after unless set otherwise. Start from
-    /// release_defaults() to get the times of config::run_service (reference/defaults.md).
-    RemoteAdapterConfig config = default_config();
+    /// The configuration of every node; address, port, cluster name, seeds and random seed are filled in.
+    /// The nodes have the times of config::run_service, although only start() restarts a downed one. Without
+    /// a `bootstrap_expect`, a machine's first process needs nobody's agreement, so a test may start only
+    /// some machines. A later process expects as many voters as have ever run at once.
+    RemoteAdapterConfig config{};
     /// Changes the configuration of one node before each start of it: roles, data center, strategy, lease.
     SyncFunction<void(std::size_t node, RemoteAdapterConfig& config)> configure{};
     /// Receives what no handler of a node takes; absent: that is recorded (World::Node::received). A sink
@@ -62,8 +63,6 @@ struct WorldOptions {
     NetworkOptions network{}; ///< seed and links are overwritten
     /// Nodes advertise the names of their machines ("node-0"), which peers resolve for each connection.
     bool host_names = false;
-
-    static RemoteAdapterConfig default_config();
 };
 
 /// For WorldOptions::application: a Program on each node, made from its ClusterRemoteAdapter.

@@ -176,13 +176,6 @@ struct TcpTransportOptions {
     /// async_tell and async_publish keep the pace of the link, so that a stream does not fill its queue. Read
     /// what your code must then allow for in guide/tells.md, Streams beside other messages.
     bool pace_bursts = false;
-    /// A backlog delays only its own recipient: messages to other recipients may overtake it. The order per
-    /// sender, recipient and lane stays. It acts only between two nodes that both have it.
-    bool fair_queues = false;
-    /// A full mailbox of this node takes as many tells again, or one second of its handler's work if that is
-    /// more, and then pauses its busiest senders. With DaemonConfig::flush_on_leave, such a pause lasts
-    /// until this node has left, and a waiting async_tell then fails. It acts only where fair_queues does.
-    bool bounded_backlogs = false;
 
     /// Errors: Errc::invalid_argument with subject "setting <name>".
     result<void> validate() const;

@@ -50,10 +50,11 @@ enum Feature : std::uint64_t {
     feature_shortage_notices = 1U << 26U, ///< takes ShortageNotice
     feature_release_0_10 = 1U << 27U,     ///< runs 0.10.0 or later
     feature_release_0_11 = 1U << 28U,     ///< runs 0.11.0 or later
-    feature_fair_queues = 1U << 29U,      ///< has the setting fair-queues
-    feature_release_0_12 = 1U << 30U,     ///< runs 0.12.0 or later, which the upgrade window checks
+    feature_fair_queues = 1U << 29U,      ///< obeys a PauseRule
+    feature_release_0_12 = 1U << 30U,     ///< runs 0.12.0 or later
     feature_release_0_13 = 1U << 31U,     ///< runs 0.13.0 or later
-    feature_release_0_14 = 1ULL << 32U,   ///< runs 0.14.0 or later
+    feature_release_0_14 = 1ULL << 32U,   ///< runs 0.14.0 or later, which the upgrade window checks
+    feature_release_0_15 = 1ULL << 33U,   ///< runs 0.15.0 or later
 };
 inline constexpr std::uint64_t features_known =
     feature_tell_parts | feature_interned_tells | feature_open_reasons | feature_tell_all | feature_credit |
@@ -63,12 +64,11 @@ inline constexpr std::uint64_t features_known =
     feature_release_0_7 | feature_metadata_gossip | feature_lease_grants | feature_release_0_8 |
     feature_down_notices | feature_release_0_9 | feature_shortage_notices | feature_release_0_10 |
     feature_release_0_11 | feature_fair_queues | feature_release_0_12 | feature_release_0_13 |
-    feature_release_0_14;
-/// The features of every transport of this build. One that serves a node adds four more, and
-/// feature_fair_queues depends on the setting.
+    feature_release_0_14 | feature_release_0_15;
+/// The features of every transport of this build. One that serves a node adds four more.
 inline constexpr std::uint64_t features_offered =
     features_known & ~std::uint64_t{feature_metadata_gossip | feature_lease_grants | feature_down_notices |
-                                    feature_shortage_notices | feature_fair_queues};
+                                    feature_shortage_notices};
 
 /// The offer of one side in its Hello, which the other compares with its own.
 struct Offer {

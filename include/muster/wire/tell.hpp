@@ -133,7 +133,7 @@ public:
     /// Whether a queue may keep the lane's payloads in their receive buffers. False once that would use
     /// memory which the transport needs, so the queue has to copy them. Any thread.
     virtual bool lends_receive_buffers() const noexcept { return false; }
-    /// As hold(), but between nodes with fair-queues it pauses only the recipient at this path, and the lane
+    /// As hold(), but between nodes it pauses only the recipient at this path, and the lane
     /// goes on. The sink has to accept what still arrives for it: a burst of up to association_bytes_max, and
     /// what the sender has queued by then. Once that reaches four times retained_bytes_max for all held
     /// recipients of the node, the lane pauses too. One hold for each gate and recipient is enough.
@@ -142,8 +142,8 @@ public:
     [[nodiscard]] virtual std::shared_ptr<void> hold_recipient_at(std::string_view /*path*/) {
         return hold();
     }
-    /// As hold_recipient_at(), for a recipient whose mailbox is full at `mailbox_tells_max` tells. With
-    /// bounded-backlogs its senders together may then add as many tells again, or as many as it reports in
+    /// As hold_recipient_at(), for a recipient whose mailbox is full at `mailbox_tells_max` tells.
+    /// Its senders together may then add as many tells again, or as many as it reports in
     /// one second if that is more. What they have queued when they are paused still arrives. Use it together
     /// with report_progress_at(). The first hold of a path sets the size, until all its holds have ended.
     [[nodiscard]] virtual std::shared_ptr<void> hold_full_mailbox_at(std::string_view path,

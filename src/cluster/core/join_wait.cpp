@@ -173,7 +173,7 @@ JoinWait Joining::wait_among_waiting_nodes(Instant now) const {
         return {JoinWaitCause::NoBootstrap, "no member replies, and no first seed forms a cluster",
                 no_member_advice};
     const std::size_t supporters = quorum_.supporters(now);
-    if (expects_all() || !needs_quorum() || supporters >= settings.bootstrap_expect)
+    if (expects_all() || !needs_quorum() || supporters >= settings.bootstrap_expect.value_or(0))
         return {JoinWaitCause::Bootstrapping, "this node is forming a cluster"};
     return {JoinWaitCause::TooFewNodes, describe_commits(now),
             std::string{"start more nodes; or "} + no_member_advice};
@@ -184,7 +184,7 @@ std::string Joining::describe_commits(Instant now) const {
         return "this node is committed to the attempt of " + proposer->host_port();
     if (expects_all()) return "every listed node must confirm that it is in no cluster";
     const std::size_t supporters = quorum_.supporters(now);
-    const std::size_t expected = core_.settings().bootstrap_expect;
+    const std::size_t expected = core_.settings().bootstrap_expect.value_or(0);
     if (supporters >= expected) return have_seeds_committed(now) ? "" : "not all seeds have committed";
     return std::to_string(supporters) + " of the " + std::to_string(expected) +
            " nodes of bootstrap-expect have committed";
@@ -215,10 +215,10 @@ void Joining::report_wait(const Now& now, Effects& out) {
         fields = {{"bootstrap_expect", "all"}};
     } else {
         const std::size_t supporters = quorum_.supporters(now.monotonic);
-        const bool has_enough = supporters >= core_.settings().bootstrap_expect;
+        const bool has_enough = supporters >= core_.settings().bootstrap_expect.value_or(0);
         if (has_enough && have_seeds_committed(now.monotonic)) return;
         fields = {{"committed", std::to_string(supporters)},
-                  {"bootstrap_expect", std::to_string(core_.settings().bootstrap_expect)}};
+                  {"bootstrap_expect", std::to_string(core_.settings().bootstrap_expect.value_or(0))}};
     }
     explain_in_log(wait(now.monotonic), discovery_veto(), fields);
     log(out, LogLevel::Warning, "cluster.bootstrap.waiting", {}, std::move(fields));

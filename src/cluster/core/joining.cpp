@@ -293,7 +293,8 @@ bool Joining::has_quorum(Instant now) const {
     if (!needs_quorum()) return true;
     if (expects_all()) return unanimity_ && unanimity_->is_reached(now);
     const std::size_t supporters = quorum_.supporters(now);
-    return supporters > 0 && supporters >= core_.settings().bootstrap_expect && have_seeds_committed(now);
+    return supporters > 0 && supporters >= core_.settings().bootstrap_expect.value_or(0) &&
+           have_seeds_committed(now);
 }
 
 /// Only the first seed may count a further node in place of a silent seed.

@@ -150,7 +150,7 @@ private:
         return expects_all() && coverage_ == DiscoveryCoverage::CompleteAndCurrent;
     }
     bool needs_quorum() const noexcept {
-        return discovered_ || expects_all() || core_.settings().bootstrap_expect > 1;
+        return discovered_ || expects_all() || core_.settings().bootstrap_expect.value_or(0) > 1;
     }
     bool needs_permission() const noexcept {
         return needs_quorum() || rejoin_ || quorum_.supports(BootstrapRule::Forced);

@@ -44,7 +44,8 @@ void SeedCoverage::update(std::span<const Address> seeds, Instant now) {
     const std::size_t own_names = !is_listed && is_listed_by_others ? 1 : 0;
     const bool has_first_seed = first_seed_heard_ && quorum_.is_fresh(*first_seed_heard_, now);
     const bool is_covered = silent <= own_names && !required_.empty() &&
-                            required_.size() < core_.settings().bootstrap_expect && !has_first_seed;
+                            required_.size() < core_.settings().bootstrap_expect.value_or(0) &&
+                            !has_first_seed;
     covered_since_ = is_covered ? std::optional{covered_since_.value_or(now)} : std::nullopt;
     may_propose_ = covered_since_ && now - *covered_since_ >= first_seed_head_start;
 }

@@ -116,7 +116,7 @@ void SplitWatch::contact_seeds(Instant now, Effects& out) {
     // A first seed that needs no commits bootstraps after its seed timeout, if it cannot reach the others.
     const ClusterSettings& settings = core_.settings();
     const bool may_bootstrap_alone =
-        settings.bootstrap && settings.bootstrap_expect <= 1 && !settings.bootstrap_expect_all;
+        settings.bootstrap && settings.bootstrap_expect.value_or(0) <= 1 && !settings.bootstrap_expect_all;
     const Address* const urgent = may_bootstrap_alone && !seeds.empty() ? &seeds_.addresses.front() : nullptr;
     for (const Address& seed : backoff_.take_due(seeds, urgent, now)) contact_seed(seed, now, out);
     if (const std::size_t evicted = backoff_.take_evicted(); evicted != 0)

@@ -96,11 +96,11 @@ void validate_joining(const ClusterSettings& s, Validator& v) {
         v.require(!seed.host || seed.host->size() <= address_part_bytes_max, "seed-nodes entry",
                   "use a host of at most " + std::to_string(address_part_bytes_max) + " bytes");
     }
-    v.require(s.bootstrap_expect <= 1000, "bootstrap-expect", "use at most 1000");
-    v.require(!s.bootstrap_expect_all || s.bootstrap_expect == 0, "bootstrap-expect",
+    v.require(s.bootstrap_expect.value_or(0) <= 1000, "bootstrap-expect", "use at most 1000");
+    v.require(!s.bootstrap_expect_all || s.bootstrap_expect.value_or(0) == 0, "bootstrap-expect",
               "use either a number or all");
-    v.require(s.bootstrap || (s.bootstrap_expect == 0 && !s.bootstrap_expect_all), "bootstrap-expect",
-              "leave it out on a node that never bootstraps (no-bootstrap)");
+    v.require(s.bootstrap || (s.bootstrap_expect.value_or(0) == 0 && !s.bootstrap_expect_all),
+              "bootstrap-expect", "leave it out on a node that never bootstraps (no-bootstrap)");
     v.above_zero(s.seed_node_timeout, "seed-node-timeout");
     v.above_zero_or_off(s.seed_ask_again_after, "seed-ask-again-after");
     v.above_zero_or_off(s.retry_unsuccessful_join_after, "retry-unsuccessful-join-after");

@@ -222,7 +222,7 @@ void Resolver::explain(ConvergenceReport& report, const Now& now) const {
     if (!outage_wait_.is_waiting(*core_.state(), now.monotonic))
         report.resolver_waits_for = sbr_->decision_wait(now);
 
-    const auto failover_ms = options_.settings.failover_after.count();
+    const auto failover_ms = options_.settings.failover_after_or_zero().count();
     if (failover_ms == 0) return;
     const std::string why = EarlyVerdict::why_inactive(sbr_->model());
     report.failover_after =

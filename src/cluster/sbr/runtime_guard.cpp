@@ -172,8 +172,7 @@ SbrAction SbrRuntime::give_up_unknown_electors(const Now& now, Effects& out) {
 
     // A node stops only with crash-after or failover-after, which both require that a downed node rejoins or
     // is restarted.
-    if (settings_.crash_after.value_or(std::chrono::milliseconds{}).count() <= 0 &&
-        settings_.failover_after.count() <= 0) {
+    if (settings_.crash_after_or_zero().count() <= 0 && settings_.failover_after_or_zero().count() <= 0) {
         unknown.warn(now.monotonic, out);
         return sbr_action::None{};
     }

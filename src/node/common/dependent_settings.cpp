@@ -5,58 +5,16 @@
 #include "strategy_objects.hpp"
 #include <algorithm>
 #include <string>
+#include <utility>
 
 namespace muster {
 namespace {
 
-bool has_auto_failover(const DaemonConfig& config) {
-    return config.sbr && config.sbr->failover_after == SbrSettings::auto_time &&
-           !is_replaced_by_provider(config);
-}
-
-result<void> validate_with_default_failover(DaemonConfig config) {
-    config.sbr->failover_after = RestartPolicy::default_failover_after;
-    return config.validate();
-}
-
-bool needs_bootstrap_rule(const ClusterSettings& cluster) {
+result<void> resolve_bootstrap_rule(ClusterSettings& cluster) {
+    if (cluster.bootstrap_expect) return {};
     const std::vector<Address>& seeds = cluster.seed_nodes;
     const bool has_several_seeds = std::ranges::adjacent_find(seeds, std::not_equal_to{}) != seeds.end();
-    return has_several_seeds && cluster.voting && cluster.bootstrap && !cluster.bootstrap_expect_all;
-}
-
-} // namespace
-
-bool choose_times_for_rejoining(DaemonConfig& config) {
-    if (!adopt_strategy_objects(config)) return false; // the start reports the error
-    if (is_replaced_by_provider(config)) config.sbr.reset();
-    if (config.sbr && config.sbr->crash_after == SbrSettings::auto_time) {
-        config.sbr->crash_after = RestartPolicy::default_crash_after;
-        if (!config.validate()) config.sbr->crash_after.reset();
-    }
-    if (!has_auto_failover(config) || !validate_with_default_failover(config)) return false;
-    config.sbr->failover_after = RestartPolicy::default_failover_after;
-    return true;
-}
-
-void warn_of_raised_stable_after(const DaemonConfig& config, Logger& log) {
-    if (!config.cluster.voting || config.sbr->stable_after <= SbrSettings{}.stable_after) return;
-    log.warning("node.failover.before_stable_after", {},
-                {{"stable_after_ms", std::to_string(config.sbr->stable_after.count())},
-                 {"failover_after_ms", std::to_string(config.sbr->failover_after.count())},
-                 {"advice", "stable-after protects no pause while failover-after is auto; set failover-after "
-                            "above the longest pause, or to off, or to 3s to keep this behaviour"}});
-}
-
-result<void> resolve_dependent_settings(DaemonConfig& config) {
-    if (auto ok = adopt_strategy_objects(config); !ok) return ok;
-    if (is_replaced_by_provider(config)) config.sbr.reset();
-    if (config.sbr && config.sbr->crash_after == SbrSettings::auto_time) config.sbr->crash_after.reset();
-    if (has_auto_failover(config)) config.sbr->failover_after = {};
-
-    ClusterSettings& cluster = config.cluster;
-    if (cluster.bootstrap_expect != ClusterSettings::bootstrap_expect_required) return {};
-    if (needs_bootstrap_rule(cluster))
+    if (has_several_seeds && cluster.voting && cluster.bootstrap && !cluster.bootstrap_expect_all)
         return Error{
             Errc::invalid_argument, "setting bootstrap-expect",
             "with several seeds, choose how the cluster forms: set bootstrap-expect to the number of "
@@ -66,15 +24,51 @@ result<void> resolve_dependent_settings(DaemonConfig& config) {
     return {};
 }
 
-void log_why_failover_is_off(const DaemonConfig& config, Logger& log) {
-    if (!has_auto_failover(config)) return;
-    const result<void> allowed = validate_with_default_failover(config);
-    const std::string cause =
-        allowed ? "this node does not rejoin after a downing: use run_service or --rejoin, or set "
-                  "failover-after to 3s if a supervisor restarts the node, and otherwise to 0"
-                : "the other settings rule out the automatic value: " + allowed.error().subject + ": " +
-                      allowed.error().advice;
-    log.warning("node.failover.off", {}, {{"cause", cause}});
+/// Turns on one of the resolver's times. If that is wrong for this node, it stays off, and the error says
+/// why.
+result<void> turn_on(DaemonConfig& config, std::optional<std::chrono::milliseconds>& time,
+                     std::chrono::milliseconds value) {
+    if (!config.restarts_when_downed)
+        return Error{Errc::invalid_argument, "nothing restarts this node after a downing",
+                     "use run_service, or set restarts_when_downed or failover-after if a supervisor does"};
+    time = value;
+    result<void> allowed = config.validate();
+    if (!allowed) time = std::chrono::milliseconds{0};
+    return allowed;
+}
+
+/// An operator who raises stable-after expects that a longer pause costs no member, but failover-after downs
+/// the member first.
+void report_failover(const DaemonConfig& config, const result<void>& is_on, Logger& log) {
+    const SbrSettings& sbr = config.sbr.value();
+    if (!is_on)
+        log.info("node.failover.off", {}, {{"cause", is_on.error().subject + ": " + is_on.error().advice}});
+    else if (config.cluster.voting && sbr.stable_after > SbrSettings{}.stable_after)
+        log.warning(
+            "node.failover.before_stable_after", {},
+            {{"stable_after_ms", std::to_string(sbr.stable_after.count())},
+             {"failover_after_ms", std::to_string(sbr.failover_after_or_zero().count())},
+             {"advice", "stable-after protects no pause while failover-after is auto; set failover-after "
+                        "above the longest pause, or to off, or to 3s to keep this behaviour"}});
+}
+
+} // namespace
+
+result<void> resolve_dependent_settings(DaemonConfig& config, Logger* log) {
+    if (auto ok = adopt_strategy_objects(config); !ok) return ok;
+    if (auto ok = resolve_bootstrap_rule(config.cluster); !ok) return ok;
+    if (!config.sbr) return {};
+
+    // validate() calls this function too, so both times need a value before turn_on() tries one.
+    SbrSettings& sbr = *config.sbr;
+    const bool has_crash_after = std::exchange(sbr.crash_after, sbr.crash_after_or_zero()).has_value();
+    const bool has_failover = std::exchange(sbr.failover_after, sbr.failover_after_or_zero()).has_value();
+    if (!has_crash_after)
+        static_cast<void>(turn_on(config, sbr.crash_after, RestartPolicy::default_crash_after));
+    if (has_failover) return {};
+    const result<void> is_on = turn_on(config, sbr.failover_after, RestartPolicy::default_failover_after);
+    if (log != nullptr) report_failover(config, is_on, *log);
+    return {};
 }
 
 } // namespace muster

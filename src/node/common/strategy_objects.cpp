@@ -72,17 +72,11 @@ private:
 
 } // namespace detail
 
-bool is_replaced_by_provider(const DaemonConfig& config) {
-    if (!config.downing_provider || !config.sbr || !config.sbr->yields_to_provider) return false;
-    const SbrSettings usual;
-    return config.sbr->strategy == usual.strategy && config.sbr->stable_after == usual.stable_after &&
-           config.sbr->failover_after == SbrSettings::auto_time;
-}
-
 result<void> adopt_strategy_objects(DaemonConfig& config) {
+    if (config.downing_provider && config.sbr == SbrSettings{}) config.sbr.reset();
     const auto resolver = std::dynamic_pointer_cast<const SplitBrainResolver>(config.downing_provider);
     if (!resolver && (config.downing_provider || !config.downing_strategy)) return {};
-    if (resolver && (config.downing_strategy || (config.sbr && !is_replaced_by_provider(config))))
+    if (resolver && (config.downing_strategy || config.sbr))
         return Error{Errc::invalid_argument, "setting downing-provider \"split-brain-resolver\"",
                      "a SplitBrainResolver has its own strategy and settings: leave out DaemonConfig::sbr "
                      "and downing_strategy, and start the node with spawn_daemon"};

@@ -10,10 +10,8 @@
 
 namespace muster {
 
-/// Whether DaemonConfig::downing_provider takes the place of the resolver of a release's defaults.
-bool is_replaced_by_provider(const DaemonConfig& config);
-
-/// Leaves other strategies, subclasses and providers as they are. An error changes nothing.
+/// Leaves other strategies, subclasses and providers as they are. A provider first replaces a
+/// DaemonConfig::sbr in which nothing was changed.
 /// Errors: invalid_argument if DaemonConfig::sbr contradicts an object.
 result<void> adopt_strategy_objects(DaemonConfig& config);
 

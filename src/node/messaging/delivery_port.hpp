@@ -114,7 +114,7 @@ public:
     const IncarnationPrefix& prefix() const noexcept { return *prefix_.load(std::memory_order_acquire); }
     /// The node's loop.
     void set_uid(Uid uid);
-    /// When a transport with fair-queues starts. The node's loop.
+    /// When a TcpClusterTransport starts. The node's loop.
     void use_fair_queues(std::shared_ptr<wire::ExcessBudget> budget);
     bool is_member(const UniqueAddress& peer) const {
         const auto state = membership();
@@ -188,7 +188,7 @@ public:
     std::function<std::string()> encode_downings;
     std::function<void(std::uint64_t number, const ReceivedTell&)> on_answer;
     std::function<bool(const ReceivedTell&)> on_watch_tell; ///< false if the tell is refused
-    std::shared_ptr<wire::ExcessBudget> excess_budget;      ///< null without fair-queues
+    std::shared_ptr<wire::ExcessBudget> excess_budget;      ///< null with any other transport
 
     // Any thread. On their own cache line, since each tell reads the fields around them.
     alignas(64) OpenCount responders;

@@ -5,7 +5,7 @@
 /// Only a member can reach entities, so the shard groups wait for this before they stop routing. All groups
 /// that wait in one shutdown phase share one Drain.
 ///
-/// With flush-on-leave, the node waits much longer for the backlog of its mailboxes, whose handlers may need
+/// The node waits much longer for the backlog of its mailboxes, whose handlers may need
 /// entities too. So the time of this wait starts again with each marked tell that a MailboxFlush sees taken.
 #include "drain.hpp"
 #include "mailbox_flush.hpp"

@@ -68,7 +68,7 @@ std::shared_ptr<Delivery::Port> make_port(net::Runtime& runtime, std::span<net::
     auto port = std::make_shared<Delivery::Port>(std::move(node), std::move(replies), std::move(loops),
                                                  runtime.metrics());
     port->backlogs = std::move(backlogs);
-    port->asks_expire = config.asks_expire.value_or(false);
+    port->asks_expire = config.asks_expire;
     port->failed_asks = failed_asks;
     port->ask_diagnosis = diagnosis;
     return port;
@@ -168,7 +168,7 @@ bool Messaging::is_on_node_loop() const noexcept {
 }
 
 void Messaging::attach(transport::TransportControl& control) {
-    if (auto budget = control.excess_budget()) port_->use_fair_queues(std::move(budget));
+    port_->use_fair_queues(control.excess_budget());
     if (!sender_->has_tcp_transport()) return; // an application's transport around it must see every tell
     control_ = &control;
     queues_awaited_tells_plainly_.store(!control.paces_bursts(), std::memory_order_relaxed);

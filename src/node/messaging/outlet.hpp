@@ -8,7 +8,7 @@
 ///
 /// The worker's tells to one recipient keep their order. A tell that waits for room in a peer's queue flushes
 /// the earlier ones first. While tells wait for a mailbox of this node, later ordinary ones are refused,
-/// except for asks to other recipients. With fair-queues only those to the same path are refused.
+/// except for asks to other recipients. With fair queues only those to the same path are refused.
 #include "base/actor_access.hpp"
 #include "local_tells.hpp"
 #include "transport/paced_target.hpp"
@@ -72,7 +72,7 @@ private:
     TellResult send(Peer& peer, const Tell& tell);
     static NamedParty recipient_of(const Tell& tell) noexcept;
     /// Whether it may overtake the waiting tells: if none is for its recipient, as an ask or with
-    /// fair-queues.
+    /// fair queues.
     bool passes_waiting(const Tell& tell) const noexcept;
     void post_flush();
     void schedule_retry();

@@ -4,7 +4,7 @@
 /// (flow-control.md, Which paths are paused).
 ///
 /// The HandlerTable cannot list the paths below a prefix. So this class keeps all paths a second time, in
-/// order, but only once a node with fair-queues has a prefix with a mailbox.
+/// order, but only once a node with fair queues has a prefix with a mailbox.
 #include "handler_table.hpp"
 #include "mailbox/mailbox.hpp"
 #include "wire/pause_rules.hpp"
@@ -21,7 +21,7 @@ public:
 
     explicit PrefixMailboxes(const HandlerTable& table) noexcept : table_(table) {}
 
-    /// The node has fair-queues.
+    /// The node has fair queues.
     void enable();
     /// After the handler was added to the table. `mailbox` may be null.
     void add(std::uint32_t number, std::shared_ptr<mail::Mailbox> mailbox);

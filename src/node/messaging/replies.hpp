@@ -21,7 +21,7 @@ namespace muster {
 /// Waiting replies form one queue per peer and lane. Only the first of a queue is passed to
 /// ClusterTransport::tell_when_room, because that call has no deadline and cannot be withdrawn.
 ///
-/// With fair-queues a lane has one queue per size class, so a reply waits only behind those of about its own
+/// With fair queues a lane has one queue per size class, so a reply waits only behind those of about its own
 /// size. All waiting replies to one recipient are in one queue, because the first reply to an ask counts.
 /// On the ordinary lane, where a recipient may be paused, up to 256 recipients have a queue of their own.
 ///
@@ -68,7 +68,7 @@ private:
     using Lane = wire::Lane;
     enum class Drop : std::uint8_t { TooLarge, Full, TimedOut, NoRoute, Stopped };
     using PeerLane = std::pair<Address, Lane>;
-    /// The size class of all replies without fair-queues.
+    /// The size class of all replies without fair queues.
     static constexpr unsigned any_size = 0;
     struct Key {
         const Address& to() const noexcept { return lane.first; }

@@ -39,9 +39,7 @@ void LeaveFlush::start(const Gossip& gossip, Wait wait) {
     poll();
 }
 
-void LeaveFlush::refuse_bursts() {
-    if (const auto budget = transport_.excess_budget()) budget->accepts_bursts = false;
-}
+void LeaveFlush::refuse_bursts() { transport_.excess_budget()->accepts_bursts = false; }
 
 void LeaveFlush::poll() {
     // The mark follows the end of the reply lane until the last of those replies has entered it.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// LeaveFlush: with flush-on-leave, keeps a leaving node a member while peers confirm the node's tells, and
+/// LeaveFlush: keeps a leaving node a member while peers confirm the node's tells, and
 /// while the node's mailboxes work off their backlog (sessions.md, The flush of a leave). After its removal a
 /// node has only a few seconds for either.
 ///

@@ -71,13 +71,6 @@ bool World::Node::is_frozen() const noexcept {
     return running() && (runtime->paused() || std::ranges::any_of(stalled_until, stalls));
 }
 
-RemoteAdapterConfig WorldOptions::default_config() {
-    RemoteAdapterConfig config;
-    config.daemon.sbr.emplace();
-    config.daemon.sbr->stable_after = 3s;
-    return config;
-}
-
 NetworkOptions World::network_options() const {
     NetworkOptions options = options_.network;
     options.seed = options_.seed;
@@ -123,14 +116,12 @@ std::size_t World::add_node() {
     return index;
 }
 
-/// A test may start any part of its machines, so a machine's first process needs nobody's agreement. A later
-/// one expects as many voters as have ever run at once, like a deployment of that size.
 void World::choose_bootstrap_rule(const Node& node, ClusterSettings& cluster) {
     const bool may_bootstrap = cluster.voting && cluster.bootstrap;
     std::erase_if(bootstrap_voters_, [this](std::size_t voter) { return !nodes_[voter]->running(); });
     if (may_bootstrap) bootstrap_voters_.insert(node.index);
     bootstrap_voters_max_ = std::max(bootstrap_voters_max_, bootstrap_voters_.size());
-    if (cluster.bootstrap_expect != ClusterSettings::bootstrap_expect_required) return;
+    if (cluster.bootstrap_expect) return;
 
     constexpr std::size_t expected_max = 1000;
     const bool needs_agreement = may_bootstrap && !cluster.bootstrap_expect_all && node.lives > 1;
@@ -151,10 +142,11 @@ RemoteAdapterConfig World::config_of(const Node& node) {
     Random random(options_.seed ^ ((node.index + 1) << 32) ^ node.lives);
     config.daemon.random_seed = random.next();
     if (options_.configure) options_.configure(node.index, config);
+    config.daemon.restarts_when_downed = true;
     choose_bootstrap_rule(node, config.daemon.cluster);
-    if (choose_times_for_rejoining(config.daemon))
-        warn_of_raised_stable_after(config.daemon, node.runtime->log());
-    if (options_.check) checker_->configure(node.index, config);
+    // The checker needs the times that the node will derive. The start reports an error.
+    if (RemoteAdapterConfig resolved = config; options_.check && resolve_dependent_settings(resolved.daemon))
+        checker_->configure(node.index, resolved);
     return config;
 }
 

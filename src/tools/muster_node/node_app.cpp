@@ -68,9 +68,10 @@ Exit codes: 0 stopped, 1 internal error, 2 invalid setting, 3 cannot start, 4 do
   6 incompatible configuration, 7 not stopped within --exit-deadline, 8 could not leave in time,
   9 forged gossip exhausted its counters: start it again.)";
     program.settings.group("Restarts");
-    program.settings.add("rejoin", config::boolean(rejoins_),
-                         "Start the node again in this process when the cluster downs it. crash-after then "
-                         "defaults to 4s.");
+    program.settings.add(
+        "rejoin", config::boolean(rejoins_),
+        "Start the node again in this process when the cluster downs it. Without it, "
+        "the process exits, and failover-after and crash-after are off unless they are given.");
     program.settings.group("Output");
     program.settings
         .add("status-interval", config::duration(status_interval_),

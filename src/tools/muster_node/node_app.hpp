@@ -90,7 +90,7 @@ private:
     std::optional<Address> address_of(std::string_view text);
 
     std::chrono::milliseconds status_interval_{5000}; ///< 0: no periodic status
-    bool rejoins_ = false;
+    bool rejoins_ = true;
     bool reads_commands_ = false;
     net::TimerId status_timer_ = net::TimerId::None;
     Console console_;

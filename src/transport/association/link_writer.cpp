@@ -194,7 +194,7 @@ Traffic LinkWriter::collect() {
     tells_ = outgoing_.session.collect(batch_, link_->ticket());
     watch_.arm();
     if (batch_.bytes() == before) return what;
-    if (context_.options.fair_queues) update_notsent_lowat();
+    update_notsent_lowat();
     return Traffic::Needed;
 }
 

@@ -50,8 +50,7 @@ bool Loopback::deliver_one(wire::Lane id) {
     }
     if (!lane.account) {
         lane.account = budget_.account(context_.identity.address(), id);
-        if (id == wire::Lane::Ordinary && context_.budgets->excess)
-            lane.account->set_local_budget(context_.budgets->excess);
+        if (id == wire::Lane::Ordinary) lane.account->set_local_budget(context_.budgets->excess);
     }
     if (lane.account->is_held()) return false;
 

@@ -36,12 +36,9 @@ namespace muster::transport {
 /// The kernel's queue of unsent bytes is kept short, whoever opened the connection: a heartbeat waits for
 /// what is in it.
 inline constexpr std::uint32_t notsent_lowat = 128 * 1024;
-/// With fair-queues an express tell waits for that queue too. A connection then starts with this limit, which
-/// follows the SendQuantum up to the usual one.
+/// An express tell waits for that queue too. So a connection starts with this limit, which follows the
+/// SendQuantum up to the one above.
 inline constexpr std::uint32_t notsent_lowat_min = 16 * 1024;
-inline std::uint32_t notsent_lowat_for(const TcpTransportOptions& options) noexcept {
-    return options.fair_queues ? notsent_lowat_min : notsent_lowat;
-}
 
 /// Aborts a connection at a deadline unless it is destroyed before. Runtime's thread.
 class AbortAt {

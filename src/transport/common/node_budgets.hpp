@@ -21,11 +21,10 @@ namespace muster::transport {
 
 inline std::shared_ptr<wire::ExcessBudget> excess_budget_of(const TcpTransportOptions& options,
                                                             wire::SinkBounds::Clock clock) {
-    if (!options.fair_queues) return nullptr;
     return std::make_shared<wire::ExcessBudget>(
         wire::ExcessLimits{.bytes_max = 4 * std::min(options.retained_bytes_max, SIZE_MAX / 8),
                            .burst_bytes = options.association_bytes_max},
-        options.bounded_backlogs ? std::make_unique<wire::SinkBounds>(std::move(clock)) : nullptr);
+        std::make_unique<wire::SinkBounds>(std::move(clock)));
 }
 
 /// Thread-safe.
@@ -44,7 +43,7 @@ struct NodeBudgets {
     MemoryBudget aside;                               ///< for what has arrived of stalled tells
     MemoryBudget texts;                               ///< that peers have interned
     MemoryBudget text_credits;                        ///< granted to members for wide numbers
-    const std::shared_ptr<wire::ExcessBudget> excess; ///< of held recipients; null without fair_queues
+    const std::shared_ptr<wire::ExcessBudget> excess; ///< of held recipients
     const std::shared_ptr<BlockPool> blocks = std::make_shared<BlockPool>();
     /// Rises whenever a lane waits for assembly memory, which a stalled tell on another loop may hold.
     std::atomic<std::uint64_t> assembly_shortages{0};

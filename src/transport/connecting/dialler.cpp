@@ -87,7 +87,7 @@ void Dialler::handshake_failed(bool for_good, DiallingActions& out) {
 net::Task<ConnectOutcome> Dialler::connect() {
     const net::ConnectOptions options{
         .deadline = dialling_.deadline(context_.options.connect_timeout, context_.now()),
-        .notsent_lowat = notsent_lowat_for(context_.options),
+        .notsent_lowat = notsent_lowat_min,
         .silence_max = context_.options.half_open_timeout,
         .congestion_control = context_.options.congestion_control};
     auto attempt = connect_to(context_, address_, options,

@@ -214,7 +214,7 @@ public:
     bool has_sessions() const noexcept {
         constexpr std::uint64_t used = wire::feature_sessions | wire::feature_compact_tells |
                                        wire::feature_tell_all | wire::feature_traces |
-                                       wire::feature_release_0_12;
+                                       wire::feature_release_0_14;
         return is_main() && about_.agreement.meets({.features = used});
     }
     const TellOrigin& origin() const noexcept { return origin_; }

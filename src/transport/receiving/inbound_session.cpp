@@ -110,7 +110,7 @@ bool InboundSession::owes_lane_closed() noexcept {
     if (context_.takes(wire::Lane::Ordinary) || has_sent_lane_closed_) [[likely]]
         return false;
     const UndeliveredBytes& lane = receiver_.undelivered(wire::Lane::Ordinary);
-    const bool keeps_pause = context_.options.bounded_backlogs && stated_rules_ && !stated_rules_->empty();
+    const bool keeps_pause = stated_rules_ && !stated_rules_->empty();
     return lane.backlog() != 0 || lane.awaits_detour() || keeps_pause;
 }
 

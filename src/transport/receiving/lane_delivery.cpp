@@ -41,7 +41,7 @@ void LaneDelivery::look_at_membership() {
     reader_.set_acquainted(acquainted_);
 
     ReceiveAccount& account = *tells_.account();
-    if (!context_.options.fair_queues || account.lane() != wire::Lane::Ordinary) return;
+    if (account.lane() != wire::Lane::Ordinary) return;
     const bool obeys_rules = decoder_.origin().agreement.meets(wire::pause_rule_needs);
     account.set_budget(obeys_rules ? context_.budgets->excess : nullptr, acquainted_);
 }

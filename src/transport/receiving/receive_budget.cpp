@@ -94,7 +94,7 @@ bool ReceiveBudget::sweep() {
     account_count_.set(accounts_.size());
     if (shortages_seen_ != context_.budgets->assembly_shortages) set_own_stalled_tells_aside();
     if (checks_invariants) check_accounts();
-    return context_.options.fair_queues && sweep_recipients();
+    return sweep_recipients();
 }
 
 bool ReceiveBudget::sweep_recipients() {

@@ -142,12 +142,6 @@ void ExpressQueue::take_due(Position taken, std::size_t bytes_max, std::vector<S
     }
 }
 
-void ExpressQueue::restore_arrival_order() noexcept {
-    for (Entry& entry : heap_) entry.due_at = entry.arrived_at;
-    std::ranges::make_heap(heap_, leaves_after);
-    known_from_ = known_until_; // or a later tell could overtake them
-}
-
 ExpressQueue::Batch ExpressQueue::drop_marked() noexcept {
     const auto is_marked = [this](const Entry& entry) { return entry.number < marked_; };
     Batch dropped;

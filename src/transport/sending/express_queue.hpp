@@ -60,8 +60,6 @@ public:
     void take_due(Position taken, std::size_t bytes_max, std::vector<Slice>& out, Batch& batch) noexcept;
     std::size_t slices_max() const noexcept { return 3 * heap_.size(); }
 
-    /// Moves each tell back to where the backlog ended at its push(), which must be a boundary of the outbox.
-    void restore_arrival_order() noexcept;
     /// As those of the Outbox.
     void mark() noexcept { marked_ = pushed_; }
     Batch drop_marked() noexcept;

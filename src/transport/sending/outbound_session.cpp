@@ -221,7 +221,7 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
     if (const auto* const closed = std::get_if<wire::LaneClosed>(&frame); closed && stream_) {
         stream_->sender.note_closed(closed->lane);
         // The peer has left, and its quarantine would fail these calls only seconds later.
-        if (closed->lane == wire::Lane::Ordinary && context_.options.bounded_backlogs)
+        if (closed->lane == wire::Lane::Ordinary)
             context_.counters.tells_refused_no_route.add(queues_.drop_paused_tells(TellResult::NoRoute));
         update_flush();
         return std::nullopt;

@@ -494,7 +494,7 @@ Outbox::Progress Outbox::current_progress() const noexcept {
             .waited = waited_,
             .admitted = waited_ - (waiting_.size() - first_waiting_),
             .has_due_express = express_ && express_->has_due(taken_bytes_),
-            .is_fair = fairness_ == Fairness::Agreed};
+            .is_fair = is_fair_};
 }
 
 std::optional<std::uint64_t> Outbox::end_of_waited(std::uint64_t waited) const {

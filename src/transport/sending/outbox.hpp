@@ -29,13 +29,6 @@ namespace muster::transport {
 
 class ExpressQueue;
 
-/// Whether sparse flows pass the backlog of an outbox.
-enum class Fairness : std::uint8_t {
-    Off,
-    Expected, ///< this node has fair-queues, and there was no handshake yet
-    Agreed,
-};
-
 /// Whether the limits of waiting tells apply to one. They do not if its caller counts it against its own.
 enum class WaitLimit : std::uint8_t { Applies, Ignored };
 
@@ -44,7 +37,7 @@ enum class WaitLimit : std::uint8_t { Applies, Ignored };
 /// memory is in the caches, fresh memory costs a page fault per 4 KiB. A very large one, whose copying would
 /// keep others waiting for the lock, brings a buffer of its own.
 /// An ask and the Deadline frame before it count as one frame here, so nothing separates them.
-/// With fair-queues it has an ExpressQueue, to which it reports the Flow of each frame in a backlog.
+/// A fair one has an ExpressQueue, to which it reports the Flow of each frame in a backlog.
 ///
 /// Thread-safe. An outbox that holds nothing holds at most one chunk, and none after trim().
 class Outbox {
@@ -118,13 +111,14 @@ public:
     bool is_worth_retrying(std::size_t size) const;
 
     // --- fair queues
-    void set_fairness(Fairness fairness);
+    /// Lets sparse flows pass its backlog. Only before the first tell.
+    void make_fair() noexcept { is_fair_ = true; }
     /// It takes no lock, nor do the next three.
     void set_quantum(const SendQuantum& quantum) noexcept {
         const std::size_t bytes = std::min(quantum.link_bytes(), limits_.bytes_max / (2 * backlog_quanta));
         quantum_.store(static_cast<std::uint32_t>(bytes), std::memory_order_relaxed);
     }
-    bool is_fair() const noexcept { return fairness_.load(std::memory_order_relaxed) != Fairness::Off; }
+    bool is_fair() const noexcept { return is_fair_; }
     /// Whether it is fair, and has so much to send that sparse flows pass it.
     bool has_backlog() const noexcept { return has_backlog_.load(std::memory_order_relaxed); }
     /// Flow::Unknown unless it is fair.
@@ -228,7 +222,7 @@ public:
         std::uint64_t waited = 0;   ///< tells that had to wait, ever
         std::uint64_t admitted = 0; ///< of these, no longer waiting
         bool has_due_express = false;
-        bool is_fair = false; ///< Fairness::Agreed
+        bool is_fair = false;
 
         /// Whether the writer has taken all tells up to this position, the express ones too.
         bool has_passed(std::uint64_t position) const noexcept {
@@ -396,8 +390,8 @@ private:
     std::atomic<bool> interning_{false};            // written under mutex_
     std::atomic<bool> is_beyond_pace_limit_{false}; // written under mutex_
     std::uint16_t misses_ = 0; // tells with a text for which no number was free; it may wrap
-    std::atomic<Fairness> fairness_{Fairness::Off}; // written under mutex_
-    std::atomic<bool> has_backlog_{false};          // written under mutex_
+    bool is_fair_ = false;
+    std::atomic<bool> has_backlog_{false}; // written under mutex_
     std::atomic<std::uint32_t> quantum_{SendQuantum::bytes_min};
     InternTable texts_;
     std::uint64_t compact_until_ = 0; // the end of the last CompactTell

@@ -9,14 +9,6 @@
 
 namespace muster::transport {
 
-void Outbox::set_fairness(Fairness fairness) {
-    const std::scoped_lock lock{mutex_};
-    if (express_ && fairness_ == Fairness::Expected && fairness == Fairness::Off)
-        express_->restore_arrival_order();
-    fairness_ = fairness;
-    look_at_backlog();
-}
-
 ExpressQueue& Outbox::express() {
     if (!express_) {
         express_ = std::make_unique<ExpressQueue>(limits_.bytes_max);
@@ -32,8 +24,7 @@ void Outbox::look_at_backlog() noexcept {
 }
 
 bool Outbox::has_waiting(Flow flow) const noexcept {
-    return first_waiting_ != waiting_.size() &&
-           (fairness_ != Fairness::Agreed || shares_->waiting_flows.of(flow) != 0);
+    return first_waiting_ != waiting_.size() && (!is_fair_ || shares_->waiting_flows.of(flow) != 0);
 }
 
 std::optional<Outbox::Put> Outbox::put_express(const Tell& tell, Flow flow) {
@@ -67,7 +58,7 @@ std::optional<Outbox::Put> Outbox::try_express(const Tell& tell, Flow flow) try 
 
     // The writer inserts express tells only before a piece that begins with a frame.
     const std::uint64_t last_boundary = tail_lead_ == 0 ? sealed_bytes_ : taken_bytes_;
-    if (fairness_ == Fairness::Expected || queue.end_of(flow, backlog) > last_boundary) seal_tail();
+    if (queue.end_of(flow, backlog) > last_boundary) seal_tail();
     queue.push(tell, flow, backlog);
     look_at_backlog();
     return accepted();

@@ -26,10 +26,7 @@ const TellQueues* queues_of(const TellRoute& route) noexcept {
 
 } // namespace
 
-bool may_have_fair_queues(const TellRoute& route) noexcept {
-    const TellQueues* const queues = queues_of(route);
-    return queues != nullptr && queues->may_be_fair();
-}
+bool has_fair_queues(const TellRoute& route) noexcept { return queues_of(route) != nullptr; }
 
 bool orders_watch_messages(const TellRoute& route) noexcept { return queues_of(route) != nullptr; }
 
@@ -49,8 +46,7 @@ TellQueues::TellQueues(QueueOwner& owner, Context& context, std::size_t frame_by
       tell_bytes_max_(context.options.tell_bytes_max), chunks_(context.runtime.chunks()),
       limits_{context.options.association_bytes_max, context.options.waiting_tells_max,
               context.options.waiting_bytes_max, frame_bytes_max},
-      is_paced_(context.options.pace_bursts),
-      fairness_(context.options.fair_queues ? Fairness::Expected : Fairness::Off) {}
+      is_paced_(context.options.pace_bursts) {}
 
 TellQueues::~TellQueues() {
     for (const wire::Lane lane : wire::all_lanes) delete find(lane);
@@ -62,7 +58,7 @@ LaneQueue& TellQueues::make(wire::Lane lane) {
     Outbox::Limits limits = limits_;
     if (lane == wire::Lane::Priority) limits.bytes_max = priority_bytes_max_;
     auto queue = std::make_unique<LaneQueue>(owner_, *lifeline_, chunks_, limits, tell_bytes_max_);
-    if (lane != wire::Lane::Priority) queue->outbox().set_fairness(fairness_);
+    if (lane != wire::Lane::Priority && is_fair_) queue->outbox().make_fair();
     if (terms_) queue->begin(*terms_);
     queue->large().limit(peer_tell_bytes_max_);
     if (suspended_) queue->suspend(false);
@@ -129,9 +125,6 @@ std::size_t TellQueues::begin(const wire::Agreement& agreement) {
                           .fragments = accepts_frame<wire::TellPart>(agreement)};
     const std::scoped_lock lock{mutex_};
     terms_ = terms;
-    fairness_ = agreement.meets({.features = wire::feature_fair_queues}) ? Fairness::Agreed : Fairness::Off;
-    for (const wire::Lane lane : {wire::Lane::Reply, wire::Lane::Ordinary})
-        if (LaneQueue* const queue = find(lane)) queue->outbox().set_fairness(fairness_);
     peer_tell_bytes_max_ = UINT64_MAX;
     suspended_ = false;
     std::size_t dropped = 0;

@@ -52,9 +52,7 @@ public:
         if (may_hold()) get(wire::Lane::Ordinary).end_holds();
     }
     bool is_paced() const noexcept { return is_paced_; }
-    bool is_fair() const noexcept { return fairness_.load(std::memory_order_relaxed) == Fairness::Agreed; }
-    /// As may_have_fair_queues().
-    bool may_be_fair() const noexcept { return is_fair_locally_ || fairness_ != Fairness::Off; }
+    bool is_fair() const noexcept { return is_fair_; }
     wire::Lane lane_for(const Tell& tell) const noexcept {
         if (tell.priority) [[unlikely]]
             return wire::Lane::Priority;
@@ -117,7 +115,7 @@ public:
     /// In place of begin(), before the first tell, if the queues lead to this node itself.
     void begin_locally() {
         is_paced_ = false;
-        is_fair_locally_ = fairness_ != Fairness::Off;
+        is_fair_ = false;
         begin(wire::agreed_by_all);
     }
     void suspend(bool resumable);
@@ -164,9 +162,8 @@ private:
     wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owned
     std::unique_ptr<PausedRecipients> paused_;     ///< made at the first pause, and published by has_pauses_
     std::atomic<bool> has_pauses_{false};
-    bool is_paced_;                  ///< with pace_bursts, if the queues lead to a link
-    bool is_fair_locally_ = false;   ///< with fair_queues, if they lead to this node
-    std::atomic<Fairness> fairness_; ///< of all lanes but the priority lane; written under mutex_
+    bool is_paced_;       ///< with pace_bursts, if the queues lead to a link
+    bool is_fair_ = true; ///< all lanes but the priority lane, unless the queues lead to this node
 
     BriefMutex mutex_; ///< for the state that a new lane has to catch up with, below
     std::uint64_t peer_tell_bytes_max_ = UINT64_MAX;

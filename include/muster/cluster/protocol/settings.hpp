@@ -99,11 +99,9 @@ struct ClusterSettings {
     bool seed_refused_is_nack = true;
     /// The first seed bootstraps only when this many nodes, itself included, have committed to its attempt.
     /// Use the number of all voters, so that restarted nodes form no second cluster beside a survivor.
-    /// 0: off. At most 1000.
-    std::size_t bootstrap_expect = 0;
-    /// For bootstrap_expect: a node with several seeds that could bootstrap does not start until it is given
-    /// a number. For every other node this means 0.
-    static constexpr std::size_t bootstrap_expect_required = SIZE_MAX;
+    /// 0: off. At most 1000. Not set: a node with several seeds that could bootstrap does not start, and for
+    /// every other node it means 0.
+    std::optional<std::size_t> bootstrap_expect{};
     /// False: this node only joins. It never bootstraps and does not count for another's bootstrap_expect.
     bool bootstrap = true;
     /// False: this node is a non-voting member, such as a gateway (protocol.md §24). It counts in no quorum,

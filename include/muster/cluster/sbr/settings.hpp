@@ -31,6 +31,7 @@ struct SbrSettings {
         }
         /// With this stable-after; nullopt: off.
         std::optional<std::chrono::milliseconds> limit(std::chrono::milliseconds stable) const noexcept;
+        bool operator==(const Unstable&) const = default;
 
     private:
         enum class Mode : std::uint8_t { Derived, Off, After };
@@ -86,23 +87,26 @@ struct SbrSettings {
     /// Decide and record, but down nobody and ask for no lease.
     bool dry_run = false;
     /// A majority downs members that have been unreachable and silent for this long, and the ownership lease
-    /// shrinks to match (protocol.md §15.11). A longer pause or cut costs that member, so nodes need a
-    /// supervisor. It takes effect once all voting members of the data center have it. 0: off. Otherwise from
-    /// 100 ms to below stable_after, with a strategy that votes; 1500 ms suits a LAN. Below 1 s the failure
-    /// detector follows from it, and a cut is tolerated for only half of it.
-    std::chrono::milliseconds failover_after{0};
+    /// shrinks to match (protocol.md §15.11). A longer pause or cut costs that member. It takes effect once
+    /// all voting members of the data center have it. Not set: 3 s with DaemonConfig::restarts_when_downed,
+    /// if the other settings allow that, and otherwise off. 0: off. Otherwise from 100 ms to below
+    /// stable_after, with a strategy that votes. Below 1 s the failure detector follows from it, and a cut is
+    /// tolerated for only half of it.
+    std::optional<std::chrono::milliseconds> failover_after{};
     /// A majority downs this member once its address has refused connections for this long, as after a crash
-    /// (protocol.md §15.13). A firewall or a restarting proxy refuses too, so the node must be able to start
-    /// again. 0: off. Not set: off, except that config::run_service uses 4 s. Otherwise from 1 s to below
-    /// stable_after, with a strategy that votes and Indirect::Blamed, and without fast_failover or dry_run.
-    std::optional<std::chrono::milliseconds> crash_after = std::nullopt;
-    /// DaemonConfig::downing_provider replaces this resolver, as long as it has the default strategy and
-    /// stable_after, and an automatic failover_after. Otherwise a node that has both is refused.
-    bool yields_to_provider = false;
+    /// (protocol.md §15.13). A firewall or a restarting proxy refuses too. Not set: as failover_after, but 4
+    /// s. 0: off. Otherwise from 1 s to below stable_after, with a strategy that votes and Indirect::Blamed,
+    /// and without fast_failover or dry_run.
+    std::optional<std::chrono::milliseconds> crash_after{};
 
-    /// For failover_after and crash_after: 3 s and 4 s under config::run_service and in the simulator, if the
-    /// other settings allow that. Otherwise off.
-    static constexpr std::chrono::milliseconds auto_time{INT32_MIN};
+    bool operator==(const SbrSettings&) const = default;
+    /// 0 if it is off or not set. A running node has set both.
+    std::chrono::milliseconds failover_after_or_zero() const noexcept {
+        return failover_after.value_or(std::chrono::milliseconds{});
+    }
+    std::chrono::milliseconds crash_after_or_zero() const noexcept {
+        return crash_after.value_or(std::chrono::milliseconds{});
+    }
 
     /// The first setting that cannot work: Errc::invalid_argument, with "setting split-brain-resolver.<name>"
     /// (or the strategy's own sub-setting) as subject and a right value as advice.

@@ -80,7 +80,7 @@ struct ActorOptions {
     std::optional<std::chrono::milliseconds> save_interval{};
     /// Fails an ask with Errc::overloaded, without a turn, if it cannot be answered within its timeout. The
     /// asks that a turn awaits inherit its deadline.
-    bool asks_expire = false;
+    bool asks_expire = true;
     /// Only for a DurableActor: see DurableActorOptions.
     std::chrono::milliseconds replies_kept_for = std::chrono::hours{1};
     /// As in DurableActorOptions.

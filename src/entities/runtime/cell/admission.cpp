@@ -44,10 +44,9 @@ bool Admission::has_expired(const Incoming& ask, const detail::ActorHandler& han
     const Instant now = host_.loop().now();
     if (!context.options.asks_expire) {
         if (now > ask.time.deadline) [[unlikely]]
-            context.report(Trouble::AskExpired, key_, ask.manifest,
-                           {Errc::timed_out,
-                            {},
-                            "its asker has given up; set ActorOptions::asks_expire to skip such asks"});
+            context.report(
+                Trouble::AskExpired, key_, ask.manifest,
+                {Errc::timed_out, {}, "its asker has given up, and ActorOptions::asks_expire is off"});
         return false;
     }
     AskExpiry& expiry = host_.expiry();

@@ -162,7 +162,7 @@ private:
     void note_halt();
     void finish();
 
-    // group_withdrawal.cpp: withdraw-on-broken-link
+    // group_withdrawal.cpp: the withdrawal behind a broken link
     void watch_links(const ClusterDaemonHandle& node);
     void learn_release_of(const UniqueAddress& peer);
     Instant tend_withdrawal(Instant now);
@@ -220,7 +220,7 @@ private:
     std::optional<sharding::Router> router_;
     std::optional<sharding::ReceiptExchange> receipts_;
     std::unique_ptr<sharding::Hosting> hosting_;
-    std::shared_ptr<sharding::PeerReleases> peer_releases_; ///< of a host with withdraw-on-broken-link
+    std::shared_ptr<sharding::PeerReleases> peer_releases_; ///< of a host
     std::shared_ptr<const detail::OwnStalls> own_stalls_;   ///< likewise
 
     // Only start() and stop() use these.

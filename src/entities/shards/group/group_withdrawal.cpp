@@ -9,7 +9,7 @@
 namespace muster {
 
 void ShardGroup::Impl::watch_links(const ClusterDaemonHandle& node) {
-    if (!is_host() || !node_.config().withdraw_on_broken_link) return;
+    if (!is_host()) return;
     own_stalls_ = detail::OwnStalls::of(node);
     peer_releases_ = sharding::PeerReleases::of(node_);
 }

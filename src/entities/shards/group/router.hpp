@@ -10,7 +10,7 @@
 ///  - The *buffer* holds accepted messages without a number, while the shard has no running owner or no room.
 ///  - *Waiting tells* are not accepted yet: their callers wait for room.
 ///
-/// With fair-queues, other entities pass a large ask that waits for room (router_asks.cpp).
+/// Other entities pass a large ask that waits for room (router_asks.cpp).
 ///
 /// A shard is *busy* from its first message until a *scan* finds its line empty. A *probe* asks the owner of
 /// a quiet window for a receipt. Each line is under its shard's mutex. Only the node's loop changes routes.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// The Router's large asks, with fair-queues. One that finds no room waits beside its shard's buffer, where
+/// The Router's large asks. One that finds no room waits beside its shard's buffer, where
 /// it neither congests its host nor stops the other keys. Later messages to its own key wait behind it.
 ///
 /// A key's messages are oldest in the window. Then come those that wait here, and then the buffered ones. So
@@ -41,7 +41,7 @@ Router::Buffer::Items Router::LargeAsks::take(Buffer::Position position) {
 
 bool Router::is_large_ask(const Path& path, const Outgoing& out) noexcept {
     return out.asker && !out.is_urgent && bytes_of(out.key, out.tell) > AskReserve::ask_bytes_max &&
-           path.owner && transport::may_have_fair_queues(path.owner->route);
+           path.owner && transport::has_fair_queues(path.owner->route);
 }
 
 bool Router::may_pass_buffer(const Traffic& traffic, std::string_view key) noexcept {

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "retired_settings.hpp"
+
+#include "value_parts.hpp"
+#include <array>
+#include <fmt/format.h>
+
+namespace muster::config {
+namespace {
+
+// skip_retired() only parses with these, so nothing assigns or prints their fields.
+Value retired_switch() {
+    static bool unused = false;
+    return boolean(unused);
+}
+Value retired_release() {
+    static std::string unused;
+    return choice(unused, {"0.11", "0.12", "0.13", "0.14", "off"});
+}
+
+struct Retired {
+    std::string_view name;
+    Value (*syntax)();          ///< null: the setting remains, and only `value` is retired
+    std::string_view value;     ///< the one that describes what muster does
+    std::string_view behaviour; ///< for the warning about any other value
+};
+
+constexpr std::array retired_table{
+    Retired{"defaults", retired_release, "0.14", "muster has one set of defaults"},
+    Retired{"fair-queues", retired_switch, "true", "a backlog always delays only its own recipient"},
+    Retired{"bounded-backlogs", retired_switch, "true", "a full mailbox always pauses its busiest senders"},
+    Retired{"flush-on-leave", retired_switch, "true", "a leave always waits for queued tells"},
+    Retired{"withdraw-on-broken-link", retired_switch, "true",
+            "with failover-after, a host behind a broken link always hands its shards over"},
+    Retired{"asks-expire", nullptr, "auto", {}},
+};
+
+} // namespace
+
+Settings with_retired_keys(Settings settings) {
+    settings.group(std::string{retired_group}, Level::Expert);
+    for (const Retired& retired : retired_table)
+        if (settings.find(retired.name) == nullptr)
+            settings.add(std::string{retired.name}, retired.syntax(), std::string{retired.behaviour});
+    return settings;
+}
+
+result<void> skip_retired(GivenSettings& given, const Settings& own, std::vector<std::string>& warnings) {
+    for (const Retired& retired : retired_table) {
+        const auto entry = given.find(retired.name);
+        if (entry == given.end() || own.find(retired.name) != nullptr) continue;
+        const GivenSetting& setting = entry->second;
+        if (setting.values.size() > 1) return refusal(retired.name, "it takes one value, not a list");
+        if (retired.syntax == nullptr) {
+            if (is_keyword(setting.values.front(), retired.value)) given.erase(entry);
+            continue;
+        }
+        const result<Parsed> parsed = retired.syntax().parse(setting.values);
+        if (!parsed)
+            return refusal(retired.name, fmt::format("{}; delete it, because {}", parsed.error().subject,
+                                                     retired.behaviour));
+        if (parsed->text.front() != retired.value)
+            warnings.push_back(fmt::format("{}--{}: '{}' is ignored, because {}",
+                                           setting.from == "flag" ? "" : setting.from + ": ", retired.name,
+                                           parsed->text.front(), retired.behaviour));
+        given.erase(entry);
+    }
+    return {};
+}
+
+} // namespace muster::config
