@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "combined_scenario.hpp"
 
-#include "defaults/scenario_defaults.hpp"
+#include "default_times.hpp"
 #include "fair_queues/drawing.hpp"
 #include "node/common/restart_policy.hpp"
 #include "promises.hpp"
@@ -120,7 +120,7 @@ public:
         add_rollout(first_movable()).new_address = true;
         s_.faults.back().amount = random_.between(1, 2);
     }
-    /// The tells that a leaver with flush-on-leave has queued take 4 to 13 s.
+    /// The tells that a leaver has queued take 4 to 13 s.
     void leave_over_narrow_link() {
         const Nodes leaver = pick(1);
         const std::int64_t rate = random_.between(20'000, 60'000);
@@ -668,7 +668,7 @@ void use_pods(Scenario& s) {
 void use_bank_settings(Scenario& s) {
     use_run_service(s);
     s.tls = true;
-    s.failover_after = 1500ms;
+    use_default_times(s);
     s.workers = 2;
 }
 
@@ -714,6 +714,14 @@ void draw_combined_settings(Scenario& s, Random& random) {
     else if (random.chance(2, 3))
         use_run_service(s);
     if (s.rejoin && random.chance(1, 2)) use_pods(s);
+}
+
+/// The times that have been drawn win.
+void fill_in_early_verdicts(Scenario& s) {
+    Scenario defaults = s;
+    use_default_early_verdicts(defaults);
+    if (s.failover_after == 0s) s.failover_after = defaults.failover_after;
+    if (s.crash_after == 0s) s.crash_after = defaults.crash_after;
 }
 
 void draw_combined_workloads(Scenario& s, Random& random) {
@@ -773,17 +781,15 @@ void reverse_addresses(Scenario& s) {
             for (std::size_t& node : *nodes) node = s.nodes - 1 - node;
 }
 
-/// A node without fair queues would hold back the other workloads, and an Overload charges for each tell.
-bool allows_slow_recipients(const Scenario& s) {
-    return !s.defaults.empty() && !s.defaults_mixed &&
-           std::ranges::count(s.faults, Kind::Overload, &Fault::kind) == 0;
+/// It would charge for each tell of a busy workload.
+bool has_overload(const Scenario& s) {
+    return std::ranges::count(s.faults, Kind::Overload, &Fault::kind) != 0;
 }
 
-/// Three seeds in seven, and none of tests/sim/found.md. An Overload would charge for each tell.
+/// Three seeds in seven, and none of tests/sim/found.md.
 bool has_coroutine_handlers(const Scenario& s) {
     const std::uint64_t rest = s.seed % 7;
-    return (rest == 1 || rest == 2 || rest == 4) &&
-           std::ranges::count(s.faults, Kind::Overload, &Fault::kind) == 0;
+    return (rest == 1 || rest == 2 || rest == 4) && !has_overload(s);
 }
 
 void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
@@ -793,7 +799,7 @@ void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
 
     const std::vector<Condition> sequence = draw_sequence(s, allowed, random);
     draw_combined_settings(s, for_settings);
-    draw_defaults(s);
+    if (s.seed % 4 >= 2) fill_in_early_verdicts(s); // the parity alone decides how a run ends
     if (!s.pods && std::ranges::any_of(sequence, &Condition::needs_pods)) use_pods(s);
     draw_size(s, sequence, random);
     draw_combined_workloads(s, for_workloads);
@@ -815,8 +821,7 @@ void draw_combined_from(Scenario& s, std::span<const Condition> allowed) {
         s.shards = 0;
         s.actors.reset();
     }
-    draw_fair_queues(s);
-    if (allows_slow_recipients(s) && for_workloads.chance(1, 4)) draw_slow_recipients(s);
+    if (!has_overload(s)) draw_slow_recipients(s, 10);
     s.coroutine_handlers = has_coroutine_handlers(s);
 }
 

@@ -781,8 +781,7 @@ Scenario draw_without_io_loops(std::uint64_t seed) {
 Scenario Scenario::draw(std::uint64_t seed) {
     Scenario scenario = draw_without_io_loops(seed);
     draw_io_loops(scenario, IoLoopDraw::WithFurtherStall);
-    draw_fair_queues(scenario);
-    draw_slow_recipients(scenario);
+    draw_slow_recipients(scenario, 16);
     return scenario;
 }
 

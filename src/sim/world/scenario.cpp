@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sim/world/scenario.hpp>
 
-#include "defaults/scenario_defaults.hpp"
 #include "promises.hpp"
 #include "runner/orchestrator.hpp"
 #include "workload.hpp"
@@ -505,7 +504,6 @@ result<void> Scenario::validate() const {
         if (m.kind == Kind::ClockDrift && std::abs(m.amount) > 100'000'000)
             return wrong(subject, "use 100000000 ppb at most");
     }
-    if (auto ok = validate_defaults(*this); !ok) return ok;
     if (auto ok = validate_io_loops(*this); !ok) return ok;
     if (auto ok = validate_orchestration(*this); !ok) return ok;
     return validate_workloads(*this);

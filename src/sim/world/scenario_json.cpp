@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "promises.hpp"
+#include "retired_keys.hpp"
 #include "text.hpp"
 #include <algorithm>
 #include <array>
@@ -52,9 +52,6 @@ json::object to_object(const Scenario& s) {
     o["seed_nodes"] = s.seed_nodes;
     if (s.non_voting != 0) o["non_voting"] = s.non_voting;
     o["data_centers"] = s.data_centers;
-    const bool has_defaults = !s.defaults.empty(); // an absent key then does not mean off
-    if (has_defaults) o["defaults"] = s.defaults;
-    if (s.defaults_mixed) o["defaults_mixed"] = true;
     o["strategy"] = s.strategy;
     if (!s.role.empty()) o["role"] = s.role;
     o["stable_after_ms"] = to_ms(s.stable_after);
@@ -62,9 +59,9 @@ json::object to_object(const Scenario& s) {
     o["classic"] = s.classic;
     o["detection"] = s.detection;
     if (s.fast_failover) o["fast_failover"] = true;
-    if (has_defaults || s.failover_after != Duration{}) o["failover_after_ms"] = to_ms(s.failover_after);
+    o["failover_after_ms"] = to_ms(s.failover_after);
     if (s.failover_mixed) o["failover_mixed"] = true;
-    if (has_defaults || s.crash_after != Duration{}) o["crash_after_ms"] = to_ms(s.crash_after);
+    o["crash_after_ms"] = to_ms(s.crash_after);
     if (s.crash_mixed) o["crash_mixed"] = true;
     for (const auto& [value, name] : distance_names)
         if (value == s.distance) o["distance"] = name;
@@ -131,16 +128,6 @@ json::object to_object(const Scenario& s) {
     if (s.bootstrap_expect_all) o["bootstrap_expect_all"] = true;
     if (s.forced_bootstrap) o["forced_bootstrap"] = true;
     if (s.pace_bursts) o["pace_bursts"] = true;
-    if (has_defaults || s.fair_queues) o["fair_queues"] = s.fair_queues;
-    if (s.fair_queues_mixed) o["fair_queues_mixed"] = true;
-    // Earlier releases refuse these keys, and can still read a scenario that needs none of them.
-    Scenario recommended;
-    if (has_defaults) static_cast<void>(recommended.apply_defaults(s.defaults));
-    if (recommended.bounded_backlogs || s.bounded_backlogs) o["bounded_backlogs"] = s.bounded_backlogs;
-    if (s.bounded_backlogs_mixed) o["bounded_backlogs_mixed"] = true;
-    if (recommended.withdraw_on_broken_link || s.withdraw_on_broken_link)
-        o["withdraw_on_broken_link"] = s.withdraw_on_broken_link;
-    if (s.withdraw_on_broken_link_mixed) o["withdraw_on_broken_link_mixed"] = true;
     if (s.slow_recipients) o["slow_recipients"] = true;
     if (s.coroutine_handlers) o["coroutine_handlers"] = true;
     o["fault_time_ms"] = to_ms(s.fault_time);
@@ -235,7 +222,8 @@ public:
     /// An unknown field is a mistake that would otherwise go unnoticed.
     void done() const {
         for (const auto& field : *object_)
-            if (std::ranges::find(known_, field.key()) == known_.end())
+            if (std::ranges::find(known_, field.key()) == known_.end() &&
+                !(where_.empty() && is_retired_key(field.key())))
                 bad(path(field.key()), fmt::format("valid values: {}", join(known_, ", ")));
     }
     const json::value* take(std::string_view name) {
@@ -354,23 +342,6 @@ Scenario::Bank bank_from(const json::value& value) {
     return settings;
 }
 
-void fill_in_defaults(Scenario& s, const json::object& given) {
-    Scenario recommended = s;
-    if (auto ok = recommended.apply_defaults(s.defaults); !ok) throw BadField{ok.error()};
-    if (!given.contains("fair_queues")) s.fair_queues = recommended.fair_queues;
-    if (!given.contains("bounded_backlogs")) s.bounded_backlogs = recommended.bounded_backlogs;
-    if (!given.contains("withdraw_on_broken_link"))
-        s.withdraw_on_broken_link = recommended.withdraw_on_broken_link;
-    if (!given.contains("unstable_guard")) s.unstable_guard = recommended.unstable_guard;
-    if (!given.contains("stable_after_ms")) s.stable_after = recommended.stable_after;
-
-    recommended.stable_after = s.stable_after;
-    if (!given.contains("failover_after_ms") && allows_failover_after(recommended))
-        s.failover_after = recommended.failover_after;
-    if (!given.contains("crash_after_ms") && allows_crash_after(recommended))
-        s.crash_after = recommended.crash_after;
-}
-
 Scenario scenario_from(const json::value& value) {
     Scenario s;
     std::string distance = "lan";
@@ -432,16 +403,8 @@ Scenario scenario_from(const json::value& value) {
     fields.boolean("bootstrap_expect_all", s.bootstrap_expect_all);
     fields.boolean("forced_bootstrap", s.forced_bootstrap);
     fields.boolean("pace_bursts", s.pace_bursts);
-    fields.boolean("fair_queues", s.fair_queues);
-    fields.boolean("fair_queues_mixed", s.fair_queues_mixed);
-    fields.boolean("bounded_backlogs", s.bounded_backlogs);
-    fields.boolean("bounded_backlogs_mixed", s.bounded_backlogs_mixed);
-    fields.boolean("withdraw_on_broken_link", s.withdraw_on_broken_link);
-    fields.boolean("withdraw_on_broken_link_mixed", s.withdraw_on_broken_link_mixed);
     fields.boolean("slow_recipients", s.slow_recipients);
     fields.boolean("coroutine_handlers", s.coroutine_handlers);
-    fields.text("defaults", s.defaults);
-    fields.boolean("defaults_mixed", s.defaults_mixed);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =
@@ -453,7 +416,7 @@ Scenario scenario_from(const json::value& value) {
         for (std::size_t i = 0; i < list->size(); ++i)
             s.faults.push_back(fault_from((*list)[i], fmt::format("{}[{}]", faults_key, i)));
     fields.done();
-    if (!s.defaults.empty()) fill_in_defaults(s, value.get_object());
+    if (auto ok = apply_retired_keys(value.get_object(), s); !ok) throw BadField{ok.error()};
     std::ranges::stable_sort(s.faults, {}, &Fault::at);
     return s;
 }

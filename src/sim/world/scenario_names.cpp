@@ -3,7 +3,6 @@
 #include "combined_scenario.hpp"
 #include "discovery_scenario.hpp"
 #include "failover_scenario.hpp"
-#include "fair_queues/drawing.hpp"
 #include "fleet_scenario.hpp"
 #include "hiccup_scenario.hpp"
 #include "io_loop_scenario.hpp"
@@ -316,7 +315,6 @@ result<Scenario> Scenario::named(std::string_view name, std::size_t nodes, std::
     found->make(s);
     std::ranges::stable_sort(s.faults, {}, &Fault::at);
     draw_io_loops(s, found->io_loops);
-    if (found->io_loops != IoLoopDraw::Never || has_backlog(s)) draw_fair_queues(s);
     return s;
 }
 

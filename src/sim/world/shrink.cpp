@@ -136,11 +136,6 @@ private:
         with([](Scenario& s) { s.large_tells = false; });
         with([](Scenario& s) { s.pace_bursts = false; });
         with([](Scenario& s) { s.slow_recipients = false; });
-        with([](Scenario& s) { s.defaults_mixed = false; });
-        with([](Scenario& s) { s.defaults.clear(); });
-        with([](Scenario& s) { s.bounded_backlogs = s.bounded_backlogs_mixed = false; });
-        with([](Scenario& s) { s.withdraw_on_broken_link = s.withdraw_on_broken_link_mixed = false; });
-        with([](Scenario& s) { s.fair_queues = s.fair_queues_mixed = false; });
         with([](Scenario& s) { s.certificates = false; });
         with([](Scenario& s) { s.tls = false; });
         with([](Scenario& s) { s.distance = Scenario::Distance::Lan; });

@@ -2,15 +2,15 @@
 #include "workload.hpp"
 
 #include "actors/actor_workload.hpp"
-#include "defaults/ask_expiry_workload.hpp"
-#include "defaults/leave_flush_workload.hpp"
 #include "fair_queues/bystander_workload.hpp"
 #include "fair_queues/slow_recipient_workload.hpp"
 #include "fleet_workload.hpp"
 #include "metadata_workload.hpp"
+#include "service/ask_expiry_workload.hpp"
 #include "service/bank_workload.hpp"
 #include "service/coroutine_workload.hpp"
 #include "service/feed_workload.hpp"
+#include "service/leave_flush_workload.hpp"
 #include "service/member_workload.hpp"
 #include "service/singleton_workload.hpp"
 #include "service/site_workload.hpp"
@@ -29,14 +29,12 @@ Workloads make_workloads(World& world, const Scenario& scenario, const Replicas&
     if (scenario.fleet) all.push_back(make_fleet_workload(world, scenario));
     if (scenario.metadata_updates) all.push_back(std::make_unique<MetadataWorkload>(world, scenario));
     if (scenario.topics) all.push_back(std::make_unique<TopicWorkload>(world, scenario));
-    if (scenario.fair_queues) all.push_back(make_bystander_workload(world, scenario));
+    all.push_back(make_bystander_workload(world, scenario));
     if (scenario.slow_recipients) all.push_back(make_slow_recipient_workload(world, scenario));
     if (!scenario.orchestrated) return all;
 
-    if (!scenario.defaults.empty()) {
-        all.push_back(make_ask_expiry_workload(world, scenario));
-        all.push_back(make_leave_flush_workload(world, scenario));
-    }
+    all.push_back(make_ask_expiry_workload(world, scenario));
+    all.push_back(make_leave_flush_workload(world));
     if (scenario.coroutine_handlers) all.push_back(make_coroutine_workload(world, scenario));
     auto members = std::make_unique<MemberWorkload>(world, scenario, replicas);
     if (scenario.bank) all.push_back(make_bank_workload(world, scenario, members->excuses()));

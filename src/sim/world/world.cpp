@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "net/io_loops.hpp"
-#include "node/common/dependent_settings.hpp"
 #include "text.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -144,9 +143,7 @@ RemoteAdapterConfig World::config_of(const Node& node) {
     if (options_.configure) options_.configure(node.index, config);
     config.daemon.restarts_when_downed = true;
     choose_bootstrap_rule(node, config.daemon.cluster);
-    // The checker needs the times that the node will derive. The start reports an error.
-    if (RemoteAdapterConfig resolved = config; options_.check && resolve_dependent_settings(resolved.daemon))
-        checker_->configure(node.index, resolved);
+    if (options_.check) checker_->configure(node.index, config);
     return config;
 }
 

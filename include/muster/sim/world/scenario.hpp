@@ -126,6 +126,8 @@ std::string describe(const Fault& fault);
 std::string describe_with_times(const Fault& fault);
 std::optional<Fault::Kind> parse_fault_kind(std::string_view text) noexcept;
 
+/// The initial values are those of the keys that a scenario file lacks, and so they never change. A node's
+/// own defaults are a stable_after of 20 s, unstable_guard, a failover_after of 3 s and a crash_after of 4 s.
 struct Scenario {
     /// The distance between machines, as latency.
     enum class Distance : std::uint8_t {
@@ -262,7 +264,7 @@ struct Scenario {
     /// Once the cluster has formed, processes start with `bootstrap` off. If no member is left, an operator
     /// makes a cold start. Needs a supervisor and bootstrap_expect.
     bool manual_bootstrap = false;
-    Duration crash_after{};   ///< of the resolver (protocol.md §15.13); 0: off. It needs `orchestrated`.
+    Duration crash_after{};   ///< of the resolver (protocol.md §15.13); 0: off
     bool crash_mixed = false; ///< only the nodes with an odd number have it
     /// A downed node restarts inside its process, as under run_service (configuration.md). Needs
     /// `orchestrated`.
@@ -277,24 +279,11 @@ struct Scenario {
     /// The operator makes a cold start with ClusterDaemonHandle::force_bootstrap(), instead of restarting all
     /// voters. It matters only with `manual_bootstrap` or `rejoin`.
     bool forced_bootstrap = false;
-    bool pace_bursts = false; ///< TcpTransportOptions::pace_bursts of every node
-    /// TcpTransportOptions::fair_queues. A bystander is then checked beside each backlog.
-    bool fair_queues = false;
-    bool fair_queues_mixed = false; ///< one process in three runs without it
-    bool slow_recipients = false;   ///< the first two nodes flood mailboxes that hang for 11 s at a time
-    /// The release whose recommended values each process starts from; empty: none. The fields above win, so
-    /// set it with apply_defaults().
-    std::string defaults{};
-    /// One process in three runs without `defaults`, `fair_queues`, `failover_after`, `bounded_backlogs` and
-    /// `withdraw_on_broken_link`.
-    bool defaults_mixed = false;
+    bool pace_bursts = false;     ///< TcpTransportOptions::pace_bursts of every node
+    bool slow_recipients = false; ///< the first two nodes flood mailboxes that hang for 11 s at a time
     /// Every process has a handler that is a coroutine (muster-sim.md, Coroutine handlers). Needs
     /// `orchestrated`.
     bool coroutine_handlers = false;
-    bool bounded_backlogs = false;              ///< TcpTransportOptions::bounded_backlogs
-    bool bounded_backlogs_mixed = false;        ///< one process in three runs without it
-    bool withdraw_on_broken_link = false;       ///< DaemonConfig::withdraw_on_broken_link
-    bool withdraw_on_broken_link_mixed = false; ///< one process in three runs without it
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
@@ -307,11 +296,6 @@ struct Scenario {
     /// "combined:a,b" draws only the conditions a and b, and "combined:all" any.
     static result<Scenario> named(std::string_view name, std::size_t nodes, std::uint64_t seed);
     static std::vector<std::string_view> names();
-    /// Sets `defaults`, and gives stable_after, unstable_guard, fair_queues, bounded_backlogs,
-    /// withdraw_on_broken_link, failover_after and crash_after the values of muster::release_defaults(). The
-    /// last two are off unless the other fields allow them. What you assign afterwards wins. Errors:
-    /// invalid_argument for an unknown release, which changes nothing.
-    result<void> apply_defaults(std::string_view release);
     std::string to_json() const;
     /// Errors: malformed or invalid_argument, with the field as subject.
     static result<Scenario> from_json(std::string_view text);

@@ -3,6 +3,7 @@
 #include <muster/sim/world/checker.hpp>
 
 #include "sim/world/text.hpp"
+#include "node/common/dependent_settings.hpp"
 #include "state.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -23,6 +24,8 @@ void Checker::configure(std::size_t node, RemoteAdapterConfig& config) {
     State& s = *state_;
     s.viewer(node); // so that `viewers` does not grow inside a step
     s.settings[node] = config;
+    // The checks need the times that the node will derive. Its start reports an error.
+    static_cast<void>(resolve_dependent_settings(s.settings[node].daemon));
     config.daemon.observer = [&s, node](const std::shared_ptr<const MembershipState>& state) {
         s.published(node, state);
     };

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bystander_workload.hpp"
 
-#include "drawing.hpp"
 #include "slow_recipient_workload.hpp"
 #include <fmt/format.h>
 #include <muster/sim/world/checker.hpp>
@@ -50,7 +49,7 @@ public:
 
 private:
     struct Pair {
-        bool has_session = false; ///< a tell has arrived, so the nodes have agreed on the setting
+        bool has_session = false; ///< a tell has arrived, so the nodes have a session
         std::string awaited{};
         Instant sent_at{};
     };
@@ -70,7 +69,7 @@ private:
 
     bool takes_part(std::size_t index) const {
         const World::Node& node = world_[index];
-        return node.running() && !node.is_frozen() && node.snapshot().joined && has_fair_queues(s_, node);
+        return node.running() && !node.is_frozen() && node.snapshot().joined;
     }
 
     void tick() {

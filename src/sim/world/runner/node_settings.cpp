@@ -2,9 +2,7 @@
 #include "node_settings.hpp"
 
 #include "../actors/share_drills.hpp"
-#include "../defaults/scenario_defaults.hpp"
 #include "../discovery_scenario.hpp"
-#include "../fair_queues/drawing.hpp"
 #include "../promises.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -37,7 +35,6 @@ NodeSettings::NodeSettings(World& world, const Scenario& scenario, const Replica
       authority_(authority_if(s_.certificates)), foreign_authority_(authority_if(s_.certificates)) {}
 
 void NodeSettings::configure(std::size_t node, RemoteAdapterConfig& config) {
-    apply_defaults_of(s_, world_[node], config);
     auto& cluster = config.daemon.cluster;
     if (s_.classic) {
         const auto classic = ClusterSettings::classic();
@@ -51,9 +48,6 @@ void NodeSettings::configure(std::size_t node, RemoteAdapterConfig& config) {
     config.daemon.workers = s_.workers;
     config.transport.io_loops = s_.io_loops;
     config.transport.pace_bursts = s_.pace_bursts;
-    config.transport.fair_queues = has_fair_queues(s_, world_[node]);
-    config.transport.bounded_backlogs = has_bounded_backlogs(s_, world_[node]);
-    config.daemon.withdraw_on_broken_link = withdraws_on_broken_link(s_, world_[node]);
     if (s_.balanced_shards && random_.chance(1, 3)) cluster.app_version = AppVersion::parse("2.0.0").value();
     cluster.bootstrap = bootstrap_expect_.has_value();
     cluster.bootstrap_expect = bootstrap_expect_.value_or(0);
@@ -83,7 +77,7 @@ void NodeSettings::configure(std::size_t node, RemoteAdapterConfig& config) {
 }
 
 RemoteAdapterConfig NodeSettings::stranger_config(std::size_t node) {
-    RemoteAdapterConfig config = WorldOptions::default_config();
+    RemoteAdapterConfig config;
     config.daemon.cluster.seed_nodes.push_back(world_[0].address); // what the resolver's referee is named by
     configure(node, config);
     config.daemon.cluster.seed_nodes.clear();
@@ -124,8 +118,7 @@ void NodeSettings::configure_resolver(std::size_t node, RemoteAdapterConfig& con
         s_.unstable_guard ? SbrSettings::Unstable::on() : SbrSettings::Unstable::off();
     sbr->fast_failover = s_.fast_failover;
     const auto process = static_cast<std::uint64_t>(world_.elapsed().count()) + node;
-    const bool has_failover =
-        !omits_defaults(s_, world_[node]) && (!s_.failover_mixed || Random(s_.seed ^ process).chance(4, 5));
+    const bool has_failover = !s_.failover_mixed || Random(s_.seed ^ process).chance(4, 5);
     sbr->failover_after =
         has_failover ? std::chrono::duration_cast<std::chrono::milliseconds>(s_.failover_after) : 0ms;
     sbr->crash_after =

@@ -2,7 +2,6 @@
 #include "coroutine_workload.hpp"
 
 #include "../checker/sessions.hpp"
-#include "../defaults/scenario_defaults.hpp"
 #include <algorithm>
 #include <boost/asio/awaitable.hpp>
 #include <deque>
@@ -45,9 +44,6 @@ public:
             send_burst(*sender, leaver);
         }
 
-        RemoteAdapterConfig config;
-        apply_defaults_of(s_, world_[node], config);
-        if (!config.daemon.flush_on_leave) return;
         world_[node].daemon().async_leave([this, &leaver](const result<void>& left) {
             leaver.has_flushed = left.has_value();
             if (left && leaver.open_calls_of_peers != 0)
@@ -93,7 +89,7 @@ private:
         bool has_answered = false;
 
         std::optional<End> end{};
-        bool has_flushed = false;        ///< its leave has succeeded, with flush-on-leave
+        bool has_flushed = false;        ///< its leave has succeeded
         std::uint64_t dropped_tells = 0; ///< by its transport, at its end
     };
     /// Its manifest is its number.
@@ -112,19 +108,13 @@ private:
         MailboxOptions options;
         process.calls_max = options.calls_max = random_.chance(1, 2) ? 1 : 2 + random_.below(7);
         process.call_max = 1ms * random_.between(1, 200);
-        if (may_fill_mailboxes() && random_.chance(2, 3)) options.tells_max = 1 + random_.below(8);
+        if (random_.chance(2, 3)) options.tells_max = 1 + random_.below(8);
 
         World::Node& node = world_[process.node];
         const auto workers = node.daemon().workers();
         if (!workers.empty() && random_.chance(2, 3)) options.worker = random_.below(workers.size());
         process.loop = options.worker ? workers[*options.worker] : node.runtime.get();
         return options;
-    }
-
-    /// Without fair queues, a full mailbox would delay the other workloads beyond their checks.
-    bool may_fill_mailboxes() const {
-        return (s_.fair_queues && !s_.fair_queues_mixed && !s_.defaults_mixed) ||
-               (!s_.bank && !s_.feed && s_.shards == 0);
     }
 
     boost::asio::awaitable<void> call(Process& process, const Delivery& tell) {
@@ -206,7 +196,7 @@ private:
         }
     }
 
-    /// With fair queues, such an ask passes the burst in a full mailbox, but no tell of its own sender.
+    /// Such an ask passes the burst in a full mailbox, but no tell of its own sender.
     void ask_beside_backlog(Process& to) {
         Process* const from = draw_process();
         if (from == nullptr || to.end) return;

@@ -219,7 +219,7 @@ void Excuses::allow_takeover(Duration fault_length, Duration takes) {
 Duration Excuses::slow_takeover() const { return 2 * s_.stable_after + graceful_hand_over_max; }
 
 Duration Excuses::takeover_after_death(const Fault& fault) const {
-    const bool is_early = s_.failover_after != 0s && !s_.failover_mixed && !s_.defaults_mixed;
+    const bool is_early = s_.failover_after != 0s && !s_.failover_mixed;
     if (is_early) return s_.failover_after + early_takeover_max;
     const bool has_crash_after = s_.crash_after != 0s && !s_.crash_mixed;
     return has_crash_after && fault.kind == Fault::Kind::Crash ? s_.crash_after + early_takeover_max

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "leave_flush_workload.hpp"
 
-#include "scenario_defaults.hpp"
 #include <fmt/format.h>
 #include <map>
 #include <muster/sim/world/checker.hpp>
@@ -11,7 +10,7 @@ namespace {
 
 class LeaveFlushWorkload final : public Workload {
 public:
-    LeaveFlushWorkload(World& world, const Scenario& scenario) : world_(world), s_(scenario) {}
+    explicit LeaveFlushWorkload(World& world) : world_(world) {}
 
     std::shared_ptr<void> start(std::size_t node) override {
         const auto count = [this](const Delivery& tell) { ++delivered_[*tell.from()]; };
@@ -19,9 +18,7 @@ public:
     }
 
     void leaves(std::size_t node) override {
-        RemoteAdapterConfig config;
-        apply_defaults_of(s_, world_[node], config);
-        if (!config.daemon.flush_on_leave || !is_up(node) || world_[node].is_frozen()) return;
+        if (!is_up(node) || world_[node].is_frozen()) return;
         for (std::size_t step = 1; step < world_.size(); ++step)
             if (const std::size_t to = (node + step) % world_.size(); is_up(to)) return queue_tells(node, to);
     }
@@ -58,14 +55,13 @@ private:
     }
 
     World& world_;
-    const Scenario& s_;
     std::map<UniqueAddress, std::size_t> delivered_; ///< by leaver
 };
 
 } // namespace
 
-std::unique_ptr<Workload> make_leave_flush_workload(World& world, const Scenario& scenario) {
-    return std::make_unique<LeaveFlushWorkload>(world, scenario);
+std::unique_ptr<Workload> make_leave_flush_workload(World& world) {
+    return std::make_unique<LeaveFlushWorkload>(world);
 }
 
 } // namespace muster::sim

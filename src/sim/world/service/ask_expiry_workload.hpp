@@ -4,8 +4,7 @@
 
 namespace muster::sim {
 
-/// Asks wait in mailboxes, half of them beyond their timeout. With asks-expire, no handler may start on
-/// those.
+/// Asks wait in mailboxes, half of them beyond their timeout. No handler may start on those.
 std::unique_ptr<Workload> make_ask_expiry_workload(World& world, const Scenario& scenario);
 
 } // namespace muster::sim

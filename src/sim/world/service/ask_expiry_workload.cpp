@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ask_expiry_workload.hpp"
 
-#include "scenario_defaults.hpp"
 #include <boost/asio/io_context.hpp>
 #include <fmt/format.h>
 #include <map>
@@ -21,11 +20,8 @@ public:
     }
 
     std::shared_ptr<void> start(std::size_t node) override {
-        RemoteAdapterConfig config;
-        apply_defaults_of(s_, world_[node], config);
-        const auto handler = [this, node,
-                              expires = config.daemon.asks_expire.value_or(false)](const Delivery& ask) {
-            if (expires) check(node, ask);
+        const auto handler = [this, node](const Delivery& ask) {
+            check(node, ask);
             ask.reply(text("done"));
         };
 

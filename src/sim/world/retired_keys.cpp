@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "retired_keys.hpp"
+
+#include "promises.hpp"
+#include <algorithm>
+#include <array>
+#include <boost/json/value.hpp>
+#include <muster/node/remote_adapter.hpp>
+
+namespace muster::sim {
+namespace {
+
+namespace json = boost::json;
+using namespace std::chrono_literals;
+
+/// A release implies times for the keys that the file lacks. They are part of the stored format, so they do
+/// not follow the library's defaults.
+result<void> apply_release(const json::value& release, const json::object& file, Scenario& s) {
+    if (release.get_string().empty()) return {};
+    if (const auto known = release_defaults(release.get_string()); !known)
+        return Error{Errc::invalid_argument, "defaults", known.error().advice};
+
+    if (!file.contains("stable_after_ms")) s.stable_after = 20s;
+    if (!file.contains("unstable_guard")) s.unstable_guard = true;
+    if (!file.contains("failover_after_ms")) {
+        s.failover_after = 3s;
+        if (!allows_failover_after(s)) s.failover_after = {};
+    }
+    if (!file.contains("crash_after_ms") && s.orchestrated) {
+        s.crash_after = 4s;
+        if (!allows_crash_after(s)) s.crash_after = {};
+    }
+    return {};
+}
+
+/// Of all that such processes lacked, only failover-after can still be off.
+result<void> apply_mixed_release(const json::value& is_mixed, const json::object& /*file*/, Scenario& s) {
+    if (is_mixed.get_bool() && s.failover_after != 0s) s.failover_mixed = true;
+    return {};
+}
+
+struct RetiredKey {
+    std::string_view name;
+    json::kind kind = json::kind::bool_;
+    /// Null: the key chose a behaviour that every node has.
+    result<void> (*apply)(const json::value& value, const json::object& file, Scenario& s) = nullptr;
+};
+
+/// They are applied in this order.
+constexpr std::array retired_keys{
+    RetiredKey{"defaults", json::kind::string, apply_release},
+    RetiredKey{"defaults_mixed", json::kind::bool_, apply_mixed_release},
+    RetiredKey{"fair_queues"},
+    RetiredKey{"fair_queues_mixed"},
+    RetiredKey{"bounded_backlogs"},
+    RetiredKey{"bounded_backlogs_mixed"},
+    RetiredKey{"withdraw_on_broken_link"},
+    RetiredKey{"withdraw_on_broken_link_mixed"},
+};
+
+} // namespace
+
+bool is_retired_key(std::string_view key) {
+    return std::ranges::find(retired_keys, key, &RetiredKey::name) != retired_keys.end();
+}
+
+result<void> apply_retired_keys(const json::object& file, Scenario& scenario) {
+    for (const RetiredKey& key : retired_keys) {
+        const json::value* const value = file.if_contains(key.name);
+        if (value == nullptr) continue;
+        if (value->kind() != key.kind)
+            return Error{Errc::malformed, std::string(key.name),
+                         key.kind == json::kind::string ? "use a string" : "use true or false"};
+        if (key.apply == nullptr) continue;
+        if (auto ok = key.apply(*value, file, scenario); !ok) return ok;
+    }
+    return {};
+}
+
+} // namespace muster::sim
