@@ -13,9 +13,8 @@ using namespace std::chrono_literals;
 
 class Agreement : public TransportTest {
 protected:
-    static constexpr std::uint64_t of_0_11_0 = wire::features_offered & (wire::feature_release_0_12 - 1);
-    static constexpr std::uint64_t of_0_12_0 = wire::features_offered & (wire::feature_release_0_13 - 1);
     static constexpr std::uint64_t of_0_13_0 = wire::features_offered & (wire::feature_release_0_14 - 1);
+    static constexpr std::uint64_t of_0_14_0 = wire::features_offered & (wire::feature_release_0_15 - 1);
 
     void SetUp() override {
         auto with = options();
@@ -83,31 +82,23 @@ TEST_P(Agreement, TheHelloSaysWhatThisBuildOffers) {
     raw.accept_sessions();
     dialled_by_node(raw, accepts_all);
     EXPECT_EQ(raw.first<wire::Hello>()->offer(), wire::Offer{});
-    EXPECT_NE(wire::features_offered & wire::feature_release_0_14, 0U);
+    EXPECT_NE(wire::features_offered & wire::feature_release_0_15, 0U);
     EXPECT_TRUE(run_until([&] { return raw.has_received(Told{}.text); }));
     EXPECT_TRUE(node_->handler.older.empty());
 }
 
 TEST_P(Agreement, AnOlderPeerIsReportedOnlyIfItAnswersAtItsAddress) {
-    reply_to({.features = of_0_11_0});
+    reply_to({.features = of_0_13_0});
     EXPECT_TRUE(node_->handler.older.empty());
     RawPeer raw{*runtime_};
-    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, of_0_11_0});
+    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, of_0_13_0});
     EXPECT_TRUE(run_until([&] { return node_->handler.older.contains(peer); }));
 }
 
 TEST_P(Agreement, APeerOfThePreviousReleaseIsNotReported) {
     RawPeer raw{*runtime_};
     raw.accept_sessions();
-    dialled_by_node(raw, wire::HelloAccepted{1, of_0_13_0});
-    EXPECT_TRUE(run_until([&] { return raw.has_received(Told{}.text); }));
-    EXPECT_TRUE(node_->handler.older.empty());
-}
-
-TEST_P(Agreement, APeerOfTheOldestReleaseInTheWindowIsNotReported) {
-    RawPeer raw{*runtime_};
-    raw.accept_sessions();
-    dialled_by_node(raw, wire::HelloAccepted{1, of_0_12_0});
+    dialled_by_node(raw, wire::HelloAccepted{1, of_0_14_0});
     EXPECT_TRUE(run_until([&] { return raw.has_received(Told{}.text); }));
     EXPECT_TRUE(node_->handler.older.empty());
 }
@@ -116,7 +107,7 @@ TEST_P(Agreement, WithoutSessionsALinkCarriesMembershipMessagesAndNoTells) {
     RawPeer raw{*runtime_};
     const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, 0});
     ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 1; }));
-    EXPECT_TRUE(logged_about("transport.tell.outside_window", "to 0.12.0 first"));
+    EXPECT_TRUE(logged_about("transport.tell.outside_window", "to 0.14.0 first"));
     node_->transport->tell(peer.address(), Told{}.tell());
     ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 2; }));
 
@@ -131,9 +122,9 @@ TEST_P(Agreement, WithoutSessionsALinkCarriesMembershipMessagesAndNoTells) {
 
 TEST_P(Agreement, APeerOutsideTheWindowGetsNoSessionAndKeepsItsLink) {
     RawPeer raw{*runtime_};
-    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, of_0_11_0});
+    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, of_0_13_0});
     ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 1; }));
-    EXPECT_TRUE(logged_about("transport.tell.outside_window", "to 0.12.0 first"));
+    EXPECT_TRUE(logged_about("transport.tell.outside_window", "to 0.14.0 first"));
 
     raw.send(wire::Resume{{}, 1, 1});
     raw.send(ClusterMessage{Heartbeat{peer.address(), 1, 0}});

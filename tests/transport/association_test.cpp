@@ -107,6 +107,23 @@ TEST_P(Association, CarriesATellOfTheLargestFrameAndRefusesALargerOne) {
     stop(*b);
 }
 
+TEST_P(Association, AcceptsAtMostTwiceItsByteLimitHoweverManyRecipientsThereAre) {
+    auto options = this->options();
+    options.association_bytes_max = 100'000;
+    auto a = node(options);
+    auto b = node();
+    std::size_t queued = 0;
+    for (int i = 0; i < 5000; ++i) {
+        const Told told{.path = "/user/" + std::to_string(i), .text = std::string(1000, 'x')};
+        queued += a->transport->tell(b->address(), told.tell()) == TellResult::Queued ? 1 : 0;
+    }
+    EXPECT_GT(queued, 90U);
+    EXPECT_LE(queued, 200U);
+    EXPECT_TRUE(run_until([&] { return b->sink->count() == queued; }));
+    stop(*a);
+    stop(*b);
+}
+
 TEST_P(Association, AnswersFullAtItsByteLimitAndQueuesAgainWhenThereIsRoom) {
     auto options = this->options();
     options.association_bytes_max = 10'000;
@@ -115,12 +132,12 @@ TEST_P(Association, AnswersFullAtItsByteLimitAndQueuesAgainWhenThereIsRoom) {
     const Told told{.text = std::string(1000, 'x')};
     int queued = 0;
     while (a->transport->tell(b->address(), told.tell()) == TellResult::Queued) ++queued;
-    EXPECT_EQ(queued, 9);
+    EXPECT_EQ(queued, 10) << "nine fit into the outbox, and one into the express queue";
     EXPECT_EQ(metric("transport.tells.refused.full"), 1);
     ASSERT_TRUE(run_until(
-        [&] { return b->sink->count() == 9 && a->transport->traffic(b->address()).waiting_bytes == 0; }));
+        [&] { return b->sink->count() == 10 && a->transport->traffic(b->address()).waiting_bytes == 0; }));
     EXPECT_EQ(a->transport->tell(b->address(), told.tell()), TellResult::Queued);
-    ASSERT_TRUE(run_until([&] { return b->sink->count() == 10; }));
+    ASSERT_TRUE(run_until([&] { return b->sink->count() == 11; }));
     stop(*a);
     stop(*b);
 }

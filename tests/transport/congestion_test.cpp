@@ -74,13 +74,12 @@ TEST_P(CongestionControl, HasLittleToSendAtBothEndsOfALinkSoThatAHeartbeatIsNotH
     auto b = node(options());
     ASSERT_EQ(a->transport->tell(b->address(), Told{}.tell()), TellResult::Queued);
     ASSERT_TRUE(run_until([&] { return b->sink->records().size() == 1; }));
-    EXPECT_EQ(unsent_limits(), (std::vector<std::uint32_t>(2, transport::notsent_lowat)));
+    EXPECT_EQ(unsent_limits(), (std::vector<std::uint32_t>(2, transport::notsent_lowat_min)));
 }
 
-TEST_P(CongestionControl, WithFairQueuesTheLimitOfUnsentBytesFollowsTheSendQuantum) {
+TEST_P(CongestionControl, TheLimitOfUnsentBytesFollowsTheSendQuantum) {
     Folder folder;
     auto options = this->options();
-    options.fair_queues = true;
     options.tls.mode = Tls::Require; // which has to pass the limit on
     options.tls.credentials = secrets(folder, "one " + secret_of('1'));
     auto a = node(options);
@@ -98,16 +97,6 @@ TEST_P(CongestionControl, WithFairQueuesTheLimitOfUnsentBytesFollowsTheSendQuant
     EXPECT_LE(limit, transport::notsent_lowat);
     for (int i = 0; i < 5000 && limit != transport::notsent_lowat_min; ++i) limit = limit_after_tell(10);
     EXPECT_EQ(limit, transport::notsent_lowat_min);
-}
-
-TEST_P(CongestionControl, APeerWithoutFairQueuesGetsTheUsualLimitOfUnsentBytes) {
-    auto options = this->options();
-    auto b = node(options);
-    options.fair_queues = true;
-    auto a = node(options);
-    ASSERT_EQ(a->transport->tell(b->address(), Told{}.tell()), TellResult::Queued);
-    ASSERT_TRUE(run_until([&] { return b->sink->records().size() == 1; }));
-    EXPECT_EQ(unsent_limits(), (std::vector<std::uint32_t>(2, transport::notsent_lowat)));
 }
 
 TEST_P(CongestionControl, OneThatTheSystemDoesNotKnowIsAnErrorOfListen) {

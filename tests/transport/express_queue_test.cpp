@@ -17,7 +17,7 @@ class FairLane : public testing::Test {
 protected:
     static constexpr std::size_t lane_bytes = std::size_t{1} << 20;
 
-    FairLane() { outbox.set_fairness(Fairness::Agreed); }
+    FairLane() { outbox.make_fair(); }
 
     static Tell tell_of(std::string_view path, std::string_view payload) {
         return {.target_path = path, .payload = std::as_bytes(std::span{payload})};
@@ -84,17 +84,6 @@ TEST_F(FairLane, ALargeTellFollowsTheWaitingTellsOfItsFlow) {
     EXPECT_EQ(take_large().bytes, 0U);
     take();
     EXPECT_GT(take_large().bytes, 0U);
-}
-
-TEST_F(FairLane, KeepsTheOrderIfThePeerLacksTheSettingAndRestartsWithIt) {
-    outbox.set_fairness(Fairness::Expected);
-    fill_outbox();
-    ASSERT_TRUE(put_express(tell_of("/quiet", "earlier")));
-    outbox.set_fairness(Fairness::Off);
-    outbox.set_fairness(Fairness::Agreed);
-    ASSERT_TRUE(put_express(tell_of("/quiet", "later" + stream_frame))); // too large for the outbox
-    const std::string all = take();
-    EXPECT_LT(all.find("earlier"), all.find("later"));
 }
 
 TEST_F(FairLane, ReportsTheExpressAsksThatItDrops) {

@@ -571,6 +571,11 @@ TEST_P(LargeTells, APeerThatStopsReadingCostsTheSenderItsLimits) {
     while (tell(there, "/a", 100'000) == TellResult::Queued) told += 100'000;
     EXPECT_LE(told, 3 * options().association_bytes_max);
     EXPECT_GT(told, 3 * options().association_bytes_max - 2 * mebibyte);
+
+    // Other recipients have a reserve, which all of them share.
+    for (int i = 0; i < 1000; ++i)
+        if (tell(there, "/other/" + std::to_string(i), 100'000) == TellResult::Queued) told += 100'000;
+    EXPECT_LE(told, 4 * options().association_bytes_max);
     EXPECT_EQ(tell(there, "/c", 100'000), TellResult::Full);
 }
 

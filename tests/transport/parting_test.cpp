@@ -58,7 +58,7 @@ TEST_P(WaitingTell, ToAnAddressThatDoesNotAnswerEndsAfterTheConnectDeadline) {
         wait(*a, there, std::string(1800, 'x'));
         run_for(10ms);
         EXPECT_EQ(answers_, std::vector{TellResult::Queued}) << "it had room";
-        wait(*a, there, "a"); // there is room for this one, too
+        wait(*a, there, std::string(500, 'a')); // the express queue has room for this one
         run_for(10ms);
         EXPECT_EQ(answers_.size(), 2U);
         for (int i = 0; i < 3; ++i) wait(*a, there, std::string(500, 'y'));

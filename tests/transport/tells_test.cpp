@@ -262,7 +262,7 @@ TEST_P(Tells, OfATellerArriveInOrderWithThoseThatGoByThemselves) {
         for (; told < until; ++told) {
             const Told one{.path = "/user/" + std::to_string(told % 3), .text = numbered_text(told)};
             TellResult result = TellResult::Queued;
-            if (told % 3 == 0) {
+            if (told % 4 == 0) {
                 result =
                     teller->tell_in_place(one.tell(), one.text.size(), [&](std::span<std::byte> payload) {
                         std::memcpy(payload.data(), one.text.data(), payload.size());
@@ -289,10 +289,12 @@ TEST_P(Tells, OfATellerArriveInOrderWithThoseThatGoByThemselves) {
     tell_some(all);
     teller->flush();
     ASSERT_TRUE(run_until(arrived));
-    const std::vector<RemoteTellRecord> records = b->sink->records();
-    for (int i = 0; i < all; ++i) {
-        const std::string text{records[static_cast<std::size_t>(i)].payload.text()};
-        ASSERT_EQ(text.substr(0, text.find_last_not_of(' ') + 1), numbered_text(i));
+    std::map<std::string, int> next{{"/user/0", 0}, {"/user/1", 1}, {"/user/2", 2}};
+    for (const RemoteTellRecord& record : b->sink->records()) {
+        const std::string text{record.payload.text()};
+        int& number = next.at(record.target_path);
+        ASSERT_EQ(text.substr(0, text.find_last_not_of(' ') + 1), numbered_text(number));
+        number += 3;
     }
     stop(*a);
     stop(*b);

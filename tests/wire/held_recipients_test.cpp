@@ -56,7 +56,8 @@ struct LaneCountingGate final : RecipientGate {
 class GateWithBudget : public testing::Test {
 protected:
     static constexpr std::size_t bytes_max = 80'000;
-    std::shared_ptr<ExcessBudget> budget = std::make_shared<ExcessBudget>(ExcessLimits{bytes_max, 1000});
+    std::shared_ptr<ExcessBudget> budget = std::make_shared<ExcessBudget>(
+        ExcessLimits{bytes_max, 1000}, std::make_unique<SinkBounds>([] { return Instant{}; }));
     std::shared_ptr<LaneCountingGate> gate = std::make_shared<LaneCountingGate>();
     const std::array<ReceivedTell, 1> empty_tell{{{.target_path = "/abc"}}};
 };

@@ -97,6 +97,7 @@ constexpr Agreement with_0_10_0{1, features_known&(feature_release_0_11 - 1)};
 constexpr Agreement with_0_11_0{1, features_known&(feature_release_0_12 - 1)};
 constexpr Agreement with_0_12_0{1, features_known&(feature_release_0_13 - 1)};
 constexpr Agreement with_0_13_0{1, features_known&(feature_release_0_14 - 1)};
+constexpr Agreement with_0_14_0{1, features_known&(feature_release_0_15 - 1)};
 
 void expect_read_and_written(const boost::json::array& recorded, std::size_t count, Agreement agreement) {
     EXPECT_EQ(recorded.size(), count);
@@ -112,7 +113,8 @@ void expect_read_and_written(const boost::json::array& recorded, std::size_t cou
 constexpr std::array released_recordings{
     std::pair{"frames_3718619b.json", with_0_8_0},  std::pair{"frames_ad02fc0d.json", with_0_9_0},
     std::pair{"frames_ad02fc0d.json", with_0_10_0}, std::pair{"frames_ad02fc0d.json", with_0_11_0},
-    std::pair{"frames_ad02fc0d.json", with_0_12_0}, std::pair{"frames_ad02fc0d.json", with_0_13_0}};
+    std::pair{"frames_ad02fc0d.json", with_0_12_0}, std::pair{"frames_ad02fc0d.json", with_0_13_0},
+    std::pair{"frames_ad02fc0d.json", with_0_14_0}};
 
 TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
     for (const auto& [file, agreement] : released_recordings) {
@@ -120,7 +122,8 @@ TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
         expect_read_and_written(recorded_frames(file, "own_frames"), 44, agreement);
         expect_read_and_written(recorded_frames(file, "votes_with_an_electorate"), 2, agreement);
     }
-    for (const Agreement agreement : {with_0_9_0, with_0_10_0, with_0_11_0, with_0_12_0, with_0_13_0})
+    for (const Agreement agreement :
+         {with_0_9_0, with_0_10_0, with_0_11_0, with_0_12_0, with_0_13_0, with_0_14_0})
         expect_read_and_written(recorded_frames("frames_ad02fc0d.json", "bootstrap_with_last_fields"), 11,
                                 agreement);
 }
@@ -178,7 +181,7 @@ std::vector<ClusterFrame> frames_with_fields_of_sides() {
 TEST(ReleasedFrames, KeepTheBytesOfTheFieldsOfSides) {
     const auto recorded = recorded_frames("frames_65e92a14.json", "with_fields_of_sides");
     const auto frames = frames_with_fields_of_sides();
-    for (const Agreement agreement : {with_0_12_0, with_0_13_0}) {
+    for (const Agreement agreement : {with_0_12_0, with_0_13_0, with_0_14_0}) {
         expect_read_and_written(recorded, frames.size(), agreement);
         for (std::size_t i = 0; i < frames.size(); ++i)
             EXPECT_EQ(hex(encode_frame(frames[i], frame_bytes_max_default, agreement).value().bytes()),

@@ -38,8 +38,8 @@ TEST(OutsideTheWindow, AJoinerIsRefusedByNameWithTheStepToTake) {
     connect_older(core, d);
     const Effects out = tell(core, Join{d, {}, {}});
     const std::string reason = sent<JoinRefused>(out).at(0).reason;
-    EXPECT_TRUE(reason.starts_with("the node d:2551 runs muster 0.11.0 or earlier")) << reason;
-    EXPECT_NE(reason.find("to 0.12.0 first"), std::string::npos) << reason;
+    EXPECT_TRUE(reason.starts_with("the node d:2551 runs muster 0.13.0 or earlier")) << reason;
+    EXPECT_NE(reason.find("to 0.14.0 first"), std::string::npos) << reason;
     EXPECT_TRUE(logged(out, "cluster.join.outside_window"));
     EXPECT_EQ(status_in(core, d), MemberStatus::Removed);
 }

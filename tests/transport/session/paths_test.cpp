@@ -2,8 +2,6 @@
 // What a session's windows cost on links with delay, a bounded queue or a competing flow.
 #include "sessions.hpp"
 
-#include "../../support/io_loops_switch.hpp"
-
 namespace muster::test {
 namespace {
 
@@ -122,7 +120,7 @@ TEST_F(SessionPaths, FloodsInOppositeDirectionsDoNotOutbidEachOther) {
         }
     }
     EXPECT_LT(longest, 200ms);
-    const int least = has_forced_fair_queues() ? 2700 : 3000; // of 5000
+    const int least = 2700; // of 5000
     EXPECT_GE(b.sink->next["/x"], least);
     EXPECT_GE(a.sink->next["/y"], least);
 }

@@ -77,16 +77,13 @@ TEST_P(BadSessionPeer, ThatAcknowledgesMoreThanWasSentEndsTheSession) {
 }
 
 TEST_P(BadSessionPeer, ThatPausesARecipientWithoutFairQueuesEndsTheSession) {
+    offer.features &= ~std::uint64_t{wire::feature_fair_queues};
     receive_a_tell();
     raw.send(wire::ApplyRules{});
     expect_violation("without fair queues");
 }
 
 TEST_P(BadSessionPeer, ThatPausesTooManyRecipientsEndsTheSessionAndItsPauses) {
-    TcpTransportOptions fair = options();
-    fair.fair_queues = true;
-    own = node(fair);
-    offer.features |= wire::feature_fair_queues;
     receive_a_tell();
     const auto tell = [&] { return own->transport->tell(at_port(port).self.address(), Told{}.tell()); };
     raw.send(wire::PauseRule{wire::PauseRule::Effect::Paused, true, "/"});
