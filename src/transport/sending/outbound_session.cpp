@@ -18,6 +18,7 @@ namespace {
 constexpr std::size_t refill_bytes_max = 256 * 1024;
 constexpr std::chrono::milliseconds keepalive_interval_max{1000};
 constexpr std::chrono::milliseconds clock_sample_interval{100};
+constexpr std::chrono::milliseconds steady_measurement_interval{64};
 /// A longer gap between two checks is a stall of this process, and is not held against the peer.
 constexpr Duration check_gap_max = std::chrono::seconds{2};
 
@@ -53,10 +54,21 @@ struct OutboundSession::Stream {
             now >= std::max(clock_sample_due, sent_at + clock_sample_interval))
             owes_clock_sample = true;
     }
+    /// A measurement allocates two timers, so a steady session rarely takes one. If the loop's iterations
+    /// begin or cease to limit the writer, the quantum changes, unless it is at one of its limits.
+    bool begin_measurement(Instant now) noexcept {
+        if (!quantum || !quantum->begin_measurement()) return false;
+        if (quantum->bytes() == measured_quantum && now < measurement_due) return false;
+        measured_quantum = quantum->bytes();
+        measurement_due = now + steady_measurement_interval;
+        return true;
+    }
 
     SessionSender sender;
     LinkPace pace{sender};
     std::shared_ptr<SendQuantum> quantum; ///< with fair queues
+    std::size_t measured_quantum = 0;
+    Instant measurement_due = Instant::min();
     wire::PerLane<Fifo<Pending>> pending;
     std::vector<Slice> parts;
     wire::PauseRules stated_rules; ///< since the last Resumed
@@ -253,8 +265,7 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
     if (!ack) return std::nullopt;
     settle(ack->lane);
     stream_->note_ack(context_.now());
-    if (stream_->quantum && stream_->quantum->begin_measurement())
-        measure_iteration(context_.runtime, stream_->quantum);
+    if (stream_->begin_measurement(context_.now())) measure_iteration(context_.runtime, stream_->quantum);
     return std::nullopt;
 }
 
