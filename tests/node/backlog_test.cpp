@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Mailboxes and lanes that stay full.
+#include "lane_holds.hpp"
 #include "mailbox/backlog_table.hpp"
 #include "node_pair.hpp"
 #include <gmock/gmock.h>
@@ -131,6 +132,7 @@ TEST_F(FullQueues, ABurstThatPassesIsNotReported) {
 
 TEST_F(FullQueues, AMailboxWithBackpressureIsNamedWithBothEndsOfItsLane) {
     start(small_queues);
+    const auto holds = use_up_held_paths(world.network, node(0), node(1));
     const Registration handler = hung_handler(MailboxOverflow::Backpressure);
     const std::string payload(kib, 'x');
     while (node(0).tell(worker(1), text(payload)) == TellResult::Queued) world.network.run_for(1ms);

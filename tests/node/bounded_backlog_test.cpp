@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// The setting bounded-backlogs, and the warning of a deadlock among paused recipients.
+/// The bound in tells on the backlog of a full mailbox, and the warning of a deadlock among paused
+/// recipients.
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <gmock/gmock.h>
@@ -95,7 +96,7 @@ protected:
         return lines;
     }
 
-    sim::WorldOptions options{.nodes = 3, .config = release_defaults("0.14").value(), .check = false};
+    sim::WorldOptions options{.nodes = 3, .check = false};
     Duration call_time = 2ms;
     Duration stall{}; ///< of the next call
     int accepted = 0;
@@ -113,22 +114,6 @@ TEST_F(BoundedBacklog, TakesAsManyTellsAgainAndKeepsItsHandlerBusyAndABystanderS
     EXPECT_TRUE(bystander_gets_reply("/store", 100ms));
     world->run_for(5s);
     EXPECT_EQ(handled, accepted + 1);
-}
-
-TEST_F(BoundedBacklog, IsOffWithTheDefaultsOfAnEarlierRelease) {
-    options.config = release_defaults("0.13").value();
-    options.config.daemon.workers = 1;
-    start();
-    EXPECT_GT(stream_for(4s, 5), 17'000);
-    EXPECT_EQ(refused, 0);
-}
-
-TEST_F(BoundedBacklog, NeedsTheSettingOnlyOnTheNodeOfTheMailbox) {
-    options.configure = [](std::size_t index, RemoteAdapterConfig& config) {
-        config.transport.bounded_backlogs = index == 0;
-    };
-    start();
-    EXPECT_LT(stream_for(2s, 5), 2100);
 }
 
 TEST_F(BoundedBacklog, AlsoPausesTheNodesTellsToItself) {

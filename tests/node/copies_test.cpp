@@ -361,7 +361,9 @@ TEST_F(ZeroCopy, NoFormOfReplyIsCopiedEvenIfItWaitsForRoom) {
             node(0).async_ask(worker(1), text(form), 1h, keep);
         ASSERT_TRUE(world.run_until([&] { return arrived.size() == before + 6; }));
     }
-    expect_sent_uncopied_by(1);
+    // Replies to different asks have no order.
+    EXPECT_TRUE(std::ranges::is_permutation(arrived, contents));
+    EXPECT_TRUE(std::ranges::is_permutation(memory.at(1).marked, addresses));
     EXPECT_GT(metric(1, "node.replies.waited"), 0);
 }
 

@@ -32,17 +32,15 @@ private:
 /// Node 0 asks. Each node has the recipients /loop, /worker and /sink.
 class Deadlines : public testing::Test {
 protected:
-    void start(std::optional<bool> asks_expire = {}) {
-        start_without_ask(asks_expire);
+    void start() {
+        start_without_ask();
         ask("/loop", 1s);
         run_for(200ms);
         errors.clear();
     }
-    void start_without_ask(std::optional<bool> asks_expire = {}) {
-        sim::WorldOptions options{.nodes = 2};
+    void start_without_ask() {
         options.config.daemon.sbr.reset(); // a pause removes nobody
         options.config.daemon.workers = 1;
-        options.config.daemon.asks_expire = asks_expire;
         options.make_sink = [this](std::size_t) { return std::make_shared<HandlerSink>(record); };
         options.check = false;
         world.emplace(options);
@@ -88,6 +86,7 @@ protected:
     }
     std::int64_t expired() { return (*world)[1].runtime->metrics().value("node.asks.expired"); }
 
+    sim::WorldOptions options{.nodes = 2};
     std::vector<std::int64_t> seen;
     std::vector<Errc> errors;
     const Dispatcher::Handler record = [this](const Delivery& request) {
@@ -198,7 +197,8 @@ TEST_F(Deadlines, RunDownInAResponder) {
     EXPECT_EQ(responder.time_left(), 0ms);
 }
 
-TEST_F(Deadlines, DoNotStopAnAskByDefault) {
+TEST_F(Deadlines, DoNotStopAnAskUnlessAsksExpire) {
+    options.config.daemon.asks_expire = false;
     start();
     world->pause(1, 2s);
     for (const char* path : {"/loop", "/worker", "/sink"}) ask(path, 1s);
@@ -207,7 +207,7 @@ TEST_F(Deadlines, DoNotStopAnAskByDefault) {
 }
 
 TEST_F(Deadlines, StopOnlyTheLateAsksIfAsksExpire) {
-    start(true);
+    start();
     for (const char* path : {"/loop", "/worker", "/sink"}) {
         world->pause(1, 2s);
         ask(path, 1s);
@@ -222,7 +222,8 @@ TEST_F(Deadlines, StopOnlyTheLateAsksIfAsksExpire) {
 
 TEST_F(Deadlines, FollowTheOptionOfAMailbox) {
     for (const bool of_node : {false, true}) {
-        start(of_node);
+        options.config.daemon.asks_expire = of_node;
+        start();
         receive_on_executor("/own", !of_node);
         world->pause(1, 2s);
         ask("/own", 1s);
@@ -235,7 +236,7 @@ TEST_F(Deadlines, FollowTheOptionOfAMailbox) {
 }
 
 TEST_F(Deadlines, StopAnAskThatHasLessTimeThanItsHandlerTakes) {
-    start(true);
+    start();
     receive_slowly("/slow", 400ms);
     for (int i = 0; i < 16; ++i) ask("/slow", 1min);
     run_for(10s);
@@ -245,7 +246,7 @@ TEST_F(Deadlines, StopAnAskThatHasLessTimeThanItsHandlerTakes) {
 }
 
 TEST_F(Deadlines, StopTheAsksOfANodeThatHasEnded) {
-    start(true);
+    start();
     receive_on_executor("/own");
     ask("/own", 1min);
     node(0).tell(at("/own"), text(""));
@@ -256,7 +257,7 @@ TEST_F(Deadlines, StopTheAsksOfANodeThatHasEnded) {
 }
 
 TEST_F(Deadlines, LetCallersThatWaitRecoverWithinTwoTimeouts) {
-    start(true);
+    start();
     receive_slowly("/slow", 10ms);
     int idle_callers = 80;
     int failures = 0;
@@ -277,7 +278,7 @@ TEST_F(Deadlines, LetCallersThatWaitRecoverWithinTwoTimeouts) {
 }
 
 TEST_F(Deadlines, LetAHandlerRecoverWithinTwoTimeoutsAlthoughCallersRetry) {
-    start(true);
+    start();
     receive_slowly("/slow", 7ms);
     const auto offer = [this](Duration time) {
         for (; time > 0s; time -= 10ms, run_for(10ms))

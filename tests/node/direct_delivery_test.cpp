@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Tells that an I/O loop delivers itself, and their order with those that pass through the node's loop.
 #include "net/io_loops.hpp"
+#include "node/common/exit_deadline.hpp"
 #include "node_pair.hpp"
 #include <algorithm>
 
@@ -276,6 +277,8 @@ TEST_F(DirectDelivery, TheEndOfAPeerKeepsTheTimeBudgetAndFailsNoAskThatItHasAnsw
         handlers["timer"] = node(1).call_after(1ms, [&tick] { tick(); });
     };
     tick();
+    // Without it, the leave would wait until the whole backlog is confirmed.
+    muster::detail::set_exit_deadline(node(0), world[0].runtime->monotonic_now() + 2s);
     node(0).leave();
     ASSERT_TRUE(world.run_until([&] { return world[0].stopped.has_value(); }));
     EXPECT_LT(asks.ended, backlog / 2);

@@ -2,6 +2,7 @@
 /// What an application brings itself for downing: strategies, providers and quorum observers; and what
 /// follows from a removal (protocol.md §15).
 #include "../cluster/sample.hpp"
+#include "../support/short_times.hpp"
 #include "node/common/downing.hpp"
 #include "world.hpp"
 
@@ -293,7 +294,8 @@ TEST(DowningProvider, ACombinationThatCannotWorkIsRefusedByName) {
     using testing::HasSubstr;
     const auto nothing = [](auto&, auto&) {};
     EXPECT_EQ(refusal(nothing), "");
-    EXPECT_THAT(refusal([](auto& c, auto&) { c.sbr.emplace(); }), HasSubstr("or the provider, not both"));
+    EXPECT_THAT(refusal([](auto& c, auto&) { c.sbr.emplace().stable_after = 30s; }),
+                HasSubstr("or the provider, not both"));
     EXPECT_THAT(refusal([](auto& c, auto&) { c.downing_strategy = std::make_shared<AskTheLease>(); }),
                 HasSubstr("or the provider, not both"));
     EXPECT_THAT(refusal([](auto& c, auto&) {
@@ -341,8 +343,7 @@ TEST(QuorumObservers, AreToldOfALossBeforeAnythingIsDecidedAndOfItsEnd) {
     std::vector<std::shared_ptr<Observer>> configured, added;
     for (std::size_t i = 0; i < 3; ++i) world.add_host();
     for (std::size_t i = 0; i < 3; ++i) {
-        auto config = world.config(i);
-        config.daemon.sbr->stable_after = 30s;
+        auto config = without_early_verdicts(world.config(i));
         configured.push_back(std::make_shared<Observer>());
         config.daemon.quorum_observers = {configured.back()};
         auto& node = world.start(i, std::move(config));

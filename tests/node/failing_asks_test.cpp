@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Plain asks that fail before their timeout, and how a node counts and names failed asks.
+#include "../support/short_times.hpp"
 #include "base/failed_asks.hpp"
+#include "lane_holds.hpp"
 #include "transport/sending/asks_in_frames.hpp"
 #include "wire/compact_tell.hpp"
 #include "world.hpp"
@@ -37,9 +39,9 @@ struct UnreachableNodes : testing::Test {
         serve(world[2]);
     }
     RemoteAdapterConfig config(std::size_t host) const {
-        RemoteAdapterConfig settings = world.config(host);
+        RemoteAdapterConfig settings = without_early_verdicts(world.config(host));
         settings.daemon.workers = 2;
-        settings.daemon.sbr.emplace().stable_after = 40s;
+        settings.daemon.sbr.value().stable_after = 40s;
         settings.transport.session_timeout = 20s;
         return settings;
     }
@@ -254,6 +256,7 @@ TEST_F(TimedOutSessions, FailTheAsksThatThePeerHasReceivedButNotDelivered) {
                                    .value();
     ask(at(2));
     ASSERT_EQ(after(1s), thrice("done"));
+    const auto holds = use_up_held_paths(world.network, world[0].daemon(), world[2].daemon());
 
     // They are sent together, and the full mailbox pauses the lane between the two asks.
     world[0].runtime->post([this] {

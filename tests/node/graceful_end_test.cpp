@@ -2,6 +2,7 @@
 /// The order of a graceful end: stop taking work, finish what was accepted, flush, close.
 #include "node/common/exit_deadline.hpp"
 #include "node/messaging/drain.hpp"
+#include "node/shutdown/leave_flush.hpp"
 #include "node_pair.hpp"
 #include <muster/sharding/topics.hpp>
 
@@ -30,13 +31,15 @@ public:
     void keep_responders(const char* at = path) {
         serve(1, at, [this](const Delivery& ask) { responders.push_back(ask.responder()); });
     }
-    /// Returns a second later, when an idle node would long have stopped.
-    void begin_leave() {
+    /// Returns a second after the flush, when an idle node would long have stopped.
+    void begin_leave(Duration flush_time = {}) {
         world.network.run_for(100ms);
         node(1).leave();
-        world.network.run_for(1s);
+        world.network.run_for(flush_time + 1s);
         ASSERT_EQ(node(0).snapshot().members().size(), 2U);
     }
+    /// The flush gives up on tells whose executor does not run, and leaves them to the drain.
+    void begin_leave_with_idle_executor() { begin_leave(LeaveFlush::stall_max); }
     bool stops_within(Duration limit) {
         world.network.run_for(limit);
         return world[1].stopped.has_value();
@@ -75,7 +78,7 @@ TEST_P(GracefulEnd, WaitsForOneBusyExecutorMailboxAmongThousands) {
     serve(1, path, echo, on_executor());
     for (int i = 0; i < 3000; ++i) serve(1, "/user/idle" + std::to_string(i), echo, on_executor());
     ask(0, 1, 10);
-    begin_leave();
+    begin_leave_with_idle_executor();
     poll();
     expect_clean_stop();
     EXPECT_EQ(asks.succeeded, 10U) << asks.last_error;
@@ -90,7 +93,7 @@ TEST_P(GracefulEnd, WaitsForTheAsksBehindAReplyThatWaitsForRoom) {
     serve(
         1, path, [&large](const Delivery& ask) { ask.reply(text(large)); }, on_executor());
     ask(0, 1, 100);
-    begin_leave();
+    begin_leave_with_idle_executor();
     for (int i = 0; i < 200; ++i) {
         poll();
         world.network.run_for(10ms);
@@ -111,7 +114,7 @@ TEST_P(GracefulEnd, StillForwardsAsksAndAnswersForwardedOnes) {
     }
     keep_responders("/user/last");
     node(0).async_ask(actor(1, "/user/last"), text("?"), 1h, replies.token());
-    begin_leave();
+    begin_leave_with_idle_executor();
     poll();
     EXPECT_TRUE(wait_for(asks, 2, 1s));
     EXPECT_EQ(asks.succeeded, 2U) << asks.last_error;
@@ -132,7 +135,7 @@ TEST_P(GracefulEnd, FollowsWorkThroughLocalTells) {
     serve(1, "/user/first", pass_to(actor(1, "/user/last"), node(1).workers()[0]), on_worker(0));
     serve(1, "/user/last", pass_to(worker(2), nullptr), on_executor());
     tell(0, 1, 500);
-    begin_leave();
+    begin_leave_with_idle_executor();
     poll();
     world.network.run_for(1500ms);
     for (int i = 0; i < Drain::rounds; ++i) {
@@ -186,7 +189,7 @@ TEST_P(GracefulEnd, CountsAndLogsWhatIsLeftAtItsTimeout) {
     keep_responders();
     serve(1, "/user/stuck", echo, on_executor());
     for (int i = 0; i < 7; ++i) ASSERT_EQ(node(0).tell(actor(1, "/user/stuck"), {}), TellResult::Queued);
-    begin_leave();
+    begin_leave_with_idle_executor();
     ask(1, 1, 3);
     EXPECT_TRUE(stops_within(1500ms));
     EXPECT_EQ(metric(1, "node.drain.unfinished.tells"), 7);
@@ -315,7 +318,11 @@ TEST_P(GracefulEnd, GivesTheBacklogOfAWorkerTheWholePhase) {
         echo(ask);
     };
     serve(1, path, slowly, on_worker(0));
-    ask(0, 1, 400);
+    node(1).add_shutdown_task(ShutdownPhase::ClusterExitingDone, "after the flush",
+                              [this](UniqueFunction<void()> done) {
+                                  ask(1, 1, 400);
+                                  done();
+                              });
     begin_leave();
     EXPECT_TRUE(stops_within(4s));
     EXPECT_EQ(asks.succeeded, 400U) << asks.last_error;
@@ -326,7 +333,7 @@ TEST_P(GracefulEnd, CountsWhatIsLeftAfterItsLastRound) {
     const auto again = [this](const Delivery&) { static_cast<void>(node(1).tell(worker(1), {})); };
     serve(1, path, again, on_executor());
     tell(0, 1, 1);
-    begin_leave();
+    begin_leave_with_idle_executor();
     for (int i = 0; i < 2 * Drain::rounds && !stops_within(50ms); ++i) poll();
     EXPECT_TRUE(world[1].stopped.has_value());
     EXPECT_EQ(metric(1, "node.drain.unfinished.tells"), 1);

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Three nodes with the recommended defaults on the in-process transport, under more tells than they handle.
+/// Three nodes on the in-process transport, under more tells than they handle.
 #include "transport/inprocess/overrun_lines.hpp"
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <functional>
 #include <gtest/gtest.h>
 #include <muster/atomr_cluster.hpp>
+#include <muster/node/remote_adapter.hpp>
 #include <muster/sim/runtime.hpp>
 #include <optional>
 #include <string>
@@ -25,8 +26,9 @@ protected:
 
     void SetUp() override {
         const auto registry = InProcessRegistry::create();
-        DaemonConfig config = release_defaults("0.13").value().daemon;
-        config.sbr->failover_after = 3s;
+        DaemonConfig config = RemoteAdapterConfig{}.daemon;
+        config.restarts_when_downed = true;
+        config.workers = 2;
         config.cluster.seed_nodes = {Address::remote("akka", "test", "node", 1)};
         net::RuntimeOptions options;
         options.log_sink = std::make_shared<MemoryLogSink>();
@@ -122,6 +124,25 @@ TEST_F(InProcessNodes, AWaitEndsEvenIfTheReceiversLoopIsStuck) {
     runtimes[1]->pause();
     network.run_for(Lines::stall_timeout);
     EXPECT_EQ(errors, std::vector{Errc::limit_reached});
+}
+
+TEST_F(InProcessNodes, AWorkersLocalTellDoesNotOvertakeOneThatWaitsForAnotherRecipient) {
+    const Registration full =
+        nodes[1].receive("/user/full", recorder(), {.tells_max = 1, .worker = 1}).value();
+    const Registration other = nodes[1].receive("/user/other", recorder(), on_worker(0)).value();
+    auto& stalled = dynamic_cast<sim::Runtime&>(*nodes[1].workers()[1]);
+    stalled.pause();
+    std::optional<TellResult> later;
+    nodes[1].workers()[0]->post([&] {
+        EXPECT_EQ(nodes[1].tell(actor("/user/full"), numbered(0)), TellResult::Queued);
+        nodes[1].async_tell(actor("/user/full"), numbered(1), [](result<void> told) { EXPECT_TRUE(told); });
+        later = nodes[1].tell(actor("/user/other"), numbered(2));
+    });
+    network.run_for(100ms);
+    stalled.resume();
+    network.run_for(100ms);
+    EXPECT_EQ(later, TellResult::Full);
+    EXPECT_EQ(handled, (std::vector{0, 1}));
 }
 
 TEST_F(InProcessNodes, ABystanderDoesNotWait) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Two nodes that hold each other's lanes (management.md, Deadlocks).
 #include "../support/io_loops_switch.hpp"
+#include "lane_holds.hpp"
 #include "node_pair.hpp"
 #include "wire/service_path.hpp"
 #include <boost/json/parse.hpp>
@@ -106,6 +107,7 @@ TEST_P(LaneDeadlocks, APeerThatDoesNotRespondIsNoDeadlock) {
 
 TEST_P(LaneDeadlocks, SlowMailboxesAreNoDeadlockUntilTheyStop) {
     const MailboxOptions options{.executor = context->get_executor(), .tells_max = 100};
+    const auto holds = use_up_held_paths(world.network, node(1), node(0));
     int handled = 0;
     const auto slow = [&](const Delivery&) {
         if (++handled < 30) fill_both_and_run(1s); // the nodes go on, as beside another thread

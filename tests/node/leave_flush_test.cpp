@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// With flush-on-leave, a leave delivers the tells that it has accepted, or says how many it has not.
+/// A leave delivers the tells that it has accepted, or says how many it has not.
+#include "lane_holds.hpp"
 #include "node/common/exit_deadline.hpp"
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
@@ -13,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The parameter turns on fair queues and I/O loops. The receiver needs 5 ms for a tell.
+/// The parameter turns on I/O loops. The receiver needs 5 ms for a tell.
 class FlushOnLeave : public testing::TestWithParam<bool> {
 protected:
     static constexpr std::size_t bystander = 0;
@@ -22,8 +23,6 @@ protected:
 
     void SetUp() override {
         options.links.delay.min = options.links.delay.max = 5ms;
-        options.config.daemon.flush_on_leave = true;
-        options.config.transport.fair_queues = GetParam();
         options.config.transport.io_loops = GetParam() ? 2 : 0;
     }
     void start() {
@@ -134,15 +133,6 @@ TEST_P(FlushOnLeave, DeliversABacklogAndWhatTheShutdownTasksAdd) {
     EXPECT_LT(took, 11s);
 }
 
-TEST_P(FlushOnLeave, WaitsForNothingWithoutTheSetting) {
-    options.config.daemon.flush_on_leave = false;
-    start();
-    send(2000);
-    leave();
-    EXPECT_LT(took, 4s);
-    EXPECT_EQ(error, "");
-}
-
 TEST_P(FlushOnLeave, WaitsForNothingWithoutTells) {
     start();
     leave();
@@ -213,8 +203,8 @@ TEST_P(FlushOnLeave, OutlastsABrokenConnection) {
 }
 
 TEST_P(FlushOnLeave, GivesUpAfterThreeSecondsWithoutProgress) {
-    options.config.transport.fair_queues = false; // so that a full mailbox holds the lane
     start();
+    const auto holds = use_up_held_paths(world->network(), node(leaver), node(receiver));
     const MailboxOptions stuck{.executor = executor.get_executor(), .bytes_max = 100'000};
     const Registration handler = node(receiver)
                                      .receive(

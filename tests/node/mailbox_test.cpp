@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Handlers behind a mailbox. Their executor runs only when a test polls it.
+#include "lane_holds.hpp"
 #include "node_pair.hpp"
 #include <gmock/gmock.h>
 #include <stdexcept>
@@ -36,6 +37,11 @@ public:
         node(from).tell(world.address_of(1), {.target_path = probe, .priority = priority});
         return world.run_until([&] { return arrived; }, 1s);
     }
+    /// From now on a full mailbox of node 1 holds the whole lane from that node.
+    void fall_back_to_lane_holds(std::size_t from) {
+        held_paths.push_back(use_up_held_paths(world.network, node(from), node(1)));
+    }
+    std::vector<std::vector<std::shared_ptr<void>>> held_paths;
     std::vector<std::string> seen;
     int probes = 0;
 };
@@ -81,6 +87,7 @@ TEST_F(Mailboxes, PauseTheLaneWithinOneBatchAndLoseNothing) {
     start();
     const auto handler = record(options());
     for (const std::size_t from : {0U, 1U}) {
+        fall_back_to_lane_holds(from);
         seen.clear();
         tell(from, 1, 500);
         world.network.run_for(1s);
@@ -95,6 +102,7 @@ TEST_F(Mailboxes, PauseTheLaneWithinOneBatchAndLoseNothing) {
 
 TEST_F(Mailboxes, PauseNeitherOtherPeersNorOtherLanes) {
     start({}, 3);
+    fall_back_to_lane_holds(0);
     const auto handler = record(options());
     const auto echo = node(0).receive(path, recorder()).value();
     tell(0, 1, 500);
@@ -156,6 +164,7 @@ TEST_F(Mailboxes, CountAnExceptionFailItsAskAndGoOn) {
 
 TEST_F(Mailboxes, AHandlerThatEndsItselfDropsTheRestAndOpensTheLane) {
     start();
+    fall_back_to_lane_holds(0);
     Registration handler;
     handler = node(1)
                   .receive(
@@ -184,6 +193,7 @@ TEST_F(Mailboxes, AnExecutorThatDiscardsItsWorkFailsEveryAsk) {
 
 TEST_F(Mailboxes, AStoppedExecutorOpensTheLaneAfterItsTimeoutAndMayRunAgain) {
     start();
+    fall_back_to_lane_holds(0);
     MailboxOptions mailbox = options();
     mailbox.executor_timeout = 3s;
     const auto handler = record(mailbox);
@@ -223,7 +233,10 @@ TEST_F(Mailboxes, StillHandleTheirTellsAfterTheRuntimeIsGone) {
         throw std::runtime_error("nobody counts this");
     };
     const auto handler = node(1).receive(path, late, options()).value();
-    ask(0, 1, 8);
+    for (int i = 0; i < 8; ++i)
+        ASSERT_EQ(node(0).tell(worker(1), {.payload = payload_of("?"), .sender_path = path}),
+                  TellResult::Queued);
+    ask(0, 1); // expires, because it cannot be answered
     world.network.run_for(1s);
     world[1].kill();
     poll();

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Mailboxes that are behind but make progress, with the recommended defaults.
+/// Mailboxes that are behind but make progress.
+#include "lane_holds.hpp"
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <gmock/gmock.h>
@@ -16,6 +17,7 @@ using namespace std::chrono_literals;
 class OverloadedMailbox : public testing::Test {
 protected:
     static constexpr std::size_t kib = 1024;
+    static constexpr std::size_t unfair = 3;
 
     OverloadedMailbox() {
         options.links.delay.min = options.links.delay.max = 1ms;
@@ -34,6 +36,9 @@ protected:
         world->run_for(1s);
     }
     Node& node(std::size_t index) { return *(*world)[index].node; }
+    ClusterDaemonHandle& sender(std::size_t index) {
+        return index == unfair ? unfair_peer->node : node(index);
+    }
     sim::Runtime& worker(std::size_t index) { return dynamic_cast<sim::Runtime&>(*node(0).workers()[index]); }
     ActorAddress add_mailbox(const std::string& path, std::size_t tells_max) {
         const auto work = [this, &loop = worker(0)](const Delivery&) {
@@ -61,7 +66,7 @@ protected:
     int tell(std::size_t from, const ActorAddress& to, int count = 1) {
         const int before = accepted;
         for (int i = 0; i < count; ++i)
-            ++(node(from).tell(to, text(body)) == TellResult::Queued ? accepted : refused);
+            ++(sender(from).tell(to, text(body)) == TellResult::Queued ? accepted : refused);
         return accepted - before;
     }
     void stream(std::size_t from, int tells_per_ms) {
@@ -77,8 +82,8 @@ protected:
     }
     bool gets_reply(std::size_t from, std::chrono::milliseconds timeout = 50ms) {
         std::optional<bool> has_reply;
-        node(from).async_ask(node(0).actor("/quick"), {}, timeout,
-                             [&](const result<Answer>& answer) { has_reply = answer.has_value(); });
+        sender(from).async_ask(node(0).actor("/quick"), {}, timeout,
+                               [&](const result<Answer>& answer) { has_reply = answer.has_value(); });
         return world->run_until([&] { return has_reply.has_value(); }, 10s) && has_reply == true;
     }
     std::string log_of(std::size_t index) {
@@ -100,7 +105,7 @@ protected:
         return leave_error.value_or("the leave has not ended");
     }
 
-    sim::WorldOptions options{.nodes = 3, .config = release_defaults("0.13").value(), .check = false};
+    sim::WorldOptions options{.nodes = 3, .check = false};
     TcpTransportOptions& transport = options.config.transport;
     const std::string body = std::string(1000, ' ');
     Duration call_time = 1ms;
@@ -116,6 +121,7 @@ protected:
     boost::asio::io_context hung;
     Registration registration;
     std::optional<sim::World> world;
+    std::optional<PeerWithoutFairQueues> unfair_peer;
 };
 
 TEST_F(OverloadedMailbox, RefusesNothingWhileItCatchesUpAfterAStall) {
@@ -135,13 +141,14 @@ TEST_F(OverloadedMailbox, PausesAStreamOnlyBrieflyAndKeepsABoundedBacklog) {
     EXPECT_TRUE(gets_reply(1));
 }
 
-TEST_F(OverloadedMailbox, KeepsLittleMoreThanItsLimitAheadOfASecondSenderWhileTheOverloadLasts) {
+TEST_F(OverloadedMailbox, KeepsOnlyItsLimitAndItsAllowanceAheadOfASecondSenderWhileTheOverloadLasts) {
+    call_time = 10ms;
     start_overloaded();
     world->run_for(1s);
     const int handled_before = handled;
-    for (int step = 0; step < 100; ++step, world->run_for(10ms)) {
+    for (int step = 0; step < 100; ++step, world->run_for(100ms)) {
         ASSERT_EQ(tell(2, store), 1);
-        ASSERT_LT(accepted - handled, 100 + 260 / 4) << "a whole burst has 260 tells";
+        ASSERT_LT(accepted - handled, 100 + 100 + 10) << "a whole burst has 260 tells, and the allowance 100";
     }
     EXPECT_NEAR(handled - handled_before, 1000, 1) << "the handler is never idle";
 }
@@ -163,17 +170,18 @@ TEST_F(OverloadedMailbox, GivesAWorkerAQuarterOfItsProgressBesideAnEndlessStream
 }
 
 TEST_F(OverloadedMailbox, ReleasesTheLaneOfAPeerWithoutFairQueuesBesideAnEndlessStream) {
-    options.configure = [](std::size_t index, RemoteAdapterConfig& config) {
-        config.transport.fair_queues = index != 2;
-    };
-    start_overloaded();
-    ASSERT_EQ(tell(2, store, 90), 90);
-    EXPECT_FALSE(gets_reply(2));
-    EXPECT_TRUE(gets_reply(2, 150ms));
+    start();
+    unfair_peer.emplace(*world, options.config);
+    stream(1, 2);
+    world->run_for(1s);
+    ASSERT_GT(refused, 0);
+    ASSERT_EQ(tell(unfair, store, 90), 90);
+    EXPECT_FALSE(gets_reply(unfair));
+    EXPECT_TRUE(gets_reply(unfair, 150ms));
 
-    stream(2, 2);
+    stream(unfair, 2);
     world->run_for(4s);
-    EXPECT_LT(accepted - handled, 2 * 400 + 260 + 100); // with the queue of node 2, and its turn
+    EXPECT_LT(accepted - handled, 2 * 400 + 260 + 100); // with the queue of that peer, and its turn
 }
 
 TEST_F(OverloadedMailbox, KeepsTheLimitOfItsReserveBesideAnEndlessStream) {
@@ -194,14 +202,7 @@ TEST_F(OverloadedMailbox, KeepsItsReserveForTellsWithoutALaneBesideAnEndlessStre
 
 TEST_F(OverloadedMailbox, ReleasesALaneWhoseTableIsFullBesideAnEndlessStream) {
     start_overloaded();
-    std::vector<std::shared_ptr<void>> holds;
-    const auto fill_table = [&](const Delivery& first) {
-        while (holds.size() < 4096)
-            holds.push_back((*first.raw().gate)->hold_recipient_at("/" + std::to_string(holds.size())));
-    };
-    const Registration filler = node(0).receive("/fill", fill_table).value();
-    ASSERT_EQ(node(2).tell(node(0).actor("/fill"), {}), TellResult::Queued);
-    world->run_for(100ms);
+    const auto holds = use_up_held_paths(world->network(), node(2), node(0));
 
     ASSERT_EQ(tell(2, store), 1);
     world->run_for(10ms);
@@ -269,9 +270,9 @@ TEST_F(OverloadedMailbox, HasItsRefusalsLoggedAlthoughItsPausesAreShortAndFarApa
 }
 
 TEST_F(OverloadedMailbox, IsWorkedOffByALeaveWhichPausesNoOtherRecipient) {
-    call_time = 50ms;
+    call_time = 75ms;
     start();
-    for (int part = 0; part < 6; ++part, world->run_for(20ms)) ASSERT_EQ(tell(1, store, 50), 50);
+    for (int part = 0; part < 4; ++part, world->run_for(20ms)) ASSERT_EQ(tell(1, store, 50), 50);
     begin_leave();
     world->run_for(4s);
     ASSERT_EQ(tell(1, store), 1);
@@ -280,7 +281,7 @@ TEST_F(OverloadedMailbox, IsWorkedOffByALeaveWhichPausesNoOtherRecipient) {
     for (int i = 0; i < 3; ++i, world->run_for(20ms)) EXPECT_EQ(tell(0, store), 1);
     EXPECT_TRUE(gets_reply(1));
     EXPECT_EQ(end_of_leave(), "");
-    EXPECT_EQ(handled_at_leave, 304);
+    EXPECT_EQ(handled_at_leave, 204);
 }
 
 TEST_F(OverloadedMailbox, DoesNotProlongALeaveByAStreamThatGoesOn) {
@@ -338,16 +339,6 @@ TEST_F(OverloadedMailbox, NeitherDelaysTheFlushNorFailsTheLeaveByARunningCall) {
     hung.poll();
     EXPECT_EQ(leave_error, "");
     EXPECT_LT(leave_time, 4s);
-}
-
-TEST_F(OverloadedMailbox, FailsNoLeaveWithoutFlushOnLeave) {
-    options.config.daemon.flush_on_leave = false;
-    call_time = 1s;
-    start();
-    tell(1, store, 200);
-    world->run_for(100ms);
-    begin_leave();
-    EXPECT_EQ(end_of_leave(), "");
 }
 
 } // namespace

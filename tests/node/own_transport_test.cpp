@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Daemons with the recommended defaults on an application's own GossipTransport.
+/// Daemons on an application's own GossipTransport.
 #include "base/split_mix64.hpp"
 #include <array>
 #include <functional>
 #include <gmock/gmock.h>
 #include <muster/atomr_cluster.hpp>
 #include <muster/node/ownership_lease.hpp>
+#include <muster/node/remote_adapter.hpp>
 #include <muster/sharding/entities.hpp>
 #include <muster/sharding/topics.hpp>
 #include <muster/sim/runtime.hpp>
@@ -30,7 +31,6 @@ public:
     explicit CarriedCluster(std::uint64_t seed = 1) : random_(seed) {
         config.cluster.seed_nodes = {address(0), address(1), address(2)};
         config.cluster.bootstrap_expect = 3;
-        config.sbr->failover_after = 0s;
     }
 
     static Address address(std::size_t i) {
@@ -77,7 +77,7 @@ public:
     }
 
     sim::Network network;
-    DaemonConfig config = release_defaults("0.13").value().daemon;
+    DaemonConfig config = RemoteAdapterConfig{}.daemon;
     std::uint64_t fault_percent = 0; ///< so many packets are lost, and as many are repeated up to 30 s later
     std::optional<std::size_t> cut_off;
     std::optional<std::vector<Slice>> held_joins;
@@ -132,7 +132,7 @@ TEST(OwnTransport, CarriesACrashARestartASplitAndALeaveDespiteLostAndLatePackets
 
 TEST(OwnTransport, FailoverAfterRemovesADeadNodeInAboutThatTime) {
     CarriedCluster cluster;
-    cluster.config.sbr->failover_after = 3s;
+    cluster.config.restarts_when_downed = true;
     ASSERT_TRUE(cluster.form());
     cluster.processes[2].reset();
     EXPECT_TRUE(cluster.becomes(2, 4s));

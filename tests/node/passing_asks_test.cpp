@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Asks beside the backlog of an overloaded mailbox, with the recommended defaults.
+/// Asks beside the backlog of an overloaded mailbox.
+#include "lane_holds.hpp"
 #include <array>
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
@@ -21,7 +22,6 @@ protected:
     AsksBesideABacklog() {
         options.links.delay.min = options.links.delay.max = 1ms;
         options.config.daemon.workers = 1;
-        options.config.daemon.asks_expire = false;
         options.config.transport.association_bytes_max = 256 * kib;
         options.config.daemon.waiting_reply_bytes_max =
             600 * kib; // so that a few large replies pause a sender
@@ -44,6 +44,10 @@ protected:
         stream();
         world->run_for(1s);
         ASSERT_GT(accepted_tells - handled_tells, 200);
+    }
+    /// Also full with 200 tells, but the bound in tells is far away. So it takes a whole burst.
+    static MailboxOptions limited_in_bytes() {
+        return {.tells_max = 10'000, .bytes_max = 140 * kib, .worker = 0};
     }
     Node& node(std::size_t index) { return *(*world)[index].node; }
     std::string next_of(std::size_t from) { return std::to_string(sent[from]) + std::string(500, ' '); }
@@ -82,7 +86,7 @@ protected:
         ++sent[from];
     }
 
-    sim::WorldOptions options{.nodes = 4, .config = release_defaults("0.13").value(), .check = false};
+    sim::WorldOptions options{.nodes = 4, .check = false};
     Duration call_time = 1ms;
     std::string reply = "done";
     bool streams = true;
@@ -120,10 +124,10 @@ TEST_F(AsksBesideABacklog, WaitForAnEarlierTellOfTheirSenderAndPassOnceThatIsHan
     tell(2);
     ask_regularly(2, 5);
     EXPECT_EQ(answered, 0) << "the tell passes no other tell";
-    ask_regularly(2, 30);
+    ask_regularly(2, 50);
     longest_ask = {};
     ask_regularly(2, 5);
-    EXPECT_EQ(answered, 40);
+    EXPECT_EQ(answered, 60);
     EXPECT_LT(longest_ask, 10ms);
     EXPECT_EQ(out_of_order, 0);
 }
@@ -170,7 +174,6 @@ TEST_F(AsksBesideABacklog, GetMoreCallsIfTheyWouldWaitForAThirdOfTheirTimeout) {
 }
 
 TEST_F(AsksBesideABacklog, AreNotDelayedIfTheirTimeoutIsOnlyAFewCalls) {
-    options.config.daemon.asks_expire = true; // as recommended; otherwise they fill a bounded backlog
     start_overloaded();
     keep_asking(3, 10s); // uses up the early passes
     world->run_for(3s);
@@ -185,7 +188,7 @@ TEST_F(AsksBesideABacklog, AreNotDelayedIfTheirTimeoutIsOnlyAFewCalls) {
 }
 
 TEST_F(AsksBesideABacklog, LetAMailboxCatchUpAfterAPause) {
-    start();
+    start(limited_in_bytes());
     call_time = 500ms;
     tell(1);
     world->run_for(10ms);
@@ -200,7 +203,7 @@ TEST_F(AsksBesideABacklog, LetAMailboxCatchUpAfterAPause) {
 
 TEST_F(AsksBesideABacklog, GetOnlyOneOfSixteenCallsDuringALeaveHoweverLongTheyHaveWaited) {
     options.config.transport.association_bytes_max = 4096 * kib;
-    start();
+    start(limited_in_bytes());
     for (int step = 0; step < 60; ++step, world->run_for(5ms))
         for (int i = 0; i < 100; ++i) tell(1);
     for (int client = 0; client < 10; ++client) keep_asking(0, 240ms); // a leave pauses other nodes
@@ -214,9 +217,10 @@ TEST_F(AsksBesideABacklog, GetOnlyOneOfSixteenCallsDuringALeaveHoweverLongTheyHa
 }
 
 TEST_F(AsksBesideABacklog, KeepTheirPlaceWithoutFairQueues) {
-    options.config.transport.fair_queues = false;
     start({.executor = executor.get_executor(), .tells_max = 200});
-    for (int i = 0; i < 200; ++i) tell(1);
+    PeerWithoutFairQueues peer{*world, options.config};
+    for (int i = 0; i < 200; ++i)
+        ASSERT_EQ(peer.node.tell(node(0).actor("/store"), text(std::to_string(i))), TellResult::Queued);
     world->run_for(200ms);
     ask(2);
     world->run_for(200ms);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// With fair-queues a slow recipient holds back only its own messages.
+/// A slow recipient holds back only its own messages.
+#include "lane_holds.hpp"
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <deque>
@@ -31,6 +32,7 @@ class PausedRecipient : public testing::Test {
 protected:
     static constexpr std::size_t kib = 1024;
     static constexpr std::size_t mib = 1024 * kib;
+    static constexpr std::size_t unfair = 2;
 
     /// Its executor runs only in catch_up(). It expects its tells in the order of their numbers.
     struct Slow {
@@ -58,7 +60,6 @@ protected:
         options.config.daemon.sbr.reset();
         options.config.daemon.workers = 2;
         options.make_sink = [this](std::size_t) { return sink; };
-        transport.fair_queues = true;
         transport.association_bytes_max = 256 * kib;
     }
     void start() {
@@ -66,7 +67,9 @@ protected:
         ASSERT_TRUE(world->run_until_agreed(30s));
         add_bystander("/quick");
     }
-    ClusterDaemonHandle& node(std::size_t index) { return (*world)[index].daemon(); }
+    ClusterDaemonHandle& node(std::size_t index) {
+        return index == unfair ? unfair_peer->node : (*world)[index].daemon();
+    }
     ActorAddress at(std::string_view path) { return ActorAddress::of((*world)[1].address, path).value(); }
     std::int64_t metric(std::size_t index, std::string_view name) {
         return (*world)[index].runtime->metrics().value(name);
@@ -176,6 +179,7 @@ protected:
     TcpTransportOptions& transport = options.config.transport;
     std::deque<Slow> slows;
     std::optional<sim::World> world;
+    std::optional<PeerWithoutFairQueues> unfair_peer;
 };
 
 /// The sender's node, and whether it is a worker.
@@ -281,7 +285,7 @@ TEST_F(PausedRecipient, IsRefusedByEveryWayToTellAndUnderEverySpelling) {
 
 TEST_F(PausedRecipient, FirstTakesABurstThatFitsIntoTheQueue) {
     start();
-    Slow& slow = add_slow("/slow");
+    Slow& slow = add_slow("/slow", {.bytes_max = 8 * kib}); // far from the bound in tells
     for (int part = 0; part < 10; ++part) {
         EXPECT_EQ(tell(slow, 25), 25U);
         world->run_for(50ms);
@@ -353,11 +357,10 @@ TEST_F(PausedRecipient, StillGetsRepliesInItsWholeReserve) {
     catch_up(slow);
 }
 
-TEST_F(PausedRecipient, HoldsTheLaneOfAPeerWithoutTheSetting) {
-    options.configure = [](std::size_t index, RemoteAdapterConfig& config) {
-        config.transport.fair_queues = index == 1;
-    };
+TEST_F(PausedRecipient, HoldsTheLaneOfAPeerWithoutFairQueues) {
     start();
+    unfair_peer.emplace(*world, options.config);
+    sender = unfair;
     Slow& slow = add_slow("/slow");
     EXPECT_FALSE(fill(slow, 100));
     catch_up(slow);
@@ -541,10 +544,10 @@ TEST_F(PausedRecipient, FailsItsWaitingTellsWhenItsNodeLeaves) {
 }
 
 TEST_F(PausedRecipient, GetsTheWaitingTellsOfASenderThatFlushesOnLeave) {
-    options.config.daemon.flush_on_leave = true;
     Slow& slow = start_paused();
     world->leave(0);
     EXPECT_TRUE(world->run_until([&] { return !(*world)[0].running(); }, 2500ms));
+    EXPECT_EQ(completion_of(slow, 1ms), Errc{});
     catch_up(slow);
 }
 
@@ -577,13 +580,6 @@ TEST_F(PausedRecipient, GetsTheLocalTellsOfAWorkerAfterTheCallbackOfOneHasThrown
     async_tell(slow);
     catch_up(slow);
     EXPECT_EQ(slow.completions, std::vector<Errc>(1));
-}
-
-TEST_F(PausedRecipient, DoesNotDelayTheLeaveOfItsSender) {
-    const Slow& slow = start_paused();
-    world->leave(0);
-    EXPECT_TRUE(world->run_until([&] { return !(*world)[0].running(); }, 2500ms));
-    EXPECT_NE(completion_of(slow, 1ms), Errc{});
 }
 
 } // namespace

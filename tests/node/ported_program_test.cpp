@@ -63,15 +63,16 @@ TEST(StrategyObjects, SettingsThatContradictOneAreRefusedByName) {
     config.downing_strategy = nullptr;
     config.downing_provider = std::make_shared<SplitBrainResolver>(SplitBrainResolver::make({}).value());
     EXPECT_THAT(config.validate().error().advice, testing::HasSubstr("leave out DaemonConfig::sbr"));
-    config.sbr = release_defaults("0.13").value().daemon.sbr;
+    config.sbr.emplace();
     EXPECT_TRUE(config.validate());
 }
 
 TEST(StrategyObjects, GetTheAutomaticTimesAndTheLeaveTimeoutOfTheirSettings) {
-    DaemonConfig config = release_defaults("0.13").value().daemon;
+    DaemonConfig config = RemoteAdapterConfig{}.daemon;
     DaemonConfig bare;
     bare.downing_strategy = config.downing_strategy = std::make_shared<KeepMajorityStrategy>();
-    choose_times_for_rejoining(config);
+    config.restarts_when_downed = true;
+    ASSERT_TRUE(resolve_dependent_settings(config));
     EXPECT_EQ(config.sbr->failover_after, 3s);
     EXPECT_EQ(bare.leave_timeout_min(), config.leave_timeout_min());
 }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Replies that meet a full queue wait within bounds, or fail their asks with the cause.
-#include "../support/io_loops_switch.hpp"
 #include "node_pair.hpp"
 #include <algorithm>
 #include <boost/asio/bind_cancellation_slot.hpp>
@@ -15,6 +14,11 @@ class WaitingReplies : public NodePair {
 public:
     Dispatcher::Handler replier() const {
         return [this](const Delivery& delivery) { delivery.reply(text(body)); };
+    }
+    /// The first reply that waits exceeds its peer's share, and so pauses that peer's asks.
+    static void room_for_one_reply(RemoteAdapterConfig& config) {
+        small_queues(config);
+        config.daemon.waiting_reply_bytes_max = 100 * kib;
     }
     /// Node 0 asks `count` times, and is cut off before node 1 handles the first ask.
     Registration handle_while_cut(Dispatcher::Handler handler, std::size_t count) {
@@ -66,12 +70,10 @@ public:
 
 TEST_P(ReplyBursts, AreAnsweredInBothDirectionsWithinBoundedMemory) {
     const ReplyLoad load = GetParam();
-    // With fair queues, a peer's asks stop only when its replies take half of the limit. The default limit
+    // A peer's asks stop only when its replies take half of the limit. The default limit
     // would have room for all of them.
-    const std::size_t share = has_forced_fair_queues() ? 32 * mib : 0;
-    start([share](RemoteAdapterConfig& config) {
-        if (share != 0) config.daemon.waiting_reply_bytes_max = 2 * share;
-    });
+    constexpr std::size_t share = 32 * mib;
+    start([](RemoteAdapterConfig& config) { config.daemon.waiting_reply_bytes_max = 2 * share; });
     const std::array handlers{serve(0), serve(1)};
     for (const std::size_t from : {0U, 1U}) {
         const std::size_t to = load.to_self ? from : 1 - from;
@@ -167,7 +169,7 @@ TEST_F(WaitingReplies, FailTheirAsksAtTheDeadline) {
 }
 
 TEST_F(WaitingReplies, PauseAMailboxOnlyForTheirOwnPeer) {
-    start(small_queues, 3);
+    start(room_for_one_reply, 3);
     const auto handler = handle_while_cut(replier(), 20);
     EXPECT_EQ(metric(1, "node.replies.waited"), 1);
     body = "short";
@@ -271,7 +273,8 @@ TEST_F(WaitingReplies, DoNotExtendTheShutdownDeadline) {
     const auto handler = handle_while_cut(replier(), 10);
     world[1].destroy_adapter();
     ASSERT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }, 3100ms));
-    EXPECT_EQ(metric(1, "node.replies.dropped.stopped"), 1);
+    EXPECT_GE(metric(1, "node.replies.waited"), 6);
+    EXPECT_EQ(metric(1, "node.replies.dropped.stopped"), metric(1, "node.replies.waited"));
 }
 
 TEST_F(WaitingReplies, NeedAPositiveTimeout) {

@@ -3,10 +3,8 @@
 /// later one with a message and a field of its own.
 #include "../support/source_path.hpp"
 #include "../wire/newer_version.hpp"
+#include "hub_transport.hpp"
 #include "replay.hpp"
-#include "transport/association/association.hpp"
-#include "transport/common/guard.hpp"
-#include "transport/hub.hpp"
 #include "world.hpp"
 
 #include <boost/json.hpp>
@@ -19,52 +17,14 @@ namespace {
 namespace newer = wire::newer;
 
 /// With this feature alone the recorded node passes for one inside the upgrade window.
-constexpr wire::Agreement admissible{1, wire::feature_release_0_12};
+constexpr wire::Agreement admissible{1, wire::feature_release_0_14};
 /// The last bits of these releases, without the features whose frames the recording lacks.
-constexpr wire::Agreement as_0_11_0{1, wire::feature_release_0_11};
-constexpr wire::Agreement as_0_12_0{1, as_0_11_0.features | wire::feature_release_0_12};
-constexpr wire::Agreement as_0_13_0{1, as_0_12_0.features | wire::feature_release_0_13};
+constexpr wire::Agreement as_0_13_0{1, wire::feature_release_0_11 | wire::feature_release_0_12 |
+                                           wire::feature_release_0_13};
+constexpr wire::Agreement as_0_14_0{1, as_0_13_0.features | wire::feature_release_0_14};
 /// The recording has no session.
 constexpr wire::Offer newer_replayed{wire_version_min, newer::version,
                                      newer::offer.features & ~std::uint64_t{wire::feature_sessions}};
-
-/// A transport around a given Hub, whose handshake may offer more than this build does.
-class HubTransport final : public ClusterTransport {
-public:
-    explicit HubTransport(std::shared_ptr<transport::Hub> hub) : hub_(std::move(hub)) {}
-    ~HubTransport() override { hub_->abandon(); }
-
-    UniqueAddress self() const override { return hub_->identity.self(); }
-    void start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) override {
-        hub_->start(handler, std::move(sink));
-    }
-    void send(const Destination& to, const ClusterMessage& message) noexcept override {
-        hub_->routes().send(to, message);
-    }
-    TellResult tell(const Address& to, const Tell& tell) override {
-        const auto association = hub_->table().get(to);
-        return association ? association->tells().tell(tell) : TellResult::NoRoute;
-    }
-    TellRoute route(const Address& to) override {
-        const auto association = hub_->table().get(to);
-        return association ? association->route() : TellRoute{};
-    }
-    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override {
-        if (const auto association = hub_->table().get(to))
-            association->tells().tell_when_room(tell, std::move(done));
-    }
-    void quarantine(const UniqueAddress& node, bool harmless) override { hub_->quarantine(node, harmless); }
-    void expect(const UniqueAddress& node) override { hub_->expect(node); }
-    bool proves_addresses() const noexcept override { return true; }
-    void prove(const UniqueAddress& node) override { hub_->claims().prove(node); }
-    void renew_incarnation(Uid uid) override { hub_->renew_incarnation(uid); }
-    void shutdown(Instant deadline, UniqueFunction<void()> done) override {
-        hub_->shutdown(deadline, std::move(done));
-    }
-
-private:
-    const std::shared_ptr<transport::Hub> hub_;
-};
 
 /// Machine 0 has a node of this build, machine 1 the recorded one.
 class AcrossVersions : public testing::Test {
@@ -202,31 +162,24 @@ TEST_F(AcrossVersions, ANodeOfTheFirstReleaseIsRefusedInWordsThatItCanRead) {
     EXPECT_EQ(std::get<wire::HelloAccepted>(of_kind<wire::HelloReply>(told)[0].answer),
               (wire::HelloAccepted{1, 0}));
     EXPECT_TRUE(of_kind<Welcome>(told).empty());
-    EXPECT_NE(of_kind<JoinRefused>(told).at(0).reason.find("to 0.12.0 first"), std::string::npos);
+    EXPECT_NE(of_kind<JoinRefused>(told).at(0).reason.find("to 0.14.0 first"), std::string::npos);
 }
 
 TEST_F(AcrossVersions, ANodeOfThePreviousReleaseIsAdmitted) {
     start({});
-    replay({wire::Offer{1, 1, as_0_13_0.features}, as_0_13_0});
-    live_through([] {});
-    expect_nothing_went_wrong();
-}
-
-TEST_F(AcrossVersions, ANodeOfTheOldestReleaseInTheWindowIsAdmitted) {
-    start({});
-    replay({wire::Offer{1, 1, as_0_12_0.features}, as_0_12_0});
+    replay({wire::Offer{1, 1, as_0_14_0.features}, as_0_14_0});
     live_through([] {});
     expect_nothing_went_wrong();
 }
 
 TEST_F(AcrossVersions, ANodeOfTheLastReleaseBeforeTheWindowIsRefused) {
     start({});
-    replay({wire::Offer{1, 1, as_0_11_0.features}, as_0_11_0});
+    replay({wire::Offer{1, 1, as_0_13_0.features}, as_0_13_0});
     world_.network.run_for(10s);
     EXPECT_TRUE(alone());
     const auto told = told_in_version_1();
     EXPECT_TRUE(of_kind<Welcome>(told).empty());
-    EXPECT_NE(of_kind<JoinRefused>(told).at(0).reason.find("0.11.0 or earlier"), std::string::npos);
+    EXPECT_NE(of_kind<JoinRefused>(told).at(0).reason.find("0.13.0 or earlier"), std::string::npos);
 }
 
 TEST_F(AcrossVersions, ANewerNodeSendsANodeOfWireVersion1NothingItDoesNotKnow) {

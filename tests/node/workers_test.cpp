@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Handlers, asks and timers on simulated workers.
-#include "../support/io_loops_switch.hpp"
+#include "lane_holds.hpp"
 #include "node/available_workers.hpp"
 #include "node_pair.hpp"
 #include <boost/asio/co_spawn.hpp>
@@ -113,6 +113,7 @@ TEST_F(Workers, WithoutAnyTheLoopRunsTheMailbox) {
 
 TEST_F(Workers, AStalledOneHoldsUpNoOtherUntilItsRecipientIsFull) {
     start_workers();
+    const auto holds = use_up_held_paths(world.network, node(0), node(1));
     record("/user/blocked", MailboxOptions{.tells_max = 100, .worker = 0});
     record("/user/free", on_worker(1));
     loop(1, 0).pause();
@@ -133,12 +134,12 @@ TEST_F(Workers, AStalledOneHoldsUpNoOtherUntilItsRecipientIsFull) {
 }
 
 TEST_F(Workers, ManyRecipientsOfAStalledOneShareABound) {
-    // With fair queues, the budget of held recipients adds to the inbox. The default budget would have room
+    // The budget of held recipients adds to the inbox. The default budget would have room
     // for all tells.
-    const std::size_t budget = has_forced_fair_queues() ? 32 * mib : 0;
-    start([budget](RemoteAdapterConfig& config) {
+    constexpr std::size_t budget = 32 * mib;
+    start([](RemoteAdapterConfig& config) {
         config.daemon.workers = 3;
-        if (budget != 0) config.transport.retained_bytes_max = budget / 4;
+        config.transport.retained_bytes_max = budget / 4;
     });
     for (int i = 0; i < 100; ++i) record("/user/" + std::to_string(i), on_worker(0));
     loop(1, 0).pause();
@@ -252,8 +253,10 @@ TEST_F(Workers, ALocalTellDoesNotOvertakeOneThatWaits) {
     run_on(1, 0, [&] {
         tell_numbers(1, worker(1), 0, 10);
         node(1).async_tell(worker(1), text("10"), replies.token());
-        EXPECT_EQ(node(1).tell(actor(1, "/user/free"), text("later")), TellResult::Full);
+        EXPECT_EQ(node(1).tell(worker(1), text("later")), TellResult::Full);
+        tell_numbers(1, actor(1, "/user/free"), 0, 1);
     });
+    EXPECT_EQ(seen["/user/free"], numbers_below(1)) << "another recipient does not wait";
     loop(1, 1).resume();
     world.network.run_for(100ms);
     run_on(1, 0, [&] { tell_numbers(1, worker(1), 11, 12); });
@@ -358,13 +361,16 @@ TEST_F(Workers, LocalTellsWaitForAFullMailboxOnAnExecutor) {
     start_workers();
     record(path, MailboxOptions{.executor = context->get_executor(), .tells_max = 8});
     run_on(1, 0, [&] { tell_numbers(1, worker(1), 0, 100); });
-    poll();
-    EXPECT_EQ(seen[path].size(), 8U);
+    run_on(1, 0, [&] {
+        EXPECT_EQ(node(1).tell(worker(1), text("refused")), TellResult::Full);
+        node(1).async_tell(worker(1), text("100"), replies.token());
+    });
+    EXPECT_EQ(replies.ended, 0U);
     for (int step = 0; step < 50; ++step) {
         world.network.run_for(1ms);
         poll();
     }
-    EXPECT_EQ(seen[path], numbers_below(100));
+    EXPECT_EQ(seen[path], numbers_below(101));
 }
 
 TEST_F(Workers, EveryWayToTellKeepsTheOrder) {
@@ -414,6 +420,8 @@ TEST_F(Workers, GatheredTellsOutliveTheirAddressesAndAFullQueueLosesNone) {
     for (int round = 0; round < 3; ++round) run_on(1, 0, fill);
     world.network.run_for(1s);
     EXPECT_GT(told, 3000U);
+    // Each has a recipient of its own, so they have no order.
+    std::ranges::sort(seen[path], {}, [](const std::string& number) { return std::stoul(number); });
     EXPECT_EQ(seen[path], numbers_below(told));
 }
 

@@ -290,7 +290,7 @@ TEST_F(CoroutineMailboxes, ResumeTheirSendersIfTheExecutorStopsWhileACallIsOpen)
 
 TEST_F(CoroutineMailboxes, PauseAnAskerWhoseRepliesWaitForRoom) {
     options.config.transport.association_bytes_max = std::size_t{64} << 10;
-    options.config.transport.fair_queues = false; // with them, only a peer beyond its share is paused
+    options.config.daemon.waiting_reply_bytes_max = std::size_t{64} << 10; // one reply exceeds a share
     options.config.daemon.sbr.reset();
     start();
     const auto enlarge = [this](const Delivery& ask) -> awaitable<void> {

@@ -177,6 +177,7 @@ TEST_P(CoroutinesOfAnEndingNode, FailALeaveThatHasToGiveUp) {
     EXPECT_EQ(begun.size(), 2U);
     EXPECT_THAT(errors, testing::ElementsAre(Errc::closed));
     EXPECT_LT(leave_time, 7s) << "the flush and the drain wait 3 s each";
+    EXPECT_THAT(log(), testing::ContainsRegex("node.drain.incomplete[^\n]*tells=5"));
 }
 
 TEST_P(CoroutinesOfAnEndingNode, HaveTheTimeOfASingleCallInTheLog) {
@@ -228,26 +229,15 @@ TEST_P(CoroutinesOfAnEndingNode, DoNotProlongALeaveByTheEndsOfLaterCalls) {
     EXPECT_LT(leave_time, 7s);
 }
 
-TEST_P(CoroutinesOfAnEndingNode, AreCancelledAndCountedAtTheEndOfTheDrainWithoutFlushOnLeave) {
-    options.config.daemon.flush_on_leave = false;
+TEST_P(CoroutinesOfAnEndingNode, GetTheTimeOfTheDrainIfTheyBeginAfterTheFlush) {
     start();
     serve(here());
-    ask(1, "open");
-    tell(1, {"waiting"});
-    begin_leave();
-    run_until_stopped();
-    EXPECT_EQ(outcome, "left");
-    EXPECT_LT(leave_time, 4s);
-    EXPECT_THAT(errors, testing::ElementsAre(Errc::closed));
-    EXPECT_THAT(log(), testing::ContainsRegex("node.drain.incomplete[^\n]*tells=2"));
-}
-
-TEST_P(CoroutinesOfAnEndingNode, GetTheTimeOfTheDrainWithoutFlushOnLeave) {
-    options.config.daemon.flush_on_leave = false;
-    start();
-    serve(here());
-    ask(1, "a");
-    ask(1, "b");
+    node(0).add_shutdown_task(ShutdownPhase::ClusterExitingDone, "after the flush",
+                              [this](UniqueFunction<void()> done) {
+                                  ask(0, "a");
+                                  ask(0, "b");
+                                  done();
+                              });
     begin_leave();
     run_until_stopped(1200ms);
     EXPECT_EQ(outcome, "left");

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Three simulated nodes with the recommended defaults. Node 0 serves /store with a coroutine.
+/// Three simulated nodes. Node 0 serves /store with a coroutine.
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -109,7 +109,7 @@ protected:
         return lines;
     }
 
-    sim::WorldOptions options{.nodes = 3, .config = release_defaults("0.13").value(), .check = false};
+    sim::WorldOptions options{.nodes = 3, .check = false};
     ActorAddress store;
     bool executor_runs = true;
     bool ignores_cancellation = false;

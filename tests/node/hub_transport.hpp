@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// For nodes whose handshake offers other features than this build does.
+#include "transport/association/association.hpp"
+#include "transport/common/guard.hpp"
+#include "transport/hub.hpp"
+#include <memory>
+#include <utility>
+
+namespace muster::test {
+
+/// A transport around a given Hub.
+class HubTransport final : public ClusterTransport {
+public:
+    explicit HubTransport(std::shared_ptr<transport::Hub> hub) : hub_(std::move(hub)) {}
+    ~HubTransport() override { hub_->abandon(); }
+
+    UniqueAddress self() const override { return hub_->identity.self(); }
+    void start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) override {
+        hub_->start(handler, std::move(sink));
+    }
+    void send(const Destination& to, const ClusterMessage& message) noexcept override {
+        hub_->routes().send(to, message);
+    }
+    TellResult tell(const Address& to, const Tell& tell) override {
+        const auto association = hub_->table().get(to);
+        return association ? association->tells().tell(tell) : TellResult::NoRoute;
+    }
+    TellRoute route(const Address& to) override {
+        const auto association = hub_->table().get(to);
+        return association ? association->route() : TellRoute{};
+    }
+    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override {
+        if (const auto association = hub_->table().get(to))
+            association->tells().tell_when_room(tell, std::move(done));
+    }
+    void quarantine(const UniqueAddress& node, bool harmless) override { hub_->quarantine(node, harmless); }
+    void expect(const UniqueAddress& node) override { hub_->expect(node); }
+    bool proves_addresses() const noexcept override { return true; }
+    void prove(const UniqueAddress& node) override { hub_->claims().prove(node); }
+    void renew_incarnation(Uid uid) override { hub_->renew_incarnation(uid); }
+    void shutdown(Instant deadline, UniqueFunction<void()> done) override {
+        hub_->shutdown(deadline, std::move(done));
+    }
+
+private:
+    const std::shared_ptr<transport::Hub> hub_;
+};
+
+} // namespace muster::test
