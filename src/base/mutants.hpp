@@ -10,7 +10,7 @@
 
 namespace muster::mutants {
 
-inline constexpr std::array<std::string_view, 25> names = {
+inline constexpr std::array<std::string_view, 26> names = {
     "tombstones_ignored",
     "seen_kept_on_change",
     "merge_keeps_wrong_side",
@@ -36,6 +36,7 @@ inline constexpr std::array<std::string_view, 25> names = {
     "texts_renumbered",
     "decided_on_waking",
     "lagging_holder_asks_all",
+    "leave_not_flushed",
 };
 /// Selects the active mutant; empty: none. Set before anything runs.
 inline std::string_view active;

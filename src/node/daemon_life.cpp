@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The start and the end of a daemon: it connects the lease and the shutdown to the core and the transport.
+#include "base/mutants.hpp"
 #include "daemon_impl.hpp"
 #include "messaging/mailbox_flush.hpp"
 #include "metadata/service.hpp"
@@ -152,7 +153,7 @@ void Daemon::begin_shutdown(ShutdownReason reason) {
     }
     runtime_.log().info("node.shutdown.begins", {}, {{"reason", std::string(to_string(reason))}});
     const bool is_leave = reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
-    if (is_leave && transport_control_ != nullptr) {
+    if (is_leave && transport_control_ != nullptr && !MUSTER_MUTANT(leave_not_flushed)) {
         leave_flush_ = std::make_shared<LeaveFlush>(runtime_, *transport_control_);
         leave_flush_->mark(core_.state()->latest()); // a peer may be removed before the wait begins
     }

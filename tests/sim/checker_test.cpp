@@ -359,7 +359,7 @@ protected:
     }
     /// Makes the checker believe that a node was started with this setting.
     void promise(std::size_t node, std::size_t monitored_by) {
-        RemoteAdapterConfig config = WorldOptions::default_config();
+        RemoteAdapterConfig config;
         config.daemon.cluster.failure_detector = watched_by(monitored_by);
         world->checker().configure(node, config);
     }

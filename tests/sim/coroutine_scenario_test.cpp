@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Scenario::coroutine_handlers: what `combined` draws, and that the check of a leave can fail.
+/// Scenario::coroutine_handlers: what `combined` draws, and leaves beside open calls. The mutant
+/// leave_not_flushed shows that the check of a leave can fail.
 #include "sim/world/service/coroutine_workload.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
@@ -16,7 +17,7 @@ TEST(SimCoroutineHandlers, AreDrawnWithEachMixOfSettingsButForNoRecordedSeed) {
     std::set<std::tuple<bool, bool, bool>> mixes;
     for (std::uint64_t seed = 1; seed <= 200; ++seed) {
         const Scenario s = Scenario::named("combined", 30, seed).value();
-        if (s.coroutine_handlers) mixes.emplace(s.defaults.empty(), s.workers != 0, s.io_loops != 0);
+        if (s.coroutine_handlers) mixes.emplace(s.failover_after != 0s, s.workers != 0, s.io_loops != 0);
     }
     EXPECT_EQ(mixes.size(), 8U);
     for (const std::uint64_t seed : {171U, 503U, 584U, 635U, 924U})
@@ -29,13 +30,11 @@ TEST(SimCoroutineHandlers, AreAbsentUnlessNamedAndNeedAnOrchestrator) {
     EXPECT_EQ(Scenario::from_json(R"({"coroutine_handlers": true})").error().subject, "coroutine_handlers");
 }
 
-/// The workload expects flush-on-leave, whatever the nodes have. One of them leaves and returns, 12 times.
-std::string violation_of_leaves(bool has_flush) {
-    Scenario s;
-    s.apply_defaults("0.13").value();
+/// One node leaves and returns, 12 times.
+std::string violation_of_leaves() {
+    const Scenario s;
     std::unique_ptr<Workload> workload;
-    WorldOptions options{.nodes = s.nodes, .config = release_defaults("0.13").value()};
-    options.config.daemon.flush_on_leave = has_flush;
+    WorldOptions options{.nodes = s.nodes};
     options.application = [&](std::size_t node, ClusterRemoteAdapter& /*adapter*/) {
         return workload->start(node);
     };
@@ -59,10 +58,7 @@ std::string violation_of_leaves(bool has_flush) {
     return "none";
 }
 
-TEST(SimCoroutineHandlers, CatchALeaveThatAbandonsACallWithoutAnError) {
-    EXPECT_EQ(violation_of_leaves(true), "none");
-    EXPECT_EQ(violation_of_leaves(false), "leave-abandons-calls");
-}
+TEST(SimCoroutineHandlers, NoLeaveAbandonsACallWithoutAnError) { EXPECT_EQ(violation_of_leaves(), "none"); }
 
 } // namespace
 } // namespace muster::sim::coroutine_scenario_test

@@ -435,10 +435,10 @@ TEST_F(Detection, ToleratesAPauseOfAShortFailoverAfterAndACutOfHalfOfIt) {
         SCOPED_TRACE(tenths);
         settings.failover_after = 100ms * tenths;
         form(5, tenths);
-        world->pause(3, settings.failover_after);
+        world->pause(3, *settings.failover_after);
         expect_all_to_stay();
         world->partition({4});
-        world->after(settings.failover_after / 2,
+        world->after(*settings.failover_after / 2,
                      [this] { world->links().heal(); }); // TCP keeps its back-off
         expect_all_to_stay();
     }

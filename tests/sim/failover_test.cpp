@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// fast-failover (protocol.md §15.9) on whole nodes: a killed process goes at once, what looks like one goes
 /// alone, and silence is left to the resolver.
+#include "../support/short_times.hpp"
 #include "recorded_seeds.hpp"
+#include "sim/world/default_times.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
@@ -18,7 +20,7 @@ using namespace std::chrono_literals;
 
 WorldOptions options(std::size_t nodes, bool is_fast = true) {
     WorldOptions o{.seed = 3, .nodes = nodes};
-    o.config = WorldOptions::default_config();
+    o.config = muster::test::with_short_stable_after();
     o.config.daemon.sbr->fast_failover = is_fast;
     return o;
 }
@@ -133,12 +135,12 @@ TEST(FailoverAfter, IsDrawnAloneAndMixedButNotByRecordedSeeds) {
     int alone = 0;
     int mixed = 0;
     for (std::uint64_t seed = 1; seed <= 500; ++seed)
-        if (const Scenario s = Scenario::draw(seed); s.failover_after != 0s)
+        if (const Scenario s = Scenario::draw(seed); s.failover_after != 0s && s.crash_after == 0s)
             ++(s.failover_mixed ? mixed : alone);
     EXPECT_GE(alone, 15);
     EXPECT_GE(mixed, 3);
     for (const std::uint64_t seed : recorded_seeds)
-        EXPECT_EQ(Scenario::draw(seed).failover_after, 0s) << seed;
+        EXPECT_TRUE(draws_default_times(seed) || Scenario::draw(seed).failover_after == 0s) << seed;
 }
 
 } // namespace

@@ -46,7 +46,7 @@ sim_world_test_sources = files(
 world_test_kwargs = {'objects': world_objects, 'override_options': test_units,
                      'dependencies': [muster_sim_world, muster_runtime, openssl, gtest, gmock, threads]}
 test('sim-actors', executable('muster-sim-actor-tests',
-    files('actor_history_test.cpp', 'actors_test.cpp', 'non_voting_test.cpp', 'entity_kit_test.cpp', 'release_defaults_test.cpp',
+    files('actor_history_test.cpp', 'actors_test.cpp', 'non_voting_test.cpp', 'entity_kit_test.cpp', 'defaults_test.cpp',
           'activation/first_state_test.cpp', 'activation/generated_programs_test.cpp', 'activation/kit_passivation_test.cpp',
           'activation/stored_messages_test.cpp', 'activation/singleton_start_test.cpp'),
     cpp_args: test_args, kwargs: world_test_kwargs),

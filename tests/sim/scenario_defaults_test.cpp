@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Scenario::defaults: its values, its JSON, what `combined` draws, and that its checks can fail.
-#include "sim/world/defaults/ask_expiry_workload.hpp"
-#include "sim/world/defaults/leave_flush_workload.hpp"
-#include "sim/world/runner/node_settings.hpp"
+/// The default times in scenarios: in old files, in the draws, and that the checks of asks and leaves can
+/// fail.
+#include "sim/world/promises.hpp"
+#include "sim/world/service/ask_expiry_workload.hpp"
+#include "sim/world/service/leave_flush_workload.hpp"
+#include <functional>
 #include <gtest/gtest.h>
 #include <muster/sim/world/checker.hpp>
-#include <set>
+#include <string>
 
 namespace muster::sim::scenario_defaults_test {
 namespace {
@@ -23,7 +25,7 @@ TEST(ScenarioDefaults, FillInTheKeysThatAFileLeavesOut) {
     EXPECT_EQ(s.stable_after, 20s);
     EXPECT_EQ(s.failover_after, 3s);
     EXPECT_EQ(s.crash_after, 4s);
-    EXPECT_TRUE(s.fair_queues && s.unstable_guard);
+    EXPECT_TRUE(s.unstable_guard);
     EXPECT_EQ(Scenario::from_json(s.to_json()).value(), s);
 }
 
@@ -32,7 +34,7 @@ TEST(ScenarioDefaults, YieldToEveryKeyThatIsGivenAlsoAfterARoundTrip) {
         "stable_after_ms": 9000, "unstable_guard": false, "defaults_mixed": true)");
     EXPECT_EQ(s.stable_after, 9s);
     EXPECT_EQ(s.failover_after + s.crash_after, 0s);
-    EXPECT_FALSE(s.fair_queues || s.unstable_guard);
+    EXPECT_FALSE(s.unstable_guard);
     EXPECT_EQ(Scenario::from_json(s.to_json()).value(), s);
 }
 
@@ -44,98 +46,87 @@ TEST(ScenarioDefaults, LeaveOffTheTimesThatOtherSettingsForbid) {
     }
 }
 
-TEST(ScenarioDefaults, AreAbsentUnlessNamedAndMustBeKnown) {
-    EXPECT_EQ(Scenario::from_json("{}").value(), Scenario{});
-    EXPECT_EQ(Scenario{}.to_json().find("defaults"), std::string::npos);
+TEST(ScenarioDefaults, ImplyNoCrashAfterWithoutAnOrchestrator) {
+    const Scenario s = Scenario::from_json(R"({"defaults": "0.14"})").value();
+    EXPECT_EQ(s.failover_after, 3s);
+    EXPECT_EQ(s.crash_after, 0s);
+}
+
+TEST(ScenarioDefaults, AMixedFileKeepsSomeProcessesWithoutFailoverAfter) {
+    EXPECT_FALSE(with_defaults().failover_mixed);
+    EXPECT_TRUE(with_defaults(R"(, "defaults_mixed": true)").failover_mixed);
+}
+
+TEST(ScenarioDefaults, AFileThatNamesNoneHasAShortStableAfterAndNoEarlyVerdicts) {
+    const Scenario s = Scenario::from_json("{}").value();
+    EXPECT_EQ(s, Scenario{});
+    EXPECT_EQ(s.stable_after, 3s);
+    EXPECT_EQ(s.failover_after + s.crash_after, 0s);
+    for (const char* shown :
+         {R"("stable_after_ms":3000)", R"("failover_after_ms":0)", R"("crash_after_ms":0)"})
+        EXPECT_NE(s.to_json().find(shown), std::string::npos) << shown;
+}
+
+TEST(ScenarioDefaults, RetiredKeysAreCheckedAndSelectNothing) {
+    for (const std::string key :
+         {"fair_queues", "fair_queues_mixed", "bounded_backlogs", "bounded_backlogs_mixed",
+          "withdraw_on_broken_link", "withdraw_on_broken_link_mixed"}) {
+        for (const char* value : {"true", "false"})
+            EXPECT_EQ(Scenario::from_json("{\"" + key + "\": " + value + "}").value(), Scenario{}) << key;
+        EXPECT_EQ(Scenario::from_json("{\"" + key + "\": 1}").error().subject, key);
+    }
     EXPECT_EQ(Scenario::from_json(R"({"defaults": "0.3"})").error().subject, "defaults");
-    EXPECT_EQ(Scenario::from_json(R"({"defaults_mixed": true})").error().subject, "defaults_mixed");
+    EXPECT_EQ(Scenario::from_json(R"({"defaults": true})").error().subject, "defaults");
+    EXPECT_EQ(Scenario::from_json(R"({"bank": {"fair_queues": true}})").error().subject, "bank.fair_queues");
 }
 
-TEST(ScenarioDefaults, AreDrawnForHalfOfTheSeedsOfTheCombinedScenario) {
-    std::size_t drawn = 0;
-    std::size_t with_slow_recipients = 0;
-    std::set<std::pair<bool, bool>> mixes;
-    for (std::uint64_t seed = 1; seed <= 200; ++seed) {
-        const Scenario s = Scenario::named("combined", 30, seed).value();
-        if (s.defaults.empty()) continue;
-        ++drawn;
-        if (s.slow_recipients) ++with_slow_recipients;
-        EXPECT_TRUE(s.fair_queues) << seed;
-        mixes.emplace(s.defaults_mixed, s.failover_after == 3s);
-    }
-    EXPECT_EQ(drawn, 100U);
-    EXPECT_GE(with_slow_recipients, 5U);
-    EXPECT_EQ(mixes.size(), 4U);
+bool has_default_times(const Scenario& s) {
+    return s.stable_after == 20s && s.unstable_guard && s.failover_after == 3s && s.crash_after == 4s &&
+           !s.failover_mixed && !s.crash_mixed;
 }
 
-TEST(ScenarioDefaults, ReachTwoOfThreeProcessesInAMixedCluster) {
-    const Scenario s = with_defaults(R"(, "defaults_mixed": true)");
-    World world({.nodes = s.nodes});
-    const Replicas replicas(s.nodes);
-    const PodList pods(world);
-    Random random(1);
-    NodeSettings settings(world, s, replicas, pods, random);
-
-    std::size_t with_line = 0;
-    for (std::size_t node = 0; node < s.nodes; ++node) {
-        RemoteAdapterConfig config = WorldOptions::default_config();
-        config.daemon.cluster.seed_nodes = {world[0].address};
-        settings.configure(node, config);
-        const bool has_line = config.daemon.flush_on_leave;
-        if (has_line) ++with_line;
-        EXPECT_EQ(config.transport.fair_queues, has_line);
-        EXPECT_EQ(config.daemon.asks_expire.value_or(false), has_line);
-        EXPECT_EQ(config.daemon.sbr->failover_after, has_line ? 3s : 0s);
-    }
-    EXPECT_EQ(with_line, 2U);
-}
-
-TEST(ScenarioDefaults, IncludeTheSettingsOf014OnlyFromThatReleaseOn) {
-    const Scenario older = Scenario::from_json(R"({"defaults": "0.13"})").value();
-    EXPECT_FALSE(older.bounded_backlogs || older.withdraw_on_broken_link);
-    EXPECT_EQ(older.to_json().find("bounded_backlogs"), std::string::npos);
-    const Scenario newer = Scenario::from_json(R"({"defaults": "0.14"})").value();
-    EXPECT_TRUE(newer.bounded_backlogs && newer.withdraw_on_broken_link);
-
-    const Scenario without = Scenario::from_json(R"({"defaults": "0.14", "bounded_backlogs": false,
-        "withdraw_on_broken_link": false})")
-                                 .value();
-    EXPECT_FALSE(without.bounded_backlogs || without.withdraw_on_broken_link);
-    EXPECT_EQ(Scenario::from_json(without.to_json()).value(), without);
-}
-
-TEST(ScenarioDefaults, TheCombinedScenarioDrawsTheSettingsOf014ForNoSomeOrAllProcesses) {
-    std::set<std::pair<std::size_t, std::size_t>> drawn;
-    for (std::uint64_t seed = 1; seed <= 300; ++seed) {
-        const Scenario s = Scenario::named("combined", 30, seed).value();
+/// Of the scenarios whose strategy and presets allow them.
+int percent_with_default_times(const std::function<Scenario(std::uint64_t)>& draw) {
+    int allowing = 0;
+    int drawn = 0;
+    for (std::uint64_t seed = 1; seed <= 400; ++seed) {
+        const Scenario s = draw(seed);
+        if (!spares_quorum(s) || s.detection == "classic" || s.fast_failover) continue;
         EXPECT_EQ(Scenario::from_json(s.to_json()).value(), s) << seed;
-        if (s.defaults_mixed) continue;
-        World world({.nodes = 3});
-        const Replicas replicas(s.nodes);
-        const PodList pods(world);
-        Random random(1);
-        NodeSettings settings(world, s, replicas, pods, random);
-
-        std::pair<std::size_t, std::size_t> processes;
-        for (std::size_t node = 0; node < 3; ++node) {
-            RemoteAdapterConfig config = WorldOptions::default_config();
-            config.daemon.cluster.seed_nodes = {world[0].address};
-            settings.configure(node, config);
-            if (config.transport.bounded_backlogs) ++processes.first;
-            if (config.daemon.withdraw_on_broken_link) ++processes.second;
-        }
-        drawn.insert(processes);
+        ++allowing;
+        if (has_default_times(s)) ++drawn;
     }
-    EXPECT_EQ(drawn, (decltype(drawn){{0, 0}, {2, 2}, {2, 3}, {3, 2}, {3, 3}}));
+    return 100 * drawn / allowing;
 }
 
-/// The workload expects the defaults, whatever `config` says. A node leaves over a narrow link.
-std::string violation_of(decltype(&make_ask_expiry_workload) make, const RemoteAdapterConfig& config) {
+TEST(ScenarioDefaults, AreDrawnByAboutHalfOfTheSeeds) {
+    EXPECT_NEAR(percent_with_default_times(Scenario::draw), 50, 15);
+    for (const char* name : {"combined", "shards", "shard-moves", "actors", "survival", "flapping-minority",
+                             "broken-link", "gateways", "rolling-failover", "clean-partition"}) {
+        const auto draw = [name](std::uint64_t seed) { return Scenario::named(name, 7, seed).value(); };
+        EXPECT_NEAR(percent_with_default_times(draw), 50, 15) << name;
+    }
+}
+
+TEST(ScenarioDefaults, CostNoScenarioItsPromise) {
+    for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+        EXPECT_TRUE(is_survivable_unrest(Scenario::named("survival", 7, seed).value())) << seed;
+        EXPECT_EQ(Scenario::named("staggered-freeze", 7, seed).value().protected_nodes().size(), 7U) << seed;
+        const Scenario link = Scenario::named("broken-link", 7, seed).value();
+        EXPECT_NE(the_broken_link(link), nullptr) << seed;
+    }
+}
+
+using MakeWorkload = std::function<std::unique_ptr<Workload>(World&, const Scenario&)>;
+
+/// Node 2 leaves over a narrow link. The workload does not start on `without_handler`.
+std::string violation_of(const MakeWorkload& make, const RemoteAdapterConfig& config,
+                         std::size_t without_handler = SIZE_MAX) {
     const Scenario s = with_defaults();
     std::unique_ptr<Workload> workload;
     WorldOptions options{.nodes = s.nodes, .config = config};
     options.application = [&](std::size_t node, ClusterRemoteAdapter& /*adapter*/) {
-        return workload->start(node);
+        return node == without_handler ? nullptr : workload->start(node);
     };
     World world(options);
     workload = make(world, s);
@@ -154,17 +145,18 @@ std::string violation_of(decltype(&make_ask_expiry_workload) make, const RemoteA
 }
 
 TEST(ScenarioDefaults, CatchAHandlerThatStartsOnAnExpiredAsk) {
-    RemoteAdapterConfig config = release_defaults("0.11").value();
+    RemoteAdapterConfig config;
     EXPECT_EQ(violation_of(make_ask_expiry_workload, config), "none");
     config.daemon.asks_expire = false;
     EXPECT_EQ(violation_of(make_ask_expiry_workload, config), "ask-expired");
 }
 
 TEST(ScenarioDefaults, CatchALeaveThatLosesTellsWithoutAnError) {
-    RemoteAdapterConfig config = release_defaults("0.11").value();
-    EXPECT_EQ(violation_of(make_leave_flush_workload, config), "none");
-    config.daemon.flush_on_leave = false;
-    EXPECT_EQ(violation_of(make_leave_flush_workload, config), "leave-loses-tells");
+    const auto make = [](World& world, const Scenario& /*scenario*/) {
+        return make_leave_flush_workload(world);
+    };
+    EXPECT_EQ(violation_of(make, {}), "none");
+    EXPECT_EQ(violation_of(make, {}, 0), "leave-loses-tells");
 }
 
 } // namespace

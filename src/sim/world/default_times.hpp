@@ -11,4 +11,10 @@ void use_default_times(Scenario& scenario);
 /// Sets failover_after and crash_after. Each is off unless the other fields allow it.
 void use_default_early_verdicts(Scenario& scenario);
 
+/// True for half of the seeds. It has its own random numbers.
+bool draws_default_times(std::uint64_t seed);
+/// Replaces the times of such a seed's scenario, unless its other settings forbid the defaults, or it would
+/// promise less with them.
+void draw_default_times(Scenario& scenario);
+
 } // namespace muster::sim

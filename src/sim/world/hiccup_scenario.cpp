@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hiccup_scenario.hpp"
 
+#include "default_times.hpp"
 #include <algorithm>
 #include <muster/sim/random.hpp>
 
@@ -26,11 +27,14 @@ void make_broken_link(Scenario& s) {
     s.tells_per_second = random.chance(1, 2) ? 0 : 1;
     s.unstable_guard = random.chance(1, 2);
     s.stable_after = 10s;
+    if (draws_default_times(s.seed)) use_default_times(s);
     const Fault::Kind kind = random.chance(1, 4) ? Fault::Kind::OneWay : Fault::Kind::Partition;
     const Duration at = 1ms * random.between(30'000, 40'000);
     // The tells find an open connection, or have to dial.
     const Duration tells_at = random.chance(1, 2) ? at - 5s : at;
-    s.faults = {{tells_at, Fault::Kind::Flood, {from, to}, {}, 60s, 1}, {at, kind, {from}, {to}, 50s, 0}};
+    const Duration length = s.stable_after + 40s;
+    s.faults = {{tells_at, Fault::Kind::Flood, {from, to}, {}, length + 10s, 1},
+                {at, kind, {from}, {to}, length, 0}};
 }
 
 void make_paused_leave(Scenario& s) {

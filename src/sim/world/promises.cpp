@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "promises.hpp"
 
+#include "node/common/restart_policy.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/cluster/sbr/settings.hpp>
@@ -102,7 +103,8 @@ constexpr Duration all_outages_max = 15s;
 bool has_default_resolver(const Scenario& s) {
     return s.strategy == SbrSettings{}.strategy && s.stable_after == SbrSettings{}.stable_after &&
            s.unstable_guard && !s.classic && s.detection == "lan" && s.role.empty() && !s.fast_failover &&
-           s.failover_after == 0s;
+           (s.failover_after == 0s || s.failover_after == RestartPolicy::default_failover_after) &&
+           (s.crash_after == 0s || s.crash_after == RestartPolicy::default_crash_after);
 }
 
 /// Whether the first members that are spared outnumber all processes that end, joiners included. Node 0 has
@@ -193,8 +195,8 @@ bool allows_failover_after(const Scenario& s) {
 }
 
 bool allows_crash_after(const Scenario& s) {
-    return s.orchestrated && votes(s) && !s.classic && s.detection != "classic" && !s.fast_failover &&
-           s.crash_after >= 1s && s.crash_after < s.stable_after;
+    return votes(s) && !s.classic && s.detection != "classic" && !s.fast_failover && s.crash_after >= 1s &&
+           s.crash_after < s.stable_after;
 }
 
 Duration crash_after_of(const Scenario& s, std::size_t replica) {
@@ -268,7 +270,8 @@ bool is_survivable_unrest(const Scenario& s) {
             if (std::ranges::min(fault.nodes) < s.seed_nodes) return false;
             continue;
         }
-        if (!is_brief_outage(fault) || fault.at < next_outage) return false;
+        if (!is_brief_outage(fault) || fault.length > spared_by_early_verdicts(s) || fault.at < next_outage)
+            return false;
         next_outage = fault.at + fault.length + between_outages_min;
         all_outages += fault.length;
     }

@@ -2,6 +2,7 @@
 // Scenarios from a seed alone.
 #include "random_scenario.hpp"
 
+#include "default_times.hpp"
 #include "discovery_scenario.hpp"
 #include "failover_scenario.hpp"
 #include "fair_queues/drawing.hpp"
@@ -775,6 +776,7 @@ Scenario draw_without_io_loops(std::uint64_t seed) {
     Scenario scenario = with_drawn_failover_after(with_drawn_non_voting(with_drawn_workers(with_drawn_hiccup(
         with_drawn_discovery(with_drawn_split_brain(with_drawn_load(Drawing(seed).draw())))))));
     draw_default_guard(scenario);
+    draw_default_times(scenario);
     return scenario;
 }
 

@@ -447,7 +447,7 @@ result<void> Scenario::validate() const {
             "failover_after_ms",
             "use 100 (wan: 2500) to below stable_after_ms, a strategy that votes, and no classic preset");
     if (crash_after != Duration{} && !allows_crash_after(*this))
-        return wrong("crash_after_ms", "use 1000 to below stable_after_ms, orchestrated, a strategy that "
+        return wrong("crash_after_ms", "use 1000 to below stable_after_ms, a strategy that "
                                        "votes, and neither fast_failover nor a classic preset");
     if (fast_failover && (classic || (strategy != "keep-majority" && strategy != "static-quorum")))
         return wrong("fast_failover", "use keep-majority or static-quorum, and not the classic preset");

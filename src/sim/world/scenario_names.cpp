@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios by name, and faults in words.
 #include "combined_scenario.hpp"
+#include "default_times.hpp"
 #include "discovery_scenario.hpp"
 #include "failover_scenario.hpp"
 #include "fleet_scenario.hpp"
@@ -32,6 +33,7 @@ struct Named {
     std::string_view name;
     void (*make)(Scenario& s);
     IoLoopDraw io_loops = IoLoopDraw::Never;
+    bool keeps_times = false; ///< `make` alone chooses the resolver's times
 };
 
 std::vector<std::size_t> range(std::size_t first, std::size_t end) {
@@ -144,7 +146,10 @@ constexpr std::array named_scenarios = {
     Named{"paused-leave", make_paused_leave},
     Named{"shard-moves", draw_shard_moves, IoLoopDraw::WithFurtherStall},
     Named{"stalled-worker", make_stalled_worker},
-    Named{"early-verdicts", make_early_verdicts, IoLoopDraw::WithFurtherStall},
+    Named{.name = "early-verdicts",
+          .make = make_early_verdicts,
+          .io_loops = IoLoopDraw::WithFurtherStall,
+          .keeps_times = true},
     Named{"gateways", make_gateways, IoLoopDraw::WithoutFurtherStall},
     Named{"gateways-beside-faults", make_gateways_beside_faults, IoLoopDraw::WithFurtherStall},
     Named{"shards-on-workers",
@@ -156,10 +161,13 @@ constexpr std::array named_scenarios = {
     Named{"metadata", draw_metadata_updates, IoLoopDraw::WithFurtherStall},
     Named{"topics", draw_topic_traffic, IoLoopDraw::WithoutFurtherStall},
     Named{"actors", draw_actors, IoLoopDraw::WithFurtherStall},
-    Named{"fleet", draw_fleet, IoLoopDraw::WithoutFurtherStall},
+    Named{.name = "fleet",
+          .make = draw_fleet,
+          .io_loops = IoLoopDraw::WithoutFurtherStall,
+          .keeps_times = true},
     Named{"rolling-failover", draw_rolling_failover, IoLoopDraw::WithFurtherStall},
     Named{"stalled-io-loop", make_stalled_io_loop},
-    Named{"combined", draw_combined},
+    Named{.name = "combined", .make = draw_combined, .keeps_times = true},
 };
 
 // --- faults in words
@@ -314,6 +322,7 @@ result<Scenario> Scenario::named(std::string_view name, std::size_t nodes, std::
         return with_combined_conditions(std::move(s), name.substr(with_conditions.size()));
     found->make(s);
     std::ranges::stable_sort(s.faults, {}, &Fault::at);
+    if (!found->keeps_times) draw_default_times(s);
     draw_io_loops(s, found->io_loops);
     return s;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "survival_scenario.hpp"
 
+#include "default_times.hpp"
 #include "promises.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -30,6 +31,7 @@ public:
         s_.seed_nodes = 3;
         s_.stable_after = SbrSettings{}.stable_after;
         s_.unstable_guard = true;
+        if (draws_default_times(s_.seed)) use_default_early_verdicts(s_);
         s_.tells_per_second = random_.chance(1, 2) ? 0 : 1;
     }
 
@@ -103,7 +105,7 @@ private:
     void add_brief_outage() {
         const std::size_t node = random_.below(s_.nodes);
         const Duration at = between(unrest_from, unrest_until);
-        const Duration length = between(1s, brief_outage_max);
+        const Duration length = between(1s, std::min(brief_outage_max, spared_by_early_verdicts(s_)));
         const Fault::Kind kind = random_.chance(1, 2) ? Fault::Kind::Pause : Fault::Kind::Partition;
         add_if_survivable({at, kind, {node}, {}, length, 0});
         // A node that dies just then may leave records behind that nobody withdraws.

@@ -39,7 +39,6 @@ Player::~Player() {
 
 sim::WorldOptions Player::world_options() {
     sim::WorldOptions options{.seed = setup_.seed, .nodes = setup_.machines};
-    options.config = release_defaults("0.13").value();
     options.configure = [this](std::size_t machine, RemoteAdapterConfig& config) {
         configure(machine, config);
     };

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/// release_defaults() in code and in the simulator.
+/// The defaults in code and in the simulator.
 #include <gtest/gtest.h>
 #include <muster/sharding/topics.hpp>
 #include <muster/sim/world/entity_kit.hpp>
 
-namespace muster::sim::release_defaults_test {
+namespace muster::sim::defaults_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -28,8 +28,8 @@ public:
     DowningDecision decide(const MembershipState&) const override { return DowningDecision::Stay; }
 };
 
-WorldOptions recommended() {
-    WorldOptions options{.nodes = 3, .config = release_defaults("0.13").value()};
+WorldOptions three_nodes() {
+    WorldOptions options{.nodes = 3};
     options.links.delay = {.min = 1ms};
     return options;
 }
@@ -50,7 +50,7 @@ TEST(DefaultsInCode, RefuseAnUnknownRelease) {
 }
 
 TEST(DefaultsInCode, RequireARuleForTheBootstrapWithSeveralSeeds) {
-    DaemonConfig config = release_defaults("0.13").value().daemon;
+    DaemonConfig config = RemoteAdapterConfig{}.daemon;
     EXPECT_TRUE(config.validate());
     config.cluster.seed_nodes = {Address::remote("muster", "c", "127.0.0.1", 1),
                                  Address::remote("muster", "c", "127.0.0.1", 2)};
@@ -60,7 +60,7 @@ TEST(DefaultsInCode, RequireARuleForTheBootstrapWithSeveralSeeds) {
 }
 
 TEST(DefaultsInCode, ServeAsksAndSubscriptionsInTimeAfterAPowerLoss) {
-    EntityKit kit{recommended()};
+    EntityKit kit{three_nodes()};
     kit.start<Door>({.name = "doors"});
     const auto topics = kit.on_each_node([](Node& node) { return Topics::start(node).value(); });
     std::string key = "k";
@@ -79,7 +79,7 @@ TEST(DefaultsInCode, ServeAsksAndSubscriptionsInTimeAfterAPowerLoss) {
 }
 
 TEST(DefaultsInCode, TolerateAPauseOfTwoAndAHalfSecondsButNotOfSix) {
-    EntityKit kit{recommended()};
+    EntityKit kit{three_nodes()};
     for (const Duration pause : {Duration{2500ms}, Duration{6s}}) {
         kit.advance(10s);
         kit.world().pause(2, pause);
@@ -89,34 +89,34 @@ TEST(DefaultsInCode, TolerateAPauseOfTwoAndAHalfSecondsButNotOfSix) {
 }
 
 TEST(DefaultsInCode, KeepTheOtherTimesOfRunServiceWithoutTheFailover) {
-    WorldOptions options = recommended();
+    WorldOptions options = three_nodes();
     options.config.daemon.sbr.value().failover_after = 0ms;
     EXPECT_NEAR(time_to_removal(options, &World::power_off) / 1.0s, 21, 1.5);
     EXPECT_NEAR(time_to_removal(options, &World::crash) / 1.0s, 5, 1.5);
 }
 
 TEST(DefaultsInCode, YieldToAShortStableAfter) {
-    WorldOptions options = recommended();
+    WorldOptions options = three_nodes();
     options.config.daemon.sbr.value().stable_after = 2s;
     EntityKit kit{options};
     EXPECT_EQ(kit.world()[0].log->count("node.failover.off"), 1U);
 }
 
 TEST(DefaultsInCode, YieldToAProviderAndToNoResolver) {
-    WorldOptions options = recommended();
+    WorldOptions options = three_nodes();
     options.config.daemon.downing_provider = std::make_shared<DownsNobody>();
     EXPECT_TRUE(options.config.daemon.validate());
     EXPECT_EQ(time_to_removal(options, &World::power_off), 1min);
     options.config.daemon.sbr.value().strategy = "keep-oldest";
     EXPECT_FALSE(options.config.daemon.validate());
 
-    options = recommended();
+    options = three_nodes();
     options.config.daemon.sbr.reset();
     EXPECT_EQ(time_to_removal(options, &World::power_off), 1min);
 }
 
 TEST(DefaultsInCode, LetATestStartItsMachinesOneByOne) {
-    World world{recommended()};
+    World world{three_nodes()};
     for (std::size_t node = 0; node < world.size(); ++node) {
         world.start(node);
         EXPECT_TRUE(world.run_until_agreed(30s)) << world.disagreement();
@@ -124,7 +124,7 @@ TEST(DefaultsInCode, LetATestStartItsMachinesOneByOne) {
 }
 
 TEST(DefaultsInCode, FormNoSecondClusterOfRestartedSeeds) {
-    EntityKit kit{recommended()};
+    EntityKit kit{three_nodes()};
     World& world = kit.world();
     world.leave(0);
     world.leave(1);
@@ -139,7 +139,7 @@ TEST(DefaultsInCode, FormNoSecondClusterOfRestartedSeeds) {
 }
 
 TEST(DefaultsInCode, FormTheClusterAgainAfterAMachineWasReplaced) {
-    EntityKit kit{recommended()};
+    EntityKit kit{three_nodes()};
     World& world = kit.world();
     world.power_off(2);
     world.start(world.add_node());
@@ -150,7 +150,7 @@ TEST(DefaultsInCode, FormTheClusterAgainAfterAMachineWasReplaced) {
 }
 
 TEST(DefaultsInCode, FormTheClusterAgainAfterAllHaveLeft) {
-    EntityKit kit{recommended()};
+    EntityKit kit{three_nodes()};
     World& world = kit.world();
     for (const std::size_t node : world.running()) world.leave(node);
     world.run_for(30s);
@@ -160,4 +160,4 @@ TEST(DefaultsInCode, FormTheClusterAgainAfterAllHaveLeft) {
 }
 
 } // namespace
-} // namespace muster::sim::release_defaults_test
+} // namespace muster::sim::defaults_test
