@@ -465,9 +465,7 @@ TEST(ServiceExcuses, ACutBetweenTwoZonesDoesNotExcuseTheThird) {
 
 /// Node 2 is cut off for 16 s, but the watch learns only of `known`. Node 3 is no member.
 void watch_cut(const Fault& known) {
-    WorldOptions options{.nodes = 4};
-    options.config.daemon.sbr = SbrSettings{};
-    World world(options);
+    World world({.nodes = 4});
     for (std::size_t node = 0; node < 3; ++node) world.start(node);
     ASSERT_TRUE(world.run_until_agreed(30s));
 

@@ -47,7 +47,6 @@ protected:
 
     WorldOptions options() {
         WorldOptions made{.nodes = 12, .log_level = LogLevel::Info, .keep_events = false};
-        made.config.daemon.sbr = SbrSettings{};
         made.configure = [this](std::size_t node, RemoteAdapterConfig& config) {
             ClusterSettings& cluster = config.daemon.cluster;
             cluster.multi_dc.self_data_center = node % 2 == 0 ? "default" : "west";

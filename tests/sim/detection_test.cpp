@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// How soon whole nodes remove a member, and whom they spare: with crash-after (protocol.md §15.13), with a
 /// failover-after below a second, and right after a join.
+#include "../support/short_times.hpp"
 #include "base/crash_role.hpp"
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -21,7 +22,7 @@ protected:
         WorldOptions options{.seed = seed, .nodes = nodes, .seed_nodes = seed_nodes};
         options.configure = [this](std::size_t node, RemoteAdapterConfig& config) {
             config.daemon.cluster.bootstrap_expect = bootstrap_expect;
-            config.daemon.sbr = without_settings.contains(node) ? SbrSettings{} : settings;
+            config.daemon.sbr = without_settings.contains(node) ? patient : settings;
             config.daemon.sbr->dry_run = node == dry_runner;
         };
         options.application = [](std::size_t, ClusterRemoteAdapter& node) {
@@ -74,7 +75,9 @@ protected:
     }
 
     static constexpr std::size_t shards = 10;
-    SbrSettings settings;
+    /// Each test turns on the times that it is about. The default failover-after would hide them.
+    static inline const SbrSettings patient = muster::test::without_early_verdicts().daemon.sbr.value();
+    SbrSettings settings = patient;
     std::size_t seed_nodes = WorldOptions{}.seed_nodes;
     std::size_t bootstrap_expect = 0;
     std::set<std::size_t> without_settings;

@@ -140,6 +140,7 @@ TEST_F(FirewalledJoiner, StillCausesEventsWhereNoResolverBlamesIt) {
 
 TEST_F(FirewalledJoiner, IsNoWitnessThatAPausedMemberRefusesConnections) {
     settings.crash_after = 2s;
+    settings.failover_after = 0s; // it would rightly down the paused member
     form();
     for (int i = 0; i < 2; ++i) {
         const std::size_t joiner = world->add_node();

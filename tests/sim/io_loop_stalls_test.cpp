@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A node with a stalled I/O loop looks frozen to the others, and not half connected. The settings are the
 /// defaults.
+#include "../support/short_times.hpp"
 #include "net/io_loops.hpp"
 #include "recorded_seeds.hpp"
 #include "sim/world/fair_queues/drawing.hpp"
@@ -23,7 +24,7 @@ constexpr std::size_t loop_count = 3;
 /// so a stalled loop cuts one or two of its links.
 class FiveNodes {
 public:
-    FiveNodes() {
+    explicit FiveNodes(RemoteAdapterConfig config = {}) : world(options(std::move(config))) {
         world.start_all();
         EXPECT_TRUE(world.run_until_agreed(30s)) << world.disagreement();
         world.run_for(10s);
@@ -65,12 +66,11 @@ public:
         EXPECT_TRUE(world.run_until_agreed(10s)) << world.disagreement();
     }
 
-    World world{options()};
+    World world;
 
 private:
-    static WorldOptions options() {
-        WorldOptions made{.nodes = node_count};
-        made.config.daemon.sbr.emplace();
+    static WorldOptions options(RemoteAdapterConfig config) {
+        WorldOptions made{.nodes = node_count, .config = std::move(config)};
         made.config.transport.io_loops = loop_count;
         return made;
     }
@@ -88,7 +88,7 @@ void for_each_loop(const std::function<void(std::size_t node, std::size_t loop)>
 
 TEST(StalledIoLoop, ThatEndsBeforeStableAfterCostsNobodyAndAccusesNobody) {
     for_each_loop([](std::size_t node, std::size_t loop) {
-        FiveNodes cluster;
+        FiveNodes cluster{muster::test::without_early_verdicts()};
         cluster.lose_at_most({});
         cluster.world.stall_io_loop(node, loop, 10s);
 

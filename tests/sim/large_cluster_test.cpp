@@ -16,7 +16,6 @@ using namespace std::chrono_literals;
 WorldOptions options_for(std::size_t nodes) {
     WorldOptions options{.nodes = nodes, .seed_nodes = 3, .keep_events = false, .check = false};
     options.network.hash_payloads = false;
-    options.config.daemon.sbr = SbrSettings{};
     return options;
 }
 
@@ -75,16 +74,16 @@ TEST(LargeCluster, SpreadsTheLossOfItsLeaderAndFortySuccessors) {
     for (const std::size_t i : zone) EXPECT_FALSE(world[i].running());
 }
 
-WorldOptions options_with_crash_after(std::size_t nodes) {
+WorldOptions options_with_only_crash_after(std::size_t nodes) {
     WorldOptions options = options_for(nodes);
-    options.config.daemon.sbr.emplace().crash_after = 4s;
+    options.config.daemon.sbr.value().failover_after = 0s;
     return options;
 }
 
 TEST(LargeCluster, RemovesTheKilledRackOfItsLeaderSoonAfterCrashAfter) {
     constexpr std::size_t size = 300;
     constexpr std::size_t rack = 18;
-    WorldOptions options = options_with_crash_after(size);
+    WorldOptions options = options_with_only_crash_after(size);
     FailureDetectorSettings& detector = options.config.daemon.cluster.failure_detector;
     detector = FailureDetectorSettings::wan();
     detector.fast_heartbeat_interval = 2s;
@@ -100,7 +99,7 @@ TEST(LargeCluster, RemovesTheKilledRackOfItsLeaderSoonAfterCrashAfter) {
 /// Some members of the zone lose all their fast monitors, and are accused when most others are unreachable.
 TEST(LargeCluster, HasANewLeaderSoonAfterTheZoneOfTheOldOneLosesPower) {
     constexpr std::size_t size = 300;
-    World world{options_with_crash_after(size)};
+    World world{options_with_only_crash_after(size)};
     world.start_all();
     ASSERT_TRUE(settles(world, size, 10s));
     world.run_for(12s);
@@ -114,7 +113,7 @@ TEST(LargeCluster, HasANewLeaderSoonAfterTheZoneOfTheOldOneLosesPower) {
 TEST(LargeCluster, FindsTheCrashOfOneMemberOfAFrozenRack) {
     constexpr std::size_t size = 60;
     constexpr std::size_t rack = 6;
-    World world{options_with_crash_after(size)};
+    World world{options_with_only_crash_after(size)};
     world.start_all();
     ASSERT_TRUE(settles(world, size, 10s));
     world.run_for(2s);

@@ -26,9 +26,7 @@ struct Members {
         world.run_for(12s);
     }
     static WorldOptions options() {
-        WorldOptions made{.seed_nodes = 3, .log_level = LogLevel::Info, .keep_events = false};
-        made.configure = [](std::size_t, RemoteAdapterConfig& config) { config.daemon.sbr = SbrSettings{}; };
-        return made;
+        return {.seed_nodes = 3, .log_level = LogLevel::Info, .keep_events = false};
     }
 
     void set_shortage(const Nodes& nodes, bool lacks = true) {

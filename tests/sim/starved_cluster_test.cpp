@@ -17,10 +17,7 @@ protected:
     static constexpr std::size_t size = 200;
 
     static WorldOptions options() {
-        WorldOptions o{
-            .seed = GetParam(), .nodes = size, .seed_nodes = 3, .keep_events = false, .check = false};
-        o.config.daemon.sbr = SbrSettings{};
-        return o;
+        return {.seed = GetParam(), .nodes = size, .seed_nodes = 3, .keep_events = false, .check = false};
     }
     void SetUp() override {
         for (std::size_t i = 0; i < size; ++i) {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A process that stood still knows less than it believes. What it held for true costs no healthy member.
+#include "../support/short_times.hpp"
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
 
@@ -30,8 +31,11 @@ protected:
         world.run_for(until_back);
         world.rejoin({lost});
     }
-    /// stable-after is 3 s.
-    World world{{.seed = 1, .nodes = 5, .seed_nodes = 3, .check = false}};
+    World world{{.seed = 1,
+                 .nodes = 5,
+                 .seed_nodes = 3,
+                 .config = muster::test::with_short_stable_after(),
+                 .check = false}};
 };
 
 TEST_F(StoppedLeader, ListensBeforeItDownsWhoHasComeBack) {
