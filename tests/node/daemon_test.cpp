@@ -568,7 +568,7 @@ TEST(Daemon, SeedsAndRefereeOfAnotherClusterAreRefusedAtTheStart) {
         world.add_host();
         const auto runtime = world.network.make_runtime(world.hosts.back(), {});
         auto config = world.config(world.hosts.size() - 1);
-        config.daemon.sbr = SbrSettings{};
+        config.daemon.cluster.seed_nodes.resize(1);
         change(config.daemon);
         const auto started = ClusterRemoteAdapter::start(*runtime, std::move(config));
         return started ? std::string{} : started.error().subject;

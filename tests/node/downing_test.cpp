@@ -425,7 +425,7 @@ protected:
     void start(std::size_t nodes, const std::function<void(DaemonConfig&)>& change) {
         for (std::size_t i = 0; i < nodes; ++i) world.add_host();
         for (std::size_t i = 0; i < nodes; ++i) {
-            auto config = world.config(i);
+            auto config = has_early_verdicts ? world.config(i) : without_early_verdicts(world.config(i));
             change(config.daemon);
             world.start(i, std::move(config));
         }
@@ -437,22 +437,33 @@ protected:
         const auto at = static_cast<std::size_t>(world[0].position<MemberRemoved>(gone));
         return std::get<MemberRemoved>(world[0].events[at]).removal_margin;
     }
+    bool has_early_verdicts = true;
     World world;
 };
 
 TEST_F(RemovalMargin, IsStableAfterUnderAResolverUnlessItIsSet) {
+    has_early_verdicts = false;
     start(3, [](DaemonConfig&) {});
     const auto gone = world[2].unique_address();
     world[2].kill();
-    EXPECT_EQ(margin_of(gone), 3000ms);
-    EXPECT_EQ(world[0].snapshot().removals_settled_at, world.network.now() + 3s);
+    EXPECT_EQ(margin_of(gone), 20s);
+    EXPECT_EQ(world[0].snapshot().removals_settled_at, world.network.now() + 20s);
 }
 
 TEST_F(RemovalMargin, IsTheConfiguredOneIfThereIsOne) {
+    has_early_verdicts = false;
     start(3, [](DaemonConfig& c) { c.cluster.down_removal_margin = 7s; });
     const auto gone = world[2].unique_address();
     world[2].kill();
     EXPECT_EQ(margin_of(gone), 7000ms);
+}
+
+/// The other side of a split may still take the whole stable-after for its decision.
+TEST_F(RemovalMargin, GrowsByTheTimeThatAnEarlyVerdictHasSaved) {
+    start(3, [](DaemonConfig&) {});
+    const auto gone = world[2].unique_address();
+    world[2].kill();
+    EXPECT_EQ(margin_of(gone), 20s + (20s - 3s));
 }
 
 TEST_F(RemovalMargin, IsNothingWithoutAResolverAsNobodyDownsByItself) {

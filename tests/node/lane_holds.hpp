@@ -48,7 +48,7 @@ public:
         DaemonConfig& daemon = config.daemon;
         daemon.restarts_when_downed = true;
         daemon.workers = 0;
-        daemon.random_seed = 14;
+        daemon.random_seed = machine;
         daemon.cluster.seed_nodes = {world[0].address};
         daemon.cluster.gossip_bytes_max = config.transport.frame_bytes_max / 4;
         daemon.join_settings["transport.frame-bytes-max"] = std::to_string(config.transport.frame_bytes_max);

@@ -117,7 +117,9 @@ TEST_F(LateIoLoop, ThatIsStuckDoesNotKeepItsNodeFromStopping) {
     io_loop(0).pause();
     world.network.run_for(300ms);
     world[2].daemon().shutdown();
-    EXPECT_TRUE(world.run_until([this] { return world[2].stopped.has_value(); }));
+    // It receives nothing, so its leave takes the whole leave-timeout, which grows with stable-after.
+    EXPECT_TRUE(world.run_until([this] { return world[2].stopped.has_value(); },
+                                world.config(2).daemon.shutdown_time_max()));
     EXPECT_TRUE(world.run_until([this] { return world.agree(world.all_but(world[2])); }));
 }
 

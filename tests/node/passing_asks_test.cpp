@@ -218,11 +218,12 @@ TEST_F(AsksBesideABacklog, GetOnlyOneOfSixteenCallsDuringALeaveHoweverLongTheyHa
 
 TEST_F(AsksBesideABacklog, KeepTheirPlaceWithoutFairQueues) {
     start({.executor = executor.get_executor(), .tells_max = 200});
-    PeerWithoutFairQueues peer{*world, options.config};
+    PeerWithoutFairQueues teller{*world, options.config};
+    PeerWithoutFairQueues asker{*world, options.config};
     for (int i = 0; i < 200; ++i)
-        ASSERT_EQ(peer.node.tell(node(0).actor("/store"), text(std::to_string(i))), TellResult::Queued);
+        ASSERT_EQ(teller.node.tell(node(0).actor("/store"), text(std::to_string(i))), TellResult::Queued);
     world->run_for(200ms);
-    ask(2);
+    asker.node.async_ask(node(0).actor("/store"), text("0"), 10s, [](const result<Answer>&) {});
     world->run_for(200ms);
     while (handled_asks == 0) ASSERT_EQ(executor.poll_one(), 1U);
     EXPECT_EQ(handled_tells, 200);

@@ -160,11 +160,13 @@ TEST_F(WaitingReplies, FailTheirAsksAtTheDeadline) {
         world.network.run_for(101ms);
         poll();
     }
-    EXPECT_GE(metric(1, "node.replies.dropped.timed_out"), 6);
+    // The queue takes four replies, and its express queue one more.
+    EXPECT_EQ(metric(1, "node.replies.dropped.timed_out"), 5);
     EXPECT_EQ(metric(1, "node.replies.waiting_bytes"), 0);
     world.heal();
     ASSERT_TRUE(wait_for(asks, 10));
-    EXPECT_GE(asks.errors[Errc::timed_out], 5U);
+    EXPECT_GE(asks.errors[Errc::timed_out], 4U) << "the transport has kept the first one that waited";
+    EXPECT_EQ(asks.errors[Errc::timed_out] + asks.succeeded, 10U);
     EXPECT_THAT(asks.last_error, testing::HasSubstr("no room for the reply"));
 }
 
@@ -269,12 +271,13 @@ TEST_F(WaitingReplies, AreSentBeforeTheTransportShutsDown) {
 }
 
 TEST_F(WaitingReplies, DoNotExtendTheShutdownDeadline) {
-    start(small_queues);
+    start(room_for_one_reply);
     const auto handler = handle_while_cut(replier(), 10);
+    world.network.run_for(100ms); // the express queue takes the first reply that has waited
+    poll();
     world[1].destroy_adapter();
     ASSERT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }, 3100ms));
-    EXPECT_GE(metric(1, "node.replies.waited"), 6);
-    EXPECT_EQ(metric(1, "node.replies.dropped.stopped"), metric(1, "node.replies.waited"));
+    EXPECT_EQ(metric(1, "node.replies.dropped.stopped"), 1);
 }
 
 TEST_F(WaitingReplies, NeedAPositiveTimeout) {

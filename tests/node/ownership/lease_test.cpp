@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The ownership lease on whole nodes, in virtual time.
+#include "../../support/short_times.hpp"
 #include "node/common/previous_release.hpp"
 #include <algorithm>
 #include <cstdlib>
@@ -119,8 +120,9 @@ public:
     sim::World world;
 };
 
+/// A failed member stays for the whole stable-after, and leases have their full length.
 void with_slow_resolver(std::size_t /*node*/, RemoteAdapterConfig& config) {
-    config.daemon.sbr->stable_after = 20s;
+    config = without_early_verdicts(config);
 }
 
 TEST(OwnershipLease, IsGrantedByMembersThatHoldNone) {
@@ -140,7 +142,7 @@ TEST(OwnershipLease, CostsNothingUnusedAndFewMessagesPerMemberInUse) {
     cluster.hold(cluster.world.running());
     const std::int64_t before = cluster.tells_delivered();
     cluster.run_for(2s);
-    const std::int64_t per_round = (cluster.tells_delivered() - before) / 4;
+    const std::int64_t per_round = (cluster.tells_delivered() - before) / 5; // a round takes 400 ms
     EXPECT_GT(per_round, nodes);
     EXPECT_LE(per_round, 4 * nodes) << "only the renewals are tells";
 }
@@ -179,7 +181,7 @@ TEST(OwnershipLease, IsGrantedToAndByNodesThatTakeGrantsOnlyAsTells) {
 }
 
 TEST(OwnershipLease, SurvivesAStallOfTwoSecondsOfAnyNodeOrAll) {
-    LeaseCluster cluster{3, with_slow_resolver};
+    LeaseCluster cluster{3};
     cluster.hold_all();
     for (const Nodes& stalled : {Nodes{0}, Nodes{1}, Nodes{2}, Nodes{0, 1, 2}}) {
         for (const std::size_t node : stalled) cluster.world.pause(node, 2s);
@@ -188,8 +190,7 @@ TEST(OwnershipLease, SurvivesAStallOfTwoSecondsOfAnyNodeOrAll) {
 }
 
 TEST(OwnershipLease, SurvivesTheDeathOfBothRelaysBeforeItIsDetected) {
-    LeaseCluster cluster{5, [](std::size_t node, RemoteAdapterConfig& config) {
-                             with_slow_resolver(node, config);
+    LeaseCluster cluster{5, [](std::size_t, RemoteAdapterConfig& config) {
                              config.daemon.cluster.failure_detector = FailureDetectorSettings::classic();
                              config.daemon.cluster.failure_detector.acceptable_heartbeat_pause = 10s;
                          }};
@@ -241,7 +242,6 @@ TEST(OwnershipLease, IsRenewedOnlyOnTheSideThatTheStrategyKeeps) {
     for (const Case& one : cases) {
         SCOPED_TRACE(one.strategy);
         LeaseCluster cluster{5, [&](std::size_t node, RemoteAdapterConfig& config) {
-                                 with_slow_resolver(node, config);
                                  SbrSettings& sbr = *config.daemon.sbr;
                                  sbr.strategy = one.strategy;
                                  if (one.strategy == "static-quorum") sbr.quorum_size = 3;
@@ -292,7 +292,7 @@ TEST(OwnershipLease, StaysValidWhileEveryOtherMemberIsReplaced) {
 
 TEST(Takeover, WaitsOutTheLastGrantAfterAnOperatorsDown) {
     for (const std::size_t victim : {0, 2}) { // a relay, and a node that uses one
-        LeaseCluster cluster{3, with_slow_resolver};
+        LeaseCluster cluster{3};
         for (std::size_t node = 0; node < 3; ++node)
             cluster.world.set_clock(node, {.drift_ppb = node == victim ? -50'000'000 : 50'000'000});
         cluster.hold_all();
@@ -314,6 +314,16 @@ TEST(Takeover, AddsNoWaitToTheResolversDecision) {
     EXPECT_LT(cluster.take_over(2), 100ms);
 }
 
+TEST(Takeover, WaitsOnlyForTheRestOfTheLeaseAfterAnEarlyVerdict) {
+    LeaseCluster cluster{3};
+    cluster.hold_all();
+    const Instant failed = cluster.world.now();
+    cluster.world.power_off(0);
+    ASSERT_TRUE(cluster.run_until_removed(2, 0));
+    cluster.take_over(2);
+    EXPECT_LT(cluster.world.now() - failed, 4500ms) << "a lease lasts 4 s, and its grant an eighth longer";
+}
+
 TEST(Takeover, DoesNotWaitForAMemberThatLeftGracefully) {
     LeaseCluster cluster{3};
     cluster.hold_all();
@@ -331,7 +341,8 @@ TEST(Takeover, DoesNotWaitOnTheYoungestMemberAfterALeave) {
 }
 
 TEST(Takeover, WaitsForAnExitingMemberThatIsCutOff) {
-    LeaseCluster cluster{3};
+    LeaseCluster cluster{
+        3, [](std::size_t, RemoteAdapterConfig& config) { config = with_short_stable_after(config); }};
     cluster.hold_all();
     const auto never_done = [](UniqueFunction<void()> /*done*/) {};
     cluster.world[2].daemon().add_shutdown_task(ShutdownPhase::ClusterExiting, "hand-over", never_done);
@@ -367,10 +378,8 @@ TEST(Takeover, WaitsForTheMarginWithoutAResolverAlsoOnANodeThatJoinedLater) {
 }
 
 TEST(Takeover, IsSafeFromAFrozenNodeThatIsAQuorumByItself) {
-    LeaseCluster cluster{2, [](std::size_t, RemoteAdapterConfig& config) {
-                             config.daemon.sbr->stable_after = 20s;
-                             config.daemon.cluster.down_removal_margin = 7s;
-                         }};
+    LeaseCluster cluster{
+        2, [](std::size_t, RemoteAdapterConfig& config) { config.daemon.cluster.down_removal_margin = 7s; }};
     cluster.hold_all();
     cluster.world.pause(0, 14s);
     cluster.world[1].daemon().down(cluster.world[0].address);
@@ -379,8 +388,7 @@ TEST(Takeover, IsSafeFromAFrozenNodeThatIsAQuorumByItself) {
     EXPECT_TRUE(cluster.run_until([&] { return !cluster.world[0].running(); }));
 }
 
-void with_failover_after(std::size_t node, RemoteAdapterConfig& config) {
-    with_slow_resolver(node, config);
+void with_failover_after(std::size_t /*node*/, RemoteAdapterConfig& config) {
     config.daemon.sbr->failover_after = 1500ms;
 }
 
