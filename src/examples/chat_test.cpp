@@ -33,10 +33,7 @@ protected:
         return numbers;
     }
     int last = 0;
-    muster::sim::World world{{.seed = 3,
-                              .nodes = 4,
-                              .config = muster::release_defaults("0.14").value(),
-                              .application = muster::sim::each_runs<example::Chat>()}};
+    muster::sim::World world{{.seed = 3, .nodes = 4, .application = muster::sim::each_runs<example::Chat>()}};
 };
 
 TEST_F(ChatOfFour, EverybodyHearsEverythingInOrder) {

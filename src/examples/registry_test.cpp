@@ -39,10 +39,8 @@ protected:
                     EXPECT_EQ(*found, expected) << asker << " looks for " << name(node, i);
                 }
     }
-    muster::sim::World world{{.seed = 5,
-                              .nodes = 5,
-                              .config = muster::release_defaults("0.14").value(),
-                              .application = muster::sim::each_runs<example::Registry>()}};
+    muster::sim::World world{
+        {.seed = 5, .nodes = 5, .application = muster::sim::each_runs<example::Registry>()}};
 };
 
 TEST_F(RegistryOfFive, EveryNodeFindsEveryName) { expect_the_names_of_the_running(); }

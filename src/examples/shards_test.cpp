@@ -48,10 +48,7 @@ protected:
         return found;
     }
     std::array<std::uint64_t, Counters::count> done{};
-    muster::sim::World world{{.seed = 11,
-                              .nodes = 5,
-                              .config = muster::release_defaults("0.14").value(),
-                              .application = muster::sim::each_runs<Counters>()}};
+    muster::sim::World world{{.seed = 11, .nodes = 5, .application = muster::sim::each_runs<Counters>()}};
 };
 
 TEST_F(ShardsOnFive, NoneRunsTwiceWhileTheNetworkSplits) {

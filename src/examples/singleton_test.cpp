@@ -24,10 +24,8 @@ protected:
             if (singleton(node).works()) result.push_back(node);
         return result;
     }
-    muster::sim::World world{{.seed = 7,
-                              .nodes = 5,
-                              .config = muster::release_defaults("0.14").value(),
-                              .application = muster::sim::each_runs<example::Singleton>()}};
+    muster::sim::World world{
+        {.seed = 7, .nodes = 5, .application = muster::sim::each_runs<example::Singleton>()}};
 };
 
 TEST_F(ClusterOfFive, WorksOnOneNodeAlthoughTheNetworkSplits) {

@@ -37,7 +37,8 @@ class Game:
 
     def start(self, address: str, *flags: str) -> Any:
         seeds = [word for seed in self.hosts for word in ("--seed", seed)]
-        command = [*self.command, "--listen", address, "--management-listen", "off", *seeds, *flags]
+        joining = [*seeds, "--no-bootstrap"] if seeds else []
+        command = [*self.command, "--listen", address, "--management-listen", "off", *joining, *flags]
         return mp.Node(command, f"game {address}", self.folder / f"game-{address}.log")
 
     def start_host(self, address: str) -> None:
@@ -106,7 +107,7 @@ def kill_a_host(command: list[str], folder: pathlib.Path, say: Callable[[str], N
     game.kill_host(game.addresses[0])
     say("SIGKILL for the oldest host, which runs the matchmaker")
     back = game.hosts[game.addresses[1]].wait_event("matchmaker", timeout=60)
-    say(f"its keys were away for {back['received_at'] - killed_at:.1f} s, with --failover-after 1500ms")
+    say(f"its keys were away for {back['received_at'] - killed_at:.1f} s")
     game.start_host(game.addresses[0])
     say("it has been restarted, and is Up")
     game.play(matches=1)

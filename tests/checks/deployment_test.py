@@ -13,6 +13,7 @@ MANIFESTS = [SOURCE / 'deploy/kubernetes/deployment.yaml', SOURCE / 'examples/ba
 FIXED_MACHINES = [SOURCE / 'deploy/debian/node.toml', SOURCE / 'examples/bank/deploy/bank.toml',
                   SOURCE / 'doc/guide/production.md', SOURCE / 'examples/bank/README.md']
 UNITS = [SOURCE / 'deploy/debian/muster-tools.muster-node.service', SOURCE / 'examples/bank/deploy/bank.service']
+SHIPPED = ('.cpp', '.hpp', '.md', '.py', '.service', '.toml', '.yaml')
 
 
 def without_comments(path):
@@ -25,6 +26,16 @@ class Deployment(unittest.TestCase):
             text = path.read_text()
             seeds = re.search(r'(?:seed = |MUSTER_SEED=)(.*)', text)[1].split(',')
             self.assertEqual(re.findall(r'bootstrap-expect[ =]+(\d+)', text), [str(len(seeds))], path)
+
+    def test_nothing_that_ships_changes_the_failover_or_names_a_retired_setting(self):
+        changed = re.compile(r'(?i)release_defaults|--defaults|MUSTER_DEFAULTS|^defaults =|--rejoin|^rejoin =|'
+                             r'(--|MUSTER_|"|^|\.)failover.after|fair.queues|bounded.backlogs|flush.on.leave|'
+                             r'withdraw.on.broken.link')
+        paths = [*(SOURCE / 'deploy').rglob('*'), *(SOURCE / 'examples').rglob('*'), *(SOURCE / 'tools').glob('demo*')]
+        lines = [(path, line) for path in paths if path.suffix in SHIPPED and path.name != 'release-notes.md'
+                 for line in path.read_text('utf-8').splitlines()]
+        self.assertGreater(len(lines), 1000)
+        self.assertEqual([(path, line) for path, line in lines if changed.search(line)], [])
 
     def test_pods_bootstrap_only_when_all_pods_of_their_deployment_agree(self):
         for path in MANIFESTS:

@@ -44,10 +44,6 @@ spec:
             - --discovery=kubernetes:app=muster
             # A cluster forms whenever every listed pod says that it is in none. Only nodes may have this label.
             - --bootstrap-expect=all
-            # A pod that is silent for longer is downed, and then joins again.
-            - --failover-after=1500ms
-            # Only for muster-node: your program calls run_service instead.
-            - --rejoin
             - --tls-secret=/etc/muster/tls/secret
             # Pods get a changed Secret up to a minute apart. The previous one works for this long.
             - --tls-reload-grace=2m

@@ -54,7 +54,7 @@ int main(int argc, char** argv) {
     namespace config = muster::config;
     actors::Load load;
     std::size_t threads = 2;
-    config::Program program{.defaults = {{"cluster", "actors"}}, .release_defaults = "0.14"};
+    config::Program program{.defaults = {{"cluster", "actors"}}};
     program.settings.add("items", config::integer(load.items), "Items in each pipeline.");
     program.settings.add("item-bytes", config::size(load.item_bytes, 0, 1 << 20), "Size of an item.");
     program.settings.add("actor-threads", config::integer(threads, 1, 256), "Threads that run the actors.");

@@ -25,7 +25,7 @@ struct Sink final : muster::RemoteMessageSink {
 };
 
 /// Create it before the node runs. Destroy it when both the node and the executor have stopped.
-/// Its functions are thread-safe. All nodes need the setting fair-queues, or pipelines can deadlock.
+/// Its functions are thread-safe.
 class System {
 public:
     /// `sink` is that of `node`. The actors run on `executor`, from when the node is Up.

@@ -43,7 +43,7 @@ public:
         ASSERT_TRUE(world.run_until_agreed(30s));
     }
     muster::sim::WorldOptions options() {
-        muster::RemoteAdapterConfig config = muster::release_defaults("0.14").value();
+        muster::RemoteAdapterConfig config;
         config.transport.association_bytes_max = queue_bytes;
         return {.nodes = 2,
                 .config = config,

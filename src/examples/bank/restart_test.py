@@ -114,10 +114,10 @@ class Bank(unittest.TestCase):
 
         cls.nodes = [Node() for _ in range(3)]
         # A new cluster name gives each run its own rows. Without a drain time, requests arrive until the front
-        # closes. Without failover-after, a busy test machine costs no node.
+        # closes.
         cls.command = [cls.program, f'--config={SETTINGS}', f'--cluster=test-{secrets.token_hex(4)}',
                        f'--tls-secret={secret}', f'--provider={HOST}:{provider.server_port}', '--workers=1',
-                       '--management-listen=off', '--management-drain=0s', '--failover-after=0s',
+                       '--management-listen=off', '--management-drain=0s',
                        *(f'--seed={HOST}:{node.port}' for node in cls.nodes)]
         for node in cls.nodes:
             node.start(cls.command)

@@ -52,12 +52,11 @@ std::uint16_t port_of(std::string_view text) {
 
 int run(std::uint16_t port, std::uint16_t server_port) {
     const auto server = muster::Address::remote("akka.tcp", "calculator", "127.0.0.1", server_port);
-    auto node_config = muster::release_defaults("0.14").value();
+    muster::RemoteAdapterConfig node_config;
     node_config.transport.cluster_name = server.system;
     node_config.transport.listen_host = "127.0.0.1";
     node_config.transport.listen_port = port;
     node_config.daemon.cluster.seed_nodes = {server};
-    node_config.daemon.sbr.value().failover_after = 0s; // nothing restarts a downed calculator
 
     const auto runtime = muster::make_runtime().value();
     const auto bridge = std::make_shared<caf_bridge::Bridge>();

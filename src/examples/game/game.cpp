@@ -207,7 +207,7 @@ int run_gateway(muster::config::Service& service, int bots) {
 int main(int argc, char** argv) {
     namespace config = muster::config;
     int bots = 0;
-    config::Program program{.defaults = {{"cluster", "game"}, {"failover-after", "1500ms"}}};
+    config::Program program{.defaults = {{"cluster", "game"}}};
     program.settings.add(
         "bots", config::integer(bots, 0, 100'000),
         "Runs a gateway with this many bots. With 0 the node is a host, and needs --entity-store.");

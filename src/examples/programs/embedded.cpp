@@ -51,7 +51,7 @@ void serve(tcp::acceptor& acceptor, Cluster& cluster) {
 
 int main(int argc, char** argv) {
     std::uint16_t port = 7001;
-    config::Program program{.release_defaults = "0.14"};
+    config::Program program;
     program.settings.add("client-port", config::integer(port, 1, 65535), "Port for clients.");
     const config::Config settings = config::load_or_exit(argc, argv, program);
 

@@ -7,7 +7,7 @@
 int main(int argc, char** argv) {
     namespace config = muster::config;
     std::string greeting = "hello";
-    config::Program program{.defaults = {{"cluster", "greeters"}}, .release_defaults = "0.14"};
+    config::Program program{.defaults = {{"cluster", "greeters"}}};
     program.settings.add("greeting", config::text(greeting), "Reply to every ask.").reloadable();
 
     return config::run_service(config::load_or_exit(argc, argv, program), [&](config::Service& service) {

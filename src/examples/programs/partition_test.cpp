@@ -6,7 +6,7 @@
 using namespace std::chrono_literals;
 
 TEST(Partition, TheMajorityGoesOnAndTheOthersComeBack) {
-    muster::sim::World world{{.nodes = 5, .config = muster::release_defaults("0.14").value()}};
+    muster::sim::World world{{.nodes = 5}};
     world.start_all();
     ASSERT_TRUE(world.run_until_agreed(30s)) << world.disagreement();
     world.partition({0, 1});

@@ -19,7 +19,7 @@ struct Options {
 };
 
 config::Program describe(Options& options) {
-    config::Program program{.defaults = {{"cluster", "routing"}}, .release_defaults = "0.14"};
+    config::Program program{.defaults = {{"cluster", "routing"}}};
     program.settings.add("serve", config::host_port(options.host, options.port),
                          "IP address and port for clients.");
     program.settings.add("hedge-after", config::duration(options.hedge_after),

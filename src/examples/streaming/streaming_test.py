@@ -148,7 +148,7 @@ class Streaming(unittest.TestCase):
             Node(folder, f'--journal={folder}/hung-journal', '--follow=flood-1', '--follow=flood-2',
                  '--role=archive', f'--archive={folder}/archive'),
             Node(folder, '--workers=1')]
-        cls.command = [cls.program, f'--entity-store=sqlite:{folder}/streams.db',
+        cls.command = [cls.program, f'--entity-store=sqlite:{folder}/streams.db', '--bootstrap-expect=3',
                        *(f'--seed={HOST}:{node.port}' for node in cls.nodes)]
         cls.addClassCleanup(lambda: print(*(node.log.read_text() for node in cls.nodes if node.log.exists()), sep='\n'))
         for node in cls.nodes:

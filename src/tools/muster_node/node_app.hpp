@@ -95,7 +95,7 @@ private:
     net::TimerId status_timer_ = net::TimerId::None;
     Console console_;
     const std::shared_ptr<CountingSink> sink_ = std::make_shared<CountingSink>(console_);
-    std::optional<config::Service> own_service_; ///< without --rejoin
+    std::optional<config::Service> own_service_; ///< with --rejoin=false
     config::Service* service_ = nullptr;
     std::mutex runtime_mutex_;             ///< for the console's thread
     net::Runtime* runtime_ = nullptr;      ///< of service_; null between two incarnations

@@ -75,7 +75,6 @@ spec:
             - --tls-secret=/etc/bank/secret
             # Pods get a changed Secret up to a minute apart. The previous one works for this long.
             - --tls-reload-grace=2m
-            - --failover-after=1500ms
             - --management-drain=5s
             - --workers=1
             - --log-format=json
