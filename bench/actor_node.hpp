@@ -6,17 +6,6 @@
 
 #include "actor_meter.hpp"
 
-namespace muster {
-
-/// bench/run --baseline compiles this file against libraries that lack the function. In the others, overload
-/// resolution prefers the library's function to this template.
-template <class = void>
-result<RemoteAdapterConfig> release_defaults(std::string_view /*release*/) {
-    return Error{Errc::invalid_argument, "defaults", "use muster 0.11.0 or later"};
-}
-
-} // namespace muster
-
 namespace muster::bench {
 
 inline constexpr std::string_view account_prefix = "/user/account/";
@@ -40,15 +29,6 @@ struct Wiring {
     bool has_tls = false;
     bool has_unix_sockets = false;
 };
-
-/// defaults=0.14 starts from the recommended values of that release.
-inline RemoteAdapterConfig defaults_of(std::string_view program, const Options& options) {
-    const std::string release = options.text("defaults", "");
-    if (release.empty()) return {};
-    auto config = release_defaults(release);
-    if (!config) fail(program, config.error().message());
-    return std::move(*config);
-}
 
 struct NodeSetup {
     NodeSetup(std::string_view name, const Options& options)
@@ -76,8 +56,8 @@ struct NodeSetup {
     }
 
     /// A node that joins `seed`, or, without one, waits for join().
-    static RemoteAdapterConfig config(const std::optional<Address>& seed = {}, Wiring wires = {},
-                                      RemoteAdapterConfig config = {}) {
+    static RemoteAdapterConfig config(const std::optional<Address>& seed = {}, Wiring wires = {}) {
+        RemoteAdapterConfig config;
         config.transport.cluster_name = "bank";
         if (!wires.has_unix_sockets) config.transport.same_host = SameHost::Off;
         if (wires.has_tls) {

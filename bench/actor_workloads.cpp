@@ -12,7 +12,7 @@
 // api=struct: api=typed with the plain struct of the guide. There, coroutine=1 makes the handlers coroutines.
 // await=1: a coroutine on the sender's loop awaits each async_tell. With api=actor, zero_copy=1 then sends a
 // zero_copy_tell. With api=struct and coroutine=1, asks=1 awaits one async_ask at a time instead, and each
-// handler returns its reply. Workload, Wiring, NodeSetup and defaults_of() have the other options.
+// handler returns its reply. Workload, Wiring and NodeSetup have the other options.
 #include "actor_node.hpp"
 
 #include <boost/asio/co_spawn.hpp>
@@ -62,8 +62,7 @@ struct Setup : bench::NodeSetup {
           reads_sender(options.number("sender", 0) != 0),
           has_temporary_senders(options.number("temporary", 0) != 0), awaits(options.number("await", 0) != 0),
           is_zero_copy(options.number("zero_copy", 0) != 0),
-          has_coroutine_handlers(options.number("coroutine", 0) != 0),
-          defaults(bench::defaults_of(name, options)) {
+          has_coroutine_handlers(options.number("coroutine", 0) != 0) {
         if (api != "actor" && api != "typed" && api != "struct" && api != "route" && api != "sink")
             bench::fail(program, "api: use actor, typed, struct, route or sink");
         if (api != "sink" && (names_incarnation || reads_sender || has_temporary_senders))
@@ -100,7 +99,6 @@ struct Setup : bench::NodeSetup {
     bool awaits;
     bool is_zero_copy;
     bool has_coroutine_handlers;
-    RemoteAdapterConfig defaults;
 };
 
 /// About 64 bytes when encoded.
@@ -186,7 +184,7 @@ public:
         if (setup.api == "route") sink = std::make_shared<CountingSink>(meter.tallies[0]);
         if (setup.api == "sink") sink = std::make_shared<ReadingSink>(setup, meter.tallies[0]);
         for (std::size_t i = 0; i < setup.nodes; ++i) {
-            auto config = Setup::config({}, setup.wiring, setup.defaults);
+            auto config = Setup::config({}, setup.wiring);
             if (i != 0) config.daemon.cluster.seed_nodes = {nodes_.front().address()};
             config.daemon.workers = setup.workers;
             nodes_.push_back(setup.checked(ClusterRemoteAdapter::start(*runtime_, std::move(config), sink)));
@@ -261,8 +259,7 @@ public:
     Sender(const Setup& setup, Meter& meter)
         : setup_(setup), meter_(meter), peer_(bench::loopback_node(meter.port)),
           runtime_(setup.checked(make_runtime(setup.backend))),
-          node_(setup.checked(
-              ClusterRemoteAdapter::start(*runtime_, Setup::config(peer_, setup.wiring, setup.defaults)))),
+          node_(setup.checked(ClusterRemoteAdapter::start(*runtime_, Setup::config(peer_, setup.wiring)))),
           asks_(setup.workload, 0) {
         if (setup.traced) model_.trace_context = payload_of(traceparent);
         if (setup.api == "route" || setup.api == "sink") return;

@@ -105,6 +105,7 @@ private:
             if (!other.must_leave)
                 seeds.push_back(
                     Address::remote("akka.tcp", config.transport.cluster_name, "127.0.0.1", other.port));
+        config.daemon.cluster.bootstrap = seeds.empty();
         Slot& slot = slots_[used_++];
         processes_.fork_one([&] {
             prctl(PR_SET_PDEATHSIG, SIGKILL);

@@ -127,7 +127,8 @@ def main():
     mp.clean_up_on_exit()
     addresses = [f"127.0.0.1:{port}" for port in mp.free_ports(words.nodes)]
     seeds = [part for address in addresses[:2] for part in ("--seed", address)]
-    command = [str(words.build / "src" / "tools" / "muster-node"), "--backend", words.backend, "--status-interval", "0", *seeds]
+    command = [str(words.build / "src" / "tools" / "muster-node"), "--backend", words.backend, "--status-interval", "0", *seeds,
+               "--bootstrap-expect", str(words.nodes)]
     nodes = [mp.Node([*command, "--listen", a, "--management-listen", "off" if i else "127.0.0.1:0"], name=a)
              for i, a in enumerate(addresses)]
     first = nodes[0]

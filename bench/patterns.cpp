@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The patterns of pattern.hpp between Actors, whose keys are their numbers. Prints one JSON line.
 // It also takes the options of backend.hpp and of Wiring. With workers=0 the Actors run on the node's loop.
-// pin=1 gives each node one core. defaults=0.14 starts from the recommended values of that release.
+// pin=1 gives each node one core.
 //
 //     patterns pattern=pairs flight=1 nodes=2 tls=1              a round trip
 //     patterns pattern=pairs flight=1 nodes=2 timed=1 payload=56 its percentiles, with 56 bytes each way
@@ -195,7 +195,7 @@ struct Meeting {
     if (pattern.options.number("pin", 0) != 0) pin_to(static_cast<int>(index));
     while (index == 1 && meeting.port == 0) usleep(1000);
     RunningNode running{pattern.workers, meeting.port, make_runtime(Pattern::program, pattern.options),
-                        Wiring::of(pattern.options), defaults_of(Pattern::program, pattern.options)};
+                        Wiring::of(pattern.options)};
     meeting.port = *running.node.address().port;
     const auto options = [](const char* name) {
         return muster::ActorOptions{.name = name,

@@ -9,7 +9,7 @@ before it. In the main README the rows of messages name it, and a result replace
 A figure on which the two halves of the rounds disagree is marked as unsteady (suite/spread.py), and counted here.
 Charts are copied without their padding (suite/lean_svg.py).
 Results that no page shows are skipped, and so are the figures of a --baseline.
-Nothing is written if a result is incomplete, comes from a --quick run, or has other defaults than the pages name.
+Nothing is written if a result is incomplete, or comes from a --quick run.
 The clusters may have marks in place of figures, if at least one cluster of muster had CPU to spare and lost no node."""
 
 import argparse
@@ -22,13 +22,12 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
-from suite import ask_timeouts, awaited_tells, busy_peers, defaults_tells  # noqa: E402
+from suite import ask_timeouts, awaited_tells, busy_peers  # noqa: E402
 from suite import actor_report, actors, bars, builds, bulk, clusters, durable, entities, headline  # noqa: E402
 from suite import instructions, io_loops, links, markdown, patterns, removal, round_trips, spread  # noqa: E402
 from suite.clusters import google_benchmark, overview, report  # noqa: E402
 from suite.lean_svg import lean  # noqa: E402
 from suite.links import report as link_report  # noqa: E402
-from suite.programs import RELEASE_DEFAULTS  # noqa: E402
 
 Result = dict[str, Any]
 
@@ -41,9 +40,8 @@ CLUSTERS = "bench/clusters.md"
 # For each benchmark: the page, the name of the block there, and the function that renders it.
 BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     round_trips.NAME: [(RESULTS, "round-trips", round_trips.details)],
-    patterns.NAME: [(RESULTS, "patterns", patterns.details)],
+    patterns.NAME: [(RESULTS, "patterns", patterns.details), (PERFORMANCE, "mesh", patterns.mesh)],
     ask_timeouts.NAME: [(RESULTS, "ask-timeouts", ask_timeouts.details)],
-    defaults_tells.NAME: [(PERFORMANCE, "defaults-tells", defaults_tells.details)],
     awaited_tells.NAME: [(PERFORMANCE, "awaited-tells", awaited_tells.details)],
     busy_peers.NAME: [(RESULTS, "busy-peers", busy_peers.details)],
     durable.NAME: [(RESULTS, "durable", durable.details)],
@@ -51,10 +49,10 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     actors.NAME: [(RESULTS, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],
     bulk.NAME: [(RESULTS, "bulk", bulk.details)],
     links.NAME: [(RESULTS, "links", link_report.relative), (COMPONENTS, "link-figures", link_report.absolute)],
-    link_report.FAIR_PART: [(RESULTS, "fair-links", link_report.relative),
-                            (COMPONENTS, "fair-link-figures", link_report.absolute)],
-    link_report.DEFAULTS_PART: [(PERFORMANCE, "defaults-links", link_report.relative),
-                                (COMPONENTS, "defaults-link-figures", link_report.absolute)],
+    link_report.RECIPIENTS_PART: [(RESULTS, "recipient-links", link_report.relative),
+                                  (COMPONENTS, "recipient-link-figures", link_report.absolute)],
+    link_report.BESIDE_PART: [(PERFORMANCE, "beside-links", link_report.relative),
+                              (COMPONENTS, "beside-link-figures", link_report.absolute)],
     entities.NAME: [(RESULTS, "entities", entities.details)],
     removal.NAME: [(RESULTS, "removal", removal.details)],
     instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],
@@ -66,9 +64,6 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
                     (CLUSTERS, "largest", report.largest),
                     (CLUSTERS, "faults", report.kinds_of_fault), (CLUSTERS, "changes", report.other_changes)],
 }
-# The pages say that these were measured with the recommended defaults.
-WITH_DEFAULTS = (defaults_tells.NAME, awaited_tells.NAME, link_report.DEFAULTS_PART, removal.NAME, overview.NAME,
-                 clusters.NAME)
 # bench/run has drawn the charts of these beside their JSON.
 DRAWN = {overview.NAME: "clusters.svg", removal.NAME: "removal.svg"}
 # The charts of these are drawn here. performance.md shows all charts, outside its blocks.
@@ -82,9 +77,6 @@ def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
     question = result["question"]
     if result.get("method", {}).get("quick"):
         raise ValueError("a --quick run measures nothing")
-    if question in WITH_DEFAULTS and result.get("defaults") != RELEASE_DEFAULTS:
-        raise ValueError(f"the pages name the defaults {RELEASE_DEFAULTS}, but this file was measured with "
-                         f"{result.get('defaults', 'earlier ones')}; measure it again")
     if failures := actors.failures(result) if question == actors.NAME else result.get("failed"):
         raise ValueError(f"a program failed: {failures[0]}")
     if question == overview.NAME:

@@ -15,16 +15,15 @@ inline constexpr std::chrono::milliseconds patience = std::chrono::seconds{100};
 struct RunningNode {
     explicit RunningNode(std::size_t workers, std::uint16_t seed_port = 0,
                          std::unique_ptr<net::Runtime> loop = muster::make_runtime().value(),
-                         Wiring wiring = {}, const RemoteAdapterConfig& defaults = {})
-        : runtime(std::move(loop)), node(Node::start(*runtime, config(workers, wiring, defaults)).value()) {
+                         Wiring wiring = {})
+        : runtime(std::move(loop)), node(Node::start(*runtime, config(workers, wiring)).value()) {
         node.join(seed_port == 0 ? node.address() : loopback_node(seed_port));
         runtime->start_thread();
         node.async_up(boost::asio::use_future).get().value();
     }
-    static RemoteAdapterConfig config(std::size_t workers, Wiring wiring = {},
-                                      const RemoteAdapterConfig& defaults = {}) {
-        RemoteAdapterConfig config = NodeSetup::config({}, wiring, defaults);
-        if (!config.daemon.sbr) config.daemon.sbr.emplace();
+    static RemoteAdapterConfig config(std::size_t workers, Wiring wiring = {}) {
+        RemoteAdapterConfig config = NodeSetup::config({}, wiring);
+        config.daemon.sbr.emplace(); // the default, which a baseline may lack
         config.daemon.workers = workers;
         return config;
     }

@@ -43,7 +43,6 @@ double sent_bytes(const World& world) {
 /// Half a millisecond between any two machines, in the mean.
 std::unique_ptr<World> make_world(std::size_t nodes) {
     sim::WorldOptions options;
-    options.config = release_defaults("0.14").value();
     options.nodes = nodes;
     options.seed_nodes = 3;
     options.log_lines_max = 10;

@@ -89,7 +89,6 @@ private:
         options.log_lines_max = 10;
         options.keep_events = false;
         options.check = false;
-        options.config = release_defaults("0.14").value();
         options.application = [this](std::size_t, ClusterRemoteAdapter& node) {
             return std::make_shared<Registration>(
                 node.on_metadata([this, own = node.address()](const MetadataChanged& event) {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The benchmark `awaited-tells`: the ways to send that the guide teaches, with the recommended defaults."""
+"""The benchmark `awaited-tells`: the ways to send that the guide teaches."""
 
 import dataclasses
 import functools
@@ -10,12 +10,12 @@ from . import series, spread
 from .actor_report import method_sentence
 from .actors import ZEROMQ, Method
 from .markdown import table
-from .programs import RELEASE_DEFAULTS, congestion_control, machine, told_by
+from .programs import congestion_control, machine, told_by
 from .questions import KIB, MIB
 from .series import Result, Run
 
 NAME = "awaited-tells"
-TITLE = f"Awaited structs, coroutine handlers and zero-copy tells with defaults {RELEASE_DEFAULTS}, beside ZeroMQ"
+TITLE = "Awaited structs, coroutine handlers and zero-copy tells, beside ZeroMQ"
 
 _PROGRAM = "bench/actor_workloads"
 TARGETS = (_PROGRAM, ZEROMQ.file)
@@ -68,8 +68,7 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
 
     def sides(size: int, handlers: int, ways: Mapping[str, tuple[str, ...]],
               is_round_trip: bool = False) -> dict[str, Callable[[], Run]]:
-        command = [str(build / _PROGRAM), f"defaults={RELEASE_DEFAULTS}", f"payload={size}", f"actors={handlers}",
-                   *method.window_words]
+        command = [str(build / _PROGRAM), f"payload={size}", f"actors={handlers}", *method.window_words]
         own = {way: functools.partial(told_by, [*command, *words], method.seconds_max) for way, words in ways.items()}
         peer = {ZEROMQ.name: _zeromq(build, method, size, is_round_trip)} if (build / ZEROMQ.file).is_file() else {}
         return {**own, **peer}
@@ -78,7 +77,7 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
              **{label: sides(size, 1, _LARGE_WAYS) for label, size in _LARGE.items()},
              ROUND_TRIP: sides(_SMALL_BYTES, 1, _ROUND_TRIP_WAYS, is_round_trip=True)}
     return {"question": NAME, "title": TITLE, "machine": machine(), "method": method.described,
-            "defaults": RELEASE_DEFAULTS, **series.measure(cells, method.rounds, say)}
+            **series.measure(cells, method.rounds, say)}
 
 
 def _cell(result: Result, case: str, side: str, key: str, scale: float, unit: str) -> str:

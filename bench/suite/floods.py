@@ -22,8 +22,6 @@ PAIRS = 36
 WINDOW_MS = 300
 
 _WORKLOADS, _ENTITIES, _PATTERNS = "bench/actor_workloads", "bench/entity_tells", patterns.PROGRAMS["muster"]
-# The oldest name of the recommended defaults, which a baseline knows too.
-_DEFAULTS = "defaults=0.11"
 
 
 @dataclass(frozen=True)
@@ -46,8 +44,8 @@ def _pattern(name: str) -> Flood:
 FLOODS = {
     **{name: _workload(name) for name in ("actor-1k", "threads-1k", "ask-1k", "peers-ask-1k")},
     "peers-ask-1k-epoll": _workload("peers-ask-1k", "epoll"),
-    "awaited-struct-1k": Flood((*awaited_tells.AWAITED_STRUCT, "actors=1000", _DEFAULTS)),
-    "zero-copy-1-mib": Flood((*awaited_tells.ZERO_COPY, f"payload={1 << 20}", _DEFAULTS)),
+    "awaited-struct-1k": Flood((*awaited_tells.AWAITED_STRUCT, "actors=1000")),
+    "zero-copy-1-mib": Flood((*awaited_tells.ZERO_COPY, f"payload={1 << 20}")),
     "entity-1k": Flood(("actors=1000",), _ENTITIES),
     "ring-1": _pattern("ring, 1 token"),
     "ring-1k": _pattern("ring, 1 000 tokens"),

@@ -36,13 +36,13 @@ def _of_awaited_tells(result: Result) -> dict[str, Row]:
 
 
 def _of_links(result: Result) -> dict[str, Row]:
-    own, plain = (_median(link_report.values(result, "defaults", _LAN_ROUND_TRIP_MS, side), TIME)
+    own, plain = (_median(link_report.values(result, "beside", _LAN_ROUND_TRIP_MS, side), TIME)
                   for side in (links.MUSTER, links.TCP))
     return {"Ask beside a stream, 100 Mbit/s LAN": [own, f"plain TCP: {plain}"]}
 
 
 # Each gives the cells of muster and of the peer, by workload.
-_MESSAGES = {awaited_tells.NAME: _of_awaited_tells, link_report.DEFAULTS_PART: _of_links}
+_MESSAGES = {awaited_tells.NAME: _of_awaited_tells, link_report.BESIDE_PART: _of_links}
 QUESTIONS = (overview.NAME, *_MESSAGES)
 
 
@@ -52,6 +52,6 @@ def updated(readme: str, result: Result) -> str:
     if question == overview.NAME:
         return replace_block(readme, "by-size", overview.by_size(result))
     workloads = _MESSAGES[question](result)
-    origin = [result["build"]["version"], f'`"{result["defaults"]}"`']
+    version = result["build"]["version"]
     return replace_rows(readme, "messages", list(workloads),
-                        ([workload, *origin, *cells] for workload, cells in workloads.items()))
+                        ([workload, version, *cells] for workload, cells in workloads.items()))

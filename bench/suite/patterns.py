@@ -112,6 +112,10 @@ def comparison(result: Result, case: Case, sides: dict[str, list[float]], ratio_
     return "\n\n".join([method_sentence(result), table([case.label, "Rate", ratio_title], rows), *series.notes(result)])
 
 
+def mesh(result: Result) -> str:
+    return comparison(result, HEADLINE, rates(result, HEADLINE.label), "The first row's rate, within a round")
+
+
 def details(result: Result) -> str:
     def row(label: str) -> list[str]:
         found = rates(result, label)

@@ -18,8 +18,6 @@ PACED_SECONDS = 1.0
 PACED_MESSAGES_MAX = 2_000_000
 # Of a program that runs for a time.
 WINDOW_MS = 500
-# The value of the setting `defaults` in the rows that measure it.
-RELEASE_DEFAULTS = "0.14"
 _TCP_CONGESTION = 13  # of <netinet/tcp.h>; older versions of mypy do not know socket.TCP_CONGESTION
 
 

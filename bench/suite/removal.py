@@ -16,7 +16,7 @@ from .clusters.cluster import SEEDS, Broken, Cluster, Step
 from .clusters.outcomes import Outcome
 from .clusters.systems import MEMBERLIST, MUSTER, RECOMMENDED, Memberlist, Muster, System
 from .clusters.testbed import Testbed, open_testbed
-from .programs import RELEASE_DEFAULTS, machine
+from .programs import machine
 from .removal_report import FAULTS, FREEZE, Point, Result, details
 from .rounds import Failed
 
@@ -29,7 +29,7 @@ TARGETS = (Muster.PROGRAM, Memberlist.PROGRAM)
 NODES = 10
 # The trials of each fault, by muster's flag.
 _TRIALS = {"--failover-after=120ms": 20, "--failover-after=200ms": 20, "--failover-after=800ms": 20, RECOMMENDED: 20,
-           "--failover-after=3s": 10}  # the last is that of the recommended defaults
+           "--failover-after=3s": 10}  # the last is the default
 _QUICK_TRIALS = {"--failover-after=800ms": 1}
 _PHASE_SECONDS = 0.2  # a fault begins at a random time within this, to meet every phase of the heartbeats
 _REMOVAL_SECONDS_MAX = 60
@@ -106,7 +106,7 @@ def measure(build: Path, method: Method, say: Callable[[str], None], hosts: list
         for flag, count in (_QUICK_TRIALS if method.quick else _TRIALS).items():
             try:
                 say(f"{MUSTER} {flag}")
-                own = _measure_point(testbed, build, Muster((*systems.baseline_flags(RELEASE_DEFAULTS), flag)), count)
+                own = _measure_point(testbed, build, Muster((*systems.BASELINE_FLAGS, flag)), count)
                 if own["pause_ms"] is None:
                     raise Broken("no frozen node was removed")
                 pairs[flag] = {MUSTER: own}
@@ -117,5 +117,5 @@ def measure(build: Path, method: Method, say: Callable[[str], None], hosts: list
             except Broken as error:
                 failed.append(f"{MEMBERLIST + ' beside' if flag in pairs else MUSTER} {flag}: {error}")
                 say(failed[-1])
-    return {"question": NAME, "title": TITLE, "machine": machine(), "defaults": RELEASE_DEFAULTS,
+    return {"question": NAME, "title": TITLE, "machine": machine(),
             "hosts": described, "nodes": NODES, "pairs": pairs, "failed": failed}

@@ -185,12 +185,11 @@ class Suite(unittest.TestCase):
         self.assertEqual(self.publish().returncode, 0)
         self.assertIn('Not run: Erlang is not installed.', self.pages(self.root)[1])
 
-    def measure_patterns(self, only='patterns'):
-        for library, rates in (('muster', '*defaults=0.14*) r=5.4e5;; *nodes=1?workers=1*) r=1e6;; '
-                                          '*workers=1*) r=6e5;; *) r=1;;'),
+    def measure_patterns(self):
+        for library, rates in (('muster', '*nodes=1?workers=1*) r=1e6;; *workers=1*) r=6e5;; *) r=1;;'),
                                ('CAF', '*sharing=1*) r=2e5;; *nodes=2*) r=1e5;; *) r=4e6;;')):
             self.program(patterns.PROGRAMS[library], f'case "$*" in {rates} esac; echo "{{\\"ops_per_s\\":$r}}"')
-        return self.measure('--rounds=2', only=only)[0]
+        return self.measure('--rounds=2', only='patterns')[0]
 
     def test_patterns_show_a_peer_at_its_fastest(self):
         result = self.measure_patterns()
@@ -201,15 +200,7 @@ class Suite(unittest.TestCase):
         readme, page = self.pages(self.root)
         self.assertIn('| bank: two nodes, one worker | 600 000/s (600 000 to 600 000) | 510 000/s (500 000 to 520 000) '
                       '| 200 000/s (200 000 to 200 000) |', page)
-        self.assertEqual(readme, self.pages(ROOT)[0])
-
-    def test_tells_with_defaults_leave_the_readme_as_it_is(self):
-        result = self.measure_patterns('defaults-tells')
-        result['runs'][patterns.HEADLINE.label]['Erlang'] = [{'ops_per_s': 5e5}, {'ops_per_s': 5.2e5}]
-        self.json.write_text(json.dumps(result))
-        self.assertEqual(self.publish().returncode, 0)
-        readme, page = self.pages(self.root)
-        self.assertIn('| muster | 600 000/s (600 000 to 600 000) | 0.90 (0.90 to 0.90) |', page)
+        self.assertIn('| CAF | 200 000/s (200 000 to 200 000) | 3.0 (3.0 to 3.0) |', page)
         self.assertEqual(readme, self.pages(ROOT)[0])
 
     def measure_awaited_tells(self, asking='rate=3e4', status=0):
@@ -217,13 +208,12 @@ class Suite(unittest.TestCase):
                                                '*zero_copy=1*) rate=2000;; *) rate=4e6;; esac\n' + REPORT)
         return self.measure('--rounds=2', only='awaited-tells', status=status)
 
-    def test_awaited_tells_have_the_defaults_and_are_published_beside_zeromq_at_its_fastest(self):
+    def test_awaited_tells_are_published_beside_zeromq_at_its_fastest(self):
         self.program(actors.ZEROMQ.file, 'case "$*" in *pin=0*queue=*) rate=3000;; *) rate=10;; esac\n'
                      + REPORT.replace('250', '500'))
         result, _ = self.measure_awaited_tells()
         for sides in result['runs'].values():
-            for side, runs in sides.items():
-                self.assertIn('cc=' if side == 'ZeroMQ' else 'defaults=', runs[0]['words'])
+            self.assertIn('cc=', sides['ZeroMQ'][0]['words'])
         self.assertEqual(self.publish().returncode, 0)
         page = self.pages(self.root)[1]
         self.assertIn('| awaited struct, to coroutine handlers | 1 000 000/s (1 000 000 to 1 000 000) '
@@ -244,7 +234,7 @@ class Suite(unittest.TestCase):
 
     def test_the_readme_has_each_way_of_its_example_beside_zeromq_doing_the_same(self):
         self.program(actors.ZEROMQ.file, 'case "$*" in *mode=pingpong*) rate=2e4;; *) rate=3e6;; esac\n' + REPORT)
-        origin = f'| {self.measure_awaited_tells()[0]["build"]["version"]} | `"0.14"` |'
+        origin = f'| {self.measure_awaited_tells()[0]["build"]["version"]} |'
         self.assertEqual(self.publish().returncode, 0)
         self.assertIn(f'---|\n| Stream to coroutine handlers {origin} 1 000 000/s | ZeroMQ: 3 000 000/s |\n'
                       f'| Round trip to a coroutine handler {origin} 33.3 µs | ZeroMQ: 50.0 µs |\n'

@@ -32,10 +32,9 @@ from suite.clusters.delays import NEVER  # noqa: E402
 from suite.clusters.observations import Observations  # noqa: E402
 from suite.clusters.saturation import CpuHistory, CpuSample, is_saturated  # noqa: E402
 from suite.clusters.testbed import Usage, open_testbed  # noqa: E402
-from suite.programs import RELEASE_DEFAULTS  # noqa: E402
 from suite.rounds import Failed  # noqa: E402
 
-BASELINE = systems.baseline_flags(RELEASE_DEFAULTS)
+BASELINE = systems.BASELINE_FLAGS
 UNTUNED = systems.Muster(BASELINE)
 
 
@@ -664,11 +663,11 @@ class Driver(unittest.TestCase):
         self.assertEqual([systems.RECOMMENDED in system.flags for _, system in cases], [False] * 11 + [True] * 2)
         self.assertGreater(left[cases[10]], 0.9 * plans.HEADLINE.seconds_max)
 
-    def test_every_cluster_of_muster_in_every_form_has_the_recommended_defaults(self):
+    def test_every_cluster_of_muster_in_every_form_has_a_rule_for_the_bootstrap(self):
         for plan in (plans.HEADLINE, plans.SHORT, plans.PUBLISHED, plans.FULL, plans.QUICK):
             runs = self.run_all(plan=dataclasses.replace(plan, simulated_counts=()))
             self.assertEqual({run['settings']['flags'][0] for run in runs if run['library'] == 'muster'},
-                             {f'--defaults={RELEASE_DEFAULTS}'})
+                             {'--bootstrap-expect=0'})
 
     def test_the_file_never_has_a_limited_rate_and_ends_with_the_flags_of_the_best(self):
         def measure(_, one):
@@ -692,12 +691,6 @@ class Driver(unittest.TestCase):
         plan = dataclasses.replace(plans.FULL, counts=(10,), setups=(systems.Setup('memberlist', systems.THROUGHPUT),))
         self.assertRaises(SystemExit, self.run_all, measure=measure, plan=plan)
         self.assertEqual(self.marks()['10 nodes, memberlist, tuned for throughput', updates.NAME], 'limited')
-
-    def test_other_defaults_are_recorded_and_not_mixed_by_a_resumed_run(self):
-        runs = self.run_all(plan=dataclasses.replace(plans.HEADLINE, defaults='0.13'))
-        self.assertEqual((runs[0]['settings']['flags'][0], json.loads(self.path.read_text())['defaults']),
-                         ('--defaults=0.13', '0.13'))
-        self.assertRaisesRegex(Failed, 'not measured with the defaults', self.run_all, plan=plans.HEADLINE, resume=[])
 
     def test_the_headline_keeps_its_released_rows(self):
         frozen, rack = {'SIGSTOP, idle', 'removal'}, {'SIGSTOP, idle', 'removal', 'metadata', 'rack removal'}
@@ -739,7 +732,7 @@ class Driver(unittest.TestCase):
                          plan=headline_parts.plan_of(name, plans.HEADLINE), **hosts)
             return found
 
-        own, slowed = '--defaults=0.14 --bootstrap-expect=0', '--failure-detection=wan --fast-heartbeat-interval=2s'
+        own, slowed = '--bootstrap-expect=0', '--failure-detection=wan --fast-heartbeat-interval=2s'
         self.assertEqual(measured('defaults-clusters'),
                          [(size, title, flags) for size, flags in ((10, own), (100, own), (1000, f'{own} {slowed}'))
                           for title in (plans.FREEZES, plans.BATCHES, plans.UPDATES)])
@@ -791,7 +784,7 @@ def result(**changed):
     found = dict.fromkeys(names, outcomes.failed('late', 1))
     found['SIGSTOP, idle'] = outcomes.measured(delays.summary([0.7654, NEVER]), 0.5)
     found['partition, idle'] = outcomes.marked(outcomes.SKIPPED, 'a partition needs root')
-    return {'question': 'clusters', 'defaults': RELEASE_DEFAULTS, 'method': {'form': 'short', 'seconds': 500},
+    return {'question': 'clusters', 'method': {'form': 'short', 'seconds': 500},
             'hosts': [{'name': 'localhost', 'cores': 2}], 'runs': [run_of(**found | changed)], 'simulated': [],
             'build': {'version': '7.1.0', 'commit': 'abc1234', 'compiler': 'c++ 12', 'optimization': '3'},
             'machine': {'cores': 2, 'cpu': 'a CPU', 'kernel': '6.1'}}
@@ -941,16 +934,6 @@ class Headline(unittest.TestCase):
             self.assertIn(f'| muster | 300 000/s | 9 000/s | {text} |', overview.by_size(told))
             self.assertIn(f'| muster, slower heartbeats | {text} | | 0.700 s |', overview.points(told))
 
-    def test_a_result_with_other_or_unrecorded_defaults_is_refused(self):
-        files = [json.loads((ROOT / f'bench/published/{name}.json').read_text('utf-8'))
-                 for name in ('headline', 'defaults-tells', 'defaults-links', 'awaited-tells')]
-        results_of_runs = [self.whole() | {'question': name} for name in ('clusters', 'removal')]
-        for told in files + results_of_runs:
-            for defaults in ({}, {'defaults': '0.11'}):
-                with self.assertRaises(subprocess.CalledProcessError) as refusal:
-                    self.publish({key: value for key, value in told.items() if key != 'defaults'} | defaults)
-                self.assertIn('but this file was measured with', refusal.exception.stderr)
-
     def test_a_cell_is_of_its_size_and_settings_and_the_conditions_are_in_words(self):
         text = overview.by_size(self.whole() | {'memberlist_version': '0.4.1'})
         for line in ('| | System | 10 nodes | 100 nodes | 1 000 nodes, slower heartbeats |',
@@ -962,12 +945,12 @@ class Headline(unittest.TestCase):
                      '| Time until all have removed it | muster | 21.0 s | 22.0 s | 25.0 s |\n'
                      '| | memberlist | 6.00 s | 10.0 s | 30.0 s |\n'
                      '| Packets that an idle node sends | muster | 40.0/s | 40.0/s | 40.0/s |\n',
-                     'muster 7.1.0 with `--defaults=0.14` and memberlist 0.4.1 ran on one host with 2 cores. '
+                     'muster 7.1.0 and memberlist 0.4.1 ran on one host with 2 cores. '
                      'Some measurements filled the cores, even among 100 nodes.'):
             self.assertIn(line, text)
         self.assertNotIn(report.SATURATION_SIGN, text)
 
-    def test_joins_leaves_and_idle_packets_are_of_the_recommended_defaults_and_of_untuned_memberlist(self):
+    def test_joins_leaves_and_idle_packets_are_of_untuned_muster_and_of_untuned_memberlist(self):
         told = self.whole()
         for index, seconds, packets in ((0, 0.04, 36), (1, 9, 9), (2, 0.3, 2), (9, 9, 9)):
             told['runs'][index]['measurements'] |= {

@@ -25,7 +25,7 @@ from suite import links  # noqa: E402
 from suite.links import MUSTER, TCP, driver, emulation, report, workloads  # noqa: E402
 from suite.links.ends import Ends, Libraries  # noqa: E402
 from suite.links.network import NEAR, Link, open_network  # noqa: E402
-from suite.links.situations import SITUATIONS, WITH_FAIR_QUEUES  # noqa: E402
+from suite.links.situations import SITUATIONS, TO_OTHER_RECIPIENTS  # noqa: E402
 from suite.rounds import Failed  # noqa: E402
 
 BUILD = None
@@ -50,7 +50,6 @@ def result(run=half_of_tcp, situations=tuple(SITUATIONS), round_trips=links.ROUN
     with mock.patch('time.sleep'):
         measured = driver.measure_rounds(plan, [MUSTER, TCP], run, lambda _: None)
     return {'question': 'links', 'title': 'T', 'method': vars(plan), 'baseline': None, **measured,
-            'defaults': '0.14',
             'emulated': {'mbit': 500, 'share': 0.97, 'idle_ms': [0.3], 'congestion_control': 'cubic',
                          'send_buffer_max': 4 << 20},
             'build': {'version': '7.1.0', 'commit': 'abc1234', 'compiler': 'c++ 12', 'optimization': '3'},
@@ -111,44 +110,44 @@ class Tables(unittest.TestCase):
             (self.root / folder).mkdir(parents=True)
         shutil.copy(ROOT / 'bench/README.md', self.root / 'bench')
         shutil.copy(ROOT / 'README.md', self.root)
-        (self.root / 'src/doc/performance.md').write_text('<!-- bench: defaults-links -->\n<!-- bench: end -->')
+        (self.root / 'src/doc/performance.md').write_text('<!-- bench: beside-links -->\n<!-- bench: end -->')
         (self.root / 'bench/results.md').write_text('<!-- bench: links -->\n<!-- bench: end -->\n'
-                                                    '<!-- bench: fair-links -->\n<!-- bench: end -->')
+                                                    '<!-- bench: recipient-links -->\n<!-- bench: end -->')
         (self.root / 'links.json').write_text(json.dumps(found))
         return tool('publish.py', '--root', self.root, self.root / 'links.json').stderr
 
     def test_a_result_is_published_on_four_pages_with_a_chart(self):
         self.assertEqual(self.publish(result()), '')
-        for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN | 7.1.0 | `"0.14"` | 0.200 ms '
+        for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN | 7.1.0 | 0.200 ms '
                                          '| plain TCP: 0.400 ms |'),
                            ('bench/results.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
                            ('src/doc/performance.md', 'This host emulates 500 Mbit/s'),
                            ('bench/README.md', '| `leave` | 100 ms | 100 MB/s (100 to 100) | 200 MB/s ('),
-                           ('bench/README.md', '| `fair-tells` | 2 ms | 2.00 ms ('),
+                           ('bench/README.md', '| `beside-tells` | 2 ms | 2.00 ms ('),
                            ('src/doc/charts/links.svg', 'plain TCP, 0.2 ms')):
             self.assertIn(text, (self.root / page).read_text('utf-8'))
 
-    def test_the_rows_with_fair_queues_are_published_without_the_others(self):
+    def test_the_rows_of_other_recipients_are_published_without_the_others(self):
         def other_rows(root):
             return [row for row in (root / 'bench/README.md').read_text('utf-8').split('\n') if '| `leave` |' in row]
 
-        self.assertEqual(self.publish(result(situations=WITH_FAIR_QUEUES)), '')
+        self.assertEqual(self.publish(result(situations=TO_OTHER_RECIPIENTS)), '')
         self.assertEqual((self.root / 'README.md').read_bytes(), (ROOT / 'README.md').read_bytes())
         page = (self.root / 'bench/results.md').read_text('utf-8')
         self.assertIn('<!-- bench: links -->\n<!-- bench: end -->', page)
-        self.assertIn('| Ask beside plain tells to 1 000 handlers, with fair queues | 100 Mbit/s | 0.50 (', page)
+        self.assertIn('| Ask beside plain tells to 1 000 handlers | 100 Mbit/s | 0.50 (', page)
         self.assertEqual(other_rows(self.root), other_rows(ROOT))
         self.assertEqual(list((self.root / 'src/doc/charts').iterdir()), [])
 
-    def test_the_row_with_defaults_is_published_without_the_others(self):
-        self.assertEqual(self.publish(result(situations=['defaults'])), '')
-        self.assertIn('LAN | 7.1.0 | `"0.14"` | 0.200 ms |', (self.root / 'README.md').read_text('utf-8'))
+    def test_the_row_of_the_readme_is_published_without_the_others(self):
+        self.assertEqual(self.publish(result(situations=['beside'])), '')
+        self.assertIn('LAN | 7.1.0 | 0.200 ms |', (self.root / 'README.md').read_text('utf-8'))
         page = (self.root / 'src/doc/performance.md').read_text('utf-8')
-        self.assertIn('with defaults 0.14 | 100 Mbit/s | 0.50 (', page)
+        self.assertIn('to a handler | 100 Mbit/s | 0.50 (', page)
         self.assertEqual(page.count('Ask beside'), 1)
 
     def test_each_table_needs_all_its_situations(self):
-        for situations in (WITH_FAIR_QUEUES[1:], [*WITH_FAIR_QUEUES, 'beside']):
+        for situations in (TO_OTHER_RECIPIENTS[1:], [*TO_OTHER_RECIPIENTS, 'paced']):
             self.assertIn('all situations and round trips', self.publish(result(situations=situations)))
 
     def test_a_part_of_the_table_is_not_published(self):
@@ -195,7 +194,7 @@ class Programs(unittest.TestCase):
 
     def test_plain_tells_reach_each_handler_in_order_through_a_full_queue(self):
         with open_network(BUILD, Link(2, 500)) as network:
-            sender, receiver = Ends(network, BUILD, Libraries(BUILD, BUILD), setting='fair-queues').pair()
+            sender, receiver = Ends(network, BUILD, Libraries(BUILD, BUILD)).pair()
             receiver.call('handlers')
             sender.call('stream', 'handlers', workloads.MESSAGE_BYTES)
             receiver.await_status('two tells each', lambda status: status['bytes'] > 2000 * workloads.MESSAGE_BYTES)
@@ -206,11 +205,11 @@ class Programs(unittest.TestCase):
             return {'settings': [one for one in variables if one.startswith('MUSTER_')]}
 
         probes = {name: dataclasses.replace(SITUATIONS[name], workload=settings)
-                  for name in ('beside', 'paced', 'fair', 'defaults')}
+                  for name in ('beside', 'paced')}
         with mock.patch.dict(SITUATIONS, probes):
             found = driver.measure(BUILD, driver.Plan(list(probes), [2], [100], 1, quick=True), lambda _: None, None)
         self.assertEqual([found['runs'][f'{name}, 2 ms'][MUSTER][0]['settings'] for name in probes],
-                         [[], ['MUSTER_PACE_BURSTS=true'], ['MUSTER_FAIR_QUEUES=true'], ['MUSTER_DEFAULTS=0.14']])
+                         [[], ['MUSTER_PACE_BURSTS=true']])
 
     def test_a_connection_counts_only_for_the_program_that_has_it(self):
         with open_network(BUILD, Link(2, 100)) as network:

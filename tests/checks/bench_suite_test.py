@@ -14,7 +14,7 @@ sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
 from suite import rounds, scaling  # noqa: E402
-from suite.programs import RELEASE_DEFAULTS, Runner  # noqa: E402
+from suite.programs import Runner  # noqa: E402
 from suite.questions import QUESTIONS, Point, Program  # noqa: E402
 
 
@@ -150,10 +150,6 @@ class Scaling(unittest.TestCase):
 
 
 class Sources(unittest.TestCase):
-    def test_simulated_nodes_have_the_recommended_defaults(self):
-        for name in ('sim_speed', 'simulated_costs'):
-            self.assertIn(f'release_defaults("{RELEASE_DEFAULTS}")', (ROOT / f'bench/{name}.cpp').read_text('utf-8'))
-
     def test_every_row_of_google_benchmark_checks_its_result(self):
         rows = [row for path in (ROOT / 'bench').glob('*.cpp') for row in
                 re.findall(r'^void \w+\(benchmark::State& \w+\) \{.*?^\}', path.read_text('utf-8'), re.S | re.M)]

@@ -66,7 +66,7 @@ _COLOURS = {MUSTER: COLOURS[0], MEMBERLIST: COLOURS[1]}
 _STYLES = {DEFAULTS: ("o", "-"), DETECTION: ("s", "--"), THROUGHPUT: ("D", ":"), SLOWED: ("^", ""),
            BROADCASTS: ("X", "-."), BROADCASTS_SLOWED: ("<", "")}
 _LEGEND = {
-    Setup(MUSTER, DEFAULTS): "muster, recommended defaults",
+    Setup(MUSTER, DEFAULTS): "muster, default settings",
     Setup(MUSTER, DETECTION): f"muster, {RECOMMENDED}",
     Setup(MUSTER, THROUGHPUT): "muster, tuned for throughput: fewer heartbeats, larger batches",
     Setup(MUSTER, SLOWED): "muster, heartbeats every 2 s to fit the cores",

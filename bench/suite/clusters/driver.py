@@ -275,7 +275,7 @@ class _Driver:
         if obstacle := self._obstacle(setup, size):
             return obstacle
         if setup.library == MUSTER:
-            own = systems.muster(setup.tuning, size, self._plan.defaults)
+            own = systems.muster(setup.tuning, size)
             return dataclasses.replace(own, flags=own.flags + self._plan.muster_flags)
         quiet_joins = size if self._plan.is_brief(setup.tuning) else 0
         if setup.tuning == SLOWED:
@@ -354,9 +354,9 @@ def measure(build: Path, plan: Plan, hosts: list[Host], say: Callable[[str], Non
     method = {"form": plan.name, "quick": plan.name == QUICK.name, "counts": plan.counts, "seconds": 0}
     result: Result = {"question": question, "title": title, "machine": machine(),
                       "build": builds.describe_build(build), "memberlist_version": builds.memberlist_version(),
-                      "defaults": plan.defaults, "method": method, "runs": [], "simulated": []}
+                      "method": method, "runs": [], "simulated": []}
     if resume is not None:
-        result = results.without(path, plan.name, plan.defaults, resume)
+        result = results.without(path, plan.name, resume)
         plan = dataclasses.replace(plan, counts=tuple(result["method"].get("counts", plan.counts)))
     earlier_seconds = result["method"]["seconds"]
     counted = {outcome["nodes"]: outcome for outcome in result["simulated"]}

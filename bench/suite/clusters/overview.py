@@ -80,7 +80,7 @@ def _text(outcome: Optional[Outcome], key: str) -> str:
 
 def _conditions(result: Result, too_large: set[int]) -> str:
     peer = " ".join(filter(None, [MEMBERLIST, result.get("memberlist_version")]))
-    own = f"{MUSTER} {result['build']['version']} with `--defaults={result['defaults']}`"
+    own = f"{MUSTER} {result['build']['version']}"
     text = f"{own} and {peer} ran on {report.hardware(result)}"
     if limited := [run["nodes"] for run in result["runs"] if run["nodes"] not in too_large
                    and any(was_saturated(run["measurements"].get(name, {})) for name in _IN_A_SENTENCE)]:

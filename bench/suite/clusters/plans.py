@@ -5,7 +5,6 @@ import math
 from dataclasses import dataclass, replace
 from typing import Optional
 
-from ..programs import RELEASE_DEFAULTS
 from .systems import BROADCAST_TUNINGS, DEFAULTS, DETECTION, MEMBERLIST, MUSTER, SLOWED, THROUGHPUT, Setup
 
 # The titles of the measurements.
@@ -51,7 +50,6 @@ class Plan:
     main_count_max: Optional[int] = None  # without it, no count is the main one
     setups: tuple[Setup, ...] = ()  # if there are any, only these run, also if they have only a start
     first: tuple[Setup, ...] = ()  # these run before the others at all counts, and leave them no share of the time
-    defaults: str = RELEASE_DEFAULTS  # the value of that setting on every node of muster
     muster_flags: tuple[str, ...] = ()  # beside those of the tuning
     all_brief: bool = False  # see is_brief()
 

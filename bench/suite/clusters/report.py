@@ -209,7 +209,7 @@ def other_changes(result: Result) -> str:
     real = _joined("CPU, bytes and packets are per change and member.",
                    f"The first updates of an idle cluster, at {updates.RATES.first} a second:", first,
                    *changes, "Churn, where a change is one join and one leave:", _search(result, churn.NAME))
-    return (f"{real}\n\nCounted in virtual time, for muster with the recommended defaults. These are not "
+    return (f"{real}\n\nCounted in virtual time, for muster with its default settings. These are not "
             f"measurements of real processes, and exclude TCP's headers and acknowledgements:\n\n"
             f"{_simulated(result)}")
 

@@ -35,7 +35,7 @@ def _was_aborted(case: Case) -> bool:
     return any(outcome.get("mark") == ABORTED for outcome in (case, *all_of(case.get("measurements", {}))))
 
 
-def without(path: Path, form: str, defaults: str, names: Sequence[str]) -> Result:
+def without(path: Path, form: str, names: Sequence[str]) -> Result:
     """The saved result without the named cases, or if none is named, without the aborted ones. Raises Failed."""
     try:
         result: Result = json.loads(path.read_text(encoding="utf-8"))
@@ -45,8 +45,6 @@ def without(path: Path, form: str, defaults: str, names: Sequence[str]) -> Resul
         raise Failed(f"cannot resume from {path}: {error}") from None
     if saved_form != form:
         raise Failed(f"{path} is of the {saved_form} form, and this run is of the {form} form")
-    if result.get("defaults") != defaults:
-        raise Failed(f"{path} was not measured with the defaults {defaults}; run it again without --resume")
     if unknown := [name for name in names if name not in known]:
         raise Failed(f"{path} has no case '{unknown[0]}'; it has: {'; '.join(known)}")
 

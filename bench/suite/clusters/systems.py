@@ -39,7 +39,7 @@ MUSTER = "muster"
 MEMBERLIST = "memberlist"
 
 # The tunings.
-DEFAULTS = "defaults"  # of muster: the recommended ones, from which its other tunings start too
+DEFAULTS = "defaults"  # the other tunings start from these
 DETECTION = "tuned for detection"
 THROUGHPUT = "tuned for throughput"
 WITH_TYPES = "5 entity types"
@@ -68,6 +68,7 @@ SETUPS = (*(Setup(library, tuning) for tuning in (DEFAULTS, DETECTION, THROUGHPU
 
 TYPES = 5
 SHARDS_PER_NODE = 10  # as limits.md advises
+BASELINE_FLAGS = ("--bootstrap-expect=0",)  # several seeds need a rule; with this one the first starts the cluster
 RECOMMENDED = "--failover-after=1500ms"  # by the manual, for a faster removal
 _MUSTER_FLAGS = {
     # The heartbeats stay as they are, and so do the packets.
@@ -211,13 +212,8 @@ class BroadcastingMemberlist(TunedMemberlist):
         return math.ceil(64_000 / math.pow(size, 1.2))
 
 
-def baseline_flags(defaults: str) -> tuple[str, ...]:
-    """The recommended defaults require a rule for the bootstrap. With this one, the first seed starts the cluster."""
-    return f"--defaults={defaults}", "--bootstrap-expect=0"
-
-
-def muster(tuning: str, size: int, defaults: str) -> Muster:
-    flags = baseline_flags(defaults) + _MUSTER_FLAGS.get(tuning, ())
+def muster(tuning: str, size: int) -> Muster:
+    flags = BASELINE_FLAGS + _MUSTER_FLAGS.get(tuning, ())
     if tuning == WITH_TYPES:
         return Muster(flags, types=TYPES, shards=SHARDS_PER_NODE * size)
     return Muster(flags, start_gap_seconds=_SLOWED_START_GAP_SECONDS if tuning == SLOWED else 0)

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Callable, NamedTuple, Optional, Sequence
 
 from ..baselines import Baseline
-from ..programs import RELEASE_DEFAULTS, machine
+from ..programs import machine
 from ..rounds import Failed
 from ..series import Result, Run
 from . import BASELINE_RECEIVES, BASELINE_SENDS, MUSTER, NAME, TCP, TITLE, emulation
@@ -106,4 +106,4 @@ def measure(build: Path, plan: Plan, say: Callable[[str], None], baseline: Optio
 
     return {"question": NAME, "title": TITLE, "machine": hardware, "method": dataclasses.asdict(plan),
             "emulated": emulated, "baseline": baseline.described if baseline else None,
-            "defaults": RELEASE_DEFAULTS, **measure_rounds(plan, list(sides), run, say)}
+            **measure_rounds(plan, list(sides), run, say)}

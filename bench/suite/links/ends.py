@@ -32,7 +32,7 @@ class Ends:
     libraries: Optional[Libraries] = None  # None: plain TCP
     seed: int = 0  # of the packet loss
     time_scale: float = 1  # shortens a --quick run
-    setting: str = ""  # that the nodes have: NAME=VALUE, or the name of a boolean one
+    setting: str = ""  # a boolean one that the nodes turn on
 
     def seconds(self, fixed: float, round_trips: int = 0) -> float:
         return self.time_scale * fixed + round_trips * self.network.link.round_trip_ms / 1000
@@ -79,7 +79,6 @@ class Ends:
         assert self.libraries
         name, build = ("sender", self.libraries.sender) if host == NEAR else ("receiver", self.libraries.receiver)
         # Not a flag, which a baseline without that setting would refuse.
-        key, _, value = self.setting.partition("=")
-        settings = ["env", f"MUSTER_{key.upper().replace('-', '_')}={value or 'true'}"] if key else []
+        settings = ["env", f"MUSTER_{self.setting.upper().replace('-', '_')}=true"] if self.setting else []
         return self.network.start(host, f"the {name}", [
             *settings, str(build / MUSTER_END), f"--listen={host}:{port}", f"--seed={seed_host}:{_NODE_PORT}", *flags])

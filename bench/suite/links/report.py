@@ -7,12 +7,12 @@ from .. import bars, series, spread
 from ..markdown import figure, table
 from ..series import Result
 from . import BASELINE_RECEIVES, BASELINE_SENDS, MUSTER, NAME, ROUND_TRIPS_MS, TCP, emulation
-from .situations import RATE, SITUATIONS, TIME, WITH_DEFAULTS, WITH_FAIR_QUEUES, WITHOUT_FAIR_QUEUES, case_of
+from .situations import OF_MAIN_TABLES, RATE, SITUATIONS, TIME, TO_OTHER_RECIPIENTS, case_of
 
-FAIR_PART = "fair-links"
-DEFAULTS_PART = "defaults-links"
+RECIPIENTS_PART = "recipient-links"
+BESIDE_PART = "beside-links"
 
-_PARTS = {NAME: WITHOUT_FAIR_QUEUES, FAIR_PART: WITH_FAIR_QUEUES, DEFAULTS_PART: WITH_DEFAULTS}
+_PARTS = {NAME: OF_MAIN_TABLES, RECIPIENTS_PART: TO_OTHER_RECIPIENTS, BESIDE_PART: ["beside"]}
 _LATE = "†"
 _TROUBLES = {"failed_asks": "Failed asks", "lost_states": "Lost states", "false_alarms": "False alarms"}
 _BETTER = {RATE: "more is better", TIME: "less is better"}
@@ -99,10 +99,10 @@ def _figures(result: Result) -> str:
 
 def publishable_parts(result: Result) -> list[Result]:
     """One result for each group of situations that has its own tables, if it was measured. Raises ValueError."""
-    parts = {part: names for part, names in _PARTS.items() if set(names) & set(result["method"]["situations"])}
+    parts = {part: names for part, names in _PARTS.items() if set(names) <= set(result["method"]["situations"])}
     if set(_cases(result)) != {(name, time) for names in parts.values() for name in names for time in ROUND_TRIPS_MS}:
         raise ValueError("the pages show all situations and round trips; run without --round-trips, "
-                         f"and without --situation, with defaults, or with all of {', '.join(WITH_FAIR_QUEUES)}")
+                         f"and without --situation, with beside, or with all of {', '.join(TO_OTHER_RECIPIENTS)}")
     if result["emulated"]["share"] < emulation.SHARE_MIN:
         raise ValueError(f"the host did not emulate {_link_rate(result, 'stream')}; run it again on a quiet machine")
     return [{**result, "question": part, "method": {**result["method"], "situations": names}}
@@ -135,4 +135,4 @@ def panels(result: Result) -> list[bars.Panel]:
                           situation.unit, found, [label for label in found if label.startswith(MUSTER)])
 
     measured = result["method"]["situations"]
-    return [panel(name) for name in (_CHARTED if set(measured) >= set(WITHOUT_FAIR_QUEUES) else measured)]
+    return [panel(name) for name in (_CHARTED if set(measured) >= set(OF_MAIN_TABLES) else measured)]

@@ -5,7 +5,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Callable, Optional
 
-from ..programs import RELEASE_DEFAULTS
 from ..questions import KIB, MIB
 from ..series import Run
 from . import workloads
@@ -26,7 +25,7 @@ class Situation:
     loss_percent: float = 0
     skips_slow_start: bool = False
     tcp_as_in: str = ""  # the situation in which plain TCP does the same
-    setting: str = ""  # that the nodes have: NAME=VALUE, or the name of a boolean one
+    setting: str = ""  # a boolean one that the nodes turn on
 
     def link(self, round_trip_ms: float, mbit_max: int) -> Link:
         return Link(round_trip_ms, min(self.mbit or mbit_max, mbit_max), self.queue_ms_min, self.loss_percent,
@@ -37,7 +36,6 @@ _STREAM = Situation("Stream to a handler", RATE, workloads.stream, 1, skips_slow
 _BESIDE = Situation("Ask beside a stream to a handler", TIME, workloads.asks_beside_stream, 0.2, mbit=100,
                     skips_slow_start=True, tcp_as_in="beside")
 _PACED = replace(_BESIDE, title="Ask beside a paced stream to a handler", setting="pace-bursts")
-_FAIR = replace(_BESIDE, title="Ask beside a stream to a handler, with fair queues", setting="fair-queues")
 
 SITUATIONS = {
     "stream": _STREAM,
@@ -59,22 +57,17 @@ SITUATIONS = {
                        0.04),
     "pause-large": Situation("Ask of 1 MiB after small ones", TIME, partial(workloads.ask_after_pause, size=MIB), 0.04),
     "first": Situation("First ask to a member, with TLS", TIME, workloads.first_ask, 0.25),
-    "fair": _FAIR,
-    "fair-tells": replace(_FAIR, title="Ask beside plain tells to 1 000 handlers, with fair queues",
-                          workload=partial(workloads.asks_beside_stream, to="handlers")),
-    "fair-entities": replace(_FAIR, title="Ask beside a stream to entities, with fair queues",
-                             workload=partial(workloads.asks_beside_stream, to="entities")),
-    "fair-topic": replace(_FAIR, title="Ask beside a stream to a topic, with fair queues",
-                          workload=partial(workloads.asks_beside_stream, to="topic")),
-    "fair-rate": replace(_STREAM, title="Plain tells to 1 000 handlers, with fair queues", setting=_FAIR.setting,
-                         workload=partial(workloads.stream, to="handlers")),
-    "defaults": replace(_BESIDE, title=f"Ask beside a stream to a handler, with defaults {RELEASE_DEFAULTS}",
-                        setting=f"defaults={RELEASE_DEFAULTS}"),
+    "beside-tells": replace(_BESIDE, title="Ask beside plain tells to 1 000 handlers",
+                            workload=partial(workloads.asks_beside_stream, to="handlers")),
+    "beside-entities": replace(_BESIDE, title="Ask beside a stream to entities",
+                               workload=partial(workloads.asks_beside_stream, to="entities")),
+    "beside-topic": replace(_BESIDE, title="Ask beside a stream to a topic",
+                            workload=partial(workloads.asks_beside_stream, to="topic")),
+    "tells": replace(_STREAM, title="Plain tells to 1 000 handlers", workload=partial(workloads.stream, to="handlers")),
 }
 # The pages show these in tables of their own, so they can be measured and published without the others.
-WITH_FAIR_QUEUES = [name for name, one in SITUATIONS.items() if one.setting == _FAIR.setting]
-WITH_DEFAULTS = ["defaults"]
-WITHOUT_FAIR_QUEUES = [name for name in SITUATIONS if name not in WITH_FAIR_QUEUES + WITH_DEFAULTS]
+TO_OTHER_RECIPIENTS = ["beside-tells", "beside-entities", "beside-topic", "tells"]
+OF_MAIN_TABLES = [name for name in SITUATIONS if name not in TO_OTHER_RECIPIENTS]
 
 
 def case_of(name: str, round_trip_ms: float) -> str:
