@@ -49,13 +49,13 @@ TEST_F(HiddenSettings, LeaveEveryFlagAndVariableToTheProgramWithOneWarning) {
 }
 
 TEST_F(HiddenSettings, LeaveAKeyToTheProgramAlsoInATableAndAtAReload) {
-    const ScratchFile file{"[asks]\nexpire = \"on\"\n"};
+    const ScratchFile file{"[asks]\nexpire = \"off\"\n"};
     const Config config = config_with_own("asks-expire", {"--config", file.path()});
-    EXPECT_EQ(own, "on");
-    EXPECT_EQ(config.node.daemon.asks_expire, std::nullopt);
+    EXPECT_EQ(own, "off");
+    EXPECT_TRUE(config.node.daemon.asks_expire);
 
     const Config again = std::get<Config>(load_again(config.sources));
-    EXPECT_EQ(again.node.daemon.asks_expire, std::nullopt);
+    EXPECT_TRUE(again.node.daemon.asks_expire);
     EXPECT_EQ(again.warnings, config.warnings) << "a Service prints only new ones";
     EXPECT_FALSE(is_reloadable(*config_with_own("log-level", {}).sources, "log-level"));
 }

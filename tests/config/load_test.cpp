@@ -50,8 +50,8 @@ TEST(Descriptors, HaveWholeSentencesAsHelp) {
 
 TEST(AddressWithoutAPort, TakesThePortThatTheNodeAdvertises) {
     const auto seeds_with = [](const std::string& advertise) {
-        const Config config =
-            loaded({"--seed=A.test,[::1],muster@10.0.0.2,b:9", "--listen=127.0.0.1:7", advertise});
+        const Config config = loaded(
+            {"--seed=A.test,[::1],muster@10.0.0.2,b:9", "--no-bootstrap", "--listen=127.0.0.1:7", advertise});
         Items seeds;
         for (const Address& seed : config.node.daemon.cluster.seed_nodes) seeds.push_back(seed.host_port());
         return seeds;
@@ -67,13 +67,16 @@ TEST(AddressWithoutAPort, KeepsTheBracketsOfAnIpv6Address) {
         return seeds;
     };
     const std::string listen = "--listen=[::1]:7";
+    const std::string rule = "--bootstrap-expect=2";
     EXPECT_THAT(seeds_of(loaded({listen, "--seed=[fd00::7]"})), ElementsAre("[fd00::7]:7"));
     for (const std::string list : {"[fd00::7]:7,[fd00::8]", "[fd00::7],[fd00::8]"}) {
-        EXPECT_THAT(seeds_of(loaded({listen, "--seed=" + list})), ElementsAre("[fd00::7]:7", "[fd00::8]:7"));
-        EXPECT_THAT(seeds_of(loaded({listen}, {"MUSTER_SEED=" + list})),
+        EXPECT_THAT(seeds_of(loaded({listen, rule, "--seed=" + list})),
+                    ElementsAre("[fd00::7]:7", "[fd00::8]:7"));
+        EXPECT_THAT(seeds_of(loaded({listen, rule}, {"MUSTER_SEED=" + list})),
                     ElementsAre("[fd00::7]:7", "[fd00::8]:7"));
     }
-    EXPECT_THAT(seeds_of(loaded({listen, "--seed=[[fd00::7],a:9]"})), ElementsAre("[fd00::7]:7", "a:9"));
+    EXPECT_THAT(seeds_of(loaded({listen, rule, "--seed=[[fd00::7],a:9]"})),
+                ElementsAre("[fd00::7]:7", "a:9"));
 }
 
 TEST(AddressWithoutAPort, NamesTheSameDiscoverySourceAsWithIt) {
@@ -120,7 +123,7 @@ TEST(MetadataSetting, WarnsOfASettingThatWasAppendedBelowItsTable) {
     const auto warnings = [](const std::string& lines) {
         return loaded({"--config", ScratchFile{"[metadata]\nzone = 'a'\n" + lines}.path()}).warnings;
     };
-    for (const std::string key : {"tls-secret", "tls.secret", "tls", "seed", "listen", "defaults"})
+    for (const std::string key : {"tls-secret", "tls.secret", "tls", "seed", "listen"})
         EXPECT_THAT(warnings(key + " = 'x'"),
                     ElementsAre(HasSubstr("'" + key + "' is a key of the metadata")));
     EXPECT_THAT(warnings("bootstrap-expect = 3"), ElementsAre(HasSubstr("does not set --bootstrap-expect")));
@@ -249,7 +252,8 @@ TEST(Load, LetsASettingOverrideItsPreset) {
 }
 
 TEST(Load, TrimsVariablesAndRefusesWhatIsNoHost) {
-    const auto cluster = loaded({}, {"MUSTER_SEED=a:1, muster@B:1\n", "MUSTER_DC=eu "}).node.daemon.cluster;
+    const auto cluster =
+        loaded({"--no-bootstrap"}, {"MUSTER_SEED=a:1, muster@B:1\n", "MUSTER_DC=eu "}).node.daemon.cluster;
     EXPECT_THAT(cluster.seed_nodes, ElementsAre(Address::remote("akka.tcp", "muster", "a", 1),
                                                 Address::remote("akka.tcp", "muster", "b", 1)));
     EXPECT_EQ(cluster.multi_dc.self_data_center, "eu");
@@ -283,7 +287,7 @@ TEST(Load, WarnsOfAListOfUnsetVariables) {
 TEST(Load, WarnsOfBracketsAroundTheItemsOfAVariable) {
     EXPECT_THAT(loaded({}, {R"(MUSTER_ROLE=["a","b"])"}).warnings,
                 ElementsAre(AllOf(HasSubstr("MUSTER_ROLE"), HasSubstr("brackets"))));
-    EXPECT_THAT(loaded({}, {"MUSTER_SEED=[::1]:1,[::1]:2"}).warnings, IsEmpty());
+    EXPECT_THAT(loaded({"--no-bootstrap"}, {"MUSTER_SEED=[::1]:1,[::1]:2"}).warnings, IsEmpty());
 }
 
 TEST(Load, NeverRepeatsAKeyOrSecretThatStandsInPlaceOfItsFile) {

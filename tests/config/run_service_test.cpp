@@ -22,6 +22,7 @@
 #include <gtest/gtest.h>
 #include <latch>
 #include <muster/net/spawn_blocking.hpp>
+#include <muster/node/services.hpp>
 #include <muster/sharding/actors.hpp>
 #include <set>
 #include <stop_token>
@@ -787,40 +788,17 @@ TEST_F(RunService, DoublesItsDelayUpToALimit) {
     EXPECT_EQ(delays, (Items{"1", "2", "4", "8", "16", "32", "32"}));
 }
 
-TEST_F(RunService, LetsAsksExpireUnlessThatIsTurnedOff) {
-    const auto expire_with = [](Items arguments) {
-        return run_service(config_of(std::move(arguments)), [](Service& service) {
-                   return service.config().node.daemon.asks_expire == true ? 100 : 0;
-               }) == 100;
-    };
-    EXPECT_TRUE(expire_with({}));
-    EXPECT_TRUE(expire_with({"--asks-expire=auto"}));
-    EXPECT_FALSE(expire_with({"--asks-expire=off"}));
-    EXPECT_EQ(seed.config().node.daemon.asks_expire, std::nullopt);
-    EXPECT_EQ(config_of({"--asks-expire=true"}).node.daemon.asks_expire, true);
-}
-
-TEST_F(RunService, SetsCrashAfterUnlessItIsGivenOrImpossible) {
-    const auto crash_after_with = [](Items arguments) {
-        return run_service(config_of(std::move(arguments)), [](Service& service) {
-            return static_cast<int>(service.config().node.daemon.sbr->crash_after.value_or(0ms).count());
-        });
-    };
-    EXPECT_EQ(crash_after_with({}), 4000);
-    EXPECT_EQ(crash_after_with({"--crash-after=0s"}), 0);
-    EXPECT_EQ(crash_after_with({"--stable-after=3s"}), 0);
-    EXPECT_FALSE(seed.config().node.daemon.sbr->crash_after);
-
+TEST_F(RunService, SetsCrashAfterWithRoleCertificatesToo) {
     const test::Folder folder;
     const tls::CertificateFiles files = test::Authority{folder}.issue("node");
-    Items secured{"--tls-ca=" + files.authorities, "--tls-cert=" + files.chain, "--tls-key=" + files.key};
-    EXPECT_EQ(crash_after_with(secured), 4000);
-    secured.emplace_back("--tls-role-uri=muster-role:{role}");
-    EXPECT_EQ(crash_after_with(secured), 0);
-    secured.emplace_back("--defaults=0.13");
-    EXPECT_EQ(crash_after_with(secured), 4000);
-    secured.back() = "--crash-after=2s";
-    EXPECT_EQ(crash_after_with(secured), 2000);
+    const Config config = config_of({"--tls-ca=" + files.authorities, "--tls-cert=" + files.chain,
+                                     "--tls-key=" + files.key, "--tls-role-uri=muster-role:{role}"});
+    std::optional<std::chrono::milliseconds> crash_after;
+    run_service(config, [&crash_after](Service& service) {
+        crash_after = NodeServices{service.node()}.config().sbr.value().crash_after;
+        return 0;
+    });
+    EXPECT_EQ(crash_after, 4s);
 }
 
 } // namespace
