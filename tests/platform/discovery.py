@@ -86,6 +86,8 @@ class Nodes:
     def expect_one_cluster(self):
         self.wait_until_up()
         assert self.bootstraps() == 1, self.metrics("cluster.join.self")
+        for address, node in self.running.items():
+            assert not node.find(lambda line: line["event"] == "stopped"), f"{address} has started again"
 
     def last_event_at(self, event):
         return max(node.wait_event(event, host_port(address))["received_at"]
@@ -94,7 +96,7 @@ class Nodes:
 
 @case(*STARTS)
 def five_nodes_form_exactly_one_cluster(options, folder):
-    """Processes start and get listed in a random order. One that loses a bootstrap race would have exited."""
+    """Processes start and get listed in a random order. One that loses a bootstrap race would have stopped."""
     with registry_of(options, folder) as registry:
         for number in range(STARTS[options.group]):
             draw = random.Random(number)
@@ -258,8 +260,12 @@ def the_younger_of_two_clusters_yields_when_a_file_lists_both(options, folder):
             clusters.append(nodes)
         older, younger = clusters
         FileRegistry(home / "nodes").publish(*older.running, *younger.running)
-        assert [node.wait_exit(60) for node in younger.running.values()] == [4, 4]
-        older.wait_until_up()
+        for node in younger.running.values():
+            node.wait_event("stopped", timeout=60)
+        everybody = [host_port(address) for address in (*older.running, *younger.running)]
+        for node in older.running.values():
+            node.wait_status("the younger nodes have joined", mp.everybody_up(everybody), 60)
+            assert not node.find(lambda line: line["event"] == "stopped"), "the older cluster has yielded"
 
 
 @case("kubernetes")

@@ -83,6 +83,7 @@ class Cluster:
         self.addresses = [f"{network.address(i)}:2551" if network else f"127.0.0.1:{port}"
                           for i, port in enumerate(mp.free_ports(count))]
         self.logs = [folder / f"node-{i}.log" for i in range(count)]
+        # All three times are shortened.
         flags = ["--seed", self.addresses[0], "--stable-after", "2s", "--lease-time-to-live", "9s",
                  "--lease-operation-timeout", "3s", *flags]
         self.nodes = [mp.Node([*(network.prefix(i) if network else ()), *node_command(options, address, flags)],
@@ -119,7 +120,8 @@ class Cluster:
                    lambda: all(self.metric(i, "node.lease.works") == value for i in range(len(self.nodes))), 60)
 
     def has_stopped(self, side):
-        return all(self.nodes[i].process.poll() is not None for i in side)
+        """Each process then starts a new node, which cannot join across the cut."""
+        return all(self.nodes[i].find(lambda line: line["event"] == "stopped") for i in side)
 
 
 @contextlib.contextmanager
@@ -160,6 +162,7 @@ def one_side_survives_an_even_split_and_restores_a_deleted_lease(options, folder
             (winners,) = wait_until("a side stops", lambda: [other for side, other in (sides, sides[::-1])
                                                              if cluster.has_stopped(side)], 60)
             cluster.wait_until_up(winners)
+            assert not any(cluster.has_stopped([i]) for i in winners)
             holder = store.holder()
             assert holder in [cluster.addresses[i] for i in winners], holder
             store.delete()
@@ -176,6 +179,7 @@ def the_side_that_reaches_the_store_survives_an_even_split(options, folder):
                 network.ip(network.hosts[i], "iptables", "-w", "-A", "INPUT", "-s", STORE_HOST, "-j", "DROP")
             wait_until("the side without the store stops", lambda: cluster.has_stopped((0, 1)), 60)
             cluster.wait_until_up((2, 3))
+            assert not any(cluster.has_stopped([i]) for i in (2, 3))
 
 
 @case("etcd", "kubernetes")

@@ -92,7 +92,8 @@ check_restarts() {
 
 check_downing_without_rejoin() {
     local pid
-    sed -i /^rejoin/d "$config"
+    # Without rejoin, failover-after is off unless it is given. The downing must come before the watchdog.
+    printf '%s\n' 'rejoin = false' 'failover-after = "3s"' >>"$config"
     systemctl restart "$unit"
     expect "$unit joins without rejoin" all_are_up
     pid=$(property MainPID)
@@ -138,8 +139,8 @@ end_cluster
 if expect "the package's files install" install_package && check_start; then
     check_reloads
     check_restarts
-    check_downing_without_rejoin
     check_stops
+    check_downing_without_rejoin
 fi
 end_cluster
 print_totals

@@ -14,6 +14,7 @@ import raw_peer
 import security
 import tls_peer
 from machine import need_connections
+from timing import LONG_ACCEPTABLE_PAUSE
 
 KIB, MIB = 1024, 1024 * 1024
 RESIDENT_GROWTH_MAX = 64 * MIB
@@ -196,7 +197,7 @@ def who_has_credentials_speaks_for_itself_alone(c):
     for flags, credentials in (
             (security.certificate_flags(pki), tls_peer.Credentials((f"{pki}/127.0.0.1.pem", f"{pki}/127.0.0.1.key"))),
             (("--tls-secret", f"{pki}/secret"), tls_peer.Credentials(secret=(name, bytes.fromhex(secret))))):
-        addresses = c.form(3, *flags)
+        addresses = c.form(3, *flags, *LONG_ACCEPTABLE_PAUSE)
         a, b, _ = addresses
         thief = Attacker(c, a, credentials)
         with undisturbed(c, addresses, 20):
@@ -234,7 +235,7 @@ def who_has_credentials_speaks_for_itself_alone(c):
 
 def what_was_recorded_is_worth_nothing(c):
     pki = security.make_pki(c)
-    addresses = c.form(3, *security.certificate_flags(pki))
+    addresses = c.form(3, *security.certificate_flags(pki), *LONG_ACCEPTABLE_PAUSE)
     a = addresses[0]
     thief = Attacker(c, a, tls_peer.Credentials((f"{pki}/127.0.0.1.pem", f"{pki}/127.0.0.1.key")))
     nowhere = f"127.0.0.1:{mp.free_ports(1)[0]}"
@@ -404,7 +405,7 @@ def two_thousand_slow_handshakes_hold_up_nobody(c):
     strangers_count = 2000
     need_connections(strangers_count)
     pki = security.make_pki(c)
-    addresses = c.form(3, "--tls-secret", f"{pki}/secret")
+    addresses = c.form(3, "--tls-secret", f"{pki}/secret", *LONG_ACCEPTABLE_PAUSE)
     host, port = addresses[0].rsplit(":", 1)
     hello = client_hello(pki)
     strangers = []
@@ -453,7 +454,7 @@ def client_hello(pki):
 
 def a_flood_of_handshakes_costs_what_it_costs_and_leaves_nothing(c):
     pki = security.make_pki(c)
-    addresses = c.form(3, "--tls-secret", f"{pki}/secret")
+    addresses = c.form(3, "--tls-secret", f"{pki}/secret", *LONG_ACCEPTABLE_PAUSE)
     host, port = addresses[0].rsplit(":", 1)
     hello = client_hello(pki)
     warm_up, handshakes = 200, 100_000 if c.options.long else 1000

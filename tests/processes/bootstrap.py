@@ -16,6 +16,7 @@ import threading
 import files
 import muster_process as mp
 from management import TOKEN, ask, jsonschema, muster, prometheus, url_of, wait_until, with_writes
+from timing import SHORT_STABLE_AFTER
 
 TESTS = []
 PRODUCTION_GUIDE = pathlib.Path(__file__).resolve().parents[2] / "src/doc/guide/production.md"
@@ -223,7 +224,7 @@ def bootstrap_refuses_a_member_a_bad_address_and_a_client_without_write_access(c
 @test
 def with_expect_all_a_cluster_forms_and_returns_once_every_listed_node_runs(c):
     addresses = free_addresses(3)
-    flags = (*listed_in(c, "nodes", addresses), "--bootstrap-expect", "all", "--rejoin", *with_writes(c))
+    flags = (*listed_in(c, "nodes", addresses), "--bootstrap-expect", "all", *SHORT_STABLE_AFTER, *with_writes(c))
     for address in addresses[:2]:
         c.start(address, [], *flags)
     for address in addresses[:2]:
@@ -232,12 +233,10 @@ def with_expect_all_a_cluster_forms_and_returns_once_every_listed_node_runs(c):
     c.agree(addresses)
     assert bootstraps(c, addresses) == 1
 
-    survivor = c.nodes[addresses[2]]
-    mark = survivor.mark()
     for address in addresses[:2]:
         c.nodes[address].signal(signal.SIGKILL)
         c.nodes[address].close()
-    survivor.wait_event("listening", timeout=90, since=mark)
+    c.await_downing(addresses[2])
     for address in addresses[:2]:
         c.start(address, [], *flags)
     c.agree(addresses)

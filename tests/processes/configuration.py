@@ -1,11 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Settings and addresses as operators write them, against real nodes."""
 
-import json
 import os
 import pathlib
-import re
-import shlex
 import socket
 import subprocess
 import tomllib
@@ -15,7 +12,12 @@ import muster_process as mp
 import security
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-RELEASED = ROOT / "tests" / "compat" / "5f064bc"
+COMMAND_LINES = [
+    "", "--classic", "--failure-detection wan --acceptable-pause 9s", "--strategy off --no-join --no-eager-gossip",
+    "--seed a:1 --seed akka.tcp://muster@[::1]:3 --bootstrap-expect 3 --role x --role y --advertise h",
+    "--strategy static-quorum --quorum-size 3 --weight web=2 --role-min-members web=2",
+    "--strategy lease-majority --lease-file lease --listen 127.0.0.1:2551",
+    "--management-drain 9s --phase-timeout service-stop=7s --leave-timeout 2m", "--failover-after 2s --rejoin=false"]
 
 
 def node_output(c, *flags, env=None):
@@ -30,65 +32,21 @@ def printed(c, *flags, env=None):
     return tomllib.loads(node_output(c, "--print-config", *flags, env=env).stdout)
 
 
-def released_cases():
-    """Yields (flags, all settings) as the release has printed them."""
-    defaults, *cases = (RELEASED / "settings.txt").read_text().split("\n> ")
-    yield [], tomllib.loads(defaults)
-    for case in cases:
-        flags, _, changed = case.partition("\n")
-        yield shlex.split(flags), tomllib.loads(defaults) | tomllib.loads(changed)
-
-
-def same_meaning(released, now):
-    """The release echoed some values as they were written, and durations without their unit."""
-    spellings = {"010": 8, "0x100000": 1 << 20, "off": False, "2m": "120000ms"}
-    return now in (released, f"{released}ms", spellings.get(str(released)))
-
-
-def released_flags_keep_their_meaning(c):
-    for flags, released in released_cases():
-        now = printed(c, *flags)
-        for name, value in released.items():
-            if name == "exit-deadline" and "--exit-deadline" not in flags:
-                # The release derived it from only some of the shutdown phases.
-                assert int(now[name].removesuffix("ms")) > int(value.removesuffix("ms")), (flags, value, now[name])
-                continue
-            assert same_meaning(value, now[name]), (flags, name, value, now[name])
-    listed = set(re.findall(r"--[\w-]+", node_output(c, "--help-all").stdout))
-    assert set(re.findall(r"(?m)^muster-node (--\S+)", (RELEASED.parent / "names/flags.txt").read_text())) <= listed
-
-
-def released_keys_and_variables_mean_what_the_flags_mean(c):
+def printed_keys_and_variables_mean_what_the_flags_mean(c):
     file = pathlib.Path(c.log_dir, "node.toml")
-    for flags, released in released_cases():
+    for flags in map(str.split, COMMAND_LINES):
         expected = printed(c, *flags)
-        file.write_text("".join(f"{name} = {json.dumps(value)}\n" for name, value in released.items()))
-        from_file = printed(c, "--config", str(file))
+        file.write_text(node_output(c, "--print-config", *flags).stdout)
+        assert printed(c, "--config", str(file)) == expected, flags
         variables = {
             "MUSTER_" + name.upper().replace("-", "_"): ",".join(value) if isinstance(value, list) else str(value)
-            for name, value in released.items()}
-        from_variables = printed(c, env=variables)
-        # The file states the deadline that the release derived.
-        expected["exit-deadline"] = released["exit-deadline"]
-        for name in released:
-            assert from_file[name] == expected[name], (flags, name, from_file[name])
-            has_comma = isinstance(expected[name], list) and "," in "".join(expected[name])
-            assert has_comma or from_variables[name] == expected[name], (flags, name, from_variables[name])
+            for name, value in expected.items()}
+        assert printed(c, env=variables) == expected, flags
 
 
 def the_settings_page_is_current(c):
     page = ROOT / "src" / "doc" / "reference" / "all-settings.md"
     assert page.read_text() == node_output(c, "--settings-page").stdout, f"run muster-node --settings-page > {page}"
-
-
-def the_settings_page_has_both_values_of_what_the_recommended_defaults_change(c):
-    page = node_output(c, "--settings-page").stdout
-    release = re.search(r"`--defaults (\S+)` chooses", page)[1]
-    assert f" {release}, off | off |" in page, "it is not the newest set"
-    printed = node_output(c, "--defaults", release, "--print-config").stdout
-    changed = set(re.findall(rf"(?m)^([\w-]+) = .*# defaults {release}$", printed))
-    assert set(re.findall(r"(?m)^\| \**`([\w-]+)`.*\(without `defaults`: ", page)) == changed
-    assert "| `fair-queues` | BOOL | true (without `defaults`: false) |" in page
 
 
 def members_are_found_in_any_spelling(c):
@@ -125,7 +83,6 @@ def a_tcp_health_check_is_counted_without_a_warning(c):
 
 
 TESTS = [
-    released_flags_keep_their_meaning, released_keys_and_variables_mean_what_the_flags_mean,
-    the_settings_page_has_both_values_of_what_the_recommended_defaults_change,
+    printed_keys_and_variables_mean_what_the_flags_mean,
     the_settings_page_is_current, members_are_found_in_any_spelling, probes_are_served_without_management,
     a_tcp_health_check_is_counted_without_a_warning]

@@ -28,6 +28,7 @@ import muster_process as mp  # noqa: E402
 from machine import Cause, NotRun, need_connections, standard_environment  # noqa: E402
 from prometheus_client.openmetrics.parser import text_string_to_metric_families as open_metrics  # noqa: E402
 from prometheus_client.parser import text_string_to_metric_families as prometheus  # noqa: E402
+from timing import LONG_ACCEPTABLE_PAUSE  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TOKEN = "process-test-write-token"
@@ -87,6 +88,7 @@ def up(url):
 
 @test
 def a_rebuilt_data_center_names_the_command_that_lets_it_come_up(c):
+    # Both times are shortened.
     flags = (*with_writes(c), "--cross-dc-heartbeat-interval", "500ms", "--cross-dc-acceptable-pause", "3s")
     addresses = c.form(4, *flags, per_node=lambda i: ("--dc", "east" if i < 2 else "west"))
     east, old = addresses[:2], addresses[2:]
@@ -284,7 +286,7 @@ def check_with_promtool(c, text, expressions):
 
 @test
 def management_answers_bad_clients_and_the_cluster_does_not_notice(c):
-    addresses = c.form(3, *with_writes(c))
+    addresses = c.form(3, *with_writes(c), *LONG_ACCEPTABLE_PAUSE)
     url = url_of(c, addresses[0])
     host, port = url.removeprefix("http://").split(":")
     mark = c.nodes[addresses[0]].mark()

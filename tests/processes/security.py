@@ -10,6 +10,7 @@ import time
 
 import muster_process as mp
 import raw_peer
+from timing import LONG_ACCEPTABLE_PAUSE
 
 TEST_PKI = pathlib.Path(__file__).resolve().parents[2] / "src" / "tools" / "test_pki"
 REFUSAL_BYTES = 7  # an alert that there is TLS: all that a peer without it is told
@@ -139,7 +140,7 @@ def nodes_with_certificates_or_a_secret_are_one_cluster(c):
 def nobody_without_credentials_learns_anything_or_disturbs_anybody(c):
     pki = make_pki(c)
     foreign = make_pki(c, "foreign")
-    addresses = c.form(3, *certificate_flags(pki))
+    addresses = c.form(3, *certificate_flags(pki), *LONG_ACCEPTABLE_PAUSE)
     a, b, _ = addresses
     marks = {x: c.nodes[x].mark() for x in addresses}
     uid = c.nodes[b].status()["uid"]
@@ -188,7 +189,7 @@ def nobody_without_credentials_learns_anything_or_disturbs_anybody(c):
 
 def a_killed_node_is_removed_under_tls_too(c):
     pki = make_pki(c)
-    addresses = c.form(4, *certificate_flags(pki))
+    addresses = c.form(4, *certificate_flags(pki), *LONG_ACCEPTABLE_PAUSE)  # so that silence alone takes over 2 s
     marks = {x: c.nodes[x].mark() for x in addresses}
     c.nodes[addresses[2]].signal(signal.SIGKILL)
     killed = time.monotonic()

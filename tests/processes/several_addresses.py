@@ -37,13 +37,14 @@ def a_node_advertises_the_address_that_leads_to_its_peers(c):
         add_interface(network, 0, "vpn", "10.98.0.1/24")
         listed = pathlib.Path(c.log_dir, "nodes")
         listed.write_text("10.98.0.7:2551\n")
-        assert first_address(c, network, "--seed=10.99.0.7", "--seed=192.0.2.1") == f"10.99.0.1:{PORT}"
+        assert first_address(c, network, "--seed=10.99.0.7,192.0.2.1", "--no-bootstrap") == f"10.99.0.1:{PORT}"
         assert first_address(c, network, f"--discovery=file:{listed}", "--no-bootstrap") == f"10.98.0.1:{PORT}"
 
-        for seeds in (["--seed=10.99.0.7", "--seed=10.98.0.7"], ["--seed=127.0.0.1:2552"]):
+        for seeds in (["--seed=10.99.0.7,10.98.0.7", "--no-bootstrap"], ["--seed=127.0.0.1:2552"]):
             assert ": 10.98.0.1, 10.99.0.1;" in refusal_of(c, network, EVERY_ADDRESS, *seeds)
-        assert "no route to another node" in run_on(c, network, "--listen", EVERY_ADDRESS, "--seed=192.0.2.1").stderr
-        assert run_on(c, network, "--listen", EVERY_ADDRESS, "--seed=192.0.2.1").returncode == 3
+        # A process that rejoins would correct its choice later.
+        refused = run_on(c, network, "--listen", EVERY_ADDRESS, "--seed=192.0.2.1", "--rejoin=false")
+        assert refused.returncode == 3 and "no route to another node" in refused.stderr, refused
 
 
 def a_name_with_all_addresses_of_the_machine_does_not_decide_among_them(c):
@@ -54,7 +55,8 @@ def a_name_with_all_addresses_of_the_machine_does_not_decide_among_them(c):
         # `ip netns exec` has given the command its own mounts.
         script = 'mount --bind "$0/hosts" /etc/hosts; export RESOLV_HOST_CONF="$0/host.conf"; exec "$@"'
         with_names = ("sh", "-ec", script, str(c.log_dir))
-        assert first_address(c, network, "--seed=own.test,peer.test", prefix=with_names) == ADDRESSES[0]
+        flags = ("--seed=own.test,peer.test", "--bootstrap-expect=2")
+        assert first_address(c, network, *flags, prefix=with_names) == ADDRESSES[0]
 
 
 def a_node_advertises_no_temporary_ipv6_address(c):
@@ -85,6 +87,7 @@ def the_settings_are_valid_without_a_route_or_a_name_server(c):
 
 
 def nodes_that_start_before_dhcp_join_once_it_has_replied(c):
+    c.expects_restarts = True
     with contextlib.closing(Network(3)) as network:
         listed = pathlib.Path(c.log_dir, "nodes")
         listed.write_text("\n".join(ADDRESSES))
@@ -93,8 +96,8 @@ def nodes_that_start_before_dhcp_join_once_it_has_replied(c):
             add_interface(network, i, "vpn", f"10.98.0.{i}/24")
         add_interface(network, 2, "bridge0", "172.17.0.1/16")
         start(c, network, 0, []).wait_event("listening")
-        start(c, network, 1, ADDRESSES[:1], "--rejoin").wait_event("listening")
-        start(c, network, 2, [], f"--discovery=file:{listed}", "--no-bootstrap", "--rejoin").wait_event("listening")
+        start(c, network, 1, ADDRESSES[:1]).wait_event("listening")
+        start(c, network, 2, [], f"--discovery=file:{listed}", "--no-bootstrap").wait_event("listening")
         for i in (1, 2):
             change_address(network, i, "add", f"{Network.address(i)}/24")
         c.agree(ADDRESSES)
@@ -102,9 +105,10 @@ def nodes_that_start_before_dhcp_join_once_it_has_replied(c):
 
 
 def a_waiting_node_keeps_an_address_that_a_peer_has_reached_until_another_replaces_it(c):
+    c.expects_restarts = True
     with contextlib.closing(Network(2)) as network:
         seeds = [ADDRESSES[0], "10.99.0.9"]  # without the second node, whose route to itself would keep its address
-        nodes = [start(c, network, i, seeds, "--rejoin", "--bootstrap-expect=3") for i in range(2)]
+        nodes = [start(c, network, i, seeds, "--bootstrap-expect=3") for i in range(2)]
         management.wait_until("the nodes have met", lambda: "committed=2" in c.log_of(ADDRESSES[0]))
         change_address(network, 1, "add", "10.99.0.3/24")
         network.ip(network.hosts[1], "ip", "route", "replace", "10.99.0.0/24", "dev", "eth0", "src", "10.99.0.3")
