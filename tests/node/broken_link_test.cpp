@@ -11,7 +11,7 @@ namespace {
 class BrokenLink : public testing::TestWithParam<Monitoring> {
 protected:
     /// Six nodes with two monitors each.
-    void form(std::chrono::milliseconds stable_after = 3s) {
+    void form() {
         for (int i = 0; i < 6; ++i) world.add_host();
         for (std::size_t i = 0; i < 6; ++i) {
             RemoteAdapterConfig config = world.config(i);
@@ -19,7 +19,6 @@ protected:
             if (GetParam() == Monitoring::Ring) detector = FailureDetectorSettings::classic();
             detector.monitored_by_nr_of_members = 2;
             detector.fast_monitors = 2;
-            config.daemon.sbr.value().stable_after = stable_after;
             world.start(i, std::move(config));
             ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
         }
@@ -42,7 +41,8 @@ protected:
         return world[node].runtime->metrics().value(name);
     }
     void expect_only_younger_end_downed() {
-        ASSERT_TRUE(world.run_until([&] { return world.agree(world.all_but(world[younger])); }, 25s));
+        ASSERT_TRUE(world.run_until([&] { return world.agree(world.all_but(world[younger])); },
+                                    22s + SbrSettings{}.stable_after));
         ASSERT_TRUE(world.run_until([&] { return world[younger].stopped.has_value(); }, 15s));
         EXPECT_EQ(world[younger].stopped, ShutdownReason::Downed);
     }
@@ -82,7 +82,7 @@ TEST_P(BrokenLink, CostsNobodyWithoutTells) {
 }
 
 TEST_P(BrokenLink, StaysAccusedUntilItHeals) {
-    ASSERT_NO_FATAL_FAILURE(form(30s));
+    ASSERT_NO_FATAL_FAILURE(form());
     cut();
     tell(0, younger);
     ASSERT_TRUE(world.run_until(
