@@ -20,7 +20,7 @@ TABLE = '''
 | process | `processes/security.py` |
 | scenario | `muster-sim --scenario survival` |
 | server | `platform/manifests.py` |
-| full tier | `compat/outside_window.py` |
+| full tier | `portability/three_nodes.sh` |
 '''
 
 

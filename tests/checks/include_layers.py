@@ -236,8 +236,7 @@ def breaches_of(root, path):
         if level is not None and (actor_level_of(target) or 0) > level:
             yield 'actors', f'{at(match)}: includes {target}'
         other = layer_of(target)
-        # The frozen programs of tests/compat use the paths of their release.
-        if other == 'moved' and layer != 'moved' and not path.match('tests/compat/release_*.cpp'):
+        if other == 'moved' and layer != 'moved':
             yield 'moved', f'{at(match)}: includes {target}'
             continue
         if layer is None or layer in USERS or other is None or other == layer:

@@ -127,7 +127,6 @@ expect "the faster clang-tidy is taken where it is offered" eval 'run_setup test
 
 fresh_machine "$debian_13"
 expect "a newer system gets its default Boost and clang" eval 'run_setup && called " libboost-dev .* clang " && ! called "1\.8\|-16"'
-expect "it gets the Python bindings of that clang" called ' python3-clang '
 expect "it gets its own PostgreSQL" called 'download postgresql-17 postgresql-client-17'
 expect "it accepts that Boost afterwards" eval 'run_setup && says "nothing to do"'
 expect "it does so without package lists, too" eval 'rm "$scratch/lists" && run_setup && says "nothing to do"'

@@ -105,9 +105,9 @@ class Stages(unittest.TestCase):
         self.assertIn('groups: unit browser.', self.output('--only', 'setup,browser'))
         self.assertIn('groups: unit.', self.output('--only', 'setup,quick-start'))
 
-    def test_only_a_full_run_has_the_browser_the_quick_start_and_the_oldest_upgrade(self):
+    def test_only_a_full_run_has_the_browser_and_the_quick_start(self):
         self.stages('for name in "${all_stages[@]}"; do eval "stage_$name() { pass; }"; done')
-        moved = {'browser', 'quick-start', 'upgrade-oldest'}
+        moved = {'browser', 'quick-start'}
         kept = {'sanitizers', 'fuzz', 'threads', 'upgrade', 'includes', 'models'}
         for tier, expected in ('--ci', kept), ('--full', kept | moved):
             stages = set(re.findall(r'(?m)^== (\S+)$', self.output(tier, '--serial')))

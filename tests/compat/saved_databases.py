@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Restores the dumps of the entity stores that a release wrote. Each function yields the store's location."""
+"""Restores the dumps of the entity stores that a release wrote. Each context has the store's location."""
 import contextlib
 import importlib
 import re
@@ -22,11 +22,15 @@ def dump(folder, name):
     return re.sub(r'(?m)^INSERT INTO .*;\n', '', earlier.read_text()) + saved
 
 
-@contextlib.contextmanager
-def sqlite(folder, name='saved.db'):
+def restore_sqlite(folder, name):
     with contextlib.closing(sqlite3.connect(folder / name)) as database:
         database.executescript(dump(folder, 'sqlite.sql'))
-    yield f'sqlite:{folder}/{name}'
+    return f'sqlite:{folder}/{name}'
+
+
+@contextlib.contextmanager
+def sqlite(folder):
+    yield restore_sqlite(folder, 'saved.db')
 
 
 @contextlib.contextmanager

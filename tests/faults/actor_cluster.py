@@ -12,6 +12,7 @@ import struct
 
 import actor_checker
 import postgres_server
+import released
 from load_node import LoadNode, require, wait_until
 
 SHARDS = 100
@@ -115,15 +116,13 @@ class Postgres:
 class ActorCluster:
     """Three hosts and a client. The client is the youngest member, and hosts nothing."""
 
-    def __init__(self, c, entity_type, *flags, namespaces=False, program=None, stable_after=None):
+    def __init__(self, c, entity_type, *flags, namespaces=False, program=None):
         self.c = c
         self.program = program or c.options.actor_load  # of the nodes that start next
-        self.program_flags = ()  # likewise
         self.entity_type = entity_type
         self.journal = c.log_dir / "journal"
         self.flags = [*flags, "--backend", c.options.backend, "--workers", str(c.workers), "--same-host", "off",
-                      "--management-listen", "off", "--log-level", "info", "--journal", self.journal,
-                      "--stable-after", stable_after or c.pick("3s", "20s")]
+                      "--management-listen", "off", "--log-level", "info", "--journal", self.journal]
         if c.tls:
             secret = c.log_dir / "secret"
             secret.touch(0o600)
@@ -140,10 +139,11 @@ class ActorCluster:
     def start(self, host, entity_type=None, is_client=False):
         c, address, number = self.c, self.c.addresses[host], len(self.c.nodes)
         command = [*own_environment(), *(c.network.prefix(host) if c.network else ()),
-                   self.program, *self.flags, *self.program_flags, "--listen", address,
-                   *(c.io_loop_flags() if self.program == c.options.actor_load else ()),
+                   self.program, *self.flags, "--listen", address,
+                   *(c.io_loop_flags() if self.program == c.options.actor_load else released.FLAGS),
                    "--process", str(number), "--type", entity_type or self.entity_type, *["--client"] * is_client,
-                   *(word for node in c.live() for word in ("--seed", node.address))]
+                   *(word for node in c.live() for word in ("--seed", node.address)),
+                   *["--no-bootstrap"] * bool(c.live())]
         node = ActorNode(command, f"node{number}", c.log_dir / f"node{number}.log", host, address)
         node.number, node.is_client, node.program = number, is_client, self.program
         c.nodes.append(node)

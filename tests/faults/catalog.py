@@ -12,8 +12,7 @@ MIXED_SIZES = [*range(16, 400), 4 * KIB, 64 * KIB, *range(400, 16, -1), 300_000,
 ASSOCIATION_MIB = 8
 WINDOW_MIB = 16
 RETAINED_MIB = 64
-WAITING_MIB = 64
-# With fair queues, the asks of a single peer pause when its replies take half of DaemonConfig::waiting_reply_bytes_max.
+# The asks of a single peer pause when its replies take half of DaemonConfig::waiting_reply_bytes_max.
 REPLY_SHARE_MIB = 128
 # What a bidirectional flood with one peer may use: three queues (small, fragmented, and small behind fragmented
 # tells), the receive window, and an allowance for I/O buffers, the allocator and the load program.

@@ -8,6 +8,7 @@ import time
 
 import checker
 import muster_process as mp
+import released
 import security
 from load_node import LoadNode, Stream, require
 from network import Network
@@ -58,7 +59,10 @@ class Cluster:
         settings = {"backend": self.options.backend, "listen": address, "same_host": self.same_host, "pki": self.pki,
                     "seeds": seeds or [node.address for node in self.live()] or [address], "workers": self.workers,
                     **self.settings, **overrides}
-        has_io_loops = self.options.io_loops and program in (None, self.options.load)
+        is_released = program not in (None, self.options.load)
+        if is_released:
+            settings["defaults"] = released.DEFAULTS
+        has_io_loops = self.options.io_loops and not is_released
         if has_io_loops:
             settings["io_loops"] = self.options.io_loops
         prefix = self.network.prefix(host) if self.network else ()

@@ -9,7 +9,7 @@ from load_node import wait_until
 from network import Network
 
 PORT = 2551
-EXIT_DOWNED = 4
+STABLE_AFTER = 20  # the default, in seconds
 # Runs a command with its own /etc/hosts, which is the first argument.
 WITH_HOSTS_FILE = ("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"')
 
@@ -29,12 +29,15 @@ class DeployedNode(mp.Node):
         return self.wait_event(what, timeout=10, since=mark)
 
     def view(self):
-        """The current status, or None if the process has ended."""
-        try:
-            return self.status()
-        except mp.Timeout:
-            self.wait_exit(5)
-            return None
+        """The current status, or None between two incarnations."""
+        mark = self.mark()
+        self.send("status")
+        ends = "status", "stopped", "error", "listening"
+        answer = self.wait_for("a status", lambda line: line["event"] in ends, timeout=10, since=mark)
+        return answer if answer["event"] == "status" else None
+
+    def downings(self):
+        return sum(line["reason"] == "downed" for line in self.events("stopped"))
 
     def events(self, event, since=0.0):
         """The lines of this event that were received from the monotonic time `since` on."""
@@ -45,20 +48,23 @@ class DeployedNode(mp.Node):
 
 
 class Deployment:
-    """Node i runs on host i unless it was moved. Node 0 is the first seed and the leader."""
+    """Node i runs on host i unless it was moved. Node 0 is the first seed and the leader.
 
-    def __init__(self, c, count, *flags, stable_after=20, seeds=2, dns=False):
+    The nodes have the defaults, so a downed one starts again in its process. As in the README, all of them are seeds
+    and bootstrap together, unless `seeds` and `bootstrap_expect` give other numbers.
+    """
+
+    def __init__(self, c, count, *flags, seeds=None, bootstrap_expect=None, dns=False):
         self.c = c
-        self.stable_after = stable_after
         self.all = range(count)
         self.network = c.network = Network(2 * count if dns else count)  # with DNS, each node has a spare host
         self.hosts_file = c.log_dir / "hosts" if dns else None
         self.host_of = list(self.all)
         self.names = [f"muster-{i}.test" if dns else Network.address(i) for i in self.all]
         self.nodes = {}  # the latest process of each node
-        self.flags = ["--backend", c.options.backend, "--stable-after", f"{stable_after}s", "--same-host", "off",
-                      "--management-listen", "off", "--status-interval", "0", "--log-level", "info", *flags,
-                      *c.io_loop_flags()]
+        self.flags = ["--backend", c.options.backend, "--same-host", "off", "--management-listen", "off",
+                      "--status-interval", "0", "--log-level", "info", *flags, *c.io_loop_flags(),
+                      "--bootstrap-expect", str(count if bootstrap_expect is None else bootstrap_expect)]
         for name in self.names[:seeds]:
             self.flags += ["--seed", f"{name}:{PORT}"]
         if c.tls:
@@ -100,14 +106,8 @@ class Deployment:
         self.nodes[i].process.terminate()
         assert self.nodes[i].wait_exit(60) == 0, f"node {i} did not leave gracefully"
 
-    def running(self):
-        return [i for i, node in self.nodes.items() if node.runs()]
-
-    def restart_downed(self):
-        """One round of a supervisor."""
-        for i in set(self.nodes) - set(self.running()):
-            assert self.nodes[i].process.returncode == EXIT_DOWNED, f"node {i} ended without being downed"
-            self.start(i)
+    def never_downed(self):
+        return [i for i, node in self.nodes.items() if not node.downings()]
 
     def members_seen_by(self, i):
         view = self.nodes[i].view()
@@ -121,17 +121,33 @@ class Deployment:
     def wait_for_cluster_of(self, members, timeout=60):
         wait_until(f"nodes {list(members)} are one cluster", lambda: self.is_cluster(members), timeout, interval=0.2)
 
+    def is_one_side(self, survivors):
+        """Whether these nodes see each other Up and reachable, and none of the downed incarnations.
+
+        A node that has started again may have joined them, but no other cluster.
+        """
+        first = {self.nodes[i].events("listening")[0]["uid"]: i for i in self.all}
+
+        def agrees(i):
+            view = self.nodes[i].view()
+            seen = {first[member["uid"]]: (member["status"], member["reachability"])
+                    for member in (view["members"] if view else ()) if member["uid"] in first}
+            if i in survivors:
+                return seen == dict.fromkeys(survivors, ("Up", "Reachable"))
+            return not view or not view["joined"] or seen.keys() == set(survivors)
+
+        return all(map(agrees, self.all))
+
     def wait_for_survivors(self):
         """Waits until some nodes were downed and the rest, if any, are one cluster. Returns the rest."""
         def is_resolved():
-            running = self.running()
-            return len(running) < len(self.all) and self.is_cluster(running)
+            survivors = self.c.facts["survivors"] = self.never_downed()
+            return len(survivors) < len(self.all) and self.is_one_side(survivors)
 
-        wait_until("at most one cluster runs", is_resolved, timeout=4 * self.stable_after + 60, interval=0.2)
-        survivors = self.c.facts["survivors"] = self.running()
-        for i in set(self.all) - set(survivors):
-            assert self.nodes[i].process.returncode == EXIT_DOWNED, f"node {i} ended without being downed"
-        return survivors
+        wait_until("at most one cluster runs", is_resolved, timeout=4 * STABLE_AFTER + 60, interval=0.2)
+        for node in self.nodes.values():
+            assert node.runs(), f"{node.name} has exited with code {node.process.returncode}"
+        return self.c.facts["survivors"]
 
     def keep_everybody(self, seconds):
         """Lets this much time pass. Fails as soon as a node is downed or ends."""

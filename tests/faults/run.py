@@ -4,7 +4,7 @@
 
 Prints a line per case and ends with "N passed, N failed". A case that the machine forbids prints
 "not run: NAME (cause and cure)". The logs of a failed case stay in BUILD/tests/faults/logs.
-A scenario with a release builds it from git history, unless a variable such as MUSTER_RELEASED_PREFIX_0_13_0 names it.
+A scenario with a release builds it from git history, unless a variable such as MUSTER_RELEASED_PREFIX_0_14_0 names it.
 """
 
 import argparse
@@ -26,19 +26,18 @@ sys.path[1:1] = [str(ROOT / "src" / "tools"),
                  *(str(ROOT / "tests" / folder) for folder in ("processes", "compat", "store"))]
 sys.dont_write_bytecode = True
 import released  # noqa: E402
-import releases  # noqa: E402
 from catalog import SCENARIOS  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from machine import NotRun, standard_environment, uring_unavailable  # noqa: E402
 from scenarios import bank, bootstrap, credentials, departures, links, outages, overload, partitions  # noqa: E402, F401
 from scenarios import actors, entities, failover, game, gateways, resets, stored_actors, upgrade  # noqa: E402, F401
-from scenarios import coroutines, release_defaults  # noqa: E402
+from scenarios import coroutines, mixed  # noqa: E402, F401
 
 SIDE_BY_SIDE_MAX = 12
 WORKERS = 4  # of the variant "workers"
 # By module. All other scenarios form the part "cluster".
 PARTS = {**{module.__name__: "actors" for module in (actors, bank, stored_actors)},
-         **{module.__name__: "upgrade" for module in (release_defaults, upgrade)}}
+         **{module.__name__: "upgrade" for module in (mixed, upgrade)}}
 
 
 def parse_options():
@@ -51,12 +50,8 @@ def parse_options():
                         help="only the scenarios that support workers, with N of them in each node")
     parser.add_argument("--io-loops", type=int, default=0, metavar="N",
                         help="give N I/O loops to each node, except those of a release")
-    parser.add_argument("--fair-queues", action="store_true",
-                        help="give fair-queues to the nodes in the scenarios of resets, overload and coroutines")
     parser.add_argument("--only", default="", metavar="TEXT[,TEXT..]", help="only cases whose name contains a TEXT")
     parser.add_argument("--part", choices=("cluster", "actors", "upgrade"), help="only this part of the suite")
-    parser.add_argument("--release", default=releases.PREVIOUS, choices=releases.WINDOW,
-                        help="the release from which the part 'upgrade' starts (default: %(default)s)")
     parser.add_argument("--build-release", action="store_true", help="build what the part 'upgrade' needs, and exit")
     parser.add_argument("--repeat", type=int, default=1, metavar="N", help="run each case N times")
     parser.add_argument("--list", action="store_true", help="print the selected cases and exit")
@@ -85,11 +80,6 @@ def parse_options():
     return options
 
 
-def has_fair_queues(options, scenario):
-    return options.fair_queues and scenario.run.__module__ in (coroutines.__name__, overload.__name__,
-                                                               resets.__name__)
-
-
 def all_cases(options):
     """Maps the name of each case to its scenario, whether it uses TLS, and its number of workers."""
     cases = {}
@@ -104,8 +94,6 @@ def all_cases(options):
             workers = options.workers or (WORKERS if variant == "workers" else 0)
             label = ("tls-workers" if tls else "workers") if workers else ("tls" if tls else "plain")
             backend = f"{options.backend}-io-loops" if options.io_loops else options.backend
-            if has_fair_queues(options, scenario):
-                backend += "-fair-queues"
             cases[f"faults/{backend}/{label}/{scenario.name}"] = scenario, tls, workers
     return cases
 
@@ -117,8 +105,6 @@ def run_case(options, name, scenario, tls, workers):
     log_dir = pathlib.Path(tempfile.mkdtemp(prefix=f"{scenario.name}-", dir=logs))
     began = time.monotonic()
     with contextlib.closing(Cluster(options, log_dir, tls, workers)) as cluster:
-        if has_fair_queues(options, scenario):
-            cluster.settings["fair_queues"] = True
         try:
             scenario.run(cluster)
         except NotRun as cause:

@@ -170,34 +170,18 @@ stage_manual() {
     wait
 }
 
-# Sets CXXFLAGS. CI takes no precompiled header, which would hide an include that an installed header has lost.
-precompile_for_compat() {
-    [ "$run_tier" = default ] || return 0
-    if [ ! -e "$logs/ahead/compat-header" ]; then
-        mkdir -p build-compat
-        PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig make -C tests/compat CXX="$clangxx" OUT="$root/build-compat" \
-            precompiled >"$logs/compat-header.build" 2>&1 || return 0 # the programs then report the error
-        [ -z "$ahead" ] || : >"$logs/compat-header"
-    fi
-    CXXFLAGS+=" -I.. -include $root/build-compat/compat.hpp"
-}
-
 run_enums() { # COMPILER
     local -x PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig LD_LIBRARY_PATH=$root/build-test/prefix/lib
     make -B -C tests/consumer CXX="$1" BUILD="$root/build-compat" "$root/build-compat/enums" && build-compat/enums
 }
 
 ahead_compat() {
-    local -x CXXFLAGS=${CXXFLAGS:-}
     await_announcement installed
-    precompile_for_compat
     mkdir -p build-compat
     PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig make -B -j "$(build_jobs)" -C tests/compat CXX="$clangxx" OUT="$root/build-compat"
 }
 stage_compat() {
     need default || return
-    local -x CXXFLAGS=${CXXFLAGS:-}
-    precompile_for_compat
     CXX=$clangxx counted compat tests/compat/run --prefix "$root/build-test/prefix" --out "$root/build-compat"
     counted symbol-binding-self-test "$checks/symbol_binding.py" --self-test
     counted symbol-binding "$checks/symbol_binding.py" "$root"/build-test/prefix/lib/libmuster*.so

@@ -40,13 +40,11 @@ if [ "$tier" = full ]; then
 fi
 
 stage_faults() {
-    local backend queues
+    local backend
     need ci-programs || return
     # These flood the cores and forbid false alarms, so they run alone.
     for backend in epoll uring; do
-        queues=()
-        [ "$backend" != epoll ] || queues=(--fair-queues)
-        counted "faults-$backend" "${fault_suite[@]}" --part cluster --backend "$backend" "${queues[@]}"
+        counted "faults-$backend" "${fault_suite[@]}" --part cluster --backend "$backend"
         [ "$tier" = full ] || [ "$backend" = uring ] || continue # the stage upgrade has loops on epoll
         counted "faults-io-loops-$backend" "${fault_suite[@]}" --part cluster --backend "$backend" "${faults_with_io_loops[@]}"
     done
@@ -55,29 +53,14 @@ stage_faults() {
     counted bench-hosts "$checks/bench_hosts_test.py" "$root/build-test"
 }
 
-upgrade_and_roll_back() { # NAME [OPTION..]
+ahead_upgrade() { CXX=$clangxx "${fault_suite[@]}" --build-release; }
+stage_upgrade() {
     local backend backends=(epoll)
     need ci-programs || return
     if [ "$tier" = full ]; then backends+=(uring); fi
     for backend in "${backends[@]}"; do
-        CXX=$clangxx counted "$1-$backend" "${fault_suite[@]}" --part upgrade --backend "$backend" "${@:2}"
-        CXX=$clangxx counted "$1-io-loops-$backend" "${fault_suite[@]}" --part upgrade --backend "$backend" \
-            "${upgrades_with_io_loops[@]}" "${@:2}"
+        CXX=$clangxx counted "upgrade-$backend" "${fault_suite[@]}" --part upgrade --backend "$backend"
+        CXX=$clangxx counted "upgrade-io-loops-$backend" "${fault_suite[@]}" --part upgrade --backend "$backend" \
+            "${upgrades_with_io_loops[@]}"
     done
-}
-
-ahead_upgrade() { CXX=$clangxx "${fault_suite[@]}" --build-release; }
-stage_upgrade() { upgrade_and_roll_back upgrade; }
-
-stage_upgrade-oldest() {
-    upgrade_and_roll_back upgrade-oldest --release "$(PYTHONPATH=tests/compat python3 -B -c 'import releases; print(releases.OLDEST)')"
-}
-
-stage_mixed-cluster() {
-    need ci-programs || return
-    local -x CXX=$clangxx
-    counted mixed-cluster tests/compat/mixed_cluster.py --prefix "$root/build-test/prefix" --out "$root/build-mixed-cluster"
-    counted mixed-cluster-io-loops tests/compat/mixed_cluster.py --prefix "$root/build-test/prefix" --out "$root/build-mixed-cluster" \
-        --io-loops 3
-    counted outside-window tests/compat/outside_window.py --prefix "$root/build-test/prefix" --out "$root/build-outside-window"
 }

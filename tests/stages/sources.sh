@@ -54,13 +54,6 @@ stage_includes() {
     need alone && counted sources-alone "${sources_alone[@]}"
 }
 
-stage_declarations() {
-    counted declarations-self-test tests/compat/declarations_test.py
-    local releases=()
-    [ "$tier" != full ] || releases=(--all)
-    counted declarations tests/compat/declarations.py "${releases[@]}"
-}
-
 # Every header that is installed compiles alone and twice in one file. (Objects, not -fsyntax-only: those ccache keeps.)
 stage_headers() {
     local log=$logs/headers

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// One core beside nodes outside the upgrade window (protocol.md §5.9). tests/compat/outside_window.py has
-/// real ones.
+/// One core beside nodes outside the upgrade window (protocol.md §5.9).
 #include "../core_support.hpp"
 #include <gtest/gtest.h>
 

@@ -27,7 +27,6 @@ struct Options {
     unsigned process = 0;
     bool is_client = false;
     bool fences = true;
-    bool uses_run_service = false;
 };
 
 void print(std::string_view event, json::object line) {
@@ -48,15 +47,6 @@ json::object members_of(const muster::ClusterDaemonHandle& node) {
                        muster::ReachabilityStatus::Reachable;
     }
     return {{"members", members}, {"unreachable", unreachable}, {"converged", snapshot.converged}};
-}
-
-muster::ConvergenceReport report_of(const muster::ClusterDaemonHandle& node) {
-    std::promise<muster::ConvergenceReport> promise;
-    auto future = promise.get_future();
-    node.not_converged_report([promise = std::move(promise)](muster::ConvergenceReport report) mutable {
-        promise.set_value(std::move(report));
-    });
-    return future.get();
 }
 
 /// What the commands need of an entity type.
@@ -135,8 +125,6 @@ private:
         if (command == "status") {
             reply = members_of(service_.node());
             reply["shards"] = workload_.group->status().running.size();
-        } else if (command == "why") {
-            reply["failover_after"] = report_of(service_.node()).failover_after;
         } else if (command == "send") {
             send(group(), json::value_to<unsigned>(arguments.at("clients")));
         } else if (command == "stop") {
@@ -203,12 +191,6 @@ int main(int argc, char** argv) {
                          "This process's number in the records.");
     program.settings.add("client", config::boolean(options.is_client), "Runs a proxy.");
     program.settings.add("no-fence", config::negated(options.fences), "Gives all owners the same fence.");
-    program.settings.add("run-service", config::boolean(options.uses_run_service),
-                         "Runs under run_service, and so with its defaults.");
-    config::Config loaded = config::load_or_exit(argc, argv, program);
-
-    const auto serve = [&](config::Service& service) { return actor_load::serve(service, options); };
-    if (options.uses_run_service) return config::run_service(std::move(loaded), serve);
-    auto service = config::Service::start_or_exit(std::move(loaded));
-    return serve(service);
+    return config::run_service(config::load_or_exit(argc, argv, program),
+                               [&](config::Service& service) { return actor_load::serve(service, options); });
 }

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node with an application on top, for the fault suite. It reports what happens and judges nothing.
-// It uses only the public API. The upgrade scenarios also build it against earlier releases.
+// It uses only the public API. The upgrade scenarios also build it against the previous release.
 //
 //   muster-load '{"backend": "epoll", "listen": "127.0.0.1:2551", "seeds": ["127.0.0.1:2551"],
 //                 "same_host": false, "pki": null}'
 //
 // With "presents": "certificate" or "secret", the node also loads the secret in "pki" and accepts both.
-// With "voting": false the node is a non-voting member. "stable_after_ms" sets that
-// time. With "workers": N, streams, recipients and entities run on that many workers.
-// "io_loops" sets the number of I/O loops. "fair_queues" and "flush_on_leave" turn those settings on.
+// With "voting": false the node is a non-voting member. "stable_after_ms" sets that time.
+// With "workers": N, streams, recipients and entities run on that many workers. "io_loops" sets the number
+// of I/O loops. With "restarts": true the node has the defaults of one that a supervisor restarts.
+// "defaults" is for the previous release.
 //
 // Each input line is "COMMAND [JSON object]", and is answered by a JSON line whose "event" is COMMAND.
 // Cluster events, "status" and "metrics" use the field names of muster-node.
@@ -18,6 +19,7 @@
 #include "stream.hpp"
 #include "workers.hpp"
 
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
 #include <iostream>
@@ -43,16 +45,24 @@ void print(std::string_view event, json::object line) {
     std::cout << json::serialize(line) << std::endl;
 }
 
-/// The settings of muster::start_node, with TLS and same_host as the options ask.
+/// The previous release lacks the field, and no scenario asks for it there.
+void promise_restarts(auto& daemon) {
+    if constexpr (requires { daemon.restarts_when_downed; })
+        daemon.restarts_when_downed = true;
+    else
+        throw std::invalid_argument{"this release does not support \"restarts\""};
+}
+
+/// The defaults of a node that is configured in code, with what the options ask for.
 muster::RemoteAdapterConfig config_of(const json::value& options) {
     const auto self = address_of(options.at("listen"));
     muster::RemoteAdapterConfig config;
+    if (options.as_object().contains("defaults"))
+        config = muster::release_defaults(field<std::string>(options, "defaults")).value();
     config.transport.cluster_name = cluster_name;
     config.transport.listen_host = *self.host;
     config.transport.listen_port = *self.port;
-    config.daemon.sbr.emplace();
-    if (const auto* time = options.as_object().if_contains("failover_after_ms"))
-        config.daemon.sbr->failover_after = std::chrono::milliseconds{time->as_int64()};
+    if (options.as_object().contains("restarts")) promise_restarts(config.daemon);
     if (const auto* time = options.as_object().if_contains("stable_after_ms"))
         config.daemon.sbr->stable_after = std::chrono::milliseconds{time->as_int64()};
     if (const auto* voting = options.as_object().if_contains("voting"))
@@ -61,12 +71,12 @@ muster::RemoteAdapterConfig config_of(const json::value& options) {
         config.daemon.workers = json::value_to<std::size_t>(*workers);
     if (const auto* loops = options.as_object().if_contains("io_loops"))
         config.transport.io_loops = json::value_to<std::size_t>(*loops);
-    if (const auto* fair = options.as_object().if_contains("fair_queues"))
-        config.transport.fair_queues = fair->as_bool();
-    if (const auto* flush = options.as_object().if_contains("flush_on_leave"))
-        config.daemon.flush_on_leave = flush->as_bool();
-    for (const auto& seed : options.at("seeds").as_array())
-        config.daemon.cluster.seed_nodes.push_back(address_of(seed));
+    auto& cluster = config.daemon.cluster;
+    for (const auto& seed : options.at("seeds").as_array()) cluster.seed_nodes.push_back(address_of(seed));
+    if (std::ranges::count(cluster.seed_nodes, self) == 0)
+        cluster.bootstrap = false;
+    else if (cluster.seed_nodes.size() > 1)
+        cluster.bootstrap_expect = cluster.seed_nodes.size();
     if (!field<bool>(options, "same_host")) config.transport.same_host = muster::SameHost::Off;
     if (!options.at("pki").is_null()) {
         const auto pki = field<std::string>(options, "pki") + "/";

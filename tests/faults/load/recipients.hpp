@@ -38,17 +38,13 @@ public:
     std::size_t open_calls_max() const { return open_calls_max_; }
 
 private:
-    /// It is a template so that earlier releases, which refuse a coroutine, do not compile its body.
-    template <class Options = muster::MailboxOptions>
     void receive_awaiting(muster::net::Runtime& runtime, muster::ClusterDaemonHandle& node) {
-        if constexpr (muster::version_major > 0 || muster::version_minor >= 13) {
-            Options options;
-            options.calls_max = 16;
-            if (!node.workers().empty()) options.worker = 0;
-            muster::net::Runtime* const loop = options.worker ? node.workers().front() : &runtime;
-            const auto handler = [this, loop](const muster::Delivery& tell) { return await(*loop, tell); };
-            node.receive("/user/awaiting", handler, options).value().detach();
-        }
+        muster::MailboxOptions options;
+        options.calls_max = 16;
+        if (!node.workers().empty()) options.worker = 0;
+        muster::net::Runtime* const loop = options.worker ? node.workers().front() : &runtime;
+        const auto handler = [this, loop](const muster::Delivery& tell) { return await(*loop, tell); };
+        node.receive("/user/awaiting", handler, options).value().detach();
     }
 
     /// A call ends no earlier than the one before it, so the record shows the order in which they began.

@@ -12,7 +12,7 @@ from catalog import scenario
 from database_relay import RelayedPostgres
 from load_node import require, wait_until
 
-FAILOVER = "--failover-after", "1500ms"
+NO_FAILOVER = "--failover-after", "off"
 # The other rows are kept replies, which are due after an hour.
 UNHANDLED = "SELECT count(*) FROM muster_reminders WHERE due < {:.0f}"
 
@@ -120,14 +120,9 @@ OF_NODES = roll, kill, freeze, partition, stop_all, kill_all
 OF_DATABASE = kill_without_replies, lose_replies, crash_database, cut_database
 
 
-@scenario(tls=False, workers=True)
-def a_bank_on_sqlite_keeps_every_cent(c):
-    Bank(c, Sqlite).endure(*OF_NODES)
-
-
 @scenario("workers", tls=False)
-def a_bank_on_sqlite_keeps_every_cent_with_failover_after(c):
-    Bank(c, Sqlite, *FAILOVER).endure(*c.pick((roll, freeze), OF_NODES))
+def a_bank_on_sqlite_keeps_every_cent(c):
+    Bank(c, Sqlite).endure(*c.pick((roll, freeze), OF_NODES))
 
 
 @scenario("workers", tls=False)
@@ -136,5 +131,5 @@ def a_bank_on_postgres_keeps_every_cent(c):
 
 
 @scenario(tls=False, workers=True)
-def a_bank_on_postgres_keeps_every_cent_with_failover_after(c):
-    Bank(c, RelayedPostgres, *FAILOVER).endure(*OF_NODES, *OF_DATABASE)
+def a_bank_on_postgres_keeps_every_cent_without_failover_after(c):
+    Bank(c, RelayedPostgres, *NO_FAILOVER).endure(*OF_NODES, *OF_DATABASE)

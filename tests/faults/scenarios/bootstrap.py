@@ -11,21 +11,12 @@ SEED_TIMEOUT = 5
 MERGED_WITHIN = 15
 
 
-def supervise_until(d, what, condition, timeout=60):
-    def check():
-        d.restart_downed()
-        return condition()
-
-    wait_until(what, check, timeout, interval=0.2)
-
-
 def restart_minority(d, minority):
-    """Cuts these nodes off, and restarts them once they are downed. Returns the processes of the survivors."""
+    """Cuts these nodes off, and waits until they are downed, so that they start again. Returns the survivors."""
     majority = [i for i in d.all if i not in minority]
     d.network.prepare_cuts((minority, majority))()
     assert d.wait_for_survivors() == majority
-    d.restart_downed()
-    return [d.nodes[i] for i in majority]
+    return majority
 
 
 def stay_outside(d, i, seconds):
@@ -38,20 +29,25 @@ def stay_outside(d, i, seconds):
 
 
 def check_reunion(d, survivors):
-    supervise_until(d, "all nodes are one cluster", lambda: d.is_cluster(d.all))
-    assert all(node.runs() for node in survivors), "a node of the older cluster was downed"
+    d.wait_for_cluster_of(d.all)
+    assert d.never_downed() == survivors, "a node of the older cluster was downed"
 
 
 def second_cluster_yields(c, count, seeds):
-    d = Deployment(c, count, stable_after=c.pick(5, 20), seeds=seeds).form()
+    """With bootstrap-expect 0, a new process of the first seed bootstraps when no other seed answers."""
+    d = Deployment(c, count, seeds=seeds, bootstrap_expect=0).form()
     minority = range(count // 2)
     survivors = restart_minority(d, minority)
+    for i in minority:
+        d.nodes[i].close()
+    for i in minority:
+        d.start(i)
     d.wait_for_cluster_of(minority)
     later = [d.nodes[i] for i in minority]
     time.sleep(c.pick(0, 30))  # the survivors' attempts to reach the seeds may back off meanwhile
     d.network.prepare_cuts()()
     healed_at = time.monotonic()
-    supervise_until(d, "the later cluster yields", lambda: not any(node.runs() for node in later), MERGED_WITHIN)
+    wait_until("the later cluster yields", lambda: all(node.downings() for node in later), MERGED_WITHIN)
     c.facts["yielded_after_s"] = round(time.monotonic() - healed_at, 1)
     check_reunion(d, survivors)
 
@@ -68,7 +64,7 @@ def a_cluster_of_the_restarted_first_seed_yields_after_the_heal(c):
 
 @scenario("plain", idle=True)
 def bootstrap_expect_keeps_a_restarted_minority_from_bootstrapping(c):
-    d = Deployment(c, 3, "--bootstrap-expect", "2", stable_after=c.pick(5, 20), seeds=3).form()
+    d = Deployment(c, 3, bootstrap_expect=2).form()
     survivors = restart_minority(d, [0])
     stay_outside(d, 0, c.pick(2, 6) * SEED_TIMEOUT)
     d.network.heal()

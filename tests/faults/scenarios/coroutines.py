@@ -31,7 +31,6 @@ def coroutine_calls_lose_nothing_when_connections_break(c):
 
 @scenario("plain", workers=True)
 def a_leave_finishes_the_coroutine_calls_of_confirmed_tells(c):
-    c.settings.update(flush_on_leave=True, fair_queues=True)
     sender, bystander, leaver = c.form(3)
     leaver.call("cost", us=20_000)  # so its full mailbox takes over a second
     stream = c.stream(sender, leaver, recipient="awaiting", sizes=[16 * KIB])

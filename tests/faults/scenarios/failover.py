@@ -9,7 +9,7 @@ from deployment import Deployment
 from load_node import require, wait_until
 from scenarios import entities, outages, overload
 
-SETTING = {"failover_after_ms": 1500}
+SETTING = {"restarts": True}  # for muster-load, which then has the default of 3 s
 SETTLE_SECONDS = 7  # after a stall, in which a failover takes longer
 
 
@@ -62,7 +62,7 @@ def failover_after_is_turned_on_kept_and_turned_off_in_rolling_restarts(c):
 
 
 def deploy(c):
-    d = Deployment(c, 5, "--failover-after", "1500ms").form()
+    d = Deployment(c, 5).form()
     d.keep_everybody(SETTLE_SECONDS)
     return d
 

@@ -14,7 +14,7 @@ class Gateways:
 
     def __init__(self, c):
         self.c = c
-        self.stable_after_ms = c.pick(5000, 20_000)
+        self.stable_after_ms = c.pick(5000, 20_000)  # the short set shortens the default
         c.make_hosts(HOSTS + GATEWAYS, namespaces=True)
         self.hosts = [self.start(host, voting=True) for host in range(HOSTS)]
         c.agree()

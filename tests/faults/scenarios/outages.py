@@ -5,7 +5,7 @@ import signal
 import time
 
 from catalog import scenario
-from deployment import Deployment
+from deployment import STABLE_AFTER, Deployment
 
 OUTAGE_HEADROOM = 2
 
@@ -16,12 +16,12 @@ def check_recovery(d, seconds):
     d.keep_everybody(0)
 
 
-def outage(c, *cuts):
+def outage(c, cuts, *flags):
     """Lasts 18 s. TCP's next retransmission, at 25 s, comes after the resolver's decision."""
-    d = Deployment(c, 5).form()
+    d = Deployment(c, 5, *flags).form()
     d.keep_everybody(c.pick(2, 11))
     cut, heal = d.network.prepare_cuts(*cuts), d.network.prepare_cuts()
-    end = time.monotonic() + d.stable_after - OUTAGE_HEADROOM
+    end = time.monotonic() + STABLE_AFTER - OUTAGE_HEADROOM
     cut()
     d.keep_everybody(end - time.monotonic())
     heal()
@@ -31,17 +31,17 @@ def outage(c, *cuts):
 
 @scenario("plain", idle=True)
 def a_blackout_that_ends_before_stable_after_costs_no_member(c):
-    outage(c, *(([i], range(i)) for i in range(5)))
+    outage(c, [([i], range(i)) for i in range(5)])
 
 
 @scenario("tls", idle=True)
-def a_partition_that_ends_before_stable_after_costs_no_member(c):
-    outage(c, ([0, 1], [2, 3, 4]))
+def without_failover_after_a_partition_that_ends_before_stable_after_costs_no_member(c):
+    outage(c, [([0, 1], [2, 3, 4])], "--failover-after", "off")
 
 
 def staggered_freeze(c, count):
     """The others freeze once they have found the leader unreachable. The leader resumes last."""
-    d = Deployment(c, count, stable_after=c.pick(7, 20)).form()
+    d = Deployment(c, count).form()
     d.keep_everybody(3)
     mark = d.nodes[1].mark()
     d.nodes[0].signal(signal.SIGSTOP)
@@ -54,7 +54,7 @@ def staggered_freeze(c, count):
         d.nodes[i].signal(signal.SIGCONT)
     d.keep_everybody(0.2)
     d.nodes[0].signal(signal.SIGCONT)
-    check_recovery(d, d.stable_after + 3)
+    check_recovery(d, STABLE_AFTER + 3)
 
 
 @scenario(idle=True)
@@ -82,7 +82,7 @@ def packet_loss(c, percent):
     rate = max(len(node.events("UnreachableMember", began)) for node in d.nodes.values()) * 60 / seconds
     c.facts["alarms_per_minute"] = rate
     d.network.heal()
-    check_recovery(d, c.pick(0, d.stable_after))
+    check_recovery(d, c.pick(0, STABLE_AFTER))
     return rate
 
 

@@ -3,7 +3,7 @@
 
 import time
 
-from catalog import FLOOD_MIB, KIB, MIB, MIXED_SIZES, REPLY_SHARE_MIB, RETAINED_MIB, WAITING_MIB, scenario
+from catalog import FLOOD_MIB, KIB, MIB, MIXED_SIZES, REPLY_SHARE_MIB, RETAINED_MIB, scenario
 from load_node import wait_until
 
 
@@ -75,5 +75,5 @@ def asks_with_large_replies_succeed_in_both_directions(c):
         for pairs in [(a, b)], [(a, b), (b, a)]:
             for check in [asker.ask(to, count, reply_bytes=64 * KIB, timeout=20) for asker, to in pairs]:
                 check()
-    c.check_memory((REPLY_SHARE_MIB if c.settings.get("fair_queues") else WAITING_MIB) + FLOOD_MIB)
+    c.check_memory(REPLY_SHARE_MIB + FLOOD_MIB)
     c.check_no_alarm()

@@ -4,7 +4,7 @@
 import time
 
 from catalog import scenario
-from deployment import Deployment
+from deployment import STABLE_AFTER, Deployment
 from load_node import wait_until
 
 LEAD = 0.2
@@ -12,7 +12,7 @@ LEAD = 0.2
 
 def decision_time(d, since):
     """The earliest time at which the leader decides. Its resolver ticks once a second."""
-    return d.nodes[0].events("UnreachableMember", since)[-1]["received_at"] + d.stable_after
+    return d.nodes[0].events("UnreachableMember", since)[-1]["received_at"] + STABLE_AFTER
 
 
 def break_link(d, a, b):
@@ -33,7 +33,7 @@ def at_the_vote(d, _cut_at):
 
 def swap(c, aim):
     """The leader bridges the two other nodes. Then it is cut off, and their link heals."""
-    d = Deployment(c, 3, stable_after=c.pick(7, 20)).form()
+    d = Deployment(c, 3).form()
     change = d.network.prepare_cuts(([0], [1, 2]))
     aim(d, break_link(d, 1, 2))
     change()
@@ -42,7 +42,7 @@ def swap(c, aim):
 
 def link_split(c, aim):
     """One link is broken. Then a partition leaves the leader in the minority."""
-    d = Deployment(c, 5, stable_after=7).form()
+    d = Deployment(c, 5).form()
     change = d.network.prepare_cuts(([3], [4]), ([0, 1], [2, 3, 4]))
     aim(d, break_link(d, 3, 4))
     change()
@@ -71,7 +71,7 @@ def a_link_split_at_the_vote_leaves_at_most_one_cluster(c):
 
 @scenario("plain", idle=True)
 def a_broken_link_costs_one_of_its_ends(c):
-    d = Deployment(c, 3, stable_after=c.pick(7, 20)).form()
+    d = Deployment(c, 3).form()
     cut_at = break_link(d, 1, 2)
     assert d.wait_for_survivors() in ([0, 1], [0, 2])
     # If the resolver's waits change, the scenarios that aim at the decision would pass without hitting it.
@@ -82,6 +82,6 @@ def a_broken_link_costs_one_of_its_ends(c):
 
 @scenario("plain", idle=True)
 def a_fully_connected_majority_survives_a_bridged_partition(c):
-    d = Deployment(c, 7, stable_after=c.pick(7, 20)).form()
+    d = Deployment(c, 7).form()
     d.network.prepare_cuts(([0, 1, 2], [4, 5, 6]))()
     assert d.wait_for_survivors() in ([0, 1, 2, 3], [3, 4, 5, 6])

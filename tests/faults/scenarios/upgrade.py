@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters with real nodes of the previous release, or of the one that --release names."""
+"""Clusters with real nodes of the previous release, which run with its recommended defaults."""
 
 import actor_checker as rules
 import released
@@ -7,7 +7,7 @@ from actor_cluster import Postgres, Sqlite
 from bank_checker import ACCOUNTS
 from catalog import MIXED_SIZES, scenario
 from load_node import require, wait_until
-from scenarios.bank import FAILOVER, Bank
+from scenarios.bank import Bank
 from scenarios.entities import Entities
 from scenarios.resets import reset_with_a_backlog
 from scenarios.stored_actors import GROUPS, KEYS, StoredLists
@@ -159,7 +159,7 @@ def replace_in_bank(bank, host):
     bank.wait_for_payments()
 
 
-def upgrade_a_bank(c, database, *flags):
+def upgrade_a_bank(c, database):
     """The client repeats payments throughout, so each release also answers from the other one's kept replies."""
     old, new = released.load_program(c.options, folder="actor_load"), c.options.actor_load
 
@@ -182,7 +182,7 @@ def upgrade_a_bank(c, database, *flags):
             hold.unlink()
             bank.send()
 
-    Bank(c, database, *flags, program=old).endure(upgrade_and_roll_back, crash_into_each_release)
+    Bank(c, database, program=old).endure(upgrade_and_roll_back, crash_into_each_release)
 
 
 @scenario("plain", tls=False)
@@ -191,5 +191,5 @@ def a_bank_upgrades_and_rolls_back_on_one_sqlite_file(c):
 
 
 @scenario(tls=False, workers=True)
-def a_bank_upgrades_and_rolls_back_on_one_postgres_with_failover_after(c):
-    upgrade_a_bank(c, Postgres, *FAILOVER)
+def a_bank_upgrades_and_rolls_back_on_one_postgres(c):
+    upgrade_a_bank(c, Postgres)
