@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Every name of the Rust crate atomr-cluster, in namespace muster, and make_runtime to run them.
-/// atomr-cluster.md has programs, and the differences from the crate.
+/// porting.md has programs, and the differences from the crate.
 #include <muster/language.hpp> // first
 
 #include <muster/address.hpp>

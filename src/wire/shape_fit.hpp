@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Whether a state of one shape may be decoded as another (serialization.md, What is checked).
+/// Whether a state of one shape may be decoded as another (guide/persistence.md).
 #include "shape.hpp"
 
 namespace muster::wire {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// UnknownFields: what a newer program has appended to a state, kept while an older one changes the rest
-/// (serialization.md, What an older program keeps).
+/// (guide/persistence.md).
 #include "shape.hpp"
 #include <optional>
 

@@ -3,7 +3,7 @@
 #   make BUILD=DIR all lint
 BUILD ?= .
 CLANG_TIDY ?= $(shell command -v clang-tidy-22 || command -v clang-tidy-16 || echo clang-tidy)
-GUIDE = ../../src/doc/reference/serialization.md
+GUIDE = ../../src/doc/guide/persistence.md
 
 CXXFLAGS += -std=c++20 -Wall -Wextra -Werror -isystem $(BUILD) $(shell pkg-config --cflags muster protobuf gtest_main)
 LDLIBS += $(shell pkg-config --libs muster protobuf gtest_main)

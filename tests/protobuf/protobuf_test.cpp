@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The specialisation of Serializer in serialization.md, with messages that protoc generates.
+// The specialisation of Serializer in persistence.md, with messages that protoc generates.
 #include <awards.pb.h>
 #include <gtest/gtest.h>
 #include <muster/muster.hpp>

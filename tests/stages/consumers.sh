@@ -90,7 +90,7 @@ check_echo_server() {
 #include <boost/asio/co_spawn.hpp>
 #include <muster/config/service.hpp>
 boost::asio::awaitable<void> serve(muster::net::Runtime& runtime) {
-$(section_of src/doc/reference/alternatives.md 'Sockets of the Runtime' | block_of cpp)
+$(section_of src/doc/guide/configuration.md 'Sockets of the Runtime' | block_of cpp)
 }
 int main(int argc, char** argv) {
     return muster::config::run_service(muster::config::load_or_exit(argc, argv), [](muster::config::Service& service) {
@@ -114,11 +114,11 @@ check_embedded_server() {
 
 check_bank() {
     local guide=src/doc/guide out=build-manual
-    program_of $guide/durable.md >$out/bank.h
-    program_of $guide/durable.md 2 >$out/teller.cpp
+    program_of $guide/entities.md >$out/bank.h
+    program_of $guide/entities.md 2 >$out/teller.cpp
     section_of $guide/testing.md Entities | block_of cpp >$out/test.cpp
 
-    run_page teller $guide/durable.md 'Run it' && check_balances teller
+    run_page teller $guide/entities.md 'Run it' && check_balances teller
     run_page kit $guide/testing.md Entities &&
         check "the guide's test passes" "$logs/kit-test" env -C $out grep 'PASSED.* 1 test' kit.output
     # Debug information and ccache's handling of the precompiled header would only slow this build.
@@ -129,7 +129,7 @@ check_bank() {
 }
 
 check_atomr_api() {
-    local page=src/doc/reference/atomr-cluster.md
+    local page=src/doc/guide/porting.md
     section_of $page 'Two daemons' | block_of cpp >build-manual/daemons.cpp
     run_page daemons $page 'Two daemons' && check_output daemons $page 'Two daemons'
     section_of $page 'Your own transport' | block_of cpp >build-manual/carrier.cpp
@@ -193,7 +193,7 @@ stage_compat() {
     done
 }
 
-# muster::Serializer, specialised for Protocol Buffers as serialization.md shows.
+# muster::Serializer, specialised for Protocol Buffers as persistence.md shows.
 stage_protobuf() {
     need default || return
     local installed=$root/build-test/prefix out=$root/build-protobuf

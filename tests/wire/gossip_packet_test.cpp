@@ -75,7 +75,7 @@ TEST(GossipPackets, AnAddressWithoutAWireFormIsAnError) {
     EXPECT_FALSE(encode_gossip_packet(to, InitJoinNack{samples::node(1).address()}));
 }
 
-// atomr-cluster.md gives this rule.
+// porting.md gives this rule.
 TEST(GossipPackets, GossipTakesAtMost500BytesAnd100ForEachMember) {
     for (const std::size_t members : {3U, 9U, 100U, 600U}) {
         const GossipEnvelope envelope{samples::node(1), samples::node(2),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// DurableActor: an entity whose turns are transactions (guide/durable.md). Actors, in actors.hpp, starts it.
+/// DurableActor: an entity whose turns are transactions (guide/entities.md). Actors, in actors.hpp, starts
+/// it.
 #include <muster/sharding/actor.hpp>
 #include <muster/wire/detail/shape_of.ipp>
 

@@ -1,7 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Checks for a test or a CI job: whether this build of an entity reads what is stored (serialization.md,
-/// Check a release before it rolls out). They need no node.
+/// Checks for a test or a CI job: whether this build of an entity reads what is stored (persistence.md).
+/// They need no node.
+///
+/// A shape holds a type's field types, units and nesting, and the names of its fields, enumerators and
+/// alternatives. It is the same for g++ and clang. Beside the changes that persistence.md allows, these fit:
+/// - Another width of an integer of 16 bits or more, with the same sign. A value that is too large then fails
+///   to decode.
+/// - Types with the same bytes and meaning: vector and list, map and unordered_map, optional and unique_ptr.
+///
+/// These edits look like allowed ones, so neither these checks nor a host notices them:
+/// - A new meaning in the same type, such as a time_point of another clock.
+/// - Inserting `long base_rate` before a last field `long rate`, while `rate` gets another type.
+/// - A field, enumerator or alternative that gives its place to one of the same type with a new name. That
+///   also happens when the last field is removed or rolled back, and another is appended later.
+/// - Swapped values of one type that have no names: the elements of a pair or tuple, a map's key and value,
+///   or alternatives that are instances of templates.
+///
+/// A shape does not show:
+/// - Anything inside a class with a serialize(), or a type with a Serializer of its own.
+/// - Enumerators below 0 or above 255, unless they are among the first 256 of an EnumOrder, and those of an
+///   enum based on bool. Of several names for one value, only the first counts.
+/// - More than the last 63 bytes of a name, or the field names of a struct that has a volatile field or a
+///   std::tuple_size.
+///
+/// A host does not check timers, the states of a plain Entity or of a shard, rows that were stored without a
+/// shape (entity-store.md), or a shape of over 64 KiB or 128 levels. Without a store the limit is 1 KiB,
+/// which is some 60 fields.
 #include <muster/sharding/actors.hpp>
 
 namespace muster {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// A cluster of whole production nodes in virtual time (simulator.md, The World): their machines, the faults
+/// A cluster of whole production nodes in virtual time (guide/testing.md): their machines, the faults
 /// injected into them, and a checker of protocol.md §19 after every step. The same options and the same calls
 /// give the same run, byte for byte.
 ///

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Tells to and from nodes of the Rust crate atomr-cluster 0.9.2 (atomr-cluster.md). These links have no
+/// Tells to and from nodes of the Rust crate atomr-cluster 0.9.2 (porting.md). These links have no
 /// handshake, TLS or identity, deliver at most once, and do not affect membership.
 #include <chrono>
 #include <cstddef>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Runs a daemon on an application's own GossipTransport (atomr-cluster.md).
+/// Runs a daemon on an application's own GossipTransport (porting.md).
 #include <cstddef>
 #include <memory>
 #include <muster/transport/transport.hpp>

@@ -40,7 +40,10 @@ private:
 ///
 /// tell() never answers Full, and a mailbox drops such tells beyond MailboxOptions::reserve_bytes_max.
 /// tell_when_room() waits there instead, while tells to other recipients go on. It answers Full if the
-/// mailbox handles nothing for 5 s, and after 30 s at the latest. atomr-cluster.md has the limits.
+/// mailbox handles nothing for 5 s, and after 30 s at the latest. Such tells are not delivered, and for
+/// the next second further ones fail without waiting, so handlers that await each other go on. At most 65 536
+/// tells or 64 MiB wait for one mailbox. Beyond that tell_when_room() answers Full too, and a tell() can
+/// overtake the waiting ones.
 class InProcessClusterTransport final : public ClusterTransport {
 public:
     /// Registers `self`. Errors: Errc::address_in_use when that Address is registered, invalid_argument for

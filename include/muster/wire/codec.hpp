@@ -22,7 +22,7 @@
 namespace muster::wire {
 
 /// True makes every Codec encode T with muster::Serializer<T>, in place of bincode. Specialise it beside T,
-/// which must be default-constructible. The two formats cannot read each other (serialization.md).
+/// which must be default-constructible. The two formats cannot read each other (persistence.md).
 ///     template <> inline constexpr bool muster::wire::use_serializer<Deposit> = true;
 template <class T>
 inline constexpr bool use_serializer = false;

@@ -18,7 +18,7 @@ struct GossipPacket {
 };
 
 /// The bytes have no checksum and no signature. A message with gossip holds the whole membership state, so
-/// its size grows with the cluster (atomr-cluster.md).
+/// its size grows with the cluster (porting.md).
 /// Errors: too_large above 16 MiB, invalid_argument for a text or an address that has no wire form.
 result<Slice> encode_gossip_packet(const Destination& to, const ClusterMessage& message);
 

@@ -50,7 +50,7 @@ namespace muster {
 ///
 /// This template writes the evolving format (internals/wire.md) for every type that wire::OArchive takes.
 /// Each object of a class carries its BOOST_CLASS_VERSION and its length. A reader skips what a later version
-/// has appended, and its serialize() gets the lower of the writer's version and its own (serialization.md).
+/// has appended, and its serialize() gets the lower of the writer's version and its own (persistence.md).
 /// A plain aggregate needs neither a serialize() nor a version. A string may hold any bytes.
 ///
 /// To use another serializer, specialise it for a type or a concept. A specialisation needs both functions,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Generated programs of durable entities, and a sequential model of what guide/durable.md promises for them.
-/// The model knows nothing of memory, commits or faults.
+/// Generated programs of durable entities, and a sequential model of what guide/entities.md promises for
+/// them. The model knows nothing of memory, commits or faults.
 #include <array>
 #include <chrono>
 #include <deque>

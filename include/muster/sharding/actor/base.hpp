@@ -102,8 +102,8 @@ struct DurableActorOptions {
     /// A repetition of an ask with an idempotency key gets the first reply for at least this long. From a
     /// second to a year.
     std::chrono::milliseconds replies_kept_for = std::chrono::hours{1};
-    /// Lets a new release take shards although stored states do not fit it (serialization.md, What is
-    /// checked). The entities with such states still fail to start.
+    /// Lets a new release take shards although stored states do not fit it (guide/persistence.md).
+    /// The entities with such states still fail to start.
     bool allows_incompatible_states = false;
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// ManualSaving: the Saving of an Actor with a store. Each call of the entity writes at once, and
-/// ActorOptions::save_interval writes a changed state later (reference/alternatives.md).
+/// ActorOptions::save_interval writes a changed state later (guide/persistence.md).
 #include "row_saving.hpp"
 
 namespace muster::sharding {
