@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What a node knows, as JSON: the forms of Pekko Management (management.md names the differences), and
+/// What a node knows, as JSON: the forms of Pekko Management (operations.md names the differences), and
 /// muster's own. Free of Asio.
 #include "http.hpp"
 #include "node/common/recent_downings.hpp"

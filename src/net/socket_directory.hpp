@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// A private folder for Unix sockets, in place of abstract names (tls.md, Outside the network).
+/// A private folder for Unix sockets, in place of abstract names (security.md).
 #include <array>
 #include <cstddef>
 #include <cstdint>

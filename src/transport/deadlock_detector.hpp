@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Finds the peers with which tells are blocked in both directions (management.md, Deadlocks).
+/// Finds the peers with which tells are blocked in both directions (failures.md).
 ///
 /// A peer has an entry while a sink holds a lane from it, and a queue to it is more than half full although
 /// the peer responds. Its time starts anew whenever one of these lanes advances. So there is at most one

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Two nodes that hold each other's lanes (management.md, Deadlocks).
+/// Two nodes that hold each other's lanes (failures.md).
 #include "../support/io_loops_switch.hpp"
 #include "lane_holds.hpp"
 #include "node_pair.hpp"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Runs inside a guest (run_in_guest.sh): what an operator does with the two shipped units. The guest is the first machine of
-# guide/production.md, installed with that page's commands, and then a machine with the Debian package's unit. The other two
+# deployment.md, installed with that page's commands, and then a machine with the Debian package's unit. The other two
 # members are plain processes.
 set -uo pipefail
 # shellcheck source=tests/portability/expect.sh

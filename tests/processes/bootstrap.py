@@ -19,7 +19,7 @@ from management import TOKEN, ask, jsonschema, muster, prometheus, url_of, wait_
 from timing import SHORT_STABLE_AFTER
 
 TESTS = []
-PRODUCTION_GUIDE = pathlib.Path(__file__).resolve().parents[2] / "src/doc/guide/production.md"
+PRODUCTION_GUIDE = pathlib.Path(__file__).resolve().parents[2] / "src/doc/operations/deployment.md"
 
 
 def test(function):

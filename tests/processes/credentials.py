@@ -10,7 +10,7 @@ import subprocess
 import muster_process as mp
 import security
 
-TLS_MD = pathlib.Path(__file__).resolve().parents[2] / "src" / "doc" / "reference" / "tls.md"
+SECURITY_MD = pathlib.Path(__file__).resolve().parents[2] / "src" / "doc" / "operations" / "security.md"
 EXIT_BAD_FLAG, EXIT_CANNOT_START, EXIT_JOIN_UNSUCCESSFUL, EXIT_INCOMPATIBLE = 2, 3, 5, 6
 
 
@@ -57,7 +57,7 @@ def a_joiner_has_the_roles_and_the_data_center_of_its_certificate(c):
 
 def a_certificate_need_not_tell_the_clusters_name(c):
     pki = security.make_pki(c)
-    command = re.search(r"^ *(hash=\S+\(.*\)) ", TLS_MD.read_text(), re.MULTILINE)[1]
+    command = re.search(r"^ *(hash=\S+\(.*\)) ", SECURITY_MD.read_text(), re.MULTILINE)[1]
     told = subprocess.run(["bash", "-c", f"cluster=test; {command}; printf %s $hash"], check=True, capture_output=True, text=True).stdout
     addresses = [f"127.0.0.1:{port}" for port in mp.free_ports(2)]
     pattern = ("--tls-uri", "muster://{cluster-hash}/{host}:{port}")

@@ -14,7 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 using Nodes = std::vector<std::size_t>;
 
-// The times of guarantees.md and reference/downing.md, for stalls of `stall_time`.
+// The times of guarantees.md and split-brain.md, for stalls of `stall_time`.
 constexpr Duration stall_time = 2s;
 constexpr Duration patience = 32 * stall_time;
 constexpr Duration roll_call_deadline = 35s;

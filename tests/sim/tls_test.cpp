@@ -155,7 +155,7 @@ TEST(ReloadGrace, ASecretOrCaThatIsReplacedInOneStepCostsNoNode) {
 }
 
 /// Who is on the path of encrypted links can still forge resets, and refusals of new connections
-/// (tls.md, What somebody on the network path can do).
+/// (security.md).
 class OnThePath : public testing::Test {
 protected:
     OnThePath() {

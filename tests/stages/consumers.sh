@@ -76,7 +76,7 @@ check_balances() { # NAME: its commands have printed the numbers in their commen
 }
 
 check_first_path() {
-    local cluster=src/doc/guide/cluster.md production=src/doc/guide/production.md
+    local cluster=src/doc/guide/cluster.md production=src/doc/operations/deployment.md
     program_of $cluster >build-manual/quota.cpp
     block_of toml <$production >build-manual/quota.toml
     run_page ring $cluster 'Run three nodes' || return

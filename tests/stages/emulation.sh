@@ -48,7 +48,7 @@ stage_kernels() {
 
 stage_systemd() {
     can_emulate && need default && need guest && unpack_kernel "$(host_suite)" || return
-    local guide=$emulated/guide page=src/doc/guide/production.md installed=$root/build-test/prefix
+    local guide=$emulated/guide page=src/doc/operations/deployment.md installed=$root/build-test/prefix
     local -x PKG_CONFIG_PATH=$installed/lib/pkgconfig
     mkdir -p "$guide"
     program_of src/doc/guide/cluster.md >"$guide/quota.cpp"

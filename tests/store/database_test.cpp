@@ -274,7 +274,7 @@ TEST_P(OnDatabase, RowsOfSchemaOneAreReadAndWrittenAsDocumented) {
 }
 
 TEST_P(OnDatabase, TheManualsDeleteRemovesTheTombstonesOfOneClusterWhileNoneOfItsSendsWaits) {
-    std::ifstream manual{muster::test::source_path("src/doc/reference/database.md")};
+    std::ifstream manual{muster::test::source_path("src/doc/operations/entity-store.md")};
     std::string statement;
     for (std::string line; !statement.ends_with(';') && std::getline(manual, line);)
         if (!statement.empty() || line.starts_with("    DELETE FROM muster_entities")) statement += line;

@@ -19,7 +19,7 @@
 
 namespace muster::config {
 
-/// The exit status of the process (muster.md).
+/// The exit status of the process (failures.md).
 enum class ExitCode : std::uint8_t {
     Stopped = 0,          ///< left, or was asked to stop
     Internal = 1,         ///< a defect

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Leases in Kubernetes and in etcd, for DaemonConfig::lease (reference/downing.md). Part of
+/// Leases in Kubernetes and in etcd, for DaemonConfig::lease (split-brain.md). Part of
 /// libmuster-platform.
 ///
 /// Each lease does its I/O on a thread of its own, `muster-lease`, and calls `done` there. Clocks of two

@@ -292,8 +292,11 @@ public:
     }
 
     // The queue calls. Implement all or none. If load_entity_row() or take_due_keys() fails with
-    // not_supported, a node warns once and uses the calls above, with the limits in
-    // database.md, "Without the queue calls". The reads need no claim, and ignore the fence.
+    // not_supported, a node warns once and uses the calls above. It then reads a key's waiting rows in one
+    // call, keeps only a key's newest 4096 replies or 4 MiB, tags no state with its shape, and cannot notice
+    // every lost commit. The queue calls need a tag beside each state, a second table for archived replies,
+    // and the waiting rows in three orders: by key and name, by key and due time, and by type and wake time.
+    // The reads need no claim, and ignore the fence.
 
     /// As load_in_shard().
     virtual void load_entity_row(KeyClaim /*claim*/, std::uint64_t /*shard*/, Done<StoredEntityRow> done) {

@@ -44,8 +44,8 @@ struct TlsOptions {
     Tls mode = Tls::Off;
     /// Certificates or secrets, the same kind on all nodes (tls/credentials.hpp). Needed unless mode is Off.
     std::shared_ptr<const tls::Credentials> credentials;
-    /// The migration mode, for a cluster that changes from secrets to certificates or back (tls.md): the
-    /// other kind, which this node takes from who dials it, and never says. A peer with a secret has a
+    /// The migration mode, for a cluster that changes from secrets to certificates or back (security.md):
+    /// the other kind, which this node takes from who dials it, and never says. A peer with a secret has a
     /// secret's rights whatever else this node takes. Null: `credentials` is the only kind.
     std::shared_ptr<const tls::Credentials> also_takes;
     /// What a certificate has to say of its node. Empty: its DNS names or IP addresses have the host of the
@@ -148,7 +148,7 @@ struct TcpTransportOptions {
     SameHost same_host = SameHost::Auto;
     /// Where the Unix socket lies, the same on all nodes of a host: a folder of this process's user that is
     /// closed to all others (0700), so that nobody else can even connect. Empty: it has an abstract name,
-    /// which every process of the network namespace can connect to. tls.md says when to use which.
+    /// which every process of the network namespace can connect to. security.md says when to use which.
     std::string same_host_directory;
     std::chrono::milliseconds backoff_min{50}; ///< after a failed attempt; doubled, with full jitter, up to
     std::chrono::milliseconds backoff_max{5000};

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Version 1 of the schema in PostgreSQL: a stored format (reference/database.md, The schema).
+/// Version 1 of the schema in PostgreSQL: a stored format (internals/stores.md).
 #include "postgres_procedure_1.hpp"
 #include "postgres_procedure_2.hpp"
 

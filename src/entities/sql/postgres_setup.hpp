@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What the queue calls add to the schema in PostgreSQL, and the script for an administrator. The schema
-/// keeps its version, since nodes of 0.5.0 work beside all of this (reference/database.md, The schema).
+/// keeps its version, since nodes of 0.5.0 work beside all of this (internals/stores.md).
 #include "postgres_poll_4.hpp"
 #include "postgres_procedure_3.hpp"
 #include "postgres_procedure_5.hpp"

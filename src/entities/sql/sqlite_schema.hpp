@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Version 1 of the schema in SQLite: a stored format (reference/database.md, The schema).
+/// Version 1 of the schema in SQLite: a stored format (internals/stores.md).
 
 namespace muster::store {
 

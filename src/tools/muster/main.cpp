@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// muster: shows and changes a cluster from the command line. src/doc/muster.md describes it.
+/// muster: shows and changes a cluster from the command line. operations.md describes it.
 #include "answers.hpp"
 #include "base/problem_text.hpp"
 #include "bootstrap_command.hpp"

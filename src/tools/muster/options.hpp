@@ -7,7 +7,7 @@
 
 namespace muster::tools {
 
-/// Listed in `muster --help` and src/doc/muster.md.
+/// Listed in `muster --help`.
 enum class MusterExit : int {
     Done = 0,
     Refused = 1,      ///< the node answered with an error: no such member, ..

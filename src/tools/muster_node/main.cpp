@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// muster-node: the ready-made node. `muster-node --help` and src/doc/muster.md describe it.
+/// muster-node: the ready-made node. `muster-node --help` and operations.md describe it.
 #include "base/journal.hpp"
 #include "base/line_writer.hpp"
 #include "node_app.hpp"

@@ -147,7 +147,7 @@ result<void> TlsOptions::may_claim(std::string_view cluster_name, std::span<cons
     return Error{Errc::mismatch, "this node", *why + ". No member would admit this node", {}};
 }
 
-/// Neighbouring steps of a migration agree (tls.md): a kind that one node says is a kind that all take.
+/// Neighbouring steps of a migration agree (security.md): a kind that one node says is a kind that all take.
 std::map<std::string, std::string> TlsOptions::join_settings() const {
     std::map<std::string, std::string> settings;
     if (mode == Tls::Off || !credentials) return settings;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The shapes of one type as JSON: what `muster entity shapes` lists, and what a file of saved shapes holds
-/// (reference/database.md, Shapes).
+/// (operations/entity-store.md).
 #include "entities/runtime/store_access/shape_record.hpp"
 #include <boost/json/object.hpp>
 #include <muster/sharding/actor/base.hpp>
