@@ -33,7 +33,9 @@ enum class ExitCode : std::uint8_t {
     IncarnationSpent = 9, ///< its counters reached their limit; start it again
 };
 
-/// What a program adds to the node's settings.
+/// What a program adds to the node's settings. If muster has a setting with the name of one of the program's,
+/// the flag, the variable and the key are the program's, and loading gives one warning. muster's setting
+/// keeps its default, which the program can change in the Config.
 struct Program {
     std::string name{};        ///< for help and messages; empty: from argv[0]
     std::string version{};     ///< for --version; empty: muster's
@@ -99,10 +101,13 @@ struct Config {
     std::vector<std::string> warnings; ///< one line each
     std::shared_ptr<const Sources> sources;
 
-    /// The Service reports its start to systemd, feeds the unit's watchdog, and writes priorities to the
-    /// journal (behaviour.md, Under systemd).
+    /// The Service reports its start to systemd, and writes priorities to the journal. It feeds the unit's
+    /// watchdog while the checks of /alive pass. Leave it off if the program calls sd_notify itself. The
+    /// program's own code after run() has worker_timeout plus WatchdogSec before a rejoin, and exit_deadline
+    /// plus WatchdogSec before the exit.
     bool systemd_notify = false;
     /// Any other value than the default is the exit code of a node that an operator has downed.
+    /// A supervisor can then leave that node stopped. It also replaces ExitCode::Deadline for such a node.
     std::uint8_t down_exit_code = static_cast<std::uint8_t>(ExitCode::Downed);
 };
 

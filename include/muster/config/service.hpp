@@ -45,14 +45,21 @@ class Service;
 /// (configuration.md). Returns the exit code for main(), and prints why if a node cannot start.
 /// The program's own LogSink gets that cause too. The calling thread need not be the main thread.
 /// After a downing, a missing address or a port in use is tried again for five minutes.
-/// It also restarts a node that has not joined, if its chosen address turns out to be wrong (settings.md,
-/// The advertised address). Service::run() then returns ExitCode::CannotStart.
+/// It also restarts a node that has not joined, if its chosen address turns out to be wrong (settings.md).
+/// Service::run() then returns ExitCode::CannotStart.
+///
+/// The new node has the same ports, and joins through its seeds, its discovery or any voter of its last
+/// cluster. It supports a new cluster only when every such voter replies that it is in none. The log,
+/// reloaded settings and renewed credentials carry over. Metrics start from zero, except node.restarts.
 ///
 /// `application` is called on this thread, once for each incarnation. It builds the application in local
 /// variables, and returns the result of Service::run(). When run() returns, the workers have stopped and
 /// the coroutines of all loops are destroyed, so none of them outlives those variables. If `application`
 /// returns another code or throws, run_service() does the same. After a change of the address, a 0 counts as
 /// the result of run().
+/// Callbacks that the node still holds are never called after run(), but are destroyed after `application`
+/// has returned. A thread that muster starts from `application` or during run() inherits this thread's
+/// affinity and priority. Those of the next incarnation do not.
 ///
 /// A coroutine that awaits a thread of the application outlives run(). It is destroyed on another thread,
 /// when that call ends or is dropped. So join your threads before you touch the loop's data:
@@ -111,8 +118,8 @@ public:
 
     /// Runs the event loop on this thread until the node has stopped, and returns an ExitCode or
     /// Config::down_exit_code. Call it once.
-    /// What a handler throws is logged, as with Runtime::start_thread(). Outside run_service(), the
-    /// workers go on until the Service is destroyed.
+    /// What a handler throws is logged, as with Runtime::start_thread(). Outside run_service(), the workers
+    /// go on until the Service is destroyed, so declare what their coroutines use before the Service.
     int run();
     /// Leaves gracefully; run() returns within Config::exit_deadline. Any thread, while the Service
     /// exists; ServiceOptions::stop_token has no such condition.

@@ -128,9 +128,18 @@ enum class TimerId : std::uint64_t { None = 0 };
 /// Clock, timers, sockets, entropy and the thread that runs them.
 ///
 /// Create it after daemon() or fork(). A child takes over an earlier Runtime only if muster had no thread and
-/// no running loop at the fork, and the parent has ended without using it again. Otherwise listen() and
-/// worker() fail with not_supported, and running the loop aborts with a message. A child may destroy its
-/// copy, which releases nothing (behaviour.md, Forks and daemons).
+/// no running loop at the fork, and the parent ends within 1 s without using it again. Otherwise listen() and
+/// worker() fail with not_supported, tells answer NoRoute, and running the loop aborts with a message. A
+/// child may destroy its copies of muster's objects, which releases nothing and does not harm the parent. End
+/// a child with exec or _exit, because the thread pool behind Asio's use_future does not survive a fork.
+///
+/// The threads that muster starts block all signals except those of faults, SIGABRT, SIGPROF and SIGVTALRM,
+/// and have no alternate signal stack. A child of fork() gets the program's own mask back. A child of
+/// system(), popen() or posix_spawn() keeps muster's, and so ignores SIGTERM. On those threads, use
+/// posix_spawn() with POSIX_SPAWN_SETSIGMASK and an empty set. muster repeats each wait that a signal
+/// interrupts.
+///
+/// The destructor waits for the running calls of its workers, and ends its nodes without a leave.
 class Runtime {
 public:
     virtual ~Runtime() = default;
@@ -188,6 +197,7 @@ public:
 
     /// Runs handlers, timers and I/O on the calling thread until stop(). Returns at once when the Runtime
     /// lives on the user's own io_context (which the user runs).
+    /// An exception of a completion callback leaves this call, which may be repeated.
     virtual void run() = 0;
     /// Like run(), until `when` at the latest. For tests, tools and simulation.
     virtual void run_until(Instant when) = 0;

@@ -199,6 +199,9 @@ auto initiate_blocking_work(boost::asio::any_io_executor executor, Work work, To
 ///
 /// The work may outlast the caller's Runtime, unless that is simulated. The caller is then never resumed, but
 /// destroyed when the work ends.
+///
+/// Use this in place of co_spawn on another thread. Before Boost 1.85, that can end the process if its caller
+/// is cancelled, unless its token has an empty cancellation slot.
 template <class Work, class Token>
     requires std::invocable<Work&> || detail::is_asio_awaitable<Work>
 auto spawn_blocking(boost::asio::any_io_executor executor, Work work, Token&& token) {

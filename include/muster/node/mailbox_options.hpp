@@ -14,11 +14,15 @@ namespace muster {
 
 /// What a full mailbox does.
 enum class MailboxOverflow : std::uint8_t {
-    /// Pauses the sending node's lane until the mailbox is half empty, so its tell() eventually answers Full.
-    /// Tells on that lane to other recipients wait, too. The rest of the current batch is still accepted:
-    /// up to 16 tells per lane. A worker of this node gets Full at once.
-    /// Between nodes only this recipient pauses, as by DeliveryGate::hold_full_mailbox_at().
-    /// While such senders keep the mailbox full, workers may add one tell for every four that are handled.
+    /// Takes tells_max more tells from all nodes together, or one second of the handler's work if that is
+    /// more, and at most 8 MiB from each. It then pauses this recipient at the nodes that send more than
+    /// their share, until the handler has caught up a little. During the pause tell() answers Full,
+    /// async_tell() waits, and an ask fails with Errc::limit_reached. What those nodes have queued still
+    /// arrives. A worker of this node gets Full at once.
+    ///
+    /// The ask of a node that has little waiting passes the backlog of other nodes, but never its own node's
+    /// earlier tells. Such asks get only a small share of the calls, so give frequent ones a handler of their
+    /// own. Handlers that await tells to each other in a cycle can deadlock once their mailboxes are full.
     Backpressure,
     /// Drops new tells and counts them (node.mailbox.dropped.full). An ask fails with Errc::limit_reached.
     Reject,
@@ -29,7 +33,6 @@ struct MailboxOptions {
     /// mailbox is not outstanding work, so an io_context needs a work guard.
     boost::asio::any_io_executor executor{};
     /// The mailbox is full once its waiting tells reach either limit. Both are at least 1.
-    /// tells_max is also how many more it takes before it pauses its senders.
     std::size_t tells_max = 4096;
     std::size_t bytes_max = std::size_t{8} << 20; ///< includes paths, and about 200 bytes per tell
     MailboxOverflow overflow = MailboxOverflow::Backpressure;
@@ -49,6 +52,7 @@ struct MailboxOptions {
     /// For a handler that is a coroutine: how many of its calls may be open at once. At least 1. With 1, a
     /// call begins when the previous one has ended. With more, calls begin in order, and take turns wherever
     /// they suspend. Further tells wait in the mailbox. Any other handler requires 1.
+    /// An open call does not count towards tells_max or bytes_max.
     std::size_t calls_max = 1;
 };
 

@@ -60,6 +60,17 @@ void EntityContext::remind_every(std::string_view name, const Message& message,
 ///
 /// Each call is a *turn*, and the entity and the message live until it ends. One turn runs at a time. Only an
 /// interleaving message is also handled while another turn is suspended.
+/// It sees that turn's changes, even those that are not saved. The changes of a turn that fails stay in
+/// `state`, unless the type has OnFailure::Restart.
+///
+/// If on_start throws or times out, the waiting asks fail with the cause, and the waiting tells are dropped
+/// and counted. The next message tries again. A load that the store fails is repeated, and no entity starts
+/// without its stored state. An exception of on_stop is logged, and the state still moves. There is no
+/// on_stop in a crash or after a failure.
+///
+/// An entity moves only between its turns. On the new host it starts with its next message, or at once if it
+/// has timers. The messages to a stopping entity wait for its successor. So its on_stop must not await an ask
+/// to its own key, not even through another entity.
 ///
 ///     struct Account : muster::Actor<Account, Deposit> {
 ///         long state = 0;
@@ -120,7 +131,8 @@ protected:
 
     /// A timer in the store: `message` is handled at least once after that time, whatever happens to the
     /// entity or the cluster. It replaces a reminder of the same name, and returns after the commit. Throws
-    /// ErrorException.
+    /// ErrorException. Due reminders are fetched every 250 ms. Set a reminder before you save the state that
+    /// needs it, so that no saved state lacks it.
     template <class Message>
     [[nodiscard]] boost::asio::awaitable<void> remind(std::string_view name, Message&& message,
                                                       std::chrono::milliseconds after) {

@@ -240,6 +240,14 @@ ActorType host_type(MessageList<Messages...> /*messages*/, Arguments... argument
 /// Its destructor destroys this node's entities without on_stop, and no turn resumes afterwards. So leave the
 /// cluster first. It must not run inside a turn.
 ///
+/// A new host takes no shard until it has reached its store, and has started the types that its entities name
+/// in actors(), singleton() or send(). ShardGroupStatus::obstacle says what is missing. It waits for those
+/// types for at most 60 s, or 0.1 s if no other host has them. A host that loses its database for about 10 s
+/// hands its shards to the hosts that still reach it.
+///
+/// When all nodes leave, a type stops after the types that call it, so their on_stop can still reach it. An
+/// on_stop that calls a type which is already stopping, such as its own, fails the leave.
+///
 ///     auto accounts = muster::Actors<Account>::start(node, {.name = "accounts"}).value();
 ///     const auto balance = co_await accounts.ask("alice", Deposit{5});
 template <class Self>

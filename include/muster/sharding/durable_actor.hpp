@@ -25,6 +25,15 @@ const std::string& shape_of_send() {
 /// A coroutine on() starts when all earlier turns have committed. What it awaits happens at once, and is
 /// not undone. No message interleaves, and no on() takes a ReplyTo.
 ///
+/// A key with nothing stored starts with the state of its constructor. The first non-const on() that succeeds
+/// stores that state, even unchanged. Any other turn writes only if it has changed something, or if its ask
+/// has an idempotency key.
+///
+/// A plain on() does not wait for the commit of the turn before it. If that commit fails, the asks of all its
+/// turns fail, their tells are lost, and the entity starts again from the store. After a fault, a plain on()
+/// may also be called for a send that has already taken effect, and then does not commit. So keep other
+/// effects in EntityContext::after_commit(). Timers are not undone.
+///
 ///     struct Account : muster::DurableActor<Account, Pay, Credit> {
 ///         long state = 100;
 ///         void on(const Pay& pay) { state -= pay.cents; send<Account>(pay.to, Credit{pay.cents}); }
@@ -41,6 +50,11 @@ protected:
     /// The entity `key` of `Other` handles `message` exactly once, after this entity's earlier sends to it. A
     /// singleton's key is empty. Both types have the same database, and this node has started both. A message
     /// has at most 1 MiB, and a turn 4096 sends and reminders.
+    ///
+    /// A send whose turn fails is repeated, and holds back only this entity's later sends to that key. A send
+    /// is never refused for a backlog. Once the recipient is 4096 sends or 16 MiB behind, this entity pauses
+    /// instead, for up to 5 s at a time. Its asks with a const on() still run during the pause, and so
+    /// overtake its waiting writes.
     template <class Other = Self, class Message>
     void send(std::string_view key, const Message& message) {
         static_assert(detail::Durable<Other>, "muster::DurableActor: send() reaches only a DurableActor");

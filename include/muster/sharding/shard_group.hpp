@@ -77,6 +77,10 @@ struct ShardGroupOptions {
 ///
 /// Messages of one node to one shard keep their order. Graceful joins and leaves lose and duplicate none.
 /// After a crash delivery is at most once.
+///
+/// The shards of a host that fails begin elsewhere, without their states, once it is removed and its lease
+/// has run out. A host that only stalls beyond its lease suspends its shards, and resumes with their states
+/// if it is still a member. Keep the group until the node has left, or its states are lost.
 class ShardGroup {
 public:
     static constexpr std::size_t count_max = 65'536;

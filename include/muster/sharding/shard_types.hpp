@@ -29,6 +29,7 @@ struct ShardStart {
 };
 
 /// With every placement, a shard whose begin keeps failing tries another host.
+/// All nodes must have the same placement and count, so a change needs a stop of the group on all nodes.
 enum class ShardPlacement : std::uint8_t {
     Spread, ///< owner_of("/shards/NAME/SHARD") among the hosts; a join moves the newcomer's share
     Sticky, ///< a shard stays until its host leaves, and then goes to the oldest host

@@ -71,6 +71,8 @@ public:
     /// The same for co_await. On one thread or strand, a read that loses in Asio's `||` takes no message. In
     /// a chain of three or more operands, all but the last must be such reads: `a.next() || b.next() ||
     /// timer`.
+    /// In an entity's turn that last operand must be sleep(). While both topics have messages, `a` wins each
+    /// time.
     boost::asio::awaitable<result<Message>>
     next(std::optional<std::chrono::milliseconds> timeout = {}) const {
         return async_next(timeout, boost::asio::use_awaitable);

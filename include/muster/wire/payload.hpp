@@ -64,6 +64,8 @@ inline Tell text(const detail::TextArgument& text) noexcept { return text.tell()
 /// confirmed it or lost its session. Do not write to the payload before that. The release may happen on any
 /// thread and under a lock of muster's, so a deleter must neither block nor call muster. Without an owner the
 /// payload is copied. Do not assign another `payload` to the result.
+/// A queue counts only the bytes of `payload`, but keeps all of `owner`. The kernel still copies the payload
+/// into the socket.
 template <class Owner, class T, std::size_t extent>
     requires std::is_trivially_copyable_v<T>
 [[nodiscard]] Tell zero_copy_tell(std::string_view manifest, const std::shared_ptr<Owner>& owner,

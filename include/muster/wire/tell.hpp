@@ -88,11 +88,13 @@ struct Tell {
     std::span<const std::byte> trace_context{};
     /// Sends the tell on the priority lane, which is meant for system messages. That lane has its own queue
     /// (TcpTransportOptions::priority_bytes_max), credit and order, so its tells overtake ordinary ones.
+    /// A reply does not inherit the flag from its ask, and a mailbox does not sort by it.
     bool priority = false;
     /// Sends the tell on the reply lane, which the replies to asks take without this flag. It is for an actor
     /// system's own responses. The receiver cannot pause that lane, so a response reaches an actor that waits
     /// for it with a full mailbox. Set it only where the recipient has asked for the tell, because nothing
     /// else limits their number. `priority` takes precedence.
+    /// The notice of a watch can overtake a tell on that lane.
     bool reply = false;
     detail::AskNumber ask{};   ///< set by muster
     detail::BufferHold hold{}; ///< set by muster: the memory that this Tell and its copies own
@@ -124,6 +126,11 @@ public:
     /// on any thread, also after the transport is gone. Other lanes, other peers and membership continue.
     /// Without has_session(), tells that are already on their way may still arrive.
     /// Returns null and pauses nothing if is_reply_lane().
+    ///
+    /// This stops the peer's ordinary tells to all recipients of this node. So it is safe only if the full
+    /// mailbox empties without waiting for another node. Two nodes whose actors pass messages on can
+    /// otherwise each hold the other's lane for ever, even without a cycle of actors. Prefer
+    /// hold_full_mailbox_at(). A sink that holds lanes must send its responses with Tell::reply.
     [[nodiscard]] virtual std::shared_ptr<void> hold() = 0;
     /// False for a transport in which all tells of a peer share one lane: hold() also delays its replies.
     /// Any thread.

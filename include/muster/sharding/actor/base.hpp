@@ -64,8 +64,9 @@ struct ActorOptions {
     ShardPlacement placement = ShardPlacement::Spread;
     std::size_t weight = 1;
 
-    /// Stops an entity that has been idle for this long, or up to a quarter longer. At least 4 ms. Absent:
-    /// never.
+    /// Stops an entity that has been idle for this long, or up to a quarter longer, which drops a state that
+    /// is not saved. At least 4 ms. Absent: never. An entity with a turn, a waiting message or a timer is not
+    /// idle. With this option, the least recently used idle entity also stops when the host has entities_max.
     std::optional<std::chrono::milliseconds> idle_timeout{};
     /// A turn or hook that is still suspended after this time is cancelled. It never resumes if it has not
     /// ended 1 s later. Time for which the node is frozen or has no lease does not count.
@@ -75,8 +76,9 @@ struct ActorOptions {
 
     /// Keeps the states and reminders (guide/persistence.md). Give all hosts the same database.
     std::shared_ptr<EntityStore> store{};
-    /// Saves a changed state after this time, and when its entity stops. Requires `store`. Absent: only
-    /// save() writes.
+    /// Saves a changed state after this time, and when its entity stops or moves. Requires `store`. Absent:
+    /// only save() writes. A failed write is logged and repeated. The last host of a leaving cluster has 10 s
+    /// to save all changed states, or its leave fails.
     std::optional<std::chrono::milliseconds> save_interval{};
     /// Fails an ask with Errc::overloaded, without a turn, if it cannot be answered within its timeout. The
     /// asks that a turn awaits inherit its deadline.
@@ -101,6 +103,7 @@ struct DurableActorOptions {
     bool asks_expire = true;
     /// A repetition of an ask with an idempotency key gets the first reply for at least this long. From a
     /// second to a year.
+    /// It is timed by the clocks of the host and of the database, so one wrong clock only makes it longer.
     std::chrono::milliseconds replies_kept_for = std::chrono::hours{1};
     /// Lets a new release take shards although stored states do not fit it (guide/persistence.md).
     /// The entities with such states still fail to start.
@@ -336,6 +339,8 @@ public:
     void after_commit(UniqueFunction<void()> action) const;
     /// In the turn of a reminder or a send: 1 at first, and one more after each attempt that has not
     /// succeeded. 1 in any other turn.
+    /// A crash may repeat or skip a number. The pause after a failed attempt is 3 s, doubling up to 10
+    /// minutes. To give up, let the turn succeed.
     std::uint64_t attempt() const;
     /// In the turn of a periodic reminder: the number of ticks that the turn stands for. That is more than 1
     /// if ticks were missed, as during an outage or while the turn failed. 1 in any other turn.
@@ -345,6 +350,7 @@ public:
     /// again. The reply of this turn is kept, and sends that wait for the key still arrive.
     void erase_all() const;
     /// For a DurableActor. As its remind_every(), but for the first time at `first`.
+    /// If that is past, one tick runs at once.
     template <class Message, class Unit>
     void remind_every(std::string_view name, const Message& message, std::chrono::milliseconds period,
                       std::chrono::sys_time<Unit> first) const;
@@ -406,6 +412,7 @@ protected:
 
     /// Writes `state` to the store, and returns after the commit. On a failure or a cancellation it throws,
     /// and the entity is destroyed when its turns have ended. The next one starts with what the store has.
+    /// After timed_out or unreachable, the write may have been committed.
     boost::asio::awaitable<void> save();
     /// Removes the stored state and passivates the entity. Its reminders stay. Fails as save(), and in
     /// on_start. Later calls of save() throw.

@@ -202,8 +202,8 @@ inline constexpr bool is_awaited =
 } // namespace detail
 
 /// Sends to the entities of the type `Self`. Copyable; any thread. Once the Actors are destroyed, all
-/// functions fail with Errc::closed. Errors name the type and the key. It may outlive the Runtime
-/// (behaviour.md, Lifetimes of handles and workers).
+/// functions fail with Errc::closed. Errors name the type and the key. It may outlive the Runtime, as a
+/// ClusterDaemonHandle may.
 ///
 /// The messages of one node to one key keep their order, the interleaving ones and the others each among
 /// themselves.
@@ -225,13 +225,14 @@ public:
     /// Errors: limit_reached (too many messages wait for the key or its shard), too_large, unreachable (its
     /// host has just been removed), closed (this node has left), not_found (the type is not started on this
     /// node), and those of its Serializer.
+    /// A DurableActor's tell to a busy key is dropped and logged after 60 s, or if 64 MiB of such tells wait.
     template <class Message>
     [[nodiscard]] result<void> tell(std::string_view key, const Message& message) const {
         return link_.tell(key, detail::message_for<Self>(message));
     }
 
     /// As tell(), but waits for room. While there is room, a coroutine that awaits it suspends only now and
-    /// then. Further errors: timed_out, cancelled.
+    /// then. Further errors: timed_out, cancelled. Inside a turn, the wait counts towards turn_timeout.
     template <class Message, boost::asio::completion_token_for<void(result<void>)> Token>
     auto async_tell(std::string_view key, Message&& message, std::chrono::milliseconds timeout,
                     Token&& token) const {
@@ -251,6 +252,7 @@ public:
     /// Errors: those of tell() and of ClusterDaemonHandle::async_ask; what on() returns; closed with
     /// the text of its exception; timed_out if its turn was cancelled; invalid_argument if the ask would wait
     /// for its own call chain; mismatch or malformed if the host cannot read the message.
+    /// An ask above 8 KiB waits for room within `timeout`, unless its key is busy.
     template <class Message>
     [[nodiscard]] boost::asio::awaitable<result<ReplyOf<Message>>>
     ask(std::string_view key, Message&& message, std::chrono::milliseconds timeout = ask_timeout) const {
