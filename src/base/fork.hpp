@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What a forked child may do with its copies of muster's objects (behaviour.md, Forks and daemons).
+/// What a forked child may do with its copies of muster's objects (see net::Runtime).
 ///
 /// Each fork() starts a new *generation* in the child. An object of an earlier generation is *inherited*, and
 /// shares its descriptors with the parent.

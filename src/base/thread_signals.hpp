@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The signal mask of muster's own threads (behaviour.md, Signals).
+/// The signal mask of muster's own threads (see net::Runtime).
 ///
 /// Most of them run application code, so they accept the signals of faults and of profilers, which are about
 /// the thread that gets them. They block all others, which belong to the program's threads and its sigwait().

@@ -26,8 +26,8 @@ PROTOCOL = ('src/doc/protocol.md', 'src/doc/internals/protocol/')
 SUFFIXES = {'.hpp', '.cpp', '.h', '.ipp', '.py', '.sh', '.md', '.build', '.js', '.css', '.html', '.txt', ''}
 # Its self-test holds citations that are broken on purpose.
 NOT_SCANNED = {'LICENSE', 'tests/checks/citations.py'}
-# These tell of what was.
-HISTORY = ('src/doc/CHANGELOG.md', 'src/deploy/release-notes.md')
+# It may name files that are gone.
+HISTORY = ('src/doc/CHANGELOG.md',)
 FORWARDING = 'Moved: this path keeps working in every release'
 
 DOCUMENT = re.compile(r'(?<![\w/.-])([\w./-]*\w\.md)\b')

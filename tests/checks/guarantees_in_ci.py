@@ -140,7 +140,7 @@ def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     tests = tests_that_count(pathlib.Path(sys.argv[1]).resolve())
-    untested = untested_rows((ROOT / 'src/doc/reference/all-guarantees.md').read_text('utf-8'), tests)
+    untested = untested_rows((ROOT / 'src/doc/internals/all-guarantees.md').read_text('utf-8'), tests)
     for start in untested:
         print(f'FAILED: CI runs none of the tests that all-guarantees.md cites for "{start}"')
     print(f'{0 if untested else 1} passed, {len(untested)} failed')

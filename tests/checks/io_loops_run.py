@@ -13,7 +13,7 @@ import pathlib
 import re
 import sys
 
-GUARANTEES = pathlib.Path(__file__).resolve().parents[2] / 'src/doc/reference/all-guarantees.md'
+GUARANTEES = pathlib.Path(__file__).resolve().parents[2] / 'src/doc/internals/all-guarantees.md'
 SECTIONS = ('Tells and asks', 'Shards', 'Entities', 'Topics')
 
 # Tests that cannot apply to a transport with I/O loops. Any other failure is a defect, and does not belong here.

@@ -14,8 +14,6 @@ stage_checks() {
     counted_beside citations-self-test "$checks/citations.py" --self-test
     counted_beside citations "$checks/citations.py" "$root"
     counted_beside documented-names "$checks/documented_names.py" "$root"
-    counted_beside release-numbers-self-test "$checks/release_numbers.py" --self-test
-    counted_beside release-numbers "$checks/release_numbers.py" "$root"
     counted_beside settings-self-test "$checks/settings.py" --self-test
     counted_beside settings "$checks/settings.py" "$root"
     counted_beside reference-names-self-test "$checks/reference_names.py" --self-test

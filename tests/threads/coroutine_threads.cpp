@@ -74,7 +74,7 @@ TEST(CoroutineThreads, EndAndWaitOutlastsACallThatAwaitsAnotherThreadWhileItsAsk
         std::latch released{1};
         bool has_returned = false;
         const auto handle = [&](const Delivery&) -> boost::asio::awaitable<void> {
-            // The token that reference/behaviour.md recommends for a co_spawn on another thread.
+            // The token that spawn_blocking.hpp recommends for a co_spawn on another thread.
             auto blocked = co_spawn(
                 pool, block_coroutine_until(begun, released),
                 bind_cancellation_slot(boost::asio::cancellation_slot{}, boost::asio::use_awaitable));

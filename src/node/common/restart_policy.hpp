@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Decides whether and when a process starts a new incarnation of its downed node (behaviour.md).
+/// Decides whether and when a process starts a new incarnation of its downed node.
 /// run_service and the simulator both follow it.
 #include "base/back_off.hpp"
 #include "cluster/core/bootstrap_quorum.hpp"
@@ -18,7 +18,6 @@ public:
     /// For a node that rejoins, because a wrong removal then heals by itself.
     static constexpr std::chrono::seconds default_crash_after{4};
     /// For a node that rejoins. The keys of a lost member then return within an ask's default timeout.
-    /// Both times belong to the defaults of 0.11, so they never change.
     static constexpr std::chrono::seconds default_failover_after{3};
     /// How long a new incarnation waits for its address or its port.
     static constexpr std::chrono::minutes start_patience{5};

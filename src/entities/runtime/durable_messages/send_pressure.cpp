@@ -8,8 +8,7 @@ namespace {
 
 /// The most that one turn can send. A pause begins above it, and doubles with each further such lag.
 constexpr SendLoad lag_per_doubling{4096, std::uint64_t{16} << 20};
-/// The limits of behaviour.md. A database holds this much for many keys, and drains it in
-/// minutes.
+/// A database holds this much for many keys, and drains it in minutes.
 constexpr SendLoad blocked_load_max{1'000'000, 2'000'000'000};
 
 std::chrono::milliseconds pause_for_lag(SendLoad lag) noexcept {

@@ -16,7 +16,7 @@ constexpr std::chrono::seconds life_beat_interval{5};
 constexpr std::chrono::seconds outranked_watch_interval{1};
 static_assert(life_beat_interval + rival_silence_max + 2 * outranked_watch_interval <=
                   std::chrono::seconds{40},
-              "the time in reference/behaviour.md");
+              "the time in internals/actors.md");
 static_assert(life_beat_interval * SideWatch::lone_beats_min >= rival_silence_max);
 // The first watch() may count two intervals that it has not watched.
 static_assert(rival_silence_max - unwatched_silence_max > life_beat_interval + 2 * outranked_watch_interval);

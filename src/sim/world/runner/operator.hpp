@@ -18,8 +18,7 @@ public:
     /// For Scenario::manual_bootstrap, also during the faults: forbids a bootstrap while a member runs, and
     /// otherwise makes a cold start.
     void control_bootstrap();
-    /// Rejoining nodes wait for ever for a voter whose machine is gone (behaviour.md). They get a cold
-    /// start.
+    /// Rejoining nodes wait for ever for a voter whose machine is gone (§5.11). They get a cold start.
     void end_wait_for_the_gone();
 
 private:
