@@ -14,6 +14,8 @@ namespace muster {
 ///
 /// Errors: invalid_argument for an empty, unknown or malformed location; not_supported in a forked child for
 /// an SQLite file that was open at the fork; those of starting a thread.
+/// SQLite cannot lock such a file in the child, so destroy its store and close your own connections to it
+/// before the fork.
 result<std::shared_ptr<EntityStore>> open_entity_store(std::string_view location);
 
 } // namespace muster

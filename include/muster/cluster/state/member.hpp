@@ -93,6 +93,8 @@ public:
     /// never_up until the leader assigns a number when it moves the member to Up.
     std::int32_t up_number() const noexcept { return rep_->up_number; }
     /// Sorted, unique, with the dc- role.
+    /// Includes the roles that muster sets: one names the data center, and those that begin with "muster:"
+    /// announce settings to the other members.
     SharedSpan<const std::string, Member> roles() const noexcept { return {borrowed_roles(), *this}; }
     /// roles() without reference counting: valid while this Member or a copy of it lives.
     std::span<const std::string> borrowed_roles() const noexcept { return rep_->identity->roles; }
