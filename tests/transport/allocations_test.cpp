@@ -107,8 +107,7 @@ TEST_P(TellAllocations, AreNoneForATellerEither) {
 }
 
 TEST_P(TellAllocations, AreAFewForASendNotForATell) {
-    // A round also begins a period of the SendQuantum, which measures an iteration with two timers.
-    constexpr std::uint64_t rounds = 20, for_a_send = 4, for_a_period = 2;
+    constexpr std::uint64_t rounds = 20, for_a_send = 4;
     const std::int64_t turns_before = metric("transport.turns.over");
     const auto before = allocations();
     for (std::uint64_t round = 0; round < rounds; ++round) {
@@ -118,7 +117,7 @@ TEST_P(TellAllocations, AreAFewForASendNotForATell) {
     const auto made = allocations() - before;
     // A link whose turn is over waits with a timer. How many turns 500 tells take depends on the machine.
     const auto turns = static_cast<std::uint64_t>(metric("transport.turns.over") - turns_before);
-    EXPECT_LE(made, rounds * (for_a_send + for_a_period) + turns)
+    EXPECT_LE(made, rounds * for_a_send + turns)
         << "for " << rounds * burst << " tells, " << turns << " turns";
 }
 
