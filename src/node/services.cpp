@@ -65,9 +65,6 @@ Messaging& NodeServices::messaging() const noexcept { return daemon_->messaging(
 
 const DaemonConfig& NodeServices::config() const noexcept { return daemon_->config(); }
 
-/// No member can run a release without services: it is outside the upgrade window.
-bool NodeServices::runs_older_release(const UniqueAddress&) const { return false; }
-
 std::optional<ClusterId> NodeServices::cluster_id() const { return daemon_->cluster_id(); }
 
 unsigned NodeServices::patience() const noexcept { return daemon_->patience(); }

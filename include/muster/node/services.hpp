@@ -52,8 +52,6 @@ public:
     /// As ClusterDaemonHandle::call_after, but always on the Runtime's thread.
     Registration call_after(std::chrono::milliseconds delay, SyncFunction<void()> callback) const;
     const DaemonConfig& config() const noexcept;
-    /// Always false: every release that can share a cluster with this one has services.
-    bool runs_older_release(const UniqueAddress& member) const;
     /// Absent until the node has learned it. On the Runtime's thread only.
     std::optional<ClusterId> cluster_id() const;
     /// The factor by which this node stretches its waits because it is late itself (protocol.md §12.9): 1

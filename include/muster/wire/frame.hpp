@@ -163,8 +163,6 @@ result<ClusterFrame> decode_frame(const Slice& body, const DecodeOptions& option
 
 using muster::wire_version_max; // NOLINT(misc-unused-using-decls): a released name
 using muster::wire_version_min; // NOLINT(misc-unused-using-decls): a released name
-using TellView [[deprecated("use muster::Tell")]] = Tell;
-[[deprecated("use frame_number_end")]] inline constexpr std::uint32_t frame_kind_count = frame_number_end;
 [[deprecated("use agree(Offer{}, hello.offer())")]] inline std::optional<std::uint16_t>
 common_version(const Hello& hello) noexcept {
     const auto agreement = agree(Offer{}, hello.offer());
