@@ -53,6 +53,7 @@ result<void> validate_discovery(const DaemonConfig& config);
 
 class ClusterDaemonHandle::Daemon final : public TransportHandler,
                                           public transport::NodeHooks,
+                                          public detail::LeaveSteps,
                                           public std::enable_shared_from_this<Daemon> {
 public:
     Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
@@ -123,8 +124,8 @@ public:
     void execute(DaemonCmd::Any command);
     void begin_shutdown(ShutdownReason reason);
     void set_exit_deadline(Instant deadline);
-    bool drains_as_member() const;
-    bool poll_member_drain();
+    bool drains_as_member() const override;
+    bool poll_member_drain() override;
     void on_stopped(UniqueFunction<void(ShutdownReason)> callback);
     void add_shutdown_task(ShutdownPhase phase, std::string name, ShutdownTask task) {
         shutdown_->add_task(phase, std::move(name), std::move(task));

@@ -19,6 +19,15 @@
 
 namespace muster::detail {
 
+class LeaveSteps {
+public:
+    virtual bool drains_as_member() const = 0;
+    virtual bool poll_member_drain() = 0;
+
+protected:
+    ~LeaveSteps() = default;
+};
+
 /// The node's loop.
 class LeaveWaits {
 public:

@@ -127,9 +127,7 @@ std::shared_ptr<const FormerCluster> NodeServices::former_cluster() const {
 
 bool NodeServices::is_downed_by_operator() const { return daemon_->removals().is_downed_by_operator(); }
 
-bool NodeServices::drains_as_member() const { return daemon_->drains_as_member(); }
-
-bool NodeServices::poll_member_drain() const { return daemon_->poll_member_drain(); }
+detail::LeaveSteps& NodeServices::leave_steps() const noexcept { return *daemon_; }
 
 bool NodeServices::has_leave_failed() const {
     ServiceState& state = daemon_->services();

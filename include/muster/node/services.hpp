@@ -18,7 +18,8 @@ class Messaging;
 struct ClusterId;
 namespace detail {
 class FailedAsks;
-}
+class LeaveSteps;
+} // namespace detail
 namespace detail::mail {
 class BacklogMonitor;
 struct CoroutineMailbox;
@@ -125,6 +126,8 @@ public:
         /// the node has ended.
         void tell_when_room(const Address& to, const Tell& message,
                             UniqueFunction<void(result<void>)> done) const;
+        /// Whether tells to that node are refused because it leaves or has left.
+        bool is_leaving(const Address& node) const;
 
         /// This node, as the sender of local messages. On that loop only.
         const UniqueAddress& self(std::size_t loop) const;
@@ -174,12 +177,8 @@ public:
     std::shared_ptr<const FormerCluster> former_cluster() const;
     /// Whether a down command has named this node or the one that it follows. On the Runtime's thread only.
     bool is_downed_by_operator() const;
-    /// Whether the node's handlers may have accepted work that should reach entities before a graceful end.
-    /// On the Runtime's thread only.
-    bool drains_as_member() const;
-    /// True once that work is done or its time is up. The first call in a shutdown phase begins the wait. On
-    /// the Runtime's thread only.
-    bool poll_member_drain() const;
+    /// The node's leave, in which a service may take part. On the Runtime's thread only.
+    detail::LeaveSteps& leave_steps() const noexcept;
     /// The members of other data centers that count as unreachable here although no record says so
     /// (protocol.md §13). Sorted.
     std::vector<UniqueAddress> silent_members() const;

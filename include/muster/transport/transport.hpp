@@ -90,7 +90,7 @@ public:
 enum class TellResult : std::uint8_t {
     Queued,      ///< accepted: is delivered once and in order, or counted if the session ends first
     Full,        ///< the association's byte limit is reached: see async_tell and TellRoute::when_room
-    NoRoute,     ///< shut down, quarantined, or an address that cannot be this transport's peer
+    NoRoute,     ///< shut down, or the peer leaves, is quarantined or has an impossible address
     TooLarge,    ///< above tell_bytes_max, or what the peer takes
     Unreachable, ///< of tell_when_room: there was no room, and nobody has answered at that address for
                  ///< connect_timeout

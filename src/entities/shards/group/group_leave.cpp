@@ -28,7 +28,7 @@ bool routes_for_handlers(const NodeServices& node, const std::string& group, con
                          bool has_staying_host) {
     const auto waits = LeaveWaits::of(node);
     waits->set_has_staying_host(task, has_staying_host);
-    if (node.poll_member_drain()) return false;
+    if (node.leave_steps().poll_member_drain()) return false;
     if (has_staying_host || !waits->is_routing_prolonged()) return true;
 
     node.log(
@@ -135,7 +135,8 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
 /// cluster-exiting. The last host cannot: the tasks of later phases rely on its shards having ended.
 bool ShardGroup::Impl::routes_until_exit() const {
     return shutdown_phase_ == ShutdownPhase::ClusterShardingShutdownRegion && core_ && !core_->has_shards() &&
-           node_.config().shutdown_phase(ShutdownPhase::ClusterExiting).enabled && node_.drains_as_member();
+           node_.config().shutdown_phase(ShutdownPhase::ClusterExiting).enabled &&
+           node_.leave_steps().drains_as_member();
 }
 
 /// The shards of one group may send to another until they have ended.
