@@ -36,6 +36,8 @@ public:
     static Buffer* allocate(std::size_t size);
     std::byte* data() noexcept { return data_; }
     std::size_t size() const noexcept { return size_; }
+    /// Internal: the owner of the same bytes whose references count against no peer's credit.
+    virtual Buffer* uncharged() noexcept { return this; }
 
 protected:
     Buffer(std::byte* data, std::size_t size) noexcept : data_(data), size_(size) {}

@@ -22,7 +22,10 @@ enum class MailboxOverflow : std::uint8_t {
     ///
     /// The ask of a node that has little waiting passes the backlog of other nodes, but never its own node's
     /// earlier tells. Such asks get only a small share of the calls, so give frequent ones a handler of their
-    /// own. Handlers that await tells to each other in a cycle can deadlock once their mailboxes are full.
+    /// own.
+    ///
+    /// A full mailbox that handles nothing for a second accepts more, because its handler may be waiting for
+    /// a paused sender. The limits in bytes still hold.
     Backpressure,
     /// Drops new tells and counts them (node.mailbox.dropped.full). An ask fails with Errc::limit_reached.
     Reject,

@@ -50,9 +50,9 @@ struct WorldOptions {
     /// copies whatever it keeps beyond the process's end: payloads share the process's receive buffers.
     std::function<std::shared_ptr<RemoteMessageSink>(std::size_t node)> make_sink{};
     /// The program that runs on `node` of the cluster: made as soon as `adapter` has started, destroyed when
-    /// the process ends, before `adapter` is. It brings a user's own code into the world. When the node stops
-    /// in order the process runs until nothing is ready; a timer, coroutine or connection that the program
-    /// leaves behind is a `leak`.
+    /// the process ends, before `adapter` is. It brings a user's own code into the world. As under
+    /// run_service(), the coroutines, timers and queued work of all loops are destroyed before the program.
+    /// A connection, buffer or coroutine that outlives the process is a `leak`.
     std::function<std::shared_ptr<void>(std::size_t node, ClusterRemoteAdapter& adapter)> application{};
     LinkFaults links{};
     LogLevel log_level = LogLevel::Warning;

@@ -118,9 +118,9 @@ struct TcpTransportOptions {
     std::size_t handshakes_per_ip_max = 0;
     std::size_t associations_max = 16'384;             ///< tells to further addresses answer NoRoute
     std::size_t unauthenticated_bytes_max = 64 * 1024; ///< taken before the handshake is complete
-    /// Receive buffers that sinks may keep; beyond it payloads are copied. Sinks may keep as much again in
-    /// copies and tells in parts; beyond that, members that exceed their share have to wait.
-    /// Non-members wait from half of it on.
+    /// Receive buffers that kept payloads may occupy; beyond it payloads are copied. muster's own queues may
+    /// hold as much again in copies and fragmented tells; beyond that, members that exceed their share have
+    /// to wait. Non-members wait from half of it on. What the program keeps makes nobody wait.
     std::size_t retained_bytes_max = 64 * 1024 * 1024;
     /// Memory for frames and tells of which only a part has arrived, over all links; strangers get half.
     /// Above it a stranger's link is closed and a member's waits. At least twice frame_bytes_max; 0: 16 times

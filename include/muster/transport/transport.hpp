@@ -194,19 +194,20 @@ private:
     std::uint32_t fork_generation_;
 };
 
-/// A session that ended before the peer had confirmed every tell that was answered Queued.
+/// A session that ended before the peer had confirmed every tell that was answered Queued, or that never
+/// began although tells were queued for it.
 struct SessionEnd {
     enum class Reason : std::uint8_t {
         Removed,   ///< the peer was removed from the cluster or quarantined, or it refuses this node
         Restarted, ///< another incarnation lives at the peer's address, or this node took a new uid
-        TimedOut,  ///< the peer acknowledged nothing for session_timeout
+        TimedOut,  ///< the peer acknowledged nothing for session_timeout, or no connection opened
         Lost,      ///< the peer no longer has the session, or violated its protocol
         Shutdown,  ///< this node stopped
     };
-    UniqueAddress peer;
+    UniqueAddress peer; ///< its uid is 0 if the session never began; then none of the tells was delivered
     Reason reason{};
-    /// Tells that may not have been delivered. They are not sent again, and the same number is added to
-    /// transport.tells.dropped.unconfirmed.
+    /// Tells that may not have been delivered. They are not sent again. They count in
+    /// transport.tells.dropped.unconfirmed, or in the counter of their cause if the session never began.
     std::uint64_t unconfirmed = 0;
 };
 std::string_view to_string(SessionEnd::Reason reason) noexcept;

@@ -145,7 +145,7 @@ public:
     /// what the sender has queued by then. Once that reaches four times retained_bytes_max for all held
     /// recipients of the node, the lane pauses too. One hold for each gate and recipient is enough.
     /// Pass the tell's own target_path, and hold each distinct path of a recipient. Copy the payloads that
-    /// you keep unless lends_receive_buffers(), or the lane loses its credit.
+    /// you keep unless lends_receive_buffers(), or the transport runs short of those and copies for all.
     [[nodiscard]] virtual std::shared_ptr<void> hold_recipient_at(std::string_view /*path*/) {
         return hold();
     }
@@ -173,7 +173,9 @@ struct ReceivedTell {
     std::string_view manifest{};
     std::optional<std::string_view> sender_path{};
     std::span<const std::byte> payload{};
-    Buffer* payload_owner = nullptr; ///< what retain() shares; null: the payload would be copied
+    /// For passing the payload on as Tell::payload_owner; null if retain() would copy. A reference on it may
+    /// count against the sender's credit, so keep a payload with retain().
+    Buffer* payload_owner = nullptr;
     /// The incarnation that the link's handshake named. Null in a tell of a transport that has no links.
     const UniqueAddress* from = nullptr;
     /// A word of the sink's for a text that this link has interned (wire.md, Interned tells), one for each
@@ -190,8 +192,11 @@ struct ReceivedTell {
     detail::AskNumber ask{}; ///< set by muster
     detail::AskTime time{};  ///< set by muster; a sink reads Delivery::of(tell).time_left()
 
-    /// Keeps the payload beyond the call, without copying it where that is possible.
-    Slice retain() const { return payload_owner ? Slice{payload, payload_owner} : Slice::copy_of(payload); }
+    /// Keeps the payload beyond the call, without copying it where that is possible. The memory is then the
+    /// program's, and slows no sender: a sink that queues payloads limits its queue with `gate`.
+    Slice retain() const {
+        return payload_owner ? Slice{payload, payload_owner->uncharged()} : Slice::copy_of(payload);
+    }
 };
 
 } // namespace muster

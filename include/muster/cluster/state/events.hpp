@@ -77,6 +77,7 @@ struct RoleLeaderChanged {
 struct Convergence {
     bool converged{};
 };
+/// This node stops. Its own MemberRemoved follows; it reports no other member as removed for that reason.
 struct ClusterShuttingDown {};
 /// Internal events, for the resolver and tools.
 struct MemberTombstonesChanged {
