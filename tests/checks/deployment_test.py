@@ -34,7 +34,7 @@ class Deployment(unittest.TestCase):
                              r'(--|MUSTER_|"|^|\.)failover.after|fair.queues|bounded.backlogs|flush.on.leave|'
                              r'withdraw.on.broken.link')
         paths = [*(SOURCE / 'deploy').rglob('*'), *(SOURCE / 'examples').rglob('*'), *(SOURCE / 'tools').glob('demo*')]
-        lines = [(path, line) for path in paths if path.suffix in SHIPPED and path.name != 'release-notes.md'
+        lines = [(path, line) for path in paths if path.suffix in SHIPPED
                  for line in path.read_text('utf-8').splitlines()]
         self.assertGreater(len(lines), 1000)
         self.assertEqual([(path, line) for path, line in lines if changed.search(line)], [])

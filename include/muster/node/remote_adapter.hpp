@@ -34,6 +34,8 @@ result<RemoteAdapterConfig> release_defaults(std::string_view release);
 class ClusterRemoteAdapter : public ClusterDaemonHandle {
 public:
     /// Errors: settings, and the listener's (address_in_use, ..). Nothing is left behind on an error.
+    /// Beyond loopback, except in the simulator, a node needs Tls::Require or TlsOptions::insecure, and one
+    /// that is its own only seed needs ClusterSettings::bootstrap_expect. validate() does not check these.
     /// It waits briefly for a port that is in use, as net::Runtime::listen does.
     MUSTER_SAME_FLAGS
     static result<ClusterRemoteAdapter> start(net::Runtime& runtime, RemoteAdapterConfig config,
@@ -57,13 +59,13 @@ private:
 /// A running node, as start_node() and config::Service make it.
 using Node = ClusterRemoteAdapter;
 
-/// Starts a node of the cluster `cluster` with the settings that most have. It listens at `listen`,
-/// "host:port" with a literal address that the others can dial, and joins through `seeds`: the same list on
+/// Starts a node of the cluster `cluster` on this machine alone, without TLS. It listens at `listen`,
+/// "host:port" with a loopback address or one of the simulator, and joins through `seeds`: the same list on
 /// every node, each entry exactly as that node has it in `listen`. A new cluster forms once all seeds run.
 /// With two or more, a seed that starts again returns to its cluster. Without seeds a node forms a cluster
 /// whenever it starts. Of a split cluster the majority goes on (keep-majority). A downed node stays stopped.
 /// A seed without a port takes that of `listen`, unless that is 0. For anything else fill a
-/// RemoteAdapterConfig. Errors: an address that is none, and those of ClusterRemoteAdapter::start.
+/// RemoteAdapterConfig. Errors: an invalid address, one beyond loopback, and those of Node::start.
 ///
 ///     auto ada = muster::start_node(*runtime, "demo", "127.0.0.1:2551").value();
 ///     auto bob = muster::start_node(*runtime, "demo", "127.0.0.1:2552", {"127.0.0.1:2551"}).value();

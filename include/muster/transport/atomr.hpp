@@ -45,6 +45,9 @@ struct AtomrOptions {
     std::chrono::milliseconds connect_timeout{5'000};
     /// A connection is closed if receiving its first frame, finishing a frame, or a write takes this long.
     std::chrono::milliseconds frame_timeout{30'000};
+    /// Allows a listener beyond loopback. The protocol has no authentication, so whoever reaches it can send
+    /// to every path below path_prefix. In a node, TlsOptions::insecure sets it too.
+    bool insecure = false;
 
     bool is_enabled() const noexcept { return !listen_host.empty() || !peers.empty(); }
     /// Errors: Errc::invalid_argument with subject "setting atomr.<name>".

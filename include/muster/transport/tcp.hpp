@@ -39,7 +39,7 @@ enum class Tls : std::uint8_t {
     Require, ///< dials with it and takes nothing else. Only this protects against anybody
 };
 
-/// src/doc/security.md explains how to set it up.
+/// operations/security.md explains how to set it up.
 struct TlsOptions {
     Tls mode = Tls::Off;
     /// Certificates or secrets, the same kind on all nodes (tls/credentials.hpp). Needed unless mode is Off.
@@ -69,7 +69,9 @@ struct TlsOptions {
     bool plain_on_same_host = false;
     /// Each direction's key is renewed after so many records of up to 16 KiB. 1 to 4 194 304.
     std::uint64_t records_per_key = 2'097'152;
-    /// Listening on more than this host without Tls::Require is not worth a warning.
+    /// Allows listening beyond loopback without Tls::Require. Whoever reaches the port can then join, send to
+    /// every handler and down every member, so set it only if a firewall admits nobody else. The simulator's
+    /// network does not need it.
     bool insecure = false;
     /// For this long after a reload the node also keeps its previous secrets and CAs, so that they can be
     /// replaced in one step. Every node needs it. A revocation still acts at once. 0 (none) to a year.
@@ -184,7 +186,8 @@ struct TcpTransportOptions {
 };
 
 /// Opens the listener at once, so that self() is final; accepts after start().
-/// Errors: setting errors, and net::Runtime::listen's (address_in_use names the endpoint).
+/// Errors: setting errors, and net::Runtime::listen's (address_in_use names the endpoint). An address beyond
+/// loopback is a setting error without Tls::Require or TlsOptions::insecure.
 class TcpClusterTransport final : public ClusterTransport {
 public:
     MUSTER_SAME_FLAGS

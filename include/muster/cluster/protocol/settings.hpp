@@ -99,8 +99,8 @@ struct ClusterSettings {
     bool seed_refused_is_nack = true;
     /// The first seed bootstraps only when this many nodes, itself included, have committed to its attempt.
     /// Use the number of all voters, so that restarted nodes form no second cluster beside a survivor.
-    /// 0: off. At most 1000. Not set: a node with several seeds that could bootstrap does not start, and for
-    /// every other node it means 0.
+    /// 0: off. At most 1000. Not set: a node that could bootstrap does not start if it has several seeds, or
+    /// if it is its own only seed and has an address beyond loopback. For every other node it means 0.
     std::optional<std::size_t> bootstrap_expect{};
     /// False: this node only joins. It never bootstraps and does not count for another's bootstrap_expect.
     bool bootstrap = true;
