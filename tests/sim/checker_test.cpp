@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The checker notices each broken invariant that it promises to notice, and complains about nothing else.
+#include "../support/short_times.hpp"
 #include <array>
 #include <cstring>
 #include <gtest/gtest.h>
@@ -396,7 +397,7 @@ TEST(Checker, InASmallClusterEverybodyWatchesEverybodyElse) {
 /// Four nodes, of which the last has just become unreachable for node 0.
 class CheckedDecisions : public testing::Test {
 protected:
-    CheckedDecisions() : world({.seed = 3, .nodes = 4}) {
+    CheckedDecisions() : world({.seed = 3, .nodes = 4, .config = muster::test::with_short_stable_after()}) {
         world.start_all();
         EXPECT_TRUE(world.run_until_agreed(30s));
         world.run_for(5s);

@@ -98,6 +98,7 @@ TEST(DefaultsInCode, KeepTheOtherTimesOfRunServiceWithoutTheFailover) {
 TEST(DefaultsInCode, YieldToAShortStableAfter) {
     WorldOptions options = three_nodes();
     options.config.daemon.sbr.value().stable_after = 2s;
+    options.log_level = LogLevel::Info;
     EntityKit kit{options};
     EXPECT_EQ(kit.world()[0].log->count("node.failover.off"), 1U);
 }

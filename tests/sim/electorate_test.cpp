@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Membership makes progress while members keep dying (protocol.md §15.12). The settings are the defaults.
+#include "../support/short_times.hpp"
 #include <algorithm>
 #include <deque>
 #include <gmock/gmock.h>
@@ -93,7 +94,9 @@ protected:
         return made;
     }
 
-    SbrSettings resolver_;
+    /// As on a node that nothing restarts. An early verdict would end most of these conditions within
+    /// seconds.
+    SbrSettings resolver_ = muster::test::without_early_verdicts().daemon.sbr.value();
     Nodes incompatible_; ///< they keep no electorate, like nodes with dry-run
     std::optional<std::size_t> gateway_;
     std::size_t seed_ = 0;

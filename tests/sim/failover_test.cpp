@@ -134,7 +134,7 @@ TEST(FastFailover, SaysHowLongWhoIsRemovedMayLiveOn) {
 TEST(FailoverAfter, IsDrawnAloneAndMixedButNotByRecordedSeeds) {
     int alone = 0;
     int mixed = 0;
-    for (std::uint64_t seed = 1; seed <= 500; ++seed)
+    for (std::uint64_t seed = 1; seed <= 1000; ++seed) // half of them run the default times instead
         if (const Scenario s = Scenario::draw(seed); s.failover_after != 0s && s.crash_after == 0s)
             ++(s.failover_mixed ? mixed : alone);
     EXPECT_GE(alone, 15);

@@ -45,6 +45,7 @@ TEST(LargeCluster, StartsAndGrowsOnFullCoresWithoutLosingANode) {
     SharedCpu cpu{2, 150us};
     World* running = nullptr;
     WorldOptions options = options_for(size);
+    options.seed = 2; // with 1, the model stalls a seed node for a minute (muster-sim.md, Fleets)
     options.application = [&](std::size_t node, ClusterRemoteAdapter& adapter) {
         return std::make_shared<SubscriptionHandle>(run_node_on(cpu, *(*running)[node].runtime, adapter));
     };

@@ -65,8 +65,8 @@ TEST(Patience, RisesWhileANodeIsLateAndReturnsToOne) {
     const NodeServices node{world[2].daemon()};
     EXPECT_EQ(node.patience(), 1U);
     for (int pauses = 0; pauses < 12; ++pauses) {
-        world.pause(2, 320ms);
-        world.run_for(330ms);
+        world.pause(2, 400ms); // longer than a heartbeat interval, so that each makes a timer late
+        world.run_for(410ms);
     }
     EXPECT_EQ(node.patience(), 8U);
     world.run_for(25s);

@@ -185,6 +185,7 @@ protected:
     static WorldOptions options() {
         WorldOptions options{.nodes = 3};
         options.config.daemon.sbr.reset();
+        options.config.daemon.cluster.bootstrap_expect = 0;
         options.config.daemon.cluster.down_removal_margin = 5s;
         options.config.daemon.cluster.yield_to_older_cluster = false;
         return options;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // One history of each kind that has split a cluster or kept it down, and two in which a node is left alone.
+#include "../../support/short_times.hpp"
 #include "player.hpp"
 #include <gtest/gtest.h>
 
@@ -35,7 +36,7 @@ TEST(ShortHistories, ARejectingFirewallDuringARolloutLeavesOneCluster) {
     EXPECT_TRUE(holds(revives_nobody, "0:leave:2:3 1.5:reject:1:13 13:leave:0:3"));
 }
 
-TEST(ShortHistories, ACutDuringARolloutLeavesOneClusterWithTheShippedFailoverTime) {
+TEST(ShortHistories, ACutDuringARolloutLeavesOneClusterWithAShortFailoverTime) {
     EXPECT_TRUE(holds(revives_nobody, "FAILOVER_MS=1500 0:leave:2:3 1.5:cut:1:13 13:leave:0:3"));
 }
 
@@ -147,7 +148,7 @@ TEST(ShortHistories, ANodeThatIsRemovedBeforeItsWelcomeJoinsWithANewUid) {
 
 TEST(ShortHistories, ANodeThatWouldNotStartAgainNamesTheElectorThatItWaitsFor) {
     const auto without_restarts = [](std::size_t, RemoteAdapterConfig& config) {
-        config.daemon.sbr.emplace();
+        config = test::without_early_verdicts(std::move(config));
     };
     const Outcome outcome = play(parse_history("LEASE=0 0:off:0:31 30:pause:2:8 36:crash:0,1:1"),
                                  {.configure = without_restarts});
