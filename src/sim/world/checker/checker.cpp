@@ -2,8 +2,8 @@
 // The Checker's public functions, and its findings.
 #include <muster/sim/world/checker.hpp>
 
-#include "sim/world/text.hpp"
 #include "node/common/dependent_settings.hpp"
+#include "sim/world/text.hpp"
 #include "state.hpp"
 #include <algorithm>
 #include <fmt/format.h>
