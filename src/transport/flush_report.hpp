@@ -26,6 +26,16 @@ public:
         return departed_.contains(peer);
     }
 
+    /// The addresses of members that are unreachable or Down, or were so when they were removed.
+    void set_suspected(std::set<Address> peers) {
+        const std::scoped_lock lock{mutex_};
+        suspected_ = std::move(peers);
+    }
+    bool is_suspected(const Address& peer) const {
+        const std::scoped_lock lock{mutex_};
+        return suspected_.contains(peer);
+    }
+
     /// Instant::min() says that nothing is awaited from `peer`.
     void set_progress(const Address& peer, Instant at) {
         const std::scoped_lock lock{mutex_};
@@ -54,6 +64,7 @@ private:
     mutable std::mutex mutex_;
     std::map<Address, Instant> progress_; ///< one for each association that was marked
     std::set<Address> departed_;
+    std::set<Address> suspected_;
     std::uint64_t unconfirmed_ = 0;
     bool has_failed_ = false;
 };

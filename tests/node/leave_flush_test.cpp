@@ -28,17 +28,37 @@ protected:
     void start() {
         world.emplace(options).start_all();
         ASSERT_TRUE(world->run_until_agreed(30s));
+        serve();
+        node(leaver)
+            .on_session_ended([this](const SessionEnd& end) { unconfirmed += end.unconfirmed; })
+            .detach();
+        world->run_for(1s);
+    }
+    /// No leave waits for such a member to be reachable or removed.
+    void start_with_non_voting_receiver() {
+        options.seed_nodes = 1;
+        options.configure = [](std::size_t index, RemoteAdapterConfig& config) {
+            config.daemon.cluster.voting = index != receiver;
+        };
+        start();
+    }
+    bool run_until_receiver_is_accused() {
+        return world->run_until(
+            [this] { return !node(leaver).snapshot().state->unreachable_addresses().empty(); }, 5s);
+    }
+    /// The leaver still reaches it.
+    bool break_link_of_receiver() {
+        world->partition_one_way({receiver}, {bystander});
+        return run_until_receiver_is_accused();
+    }
+    void serve() {
         const auto work = [this](const Delivery&) {
             (*world)[receiver].runtime->spend(5ms);
             ++handled;
         };
         node(receiver).receive("/user/slow", work).value().detach();
         node(receiver).receive("/user/quick", [](const Delivery&) {}).value().detach();
-        node(leaver)
-            .on_session_ended([this](const SessionEnd& end) { unconfirmed += end.unconfirmed; })
-            .detach();
         slow = node(receiver).actor("/user/slow");
-        world->run_for(1s);
     }
     Node& node(std::size_t at) { return *(*world)[at].node; }
     void send(int count, std::size_t bytes = 1000) {
@@ -275,12 +295,80 @@ TEST_P(FlushOnLeave, SucceedsIfTheRestIsConfirmedAfterItHasGivenUp) {
     EXPECT_EQ(error, "");
 }
 
-TEST_P(FlushOnLeave, CountsTheTellsToAPeerThatIsRemovedDuringTheLeave) {
+TEST_P(FlushOnLeave, ReportsTheTellsToADeadMemberAndSucceeds) {
     options.nodes = 5;
     start();
     send(2000);
     world->run_for(1s);
     world->power_off(receiver);
+    leave();
+    EXPECT_EQ(error, "");
+    EXPECT_GE(unconfirmed + handled, 2000U);
+}
+
+TEST_P(FlushOnLeave, ReportsTheTellsToAProcessThatIsReplacedAndSucceeds) {
+    start();
+    send(2000);
+    world->after(1s, [this] { world->start(receiver); });
+    leave();
+    EXPECT_EQ(error, "");
+    EXPECT_GE(unconfirmed + handled, 2000U);
+}
+
+TEST_P(FlushOnLeave, DoesNotWaitForADeadMemberThatIsNotRemovedYet) {
+    start_with_non_voting_receiver();
+    world->power_off(receiver);
+    world->run_for(1s); // a shorter silence may be the gap between two heartbeats
+    ASSERT_TRUE(run_until_receiver_is_accused());
+    send(7);
+    leave();
+    EXPECT_LT(stayed, 500ms);
+    EXPECT_EQ(error, "");
+    EXPECT_EQ(unconfirmed, 7U);
+}
+
+TEST_P(FlushOnLeave, SucceedsIfAMemberDiesDuringTheWait) {
+    start();
+    send(2000);
+    world->after(2s, [this] { world->power_off(receiver); });
+    leave();
+    EXPECT_EQ(error, "");
+    EXPECT_GE(unconfirmed + handled, 2000U);
+}
+
+TEST_P(FlushOnLeave, OutlastsAPauseForWhichAMemberIsAccused) {
+    start();
+    send(2000);
+    world->after(2s, [this] { world->pause(receiver, 2s); });
+    leave();
+    EXPECT_EQ(handled_as_member, 2000);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, WaitsForAMemberThatSeemedDeadWhenTheLeaveBegan) {
+    start();
+    world->pause(receiver, 2s);
+    world->run_for(1500ms);
+    send(2000);
+    leave();
+    EXPECT_EQ(handled_as_member, 2000);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, WaitsForAnAccusedMemberThatConsumesTells) {
+    start_with_non_voting_receiver();
+    ASSERT_TRUE(break_link_of_receiver());
+    send(1500);
+    leave();
+    EXPECT_EQ(handled_as_member, 1500);
+    EXPECT_EQ(error, "");
+}
+
+TEST_P(FlushOnLeave, CountsTheTellsToAnAccusedMemberThatConsumesTells) {
+    start_with_non_voting_receiver();
+    ASSERT_TRUE(break_link_of_receiver());
+    send(2000);
+    detail::set_exit_deadline(node(leaver), world->now() + 4s);
     leave();
     expect_number_of_unconfirmed(2000);
 }
@@ -301,8 +389,9 @@ TEST_P(FlushOnLeave, CountsTellsToANewMemberAtTheAddressOfARemovedOne) {
     start();
     world->start(receiver);
     ASSERT_TRUE(world->run_until_agreed(30s));
-    world->power_off(receiver);
-    send(7);
+    serve();
+    send(2000);
+    detail::set_exit_deadline(node(leaver), world->now() + 4s);
     leave();
     EXPECT_TRUE(error.ends_with("tells are unconfirmed")) << error;
 }

@@ -18,8 +18,20 @@ void LeaveFlush::mark(const Gossip& gossip) {
         for (const Tombstone& tombstone : gossip.tombstones()) departed_.insert(tombstone.node.address());
     for (const Member& member : gossip.members()) departed_.erase(member.address());
     report_->set_departed(departed_);
+    observe(gossip);
 
     for (const wire::Lane lane : wire::all_lanes) mark(lane);
+}
+
+void LeaveFlush::observe(const Gossip& gossip) {
+    for (const Member& member : gossip.members()) {
+        if (member.status() == MemberStatus::Down ||
+            !gossip.reachability().is_reachable(member.unique_address()))
+            suspected_.insert(member.address());
+        else
+            suspected_.erase(member.address());
+    }
+    report_->set_suspected(suspected_);
 }
 
 void LeaveFlush::mark(wire::Lane lane) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// LeaveFlush: keeps a leaving node a member while peers confirm the node's tells, and
-/// while the node's mailboxes work off their backlog (sessions.md, The flush of a leave). After its removal a
-/// node has only a few seconds for either.
+/// LeaveFlush: keeps a leaving node a member while peers confirm the node's tells, and while the node's
+/// mailboxes work off their backlog (sessions.md, The flush of a leave). After its removal a node has only a
+/// few seconds for either.
 ///
 /// The wait is for marked tells only, so a stream that goes on does not prolong it. The marks outlast the
 /// wait, because the transport goes on sending until it closes. Only then is the outcome known.
@@ -36,8 +36,10 @@ public:
         : runtime_(runtime), transport_(transport) {}
 
     /// The loss of a tell that is unconfirmed now will fail the leave. That excludes tells to a member that
-    /// was removed before the first call, which would be lost without the leave too.
+    /// is dead, or was removed before the first call. They would be lost without the leave too.
     void mark(const Gossip& gossip);
+    /// Notes which members may be dead. Call it for each change of the membership.
+    void observe(const Gossip& gossip);
     /// Marks, and waits for the marked tells. Call it once.
     void start(const Gossip& gossip, Wait wait);
     /// Peers may no longer exceed a full mailbox, or they would replace its backlog as fast as it is handled.
@@ -59,6 +61,7 @@ private:
     const std::shared_ptr<transport::FlushReport> report_ = std::make_shared<transport::FlushReport>();
     std::size_t pending_marks_ = 0; ///< on their way to the I/O loops
     std::set<Address> departed_;    ///< removed before the first mark, and not members again
+    std::set<Address> suspected_;   ///< as FlushReport::set_suspected()
     bool has_marked_ = false;
     Wait wait_;
     Instant active_at_{}; ///< the start, or the latest progress of any lane or mailbox

@@ -72,7 +72,9 @@ public:
     void renew();
     /// As TransportControl::mark_tells().
     void mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) {
-        outgoing_.session.mark_tells(report, address_, lane);
+        const std::shared_ptr<LiveLink>& link = dialler_.link();
+        outgoing_.session.mark_tells(report, address_, lane,
+                                     link ? link->link().about().last_received : Instant::min());
     }
     void note_own_without_session() noexcept { outgoing_.session.note_own_without_session(); }
     /// Answers NoRoute from now on; run() flushes and ends.

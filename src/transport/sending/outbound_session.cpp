@@ -371,7 +371,8 @@ void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
     if (unsent == Unsent::All)
         context_.counters.tells_refused_no_route.add(queues_.drop_paused_tells(TellResult::NoRoute));
     queues_.set_pause_rules({});
-    note_dropped(of_application);
+    // A process may be replaced before anybody suspects it. Its tells fail no leave either.
+    note_dropped(reason == SessionEnd::Reason::Restarted ? 0 : of_application);
     report(reason, of_application + (is_final ? 0 : own));
     if (!is_final) return;
     account_.reset();
@@ -423,9 +424,9 @@ void OutboundSession::report(SessionEnd::Reason reason, std::uint64_t tells) {
 // --- the flush of a leave
 
 void OutboundSession::mark_tells(const std::shared_ptr<FlushReport>& report, const Address& peer,
-                                 wire::Lane lane) {
+                                 wire::Lane lane, Instant heard_at) {
     if (!flush_) flush_ = std::make_unique<SessionFlush>(report, peer, queues_);
-    flush_->mark(lane, context_.now());
+    flush_->mark(lane, heard_at, context_.now());
     update_flush();
 }
 
@@ -438,7 +439,7 @@ void OutboundSession::note_dropped_without_session(std::uint64_t tells) {
 }
 
 void OutboundSession::note_dropped(std::uint64_t of_application) {
-    if (flush_) flush_->on_dropped(of_application);
+    if (flush_) flush_->on_dropped(of_application, context_.now());
     update_flush();
 }
 

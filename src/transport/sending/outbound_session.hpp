@@ -53,8 +53,9 @@ public:
     /// Whether collect() would add a keepalive.
     bool needs_keepalive(Instant now) const noexcept;
 
-    /// As TransportControl::mark_tells(), for the tells to `peer`.
-    void mark_tells(const std::shared_ptr<FlushReport>& report, const Address& peer, wire::Lane lane);
+    /// As TransportControl::mark_tells(), for the tells to `peer`, which last sent anything at `heard_at`.
+    void mark_tells(const std::shared_ptr<FlushReport>& report, const Address& peer, wire::Lane lane,
+                    Instant heard_at);
     /// One of muster's own messages was queued, and no SessionAccount counts it.
     void note_own_without_session() noexcept { own_without_session_ += exists() ? 0 : 1; }
     /// Queued tells were given up while there was no session. `tells` includes muster's own.

@@ -5,17 +5,30 @@
 #include <utility>
 
 namespace muster::transport {
+namespace {
 
-void SessionFlush::mark(wire::Lane lane, Instant now) {
+/// A suspected peer that has been silent for this long counts as dead.
+constexpr std::chrono::seconds flush_silence_of_dead_peer{1};
+
+} // namespace
+
+void SessionFlush::mark(wire::Lane lane, Instant heard_at, Instant now) {
+    heard_at_ = std::max(heard_at_, heard_at);
     LaneQueue* const queue = queues_.find(lane);
     if (queue == nullptr) return;
     if (lane == wire::Lane::Ordinary) queues_.send_paused_tells();
     std::optional<Mark>& mark = marks_[lane];
+    const bool was_awaited = mark && mark->progress_at != Instant::min();
+    const Instant progress_at = is_dead(now) ? Instant::min() : was_awaited ? mark->progress_at : now;
     mark = Mark{.outbox = queue->outbox().end_piece(),
                 .large_calls = queue->large().calls(),
-                .progress_at = mark ? mark->progress_at : now,
-                .consumed = mark ? mark->consumed : 0};
+                .progress_at = progress_at,
+                .consumed = mark ? mark->consumed : std::nullopt};
     if (mark->outbox.admitted == mark->outbox.waited) mark->position = mark->outbox.accepted;
+}
+
+bool SessionFlush::is_dead(Instant now) const {
+    return heard_at_ <= now - flush_silence_of_dead_peer && report_->is_suspected(peer_);
 }
 
 bool SessionFlush::is_confirmed(Mark& mark, wire::Lane lane, const SessionSender* sender) const {
@@ -36,14 +49,15 @@ void SessionFlush::update(const SessionSender* sender, Instant now) {
         if (!mark || (sender && sender->is_closed(lane))) continue;
 
         const std::uint64_t consumed = sender ? sender->consumed(lane) : 0;
-        if (std::exchange(mark->consumed, consumed) < consumed) mark->progress_at = now;
+        if (std::exchange(mark->consumed, consumed).value_or(consumed) < consumed)
+            mark->progress_at = heard_at_ = now;
         latest = std::max(latest, mark->progress_at);
     }
     if (std::exchange(reported_, latest) != latest) report_->set_progress(peer_, latest);
 }
 
-void SessionFlush::on_dropped(std::uint64_t tells) {
-    if (tells == 0) return;
+void SessionFlush::on_dropped(std::uint64_t tells, Instant now) {
+    if (tells == 0 || is_dead(now)) return;
     const auto is_marked = [this](wire::Lane lane) { return marks_[lane].has_value(); };
     report_->add_unconfirmed(tells, std::ranges::any_of(wire::all_lanes, is_marked));
 }

@@ -2,6 +2,7 @@
 #include "leave_flush_workload.hpp"
 
 #include <fmt/format.h>
+#include <functional>
 #include <map>
 #include <muster/sim/world/checker.hpp>
 
@@ -36,6 +37,26 @@ private:
         return snapshot.self_status() == MemberStatus::Up && !snapshot.shutdown_reason;
     }
 
+    /// Returns whether `to` has since been replaced, or `from` has had a reason to take it for dead.
+    std::function<bool()> watch_for_death(std::size_t from, std::size_t to) {
+        const auto is_suspected = std::make_shared<bool>(false);
+        const auto note = [is_suspected, address = world_[to].address](const ClusterEvent& event) {
+            const auto* const unreachable = std::get_if<UnreachableMember>(&event);
+            const auto* const downed = std::get_if<MemberDowned>(&event);
+            if ((unreachable != nullptr && unreachable->member.address() == address) ||
+                (downed != nullptr && downed->member.address() == address))
+                *is_suspected = true;
+        };
+        world_[from]
+            .daemon()
+            .events()
+            .subscribe(EventCategory::Domain, note, ClusterEventBus::InitialState::Events)
+            .detach();
+        return [this, is_suspected, to, lives = world_[to].lives] {
+            return *is_suspected || world_[to].lives != lives;
+        };
+    }
+
     void queue_tells(std::size_t from, std::size_t to) {
         auto& leaver = world_[from].daemon();
         const std::string payload(tell_bytes, 'x');
@@ -44,14 +65,14 @@ private:
                leaver.tell(world_[to].node->actor(path), text(payload)) == TellResult::Queued)
             ++queued;
 
-        leaver.async_leave(
-            [this, from, to, queued, self = leaver.unique_address()](const result<void>& left) {
-                if (left && delivered_[self] < queued)
-                    world_.checker().report(
-                        "leave-loses-tells",
-                        fmt::format("node {} has left without an error, but node {} got {} of its {} tells",
-                                    from, to, delivered_[self], queued));
-            });
+        leaver.async_leave([this, from, to, queued, self = leaver.unique_address(),
+                            may_be_dead = watch_for_death(from, to)](const result<void>& left) {
+            if (left && delivered_[self] < queued && !may_be_dead())
+                world_.checker().report(
+                    "leave-loses-tells",
+                    fmt::format("node {} has left without an error, but node {} got {} of its {} tells", from,
+                                to, delivered_[self], queued));
+        });
     }
 
     World& world_;
