@@ -69,12 +69,8 @@ TEST_F(Aftermath, AHostBehindABrokenLinkNamesItsWithdrawalWhichDoesNotFailReady)
     for (std::size_t node = 0; node < 3; ++node) add_host();
     std::vector<ShardGroup> groups;
     for (std::size_t node = 0; node < 3; ++node) {
-        RemoteAdapterConfig settings = config(node);
-        settings.daemon.sbr->stable_after = 20s;
-        settings.daemon.sbr->failover_after = 3s;
-        settings.daemon.withdraw_on_broken_link = true;
         ShardHost host{.begin = [](const ShardStart&) {}, .end = [](std::size_t) { return std::string{}; }};
-        SimNode& started = start(node, std::move(settings));
+        SimNode& started = start(node);
         groups.push_back(ShardGroup::start(started.daemon(), {.name = "carts"}, std::move(host)).value());
         ASSERT_TRUE(run_until([&] { return agree(all()); }));
     }

@@ -153,7 +153,6 @@ TEST_F(RebuiltSite, NeedsNoCommandAtItsOldAddressesHoweverSlowlyTheyReturn) {
 }
 
 TEST_F(RebuiltSite, TheCommandAlsoClearsANewNodeThatHasDied) {
-    resolver.failover_after = 3s;
     form(3);
     kill(west);
     const Nodes fresh = add("west", 3);

@@ -32,7 +32,8 @@ TEST(ManagementServer, ShowsMembersInPekkosForm) {
     EXPECT_EQ(first.at("node").as_string(), self);
     EXPECT_EQ(first.at("nodeUid").as_string(), std::to_string(world[0].unique_address().uid().value));
     EXPECT_EQ(first.at("status").as_string(), "Up");
-    EXPECT_EQ(first.at("roles").as_array().size(), 1U);
+    EXPECT_EQ(first.at("roles").as_array(),
+              (json::array{"dc-default", "muster:crash-after=4000ms", "muster:failover"}));
     EXPECT_TRUE(data.at("unreachable").as_array().empty());
     EXPECT_EQ(data.at("oldest").as_string(), data.at("oldestPerRole").at("dc-default").as_string());
     EXPECT_TRUE(data.contains("leader"));

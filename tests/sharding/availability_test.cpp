@@ -9,6 +9,7 @@ struct Death {
     const char* name;
     std::size_t victim; ///< 0 is the coordinator, and 1 a proxy
     bool is_silent;
+    bool is_removed_early = true; ///< false: only after stable-after, as among nodes that nothing restarts
 };
 
 class BesideADeadMember : public TallyCluster, public testing::WithParamInterface<Death> {
@@ -18,6 +19,7 @@ protected:
 
     void SetUp() override {
         roles[1].is_proxy = true;
+        if (!GetParam().is_removed_early) failover_after = crash_after = 0s;
         form(6);
         keep_asking(client);
         world->run_for(1s);
@@ -101,6 +103,13 @@ INSTANTIATE_TEST_SUITE_P(Availability, BesideADeadMember,
                          testing::Values(Death{"Coordinator", 0, false}, Death{"SilentCoordinator", 0, true},
                                          Death{"SilentProxy", 1, true}, Death{"Host", 5, false},
                                          Death{"SilentHost", 5, true}),
+                         [](const auto& death) { return death.param.name; });
+
+INSTANTIATE_TEST_SUITE_P(WithoutEarlyVerdicts, BesideADeadMember,
+                         testing::Values(Death{"Coordinator", 0, false, false},
+                                         Death{"SilentCoordinator", 0, true, false},
+                                         Death{"SilentProxy", 1, true, false}, Death{"Host", 5, false, false},
+                                         Death{"SilentHost", 5, true, false}),
                          [](const auto& death) { return death.param.name; });
 
 using Availability = TallyCluster;

@@ -22,12 +22,8 @@ protected:
     void start() {
         sim::WorldOptions options{.nodes = 2};
         options.config.daemon.workers = 1;
-        options.config.daemon.sbr->stable_after = 20s;
         options.config.transport.association_bytes_max = association_bytes_max;
         options.config.transport.pace_bursts = paces_bursts;
-        options.configure = [this](std::size_t node, RemoteAdapterConfig& config) {
-            config.transport.fair_queues = is_fair.at(node);
-        };
         options.links.delay.min = options.links.delay.max = 5ms;
         options.links.bytes_per_second = queue_bytes;
         options.network.hash_payloads = false;
@@ -100,7 +96,6 @@ protected:
         EXPECT_TRUE(world->run_until([this] { return all_arrived == all_sent; }, 60s));
     }
 
-    std::array<bool, 2> is_fair{true, true};
     std::size_t association_bytes_max = queue_bytes;
     bool paces_bursts = false;
     bool waits_for_cluster = true;

@@ -53,7 +53,6 @@ struct CountedNode {
         config.transport.cluster_name = "copies";
         config.transport.same_host = SameHost::Off;
         config.transport.association_bytes_max = 1024 * kib;
-        config.daemon.sbr.emplace();
         if (has_tls) {
             config.transport.tls.mode = Tls::Require;
             config.transport.tls.credentials =

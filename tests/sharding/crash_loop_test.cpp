@@ -48,7 +48,6 @@ TEST_F(HostInACrashLoop, DelaysItsShardsByTwoLeasesAtMost) {
 }
 
 TEST_F(HostInACrashLoop, AtANewAddressDoesNotDelayTheShardsOfItsPredecessor) {
-    failover_after = 3s;
     form(5);
     world->run_for(10s);
     world->crash(4);

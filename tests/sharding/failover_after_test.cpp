@@ -164,7 +164,7 @@ TEST_F(FailoverAfter, TheMarginOutlastsTheLoserAndStaysAfterAPatientVerdict) {
 
 TEST_F(FailoverAfter, TakesEffectWhenTheLastMemberWithoutItHasLeft) {
     start(3);
-    failover_after = {};
+    failover_after = 0s;
     const std::size_t without = join();
     settle();
     world->pause(2, 3500ms);
@@ -213,6 +213,7 @@ TEST_F(FailoverAfter, AnOperatorCanKeepAMinority) {
 }
 
 TEST_F(FailoverAfter, WithoutItAMinoritySurvivesASlowRestartOfTheMajority) {
+    failover_after = crash_after = 0s; // each of them makes a node forfeit
     form(3);
     restart_majority(7s);
     expect_node_2_to_stay();

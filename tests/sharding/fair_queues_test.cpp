@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// With fair-queues, a bystander's messages pass the backlog of a stream.
+/// A bystander's messages pass the backlog of a stream.
 #include "backlog_fixture.hpp"
 #include <muster/sharding/entities.hpp>
 #include <muster/sharding/topics.hpp>
@@ -85,12 +85,6 @@ protected:
             ASSERT_TRUE(offer("/user/quiet", bytes, send)) << i;
             ASSERT_TRUE(has_arrived_within("/user/quiet", prompt)) << i;
         }
-    }
-    void expect_no_overtaking() {
-        for (int i = 0; i < 1000; ++i) ASSERT_TRUE(tell("/user/sink/0", 1000));
-        ASSERT_TRUE(tell("/user/quiet"));
-        ASSERT_TRUE(has_arrived_within("/user/quiet", 10s));
-        EXPECT_EQ(all_arrived, all_sent);
     }
 };
 
@@ -234,20 +228,6 @@ TEST_F(FairQueues, ActOnTellsThatPrecedeTheHandshake) {
     EXPECT_LT(all_arrived, all_sent / 4);
 }
 
-TEST_F(FairQueues, NeedTheSettingOnTheReceiverAlsoBeforeTheHandshake) {
-    is_fair = {false, true};
-    waits_for_cluster = false;
-    start();
-    expect_no_overtaking();
-    expect_no_overtaking();
-}
-
-TEST_F(FairQueues, NeedTheSettingOnTheSender) {
-    is_fair = {true, false};
-    start();
-    expect_no_overtaking();
-}
-
 TEST_F(FairQueues, AllSpellingsOfAPathKeepOneOrder) {
     start();
     for (int i = 0; i < 1000; ++i) ASSERT_TRUE(tell("/user/sink/0", 1000));
@@ -260,12 +240,6 @@ TEST_F(FairQueues, AllSpellingsOfAPathKeepOneOrder) {
         }));
     expect_one_order_behind_fragmented_tells();
     expect_no_loss();
-}
-
-TEST_F(FairQueues, AllSpellingsOfAPathKeepOneOrderWithoutTheSettingToo) {
-    is_fair = {false, false};
-    start();
-    expect_one_order_behind_fragmented_tells();
 }
 
 class SeededFairQueues : public FairQueues, public testing::WithParamInterface<unsigned> {};

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Where the shards of a group run, what they take along, and how messages reach them.
+#include "../support/short_times.hpp"
 #include "group_fixture.hpp"
 #include "net/worker_loops.hpp"
 #include "node/messaging/asks.hpp"
@@ -616,7 +617,7 @@ TEST_F(ShardMessages, ABufferedAskCompletesWhenItsGroupIsDestroyed) {
 TEST_F(ShardMessages, WaitAtAHostWhoseLeaseHasExpired) {
     world.add_host(), world.add_host(), world.add_host();
     for (std::size_t node = 0; node < 3; ++node) {
-        auto config = world.config(node);
+        auto config = without_early_verdicts(world.config(node));
         config.daemon.sbr->stable_after = 60s;
         world.start(node, config);
         start(node);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Large asks and replies beside small messages, with fair-queues, on links with a delay and a rate.
+/// Large asks and replies beside small messages, on links with a delay and a rate.
 #include <gtest/gtest.h>
 #include <map>
 #include <muster/sharding/entities.hpp>
@@ -24,7 +24,6 @@ struct FileSetup {
     std::size_t workers = 0;
     std::uint64_t bytes_per_second = 5'000'000;
     std::size_t waiting_reply_bytes_max = std::size_t{256} << 20;
-    std::optional<std::size_t> node_without_setting{};
 };
 
 /// Node 0 asks, and node 1 has the recipients. A lane's queue holds one file per recipient, and four in all.
@@ -46,9 +45,6 @@ protected:
         options.config.daemon.workers = setup.workers;
         options.config.daemon.waiting_reply_bytes_max = setup.waiting_reply_bytes_max;
         options.config.transport.association_bytes_max = std::size_t{1} << 20;
-        options.configure = [setup](std::size_t index, RemoteAdapterConfig& config) {
-            config.transport.fair_queues = index != setup.node_without_setting;
-        };
         options.links.delay.min = options.links.delay.max = 1ms;
         options.links.bytes_per_second = setup.bytes_per_second;
         options.network.window_bytes = std::size_t{4} << 20;
@@ -172,12 +168,6 @@ TEST_F(FairReplies, ASmallOnePassesManyUnfragmentedOnes) {
     start();
     get_files(60, 100 << 10);
     EXPECT_LT(small.slowest_ms, 150);
-}
-
-TEST_F(FairReplies, NonePassesIfThePeerLacksTheSetting) {
-    start({.node_without_setting = 0});
-    get_files(10);
-    EXPECT_GT(small.slowest_ms, 800);
 }
 
 TEST_F(FairReplies, TheFirstReplyToAnAskCounts) {
@@ -341,13 +331,6 @@ TEST_F(FairLargeAsks, ALeavingNodeSendsWhatWaits) {
     world->leave(0);
     world->run_for(5s);
     EXPECT_EQ(arrived["3"], (std::vector<std::size_t>{0, 1}));
-}
-
-TEST_F(FairLargeAsks, TheyAreRefusedIfTheHostLacksTheSetting) {
-    start({.node_without_setting = 1});
-    put_files(2);
-    finish_beside([this] { tell("bystander"); });
-    EXPECT_EQ(large.errors[Errc::limit_reached], 1U);
 }
 
 } // namespace

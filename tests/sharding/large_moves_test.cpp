@@ -132,7 +132,7 @@ TEST_F(LargeMoves, AHaltBetweenSlicesStopsTheOtherKeysForGood) {
 }
 
 TEST_F(LargeMoves, KeysThatMeetALostLeaseStopOnlyWhenItReturns) {
-    stable_after = 1min;
+    tolerate_failures_for(1min);
     stop_cost = 30ms;
     fill(500);
     const OwnershipLease lease{world[1].daemon()};

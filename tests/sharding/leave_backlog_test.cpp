@@ -57,8 +57,7 @@ class LeaveWithBacklog : public testing::Test {
 protected:
     static constexpr std::chrono::milliseconds call_time{20};
 
-    void start(bool has_recommended_defaults = true) {
-        if (has_recommended_defaults) options.config = release_defaults("0.13").value();
+    void start() {
         options.config.daemon.workers = workers;
         options.links.delay.min = options.links.delay.max = link_delay;
         kit.emplace(options);
@@ -181,16 +180,13 @@ protected:
     std::optional<ActorsRef<BacklogEntity>> entities;
 };
 
-/// The parameters are the recommended defaults, and the exit deadline in seconds.
-class ExitDeadlineWithBacklog : public LeaveWithBacklog,
-                                public testing::WithParamInterface<std::tuple<bool, int>> {
+/// The parameter is the exit deadline in seconds.
+class ExitDeadlineWithBacklog : public LeaveWithBacklog, public testing::WithParamInterface<int> {
 protected:
-    void start() { LeaveWithBacklog::start(std::get<0>(GetParam())); }
-    static Duration deadline() { return std::get<1>(GetParam()) * 1s; }
+    static Duration deadline() { return GetParam() * 1s; }
     void expect_stop_in_time() { EXPECT_LT(stop(deadline()) / 1ms, deadline() / 1ms); }
 };
-INSTANTIATE_TEST_SUITE_P(Deadlines, ExitDeadlineWithBacklog,
-                         testing::Combine(testing::Bool(), testing::Values(2, 6, 12)));
+INSTANTIATE_TEST_SUITE_P(Deadlines, ExitDeadlineWithBacklog, testing::Values(2, 6, 12));
 
 TEST_P(ExitDeadlineWithBacklog, IsMetWithTellsOnAWorker) {
     start();
@@ -302,7 +298,7 @@ TEST_P(ExitDeadlineWithBacklog, IsMetByANodeThatWasDowned) {
 }
 
 TEST_F(LeaveWithBacklog, MeetsAnExitDeadlineThatIsSetWhileItWaitsForItsWorkers) {
-    start(false);
+    start();
     add_backlog(BacklogIn::Worker, 1000);
     world().after(3500ms, [this] { set_exit_deadline(1s); });
     EXPECT_LT(stop() / 1ms, 4500);
@@ -466,12 +462,12 @@ TEST_F(LeaveWithBacklog, FlushesAndRoutesTheTellsThatArriveDuringATaskOfClusterE
 }
 
 /// Ten nodes whose links take 50 ms, and an exit deadline of 10 s.
-class ExitDeadlineOnSlowLinks : public LeaveWithBacklog, public testing::WithParamInterface<bool> {
+class ExitDeadlineOnSlowLinks : public LeaveWithBacklog {
 protected:
     void SetUp() override {
         options.nodes = 10;
         link_delay = 50ms;
-        start(GetParam());
+        start();
         kit->start<BacklogEntity>({.name = "jobs", .count = 20}, &entity_work);
         entities = kit->actors<BacklogEntity>();
         world().run_for(5s);
@@ -481,31 +477,30 @@ protected:
         EXPECT_THAT(stop(10s) / 1ms, testing::AllOf(testing::Gt(9000), testing::Lt(10'000)));
     }
 };
-INSTANTIATE_TEST_SUITE_P(Defaults, ExitDeadlineOnSlowLinks, testing::Bool());
 
-TEST_P(ExitDeadlineOnSlowLinks, IsMetWithTellsOnAWorker) {
+TEST_F(ExitDeadlineOnSlowLinks, IsMetWithTellsOnAWorker) {
     add_backlog(BacklogIn::Worker, 1000);
     expect_stop_in_time();
 }
 
-TEST_P(ExitDeadlineOnSlowLinks, IsMetWithTellsToTheEntityOfAnotherHost) {
+TEST_F(ExitDeadlineOnSlowLinks, IsMetWithTellsToTheEntityOfAnotherHost) {
     add_entity_backlog(1, 4000);
     expect_stop_in_time();
 }
 
-TEST_P(ExitDeadlineOnSlowLinks, IsMetWithTellsToTheEntityOfAnotherHostBesideTellsOnAWorker) {
+TEST_F(ExitDeadlineOnSlowLinks, IsMetWithTellsToTheEntityOfAnotherHostBesideTellsOnAWorker) {
     add_entity_backlog(1, 4000);
     add_backlog(BacklogIn::Worker, 1000);
     expect_stop_in_time();
 }
 
-TEST_P(ExitDeadlineOnSlowLinks, IsMetByTheLastHostWhileTheWholeClusterStops) {
+TEST_F(ExitDeadlineOnSlowLinks, IsMetByTheLastHostWhileTheWholeClusterStops) {
     add_entity_backlog(0, 2000);
     for (std::size_t other = 1; other < world().size(); ++other) node(other).leave();
     expect_stop_in_time();
 }
 
-TEST_P(ExitDeadlineOnSlowLinks, IsMetByTheLastHostWhileTheOtherMembersAreStillLeaving) {
+TEST_F(ExitDeadlineOnSlowLinks, IsMetByTheLastHostWhileTheOtherMembersAreStillLeaving) {
     add_entity_backlog(0, 2000);
     for (std::size_t other = 1; other < world().size(); ++other) {
         node(other).add_shutdown_task(
@@ -525,15 +520,6 @@ TEST_F(LeaveWithBacklog, RoutesNoLongerForAMailboxThatMakesNoProgress) {
     node(0).leave();
     world().run_for(3500ms);
     EXPECT_EQ(log->count("node.drain.routing_ended"), 1U);
-}
-
-TEST_F(LeaveWithBacklog, RoutesNoLongerWithoutFlushOnLeave) {
-    start(false);
-    start_entities();
-    add_backlog(BacklogIn::Worker, 1000);
-    stop();
-    EXPECT_NEAR(entity_work.jobs, 3s / call_time, 10);
-    EXPECT_THAT(explanations(), testing::IsEmpty());
 }
 
 TEST_F(LeaveWithBacklog, StillFlushesTheTellsThatArriveWhileItRoutes) {
@@ -578,7 +564,7 @@ TEST_F(LeaveWithBacklog, SaysThatItWaitsForPeers) {
 }
 
 TEST_F(LeaveWithBacklog, SaysWhichShardGroupItWaitsFor) {
-    start(false);
+    start();
     start_entities();
     add_entity_backlog(1, 250);
     stop();

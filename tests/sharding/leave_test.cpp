@@ -22,7 +22,6 @@ protected:
         for (std::size_t i = 0; i < nodes; ++i) world.add_host();
         for (std::size_t i = 0; i < nodes; ++i) {
             RemoteAdapterConfig config = world.config(i);
-            config.daemon.sbr.value().stable_after = 20s;
             config.daemon.workers = GetParam() && i == leaver ? 1 : 0;
             if (change) change(i, config.daemon);
             world.start(i, std::move(config));

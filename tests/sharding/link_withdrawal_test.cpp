@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// withdraw-on-broken-link: the rule as a value, the hosts' part in the protocol, and whole nodes.
+/// The withdrawal behind a broken link: the rule as a value, the hosts' part in the protocol, and whole
+/// nodes.
 #include "entities/shards/protocol/link_withdrawal.hpp"
 #include "protocol_world.hpp"
 #include "tally_cluster.hpp"
@@ -113,11 +114,7 @@ protected:
     static constexpr std::string_view withdrawal_code = "sharding.host.link_broken";
 
     BrokenLinkOfAHost() {
-        failover_after = 3s;
-        configure = [this](RemoteAdapterConfig& config) {
-            config.daemon.withdraw_on_broken_link = has_setting;
-            config.transport.io_loops = io_loops;
-        };
+        configure = [this](RemoteAdapterConfig& config) { config.transport.io_loops = io_loops; };
     }
     void TearDown() override { version_handler.end(); }
 
@@ -145,7 +142,6 @@ protected:
         form(3);
     }
 
-    bool has_setting = true;
     std::size_t io_loops = 0;
     Registration version_handler;
 };
@@ -214,12 +210,6 @@ TEST_F(BrokenLinkOfAHost, MovesNothingEvenAfterTheRepairIfTheOnlyOtherHostIsAtTh
     world->heal();
     world->run_for(30s);
     EXPECT_EQ(begins.size(), 0U);
-}
-
-TEST_F(BrokenLinkOfAHost, MovesNothingWithoutTheSetting) {
-    has_setting = false;
-    form(3);
-    expect_no_move_beside_a_broken_link();
 }
 
 TEST_F(BrokenLinkOfAHost, MovesNothingWithoutFailoverAfter) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// What relies on the order across recipients (flow-control.md), with and without fair-queues.
+/// What relies on the order across recipients (flow-control.md).
 #include "backlog_fixture.hpp"
 #include "topics/paths.hpp"
 #include <muster/sharding/entities.hpp>
@@ -13,12 +13,9 @@ struct OrderedEntity final : Entity {
     Dispatcher::Handler handler;
 };
 
-class OrderAcrossRecipients : public BacklogOnALink, public testing::WithParamInterface<bool> {
+class OrderAcrossRecipients : public BacklogOnALink {
 protected:
-    void SetUp() override {
-        is_fair.fill(GetParam());
-        start();
-    }
+    void SetUp() override { start(); }
     void watch_sender() {
         watched = sender().receive("/user/watched", [](const Delivery&) {}).value();
         kept.push_back(receiver().watch((*world)[1].node->actor("/user/watched"), [this](ActorFate fate) {
@@ -42,27 +39,27 @@ protected:
     std::map<std::string, std::size_t> arrived_before_notice;
 };
 
-TEST_P(OrderAcrossRecipients, ANoticeFollowsABacklog) {
+TEST_F(OrderAcrossRecipients, ANoticeFollowsABacklog) {
     watch_sender();
     for (int i = 0; i < 1000; ++i) ASSERT_TRUE(tell("/user/sink/0", 1000));
     ASSERT_TRUE(tell("/user/quiet"));
     expect_notice_behind_what_was_sent(0);
 }
 
-TEST_P(OrderAcrossRecipients, ANoticeFollowsTheWaitingTellsOfAStreamButNoLaterOnes) {
+TEST_F(OrderAcrossRecipients, ANoticeFollowsTheWaitingTellsOfAStreamButNoLaterOnes) {
     for (int i = 0; i < 20; ++i) await_stream(65'536);
     watch_sender();
     expect_notice_behind_what_was_sent(4);
 }
 
-TEST_P(OrderAcrossRecipients, ANoticeFollowsTheFragmentedTellsOfAStreamButNoLaterOnes) {
+TEST_F(OrderAcrossRecipients, ANoticeFollowsTheFragmentedTellsOfAStreamButNoLaterOnes) {
     for (int i = 0; i < 3; ++i) await_stream(400'000);
     watch_sender();
     await_tell("/user/file", 300'000);
     expect_notice_behind_what_was_sent(0);
 }
 
-TEST_P(OrderAcrossRecipients, ANoticeFollowsRepliesThatWaitForRoom) {
+TEST_F(OrderAcrossRecipients, ANoticeFollowsRepliesThatWaitForRoom) {
     const auto reply_much = [this](const Delivery& request) {
         for (int i = 0; i < 50; ++i)
             offer("/user/client", 65'536, [&](const Tell& one) {
@@ -78,7 +75,7 @@ TEST_P(OrderAcrossRecipients, ANoticeFollowsRepliesThatWaitForRoom) {
     expect_notice_behind_what_was_sent(0);
 }
 
-TEST_P(OrderAcrossRecipients, ANoticeFollowsAFragmentedReply) {
+TEST_F(OrderAcrossRecipients, ANoticeFollowsAFragmentedReply) {
     const std::string file(1'000'000, 'x');
     const auto reply_and_end = [&](const Delivery& ask) {
         ask.reply(text(file));
@@ -94,7 +91,7 @@ TEST_P(OrderAcrossRecipients, ANoticeFollowsAFragmentedReply) {
     EXPECT_EQ(arrived["reply"], 1U);
 }
 
-TEST_P(OrderAcrossRecipients, ATellThatStopsAnActorFollowsTheWatchOfIt) {
+TEST_F(OrderAcrossRecipients, ATellThatStopsAnActorFollowsTheWatchOfIt) {
     constexpr int actors = 1000; // more watches than the express queue takes at once
     std::vector<Registration> children(actors);
     const auto path = [](int i) { return "/user/child/" + std::to_string(i); };
@@ -112,7 +109,7 @@ TEST_P(OrderAcrossRecipients, ATellThatStopsAnActorFollowsTheWatchOfIt) {
     EXPECT_EQ(ended, actors);
 }
 
-TEST_P(OrderAcrossRecipients, AWatchBeginsBesideTheWatchersOwnStream) {
+TEST_F(OrderAcrossRecipients, AWatchBeginsBesideTheWatchersOwnStream) {
     await_stream(16'384);
     world->run_for(queue_time);
     std::optional<ActorFate> told;
@@ -121,7 +118,7 @@ TEST_P(OrderAcrossRecipients, AWatchBeginsBesideTheWatchersOwnStream) {
     EXPECT_EQ(told, ActorFate::NoHandler);
 }
 
-TEST_P(OrderAcrossRecipients, AMarkFollowsTheMessagesOfAllTopics) {
+TEST_F(OrderAcrossRecipients, AMarkFollowsTheMessagesOfAllTopics) {
     Topics subscriber = Topics::start(receiver()).value();
     const Topics publisher = Topics::start(sender()).value();
     const Registration subscription = subscriber.subscribe("news", counter()).value();
@@ -141,7 +138,7 @@ TEST_P(OrderAcrossRecipients, AMarkFollowsTheMessagesOfAllTopics) {
     EXPECT_EQ(arrived_before_mark, 300U);
 }
 
-TEST_P(OrderAcrossRecipients, AShardThatMovesBesideABacklogGetsItsMessagesOnceAndInOrder) {
+TEST_F(OrderAcrossRecipients, AShardThatMovesBesideABacklogGetsItsMessagesOnceAndInOrder) {
     const auto make = [this](auto&&...) { return std::make_unique<OrderedEntity>(counter()); };
     const Entities there = Entities::start(receiver(), {.name = "keys"}, {make}).value();
     const Entities here = Entities::start(sender(), {.name = "keys"}, {make}).value();
@@ -160,7 +157,7 @@ TEST_P(OrderAcrossRecipients, AShardThatMovesBesideABacklogGetsItsMessagesOnceAn
     for (int n = 0; n < 10; ++n) EXPECT_TRUE(has_arrived_within("key" + std::to_string(n), 30s)) << n;
 }
 
-TEST_P(OrderAcrossRecipients, ALeaveDrainsAllTellsToTheNodeItself) {
+TEST_F(OrderAcrossRecipients, ALeaveDrainsAllTellsToTheNodeItself) {
     const auto slow = [this, count = counter()](const Delivery& one) {
         (*world)[1].runtime->spend(1ms);
         count(one);
@@ -179,7 +176,7 @@ TEST_P(OrderAcrossRecipients, ALeaveDrainsAllTellsToTheNodeItself) {
     EXPECT_EQ(arrived_before_probe, all_sent);
 }
 
-TEST_P(OrderAcrossRecipients, ASessionThatEndsCountsEachUnconfirmedTell) {
+TEST_F(OrderAcrossRecipients, ASessionThatEndsCountsEachUnconfirmedTell) {
     std::uint64_t unconfirmed = 0;
     const Registration observer =
         sender().on_session_ended([&](const SessionEnd& end) { unconfirmed += end.unconfirmed; });
@@ -194,9 +191,6 @@ TEST_P(OrderAcrossRecipients, ASessionThatEndsCountsEachUnconfirmedTell) {
     world->run_for(10s);
     EXPECT_EQ(unconfirmed, all_sent);
 }
-
-INSTANTIATE_TEST_SUITE_P(Queues, OrderAcrossRecipients, testing::Bool(),
-                         [](const auto& fair) { return fair.param ? "Fair" : "Plain"; });
 
 } // namespace
 } // namespace muster::test

@@ -41,7 +41,6 @@ protected:
         payload.resize(setup.tell_bytes, ' ');
         sim::WorldOptions options{.nodes = 2};
         options.config.daemon.workers = 1;
-        options.config.daemon.sbr->stable_after = 20s;
         options.config.transport.io_loops = setup.io_loops;
         if (paces_bursts) options.config.transport.pace_bursts = true;
         options.links.delay.min = options.links.delay.max = setup.round_trip / 2;
@@ -231,7 +230,22 @@ TEST_P(PacedStreams, BufferABurstWhileThePeerPausesAndArePacedAgainAfterwards) {
     expect_quick_asks_on_a_full_link();
 }
 
-TEST_P(PacedStreams, BufferABurstWhileAFullMailboxHoldsTheLane) {
+TEST_P(PacedStreams, BufferABurstWhileTheLaneIsHeld) {
+    start({});
+    std::shared_ptr<void> hold;
+    const auto hold_lane = [&hold](const Delivery& tell) { hold = (*tell.raw().gate)->hold(); };
+    const Registration holder = node(0).receive("/user/hold", hold_lane).value();
+    node(1).tell((*world)[0].address, {.target_path = "/user/hold"});
+    ASSERT_TRUE(world->run_until([&] { return hold != nullptr; }, 1s));
+    spawn();
+    world->run_for(700ms);
+    EXPECT_GT(succeeded, 200U);
+    EXPECT_EQ(arrived, 0U);
+    hold.reset();
+    finish();
+}
+
+TEST_P(PacedStreams, GoOnBesideAFullMailbox) {
     start({});
     kept.push_back(
         node(0).receive("/user/full", [](const Delivery&) {}, {.tells_max = 1, .worker = 0}).value());
@@ -239,11 +253,8 @@ TEST_P(PacedStreams, BufferABurstWhileAFullMailboxHoldsTheLane) {
     worker.pause();
     for (int i = 0; i < 100; ++i) node(1).tell((*world)[0].address, {.target_path = "/user/full"});
     spawn();
-    world->run_for(700ms);
-    EXPECT_GT(succeeded, 200U);
-    EXPECT_EQ(arrived, 0U);
+    expect_quick_asks_on_a_full_link();
     worker.resume();
-    finish();
 }
 
 TEST_P(PacedStreams, DoNotHoldAFutureOfTheThreadThatRunsTheLoop) {

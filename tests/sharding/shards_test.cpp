@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// What Shards gains from its shard group and the ownership lease. tests/node/shards_test.cpp has its
 /// interface.
+#include "../support/short_times.hpp"
 #include <gtest/gtest.h>
 #include <muster/hash.hpp>
 #include <muster/node/shards.hpp>
@@ -69,15 +70,19 @@ protected:
         return sum;
     }
 
+    /// From a failure: stable-after, the margin, and 5 s. An early removal makes the margin longer.
+    static constexpr Duration takeover_time_max = 45s;
+
     std::string name = "test";
     std::size_t count = 40;
     std::size_t padding = 0;
     std::function<void(std::size_t)> on_begin, on_end;
     std::vector<int> all_begins;
     int losses = 0;
-    sim::World world{{.configure = [](std::size_t node, RemoteAdapterConfig& config) {
+    bool has_early_verdicts = true;
+    sim::World world{{.configure = [this](std::size_t node, RemoteAdapterConfig& config) {
+        if (!has_early_verdicts) config = without_early_verdicts(std::move(config));
         config.daemon.cluster.roles = {node % 2 == 0 ? "even" : "odd"};
-        config.daemon.sbr->stable_after = 10s;
     }}};
 };
 
@@ -118,18 +123,14 @@ TEST_F(ShardsOnGroup, KeepLargeStatesWhenTwoNodesLeaveTogether) {
 TEST_F(ShardsOnGroup, StopRunningOnAFrozenNodeBeforeTheyBeginElsewhere) {
     start_all(3);
     on_begin = [&](std::size_t shard) { EXPECT_FALSE(at(0).shards->runs(shard)); };
-    world.pause(0, 30s);
-    EXPECT_TRUE(world.run_until(
-        [&] {
-            return running_on({1, 2}) == count;
-        },
-        25s))
-        << "stable-after + margin + 5 s";
+    world.pause(0, takeover_time_max + 5s);
+    EXPECT_TRUE(world.run_until([&] { return running_on({1, 2}) == count; }, takeover_time_max));
     EXPECT_TRUE(world.run_until([&] { return !world[0].running() || runs_on(0) != 0; }, 60s));
     EXPECT_FALSE(world[0].running());
 }
 
 TEST_F(ShardsOnGroup, AreSuspendedByALongStallAndKeepTheirState) {
+    has_early_verdicts = false; // or the stall would cost the member
     start_all(3);
     const std::size_t own = runs_on(2);
     const std::vector<int> before = all_begins;
@@ -206,13 +207,14 @@ TEST_F(ShardsOnGroup, BeginAfterACrashWithTheCopyThatTheNodeStillHas) {
     }
     const std::vector<int> before = all_begins;
     world.crash(2);
-    ASSERT_TRUE(world.run_until([&] { return running_on({0, 1}) == count; }, 30s));
+    ASSERT_TRUE(world.run_until([&] { return running_on({0, 1}) == count; }, takeover_time_max));
     EXPECT_EQ(all_begins, before) << "each began as it did on the lost node";
 }
 
 TEST_F(ShardsOnGroup, BeginOnlyAfterTheRemovalMarginOfACutOffOwnerAlsoIfTheyMoveMeanwhile) {
     start_all(4);
     const std::size_t cut_off = at(3).running;
+    const Instant cut_at = world.now();
     world.partition({3});
     ASSERT_TRUE(world.run_until([&] { return !world[0].daemon().are_removals_settled(); }, 30s));
     world.run_for(3s);
@@ -220,7 +222,12 @@ TEST_F(ShardsOnGroup, BeginOnlyAfterTheRemovalMarginOfACutOffOwnerAlsoIfTheyMove
     world.leave(2);
     world.run_for(3s);
     EXPECT_EQ(running_on({0, 1}), count - cut_off);
-    ASSERT_TRUE(world.run_until([&] { return running_on({0, 1}) == count; }, 10s));
+    ASSERT_TRUE(world.run_until(
+        [&] {
+            return running_on({0, 1}) == count;
+        },
+        cut_at + takeover_time_max - world.now()));
+    EXPECT_TRUE(world[0].daemon().are_removals_settled());
     EXPECT_FALSE(world[3].running());
 }
 

@@ -48,11 +48,11 @@ protected:
     /// Starts the nodes one by one, so node 0 is the oldest.
     void form(std::size_t nodes) {
         sim::WorldOptions settings{.seed = 1, .nodes = 0, .seed_nodes = 2};
-        settings.config.daemon.sbr->stable_after = SbrSettings{}.stable_after;
         settings.config.daemon.workers = workers;
         settings.configure = [this](std::size_t node, RemoteAdapterConfig& config) {
             config.daemon.cluster.app_version = AppVersion::parse(roles[node].version).value();
             config.daemon.sbr->failover_after = failover_after;
+            config.daemon.sbr->crash_after = crash_after;
             if (configure) configure(config);
             const auto running = world->running();
             if (running.empty()) return;
@@ -174,7 +174,8 @@ protected:
 
     ShardGroupOptions options{.name = "tallies", .count = 30};
     std::size_t workers = 0;
-    std::chrono::milliseconds failover_after{}; ///< of the processes that start next
+    /// Of the processes that start next. Not set: the defaults.
+    std::optional<std::chrono::milliseconds> failover_after, crash_after;
     std::function<void(RemoteAdapterConfig&)> configure;
     std::function<void(std::size_t node, ClusterDaemonHandle&)> prepare; ///< before the type starts
     Duration end_time{};

@@ -115,9 +115,10 @@ protected:
         pool.join();
     }
     void ask_all(Dispatcher::Handler serve) {
-        handler =
-            server.receive("/user/a", std::move(serve), {.executor = pool.get_executor(), .tells_max = 8})
-                .value();
+        // About eight asks fill it. A tells_max of 8 would also pause the client, whose later asks would
+        // fail.
+        const MailboxOptions mailbox{.executor = pool.get_executor(), .bytes_max = 2048};
+        handler = server.receive("/user/a", std::move(serve), mailbox).value();
         for (int i = 0; i < 500; ++i)
             answers.push_back(client.async_ask(server.actor("/user/a"), text(std::to_string(i)),
                                                std::chrono::seconds{60}, boost::asio::use_future));

@@ -16,7 +16,6 @@ TEST(PauseThreads, NoTellPassesOneThatWaitsForItsRecipient) {
     std::size_t total = 0;
     std::atomic<std::size_t> waiting{0};
     TcpTransportOptions transport;
-    transport.fair_queues = true;
     transport.association_bytes_max = std::size_t{64} << 10;
     RunningNode receiver{nullptr, 0, transport};
     RunningNode peer{&receiver, 0, transport};

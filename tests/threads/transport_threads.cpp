@@ -32,19 +32,19 @@ struct NoHandler final : TransportHandler {
     std::atomic<int> accepted{0};
 };
 
-/// Which of a teller's numbers arrived, and whether they ascend.
+/// Which of a teller's numbers arrived, and whether they ascend for each recipient.
 struct OrderSink final : RemoteMessageSink {
-    void deliver(std::string_view, std::string_view, const Slice& payload,
+    void deliver(std::string_view path, std::string_view, const Slice& payload,
                  std::optional<std::string_view>) override {
         std::array<int, 2> text{};
         ASSERT_EQ(payload.size(), sizeof text);
         std::memcpy(&text, payload.data(), sizeof text);
-        int& last = last_of[text[0]];
+        int& last = last_of[{text[0], std::string{path}}];
         if (text[1] <= last) disordered = true;
         last = text[1];
         ++delivered;
     }
-    std::map<int, int> last_of; // Runtime's thread
+    std::map<std::pair<int, std::string>, int> last_of; // Runtime's thread
     std::atomic<bool> disordered{false};
     std::atomic<int> delivered{0};
 };

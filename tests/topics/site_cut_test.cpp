@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Topics, fail_fast and watches beside a data center whose monitored members are unreachable.
+#include "../support/short_times.hpp"
 #include <gtest/gtest.h>
 #include <muster/sharding/topics.hpp>
 #include <muster/sim/world.hpp>
@@ -32,7 +33,8 @@ protected:
         sim::WorldOptions made{
             .nodes = GetParam() + 4, .application = sim::each_runs<Program>(), .check = false};
         made.links.delay.min = made.links.delay.max = 20ms;
-        made.config.daemon.sbr->stable_after = 10min; // so that frozen members stay
+        made.config = without_early_verdicts(); // so that frozen members stay
+        made.config.daemon.sbr->stable_after = 10min;
         made.config.daemon.cluster.multi_dc.cross_dc_connections = GetParam();
         made.configure = [](std::size_t node, RemoteAdapterConfig& config) {
             config.daemon.cluster.multi_dc.self_data_center = node <= caller ? "east" : "west";

@@ -11,23 +11,29 @@ namespace {
 /// Node 1 subscribes to "news", which a joiner learns after a thousand other topics. Node 3 joins.
 class TopicCatchUp : public TopicFlow {
 protected:
-    void SetUp() override {
+    void SetUp() override {}
+    void form() {
         for (std::size_t i = 0; i < 4; ++i) world.add_host();
-        for (std::size_t i = 0; i < 3; ++i) world.start(i, patient_config(i));
+        for (std::size_t i = 0; i < 3; ++i) world.start(i, config_of(i));
         ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
         for (std::size_t i = 0; i < 3; ++i) start(i);
         for (int i = 0; i < 1000; ++i) keep(topics[1]->subscribe("bars/" + std::to_string(i), in_order()));
         keep(topics[1]->subscribe("news", in_order()));
         ASSERT_TRUE(wait(subscribed(1, "news")));
     }
-    /// The resolver downs nobody within a test.
-    RemoteAdapterConfig patient_config(std::size_t host) const {
-        auto config = world.config(host);
+    /// The resolver downs nobody within the test.
+    void form_without_downing() {
+        is_patient = true;
+        form();
+    }
+    RemoteAdapterConfig config_of(std::size_t host) const {
+        if (!is_patient) return world.config(host);
+        auto config = without_early_verdicts(world.config(host));
         config.daemon.sbr->stable_after = 200s;
         return config;
     }
     void start_joiner(bool has_seeds = true) {
-        auto config = patient_config(3);
+        auto config = config_of(3);
         config.daemon.cluster.seed_nodes.resize(has_seeds ? 1 : 0, world.address_of(0));
         world.start(3, config);
         start(3);
@@ -48,9 +54,12 @@ protected:
         return heard == sent;
     }
     std::int64_t dropped() { return metric(3, "sharding.topics.dropped.catch_up"); }
+
+    bool is_patient = false;
 };
 
 TEST_F(TopicCatchUp, WhatAJoinerPublishesFromItsStartArrivesOnceAndInOrder) {
+    form();
     start_joiner();
     for (int i = 0; i < 150; ++i) {
         publish(1, 200us, i % 2 == 0 ? "news" : "bars/0");
@@ -62,6 +71,7 @@ TEST_F(TopicCatchUp, WhatAJoinerPublishesFromItsStartArrivesOnceAndInOrder) {
 }
 
 TEST_F(TopicCatchUp, AReplayLargerThanTheWindowsStaysAheadOfLaterMessagesOfAnyTopic) {
+    form();
     start_joiner(false);
     publish(800, {});
     world[3].daemon().join(world[0].address());
@@ -71,12 +81,14 @@ TEST_F(TopicCatchUp, AReplayLargerThanTheWindowsStaysAheadOfLaterMessagesOfAnyTo
 }
 
 TEST_F(TopicCatchUp, ANewTopicsOfAMemberCatchesUpToo) {
+    form();
     start(0);
     topics[0]->publish("news", text(next_text())).value();
     EXPECT_TRUE(hears_all());
 }
 
 TEST_F(TopicCatchUp, AFrozenMemberDelaysNoOtherAndGetsItsMessagesWhenItIsBack) {
+    form_without_downing();
     std::size_t late = 0;
     keep(topics[2]->subscribe("news", [&late](const Delivery&) { ++late; }));
     ASSERT_TRUE(wait(subscribed(2, "news")));
@@ -94,6 +106,7 @@ TEST_F(TopicCatchUp, AFrozenMemberDelaysNoOtherAndGetsItsMessagesWhenItIsBack) {
 }
 
 TEST_F(TopicCatchUp, AMemberThatStaysSilentIsGivenUpWithAWarningAndACounter) {
+    form_without_downing();
     world[2].runtime->pause();
     start_joiner();
     publish(5, 1s);
@@ -107,6 +120,7 @@ TEST_F(TopicCatchUp, AMemberThatStaysSilentIsGivenUpWithAWarningAndACounter) {
 }
 
 TEST_F(TopicCatchUp, ARemovedMemberEndsItWithoutALoss) {
+    form_without_downing();
     world[2].runtime->pause();
     start_joiner();
     publish(5, 1s);
@@ -116,11 +130,12 @@ TEST_F(TopicCatchUp, ARemovedMemberEndsItWithoutALoss) {
 }
 
 TEST_F(TopicCatchUp, AMemberThatJoinsLaterGetsNoOldMessage) {
+    form_without_downing();
     world[2].runtime->pause();
     start_joiner();
     publish(5, 1s);
     world.add_host();
-    world.start(4, patient_config(4));
+    world.start(4, config_of(4));
     start(4);
     keep(topics[4]->subscribe("news",
                               [this](const Delivery& message) { paths.emplace_back(message.path()); }));
@@ -130,10 +145,11 @@ TEST_F(TopicCatchUp, AMemberThatJoinsLaterGetsNoOldMessage) {
 }
 
 TEST_F(TopicCatchUp, AnOlderMemberThatTheSeedDidNotKnowGetsTheOldMessages) {
+    form_without_downing();
     start_joiner(false);
     world.add_host();
     world.cut({world.hosts[0], world.hosts[3]}, {world.hosts[1], world.hosts[2], world.hosts[4]});
-    auto config = patient_config(4);
+    auto config = config_of(4);
     config.daemon.cluster.seed_nodes = {world[1].address()};
     world.start(4, config);
     start(4);
@@ -152,6 +168,7 @@ TEST_F(TopicCatchUp, AnOlderMemberThatTheSeedDidNotKnowGetsTheOldMessages) {
 }
 
 TEST_F(TopicCatchUp, LastsUntilTheNodeIsUpAndAwaitsTheMembersOfThatState) {
+    form();
     const NodeServices services{world[0].daemon()};
     const UniqueAddress self = world[0].daemon().unique_address();
     const UniqueAddress older = world[1].daemon().unique_address();
@@ -174,6 +191,7 @@ TEST_F(TopicCatchUp, LastsUntilTheNodeIsUpAndAwaitsTheMembersOfThatState) {
 }
 
 TEST_F(TopicCatchUp, BeyondItsShareATopicWaitsOrIsDroppedAndOthersAreStillKept) {
+    form_without_downing();
     start_joiner(false);
     for (int i = 0; i < 135; ++i) ASSERT_TRUE(wait(publish_large())) << i;
     const Outcome waiting = publish_large();
@@ -193,6 +211,7 @@ TEST_F(TopicCatchUp, BeyondItsShareATopicWaitsOrIsDroppedAndOthersAreStillKept) 
 }
 
 TEST_F(TopicCatchUp, ANodeThatNeverJoinsBlocksNoPublisher) {
+    form();
     start_joiner(false);
     for (int i = 0; i < 140; ++i) ASSERT_TRUE(wait(publish_large())) << i;
     EXPECT_EQ(topics[3]->publish("unheard", {}).value().dropped, 0U);
@@ -201,6 +220,7 @@ TEST_F(TopicCatchUp, ANodeThatNeverJoinsBlocksNoPublisher) {
 }
 
 TEST_F(TopicCatchUp, AFloodCannotProlongAReplayForEver) {
+    form();
     start_joiner(false);
     publish(800, {});
     world[3].daemon().join(world[0].address());
@@ -215,6 +235,7 @@ TEST_F(TopicCatchUp, AFloodCannotProlongAReplayForEver) {
 }
 
 TEST_F(TopicCatchUp, AMemberThatFreezesWithinItsReplayLosesNothing) {
+    form_without_downing();
     start_joiner(false);
     publish(800, {});
     world[3].daemon().join(world[0].address());
@@ -226,6 +247,7 @@ TEST_F(TopicCatchUp, AMemberThatFreezesWithinItsReplayLosesNothing) {
 }
 
 TEST_F(TopicCatchUp, ANodeThatLeavesRightAfterItsJoinLosesNothing) {
+    form();
     world[1].runtime->pause();
     start_joiner(false);
     publish(800, {});
@@ -239,6 +261,7 @@ TEST_F(TopicCatchUp, ANodeThatLeavesRightAfterItsJoinLosesNothing) {
 }
 
 TEST_F(TopicCatchUp, ALeaveWaitsForAReachableMemberWhoseConnectionIsLate) {
+    form();
     world.cut({world.hosts[3]}, {world.hosts[1]});
     start_joiner();
     publish(1, 2200ms);
@@ -267,6 +290,7 @@ TEST_F(TopicFlow, ALeaveWaitsForAReplayThatAFullMailboxHoldsUp) {
 }
 
 TEST_F(TopicCatchUp, ALeaveThatCannotSendTheKeptMessagesLogsThem) {
+    form();
     world.cut({world.hosts[3]}, {world.hosts[1]});
     start_joiner();
     publish(1, 100ms);

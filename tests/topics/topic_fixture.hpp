@@ -2,6 +2,7 @@
 #pragma once
 /// Three nodes with a worker each, of which the first two run Topics.
 #include "../node/world.hpp"
+#include "../support/short_times.hpp"
 #include <array>
 #include <muster/sharding/topics.hpp>
 
@@ -12,12 +13,12 @@ protected:
     using Outcome = std::shared_ptr<std::optional<result<void>>>;
 
     virtual bool paces_bursts() const { return false; }
+    virtual bool has_early_verdicts() const { return true; }
     void SetUp() override {
         for (std::size_t i = 0; i < 3; ++i) world.add_host();
         for (std::size_t i = 0; i < 3; ++i) {
-            auto config = world.config(i);
+            auto config = has_early_verdicts() ? world.config(i) : without_early_verdicts(world.config(i));
             config.daemon.workers = 1;
-            config.daemon.sbr->stable_after = 15s;
             config.transport.pace_bursts = paces_bursts();
             world.start(i, config);
         }

@@ -37,9 +37,11 @@ TEST_F(TopicFlow, ABurstMayFillTheTransportsQueue) {
         const std::size_t before = sent;
         while (topics[0]->publish("burst", text(payload)).value().queued == 1) ++sent;
         EXPECT_GT(sent - before, Topics::window_bytes / payload.size());
+        EXPECT_EQ(metric(0, "transport.tells.refused.full"), burst + 1);
         EXPECT_EQ(world[0].daemon().tell(ActorAddress::of(world[1].address(), "/user/x").value(),
                                          text(payload + payload)),
-                  TellResult::Full);
+                  TellResult::Queued)
+            << "another recipient passes the burst";
         ASSERT_TRUE(world.run_until([&] { return heard == sent; }));
         world.network.run_for(1s);
     }
@@ -140,6 +142,21 @@ TEST_F(TopicFlow, TheEndOfTheSlowSubscriberFreesThePublisher) {
 }
 
 TEST_F(TopicFlow, WaitingPublicationsFailWhenTheSubscriberIsCutOff) {
+    stall();
+    const Outcome outcome = publish_later("slow");
+    const Instant cut_at = world.network.now();
+    world.cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
+    EXPECT_EQ(wait(outcome).error(), Errc::not_found);
+    EXPECT_LT(world.network.now() - cut_at, 5s) << "failover-after removes the member";
+    EXPECT_TRUE(wait(publish_later("slow")));
+}
+
+class TopicFlowWithoutEarlyVerdicts : public TopicFlow {
+protected:
+    bool has_early_verdicts() const override { return false; }
+};
+
+TEST_F(TopicFlowWithoutEarlyVerdicts, WaitingPublicationsFailBeforeASilentSubscriberIsRemoved) {
     stall();
     const Outcome outcome = publish_later("slow");
     world.cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
@@ -322,7 +339,6 @@ protected:
         for (std::size_t i = 0; i < 3 + gateways; ++i) world.add_host();
         for (std::size_t i = 0; i < 3 + gateways; ++i) {
             auto config = world.config(i);
-            config.daemon.sbr->stable_after = 20s;
             config.daemon.cluster.voting = i < 3;
             world.start(i, config);
         }

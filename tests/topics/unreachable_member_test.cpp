@@ -46,6 +46,15 @@ protected:
         if (**outcome) return "succeeded";
         return (*outcome)->error() == Errc::unreachable ? "unreachable" : (*outcome)->error().message();
     }
+    void expect_wait_while_unreachable_for(Duration time) {
+        const Outcome outcome = fill_window({});
+        run_until_unreachable();
+        world.network.run_for(time);
+        EXPECT_EQ(soon(outcome), "waits");
+        world[2].runtime->resume();
+        EXPECT_TRUE(wait(outcome));
+        EXPECT_TRUE(world.run_until([&] { return heard_by_frozen == sent; }));
+    }
 
     std::size_t heard_by_frozen = 0;
 };
@@ -67,13 +76,16 @@ TEST_F(TopicsBesideAFrozenMember, SkippingItKeepsTheOtherSubscribersServed) {
 }
 
 TEST_F(TopicsBesideAFrozenMember, ByDefaultAWaitingPublicationOutlastsItsPause) {
-    const Outcome outcome = fill_window({});
-    run_until_unreachable();
-    world.network.run_for(5s);
-    EXPECT_EQ(soon(outcome), "waits");
-    world[2].runtime->resume();
-    EXPECT_TRUE(wait(outcome));
-    EXPECT_TRUE(world.run_until([&] { return heard_by_frozen == sent; }));
+    expect_wait_while_unreachable_for(1s);
+}
+
+class TopicsBesideAFrozenMemberThatStays : public TopicsBesideAFrozenMember {
+protected:
+    bool has_early_verdicts() const override { return false; }
+};
+
+TEST_F(TopicsBesideAFrozenMemberThatStays, AWaitingPublicationOutlastsALongPause) {
+    expect_wait_while_unreachable_for(5s);
 }
 
 TEST_F(TopicsBesideAFrozenMember, SkippingItLosesNothingThatFitsItsWindow) {
@@ -88,7 +100,10 @@ TEST_F(TopicsBesideAFrozenMember, SkippingItEndsTheWaitForAQueueThatOtherTellsHa
     const Tell other{.target_path = "/user/other", .payload = payload_of(bytes)};
     while (world[0].daemon().tell(world[2].address(), other) == TellResult::Queued) {
     }
-    const Outcome outcome = publish(skip);
+    // The first publications pass the backlog of the other recipient.
+    Outcome outcome = publish(skip);
+    while (soon(outcome) == "succeeded") outcome = publish(skip);
+    ASSERT_LT(sent * 20'000, Topics::window_bytes / 2) << "it does not wait for the window";
     EXPECT_EQ(soon(outcome), "waits");
     run_until_unreachable();
     EXPECT_EQ(soon(outcome), "unreachable");
@@ -119,23 +134,27 @@ TEST_F(TopicFlow, APublisherThatIsAccusedDoesNotSkipItsOwnSubscribers) {
         return !world[0].snapshot().state->latest().reachability().is_reachable(world[0].unique_address());
     }));
 
-    // A full mailbox pauses the node's tells to itself, so that their queue stays full.
-    const auto ignore = [](const Delivery&) {};
-    keep(world[0].daemon().receive("/user/other", ignore, MailboxOptions{.tells_max = 10, .worker = 0}));
-    worker(0).pause();
+    // The node holds the lane of its tells to itself, so that their queue stays full.
+    std::shared_ptr<void> hold;
+    const auto hold_lane = [&hold](const Delivery& tell) { hold = (*tell.raw().gate)->hold(); };
+    const Registration holder = world[0].daemon().receive("/user/hold", hold_lane).value();
+    keep(world[0].daemon().receive("/user/other", [](const Delivery&) {}));
+    world[0].daemon().tell(world[0].address(), {.target_path = "/user/hold"});
+    ASSERT_TRUE(world.run_until([&] { return hold != nullptr; }, 10ms));
     const std::string bytes(10'000, ' ');
     const Tell other{.target_path = "/user/other", .payload = payload_of(bytes)};
-    for (int round = 0; round < 3; ++round) {
-        while (world[0].daemon().tell(world[0].address(), other) == TellResult::Queued) {
-        }
-        world.network.run_for(10ms);
+    while (world[0].daemon().tell(world[0].address(), other) == TellResult::Queued) {
     }
-    const Outcome outcome = std::make_shared<Outcome::element_type>();
-    topics[0]->async_publish("own", text(next_text()), {.skip_unreachable = true}, record(outcome));
-    world.network.run_for(10ms);
+    Outcome outcome;
+    do { // the first publications pass the backlog of the other recipient
+        outcome = std::make_shared<Outcome::element_type>();
+        topics[0]->async_publish("own", text(next_text()), {.skip_unreachable = true}, record(outcome));
+        world.network.run_for(10ms);
+    } while (*outcome && **outcome);
+    ASSERT_LT(sent * 20'000, Topics::window_bytes / 2) << "it does not wait for the window";
     EXPECT_FALSE(outcome->has_value());
 
-    worker(0).resume();
+    hold.reset();
     EXPECT_TRUE(wait(outcome));
     EXPECT_TRUE(world.run_until([&] { return heard == sent; }));
 }

@@ -18,7 +18,6 @@ protected:
     Degraded() {
         options.count = 30;
         options.placement = ShardPlacement::Balanced;
-        stable_after = 20s;
         scripts.by_name["wind"] = [](Probe& self) -> awaitable<result<std::string>> {
             const auto tick = with<Do>("tick");
             co_await self.remind_every("tick", tick, 2s);
@@ -158,6 +157,7 @@ TEST_F(Degraded, RemindersAreFetchedAsFastAsTheyAreHandled) {
 }
 
 TEST_F(Degraded, TheRemindersOfADeadHostDoNotHoldUpTheOthers) {
+    tolerate_failures_for(20s); // so that the window of the dead host fills
     define("nothing", [](Probe&) {});
     add_hosts(3);
     remind_many(7500, "nothing");

@@ -56,7 +56,7 @@ TEST_F(Moves, TheShardMovesAtOnceAndAKeyFollowsWithItsMessagesWhenItsTurnEnds) {
 }
 
 TEST_F(Moves, AMessageIsHandledOnceIfItsRelayIsRepeatedOrOvertakenByTheReturn) {
-    stable_after = 1min;
+    tolerate_failures_for(1min);
     define_nap(6s);
     form(2);
     const std::string key = key_on(1);
@@ -284,7 +284,7 @@ TEST_F(Moves, LostShardsNeedNoCensusIfNoKeyIsLent) {
 
 TEST_F(Moves, ATurnAndATimerWaitWhileTheLeaseHasExpired) {
     options.turn_timeout = 1min;
-    stable_after = 1min;
+    tolerate_failures_for(1min);
     add_proxy();
     add_proxy();
     const std::size_t host = add_host();

@@ -2,6 +2,7 @@
 /// More asks, bytes and keys than a host can take, and failures that repeat.
 #include "probe_nodes.hpp"
 #include <muster/sharding/memory_entity_store.hpp>
+#include <muster/sim/world/entity_kit.hpp>
 
 namespace muster::test {
 namespace {
@@ -18,7 +19,6 @@ protected:
 
     Overload() {
         workers = std::get<1>(GetParam());
-        options.asks_expire = true;
         scripts.by_name["work"] = [this](Probe& self) -> awaitable<result<std::string>> {
             const auto time = length_of(turns++);
             co_await self.sleep(time);
@@ -223,6 +223,34 @@ TEST_P(Overload, AFullHostPassivatesItsLeastRecentlyUsedEntity) {
     run_for(2s);
     EXPECT_EQ(saved_keys(500), 500U);
     EXPECT_LE(types.at(1).group().status().entities, 40U);
+}
+
+struct TimedJob {
+    static constexpr auto manifest = "job";
+    using Reply = int;
+    int length_ms = 0;
+};
+
+struct PlainWorker : Actor<PlainWorker, TimedJob> {
+    awaitable<int> on(TimedJob job) {
+        co_await sleep(job.length_ms * 1ms);
+        co_return job.length_ms;
+    }
+};
+
+TEST(APlainActor, AnswersAtItsCapacityUnderTwiceThatLoadWithoutAnyOption) {
+    constexpr int capacity = 2000; // in 20 s
+    int answered = 0;
+    sim::EntityKit kit{{.nodes = 3}};
+    kit.start<PlainWorker>({.name = "workers"});
+    ASSERT_TRUE(kit.ask<PlainWorker>("key", TimedJob{}));
+
+    const auto workers = kit.actors<PlainWorker>();
+    for (int ask = 0; ask < 2 * capacity; ++ask, kit.advance(5ms))
+        workers.async_ask("key", TimedJob{10}, 2s,
+                          [&](const result<int>& reply) { answered += reply ? 1 : 0; });
+    kit.advance(3s);
+    EXPECT_GE(answered, capacity * 9 / 10);
 }
 
 } // namespace

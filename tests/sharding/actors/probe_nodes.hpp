@@ -127,8 +127,8 @@ protected:
         const std::size_t node = world.hosts.size();
         world.add_host();
         RemoteAdapterConfig config = world.config(node);
+        config.daemon.sbr = resolver;
         config.daemon.workers = workers;
-        config.daemon.sbr->stable_after = stable_after;
         const auto seed =
             std::ranges::find_if(world.nodes, [](const auto& one) { return one->node && !one->stopped; });
         config.daemon.cluster.seed_nodes = {seed == world.nodes.end() ? world.address_of(node)
@@ -195,6 +195,11 @@ protected:
         auto others = world.hosts;
         std::erase(others, world.hosts[node]);
         world.cut({world.hosts[node]}, others);
+    }
+    /// The nodes that start next down no member until it has been unreachable for `stable_after`.
+    void tolerate_failures_for(std::chrono::milliseconds stable_after) {
+        resolver.stable_after = stable_after;
+        resolver.failover_after = resolver.crash_after = 0ms;
     }
     void run_for(Duration time) {
         world.run_until([] { return false; }, time);
@@ -268,7 +273,7 @@ protected:
     }
 
     std::size_t workers = 0;
-    std::chrono::milliseconds stable_after = 3s;
+    SbrSettings resolver;
     ActorOptions options{.name = "probes", .count = 12};
     Scripts scripts;
     World world;

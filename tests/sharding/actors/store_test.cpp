@@ -191,7 +191,7 @@ TEST_F(Stored, ASaveOrAnEraseInACancelledTurnReloadsTheEntity) {
 
 TEST_F(Stored, AFreezeDoesNotCountAgainstALoadOrATurn) {
     std::vector<UniqueFunction<void()>> steps;
-    stable_after = 20s;
+    tolerate_failures_for(20s);
     define_nap(14s);
     form(2);
     const std::string key = key_on(1);

@@ -480,7 +480,7 @@ TEST_F(NewGeneration, IsNeitherAdoptedNorReplacedAtAFirstReadWhileItsRemovedWrit
 /// Node 2 freezes while the others are unreachable but still Up, and removes them only after it has woken.
 class LateRemoval : public NewGeneration {
 protected:
-    LateRemoval() { stable_after = 1h; }
+    LateRemoval() { tolerate_failures_for(1h); }
 
     void freeze_node_2() {
         isolate(2);
