@@ -13,8 +13,7 @@ from releases import COMMITS
 # These select nothing. A saved file may name them, and every other key must keep its value.
 RETIRED_SETTINGS = {'defaults', 'fair-queues', 'bounded-backlogs', 'flush-on-leave', 'withdraw-on-broken-link'}
 RETIRED_SCENARIO_KEYS = {'defaults', 'defaults_mixed', 'fair_queues', 'fair_queues_mixed', 'bounded_backlogs',
-                         'bounded_backlogs_mixed', 'withdraw_on_broken_link', 'withdraw_on_broken_link_mixed',
-                         'previous_release_permille'}
+                         'bounded_backlogs_mixed', 'withdraw_on_broken_link', 'withdraw_on_broken_link_mixed'}
 CONFIGURATIONS = 'node.toml', 'with-defaults.toml', 'metadata.toml', 'quota.toml'
 SCENARIOS = 'scenario.json', 'metadata.json', 'topics.json'
 EXIT_USAGE = 2

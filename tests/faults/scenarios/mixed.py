@@ -2,8 +2,10 @@
 """muster-node of this build beside that of the previous release, which runs with its recommended defaults."""
 
 import itertools
+import json
 import re
 import signal
+import urllib.request
 
 import released
 from actor_cluster import own_environment
@@ -14,13 +16,13 @@ from load_node import wait_until
 EXIT_INCOMPATIBLE = 6
 
 
-def start(c, host, is_released, *flags):
+def start(c, host, is_released, *flags, management="off"):
     """Host 0 is the seed."""
     program = [*released.node_command(c.options), *released.FLAGS, "--rejoin"] if is_released else [
         c.options.node, *c.io_loop_flags()]
     name, address = f"node{len(c.nodes)}", c.addresses[host]
     command = [*own_environment(), *program, "--listen", address, "--seed", c.addresses[0],
-               "--backend", c.options.backend, "--management-listen", "off", "--log-level", "info", *flags]
+               "--backend", c.options.backend, "--management-listen", management, "--log-level", "info", *flags]
     c.nodes.append(DeployedNode(command, name, c.log_dir / f"{name}.log", address))
     c.nodes[-1].wait_event("listening")
     return c.nodes[-1]
@@ -78,3 +80,25 @@ def a_released_cluster_with_another_resolver_or_detector_refuses_a_default_node(
 def a_released_cluster_without_a_resolver_admits_a_node_with_strategy_off(c):
     c.make_hosts(2)
     c.agree([start(c, host, host == 0, "--strategy", "off") for host in range(2)])
+
+
+def metadata_at(node):
+    with urllib.request.urlopen(node.events("listening")[-1]["management_url"].rstrip("/") + "/cluster/metadata",
+                                timeout=10) as reply:
+        return sorted(member["metadata"].get("start", "") for member in json.load(reply)["members"])
+
+
+@scenario("plain", tls=False)
+def metadata_reaches_both_releases_during_an_upgrade_and_a_rollback(c):
+    c.make_hosts(3)
+    nodes, values = {}, {}
+    steps = [(0, True), (1, True), (2, True), (1, False), (2, False), (1, True), (2, True)]
+    for number, (host, is_released) in enumerate(steps):
+        if host in nodes:
+            nodes[host].signal(signal.SIGTERM)
+            assert nodes[host].wait_exit() == 0, f"{nodes[host].name} has not left gracefully"
+        values[host] = str(number)
+        nodes[host] = start(c, host, is_released, "--metadata", f"start={number}", management="127.0.0.1:0")
+        c.agree(list(nodes.values()))
+        wait_until("every node has the metadata of all",
+                   lambda: all(metadata_at(node) == sorted(values.values()) for node in nodes.values()))
