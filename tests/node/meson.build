@@ -5,7 +5,7 @@ node_world = declare_dependency(dependencies: muster_sim_world,
   link_with: static_library('node-world', files('world.cpp'), cpp_args: test_args, dependencies: [muster_sim_world, gtest, threads]))
 node_tests = executable('muster-node-tests',
   files('actor_watches_test.cpp', 'forwarding_test.cpp', 'handlers_test.cpp', 'loop_load_test.cpp', 'mistakes_test.cpp',
-        'asks_test.cpp', 'awaited_sends_test.cpp', 'backlog_test.cpp', 'bootstrap_test.cpp',
+        'asks_test.cpp', 'awaited_sends_test.cpp', 'backlog_test.cpp', 'bootstrap_test.cpp', 'wrong_address_test.cpp',
         'cluster_test.cpp', 'coordinated_shutdown_test.cpp', 'daemon_config_test.cpp', 'daemon_test.cpp',
         'in_process_test.cpp', 'own_transport_test.cpp', 'ported_program_test.cpp',
         'dispatcher_test.cpp', 'downing_test.cpp', 'event_bus_test.cpp', 'file_lease_test.cpp',

@@ -21,6 +21,9 @@ constexpr std::size_t seeds_found_max = 256;
 constexpr std::size_t discovered_fanout = 8;
 /// A discovered seed counts as answering for this long after an answer.
 constexpr Duration answer_lasts = std::chrono::seconds{3};
+/// A dial tries the addresses of a name in any order. So a whole dial lies only between a node's first and
+/// third answer there.
+constexpr std::uint64_t meetings_around_a_dial = 3;
 constexpr const char* unanswered =
     "it accepts a connection but does not reply; check that it can reach this node's advertised address";
 
@@ -228,8 +231,24 @@ void SeedProcess::ask_again(const Address& seed, Instant now) {
     if (found != nullptr && options_.ask_again_after) found->ask_again_at = now + *options_.ask_again_after;
 }
 
+/// A node that started before DHCP replied, or with a wrong setting, comes back under its right address. The
+/// wrong one may stay silent for ever. The delay lets a node that only shares the name reply to its probe.
+void SeedProcess::forget_replaced(const Address& name, Instant successor_came_at, Instant now) {
+    std::erase_if(seeds_, [&](const Seed& seed) {
+        return seed.deployment == Deployment::Unknown && seed.name == name &&
+               seed.last_met_at < successor_came_at && now - seed.last_met_at >= answer_lasts;
+    });
+}
+
+bool SeedProcess::forget_if_displaced(const Address& node) {
+    return std::erase_if(seeds_, [&](const Seed& seed) {
+               return seed.address == node && seed.name && seed.deployment == Deployment::Same;
+           }) != 0;
+}
+
 SeedProcess::Step SeedProcess::on_nack(const Address& from, Instant now) {
     if (ended_) return {};
+    forget_replaced(from, now, now);
     Seed* const sender = find(from);
     if (sender != nullptr) {
         sender->refused_at.reset();
@@ -332,10 +351,14 @@ SeedProcess::Step SeedProcess::on_other_address(const Address& seed, const Addre
                           .unlisted_since = listed->unlisted_since});
         ask(seeds_.back(), now, step);
     }
-    if (const Seed* const found = find(advertised);
-        found != nullptr && !found->is_absent && !is_seed(advertised))
+    Seed* const found = find(advertised);
+    if (found == nullptr) return step;
+    if (!found->is_absent && !is_seed(advertised))
         hold_bootstrap_for(advertised, "it replies at " + seed.to_string() + ", but not at its own address",
                            now);
+    if (found->meetings++ == 0) found->first_met_at = now;
+    found->last_met_at = now;
+    if (found->meetings >= meetings_around_a_dial) forget_replaced(seed, found->first_met_at, now);
     return step;
 }
 

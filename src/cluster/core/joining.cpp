@@ -622,6 +622,7 @@ void Joining::on_lookup_delayed(const Address& peer, const Now& now) {
 bool Joining::on_other_address(const Address& dialled, const Address& advertised, const Now& now,
                                Effects& out) {
     if (!process_) return false;
+    if (process_->forget_if_displaced(dialled)) quorum_.on_gone(dialled);
     const SeedProcess::Step step = process(now).on_other_address(dialled, advertised, now.monotonic);
     if (forced_ || unanimity_) update_listed_nodes(now.monotonic);
     return carry_out(step, now, out);

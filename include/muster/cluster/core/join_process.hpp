@@ -98,8 +98,13 @@ public:
     void on_disconnected(const Address& from, Instant now);
     /// Holds back bootstrapping for 30 s from the first such report about this seed.
     void on_lookup_delayed(const Address& seed, Instant now);
-    /// A node answered at `seed` under its own address. It counts as a seed once its deployment is known.
+    /// A node answered at `seed` under its own address. It counts as a seed once its deployment is known. If
+    /// it never replies at its own address, it holds back bootstrapping until another node has taken its
+    /// place.
     Step on_other_address(const Address& seed, const Address& advertised, Instant now);
+    /// Another node answered at the address of `node`. If that one was found under a seed's name and has
+    /// replied at this address before, its process has ended. It is then forgotten, and the result is true.
+    bool forget_if_displaced(const Address& node);
     /// Whether a node of Step::probe_to belongs to this deployment.
     Step on_deployment(const Address& node, bool is_same, Instant now);
     /// Replaces the seeds; both lists are sorted. A seed that holds back bootstrapping stays until that ends,
@@ -152,6 +157,10 @@ private:
         std::optional<Instant> first_asked_at;
         std::optional<Instant> answered_at;
         std::optional<Address> leads_to; ///< the node that answered here under another address
+        /// When and how often this node has answered at the address of another seed.
+        Instant first_met_at{};
+        Instant last_met_at{};
+        std::uint64_t meetings = 0;
         std::optional<Instant> terminating_since;
         std::optional<Instant> unlisted_since;
     };
@@ -166,6 +175,8 @@ private:
     Step end_with(const Address& join);
     Step mark_absent(Seed& seed, Instant now);
     bool may_bootstrap(Instant now) const;
+    /// Forgets the nodes that have answered only under `name`, and not since `successor_came_at`.
+    void forget_replaced(const Address& name, Instant successor_came_at, Instant now);
     void ask_again(const Address& seed, Instant now);
 
     SeedChoice kind_;
