@@ -18,7 +18,7 @@ cmake_values = configuration_data({
   'LIBDIR': get_option('libdir'),
   'INCLUDEDIR': get_option('includedir'),
   'UP': '/'.join(up),
-  'PLATFORM_STATIC_NEEDS': cares.found() ? 'cares' : '',
+  'PLATFORM_STATIC_NEEDS': cares.found() ? 'cares resolv' : '',
   'TOML': toml.found() and cpp.get_define('TOML_HEADER_ONLY', dependencies: toml) == '0' ? 'tomlplusplus' : '',
   'WITH_CONFIG': toml.found() ? 'TRUE' : 'FALSE',
   'WITH_SIM': with_additions ? 'TRUE' : 'FALSE',

@@ -27,7 +27,7 @@ void add_discovery_settings(Settings& s, Draft& d) {
           "Time for which a terminating pod that does not reply holds back a bootstrap. With a limit, pods "
           "behind a partition can be left as a second cluster.");
     s.add("discovery-dns-server", list(d.discovery_options.dns_servers, "IP:PORT"),
-          "Name servers for the lookup. The default is those of /etc/resolv.conf, with its search domains.")
+          "Name servers for the lookup, which then uses no search domains. By default the system resolves.")
         .needs({"--discovery dns: or srv:",
                 [&d] { return d.discovery.starts_with("dns:") || d.discovery.starts_with("srv:"); }});
     // Not discovery-port: a Service named muster-discovery sets MUSTER_DISCOVERY_PORT in every pod.

@@ -6,7 +6,7 @@ muster_net_sources = files(
         'congestion.cpp', 'descriptor_reserve.cpp', 'descriptor_table.cpp', 'endpoint.cpp', 'loop_context.cpp', 'loop_loan.cpp', 'resolver.cpp', 'runtime.cpp', 'notifier.cpp', 'reads.cpp',
         'send_budget.cpp', 'socket_directory.cpp', 'task_group.cpp', 'runtime_gate.cpp', 'timer_heap.cpp', 'turn_queue.cpp', 'unix_socket.cpp', 'waiter.cpp',
         'held_loops.cpp', 'late_posts.cpp', 'log_uncaught.cpp', 'loop_runtime.cpp', 'spawn_blocking.cpp',
-        'loop_meter.cpp', 'reusable_task.cpp', 'application_calls.cpp', 'blocking_watch.cpp', 'build_flags.cpp')
+        'loop_meter.cpp', 'reusable_task.cpp', 'application_calls.cpp', 'blocking_watch.cpp', 'build_flags.cpp', 'system_lookup.cpp')
 # A unit's size must not divide the number of files (src/meson.build).
 net_options = layer_options + (muster_net_sources.length() % unit_sources == 0 ? [larger_unit_size] : [])
 muster_net_lib = static_library('muster_net', muster_net_sources,

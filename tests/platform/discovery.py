@@ -6,6 +6,7 @@ import contextlib
 import pathlib
 import random
 import signal
+import socket
 import statistics
 import subprocess
 import sys
@@ -202,21 +203,93 @@ def srv_records_lead_to_the_nodes(options, folder):
             nodes.expect_one_cluster()
 
 
+def with_system_files(folder, resolv_conf, hosts=""):
+    """A prefix for commands whose resolver reads only these files, and asks no caching daemon."""
+    files_of_etc = {"resolv.conf": resolv_conf, "hosts": hosts, "nsswitch.conf": "hosts: files dns\n",
+                    "host.conf": "multi on\n"}
+    for name, text in files_of_etc.items():
+        (folder / name).write_text(text)
+    script = """for name in resolv.conf hosts nsswitch.conf; do mount --bind "$0/$name" "/etc/$name"; done
+                [ ! -d /run/nscd ] || mount -t tmpfs none /run/nscd
+                export RESOLV_HOST_CONF="$0/host.conf"; exec "$@" """
+    prefix = ["unshare", "--mount", "sh", "-ec", script, str(folder)]
+    if subprocess.run([*prefix, "true"], capture_output=True, check=False).returncode != 0:
+        raise servers.NotRun(servers.Cause.NETNS, "unshare --mount or a bind mount in /etc is forbidden")
+    return prefix
+
+
+@contextlib.contextmanager
+def system_name_server(folder, *flags):
+    """dnsmasq on port 53, for which every name below broken.example fails."""
+    with contextlib.closing(FailingNameServer()) as failing:
+        broken = f"--server=/broken.example/127.0.0.1#{failing.address[1]}"
+        with Dnsmasq(folder / "server", [broken, *flags], 53) as server:
+            yield server
+
+
 @case("dns")
 def a_search_domain_that_fails_is_passed_over_as_by_the_system(options, folder):
     (address,) = loopback(0, 1)
-    resolv_conf = folder / "resolv.conf"
-    resolv_conf.write_text("nameserver 127.0.0.1\nsearch broken.example none.test muster.test\n")
-    mocked = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"', str(resolv_conf)]
-    if subprocess.run([*mocked, "true"], capture_output=True, check=False).returncode != 0:
-        raise servers.NotRun(servers.Cause.NETNS, "unshare --mount or a bind mount on /etc/resolv.conf is forbidden")
-    with contextlib.closing(FailingNameServer()) as failing:
-        with Dnsmasq(folder / "server", [f"--server=/broken.example/127.0.0.1#{failing.address[1]}"], 53) as server:
-            DnsRegistry(server).publish(address)
-            with Nodes(options, folder, ["--discovery", f"dns:nodes:{PORT}"], expect=1, prefix=mocked) as nodes:
+    system = with_system_files(folder, "nameserver 127.0.0.1\nsearch broken.example none.test muster.test\n")
+    with system_name_server(folder, f"--srv-host=_muster._tcp.muster.test,nodes.muster.test,{PORT}") as server:
+        DnsRegistry(server).publish(address)
+        for source in f"dns:nodes:{PORT}", "srv:_muster._tcp":
+            with Nodes(options, folder, ["--discovery", source], expect=1, prefix=system) as nodes:
                 nodes.start(address)
                 nodes.expect_one_cluster()
-            assert address in servers.run(*mocked, "getent", "hosts", "nodes")
+
+
+@case("dns")
+def a_failing_search_domain_makes_no_empty_answer(options, folder):
+    """The system tries these names as they are first, and then reports only that they do not exist."""
+    (address,) = loopback(0, 1)
+    system = with_system_files(folder, "nameserver 127.0.0.1\nsearch broken.example\n")
+    with system_name_server(folder):
+        for source in "dns:nodes.test", "srv:_muster._tcp.test":
+            with Nodes(options, folder, ["--discovery", source], expect=1, prefix=system) as nodes:
+                nodes.start(address)
+                nodes.wait_metric("node.discovery.lookups", lambda count: count >= 1)
+                assert nodes.metrics("node.discovery.failing") == [1]
+
+
+@case("dns")
+def the_hosts_file_lists_nodes_without_a_name_server(options, folder):
+    addresses = loopback(0, 3)
+    system = with_system_files(folder, "nameserver 127.0.0.1\n", "".join(f"{one} nodes\n" for one in addresses))
+    with Nodes(options, folder, ["--discovery", "dns:nodes"], prefix=system) as nodes:
+        nodes.start(*addresses)
+        nodes.expect_one_cluster()
+
+
+@case("dns")
+def the_system_resolves_srv_targets_and_one_that_fails_hides_no_other(options, folder):
+    """As on Debian, the hosts file gives the machine's own name a loopback address."""
+    address, service = "10.99.0.1", "_muster._tcp.muster.test"
+    servers.run("ip", "address", "add", f"{address}/32", "dev", "lo")
+    system = with_system_files(folder, "nameserver 127.0.0.1\n", "127.0.1.1 own.muster.test\n")
+    records = [f"--srv-host={service},{target},{PORT}" for target in ("own.muster.test", "old.broken.example")]
+    with system_name_server(folder, *records):
+        flags = ["--discovery", f"srv:{service}", "--insecure"]
+        with Nodes(options, folder, flags, expect=2, prefix=system) as nodes:
+            nodes.start(address)
+            report = f"committed=1 bootstrap_expect=2 waits_for=old.broken.example:{PORT} "
+            wait_until("the node is listed, and waits for the other target", lambda: report in nodes.log(address))
+            assert nodes.metrics("node.discovery.nodes") == [2]
+
+
+@case("dns")
+def a_dead_first_name_server_that_outlasts_the_timeout_only_delays_the_answer(options, folder):
+    (address,) = loopback(0, 1)
+    system = with_system_files(folder, "nameserver 127.0.0.2\nnameserver 127.0.0.1\noptions timeout:1\n")
+    # The system's second ends between two lookups.
+    flags = ["--discovery", "dns:nodes.muster.test", "--discovery-timeout", "700ms",
+             "--discovery-join-interval", "600ms"]
+    with socket.socket(type=socket.SOCK_DGRAM) as silent, system_name_server(folder) as server:
+        silent.bind(("127.0.0.2", 53))
+        DnsRegistry(server).publish(address)
+        with Nodes(options, folder, flags, expect=1, prefix=system) as nodes:
+            nodes.start(address)
+            nodes.expect_one_cluster()
 
 
 @case("dns")

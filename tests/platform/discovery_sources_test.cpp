@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The discovery sources against files and scripted servers. discovery.py runs nodes against real ones.
 #include "../node/lease_support.hpp"
-#include "platform/discovery/dns_search.hpp"
 #include "platform/support/blocking_loop.hpp"
 #include "scripted_name_server.hpp"
 #include "scripted_server.hpp"
@@ -227,38 +226,6 @@ TEST_F(DiscoverySource, OnlyAFailureForTheOwnKindOfAddressFailsTheLookup) {
                 HasSubstr("AAAA a.test at " + server.address()));
 }
 
-TEST(SearchList, OrdersItsCandidatesAsResolvConfSays) {
-    using testing::ElementsAre;
-    const auto list = dns::SearchList::parse(
-        "domain old.test\n# search no.test\nsearch a.test.\tb.test\r\noptions edns0 ndots:2\n",
-        "host.c.test");
-    EXPECT_THAT(list.candidates("x.y"), ElementsAre("x.y.a.test", "x.y.b.test", "x.y"));
-    EXPECT_THAT(list.candidates("x.y.z"), ElementsAre("x.y.z", "x.y.z.a.test", "x.y.z.b.test"));
-    EXPECT_THAT(list.candidates("x."), ElementsAre("x"));
-    EXPECT_THAT(list.candidates(std::string(250, 'x')), ElementsAre(std::string(250, 'x')));
-    EXPECT_THAT(dns::SearchList::parse("", "host.c.test").candidates("x"), ElementsAre("x.c.test", "x"));
-    EXPECT_THAT(dns::SearchList::parse("search .", "host.c.test").candidates("x"), ElementsAre("x"));
-}
-
-TEST(SearchList, GoesOnAfterAFailingDomainAndReportsItOnlyIfNoOtherHasTheName) {
-    const ScriptedNameServer server{[](const DnsQuestion& q) {
-        if (q.asks_for("broken")) return q.reply({}, DnsQuestion::server_failure);
-        if (q.asks_for("good")) return q.type == DnsQuestion::a ? q.reply({loopback_v4}) : q.reply({});
-        if (q.asks_for("later")) return q.reply({loopback_v6});
-        return q.reply({}, DnsQuestion::no_such_name);
-    }};
-    const auto search = [&](std::vector<std::string> domains) {
-        const std::array types{dns::RecordType::A, dns::RecordType::Aaaa};
-        return dns::search(server.address(), {std::move(domains)}, "nodes", types,
-                           std::chrono::steady_clock::now() + 60s);
-    };
-    const auto found = search({"broken.test", "none.test", "good.test", "later.test"});
-    EXPECT_EQ(found.at(0).value(), (Listed{{"127.0.0.2", 0}}));
-    EXPECT_EQ(found.at(1).value(), Listed{}) << "both kinds of address come from one domain";
-    EXPECT_THAT(search({"none.test", "broken.test"}).at(0).error().message(), HasSubstr("nodes.broken.test"));
-    EXPECT_EQ(search({"none.test"}).at(1).value(), Listed{});
-}
-
 TEST_F(DiscoverySource, SrvTargetsAreResolvedUnlessThisNodeAdvertisesAName) {
     const auto target = [](char port, const std::string& name) {
         return std::string(5, '\0') + port + name + '\0';
@@ -271,6 +238,18 @@ TEST_F(DiscoverySource, SrvTargetsAreResolvedUnlessThisNodeAdvertisesAName) {
     EXPECT_EQ(look_up("srv:_m._tcp.test", server).value(), (Listed{{"127.0.0.2", 7}}));
     own_host = "pod.test";
     EXPECT_EQ(look_up("srv:_m._tcp.test", server).value(), (Listed{{"pod.test", 7}, {"gone.test", 8}}));
+}
+
+TEST_F(DiscoverySource, AnSrvTargetThatFailsStaysListedByItsNameAndHidesNoOther) {
+    const auto target = [](char port, const std::string& name) {
+        return std::string(5, '\0') + port + name + '\0';
+    };
+    const ScriptedNameServer server{[&](const DnsQuestion& q) {
+        if (q.type == DnsQuestion::srv)
+            return q.reply({target(7, "\4sick\4test"), target(0, "\3pod\4test"), target(8, "\3pod\4test")});
+        return q.asks_for("sick") ? q.reply({}, DnsQuestion::server_failure) : q.reply({loopback_v4});
+    }};
+    EXPECT_EQ(look_up("srv:_m._tcp.test", server).value(), (Listed{{"sick.test", 7}, {"127.0.0.2", 8}}));
 }
 
 TEST_F(DiscoverySource, AMalformedOrMissingDnsReplyIsAnError) {

@@ -12,7 +12,8 @@
 namespace muster::platform {
 
 struct DiscoveryOptions {
-    /// dns and srv: name servers as "IP:PORT". Empty: the servers and search domains of /etc/resolv.conf.
+    /// dns and srv: name servers as "IP:PORT". Empty: the system resolves, with /etc/hosts and the search
+    /// domains, and a name without records is a failed lookup.
     std::vector<std::string> dns_servers{};
     /// kubernetes, and dns without a port: the port of the nodes. 0: the port that this node advertises.
     std::uint16_t port = 0;
@@ -23,7 +24,7 @@ struct DiscoveryOptions {
 ///
 /// | `source`            | lists                                                |
 /// |---------------------|------------------------------------------------------|
-/// | dns:NAME[:PORT]     | the A and AAAA records of NAME                       |
+/// | dns:NAME[:PORT]     | the IPv4 and IPv6 addresses of NAME                  |
 /// | srv:NAME            | the targets of the SRV records of NAME               |
 /// | file:PATH           | the lines HOST:PORT of a file, which may come later  |
 /// | kubernetes:SELECTOR | the pods of the namespace that match a label selector |

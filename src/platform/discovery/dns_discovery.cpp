@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // dns:NAME[:PORT] and srv:NAME
 #include "base/address_text.hpp"
-#include "dns_search.hpp"
+#include "dns_client.hpp"
+#include "net/system_lookup.hpp"
 #include "per_node.hpp"
 #include "platform/support/blocking_call.hpp"
 #include "platform/support/text.hpp"
 #include "sources.hpp"
+#include "system_dns.hpp"
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <utility>
 
 namespace muster::platform {
@@ -15,8 +18,11 @@ namespace {
 
 using Family = net::Endpoint::Family;
 
+/// An SRV target that takes longer is listed by its name. Its lookup goes on, and serves the next answer.
+constexpr std::chrono::milliseconds target_lookup_max{500};
+
 struct DnsRequest {
-    std::string servers;
+    std::string servers; ///< empty: the system resolves
     std::string name;
     std::optional<std::uint16_t> port; ///< absent: SRV; 0: that of the node that looks up
     std::optional<Family> own_family;  ///< absent: this node advertises a name
@@ -27,15 +33,11 @@ dns::RecordType record_type_of(Family family) {
     return family == Family::V6 ? dns::RecordType::Aaaa : dns::RecordType::A;
 }
 
-std::vector<Discovery::Nodes> search_for(const DnsRequest& request, std::span<const dns::RecordType> types) {
-    const auto list = request.servers.empty() ? dns::SearchList::of_system() : dns::SearchList{};
-    return dns::search(request.servers, list, request.name, types, request.deadline);
-}
-
 /// Some servers fail on AAAA queries, so one failure is tolerated unless it concerns this node's own family.
 Discovery::Nodes resolve_addresses(const DnsRequest& request) {
     const std::array types{dns::RecordType::A, dns::RecordType::Aaaa};
-    const auto answers = search_for(request, types);
+    const std::array queries{dns::Query{request.name, types[0]}, dns::Query{request.name, types[1]}};
+    const auto answers = dns::resolve(request.servers, queries, request.deadline);
     std::vector<DiscoveredNode> nodes;
     for (const Discovery::Nodes& answer : answers)
         if (answer)
@@ -50,8 +52,8 @@ Discovery::Nodes resolve_addresses(const DnsRequest& request) {
 /// Peers are dialled by what they advertise. They share this node's configuration, so the targets are
 /// resolved only if this node advertises an IP address.
 Discovery::Nodes resolve_service(const DnsRequest& request) {
-    const std::array service{dns::RecordType::Srv};
-    Discovery::Nodes targets = std::move(search_for(request, service).front());
+    const std::array service{dns::Query{request.name, dns::RecordType::Srv}};
+    Discovery::Nodes targets = std::move(dns::resolve(request.servers, service, request.deadline).front());
     if (!targets || !request.own_family) return targets;
     std::vector<dns::Query> queries;
     for (const DiscoveredNode& target : *targets)
@@ -59,10 +61,62 @@ Discovery::Nodes resolve_service(const DnsRequest& request) {
     const auto answers = dns::resolve(request.servers, queries, request.deadline);
     std::vector<DiscoveredNode> nodes;
     for (std::size_t i = 0; i < answers.size() && nodes.size() <= Discovery::nodes_max; ++i) {
-        if (!answers[i]) return answers[i].error();
-        for (const DiscoveredNode& record : *answers[i]) nodes.push_back({record.host, (*targets)[i].port});
+        const DiscoveredNode& target = (*targets)[i];
+        if (!answers[i]) {
+            nodes.push_back(target); // each dial asks the system for this name
+            continue;
+        }
+        for (const DiscoveredNode& record : *answers[i]) nodes.push_back({record.host, target.port});
     }
     return nodes;
+}
+
+/// A node refuses an answer with an invalid name or the port 0. Its error is wanted only if no target is
+/// valid.
+Discovery::Nodes without_invalid(Discovery::Nodes targets) {
+    const auto is_valid = [](const DiscoveredNode& node) {
+        return family_of(node.host)
+                   ? node.port != 0
+                   : parse_discovered_node(node.host + ':' + std::to_string(node.port)).has_value();
+    };
+    if (targets && std::ranges::any_of(*targets, is_valid)) std::erase_if(*targets, std::not_fn(is_valid));
+    return targets;
+}
+
+/// The part of a lookup that blocks.
+Discovery::Nodes resolve_request(const DnsRequest& request) {
+    const bool has_servers = !request.servers.empty();
+    if (!request.port)
+        return without_invalid(has_servers ? resolve_service(request) : dns::system_targets(request.name));
+    if (has_servers) return resolve_addresses(request);
+    Discovery::Nodes nodes = dns::system_addresses(request.name);
+    if (nodes)
+        for (DiscoveredNode& node : *nodes) node.port = *request.port;
+    return nodes;
+}
+
+/// Debian resolves a machine's own name to 127.0.1.1, on which its node may not listen.
+std::string host_of_target(const net::Endpoint& found, const net::Endpoint& self) {
+    const bool is_self_remote = !net::is_loopback_host(self) && self.bytes != net::Endpoint{}.bytes;
+    return net::host_text(is_self_remote && net::is_loopback_host(found) ? self : found);
+}
+
+/// Replaces each target by its addresses in the family of `self`. One without any keeps its name.
+net::Task<Discovery::Nodes> resolve_targets(net::Runtime& runtime, std::vector<DiscoveredNode> targets,
+                                            net::Endpoint self, Instant deadline) {
+    std::vector<DiscoveredNode> nodes;
+    for (const DiscoveredNode& target : targets) {
+        const Instant until = std::min<Instant>(deadline, runtime.monotonic_now() + target_lookup_max);
+        const auto found = co_await runtime.resolve(target.host, target.port, until);
+        if (!found && found.error() == Errc::cancelled) co_return found.error();
+        const std::size_t before = nodes.size();
+        if (found)
+            for (const net::Endpoint& address : *found)
+                if (address.family == self.family)
+                    nodes.push_back({host_of_target(address, self), target.port});
+        if (nodes.size() == before) nodes.push_back(target);
+    }
+    co_return nodes;
 }
 
 class DnsDiscovery final : public Discovery {
@@ -78,14 +132,21 @@ public:
     net::Task<Nodes> lookup(net::Runtime& runtime, Address self, Instant deadline) override {
         DnsRequest request = request_;
         if (request.port == 0) request.port = self.port.value_or(0);
-        request.own_family = family_of(self.host.value_or(""));
-        // The thread ends first, because its error names the query and the server.
-        request.deadline = std::chrono::steady_clock::now() + (deadline - runtime.monotonic_now()) / 10 * 9;
-        const auto resolve = [request = std::move(request)] {
-            return request.port ? resolve_addresses(request) : resolve_service(request);
-        };
-        return calls_.of(runtime, self, "muster-dns", "DNS lookup of " + request_.name)
-            .run(resolve, deadline);
+        const auto own = net::Endpoint::parse(self.host.value_or(""), 0);
+        if (own) request.own_family = own->family;
+        // The queries end first, because their errors name the query and the server.
+        const Instant now = runtime.monotonic_now();
+        const Duration time = (deadline - now) / 10 * 9;
+        request.deadline = std::chrono::steady_clock::now() + time;
+
+        // The system waits 5 s for a dead name server before it asks the next one.
+        auto& call =
+            calls_.of(runtime, self, "muster-dns", "DNS lookup of " + request_.name, LateOutcome::Keep);
+        auto query = call.run([request = std::move(request)] { return resolve_request(request); }, deadline);
+        Nodes nodes = co_await std::move(query);
+        if (!nodes || !own || request_.port || !request_.servers.empty()) co_return nodes;
+        auto resolving = resolve_targets(runtime, std::move(*nodes), *own, now + time);
+        co_return co_await std::move(resolving);
     }
 
 private:

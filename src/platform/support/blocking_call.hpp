@@ -2,6 +2,7 @@
 #pragma once
 /// Awaits a blocking function without blocking the loop.
 #include "base/own_thread.hpp"
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <muster/net/task_group.hpp>
@@ -12,6 +13,12 @@
 
 namespace muster::platform {
 
+/// What becomes of the outcome of a function that ends after its run() has timed out.
+enum class LateOutcome : std::uint8_t {
+    Drop,
+    Keep, ///< the next run() returns it, so a function that is always too slow still has an effect
+};
+
 /// Runs a function on a short-lived thread. A function that hangs occupies one thread at most, and the
 /// destructor does not wait for it. Runtime's thread only; one run() at a time.
 template <class T>
@@ -21,12 +28,14 @@ public:
     using Function = std::function<result<T>()>;
 
     /// `subject` names the work in errors.
-    BlockingCall(net::Runtime& runtime, std::string thread_name, std::string subject)
-        : runtime_(runtime), thread_name_(std::move(thread_name)), subject_(std::move(subject)) {}
+    BlockingCall(net::Runtime& runtime, std::string thread_name, std::string subject,
+                 LateOutcome late = LateOutcome::Drop)
+        : runtime_(runtime), thread_name_(std::move(thread_name)), subject_(std::move(subject)), late_(late) {
+    }
 
     /// Awaits the previous function instead if that still runs. Errors: the function's, timed_out, cancelled.
     net::Task<result<T>> run(Function function, Instant deadline) {
-        if (!job_ || !job_->is_running()) {
+        if (!job_ || (late_ == LateOutcome::Drop && !job_->is_running())) {
             const auto started = start(std::move(function));
             if (!started) co_return started.error();
         }
@@ -37,6 +46,7 @@ public:
             const auto woken = co_await finished.wait_until(deadline);
             if (!woken) co_return Error{woken.error().code, subject_, {}, {}};
         }
+        job_.reset();
         co_return std::move(*job->outcome);
     }
 
@@ -101,7 +111,8 @@ private:
     net::Runtime& runtime_;
     std::string thread_name_;
     std::string subject_;
-    std::shared_ptr<Job> job_; ///< the latest
+    LateOutcome late_;
+    std::shared_ptr<Job> job_; ///< the latest, until its outcome is returned
 };
 
 } // namespace muster::platform
