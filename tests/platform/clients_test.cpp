@@ -230,6 +230,24 @@ TEST_F(StoreClient, EtcdMovesToTheNextEndpointAndStaysThere) {
                 AllOf(HasSubstr("every endpoint failed"), HasSubstr("no leader")));
 }
 
+TEST_F(StoreClient, AnEtcdUserWorksWhileAuthenticationIsTurnedOnAndOff) {
+    without_retries();
+    std::atomic<bool> is_on{false};
+    const ScriptedServer server{[&](const std::string& request) {
+        if (contains(request, "/v3/auth/authenticate"))
+            return is_on ? reply_with(200, R"({"header":{"revision":"1"},"token":"sesame"})")
+                         : reply_with(400, R"({"message":"etcdserver: authentication is not enabled"})");
+        if (contains(request, "sesame") == is_on) return reply_with(200, empty_etcd_reply);
+        return reply_with(is_on ? 400 : 401, "{}");
+    }};
+    const auto lease = etcd_lease({server.url()}, "user");
+    for (const bool wanted : {false, false, true, false}) {
+        is_on = wanted;
+        const LeaseAnswer answer = ask(*lease, &Lease::check);
+        EXPECT_EQ(answer.outcome, LeaseOutcome::NotHeld) << answer.reason();
+    }
+}
+
 const ScriptedReply learner = reply_with(400, R"({"message":"etcdserver: rpc not supported for learner"})");
 
 TEST_F(StoreClient, EtcdPassesOverAnEndpointThatRefuses) {

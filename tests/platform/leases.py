@@ -300,10 +300,11 @@ def users_and_passwords(options, folder):
             server.call("POST", "/v3/auth/role/add", {"name": user})
             server.call("POST", "/v3/auth/role/grant", {"name": user, "perm": {"permType": permission, **prefix}})
             server.call("POST", "/v3/auth/user/grant", {"user": user, "role": user})
+        as_writer = {"MUSTER_TEST_ETCD": server.url, "MUSTER_TEST_USER": "writer", "MUSTER_TEST_PASSWORD": password}
+        check_contract(options, as_writer)  # while authentication is off
         server.call("POST", "/v3/auth/enable", {})
         server.health_path = "/version"  # /health needs a login now
-        check_contract(options, {"MUSTER_TEST_ETCD": server.url, "MUSTER_TEST_USER": "writer",
-                                 "MUSTER_TEST_PASSWORD": password})
+        check_contract(options, as_writer)
 
         def login(user, file):
             return [*EtcdStore(server).flags, "--etcd-user", user, "--etcd-password-file", file]

@@ -90,11 +90,11 @@ Error EtcdClient::failure_of_all(const std::string& what, Errc code) const {
 
 result<boost::json::value> EtcdClient::call_endpoint(const std::string& path, const boost::json::value& body,
                                                      Instant deadline) {
-    if (!token_.empty()) {
+    if (token_) {
         // The status for an expired token depends on its kind and on etcd's version.
         const auto reply = post(path, body, deadline);
         if (!reply || reply->head.status == 200) return object_of(reply);
-        token_.clear();
+        token_.reset();
     }
     if (!user_.empty())
         if (const auto logged_in = log_in(deadline); !logged_in) return logged_in.error();
@@ -109,6 +109,11 @@ result<void> EtcdClient::log_in(Instant deadline) {
         post("/v3/auth/authenticate", boost::json::object{{"name", user_}, {"password", text}}, deadline));
     if (!reply) {
         Error error = reply.error();
+        // Clients get their user before `auth enable`, and may keep it after `auth disable`.
+        if (error.advice.ends_with("etcdserver: authentication is not enabled")) {
+            token_.emplace();
+            return {};
+        }
         if (error == Errc::invalid_argument || error == Errc::permission_denied) {
             error.code = Errc::permission_denied;
             error.advice = fmt::format("user {} cannot log in with the password in {} ({})", printable(user_),
@@ -126,7 +131,8 @@ result<void> EtcdClient::log_in(Instant deadline) {
 
 result<http::Reply> EtcdClient::post(const std::string& path, const boost::json::value& body,
                                      Instant deadline) {
-    http::Request request{"POST", path, token_, "application/json", boost::json::serialize(body)};
+    http::Request request{"POST", path, token_.value_or(""), "application/json",
+                          boost::json::serialize(body)};
     return loop_.run(
         http::fetch(loop_.runtime(), servers_[current_], std::move(request), deadline, reply_bytes_max));
 }

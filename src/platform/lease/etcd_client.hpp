@@ -43,7 +43,7 @@ private:
     std::vector<std::optional<Error>> failures_; ///< by endpoint, since the last success
     std::string user_;
     FileReader password_file_;
-    std::string token_;
+    std::optional<std::string> token_; ///< of the last login; empty while etcd's authentication is off
 };
 
 } // namespace muster::platform
