@@ -385,11 +385,11 @@ std::string program_name(int argc, const char* const* argv, const Program& progr
 }
 
 /// Stands in for the setting when the settings cannot be loaded.
-bool has_systemd_notify_variable() {
+bool systemd_notify_by_variable() {
     const char* const text = std::getenv("MUSTER_SYSTEMD_NOTIFY");
-    if (text == nullptr) return false;
+    if (text == nullptr) return true;
     const result<bool> is_set = parse_boolean(text);
-    return is_set && *is_set;
+    return !is_set || *is_set;
 }
 
 } // namespace
@@ -425,7 +425,7 @@ Config load_or_exit(int argc, const char* const* argv, Program program) {
     const std::string name = program_name(argc, argv, program);
     Loaded loaded = load(argc, argv, std::move(program));
     auto* const config = std::get_if<Config>(&loaded);
-    if (config ? config->systemd_notify : has_systemd_notify_variable()) enable_journal_priorities();
+    if (config ? config->systemd_notify : systemd_notify_by_variable()) enable_journal_priorities();
     for (const std::string& warning : config ? config->warnings : std::get<EarlyExit>(loaded).warnings)
         std::fprintf(stderr, "%s%s: warning: %s\n", journal_prefix(LogLevel::Warning), name.c_str(),
                      warning.c_str());

@@ -12,12 +12,12 @@ namespace muster::config {
 namespace {
 
 Config unit_config(Items arguments = {}) {
-    return std::get<Config>(load({}, std::move(arguments),
-                                 {"MUSTER_LOG_LEVEL=off", "MUSTER_MANAGEMENT_LISTEN=off",
-                                  "MUSTER_LISTEN=127.0.0.1:0", "MUSTER_SYSTEMD_NOTIFY=true"}));
+    return std::get<Config>(
+        load({}, std::move(arguments),
+             {"MUSTER_LOG_LEVEL=off", "MUSTER_MANAGEMENT_LISTEN=off", "MUSTER_LISTEN=127.0.0.1:0"}));
 }
 
-TEST(Systemd, HearsNothingWithoutTheSetting) {
+TEST(Systemd, HearsNothingIfTheSettingIsOff) {
     const NotifySocket systemd;
     EXPECT_TRUE(Service::start(unit_config({"--systemd-notify=false"})));
     EXPECT_EQ(systemd.next({}), "");
@@ -140,7 +140,7 @@ TEST(Journal, GetsPrioritiesOnlyIfItIsStderr) {
                                         "(^|\n)[{][^\n]*test.first.*\n1970");
 }
 
-TEST(Journal, GetsNoPrioritiesWithoutTheSetting) {
+TEST(Journal, GetsNoPrioritiesIfTheSettingIsOff) {
     muster::test::expect_in_new_process([] { log_with_journal_stream(0, "--systemd-notify=false"); },
                                         "(^|\n)[{][^\n]*test.first.*\n1970");
 }

@@ -102,10 +102,10 @@ struct Config {
     std::shared_ptr<const Sources> sources;
 
     /// The Service reports its start to systemd, and writes priorities to the journal. It feeds the unit's
-    /// watchdog while the checks of /alive pass. Leave it off if the program calls sd_notify itself. The
+    /// watchdog while the checks of /alive pass. Turn it off if the program calls sd_notify itself. The
     /// program's own code after run() has worker_timeout plus WatchdogSec before a rejoin, and exit_deadline
     /// plus WatchdogSec before the exit.
-    bool systemd_notify = false;
+    bool systemd_notify = true;
     /// Any other value than the default is the exit code of a node that an operator has downed.
     /// A supervisor can then leave that node stopped. It also replaces ExitCode::Deadline for such a node.
     std::uint8_t down_exit_code = static_cast<std::uint8_t>(ExitCode::Downed);
