@@ -30,6 +30,7 @@ void Daemon::update_join_wait() {
     if (wait && wait->cause == JoinWaitCause::Nodes)
         if (std::string advice = advice_of_discovery(wait->nodes); !advice.empty())
             wait->advice = std::move(advice);
+    if (wait) advise_on_ordered_start(*wait);
     const std::lock_guard lock(snapshot_mutex_);
     join_wait_.swap(wait);
 }

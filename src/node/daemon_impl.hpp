@@ -251,6 +251,14 @@ private:
     void record_downings(const effect::Publish& published);
     void report_failing_dials();
     void update_join_wait();
+    // daemon_ordered_start.cpp
+    bool is_lone_pod() const;
+    void advise_on_ordered_start(JoinWait& wait);
+    /// For a pod that has formed a cluster, and that min-members keeps from being Up.
+    void check_lone_member();
+    /// Logs once, when it has been called for seed-node-timeout.
+    void report_ordered_start();
+
     /// Calls back if force_bootstrap() has an outcome.
     void finish_forced_bootstrap();
     /// Only the source knows what a terminating node is called.
@@ -352,6 +360,7 @@ private:
     /// Under snapshot_mutex_.
     std::optional<JoinWait> join_wait_ = JoinWait{.reason = "this node is starting"};
     Instant next_join_wait_{};
+    std::optional<Instant> lone_pod_report_at_;
     UniqueFunction<void(result<ForcedBootstrap>)> on_forced_bootstrap_; ///< set while an attempt runs
     std::vector<UniqueAddress> monitored_;                              ///< under snapshot_mutex_
 

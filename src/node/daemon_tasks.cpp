@@ -137,6 +137,7 @@ void Daemon::add_ticks() {
         if (!core_.is_joined() && join_backoff_.take_turn(runtime_.monotonic_now()))
             feed([&](const Now& now, Effects& out) { core_.tick_join(now, out); });
         update_join_wait();
+        check_lone_member();
         finish_forced_bootstrap();
         measure_identity();
         removal_->tick_shortages();
