@@ -2,22 +2,17 @@
 #include "chosen_host.hpp"
 
 #include "net/sockaddr.hpp"
+#include "net/system_lookup.hpp"
 #include "value_parts.hpp"
 #include <algorithm>
 #include <cerrno>
 #include <fmt/format.h>
 #include <ifaddrs.h>
 #include <net/if.h>
+#include <set>
 
 namespace muster::config {
 namespace {
-
-/// 169.254.0.0/16 and fe80::/10, and 127.0.0.0/8 on whatever interface.
-bool is_link_local_or_loopback(const net::Endpoint& address) {
-    const auto& bytes = address.bytes;
-    if (address.family == net::Endpoint::Family::V6) return bytes[0] == 0xfe && (bytes[1] & 0xc0U) == 0x80;
-    return bytes[0] == 127 || (bytes[0] == 169 && bytes[1] == 254);
-}
 
 /// IFF_LOWER_UP, which <net/if.h> lacks. The kernel sets it with the carrier, and IFF_RUNNING up to 1 s
 /// later.
@@ -25,10 +20,11 @@ constexpr unsigned interface_lower_up = 1U << 16U;
 
 struct Candidates {
     bool contains(const std::string& host) const { return std::ranges::binary_search(hosts, host); }
-    bool keeps(const HostChoice& previous) const { return previous.is_proven && contains(previous.host); }
-    /// The only candidate that leads to a peer, if there is exactly one.
+    /// Then no lookup can change the choice.
+    bool has_no_alternative() const { return hosts.size() == 1 && all.size() == 1; }
+    /// The only candidate that leads to a peer, if there is exactly one. The peer may be on this machine.
     std::optional<std::string> routed_host(const PeerRoutes& routes) const {
-        const auto is_routed = [&](const std::string& host) { return routes.is_source(host); };
+        const auto is_routed = [&](const std::string& host) { return routes.sources.contains(host); };
         if (std::ranges::count_if(hosts, is_routed) != 1) return std::nullopt;
         return *std::ranges::find_if(hosts, is_routed);
     }
@@ -36,29 +32,68 @@ struct Candidates {
     net::Endpoint listen;
     /// Sorted. An interface without a carrier counts too: the right one may still be waiting for it.
     Items hosts{};
-    std::string with_carrier{}; ///< the first of them that has one; may be empty
+    std::string with_carrier{};  ///< the first of them that has one; may be empty
+    std::set<std::string> all{}; ///< with those of the other family, and those on the loopback interface
 };
 
-result<Candidates> candidate_hosts(const std::string& listen_host) {
+result<Candidates> candidate_hosts(const net::Endpoint& listen) {
     ifaddrs* first = nullptr;
     if (::getifaddrs(&first) != 0)
         return from_errno(errno, "the list of network interfaces", "give the address with --advertise");
     const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> list{first, ::freeifaddrs};
 
-    Candidates found{.listen = net::Endpoint::parse(listen_host, 0).value()};
+    Candidates found{.listen = listen};
     for (const ifaddrs* entry = list.get(); entry != nullptr; entry = entry->ifa_next) {
-        if (entry->ifa_addr == nullptr || entry->ifa_addr->sa_family != net::family_of(found.listen))
-            continue;
-        if ((entry->ifa_flags & (IFF_UP | IFF_LOOPBACK)) != IFF_UP) continue;
+        if (entry->ifa_addr == nullptr || (entry->ifa_flags & IFF_UP) == 0) continue;
+        if (entry->ifa_addr->sa_family != AF_INET && entry->ifa_addr->sa_family != AF_INET6) continue;
         const net::Endpoint address = net::to_endpoint(entry->ifa_addr);
-        if (is_link_local_or_loopback(address)) continue;
-        found.hosts.push_back(host_text(address));
+        if (!is_advertisable(address)) continue;
+        found.all.insert(net::host_text(address));
+        if (address.family != listen.family || (entry->ifa_flags & IFF_LOOPBACK) != 0) continue;
+        found.hosts.push_back(net::host_text(address));
         if ((entry->ifa_flags & (IFF_RUNNING | interface_lower_up)) != 0 && found.with_carrier.empty())
             found.with_carrier = found.hosts.back();
     }
     std::ranges::sort(found.hosts);
     found.hosts.erase(std::unique(found.hosts.begin(), found.hosts.end()), found.hosts.end());
     return found;
+}
+
+bool keeps(const HostChoice& previous, const result<Candidates>& found) {
+    if (!previous.is_proven) return false;
+    return found ? found->all.contains(previous.host)
+                 : is_own_address(net::Endpoint::parse(previous.host, 0).value());
+}
+
+/// A listener accepts connections of one family only. The other family's name completes `fact`.
+std::string advice_on_family(const net::Endpoint& listen, std::string_view fact) {
+    const bool is_v6 = listen.family == net::Endpoint::Family::V6;
+    return fmt::format("{} {}, but {} listens only on {}; listen on {}", fact, is_v6 ? "IPv4" : "IPv6",
+                       is_v6 ? "[::]" : "0.0.0.0", is_v6 ? "IPv6" : "IPv4", is_v6 ? "0.0.0.0" : "[::]");
+}
+
+bool is_literal_list(const FirstPeers& peers) {
+    return !peers.discovery && std::ranges::all_of(peers.seeds, [](const Address& seed) {
+        return net::Endpoint::parse(seed.host.value_or(""), 0).has_value();
+    });
+}
+
+Error peers_have_other_family(const net::Endpoint& listen, const FirstPeers& peers) {
+    // A later lookup may find further addresses.
+    return {is_literal_list(peers) ? Errc::invalid_argument : Errc::address_not_available, "--advertise",
+            advice_on_family(listen, "the seeds or discovered nodes use") +
+                ", or set an address that they can connect to"};
+}
+
+/// Without the list of interfaces, only the peers can decide.
+result<HostChoice> choose_without_interfaces(const Error& why, const PeerRoutes& routes,
+                                             const HostChoice& previous) {
+    if (!previous.host.empty() && is_own_address(net::Endpoint::parse(previous.host, 0).value()))
+        return previous;
+    if (!routes.is_incomplete) return why;
+    return Error{Errc::address_not_available, "--advertise",
+                 "this machine has no route to another node, and the process may not list its interfaces; "
+                 "wait for the network, or set an address that peers can connect to"};
 }
 
 Error why_no_choice(Candidates found) {
@@ -92,36 +127,58 @@ bool listens_on_all_addresses(const TcpTransportOptions& transport) {
     return at && at->bytes == net::Endpoint{}.bytes;
 }
 
+result<void> check_advertised_family(const TcpTransportOptions& transport) {
+    const auto listen = net::Endpoint::parse(transport.listen_host, 0);
+    const auto advertised = net::Endpoint::parse(transport.advertised_host, 0);
+    // At another port or on another machine, a proxy may translate between the families.
+    const bool has_same_port =
+        transport.advertised_port == 0 || transport.advertised_port == transport.listen_port;
+    if (!listens_on_all_addresses(transport) || !advertised || advertised->family == listen->family ||
+        !has_same_port || !is_own_address(*advertised))
+        return {};
+    return Error{Errc::invalid_argument, "--advertise", advice_on_family(*listen, "this address is")};
+}
+
 result<HostChoice> choose_host(const std::string& listen_host, const FirstPeers& peers,
                                const HostChoice& previous) {
-    const auto found = candidate_hosts(listen_host);
-    if (!found) return found.error();
-    if (found->keeps(previous)) return previous;
+    const net::Endpoint listen = net::Endpoint::parse(listen_host, 0).value();
+    const auto found = candidate_hosts(listen);
+    if (keeps(previous, found)) return previous;
 
-    // A machine with one candidate starts without waiting for DNS.
-    const bool has_several = found->hosts.size() > 1;
+    // A machine with one address, or with none, does not wait for DNS.
+    const bool needs_lookups = !found || !(found->has_no_alternative() || found->all.empty());
     const result<PeerRoutes> routes =
-        has_several ? wait_for_routes(peers, found->listen) : routes_without_lookups(peers, found->listen);
+        needs_lookups ? wait_for_routes(peers, listen) : routes_without_lookups(peers, listen);
     if (!routes) return routes.error();
+    if (auto host = routes->host()) return HostChoice{.host = std::move(*host)};
+    const bool knows_all_families = needs_lookups || is_literal_list(peers);
+    if (previous.host.empty() && knows_all_families && routes->has_other_family && !routes->has_own_family)
+        return peers_have_other_family(listen, peers);
+    if (!found) return choose_without_interfaces(found.error(), *routes, previous);
+
+    const bool has_several = found->hosts.size() > 1;
     if (const auto routed = found->routed_host(*routes); routed && has_several)
         return HostChoice{.host = *routed};
     if (found->contains(previous.host)) return previous;
 
     // The route may come later, as when a VPN or a bridge is up before DHCP has replied.
     const bool lacks_route =
-        routes->is_incomplete &&
-        std::ranges::none_of(found->hosts, [&](const std::string& host) { return routes->is_source(host); });
+        routes->is_incomplete && std::ranges::none_of(found->hosts, [&](const std::string& host) {
+            return routes->sources.contains(host);
+        });
     if (found->with_carrier.empty() || (has_several && !lacks_route)) return why_no_choice(*found);
     return HostChoice{.host = found->with_carrier, .lacks_route = lacks_route, .is_guess = has_several};
 }
 
 net::Task<std::optional<std::string>> find_better_host(net::Runtime& runtime, std::string listen_host,
                                                        ChosenHost present) {
-    const auto found = candidate_hosts(listen_host);
-    if (!found || found->keeps(present) || found->hosts.empty()) co_return std::nullopt;
-    if (found->hosts.size() == 1 && found->contains(present.host)) co_return std::nullopt;
-    const PeerRoutes routes = co_await find_routes(runtime, present.peers, found->listen);
-    std::optional<std::string> routed = found->routed_host(routes);
+    const net::Endpoint listen = net::Endpoint::parse(listen_host, 0).value();
+    const auto found = candidate_hosts(listen);
+    if (keeps(present, found) || (found && found->all.empty())) co_return std::nullopt;
+    if (found && found->has_no_alternative() && found->contains(present.host)) co_return std::nullopt;
+    const PeerRoutes routes = co_await find_routes(runtime, present.peers, listen);
+    std::optional<std::string> routed = routes.host();
+    if (!routed && found) routed = found->routed_host(routes);
     if (routed == present.host) routed.reset();
     co_return routed;
 }

@@ -35,16 +35,21 @@ struct ChosenHost : HostChoice {
 /// Whether the node listens on 0.0.0.0 or [::].
 bool listens_on_all_addresses(const TcpTransportOptions& transport);
 
+/// Errors: invalid_argument if the node advertises an address of this machine, but listens on all addresses
+/// of the other family.
+result<void> check_advertised_family(const TcpTransportOptions& transport);
+
 /// Chooses among this machine's addresses in the family of `listen_host`, apart from loopback and link-local
-/// ones. Among several it takes the one that leads to `peers`, or else `previous`, and blocks for the
-/// lookups.
+/// ones. It takes the one that `peers` list beside another machine, or the one that leads to them, or else
+/// `previous`. Blocks for the lookups, unless the machine has only one address.
 ///
-/// Errors: address_not_available if the machine has no usable address yet; invalid_argument, whose advice
-/// lists the candidates, if the routes do not decide among them; those of the system.
+/// Errors: address_not_available if the machine has no usable address yet, or if the names of all peers have
+/// only addresses of the other family; invalid_argument if the seeds are such addresses, or if the routes do
+/// not decide among the candidates, which its advice then lists; those of the system.
 result<HostChoice> choose_host(const std::string& listen_host, const FirstPeers& peers,
                                const HostChoice& previous = {});
 
-/// Another address of this machine, if it alone leads to the peers and `present` need not be kept. The
+/// Another address of this machine, if the peers decide for it and `present` need not be kept. The
 /// lookups run on `runtime`, and do not block it.
 net::Task<std::optional<std::string>> find_better_host(net::Runtime& runtime, std::string listen_host,
                                                        ChosenHost present);

@@ -2,12 +2,12 @@
 #include "peer_routes.hpp"
 
 #include "net/sockaddr.hpp"
+#include "net/system_lookup.hpp"
 #include <algorithm>
-#include <arpa/inet.h>
-#include <array>
 #include <boost/asio/co_spawn.hpp>
 #include <linux/in6.h>
 #include <muster/runtime.hpp>
+#include <netinet/in.h>
 #include <optional>
 #include <unistd.h>
 
@@ -28,33 +28,76 @@ std::optional<std::string> source_towards(const net::Endpoint& peer) {
     const bool has_route =
         ::connect(probe, to.get(), to.length) == 0 && ::getsockname(probe, own.fill(), &own.length) == 0;
     ::close(probe);
-    return has_route ? std::optional{host_text(net::to_endpoint(own.get()))} : std::nullopt;
+    return has_route ? std::optional{net::host_text(net::to_endpoint(own.get()))} : std::nullopt;
+}
+
+/// With ip_nonlocal_bind, as beside keepalived, a socket binds to any address, but finds no route from it.
+bool can_send_from(net::Endpoint address) {
+    const int probe = ::socket(net::family_of(address), SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (probe < 0) return false;
+    const net::SocketAddress to{address};
+    address.port = 0;
+    const net::SocketAddress from{address};
+    const bool has_route =
+        ::bind(probe, from.get(), from.length) == 0 && ::connect(probe, to.get(), to.length) == 0;
+    ::close(probe);
+    return has_route;
 }
 
 void add_route(PeerRoutes& routes, const net::Endpoint& peer, const net::Endpoint& listen) {
-    if (peer.family != listen.family) return;
-    if (auto source = source_towards(peer))
-        routes.sources.push_back(std::move(*source));
-    else
+    if (peer.family != listen.family) {
+        routes.has_other_family = true;
+        return;
+    }
+    routes.has_own_family = true;
+    const bool is_own = is_own_address(peer);
+    if (is_own && is_advertisable(peer)) routes.listed.insert(net::host_text(peer));
+    if (!is_own) routes.has_other_machine = true;
+
+    const std::optional<std::string> source = source_towards(peer);
+    if (!source) {
         routes.is_incomplete = true;
+        return;
+    }
+    routes.sources.insert(*source);
+    if (!is_own && is_advertisable(net::Endpoint::parse(*source, 0).value())) routes.outward.insert(*source);
 }
 
-/// systemd resolves a machine's own name to all its addresses, which says nothing about the right one.
+/// Debian resolves a machine's own name to 127.0.1.1, and systemd to all its addresses. Neither says anything
+/// about the right one.
 void add_routes_of_name(PeerRoutes& routes, std::vector<net::Endpoint> addresses,
                         const net::Endpoint& listen) {
+    std::erase_if(addresses, net::is_loopback_host);
     const auto is_own = [&](const net::Endpoint& address) {
-        return address.family == listen.family && source_towards(address) == host_text(address);
+        return address.family == listen.family && is_own_address(address);
     };
-    if (std::ranges::count_if(addresses, is_own) > 1) std::erase_if(addresses, is_own);
+    if (std::ranges::count_if(addresses, is_own) > 1) {
+        std::erase_if(addresses, is_own);
+        routes.has_own_family = true;
+    }
     for (const net::Endpoint& address : addresses) add_route(routes, address, listen);
 }
 
 } // namespace
 
-std::string host_text(const net::Endpoint& address) {
-    std::array<char, INET6_ADDRSTRLEN> text{};
-    ::inet_ntop(net::family_of(address), address.bytes.data(), text.data(), text.size());
-    return text.data();
+bool is_advertisable(const net::Endpoint& address) {
+    const auto& bytes = address.bytes;
+    const bool is_link_local = address.family == net::Endpoint::Family::V6
+                                   ? bytes[0] == 0xfe && (bytes[1] & 0xc0U) == 0x80
+                                   : bytes[0] == 169 && bytes[1] == 254;
+    return !is_link_local && !net::is_loopback_host(address) && bytes != net::Endpoint{}.bytes;
+}
+
+/// The route to a secondary IPv4 address has the primary one as its source.
+bool is_own_address(const net::Endpoint& address) {
+    return address.family == net::Endpoint::Family::V4 ? can_send_from(address)
+                                                       : source_towards(address) == net::host_text(address);
+}
+
+std::optional<std::string> PeerRoutes::host() const {
+    // A single seed may be a virtual address, which moves between the machines or is on all of them.
+    if (listed.size() == 1 && has_other_machine) return *listed.begin();
+    return outward.size() == 1 ? std::optional{*outward.begin()} : std::nullopt;
 }
 
 PeerRoutes routes_without_lookups(const FirstPeers& peers, const net::Endpoint& listen) {
@@ -74,7 +117,7 @@ net::Task<PeerRoutes> find_routes(net::Runtime& runtime, FirstPeers peers, net::
     std::vector<DiscoveredNode> nodes;
     if (peers.discovery) {
         // This address tells the source which family to look up.
-        Address self = Address::remote({}, {}, host_text(listen), listen.port);
+        Address self = Address::remote({}, {}, net::host_text(listen), listen.port);
         auto listed = co_await peers.discovery->lookup(runtime, std::move(self), deadline());
         if (listed) nodes = std::move(*listed);
         nodes.resize(std::min(nodes.size(), PeerRoutes::discovered_max));
@@ -83,11 +126,17 @@ net::Task<PeerRoutes> find_routes(net::Runtime& runtime, FirstPeers peers, net::
     for (const Address& seed : peers.seeds) nodes.push_back({seed.host.value_or(""), seed.port.value_or(0)});
 
     for (const DiscoveredNode& node : nodes) {
+        if (const auto literal = net::Endpoint::parse(node.host, node.port)) {
+            add_route(routes, *literal, listen);
+            continue;
+        }
         const auto addresses = co_await runtime.resolve(node.host, node.port, deadline());
-        if (addresses)
+        if (addresses) {
             add_routes_of_name(routes, *addresses, listen);
-        else
+        } else {
             routes.is_incomplete = true;
+            routes.has_other_machine = true; // such as a container that has not started yet
+        }
     }
     co_return routes;
 }

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Finds the addresses from which the kernel would reach a node's seeds, or the nodes that its discovery
-/// lists. No packet goes to those nodes.
-#include <algorithm>
+/// Finds which of a node's seeds, or of the nodes that its discovery lists, are on this machine, and from
+/// which addresses the kernel would reach the others. No packet goes to those nodes. It needs no netlink
+/// socket, which a hardened unit forbids.
 #include <chrono>
 #include <memory>
 #include <muster/net/runtime.hpp>
 #include <muster/node/discovery.hpp>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -26,10 +28,17 @@ struct PeerRoutes {
     /// Further nodes of a discovery are ignored.
     static constexpr std::size_t discovered_max = 32;
 
-    bool is_source(const std::string& host) const { return std::ranges::count(sources, host) != 0; }
+    /// The only address of this machine in a list that also names another machine. Otherwise the only source
+    /// of the routes to other machines.
+    std::optional<std::string> host() const;
 
-    std::vector<std::string> sources{}; ///< one for each address of a peer that has a route
-    bool is_incomplete = false;         ///< a peer has no route, or a lookup has found nothing
+    std::set<std::string> listed{};  ///< the peers' addresses that this machine has, and could advertise
+    std::set<std::string> sources{}; ///< of the routes to all peers
+    std::set<std::string> outward{}; ///< the advertisable sources of the routes to other machines
+    bool has_other_machine = false;
+    bool is_incomplete = false;  ///< a peer has no route, or a lookup has found nothing
+    bool has_own_family = false; ///< a peer has an address in the family on which the node listens
+    bool has_other_family = false;
 };
 
 /// The routes to the seeds that are given as IP addresses. Only the family of `listen` counts.
@@ -39,7 +48,9 @@ net::Task<PeerRoutes> find_routes(net::Runtime& runtime, FirstPeers peers, net::
 /// The same on a Runtime of its own. Blocks. Errors: those of make_runtime().
 result<PeerRoutes> wait_for_routes(const FirstPeers& peers, const net::Endpoint& listen);
 
-/// Without a port and without brackets.
-std::string host_text(const net::Endpoint& address);
+/// Whether other machines could dial it: it is not loopback, link-local or the wildcard.
+bool is_advertisable(const net::Endpoint& address);
+/// Whether this machine has the address, on whichever interface.
+bool is_own_address(const net::Endpoint& address);
 
 } // namespace muster::config

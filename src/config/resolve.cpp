@@ -35,6 +35,7 @@ result<void> apply_chosen_host(Draft& draft) {
     TcpTransportOptions& transport = draft.config.node.transport;
     if (!transport.advertised_host.empty() || !listens_on_all_addresses(transport)) {
         draft.chosen_host.reset();
+        if (auto ok = check_advertised_family(transport); !ok) return refusal("advertise", ok.error().advice);
         return {};
     }
     if (!draft.chosen_host) {

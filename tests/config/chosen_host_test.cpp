@@ -8,10 +8,16 @@
 #include "../support/not_run.hpp"
 #include "config/sources.hpp"
 #include "scratch_file.hpp"
+#include <array>
+#include <cstddef>
 #include <cstdlib>
 #include <future>
 #include <gmock/gmock.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <muster/node/file_lease.hpp>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <thread>
 
 namespace muster::config {
@@ -158,6 +164,39 @@ TEST_F(ChangingAddresses, RestartAWaitingNodeAlsoIfItsApplicationIgnoresTheCodeU
         EXPECT_EQ(addresses.back(), is_stopped ? "10.99.0.1:2552" : "10.98.0.1:2552");
         ASSERT_TRUE(ip("address del 10.98.0.1/24 dev eth0"));
     }
+}
+
+/// As RestrictAddressFamilies= of a unit does, but for the calling thread and those that it starts.
+bool forbid_netlink() {
+    std::array<sock_filter, 6> steps{{BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+                                      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_socket, 0, 3),
+                                      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, args)),
+                                      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, AF_NETLINK, 0, 1),
+                                      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EAFNOSUPPORT),
+                                      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)}};
+    const sock_fprog filter{steps.size(), steps.data()};
+    return ::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
+           ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0;
+}
+
+TEST_F(ChangingAddresses, AreChosenByTheSeedsWhereNetlinkIsForbidden) {
+    if (!seed) return;
+    add("10.99.0.2");
+    ASSERT_TRUE(ip("route add 10.98.0.0/24 dev eth0 src 10.99.0.1"));
+    const auto choice = [](const Items& hosts, const HostChoice& previous = {}) {
+        FirstPeers peers;
+        for (const std::string& host : hosts)
+            peers.seeds.push_back(Address::remote("akka.tcp", "muster", host, 2551));
+        return choose_host("0.0.0.0", peers, previous);
+    };
+    std::thread{[&] {
+        ASSERT_TRUE(forbid_netlink());
+        EXPECT_EQ(choice({"10.99.0.2", "10.98.0.7"}).value().host, "10.99.0.2");
+        EXPECT_EQ(choice({"10.98.0.7"}).value().host, "10.99.0.1");
+        EXPECT_EQ(choice({"10.98.0.7"}, {.host = "10.99.0.2", .is_proven = true}).value().host, "10.99.0.2");
+        EXPECT_EQ(choice({"192.0.2.1"}).error(), Errc::address_not_available) << "the route may come later";
+        EXPECT_THAT(choice({}).error().message(), testing::HasSubstr("--advertise"));
+    }}.join();
 }
 
 TEST_F(ChangingAddresses, DoNotAffectAReload) {

@@ -47,6 +47,54 @@ def a_node_advertises_the_address_that_leads_to_its_peers(c):
         assert refused.returncode == 3 and "no route to another node" in refused.stderr, refused
 
 
+def a_node_advertises_its_only_address_that_is_listed_beside_another_machine(c):
+    with contextlib.closing(Network(1)) as network:
+        change_address(network, 0, "add", "10.99.0.101/24")
+        change_address(network, 0, "add", "10.97.0.1/32", "lo")
+
+        def choice(seeds, *flags):
+            return first_address(c, network, f"--seed={seeds}", "--no-bootstrap", *flags).removesuffix(f":{PORT}")
+
+        for binds_to_any in (0, 1):
+            network.ip(network.hosts[0], "sh", "-c", f"echo {binds_to_any} >/proc/sys/net/ipv4/ip_nonlocal_bind")
+            assert choice("10.99.0.101,10.99.0.7") == "10.99.0.101"
+            assert choice("10.97.0.1,192.0.2.1") == "10.97.0.1"
+        assert choice("10.99.0.101,10.99.0.7", "--advertise=10.99.0.1") == "10.99.0.1"
+        assert choice("10.97.0.1,10.99.0.101,10.99.0.7") == "10.99.0.1", "the route decides between two listed ones"
+        change_address(network, 0, "del", "10.99.0.101/24")
+        assert choice("10.97.0.1") == "10.99.0.1", "a single seed may be a virtual address"
+
+        pathlib.Path(c.log_dir, "hosts").write_text("10.97.0.1 own.test\n10.99.0.7 peer.test\n")
+        with_names = ("sh", "-ec", 'mount --bind "$0/hosts" /etc/hosts; exec "$@"', str(c.log_dir))
+        flags = ("--seed=own.test,peer.test", "--no-bootstrap")
+        assert first_address(c, network, *flags, prefix=with_names) == f"10.97.0.1:{PORT}"
+
+
+def a_node_refuses_to_listen_only_in_a_family_that_its_seeds_do_not_use(c):
+    with contextlib.closing(Network(1)) as network:
+        listen, seeds = f"[::]:{PORT}", ("--seed=10.99.0.1,10.99.0.7", "--bootstrap-expect=2")
+        assert "listen on 0.0.0.0" in refusal_of(c, network, listen, *seeds)
+        try:
+            change_address(network, 0, "add", "fd00::1/64")
+        except AssertionError as error:
+            raise NotRun(Cause.IPV6, error) from error
+        assert "listen on 0.0.0.0" in refusal_of(c, network, listen, *seeds)
+        assert "listen on 0.0.0.0" in refusal_of(c, network, listen, *seeds, "--advertise=10.99.0.1")
+        assert "listen on [::]" in refusal_of(c, network, EVERY_ADDRESS, "--seed=[fd00::7]:2551", "--no-bootstrap")
+        assert first_address(c, network, *seeds, "--advertise=[fd00::1]", listen=listen) == f"[fd00::1]:{PORT}"
+
+
+def a_first_pod_that_needs_other_nodes_names_the_policy_of_a_statefulset(c):
+    in_pod = ("env", "KUBERNETES_SERVICE_HOST=10.99.0.254")
+    with contextlib.closing(Network(1)) as network:
+        for flags in (["--seed=10.99.0.1,10.99.0.7", "--bootstrap-expect=2"],
+                      ["--seed=10.99.0.1", "--bootstrap-expect=1", "--min-members=2"]):
+            with contextlib.closing(c.start(EVERY_ADDRESS, [], *flags, "--seed-timeout=200ms",
+                                            prefix=(*network.prefix(0), *in_pod))):
+                management.wait_until("the policy is named", lambda: re.search(
+                    "node.pod.alone .*podManagementPolicy: Parallel", c.log_of(EVERY_ADDRESS)))
+
+
 def a_name_with_all_addresses_of_the_machine_does_not_decide_among_them(c):
     with contextlib.closing(Network(1)) as network:
         add_interface(network, 0, "bridge0", "172.17.0.1/16")
@@ -131,6 +179,9 @@ def a_waiting_node_keeps_an_address_that_a_peer_has_reached_until_another_replac
 
 
 TESTS = [a_node_advertises_the_address_that_leads_to_its_peers,
+         a_node_advertises_its_only_address_that_is_listed_beside_another_machine,
+         a_node_refuses_to_listen_only_in_a_family_that_its_seeds_do_not_use,
+         a_first_pod_that_needs_other_nodes_names_the_policy_of_a_statefulset,
          a_name_with_all_addresses_of_the_machine_does_not_decide_among_them,
          a_node_advertises_no_temporary_ipv6_address,
          the_settings_are_valid_without_a_route_or_a_name_server,
