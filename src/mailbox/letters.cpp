@@ -121,7 +121,7 @@ Letter& Block::add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& ori
     }
     const bool shares = wire::is_worth_sharing(tell) && !must_copy(mailbox, origin);
     if (shares || tell.payload.size() > Letter::inline_bytes_max) [[unlikely]] {
-        const Slice payload = shares ? tell.retain() : Slice::copy_of(tell.payload);
+        const Slice payload = shares ? wire::queued_payload(tell) : Slice::copy_of(tell.payload);
         const Letter::SharedPayload bytes = payload.bytes();
         payload.owner()->retain();
         letter->payload_owner = payload.owner();

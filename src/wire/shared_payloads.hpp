@@ -44,6 +44,12 @@ inline Slice referred_payload(const Tell& tell) noexcept {
     return payload;
 }
 
+/// As ReceivedTell::retain(), for one of muster's queues: the payload counts against its sender's credit.
+inline Slice queued_payload(const ReceivedTell& tell) {
+    return tell.payload_owner != nullptr ? Slice{tell.payload, tell.payload_owner}
+                                         : Slice::copy_of(tell.payload);
+}
+
 /// Whether a queue may keep the payload of `tell` where it lies, however long the queue is.
 inline bool may_borrow_payload(const ReceivedTell& tell) noexcept {
     if (tell.payload_owner == nullptr) return false;

@@ -6,6 +6,7 @@
 #include "link/assembly.hpp"
 #include "link/frame_reader.hpp"
 #include "raw_peer.hpp"
+#include "wire/shared_payloads.hpp"
 #include <algorithm>
 #include <array>
 #include <memory>
@@ -386,13 +387,17 @@ namespace {
 
 constexpr std::size_t mebibyte = 1024 * 1024;
 
-/// Keeps every payload as long as `keeps` is set.
+/// Keeps every payload as long as `keeps` is set, as one of muster's queues does.
 struct KeepingSink final : RemoteMessageSink {
+    void deliver_batch(std::span<const ReceivedTell> tells) override {
+        for (const ReceivedTell& tell : tells)
+            if (keeps) kept.push_back(wire::queued_payload(tell));
+        RemoteMessageSink::deliver_batch(tells);
+    }
     void deliver(std::string_view path, std::string_view, const Slice& payload,
                  std::optional<std::string_view>) override {
         bytes += payload.size();
         order.emplace_back(std::string{path}, payload.size());
-        if (keeps) kept.push_back(payload);
         if (throws) throw std::runtime_error("no");
     }
     bool keeps = false;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Counts the memory of tells that sinks keep, so that a slow consumer cannot pin the receive buffers, and
-/// peers get no more credit beyond a limit (architecture.md, Associations).
+/// Counts the memory of received tells that is kept, so that a slow consumer cannot pin the receive buffers.
+/// Peers get no more credit while muster's own queues hold too much (architecture.md, Associations).
 #include <atomic>
 #include <cstddef>
 #include <memory>
@@ -16,6 +16,8 @@ public:
     /// `total`, if any, counts the same bytes among others.
     explicit RetainedBytes(std::size_t bytes_max, std::shared_ptr<RetainedBytes> total = nullptr) noexcept
         : bytes_max_(bytes_max), total_(std::move(total)) {}
+    /// Whether it is the account of a lane, whose credit depends on it.
+    bool limits_credit() const noexcept { return total_ != nullptr; }
     bool exhausted() const noexcept { return bytes() >= bytes_max_; }
     /// Whether peers may tell more. Strangers get only half, so that they cannot take the members' room.
     bool has_room(bool acquainted) const noexcept {
@@ -50,6 +52,8 @@ public:
         return new ReceiveHold(std::move(retained), source);
     }
     Buffer* source() const noexcept { return source_; }
+    /// A receive buffer stays counted, which at the limit only makes the transport copy.
+    Buffer* uncharged() noexcept override { return retained_->limits_credit() ? source_ : this; }
     /// Moves the hold on to another receive buffer, or to none. False when a payload is still retained: then
     /// nothing changes.
     bool repoint(Buffer* next) noexcept {

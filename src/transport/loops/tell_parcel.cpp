@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tell_parcel.hpp"
 
+#include "wire/shared_payloads.hpp"
 #include <algorithm>
 #include <functional>
 
@@ -18,7 +19,7 @@ std::optional<std::size_t> offset_in_text(std::string_view text, const char* pos
 } // namespace
 
 std::size_t TellParcel::add(const ReceivedTell& tell) {
-    Item item{.payload = tell.retain(),
+    Item item{.payload = wire::queued_payload(tell),
               .texts_at = texts_.size(),
               .target_bytes = tell.target_path.size(),
               .manifest_bytes = tell.manifest.size(),

@@ -3,9 +3,9 @@
 /// Divides the memory for received tells among peers (sessions.md, Delivery).
 ///
 /// All peers share one limit, yet a peer whose tells are kept for long must not stop the others. Each lane of
-/// an address has an *account* of the bytes that sinks keep, and a *window* of credit for further bytes. A
-/// lane gets credit while the node's total is below the limit, and a member's lane also while its account is
-/// below an equal share.
+/// an address has an *account* of the bytes that muster's queues keep, and a *window* of credit for further
+/// bytes. A lane gets credit while the node's total is below the limit, and a member's lane also while its
+/// account is below an equal share.
 ///
 /// The totals are the sums of the accounts and of the windows, over all loops. An account ends only when it
 /// is empty, and a lane gives its window back when it ends, so neither total drifts.

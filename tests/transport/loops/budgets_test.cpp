@@ -2,6 +2,7 @@
 // The limits of a transport hold for all its I/O loops together.
 #include "fixture.hpp"
 #include "transport/loops/io_loops.hpp"
+#include "wire/shared_payloads.hpp"
 
 namespace muster::test {
 namespace {
@@ -35,7 +36,7 @@ TEST_P(IoLoopBudgets, OfRetainedBytes) {
     start_centre(SinkOn::IoLoops, with);
     connect_members();
     std::vector<Slice> kept;
-    centre.sink->also = [&kept](const ReceivedTell& tell) { kept.push_back(tell.retain()); };
+    centre.sink->also = [&kept](const ReceivedTell& tell) { kept.push_back(wire::queued_payload(tell)); };
 
     for (NumberingNode& peer : peers)
         for (std::size_t i = 0; i < count; ++i) ASSERT_EQ(peer.tell(centre, bytes), TellResult::Queued);

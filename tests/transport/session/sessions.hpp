@@ -2,6 +2,7 @@
 #pragma once
 /// A fixture for sessions between whole transports on simulated hosts.
 #include "../harness.hpp"
+#include "wire/shared_payloads.hpp"
 #include <gmock/gmock.h>
 #include <muster/sim/faults.hpp>
 
@@ -25,7 +26,7 @@ private:
     bool stuck_ = false;
 };
 
-/// Checks that each path gets 0, 1, 2 and so on. "/hold" holds its gate, and "/keep" retains its payloads.
+/// Checks that each path gets 0, 1, 2 and so on. "/hold" holds its gate, and "/keep" queues its payloads.
 struct SequenceSink final : RemoteMessageSink {
     void deliver(std::string_view, std::string_view, const Slice&, std::optional<std::string_view>) override {
     }
@@ -34,7 +35,7 @@ struct SequenceSink final : RemoteMessageSink {
             const std::string number{Slice{tell.payload}.text().substr(0, 10)};
             ASSERT_EQ(std::stoi(number), next[std::string{tell.target_path}]++) << tell.target_path;
             if (tell.target_path == "/hold") hold = (*tell.gate)->hold();
-            if (tell.target_path == "/keep") kept.push_back(tell.retain());
+            if (tell.target_path == "/keep") kept.push_back(wire::queued_payload(tell));
         }
     }
     std::map<std::string, int> next;
