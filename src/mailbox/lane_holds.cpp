@@ -55,6 +55,12 @@ void LaneHolds::postpone(const Address& peer, Position position) noexcept {
     }
 }
 
+void LaneHolds::reconsider() const {
+    for (const Lane& lane : lanes_)
+        for (const auto& [path, recipient] : lane.recipients)
+            lane.origin->recipient_gate->report_handled(path, {});
+}
+
 void LaneHolds::replace_recipients(const Mailbox& holder, const PrefixPaths& prefix) {
     for (Lane& lane : lanes_) {
         decltype(lane.recipients) former;

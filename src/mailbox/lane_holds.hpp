@@ -56,6 +56,8 @@ public:
     }
     /// Moves all holds on the lanes of `peer` to `position`.
     void postpone(const Address& peer, Position position) noexcept;
+    /// After the bound has grown: resumes the recipients that are within it.
+    void reconsider() const;
     void clear() noexcept { lanes_.clear(); }
     bool empty() const noexcept { return lanes_.empty(); }
     /// The number of lanes.

@@ -18,11 +18,13 @@
 /// up to the hold's last tell, local workers get a WorkerShare, and the asks of quiet senders pass the
 /// backlog. Such an ask is handled as a copy. Its original stays in the load, so every position keeps its
 /// meaning. The holds share a wire::BacklogBound, for which the mailbox measures its
-/// recipient's rate at all times: a stall must find that rate known.
+/// recipient's rate at all times: a stall must find that rate known. StallGrowth raises that bound
+/// while the recipient handles nothing.
 #include "base/backlog.hpp"
 #include "base/call_gate.hpp"
 #include "base/prefetch.hpp"
 #include "lane_holds.hpp"
+#include "stall_growth.hpp"
 #include <atomic>
 #include <boost/asio/any_io_executor.hpp>
 #include <functional>
@@ -251,6 +253,8 @@ private:
     void note_full(const Origin& origin, std::optional<Drop> dropped);
     /// As BacklogMonitor::Probe.
     std::optional<Backlog> sample_backlog();
+    /// Once a second, from the first full load until half of it is left.
+    void tick_growth(Load waiting);
 
     // The recipient's thread.
     /// False if the letter has to go through the own queue.
@@ -276,6 +280,7 @@ private:
     /// `position` is progress() before a tell from `origin` is taken.
     void sample_rate(const Origin& origin, Load position);
     bool is_within_budget(const Origin& origin, Load load) const noexcept;
+    bool has_grown_room_for_workers() const noexcept;
     bool is_beside_excess(const Origin& origin) const noexcept;
     void release_lanes_beside_excess();
     void note_taken(const Letter& letter);
@@ -321,6 +326,7 @@ private:
     std::atomic<bool> has_overload_{false}; ///< whether overload_ is set
     std::atomic<bool> has_probe_{false};
     std::atomic<std::uint64_t> overflow_{0}; ///< tells dropped for lack of room since sample_backlog()
+    StallGrowth growth_;                     ///< changed under mutex_
 
     alignas(64) std::mutex mutex_; ///< of everything below
     LetterQueue queue_;

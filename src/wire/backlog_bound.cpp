@@ -56,7 +56,8 @@ bool BacklogBound::Share::exceeds(std::size_t eighths) const noexcept {
     const auto is_above = [eighths](std::size_t tells, std::size_t limit) {
         return tells > limit - limit / 8 * (8 - eighths);
     };
-    const std::size_t allowance = bound_->allowance();
+    const std::size_t allowance =
+        std::max(bound_->allowance(), bound_->growth_.load(std::memory_order_relaxed));
     const std::size_t sum = std::min(bound_->shared_tells_.load(std::memory_order_relaxed),
                                      bound_->beyond_limit_.load(std::memory_order_relaxed));
     if (tells_ == 0 || !is_above(sum, allowance)) return false;

@@ -82,6 +82,8 @@ public:
 
     Owner owner() const noexcept { return owner_; }
     std::size_t allowance() const noexcept { return allowance_.load(std::memory_order_relaxed); }
+    /// Senders are paused only beyond this too, whatever allowance() is.
+    void set_growth(std::size_t tells) noexcept { growth_.store(tells, std::memory_order_relaxed); }
     /// The handler has taken `tells`. True if sample_rate() is due.
     bool count_taken(std::size_t tells) noexcept;
     void sample_rate(Instant now, bool is_full);
@@ -93,6 +95,7 @@ private:
     const std::size_t mailbox_tells_max_;
     const Owner owner_;
     std::atomic<std::size_t> allowance_;
+    std::atomic<std::size_t> growth_{0};
     std::atomic<std::size_t> beyond_limit_{SIZE_MAX}; ///< by set_waiting()
     std::atomic<std::size_t> shared_tells_{0};        ///< the sum of the shares
     std::atomic<std::size_t> senders_{0};             ///< the shares that are not empty

@@ -307,7 +307,7 @@ protected:
     void relay(std::size_t index, const ActorAddress& to) {
         auto pass_on = [this, index, to](const Delivery&) -> boost::asio::awaitable<void> {
             worker(index).spend(call_time / 2);
-            const Tell job = text("job");
+            const Tell job = text(job_text);
             const auto told = co_await node(index).async_tell(to, job, boost::asio::use_awaitable);
             if (told) ++handled;
         };
@@ -315,18 +315,22 @@ protected:
     }
     void TearDown() override { relays.clear(); }
 
+    std::string job_text = "job";
     std::vector<Registration> relays;
 };
 
 TEST_F(BoundedBacklogInACycle, IsNamedWithItsMailboxAndItsRecipientAfterTenSeconds) {
     options.log_level = LogLevel::Info;
+    // The limit in bytes pauses the senders, which no growth of the allowance lifts.
+    options.config.transport.association_bytes_max = 64 * 1024;
+    job_text.assign(2000, 'j');
     start();
     relay(0, at(1, "/ring"));
     relay(1, at(0, "/ring"));
     for (int before = -1; std::exchange(before, handled) != handled; world->run_for(100ms))
         for (int i = 0; i < 300; ++i)
             for (const std::size_t to : {0U, 1U})
-                static_cast<void>(node(2).tell(at(to, "/ring"), text("job")));
+                static_cast<void>(node(2).tell(at(to, "/ring"), text(job_text)));
 
     world->run_for(9s);
     EXPECT_THAT(logged(0, "node.mailbox.deadlock"), testing::IsEmpty());
