@@ -110,7 +110,14 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
     }
 
     std::vector<ClusterEvent> as_delivered(const StatePtr& before, const MembershipState& after,
-                                           std::vector<ClusterEvent> events) const {
+                                           std::vector<ClusterEvent> events, bool shutting_down) const {
+        // A node that stops publishes the empty state, which says nothing about the others.
+        if (shutting_down)
+            std::erase_if(events, [&after](const ClusterEvent& event) {
+                const auto* const removal = std::get_if<MemberRemoved>(&event);
+                return removal != nullptr ? removal->member.unique_address() != after.self
+                                          : std::holds_alternative<ReachableDataCenter>(event);
+            });
         if (!follows_credible_records) return events;
         return credible_events(before.get(), after, std::move(events));
     }
@@ -131,7 +138,7 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
         {
             const std::lock_guard lock{mutex};
             if (next != nullptr) {
-                list = as_delivered(state, *next, std::move(list));
+                list = as_delivered(state, *next, std::move(list), shutting_down);
                 state = next;
             }
             const auto events = std::make_shared<const std::vector<ClusterEvent>>(std::move(list));
@@ -281,8 +288,9 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
             call(s, [&] { s.callbacks.on_snapshot(snapshot_of(next.state)); });
         if (next.shutting_down) deliver_events(s, std::array{ClusterEvent{ClusterShuttingDown{}}});
         if (next.kind == Notice::Kind::Diff && next.state != nullptr)
-            deliver_events(
-                s, as_delivered(next.from, *next.state, diff_events(next.from.get(), next.state.get())));
+            deliver_events(s,
+                           as_delivered(next.from, *next.state,
+                                        diff_events(next.from.get(), next.state.get()), next.shutting_down));
     }
 
     void deliver_events(Subscription& s, std::span<const ClusterEvent> events) {

@@ -58,7 +58,7 @@ void CatchUp::on_member(const UniqueAddress& member, const DaemonSnapshot& state
     if (is_over_) return;
     const Member* const self = state.state->latest().find(state.self());
     const bool is_member = self != nullptr;
-    // A node that ends reports all members as removed, although they still have their subscriptions.
+    // A node that ends withdraws all members, although they still have their subscriptions.
     if (deadline_ && (!is_member || (state.shutdown_reason && awaited_.contains(member) &&
                                      !state.state->latest().has_member(member))))
         return stop();

@@ -101,6 +101,15 @@ void Directory::stop_awaiting() {
         if (const auto found = peers_.find(node); found != peers_.end()) reschedule(node, found->second);
 }
 
+std::vector<UniqueAddress> Directory::members() const {
+    std::vector<UniqueAddress> all;
+    all.reserve(peers_.size());
+    for (const auto& [node, peer] : peers_) all.push_back(node);
+    for (const auto& [node, awaited] : awaited_)
+        if (!peers_.contains(node)) all.push_back(node);
+    return all;
+}
+
 void Directory::remove_member(const UniqueAddress& node) {
     awaited_.erase(node);
     const auto found = peers_.find(node);

@@ -63,6 +63,8 @@ public:
     /// The subscriptions of `node` that are known so far.
     const Names& topics_of(const UniqueAddress& node) const;
     bool is_awaited(const UniqueAddress& node) const { return awaited_.contains(node); }
+    /// Also those that are only awaited so far.
+    std::vector<UniqueAddress> members() const;
     /// The peers that are known to run a directory, each with the goodbye for it.
     std::vector<Send> goodbyes() const;
 

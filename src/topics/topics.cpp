@@ -104,7 +104,8 @@ public:
                          directory_input([](Impl& self, const Delivery& update) { self.on_update(update); }));
         if (!updates) return std::move(updates).error();
         updates_ = *std::move(updates);
-        members_ = node.events().subscribe(EventCategory::Member | EventCategory::ReachabilityTable,
+        members_ = node.events().subscribe(EventCategory::Member | EventCategory::ReachabilityTable |
+                                               EventCategory::Shutdown,
                                            LibraryCallback<ClusterEvent>{[weak](const ClusterEvent& event) {
                                                if (const auto self = weak.lock()) self->on_event(event);
                                            }},
@@ -382,7 +383,9 @@ private:
     void on_event(const ClusterEvent& event) {
         if (const auto* const changed = std::get_if<ReachabilityChanged>(&event))
             return on_reachability(changed->reachability);
-        on_member(event);
+        if (std::holds_alternative<ClusterShuttingDown>(event)) return withdraw_members();
+        if (const Member* const member = member_of(event))
+            on_member(member->unique_address(), std::holds_alternative<MemberRemoved>(event));
         const auto* const up = std::get_if<MemberUp>(&event);
         if (up == nullptr) return;
         // That may change which records this node believes (protocol.md §4.6).
@@ -404,27 +407,32 @@ private:
         for (const UniqueAddress& member : services_.silent_members()) confirmations_->on_progress(member);
     }
 
-    void on_member(const ClusterEvent& event) {
-        const Member* const member = member_of(event);
-        if (!member) return;
-        const bool is_removed = std::holds_alternative<MemberRemoved>(event);
+    /// A node that stops has no members any more, although it reports none of them as removed.
+    void withdraw_members() {
+        std::unique_lock lock{mutex_};
+        const std::vector<UniqueAddress> members = directory_.members();
+        lock.unlock();
+        for (const UniqueAddress& member : members) on_member(member, /*is_removed=*/true);
+    }
+
+    void on_member(const UniqueAddress& member, bool is_removed) {
         bool is_kept = false;
-        with_progress(member->unique_address(), [&] {
+        with_progress(member, [&] {
             const DaemonSnapshot state = services_.snapshot();
             directory_.set_self(state.self());
-            if (const auto now = runtime_now()) catch_up_.on_member(member->unique_address(), state, *now);
+            if (const auto now = runtime_now()) catch_up_.on_member(member, state, *now);
             is_kept = is_removed && !has_exited_ && has_left(state);
             if (is_kept)
-                withdrawn_.push_back(member->unique_address());
+                withdrawn_.push_back(member);
             else if (is_removed)
-                directory_.remove_member(member->unique_address());
+                directory_.remove_member(member);
             else
-                directory_.add_member(member->unique_address());
+                directory_.add_member(member);
         });
         if (is_removed && !is_kept) publisher_->forget_removed();
     }
 
-    /// Such a node reports all members as removed, but the work that it finishes may still publish to them.
+    /// Such a node has no members, but the work that it finishes may still publish to them.
     static bool has_left(const DaemonSnapshot& state) {
         return state.members().empty() && (state.shutdown_reason == ShutdownReason::Requested ||
                                            state.shutdown_reason == ShutdownReason::Leaving);

@@ -90,7 +90,7 @@ TEST_F(TakeOverAfterRemoval, NotByAWaiterFromBeforeTheDowning) {
     expect_only_survivors_take_over(2);
 }
 
-TEST_F(TakeOverAfterRemoval, ClusterShuttingDownPrecedesTheRemovalsThatAStoppingNodeReports) {
+TEST_F(TakeOverAfterRemoval, ClusterShuttingDownPrecedesTheOwnRemovalOfAStoppingNode) {
     int removals = 0;
     events.push_back(world[3].daemon().events().subscribe(
         EventCategory::Member | EventCategory::Shutdown,
@@ -100,7 +100,7 @@ TEST_F(TakeOverAfterRemoval, ClusterShuttingDownPrecedesTheRemovalsThatAStopping
         }));
     world.partition({3});
     world.run_for(30s);
-    EXPECT_EQ(removals, 4);
+    EXPECT_EQ(removals, 1);
 }
 
 } // namespace

@@ -144,9 +144,10 @@ result<void> ShardGroup::Impl::listen(ClusterDaemonHandle& node) {
     registrations_.push_back(*std::move(messages));
     if (lease_)
         registrations_.push_back(lease_->on_change(input([](Impl& self, bool) { self.hosting_->retry(); })));
-    member_events_ = node.events().subscribe(
-        EventCategory::Member | EventCategory::Reachability | EventCategory::ReachabilityTable,
-        LibraryCallback<ClusterEvent>{input([](Impl&, const ClusterEvent&) {})});
+    member_events_ =
+        node.events().subscribe(EventCategory::Member | EventCategory::Reachability |
+                                    EventCategory::ReachabilityTable | EventCategory::Shutdown,
+                                LibraryCallback<ClusterEvent>{input([](Impl&, const ClusterEvent&) {})});
     return {};
 }
 
