@@ -58,7 +58,7 @@ private:
 
         TellRoute route;                      ///< resolved for the first awaited publication
         detail::PacedTarget* paced = nullptr; ///< of `route`, if it has one
-        Window window{Topics::window_bytes};
+        Window window{Topics::window_bytes, Topics::held_window_bytes};
         /// publish() cannot wait, so it may go beyond `window` by what the transport's queue holds. This one
         /// counts as that queue does, and shares the marks of the other.
         Window burst;

@@ -83,7 +83,7 @@ Window::Room Window::room_for(TopicKey topic) const {
 
 bool Window::is_stopped_by_hold(TopicKey topic, std::size_t own) const noexcept {
     if (held_ == 0 || !is_held(topic)) return false;
-    if (own >= bytes_) return true;
+    if (own >= held_topic_bytes_) return true;
     if (held_ < held_windows_max * bytes_) return false;
     const std::optional<std::size_t> mailbox = receipt_.mailbox_of(topic);
     return !mailbox || mailbox_bytes_[*mailbox] >= bytes_ / mailbox_shares_per_window;

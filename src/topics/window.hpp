@@ -60,7 +60,10 @@ public:
     /// `bytes` limits each topic, and all messages without a receipt. Topics that have little outstanding
     /// share a reserve of a quarter on top. Held topics stop when they have four windows together, but each
     /// mailbox may always have a sixteenth of one. One message may exceed a limit.
-    explicit Window(std::size_t bytes) noexcept : bytes_(bytes) {}
+    explicit Window(std::size_t bytes) noexcept : Window(bytes, bytes) {}
+    /// A topic that is held stops at `held_topic_bytes` already.
+    Window(std::size_t bytes, std::size_t held_topic_bytes) noexcept
+        : bytes_(bytes), held_topic_bytes_(held_topic_bytes) {}
 
     /// Only a receipt makes more room.
     Room room_for(TopicKey topic) const;
@@ -97,6 +100,7 @@ private:
     bool is_stopped_by_hold(TopicKey topic, std::size_t own) const noexcept;
 
     std::size_t bytes_;
+    std::size_t held_topic_bytes_;
     std::map<TopicKey, Outstanding> topics_; ///< none is empty
     HeldTopics receipt_;                     ///< the last one
     std::vector<std::size_t> mailbox_bytes_; ///< outstanding, by the numbers of that receipt
