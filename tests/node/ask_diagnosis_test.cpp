@@ -12,7 +12,7 @@ namespace {
 /// Machine 0 is a cluster of its own, which answers "/echo" and never answers "/mute". Machine 1 joins
 /// nobody.
 struct ExplainedAsks : testing::Test {
-    static constexpr const char* plain_timeout = "no reply arrived before the timeout";
+    static constexpr const char* plain_timeout = "no reply arrived before the timeout; the ask may have run";
 
     ExplainedAsks() {
         for (int i = 0; i < 2; ++i) world.add_host();

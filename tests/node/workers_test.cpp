@@ -675,14 +675,14 @@ TEST_F(Workers, AskOtherRecipientsWhileAStreamKeepsTheQueueFull) {
                 while (node(0).tell(actor(at, stream), text(std::string(bytes, 's'))) == TellResult::Queued)
                     continue;
             node(0).async_tell(actor(at, stream), text("last"), waited.token());
-            node(0).async_ask(actor(at, stream), text("overtakes"), 1h, own.token());
+            node(0).async_ask(actor(at, stream), text("behind it"), 1h, own.token());
             for (int i = 0; i < 100; ++i) node(0).async_ask(actor(at, echo), text("?"), 1h, others.token());
         });
         ASSERT_TRUE(wait_for(others, 100) && wait_for(own, 1) && wait_for(waited, 1)) << at;
         world.network.run_for(1s);
         EXPECT_EQ(others.succeeded, 100U) << at << ": " << others.last_error;
-        EXPECT_EQ(own.errors[Errc::limit_reached], 1U) << at;
-        EXPECT_EQ(seen[stream].back(), "last") << at;
+        EXPECT_EQ(own.succeeded, 1U) << at << ": " << own.last_error;
+        EXPECT_EQ(seen[stream].back(), "behind it") << at;
     }
 }
 

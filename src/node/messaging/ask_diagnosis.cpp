@@ -28,8 +28,8 @@ bool ends_process(LinkEvent event) {
 
 std::string advice_on_silent_peer(const Address& self, const Address& peer) {
     const bool is_hidden = names_loopback(self) && !names_loopback(peer);
-    return "; the ask may have run: either its handler is slow, or that node " + cannot_reach_text(self) +
-           "; " + (is_hidden ? "set listen to an address that other hosts can dial" : dial_back_advice(self));
+    return ": either its handler is slow, or that node " + cannot_reach_text(self) + "; " +
+           (is_hidden ? "set listen to an address that other hosts can dial" : dial_back_advice(self));
 }
 
 } // namespace

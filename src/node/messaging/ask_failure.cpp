@@ -37,7 +37,8 @@ Error read_failure(std::uint8_t kind, std::string_view text) {
         return {static_cast<Errc>(code), {}, cut_advice(text)};
     const std::string cause{text.substr(0, failure_cause_bytes_max)};
     switch (static_cast<AskFailure>(kind)) {
-    case AskFailure::NoRecipient: return {Errc::not_found, {}, "no handler is registered at this path"};
+    case AskFailure::NoRecipient:
+        return {Errc::not_found, {}, "no handler is registered at this path; the ask has not run"};
     case AskFailure::TooLarge: return {Errc::too_large, {}, cause};
     case AskFailure::LimitReached: return {Errc::limit_reached, {}, cause};
     case AskFailure::TimedOut: return {Errc::timed_out, {}, cause};

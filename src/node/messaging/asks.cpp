@@ -20,7 +20,8 @@ static_assert(2 * Asks::local_bit == 1U << slot_bits);
 // Neither says that the process has ended: a removed node may be frozen or cut off, and may rejoin.
 constexpr Asks::Cause target_gone{
     Errc::reset, "the target node has stopped or was removed from the cluster; the ask may have run"};
-constexpr Asks::Cause target_replaced{Errc::reset, "a new incarnation has replaced the target node"};
+constexpr Asks::Cause target_replaced{Errc::reset,
+                                      "a new incarnation has replaced the target node; the ask may have run"};
 
 Error error_of_ask(const ActorAddress& to, Asks::Cause cause) {
     return {cause.code, to.to_string(), cause.advice, {}};
@@ -308,8 +309,10 @@ std::optional<Instant> Asks::expire(Instant now) {
     for (const Question& question : ended) {
         if (!question.asker->is_over()) timed_out_.add();
         net::note_application_call();
-        complete(question,
-                 Error{Errc::timed_out, question.to.to_string(), "no reply arrived before the timeout", {}});
+        complete(question, Error{Errc::timed_out,
+                                 question.to.to_string(),
+                                 "no reply arrived before the timeout; the ask may have run",
+                                 {}});
     }
     return next;
 }
@@ -324,7 +327,9 @@ void Asks::close() {
         due_.clear();
     }
     report_failures(std::numeric_limits<std::size_t>::max());
-    for (const Question& question : ended) question.asker->complete(this_node_stopped(question.to));
+    for (const Question& question : ended)
+        question.asker->complete(
+            error_of_ask(question.to, {Errc::closed, "this node has stopped; the ask may have run"}));
 }
 
 bool Asks::is_closed() const {

@@ -165,10 +165,12 @@ void HandlerMailbox::report_drop(const ReceivedTell& tell, const mail::Origin& o
     };
     switch (reason) {
     case mail::Drop::Full:
-        return report(port->mailboxes.full, AskFailure::LimitReached, "the mailbox is full");
+        return report(port->mailboxes.full, AskFailure::LimitReached,
+                      "the mailbox is full; the ask has not run");
     case mail::Drop::Ended: return report(port->mailboxes.ended, AskFailure::NoRecipient, {});
     case mail::Drop::ExecutorStopped:
-        return report(port->mailboxes.stopped, AskFailure::Failed, "the handler's executor has stopped");
+        return report(port->mailboxes.stopped, AskFailure::Failed,
+                      "the handler's executor has stopped; the ask has not run");
     }
 }
 

@@ -96,6 +96,16 @@ bool LocalTells::is_ordinary(const Tell& tell) const noexcept {
     return !tell.priority && !tell.reply && !awaits_answer(port_->own_path(tell.target_path));
 }
 
+/// A handler that was registered meanwhile must first get the tells that are still on their way to the loop.
+inline bool LocalTells::is_direct(const Route& route) const noexcept {
+    return route.mailbox && route.last_via_loop <= dispatched_->load(std::memory_order_acquire);
+}
+
+bool LocalTells::waits_for_node_loop(const Tell& tell) {
+    const std::string_view path = port_->own_path(tell.target_path);
+    return !is_direct(route_to(path)) && !origin_via_loop_->recipient_gate->refuses(path);
+}
+
 std::optional<TellResult> LocalTells::tell(const Tell& tell) {
     if (membership_version_ != port_->published.version()) [[unlikely]]
         update_origins();
@@ -106,9 +116,7 @@ std::optional<TellResult> LocalTells::tell(const Tell& tell) {
         return offer(*port_->loops[loop]->answers(), batch_of(loop), tell, *origin_);
     }
     Route& route = route_to(path);
-    // A handler that was registered meanwhile must first get the tells that are still on their way to the
-    // loop.
-    if (route.mailbox && route.last_via_loop <= dispatched_->load(std::memory_order_acquire)) [[likely]]
+    if (is_direct(route)) [[likely]]
         return offer(*route.mailbox, *route.batch, tell, *origin_);
     if (origin_via_loop_->recipient_gate->refuses(path)) [[unlikely]] {
         batch_of(0).flush(); // as in offer()

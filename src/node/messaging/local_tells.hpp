@@ -21,6 +21,9 @@ public:
     /// worker waits for.
     std::optional<TellResult> tell(const Tell& tell);
     bool is_ordinary(const Tell& tell) const noexcept;
+    /// For an ordinary tell that was refused: whether the queue to the node's loop is full, and not the
+    /// recipient's mailbox.
+    bool waits_for_node_loop(const Tell& tell);
     /// Keeps `token` until the node's loop has dispatched the earlier tells.
     void keep_until_dispatched(mail::Token token);
     void flush();
@@ -42,6 +45,7 @@ private:
     };
 
     Route& route_to(std::string_view path);
+    bool is_direct(const Route& route) const noexcept;
     mail::LetterBatch& batch_of(std::size_t loop);
     void update_origins();
     /// Whether `tell` is a small ask for which `path` has a share on top of via_loop_. If so, it is charged.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "messaging.hpp"
 
+#include "base/first_attempt.hpp"
 #include "base/membership_only.hpp"
 #include "base/setting_limits.hpp"
 #include "local_replies.hpp"
@@ -9,6 +10,8 @@
 #include "open_calls.hpp"
 #include "outlet.hpp"
 #include "registered_callback.hpp"
+#include "transport/route_queues.hpp"
+#include "waiting_asks.hpp"
 #include "wire/ask_path_text.hpp"
 #include "wire/service_path.hpp"
 #include <algorithm>
@@ -87,9 +90,14 @@ void fail_asks_to_unreachable(Asks& asks, const PublishedState& members) {
                    {Errc::reset, "the member has become unreachable; the ask may have run, or still run"});
 }
 
+Error unsent_ask(Error why) {
+    why.advice += "; the ask has not run";
+    return why;
+}
+
 Error refused_ask(const LoopMessaging& loop, const ActorAddress& to) {
-    if (loop.is_stopped()) return this_node_stopped(to);
-    return {Errc::limit_reached, to.to_string(), "too many asks are pending for that node", {}};
+    if (loop.is_stopped()) return unsent_ask(this_node_stopped(to));
+    return unsent_ask({Errc::limit_reached, to.to_string(), "too many asks are pending for that node", {}});
 }
 
 std::chrono::milliseconds within_setting_range(std::chrono::milliseconds duration) noexcept {
@@ -106,7 +114,7 @@ Messaging::Messaging(net::Runtime& runtime, std::vector<net::Runtime*> workers,
       sender_(std::make_shared<Sender>(transport)),
       port_(make_port(runtime, workers_, {std::move(gate), &transport, sender_.get(), {}}, config, random)),
       watches_(std::make_shared<WatchService>(runtime, port_, random)),
-      node_loop_(loops().front()->context()) {
+      waiting_asks_(std::make_shared<WaitingAsks>()), node_loop_(loops().front()->context()) {
     std::vector<std::shared_ptr<Outlet>> outlets;
     outlets.reserve(workers_.size());
     for (net::Runtime* const worker : workers_)
@@ -254,19 +262,47 @@ void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::m
         tell.ask = sender.number();
         // muster's own services rely on getting an ask even after its timeout.
         if (!is_service_path(without_incarnation(to.path()))) tell.time = {deadline, timeout};
-        if (send == Send::WhenRoom)
-            return port_->node.transport->tell_when_room(
-                to.node(), tell, [own = loop.shared_from_this(), number = *number, to](TellResult told) {
-                    if (told != TellResult::Queued) own->fail_ask(number, tell_error(told, to.to_string()));
-                });
-        const bool gathers = outlet && send == Send::Gathered;
-        const TellResult told =
-            gathers ? outlet->tell_actor(to, tell) : port_->node.transport->tell_actor(to, tell);
-        // A caller that waits elsewhere may block this worker, as with a future.
-        if (gathers && &loop != &outlet->loop()) outlet->flush();
-        if (told != TellResult::Queued) loop.fail_ask(*number, tell_error(told, to.to_string()));
+        const OutgoingAsk ask{to, tell, loop, *number, send == Send::Gathered ? outlet : nullptr};
+        if (send == Send::WhenRoom) return send_when_room(ask, nullptr);
+        auto told = TellResult::Full;
+        if (Asks::is_of_application(kind)) {
+            {
+                const FirstAttempt attempt;
+                told = send_now(ask);
+            }
+            if (told == TellResult::Full && lacks_only_queue_room(ask))
+                if (auto place = waiting_asks_->enter(to.node(), deadline - timeout, timeout))
+                    return send_when_room(ask, *std::move(place));
+        }
+        if (told == TellResult::Full) told = send_now(ask); // this refusal is counted
+        if (told != TellResult::Queued) loop.fail_ask(*number, unsent_ask(tell_error(told, to.to_string())));
     });
-    if (!runs) asker->complete(this_node_stopped(to));
+    if (!runs) asker->complete(unsent_ask(this_node_stopped(to)));
+}
+
+TellResult Messaging::send_now(const OutgoingAsk& ask) const {
+    if (ask.outlet == nullptr) return port_->node.transport->tell_actor(ask.to, ask.tell);
+    const TellResult told = ask.outlet->tell_actor(ask.to, ask.tell);
+    // A caller that waits elsewhere may block this worker, as with a future.
+    if (&ask.loop != &ask.outlet->loop()) ask.outlet->flush();
+    return told;
+}
+
+void Messaging::send_when_room(const OutgoingAsk& ask, mail::Token place) const {
+    auto done = [loop = ask.loop.shared_from_this(), number = ask.number, to = ask.to,
+                 place = std::move(place)](TellResult told) {
+        if (told != TellResult::Queued) loop->fail_ask(number, unsent_ask(tell_error(told, to.to_string())));
+    };
+    if (ask.outlet != nullptr) return ask.outlet->tell_when_room(ask.to.node(), ask.tell, std::move(done));
+    port_->node.transport->tell_when_room(ask.to.node(), ask.tell, std::move(done));
+}
+
+bool Messaging::lacks_only_queue_room(const OutgoingAsk& ask) const {
+    // The worker itself tries such an ask again, so its caller must not be able to block that worker.
+    if (ask.outlet != nullptr && ask.outlet->is_local(ask.to.node(), ask.tell))
+        return &ask.loop == &ask.outlet->loop() && ask.outlet->waits_for_node_loop(ask.tell);
+    const TellRoute route = port_->node.transport->route(ask.to.node());
+    return transport::has_fair_queues(route) && !transport::is_recipient_paused(route, ask.tell);
 }
 
 std::uint64_t Messaging::open_ask(const ActorAddress& to, Instant deadline, Asks::Asker asker,
@@ -328,6 +364,7 @@ void Messaging::on_connect_refused(const Address& peer) const {
 }
 
 void Messaging::on_session_ended(const SessionEnd& end) const {
+    if (end.peer.uid() == Uid{}) return; // no ask was sent, and the queued ones fail where they are dropped
     if (end.reason == SessionEnd::Reason::Shutdown) return; // stop() fails the asks, with Errc::closed
     // The peer still runs and may reply, and the asks that are still queued go into the next session.
     if (end.reason == SessionEnd::Reason::Lost) return;

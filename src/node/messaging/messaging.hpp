@@ -16,9 +16,12 @@
 
 namespace muster {
 
+class WaitingAsks;
+
 class Messaging {
 public:
-    /// How an ask leaves a worker. With WhenRoom it also waits for a full queue.
+    /// How an ask leaves a worker. With WhenRoom it waits for a full queue or a paused recipient however
+    /// long that takes. Otherwise only the asks of the application wait, as far as WaitingAsks allows.
     enum class Send : std::uint8_t { Gathered, AtOnce, WhenRoom };
 
     /// `gate` leads to the node's Runtime. `transport` is valid until the gate closes. `random` is a seed.
@@ -107,6 +110,19 @@ public:
 private:
     bool is_on_node_loop() const noexcept;
     LoopMessaging& loop_of(const Asks::Asker& asker, const Outlet* outlet) const noexcept;
+    /// An ask that has its number.
+    struct OutgoingAsk {
+        const ActorAddress& to;
+        const Tell& tell;
+        LoopMessaging& loop; ///< where its caller waits
+        std::uint64_t number;
+        Outlet* outlet; ///< null unless a worker gathers it
+    };
+    TellResult send_now(const OutgoingAsk& ask) const;
+    /// Keeps `place` while the ask waits.
+    void send_when_room(const OutgoingAsk& ask, mail::Token place) const;
+    /// Whether an ask that was refused can wait in order, and not behind the backlog of its recipient.
+    bool lacks_only_queue_room(const OutgoingAsk& ask) const;
     void fail_asks(const std::function<void(Asks&)>& fail) const;
     void fail_fast_asks() const;
     void on_answer(std::uint64_t number, const ReceivedTell& tell) const;
@@ -116,6 +132,7 @@ private:
     const std::shared_ptr<Sender> sender_;
     const std::shared_ptr<Delivery::Port> port_;
     const std::shared_ptr<WatchService> watches_;
+    const std::shared_ptr<WaitingAsks> waiting_asks_;
     const void* const node_loop_; ///< its execution context; only compared
     /// Null unless the transport is a TcpClusterTransport. Only the node's loop, while the gate is open.
     transport::TransportControl* control_ = nullptr;

@@ -41,6 +41,12 @@ public:
     TellResult tell_actor(const ActorAddress& to, const Tell& tell);
     /// As ClusterTransport::tell_when_room, but `done` may be called on this worker.
     void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done);
+    /// Whether `tell` goes straight to a queue of this node, without the transport.
+    bool is_local(const Address& to, const Tell& tell) {
+        return peer_at(to).is_self && local_.is_ordinary(tell);
+    }
+    /// As LocalTells::waits_for_node_loop.
+    bool waits_for_node_loop(const Tell& tell) { return local_.waits_for_node_loop(tell); }
     /// Null if the route has none. Valid until the next call of another function.
     detail::PacedTarget* paced_target(const Address& to) { return peer_at(to).paced; }
     /// Keeps `token` until everything sent so far is in its peer's queue, or was delivered on this node.

@@ -27,11 +27,15 @@ struct ReplyDropCause {
 };
 /// By Replies::Drop.
 constexpr std::array<ReplyDropCause, 5> reply_drop_causes{{
-    {Errc::too_large, AskFailure::TooLarge, "the reply exceeds tell_bytes_max of one of the two nodes"},
-    {Errc::limit_reached, AskFailure::LimitReached, "the queue is full, and no further reply can wait"},
-    {Errc::timed_out, AskFailure::TimedOut, "the queue had no room for the reply before its deadline"},
-    {Errc::not_found, AskFailure::Failed, "there is no route for the reply"},
-    {Errc::closed, AskFailure::Failed, "the replying node stopped before it could send the reply"},
+    {Errc::too_large, AskFailure::TooLarge,
+     "the reply exceeds tell_bytes_max of one of the two nodes; the ask has run"},
+    {Errc::limit_reached, AskFailure::LimitReached,
+     "the queue is full, and no further reply can wait; the ask has run"},
+    {Errc::timed_out, AskFailure::TimedOut,
+     "the queue had no room for the reply before its deadline; the ask has run"},
+    {Errc::not_found, AskFailure::Failed, "there is no route for the reply; the ask has run"},
+    {Errc::closed, AskFailure::Failed,
+     "the replying node stopped before it could send the reply; the ask has run"},
 }};
 
 Error replier_stopped(const Address& to) {

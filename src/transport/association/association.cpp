@@ -8,6 +8,11 @@
 namespace muster::transport {
 namespace {
 
+SessionEnd::Reason reason_for(Counted dropped_as) noexcept {
+    if (dropped_as == Counted::tells_unreachable) return SessionEnd::Reason::TimedOut;
+    return dropped_as == Counted::tells_shutdown ? SessionEnd::Reason::Shutdown : SessionEnd::Reason::Removed;
+}
+
 using Unsent = OutboundSession::Unsent;
 
 /// After the last send: then the chunk goes back to the pool.
@@ -322,14 +327,15 @@ void Association::drop_tells(Counted cause) {
         return queue.drop_queued(); // at a quarantine or a shutdown, the node fails its asks itself
     };
     if (!outgoing_.session.exists()) {
+        // The callers of these get an error, so they are not reported again.
+        const std::size_t waiting =
+            tells().sum([](LaneQueue& queue) { return queue.drop_waiting(TellResult::NoRoute); });
         const std::size_t dropped = tells().sum(drop);
-        context_.counters.of(cause).add(dropped);
-        return outgoing_.session.note_dropped_without_session(dropped);
+        context_.counters.of(cause).add(waiting + dropped);
+        return outgoing_.session.note_dropped_without_session(address_, reason_for(cause), dropped);
     }
     if (cause == Counted::tells_unreachable) return; // a session has session_timeout
-    outgoing_.session.end(cause == Counted::tells_shutdown ? SessionEnd::Reason::Shutdown
-                                                           : SessionEnd::Reason::Removed,
-                          Unsent::All);
+    outgoing_.session.end(reason_for(cause), Unsent::All);
 }
 
 void Association::report_dropped(std::span<const Slice> frames, DroppedAsks::Reason reason) {
@@ -347,7 +353,8 @@ void Association::drop_stale_tells() {
     outgoing_.session.end(SessionEnd::Reason::Restarted, Unsent::Marked);
     const std::size_t dropped = tells().sum(&LaneQueue::drop_marked);
     context_.counters.tells_other_incarnation.add(dropped);
-    if (dropped != 0) outgoing_.session.note_dropped_without_session(dropped);
+    if (dropped != 0)
+        outgoing_.session.note_dropped_without_session(address_, SessionEnd::Reason::Restarted, dropped);
 }
 
 } // namespace muster::transport

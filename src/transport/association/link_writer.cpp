@@ -212,11 +212,14 @@ Traffic LinkWriter::collect_tells() {
 }
 
 void LinkWriter::refuse_tells() {
+    const std::size_t waiting =
+        outgoing_.tells.sum([](LaneQueue& queue) { return queue.drop_waiting(TellResult::NoRoute); });
     const std::size_t tells = outgoing_.tells.sum(
         [](LaneQueue& queue) { return queue.drop_and_report(DroppedAsks::Reason::Refused); });
-    if (tells == 0) return;
+    if (waiting + tells == 0) return;
     const Address& peer = link_->peer().address();
-    context_.counters.tells_refused_by_peer.add(tells);
+    context_.counters.tells_refused_by_peer.add(waiting + tells);
+    outgoing_.session.note_dropped_without_session(peer, SessionEnd::Reason::Removed, tells);
     context_.log().warning("transport.tell.outside_window", peer.to_string(),
                            {{"reason", outside_window_reason(peer)}});
 }

@@ -430,12 +430,18 @@ void OutboundSession::mark_tells(const std::shared_ptr<FlushReport>& report, con
     update_flush();
 }
 
-void OutboundSession::note_dropped_without_session(std::uint64_t tells) {
+void OutboundSession::note_dropped_without_session(const Address& peer, SessionEnd::Reason reason,
+                                                   std::uint64_t tells) {
     const std::uint64_t own = std::min<std::uint64_t>(own_without_session_, tells);
     own_without_session_ = 0;
     // Another thread may have posted the count of a message that is gone now.
     queues_.for_each([](LaneQueue& queue) { queue.account_period().add(1); });
     note_dropped(tells - own);
+    if (tells == own) return;
+    context_.log().warning(
+        "transport.tells.unsent", peer.to_string(),
+        {{"reason", std::string{to_string(reason)}}, {"tells", fmt::to_string(tells - own)}});
+    context_.report({UniqueAddress{peer, Uid{}}, reason, tells - own});
 }
 
 void OutboundSession::note_dropped(std::uint64_t of_application) {

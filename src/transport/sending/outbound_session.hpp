@@ -58,8 +58,9 @@ public:
                     Instant heard_at);
     /// One of muster's own messages was queued, and no SessionAccount counts it.
     void note_own_without_session() noexcept { own_without_session_ += exists() ? 0 : 1; }
-    /// Queued tells were given up while there was no session. `tells` includes muster's own.
-    void note_dropped_without_session(std::uint64_t tells);
+    /// Queued tells were given up while there was no session. `tells` includes muster's own, and the others
+    /// are reported.
+    void note_dropped_without_session(const Address& peer, SessionEnd::Reason reason, std::uint64_t tells);
 
     /// Whether tells to this address belong to a session.
     bool exists() const noexcept { return !peer_.is_unknown(); }

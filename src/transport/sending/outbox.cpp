@@ -170,9 +170,9 @@ Outbox::Put Outbox::put_when_room(Frame frame, Done& done, NamedParty recipient,
                                  reserve_beside(limit));
     };
     Shares& held = shares();
-    if (wait_limit == WaitLimit::Applies &&
-        (!admits(held.waiting_tells, 1, limits_.waiting_max) ||
-         !admits(held.waiting_bytes, frame.size(), limits_.waiting_bytes_max)))
+    if (wait_limit != WaitLimit::Ignored &&
+        (!admits(held.waiting_tells, 1, waiting_limit(limits_.waiting_max, wait_limit)) ||
+         !admits(held.waiting_bytes, frame.size(), waiting_limit(limits_.waiting_bytes_max, wait_limit))))
         return Put::Full;
     reserve_more(waiting_, 1);
     held.waiting_flows.add(flow);

@@ -30,7 +30,17 @@ namespace muster::transport {
 class ExpressQueue;
 
 /// Whether the limits of waiting tells apply to one. They do not if its caller counts it against its own.
-enum class WaitLimit : std::uint8_t { Applies, Ignored };
+enum class WaitLimit : std::uint8_t { Applies, OfAsks, Ignored };
+
+/// Only the asks of applications have a deadline.
+constexpr WaitLimit wait_limit_of(const Tell& tell) noexcept {
+    return tell.time ? WaitLimit::OfAsks : WaitLimit::Applies;
+}
+
+/// Asks get three quarters of a limit, so that a flood of them fails no awaited tell.
+constexpr std::size_t waiting_limit(std::size_t limit, WaitLimit kind) noexcept {
+    return kind == WaitLimit::OfAsks ? limit - limit / 4 : limit;
+}
 
 /// Frames in the order in which they were accepted, packed back to back into chunks of the Runtime's pool, so
 /// that the writer sends hundreds of them as one piece. A large frame runs on from chunk to chunk: recycled

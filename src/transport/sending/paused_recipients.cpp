@@ -106,13 +106,14 @@ void PausedRecipients::count_refusal(std::string_view path) {
 
 void PausedRecipients::tell_when_room(const Tell& tell, Outbox::Done done) {
     if (!contains(tell.target_path) || !wire::tell_is_sendable(tell, lane_.large().tell_bytes_max()))
-        return lane_.tell_when_room(tell, std::move(done));
+        return lane_.tell_when_room(tell, std::move(done), wait_limit_of(tell));
     std::list<Waiting> one; // the payload is copied without the lock
     Waiting& waiting = one.emplace_back(KeptTell{tell}, nullptr);
 
     const std::scoped_lock lock{mutex_};
     const wire::PathPattern* const pause = pause_of(tell.target_path);
-    if (pause == nullptr) return lane_.tell_when_room(waiting.tell.view(), std::move(done));
+    if (pause == nullptr)
+        return lane_.tell_when_room(waiting.tell.view(), std::move(done), wait_limit_of(tell));
     const NamedParty recipient = party_named(pause->path);
     const std::size_t bytes = wire::tell_frame_bytes(tell);
     if (!shares_->try_add(recipient, bytes, lane_.outbox().limits())) {

@@ -36,7 +36,7 @@ public:
     }
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
         if (may_be_paused(tell)) return paused_->tell_when_room(tell, std::move(done));
-        queue_for(tell).tell_when_room(tell, std::move(done));
+        queue_for(tell).tell_when_room(tell, std::move(done), wait_limit_of(tell));
     }
     bool may_hold() const noexcept override {
         if (!is_paced_) return false;
