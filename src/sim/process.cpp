@@ -31,11 +31,17 @@ Process::~Process() {
     fabric_.leave(*this);
 }
 
-void Process::terminate() noexcept {
+void Process::halt() noexcept {
     offer_.reset();
     if (std::exchange(asleep_, false)) awake();
     disarm();
     fabric_.cancel(std::exchange(deferred_turn_, net::TimerId::None));
+    discard_work();
+}
+
+void Process::terminate() noexcept {
+    if (leak_counter_->loop() == nullptr) return; // its services are gone
+    halt();
     close();
     leak_counter_->end();
 }

@@ -38,7 +38,9 @@ public:
     bool is_woken() const noexcept { return is_woken_; }
     /// Asks for a turn, so that a timer set from outside a turn is noticed.
     void timer_set();
-    /// Destroys coroutines and queued work.
+    /// Destroys coroutines, timers and queued work. It takes no further turn.
+    void halt() noexcept;
+    /// The same, and destroys its Asio services.
     void terminate() noexcept;
     /// Runtime::spend().
     void spend(Duration cost) noexcept;

@@ -2,6 +2,7 @@
 #include <muster/sim/runtime.hpp>
 
 #include "firewall.hpp"
+#include "halt.hpp"
 #include "net/connection_transfer.hpp"
 #include "net/descriptor_reserve.hpp"
 #include "net/io_loops.hpp"
@@ -266,6 +267,12 @@ public:
         return workers_.empty() ? is_settled : process_.settle() && is_settled;
     }
     void spend(Duration cost) noexcept override { process_.spend(cost); }
+    void halt() noexcept {
+        is_ending_ = true;
+        process_.halt();
+        for_each_owned([](SimRuntime& loop) { loop.process_.halt(); });
+        destroy_late_posts();
+    }
     Machine& machine() { return process_.fabric().machine(host()); }
     bool can_resolve(const std::string& host) const {
         return net::Endpoint::parse(host, 0) || fabric_.find_name(host) != nullptr;
@@ -461,6 +468,8 @@ result<std::unique_ptr<net::Listener>> SimRuntime::listen(net::Endpoint at, net:
 } // namespace
 
 void run_on(SharedCpu& cpu, Runtime& process) { dynamic_cast<SimRuntime&>(process).run_on(cpu); }
+
+void halt(Runtime& process) noexcept { static_cast<SimRuntime&>(process).halt(); }
 
 void charge_cpu(Runtime& process, Duration work) { dynamic_cast<SimRuntime&>(process).owe(work); }
 

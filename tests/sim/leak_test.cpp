@@ -91,6 +91,7 @@ protected:
             return nullptr;
         };
         world.emplace(std::move(options));
+        if (expects_idle_ends) world->checker().expect_idle_ends();
         world->start_all();
         EXPECT_TRUE(world->run_until_agreed(30s)) << world->disagreement();
     }
@@ -117,6 +118,7 @@ protected:
         return complaint_after([this] { world->crash(2); });
     }
 
+    bool expects_idle_ends = false;
     std::optional<World> world;
     Hoard hoard; // goes before the World
 };
@@ -187,19 +189,27 @@ TEST_F(Leak, AnAssociationIsFound) {
               "node 2, incarnation 1, has stopped and leaked 1 association");
 }
 
+TEST_F(Leak, ATimerOrASleepingCoroutineEndsWithItsProcess) {
+    EXPECT_EQ(complaint_of_one_that_stopped(keep_a_timer), "");
+    EXPECT_EQ(complaint_of_one_that_stopped(keep_a_sleeper), "");
+}
+
 TEST_F(Leak, ATimerOfWhoStoppedInOrderIsFound) {
+    expects_idle_ends = true;
     EXPECT_EQ(complaint_of_one_that_stopped(keep_a_timer),
               "node 2, incarnation 1, has stopped and leaked 1 timer");
     EXPECT_EQ(complaint_of_one_that_was_killed(keep_a_timer), "") << "it died with its process";
 }
 
 TEST_F(Leak, ACoroutineThatSleepsInWhoStoppedInOrderIsFound) {
+    expects_idle_ends = true;
     const std::string said = complaint_of_one_that_stopped(keep_a_sleeper);
     EXPECT_EQ(said, left_a_coroutine + ", 1 timer");
     EXPECT_EQ(complaint_of_one_that_was_killed(keep_a_sleeper), "") << "it died with its process";
 }
 
 TEST_F(Leak, WhoNeverComesToRestIsFound) {
+    expects_idle_ends = true;
     start(keep_nothing);
     Runtime& runtime = *(*world)[2].runtime;
     (*world)[2].application = std::shared_ptr<void>(nullptr, [&runtime](void*) { never_rest(runtime); });

@@ -784,6 +784,7 @@ Scenario Scenario::draw(std::uint64_t seed) {
     Scenario scenario = draw_without_io_loops(seed);
     draw_io_loops(scenario, IoLoopDraw::WithFurtherStall);
     draw_slow_recipients(scenario, 16);
+    draw_cycles(scenario, 16);
     return scenario;
 }
 

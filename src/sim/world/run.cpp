@@ -71,6 +71,7 @@ public:
         : s_(scenario), random_(scenario.seed ^ 0x72756eULL), replicas_(scenario.nodes), world_(options()) {
         workloads_ = make_workloads(world_, s_, replicas_);
         if (recorder) world_.record(std::move(recorder));
+        world_.checker().expect_idle_ends(); // a halt would hide what muster itself leaves running
         world_.checker().slow_exits(s_.exiting_tasks);
         if (s_.large_tells) world_.checker().slow_sinks(kept_for_max);
         world_.checker().protect(s_.protected_nodes());

@@ -129,6 +129,7 @@ json::object to_object(const Scenario& s) {
     if (s.forced_bootstrap) o["forced_bootstrap"] = true;
     if (s.pace_bursts) o["pace_bursts"] = true;
     if (s.slow_recipients) o["slow_recipients"] = true;
+    if (s.cycles) o["cycles"] = true;
     if (s.coroutine_handlers) o["coroutine_handlers"] = true;
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
@@ -404,6 +405,7 @@ Scenario scenario_from(const json::value& value) {
     fields.boolean("forced_bootstrap", s.forced_bootstrap);
     fields.boolean("pace_bursts", s.pace_bursts);
     fields.boolean("slow_recipients", s.slow_recipients);
+    fields.boolean("cycles", s.cycles);
     fields.boolean("coroutine_handlers", s.coroutine_handlers);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);

@@ -136,6 +136,7 @@ private:
         with([](Scenario& s) { s.large_tells = false; });
         with([](Scenario& s) { s.pace_bursts = false; });
         with([](Scenario& s) { s.slow_recipients = false; });
+        with([](Scenario& s) { s.cycles = false; });
         with([](Scenario& s) { s.certificates = false; });
         with([](Scenario& s) { s.tls = false; });
         with([](Scenario& s) { s.distance = Scenario::Distance::Lan; });

@@ -3,6 +3,7 @@
 
 #include "actors/actor_workload.hpp"
 #include "fair_queues/bystander_workload.hpp"
+#include "fair_queues/cycle_workload.hpp"
 #include "fair_queues/slow_recipient_workload.hpp"
 #include "fleet_workload.hpp"
 #include "metadata_workload.hpp"
@@ -31,6 +32,7 @@ Workloads make_workloads(World& world, const Scenario& scenario, const Replicas&
     if (scenario.topics) all.push_back(std::make_unique<TopicWorkload>(world, scenario));
     all.push_back(make_bystander_workload(world, scenario));
     if (scenario.slow_recipients) all.push_back(make_slow_recipient_workload(world, scenario));
+    if (scenario.cycles) all.push_back(make_cycle_workload(world, scenario));
     if (!scenario.orchestrated) return all;
 
     all.push_back(make_ask_expiry_workload(world, scenario));
@@ -55,6 +57,8 @@ result<void> validate_workloads(const Scenario& scenario) {
         return Error{Errc::invalid_argument, "orchestrated", "bank, feed, watches and singleton need it"};
     if (scenario.slow_recipients && scenario.corrupts())
         return Error{Errc::invalid_argument, "slow_recipients", "use no fault that corrupts bytes"};
+    if (scenario.cycles && scenario.corrupts())
+        return Error{Errc::invalid_argument, "cycles", "use no fault that corrupts bytes"};
     if (scenario.coroutine_handlers && (!scenario.orchestrated || scenario.corrupts()))
         return Error{Errc::invalid_argument, "coroutine_handlers",
                      "set orchestrated, and use no fault that corrupts bytes"};

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "net/io_loops.hpp"
+#include "sim/halt.hpp"
 #include "text.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -91,6 +92,7 @@ World::~World() {
     network_.on_trace({});
     for (const auto& node : nodes_) {
         node->subscription.unsubscribe();
+        if (node->runtime && !checker_->expects_idle_ends()) halt(*node->runtime);
         node->application.reset();
         node->node.reset();
         node->runtime.reset();
@@ -206,12 +208,14 @@ void World::end(Node& node, End how) {
     // The checker still sees the process.
     if (options_.check) checker_->ended(node.index, how);
     node.subscription.unsubscribe();
+    // What is ready refers to the program and the node.
+    if (how == End::Stopped) node.runtime->settle();
+    const bool halts = !checker_->expects_idle_ends();
+    if (halts) halt(*node.runtime);
     node.application.reset();
     node.node.reset();
     const auto leak_counter = node.runtime->leak_counter();
-    if (how == End::Stopped) {
-        // A process that stops in order ends everything before its Runtime is destroyed; a killed one does
-        // not.
+    if (how == End::Stopped && !halts) {
         const bool settled = node.runtime->settle();
         if (options_.check) checker_->left_behind(node.index, *leak_counter, settled);
     }

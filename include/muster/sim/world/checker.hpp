@@ -81,6 +81,7 @@ namespace muster::sim {
 /// - watch-false, watch-missed: a living handler is reported as ended, or an ended one is not
 /// - calls-max, call-order, call-place, call-arguments, call-reply, call-cancelled, call-after-end,
 ///   call-missing, leave-abandons-calls: see muster-sim.md, Coroutine handlers
+/// - cycle-stuck: after the faults, a handler still awaits a tell to itself or to its peer
 /// - rollout-stuck: a new process of a rollout is not ready after 150 s
 /// - traffic-not-idle: a fleet's traffic is not back at its idle level 60 s after the faults
 /// - limit-exceeded: a queue, the number of connections, or how often a peer asks for answers is above its
@@ -93,9 +94,9 @@ namespace muster::sim {
 /// - leak: a process leaves something behind at its end, or the World does
 ///
 /// A process leaves nothing behind when its LeakCounter is at zero (coroutines, timers, streams, listeners,
-/// buffers) and its transport has no association. A process that stopped in order must reach that state
-/// before its Runtime is destroyed, which would hide what its application has not cancelled. At the World's
-/// end no process runs, no connection is open, and no event is pending.
+/// buffers) and its transport has no association. That is checked once its Runtime is destroyed, and earlier
+/// after expect_idle_ends(). At the World's end no process runs, no connection is open, and no event is
+/// pending.
 struct Violation : std::runtime_error {
     Violation(std::string invariant, std::string detail, Instant when);
     std::string invariant; ///< stable name, e.g. "removed-reappears"
@@ -163,6 +164,11 @@ public:
     /// Enables tell-lost and session-ended. Call it before the first tell(). Every node must deliver to the
     /// sink of make_sink().
     void expect_sessions();
+    /// For programs that run a node on a loop that outlasts it, and so have to cancel their own work. The
+    /// World then destroys the program and the node while the loops still have their work. A timer or
+    /// coroutine that is left in a process that has stopped in order is a leak.
+    void expect_idle_ends();
+    bool expects_idle_ends() const noexcept;
 
     // --- an application's tells, with numbers by which the checker knows them again
     /// For WorldOptions::make_sink: checks the tells that reach that node.

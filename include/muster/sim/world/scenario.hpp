@@ -281,6 +281,7 @@ struct Scenario {
     bool forced_bootstrap = false;
     bool pace_bursts = false;     ///< TcpTransportOptions::pace_bursts of every node
     bool slow_recipients = false; ///< the first two nodes flood mailboxes that hang for 11 s at a time
+    bool cycles = false; ///< handlers on the first two nodes await tells to themselves and to each other
     /// Every process has a handler that is a coroutine (muster-sim.md, Coroutine handlers). Needs
     /// `orchestrated`.
     bool coroutine_handlers = false;

@@ -34,6 +34,10 @@ std::string what_is_left(const LeakCounter& leak_counter) {
 
 } // namespace
 
+void Checker::expect_idle_ends() { state_->must_end_idle = true; }
+
+bool Checker::expects_idle_ends() const noexcept { return state_->must_end_idle; }
+
 void Checker::left_behind(std::size_t node, const LeakCounter& leak_counter, bool settled) {
     State& s = *state_;
     const auto lives = s.world[node].lives;

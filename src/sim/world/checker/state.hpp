@@ -185,6 +185,7 @@ struct CheckerState {
     bool must_keep_margin = false;
     bool must_bootstrap_once = false;
     bool must_merge = false;
+    bool must_end_idle = false;
     Instant bootstrapped{}; ///< when the latest cluster formed
     bool is_corrupted = false;
     bool is_regular = false; ///< heartbeats

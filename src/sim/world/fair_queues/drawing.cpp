@@ -8,6 +8,7 @@ namespace muster::sim {
 namespace {
 
 constexpr std::uint64_t slow_recipients_salt = 0x66616980902b901dULL;
+constexpr std::uint64_t cycles_salt = 0x6379636c6573a7b5ULL;
 
 bool has_backlog(const Scenario& s) {
     return s.topics || (s.actors && s.actors->has_drills) ||
@@ -23,6 +24,11 @@ void draw_slow_recipients(Scenario& s, std::uint64_t one_in) {
     s.slow_recipients = true;
     s.association_bytes_max = std::size_t{64} << 10U; // so that a burst ends within one hang
     if (s.workers == 0) s.workers = Random(s.seed ^ ~slow_recipients_salt).below(3);
+}
+
+void draw_cycles(Scenario& s, std::uint64_t one_in) {
+    if (has_backlog(s) || s.slow_recipients || s.shards != 0 || s.corrupts()) return;
+    s.cycles = Random(s.seed ^ cycles_salt).chance(1, one_in);
 }
 
 } // namespace muster::sim
