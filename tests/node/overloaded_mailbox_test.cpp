@@ -251,6 +251,8 @@ TEST_F(OverloadedMailbox, MayBeOneOfAThousandBesideABystander) {
 TEST_F(OverloadedMailbox, HasItsRefusalsCountedInTheLogOfEachSender) {
     start();
     store = add_hung_mailbox();
+    while (tell(2, store, 50) != 0) world->run_for(20ms);
+    world->run_for(3s); // its allowance doubles, and then stays for a minute
     for (const std::size_t from : {0U, 1U}) {
         refused = 0;
         while (tell(from, store, 50) != 0) world->run_for(20ms);

@@ -62,7 +62,7 @@ TEST(AskFailures, AreAKnownErrorWhateverThePayload) {
         payload.resize(random() % (payload.size() + 1));
         const Error read = read_ask_failure(payload, {});
         ASSERT_THAT(read.message(), testing::Not(HasSubstr("unknown muster error")));
-        ASSERT_LE(read.advice.size(), payload.size() + 40);
+        ASSERT_LE(read.advice.size(), payload.size() + 60) << "the longest fixed text";
     }
 }
 

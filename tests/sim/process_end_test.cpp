@@ -63,8 +63,10 @@ protected:
         ASSERT_EQ(diary.coroutines, EndlessPoller::pollers);
     }
     void expect_coroutines_ended_first() {
-        if (world) EXPECT_TRUE(world->run_until([this] { return !(*world)[2].running(); }, 120s));
-        if (world) world->run_for(1s); // throws what the checker has found
+        if (world) {
+            EXPECT_TRUE(world->run_until([this] { return !(*world)[2].running(); }, 120s));
+            world->run_for(1s); // throws what the checker has found
+        }
         EXPECT_FALSE(diary.has_program);
         EXPECT_EQ(diary.coroutines, 0);
         EXPECT_EQ(diary.late_steps, 0);
