@@ -226,7 +226,7 @@ void add_process_settings(Settings& settings, Draft& draft) {
     s.add("worker-timeout", duration(config.node.daemon.worker_timeout, 1s),
           "Fails /alive when a worker stays in one call, or an I/O loop stalls, for this long.");
     s.add("exit-deadline", duration(config.exit_deadline),
-          "Exits with code 7 if a graceful stop takes longer; 0 allows the time that a leave may need.");
+          "The longest graceful stop, most of which a backlog may use; 0 is the sum of the shutdown phases.");
     s.add("down-exit-code", integer(config.down_exit_code),
           "Exit code after an operator has downed this node, so that a supervisor can leave it stopped.");
     s.add("systemd-notify", boolean(config.systemd_notify),

@@ -25,6 +25,7 @@
 #include "base/prefetch.hpp"
 #include "lane_holds.hpp"
 #include "stall_growth.hpp"
+#include <algorithm>
 #include <atomic>
 #include <boost/asio/any_io_executor.hpp>
 #include <functional>
@@ -131,6 +132,8 @@ public:
     void give_up_pausing();
     /// Sets the paths that it holds in place of a lane, also in the holds that it has now.
     void set_prefix(const PrefixPaths& prefix);
+    /// As set by set_prefix().
+    PrefixPaths prefix();
     /// Whether it would hold its own paths in place of this lane.
     bool holds_only_recipient(const Origin& origin) const noexcept;
 
@@ -144,15 +147,21 @@ public:
     std::size_t unfinished() const noexcept;
     /// The tells that wait, without a running call.
     std::size_t waiting_tells() const noexcept;
-    /// The number of waiting tells that would be lost with the node; 0 for a plain handler on an executor.
-    /// Tells from `sender` are left out if they are in the mailbox's own queue, which this call reads.
-    std::size_t waiting_tells_except(const Address& sender);
+    /// Those of them that are before `position`.
+    std::size_t waiting_before(std::uint64_t position) const noexcept {
+        return std::min(waiting_tells(), tells_of(load_before(position)));
+    }
+    /// At the end of the node: the waiting tells, also those that a closed mailbox of a coroutine has yet to
+    /// drop.
+    std::size_t unhandled_tells() const noexcept;
     /// What progress() will be when the letters that wait now have been taken.
     std::uint64_t end_position() const noexcept { return queued(); }
-    /// Whether the tells before `position` have been taken or dropped, and none of them has an open call.
+    /// Whether the tells before `position` have been taken or dropped, and none of them is in a call.
     bool has_finished(std::uint64_t position) const noexcept;
-    /// Changes whenever those tells advance. Calls that have begun after them do not count.
-    std::uint64_t activity_before(std::uint64_t position) const noexcept;
+    /// The position of the call that this thread is in, if there is one.
+    std::optional<std::uint64_t> call_of_this_thread() const noexcept;
+    /// Whether the call with that position is still running or open.
+    bool is_in_call(std::uint64_t position) const noexcept;
     /// Whether `position` is `other`, or an earlier one.
     static bool is_not_after(std::uint64_t position, std::uint64_t other) noexcept;
     /// Empty if the mailbox has no coroutine handler.

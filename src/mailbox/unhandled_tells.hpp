@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// UnhandledTells records from which incarnations the mailboxes of a node still have tells. The notice of a
-/// sender's end must follow that sender's tells, and a leave must report the tells that are left.
+/// sender's end must follow that sender's tells.
 ///
 /// All Origins of an incarnation share one count. A Block raises it for each run of consecutive letters from
 /// one Origin, and lowers it once the last of them is handled or dropped. A letter that moves to another
 /// Block or mailbox counts there first, so the count is never 0 in between.
 #include "letters.hpp"
-#include <algorithm>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -34,13 +33,6 @@ public:
         const std::scoped_lock lock{mutex_};
         const auto known = counts_.find(sender);
         return known != counts_.end() && !is_zero(*known->second);
-    }
-    /// Whether a tell from any other address than `self` waits in a mailbox, or its call is running.
-    bool has_any_from_peers_of(const Address& self) const {
-        const std::scoped_lock lock{mutex_};
-        return std::ranges::any_of(counts_, [&self](const auto& one) {
-            return one.first.address() != self && !is_zero(*one.second);
-        });
     }
 
 private:

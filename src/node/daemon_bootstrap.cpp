@@ -49,7 +49,7 @@ std::string Daemon::advice_of_discovery(const std::vector<BootstrapHold>& awaite
 
 void Daemon::force_bootstrap(ForcedBootstrapOptions options,
                              UniqueFunction<void(result<ForcedBootstrap>)> done) {
-    if (ended_ || shutdown_->reason())
+    if (ended_ || departure_.reason())
         return done(Error{Errc::closed, core_.self().to_string(), "the node has stopped or is stopping", {}});
     finish_forced_bootstrap(); // an earlier attempt may have ended since the last tick
     join_backoff_.reset();

@@ -11,17 +11,13 @@
 #include "common/tick_schedule.hpp"
 #include "common/trigger.hpp"
 #include "lease/lease_keeper.hpp"
-#include "leave_waits.hpp"
 #include "loop_monitor.hpp"
-#include "messaging/drain.hpp"
-#include "messaging/member_drain.hpp"
 #include "messaging/messaging.hpp"
 #include "net/timer_slot.hpp"
 #include "own_stalls.hpp"
 #include "removal/service.hpp"
 #include "service_state.hpp"
-#include "shutdown/graceful_leave.hpp"
-#include "shutdown/leave_flush.hpp"
+#include "shutdown/departure.hpp"
 #include "transport/node_interface.hpp"
 #include "wire/archive_losses.hpp"
 #include <deque>
@@ -53,7 +49,6 @@ result<void> validate_discovery(const DaemonConfig& config);
 
 class ClusterDaemonHandle::Daemon final : public TransportHandler,
                                           public transport::NodeHooks,
-                                          public detail::LeaveSteps,
                                           public std::enable_shared_from_this<Daemon> {
 public:
     Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
@@ -123,14 +118,8 @@ public:
     void start(std::unique_ptr<Stake> stake);
     void execute(DaemonCmd::Any command);
     void begin_shutdown(ShutdownReason reason);
-    void set_exit_deadline(Instant deadline);
-    bool drains_as_member() const override;
-    bool poll_member_drain() override;
+    Departure& departure() noexcept { return departure_; }
     void on_stopped(UniqueFunction<void(ShutdownReason)> callback);
-    void add_shutdown_task(ShutdownPhase phase, std::string name, ShutdownTask task) {
-        shutdown_->add_task(phase, std::move(name), std::move(task));
-    }
-    void remove_shutdown_task(ShutdownPhase phase, const std::string& name);
     using UpWaiter = detail::Completer<result<void>>;
     void when_up(UpWaiter waiter);
     /// Calls `done` once the node has begun to join, or cannot start.
@@ -231,6 +220,7 @@ private:
     void update_snapshot(const effect::Publish& published);
     void update_monitored();
     void publish_silent_members();
+    void refuse_tells_to_leavers(const std::vector<ClusterEvent>& events);
     void expect_newcomers(const std::vector<ClusterEvent>& events);
     void end_asks_to(const UniqueAddress& node, Asks::End end);
     RandomSource make_random();
@@ -292,22 +282,8 @@ private:
     void begin();
     void cannot_start(Error why);
     bool is_held_back(const DaemonCmd::Any& command) const;
-    std::shared_ptr<GracefulLeave> make_leave();
-    std::shared_ptr<ShutdownRunner> make_shutdown();
-    void add_own_shutdown_tasks();
-    bool ends_gracefully() const;
-    void flush_as_member(UniqueFunction<void()> done);
-    Instant leave_flush_end(Duration phase_reserve) const;
-    /// The present wait ends after `stall_max` without progress, and the mailboxes then get `later_waits`.
-    void explain_flush(Instant began, const MailboxFlush& mailboxes, Duration stall_max,
-                       Duration later_waits);
-    void finish_leave_flush();
-    void limit_drain();
-    void stop_intake();
-    void finish_accepted_work(UniqueFunction<void()> done);
-    void close_transport(UniqueFunction<void()> done);
-    void end_early();
-    ShutdownReason end_reason() const;
+    Departure::Listener departure_listener();
+    void before_exit(UniqueFunction<void()> confirm_exit);
 
     net::Runtime& runtime_;
     const std::shared_ptr<RuntimeGate> gate_; ///< shared with callbacks, which may live longer
@@ -340,7 +316,6 @@ private:
     std::list<UpWaiter> up_waiters_;    ///< cancelled ones go when another one comes
     net::Notifier published_;
     net::TimerSlot publication_timer_;
-    net::Notifier finished_;
     net::TaskGroup tasks_; ///< everything periodic
     net::TaskGroup main_;  ///< run(), which owns this object while it runs
 
@@ -376,18 +351,8 @@ private:
     UnmonitoredMembers unmonitored_{config_.cluster.multi_dc};
 
     const std::shared_ptr<LeaseKeeper> lease_;
-    const std::shared_ptr<GracefulLeave> leave_;
-    const std::shared_ptr<ShutdownRunner> shutdown_;
+    Departure departure_{runtime_, gate_, config_, core_, messaging_, departure_listener()};
     bool may_rejoin_ = true; ///< no shutdown was requested for another reason than Downed
-    const std::shared_ptr<Drain> drain_ = std::make_shared<Drain>(runtime_, messaging_);
-    MemberDrain member_drain_{runtime_, messaging_};
-    std::shared_ptr<LeaveFlush> leave_flush_;         ///< from the start of a graceful end
-    std::shared_ptr<MailboxFlush> flushed_mailboxes_; ///< null until the flush has its marks
-    Instant leave_flush_ends_by_ = Instant::max();
-    const std::shared_ptr<detail::LeaveWaits> leave_waits_ = std::make_shared<detail::LeaveWaits>();
-    bool is_abandoned_ = false; ///< the shutdown began because the handle was destroyed
-    std::optional<Instant> core_stopped_at_;
-    bool transport_closes_ = false;
     bool ended_ = false; ///< everything has ended, and nothing changes any more: post_or_run() relies on it
     std::vector<UniqueFunction<void(ShutdownReason)>> stopped_callbacks_;
     /// As of the start of this node. Empty once it has warned.

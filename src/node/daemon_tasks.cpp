@@ -21,10 +21,7 @@ constexpr auto publication_start_max = std::chrono::milliseconds(20);
 
 using Daemon = ClusterDaemonHandle::Daemon;
 
-void Daemon::start(std::unique_ptr<Stake> stake) {
-    add_own_shutdown_tasks();
-    main_.spawn(run(std::move(stake)));
-}
+void Daemon::start(std::unique_ptr<Stake> stake) { main_.spawn(run(std::move(stake))); }
 
 net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     const auto& settings = config_.cluster;
@@ -39,7 +36,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     if (!settings.seed_nodes.empty() || (config_.former_cluster && !config_.discovery))
         execute(DaemonCmd::JoinSeedNodes{settings.seed_nodes});
     lease_->start();
-    co_await finished_.wait();
+    co_await departure_.run();
     publications_held_ = 0;
 
     deliver_publications();
@@ -54,13 +51,12 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     timers_.cancel_all();
     publication_timer_.cancel(runtime_);
     loop_monitor_.stop();
-    leave_->stop();
-    finish_leave_flush();
+    services_.set_losses(departure_.report_losses());
     lease_->stop();
     removal_->stop();
     ended_ = true;
     messaging_.stop();
-    const ShutdownReason reason = end_reason();
+    const ShutdownReason reason = departure_.end_reason();
     {
         const std::lock_guard lock(snapshot_mutex_);
         snapshot_.stopped = true;

@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace muster {
 
@@ -20,13 +21,15 @@ struct ServiceState {
     std::recursive_mutex mutex; ///< of everything below; making an object may ask for another
     std::map<std::string, std::weak_ptr<void>, std::less<>> objects;
     std::optional<Error> leave_error;
-    std::optional<Error> flush_error; ///< of LeaveFlush::finish()
-    /// The error from LeaveFlush::report_unhandled(), which fails async_leave() but changes no exit code.
-    std::optional<Error> unhandled_error;
+    std::vector<Error> losses; ///< of Departure::report_losses()
     std::uint64_t last_number = 0;
     std::map<std::string, UniqueFunction<void()>> exit_reports;
     std::function<void()> on_silent_members;
 
+    void set_losses(std::vector<Error> errors) {
+        const std::scoped_lock lock{mutex};
+        losses = std::move(errors);
+    }
     /// See NodeServices::announce_exit().
     void announce_exit() {
         std::unique_lock lock{mutex};

@@ -6,6 +6,7 @@
 #include "messaging/responder_state.hpp"
 #include "node/common/calls_on_executors.hpp"
 #include "ownership/service.hpp"
+#include "transport/route_queues.hpp"
 #include <muster/net/runtime.hpp>
 #include <utility>
 
@@ -103,7 +104,7 @@ void NodeServices::ask(const ActorAddress& to, const Tell& question, std::chrono
 
 void NodeServices::remove_shutdown_task(ShutdownPhase phase, std::string name) const {
     daemon_->post([phase, name = std::move(name)](ClusterDaemonHandle::Daemon& daemon) {
-        daemon.remove_shutdown_task(phase, name);
+        daemon.departure().remove_task(phase, name);
     });
 }
 
@@ -127,12 +128,12 @@ std::shared_ptr<const FormerCluster> NodeServices::former_cluster() const {
 
 bool NodeServices::is_downed_by_operator() const { return daemon_->removals().is_downed_by_operator(); }
 
-detail::LeaveSteps& NodeServices::leave_steps() const noexcept { return *daemon_; }
+detail::LeaveSteps& NodeServices::leave_steps() const noexcept { return daemon_->departure(); }
 
 bool NodeServices::has_leave_failed() const {
     ServiceState& state = daemon_->services();
     const std::scoped_lock lock{state.mutex};
-    return state.leave_error || state.flush_error;
+    return state.leave_error || !state.losses.empty();
 }
 
 void NodeServices::on_exit(const std::string& name, UniqueFunction<void()> report) const {
@@ -255,6 +256,12 @@ void NodeServices::Messenger::tell_when_room(const Address& to, const Tell& mess
             done(outcome_of(told, to));
         });
     });
+}
+
+bool NodeServices::Messenger::is_leaving(const Address& node) const {
+    TellRoute route;
+    port_->node.gate->pass([&](net::Runtime&) { route = port_->node.transport->route(node); });
+    return transport::is_peer_leaving(route);
 }
 
 const mail::Origin& NodeServices::Messenger::origin_of(const ReceivedTell& tell) const {

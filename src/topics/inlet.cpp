@@ -3,6 +3,7 @@
 
 #include "mailbox/mailbox.hpp"
 #include "net/loop_check.hpp"
+#include "node/leave_steps.hpp"
 #include <muster/net/runtime.hpp>
 
 namespace muster::topics {
@@ -66,6 +67,9 @@ result<void> Inlet::open(Dispatcher& dispatcher, const std::optional<MailboxOpti
     });
     subscribers_ = std::make_shared<Subscribers>(services_, holds_, listener_.on_subscribed);
     deferred_ = mail::Mailbox::make<DeferredMessages>(messenger_);
+    services_.post([node = services_, deferred = std::weak_ptr<mail::Mailbox>{deferred_}] {
+        node.leave_steps().add_feeder(deferred);
+    });
     const auto handler = [this](void (Inlet::*handle)(const Delivery&)) {
         return [weak = weak_from_this(), handle](const Delivery& message) {
             if (const auto self = weak.lock()) ((*self).*handle)(message);

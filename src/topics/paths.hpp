@@ -14,7 +14,7 @@ inline constexpr std::string_view plain_front = "/system/topic/";
 /// With its name: what the log calls a Topics::SharedMailbox.
 inline constexpr std::string_view shared_mailbox_front = "/system/topic-mailbox/";
 /// With the recipient's uid and the plain path: a message for one incarnation.
-inline constexpr std::string_view addressed_front = "/temp/ask/muster/topic/";
+inline constexpr std::string_view addressed_front = publication_path_front;
 inline constexpr std::string_view flow_path = "/temp/ask/muster/topic-flow";
 static_assert(addressed_front.starts_with(topic_service_path_front) &&
                   flow_path.starts_with(topic_service_path_front),

@@ -69,6 +69,21 @@ void Publisher::Outcomes::settle(Publication* publication, result<void> outcome)
     if (publication) publication->settle(std::move(outcome));
 }
 
+result<void> Publisher::Outcomes::settle_sent(Publication* publication, const Address& to,
+                                              result<void> outcome) const {
+    if (!outcome && outcome.error() == Errc::not_found && node.is_leaving(to)) {
+        skip(publication);
+        return {};
+    }
+    settle(publication, outcome);
+    return outcome;
+}
+
+void Publisher::Outcomes::skip(Publication* publication) const {
+    node.with_runtime([this](net::Runtime&) { dropped->add(); });
+    settle(publication, {});
+}
+
 Publisher::Publisher(NodeServices services) : services_(std::move(services)) {
     services_.with_runtime([this](net::Runtime& runtime) {
         published_ = &runtime.metrics().counter("sharding.topics.published");
@@ -188,6 +203,10 @@ void Publisher::publish_when_room(std::string_view topic, const Tell& message,
         }
         const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
         if (!waiting) continue; // the node has ended
+        if (messenger_.is_leaving(node.address())) {
+            outcomes_.skip(publication.get());
+            continue;
+        }
         auto ok = check_wait(node, peer, *waiting, key);
         note_full(node, topic, !ok);
         if (!ok) {
@@ -241,17 +260,18 @@ void Publisher::send(const Outcomes& outcomes, std::string_view topic, const Tel
     TopicTell tell{topic, message};
     if (publication && publication->skips_unreachable()) {
         const auto wait = std::make_shared<QueueWaits::Wait>(std::move(publication));
-        outcomes.node.tell_when_room(to.address(), tell.to(to.uid()), [outcomes, wait](result<void> told) {
-            outcomes.settle(nullptr, told);
-            wait->settle(std::move(told));
-        });
+        outcomes.node.tell_when_room(
+            to.address(), tell.to(to.uid()), [outcomes, wait, to](result<void> told) {
+                wait->settle(outcomes.settle_sent(nullptr, to.address(), std::move(told)));
+            });
         if (!wait->is_settled()) outcomes.queue_waits->add(to, wait);
         return;
     }
-    outcomes.node.tell_when_room(to.address(), tell.to(to.uid()),
-                                 [outcomes, publication = std::move(publication)](result<void> told) {
-                                     outcomes.settle(publication.get(), std::move(told));
-                                 });
+    outcomes.node.tell_when_room(
+        to.address(), tell.to(to.uid()),
+        [outcomes, to, publication = std::move(publication)](result<void> told) {
+            static_cast<void>(outcomes.settle_sent(publication.get(), to.address(), std::move(told)));
+        });
 }
 
 result<void> Publisher::check_wait(const UniqueAddress& node, const Peer& peer, WaitingCopies& waiting,
@@ -273,6 +293,7 @@ void Publisher::send_waiting(const UniqueAddress& node, Peer& peer) {
     const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
     if (!waiting) return;
     drop_cancelled(peer, *waiting);
+    skip_waiting_if_leaving(node, peer);
 
     waiting->release([&](const Copy& copy) {
         if (peer.is_replaying) return false;
@@ -314,6 +335,14 @@ void Publisher::fail_waiting(Peer& peer, const Error& why) const {
     if (const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock())
         for (const Copy& copy : waiting->take_if([](const Copy&) { return true; }))
             outcomes_.settle(copy.publication.get(), why);
+}
+
+void Publisher::skip_waiting_if_leaving(const UniqueAddress& node, Peer& peer) const {
+    const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
+    if (!waiting || waiting->empty() || !messenger_.is_leaving(node.address())) return;
+    peer.is_replaying = peer.waits_for_window = false;
+    for (const Copy& copy : waiting->take_if([](const Copy&) { return true; }))
+        outcomes_.skip(copy.publication.get());
 }
 
 void Publisher::schedule_mark(const UniqueAddress& node, Peer& peer) {
@@ -384,6 +413,7 @@ void Publisher::abandon_oldest_mark(Peer& peer) {
 }
 
 void Publisher::on_mark_failed(const UniqueAddress& node, Peer& peer) {
+    skip_waiting_if_leaving(node, peer);
     const auto state = services_.snapshot().state;
     if (!is_member_or_self(*state, node)) {
         fail_waiting(peer, no_member(node));
@@ -428,8 +458,11 @@ void Publisher::on_reachability() {
 void Publisher::forget_removed() {
     const auto state = services_.snapshot().state;
     const std::scoped_lock lock{mutex_};
-    for (auto& [node, peer] : peers_)
-        if (!is_member_or_self(*state, node)) fail_waiting(peer, no_member(node));
+    for (auto& [node, peer] : peers_) {
+        if (is_member_or_self(*state, node)) continue;
+        skip_waiting_if_leaving(node, peer);
+        fail_waiting(peer, no_member(node));
+    }
     std::erase_if(peers_, [&](const auto& one) { return !is_member_or_self(*state, one.first); });
 }
 

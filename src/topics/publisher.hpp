@@ -83,6 +83,11 @@ private:
         std::shared_ptr<QueueWaits> queue_waits{};
         /// `publication` may be null.
         void settle(Publication* publication, result<void> outcome) const;
+        /// As settle(), but a copy that a leaving node refuses fails no publication. Returns what it settles
+        /// with.
+        result<void> settle_sent(Publication* publication, const Address& to, result<void> outcome) const;
+        /// Drops the copy for a node that leaves.
+        void skip(Publication* publication) const;
     };
 
     Cost cost_of(std::string_view topic, const Tell& message) const noexcept;
@@ -115,6 +120,7 @@ private:
     static void abandon_oldest_mark(Peer& peer);
     void on_mark_failed(const UniqueAddress& node, Peer& peer);
     void fail_waiting(Peer& peer, const Error& why) const;
+    void skip_waiting_if_leaving(const UniqueAddress& node, Peer& peer) const;
 
     const NodeServices services_;
     const NodeServices::Messenger messenger_ = services_.messenger();

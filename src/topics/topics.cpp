@@ -10,7 +10,7 @@
 #include "confirmations.hpp"
 #include "directory.hpp"
 #include "inlet.hpp"
-#include "node/leave_waits.hpp"
+#include "node/leave_steps.hpp"
 #include "paths.hpp"
 #include "publisher.hpp"
 #include "unreachable.hpp"
@@ -33,7 +33,6 @@ constexpr std::string_view topic_complete_manifest = "complete";
 constexpr std::chrono::milliseconds catch_up_tick{500};
 /// How long a graceful leave waits for the catch-up and its replays.
 constexpr std::chrono::milliseconds catch_up_leave_wait_max{3000};
-constexpr std::chrono::milliseconds catch_up_leave_poll{20};
 constexpr std::chrono::seconds topic_update_timeout{30};
 /// How long async_subscribed waits for a silent non-voting member, whose link may have no failure detector.
 constexpr std::chrono::seconds non_voting_silence_max{2};
@@ -125,9 +124,9 @@ public:
         });
         node.add_shutdown_task(ShutdownPhase::ClusterExiting, std::string{topic_directory_path},
                                [weak](UniqueFunction<void()> done) {
-                                   finish_replays(weak,
-                                                  std::make_shared<UniqueFunction<void()>>(std::move(done)),
-                                                  catch_up_leave_wait_max);
+                                   const auto self = weak.lock();
+                                   if (!self) return done();
+                                   self->finish_replays(std::move(done));
                                });
         const std::scoped_lock lock{mutex_};
         tick_catch_up();
@@ -302,17 +301,14 @@ private:
     }
 
     /// The shutdown task, so that a node may publish and leave right after its start.
-    static void finish_replays(const std::weak_ptr<Impl>& weak,
-                               const std::shared_ptr<UniqueFunction<void()>>& done,
-                               std::chrono::milliseconds time_left) {
-        const auto self = weak.lock();
-        if (!self || time_left.count() <= 0 || !self->owes_replays()) return (*done)();
-        const Instant now = self->runtime_now().value_or(Instant{});
-        const Instant began = now - (catch_up_leave_wait_max - time_left);
-        const auto waits = detail::LeaveWaits::of(self->services_);
-        if (now >= waits->latest_end(detail::LeaveWaits::Wait::LastMessages, began)) return (*done)();
-        auto again = [weak, done, time_left] { finish_replays(weak, done, time_left - catch_up_leave_poll); };
-        self->services_.call_after(catch_up_leave_poll, std::move(again)).detach();
+    void finish_replays(UniqueFunction<void()> done) {
+        const Instant end = runtime_now().value_or(Instant{}) + catch_up_leave_wait_max;
+        const auto awaited_until = [weak = weak_from_this(), end](Instant /*now*/) {
+            const auto self = weak.lock();
+            return self && self->owes_replays() ? end : detail::LeaveBacklog::finished;
+        };
+        services_.leave_steps().work_off(detail::backlog_of("the replays of topics", awaited_until),
+                                         std::move(done));
     }
 
     bool owes_replays() const {

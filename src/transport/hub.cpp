@@ -84,6 +84,13 @@ void HubControl::mark_tells(const std::shared_ptr<FlushReport>& report, wire::La
     hub_.mark_tells(report, lane);
 }
 
+void HubControl::pause_senders(const wire::PauseRules& rules) { hub_.sessions().pause_senders(rules); }
+void HubControl::close_intake() { hub_.sessions().close_intake(); }
+void HubControl::count_last_senders(const std::shared_ptr<std::atomic<std::size_t>>& count) {
+    *count += hub_.sessions().count_last_senders();
+}
+void HubControl::refuse_tells_to(const UniqueAddress& leaver) { hub_.refuse_tells_to(leaver); }
+
 void HubControl::stop_intake() {
     if (!hub_.is_intake_stopped) hub_.sessions().stop_intake();
 }
@@ -130,6 +137,10 @@ void Hub::serve(ReportTarget& node, std::shared_ptr<RemoteMessageSink> s) {
     acceptor_.start();
     for (const auto& association : table_.all())
         if (!association->dormant()) association->kick();
+}
+
+void Hub::refuse_tells_to(const UniqueAddress& leaver) {
+    if (const auto association = table_.get(leaver.address())) association->refuse_tells_to(leaver);
 }
 
 void Hub::mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) {

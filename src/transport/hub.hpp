@@ -53,6 +53,10 @@ public:
     void add_service(const wire::ServiceFrame& frame, FrameService& service) override;
     bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
                     std::span<const std::byte> fields) override;
+    void pause_senders(const wire::PauseRules& rules) override;
+    void close_intake() override;
+    void count_last_senders(const std::shared_ptr<std::atomic<std::size_t>>& count) override;
+    void refuse_tells_to(const UniqueAddress& leaver) override;
     void stop_intake() override;
     void set_own_side(const OwnSide& side) override;
     std::optional<Errc> shortage() override;
@@ -97,6 +101,8 @@ public:
 
     PeerTraffic traffic(const Address& peer); ///< any thread
     std::optional<Errc> shortage() { return acceptor_.shortage(); }
+    /// As TransportControl::refuse_tells_to().
+    void refuse_tells_to(const UniqueAddress& leaver);
     /// As TransportControl::mark_tells(), for the peers of this Hub.
     void mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane);
     /// As Guard::hear_knocks() asks, for the peers of this Hub.

@@ -8,8 +8,10 @@
 #include "base/dropped_asks.hpp"
 #include "cluster/protocol/own_side.hpp"
 #include "loop_receiver.hpp"
+#include "wire/pause_rules.hpp"
 #include "wire/service_frames.hpp"
 #include "wire/session_frames.hpp"
+#include <atomic>
 #include <muster/cluster/failure/local_health.hpp>
 
 namespace muster::wire {
@@ -53,6 +55,17 @@ public:
     /// TcpTransportOptions::pace_bursts.
     virtual bool paces_bursts() const noexcept = 0;
 
+    /// For the first round of a leave: pauses these recipients at all peers, in place of the last call's.
+    virtual void pause_senders(const wire::PauseRules& rules) = 0;
+    /// For the second round: has all peers refuse further tells of the application to this node. Call it
+    /// once.
+    virtual void close_intake() = 0;
+    /// After close_intake(): adds the sessions whose tells are undelivered or on their way. `count` is
+    /// complete from when_settled() on.
+    virtual void count_last_senders(const std::shared_ptr<std::atomic<std::size_t>>& count) = 0;
+    /// The application's tells to `leaver`, which may be this node, answer NoRoute until another incarnation
+    /// has its address. Replies go on.
+    virtual void refuse_tells_to(const UniqueAddress& leaver) = 0;
     /// From now on the ordinary tells of peers are neither delivered nor confirmed (protocol.md §17).
     /// Replies, priority tells and the node's tells to itself go on. A second call does nothing.
     virtual void stop_intake() = 0;

@@ -19,5 +19,7 @@ bool orders_watch_messages(const TellRoute& route) noexcept;
 bool has_waiting_watch_messages(const TellRoute& route) noexcept;
 /// Whether the peer has paused the recipient of `tell`.
 bool is_recipient_paused(const TellRoute& route, const Tell& tell);
+/// Whether the route refuses the application's tells because its node leaves.
+bool is_peer_leaving(const TellRoute& route) noexcept;
 
 } // namespace muster::transport

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The paths of muster's optional services, such as sharding and topics.
+#include "base/incarnation_path.hpp"
 #include <string_view>
 
 namespace muster {
@@ -23,9 +24,19 @@ inline constexpr std::string_view downings_path = "/temp/ask/muster/downings";
 /// All paths of the topics' service begin with this.
 inline constexpr std::string_view topic_service_path_front = "/temp/ask/muster/topic";
 
+/// A publication goes to this prefix, the subscribing node's uid and the topic's path.
+inline constexpr std::string_view publication_path_front = "/temp/ask/muster/topic/";
+
 /// The messages of a shard group go to this prefix and its name.
 inline constexpr std::string_view shard_path_front = "/sharding/";
 
 inline bool is_service_path(std::string_view path) noexcept { return path.starts_with(service_path_front); }
+
+/// Whether a node refuses tells to this handler's path in the second round of its leave. muster's own
+/// messages go on. So do those of shard groups, which follow their shards.
+inline bool is_refused_by_leaver(std::string_view path) noexcept {
+    if (path.starts_with(reserved_path_front)) return path.starts_with(publication_path_front);
+    return !path.starts_with(shard_path_front);
+}
 
 } // namespace muster

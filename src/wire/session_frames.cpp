@@ -34,6 +34,8 @@ bool session_fields(auto& f, detail::Like<PauseRule> auto& m) {
     return f(m.effect) && f(m.is_prefix) && f(m.path) && m.path.size() <= PauseRule::path_bytes_max;
 }
 bool session_fields(auto& /*f*/, detail::Like<ApplyRules> auto& /*m*/) { return true; }
+bool session_fields(auto& /*f*/, detail::Like<IntakeClosing> auto& /*m*/) { return true; }
+bool session_fields(auto& /*f*/, detail::Like<TellsSent> auto& /*m*/) { return true; }
 
 struct SessionFieldWriter {
     bool operator()(const Token& token) noexcept {
@@ -106,7 +108,9 @@ std::optional<SessionFrame> parse_session_frame(std::span<const std::byte> body)
     case 5: return parse_session_fields<ClockSample>(body);
     case 6: return parse_session_fields<SessionTicket>(body);
     case 7: return parse_session_fields<PauseRule>(body);
-    default: return parse_session_fields<ApplyRules>(body);
+    case 8: return parse_session_fields<ApplyRules>(body);
+    case 9: return parse_session_fields<IntakeClosing>(body);
+    default: return parse_session_fields<TellsSent>(body);
     }
 }
 

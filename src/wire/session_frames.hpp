@@ -109,9 +109,20 @@ struct ApplyRules {
 };
 inline constexpr Needs pause_rule_needs{.features = feature_fair_queues};
 
+/// The receiver leaves. The sender refuses further tells of the application, and answers with TellsSent.
+struct IntakeClosing {
+    bool operator==(const IntakeClosing&) const = default;
+};
+
+/// All tells that the sender had accepted before IntakeClosing precede this frame.
+struct TellsSent {
+    bool operator==(const TellsSent&) const = default;
+};
+inline constexpr Needs intake_closing_needs{.features = feature_release_0_15};
+
 /// In the order of their numbers on the wire.
 using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed, ClockSample, SessionTicket,
-                                  PauseRule, ApplyRules>;
+                                  PauseRule, ApplyRules, IntakeClosing, TellsSent>;
 inline constexpr std::uint32_t session_frame_number_first = 64;
 static_assert(frame_number_end <= session_frame_number_first);
 

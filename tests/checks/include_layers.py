@@ -47,7 +47,7 @@ NODE_PARTS = {
     'node/metadata': {'node/common'},
     'node/ownership': {'node/common'},
     'node/removal': {'node/common'},
-    'node/shutdown': {'node/common'},
+    'node/shutdown': {'node/common', 'node/messaging', 'mailbox'},
 }
 # The folders of the entity runtime from the bottom up (actors.md, Folders). The files beside them are on top.
 ACTORS = pathlib.PurePath('src/entities/runtime')
@@ -167,7 +167,7 @@ def layer_of(path):
         return 'transport/wiring' if len(rest) == 2 or rest[1] == 'loops' else f'transport/{rest[1]}'
     if parts[:2] == ('src', 'node'):
         # Higher layers use them too.
-        if rest[1] in ('group_reporter.hpp', 'leave_waits.hpp', 'own_stalls.hpp', 'paced_send.hpp'):
+        if rest[1] in ('group_reporter.hpp', 'leave_steps.hpp', 'own_stalls.hpp', 'paced_send.hpp'):
             return 'node'
         return 'node/daemon' if len(rest) == 2 else f'node/{rest[1]}'
     return rest[0] if rest[0] in ALLOWED else None

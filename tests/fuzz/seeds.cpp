@@ -153,9 +153,10 @@ int main(int argc, char** argv) {
             lane.insert(lane.end(), tell.begin(), tell.end());
         }
         const Segment segment{Lane::Ordinary, true, false, static_cast<std::uint32_t>(lane.size())};
-        for (const SessionFrame& frame : std::vector<SessionFrame>{
-                 Resume{{}, 1, 1}, resumed, Ack{Lane::Reply, {6, 6, 1, 1000}},
-                 PauseRule{PauseRule::Effect::Paused, true, "/user/"}, ApplyRules{}, segment}) {
+        for (const SessionFrame& frame :
+             std::vector<SessionFrame>{Resume{{}, 1, 1}, resumed, Ack{Lane::Reply, {6, 6, 1, 1000}},
+                                       PauseRule{PauseRule::Effect::Paused, true, "/user/"}, ApplyRules{},
+                                       IntakeClosing{}, TellsSent{}, segment}) {
             Bytes bytes(session_frame_bytes_max);
             session.emplace_back(bytes.data() + frame_header_bytes, write_session_frame(bytes.data(), frame));
         }

@@ -264,6 +264,8 @@ TEST(PauseRuleFrames, HaveFixedBytesAndAreValidated) {
     const std::string body = body_of(rule);
     EXPECT_EQ(body, "\x47\x02\x01\x03/a/");
     EXPECT_EQ(body_of(ApplyRules{}), std::string(1, 72));
+    EXPECT_EQ(body_of(IntakeClosing{}), std::string(1, 73));
+    EXPECT_EQ(body_of(TellsSent{}), std::string(1, 74));
     EXPECT_TRUE(parse(body) == rule);
 
     for (std::size_t size = 0; size < body.size(); ++size) EXPECT_FALSE(parse(body.substr(0, size)));

@@ -5,7 +5,7 @@
 
 namespace muster::detail {
 
-/// The drain of a graceful end then stops in time for `deadline`, also if it has begun. Any thread.
+/// The waits of a stop then end in time for `deadline`, also if they have begun. Any thread.
 void set_exit_deadline(const ClusterDaemonHandle& node, Instant deadline);
 
 } // namespace muster::detail

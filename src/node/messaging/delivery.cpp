@@ -46,10 +46,6 @@ void Delivery::Port::note_handler_failed(std::string_view target, const std::str
     });
 }
 
-void Delivery::Port::note_abandoned(const mail::Origin& origin) noexcept {
-    if (origin.from && origin.from->address() != published.state()->self.address()) ++abandoned_tells;
-}
-
 boost::asio::any_io_executor Delivery::Port::current_executor() const {
     const LoopMessaging* loop = loops.front().get();
     node.pass([&](const net::Runtime&, const Sender& sender) {

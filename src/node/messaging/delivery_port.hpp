@@ -146,11 +146,6 @@ public:
     static std::shared_ptr<const mail::Origin> make_origin(const ReceivedTell& tell, Port* port);
     /// Whether a tell of `peer` waits in a mailbox, or its call is running. Any thread.
     bool has_unhandled_tells(const UniqueAddress& peer) const { return unhandled_tells_.has_any_from(peer); }
-    bool has_unhandled_tells_of_peers(const Address& own) const {
-        return unhandled_tells_.has_any_from_peers_of(own);
-    }
-    /// A tell from `origin` loses its call, because the node is ending. Any thread.
-    void note_abandoned(const mail::Origin& origin) noexcept;
     /// That of the calling worker, or else the node's loop. It may outlive the Runtime. Any thread.
     boost::asio::any_io_executor current_executor() const;
     /// The origins refer to this object.
@@ -195,8 +190,9 @@ public:
     OpenGenerations handler_responders; ///< those of the application's handlers, without entities
     OpenCount mailbox_pauses;           ///< by replies that wait for room
     std::atomic<bool> has_fair_queues{false};
-    std::atomic<bool> has_ended_calls{false}; ///< no call of a coroutine handler begins any more
-    /// The tells of peers to coroutine handlers that were cancelled or dropped since has_ended_calls.
+    std::atomic<bool> has_ended_calls{false};   ///< no call of a coroutine handler begins any more
+    std::atomic<bool> refuses_own_tells{false}; ///< the node is about to end
+    /// The tells to coroutine handlers that were cancelled or dropped since has_ended_calls.
     std::atomic<std::size_t> abandoned_tells{0};
 
 private:

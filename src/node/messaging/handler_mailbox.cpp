@@ -156,7 +156,7 @@ void HandlerMailbox::report_drop(const ReceivedTell& tell, const mail::Origin& o
                                  bool is_for_coroutine) {
     Delivery::Port* const port = origin.port.get();
     if (!port) return;
-    if (is_for_coroutine && port->has_ended_calls) port->note_abandoned(origin);
+    if (is_for_coroutine && port->has_ended_calls) ++port->abandoned_tells;
     const auto report = [&](Counter* counter, AskFailure failure, std::string_view cause) {
         port->node.gate->pass([&](net::Runtime&) { counter->add(); });
         const ReplyTarget asker{tell, port};

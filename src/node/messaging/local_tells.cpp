@@ -5,6 +5,7 @@
 #include "via_path.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/recipient_gate.hpp"
+#include "wire/service_path.hpp"
 #include <algorithm>
 #include <muster/wire/frame.hpp>
 
@@ -115,6 +116,8 @@ std::optional<TellResult> LocalTells::tell(const Tell& tell) {
         if (loop == 0 || loop >= port_->loops.size()) return std::nullopt;
         return offer(*port_->loops[loop]->answers(), batch_of(loop), tell, *origin_);
     }
+    if (port_->refuses_own_tells.load(std::memory_order_relaxed) && is_refused_by_leaver(path)) [[unlikely]]
+        return TellResult::NoRoute;
     Route& route = route_to(path);
     if (is_direct(route)) [[likely]]
         return offer(*route.mailbox, *route.batch, tell, *origin_);

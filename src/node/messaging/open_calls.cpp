@@ -141,7 +141,7 @@ void OpenCalls::cancel(const CoroutineCallee* callee) {
 void OpenCalls::cancel_for_end_of(Delivery::Port& port) {
     const auto is_abandoned = [&port](const CoroutineCall& call) {
         if (call.origin().port.get() != &port) return false;
-        port.note_abandoned(call.origin());
+        ++port.abandoned_tells;
         return true;
     };
     cancel_if(is_abandoned, /*spares_own_reply=*/false, node_ended);

@@ -41,7 +41,7 @@ public:
 
     /// Cancels the open calls, and fails their asks.
     void cancel(const CoroutineCallee* callee);
-    /// The same for the calls of the tells that have come to `port`. It counts those of peers as abandoned.
+    /// The same for the calls of the tells that have come to `port`. It counts them as abandoned.
     void cancel_for_end_of(Delivery::Port& port);
     /// Keeps `token` until the calls have ended that have started so far.
     void keep(const mail::Token& token, const CoroutineCallee* callee);

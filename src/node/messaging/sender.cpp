@@ -165,7 +165,11 @@ Error tell_error(TellResult answer, const std::string& to) {
             to,
             "too many tells are waiting for queue space to that node, or its in-process mailbox is too slow",
             {}};
-    case TellResult::NoRoute: return {Errc::not_found, to, "no association: shut down or quarantined", {}};
+    case TellResult::NoRoute:
+        return {Errc::not_found,
+                to,
+                "that node leaves, has left or is quarantined, or this node has shut down",
+                {}};
     case TellResult::Unreachable:
         return {Errc::unreachable,
                 to,

@@ -37,18 +37,47 @@ void ShutdownRunner::restart_timeout(ShutdownPhase phase) {
                shutdown_step::SetTimeout{phase, shutdown_.settings_of(phase).timeout}});
 }
 
-void ShutdownRunner::after_other_tasks(UniqueFunction<void()> action) {
+void ShutdownRunner::after_other_tasks(std::string task, UniqueFunction<void()> action) {
+    last_task_ = std::move(task);
     after_other_tasks_ = std::move(action);
     resume_last_task();
 }
 
-bool ShutdownRunner::runs_only(std::string_view task, const std::set<std::string>& others) const {
-    return std::ranges::all_of(
-        running_, [&](const auto& one) { return one.second == task || others.contains(one.second); });
+Duration ShutdownRunner::time_of_tasks_after(ShutdownPhase phase,
+                                             bool (*counts)(std::string_view name)) const {
+    Duration time{};
+    for (std::size_t index = static_cast<std::size_t>(phase) + 1; index < shutdown_phase_count; ++index) {
+        const auto later = static_cast<ShutdownPhase>(index);
+        const ShutdownPhaseSettings& settings = shutdown_.settings_of(later);
+        if (settings.enabled && std::ranges::any_of(shutdown_.tasks_of(later), counts))
+            time += settings.timeout;
+    }
+    return time;
 }
 
 void ShutdownRunner::resume_last_task() {
-    if (after_other_tasks_ && running_.size() == 1) std::exchange(after_other_tasks_, {})();
+    if (!after_other_tasks_ || running_.size() != 1) return;
+    shutdown_step::CancelTimeout cancel{running_.begin()->first};
+    carry_out(cancel);
+    std::exchange(after_other_tasks_, {})();
+}
+
+void ShutdownRunner::on_timeout(ShutdownPhase phase) {
+    phase_timeouts_.erase(phase);
+    ShutdownSteps steps;
+    if (!after_other_tasks_ || !shutdown_.settings_of(phase).recover) {
+        shutdown_.on_timeout(phase, steps);
+        return carry_out(std::move(steps));
+    }
+
+    shutdown_step::PhaseTimedOut late{phase, {}};
+    for (const std::string& name : shutdown_.tasks_of(phase)) {
+        if (name == last_task_ || running_.erase({phase, name}) == 0) continue;
+        late.unfinished.push_back(name);
+        shutdown_.task_done(phase, name, steps); // it adds no step while the last task runs
+    }
+    log_timeout(late);
+    resume_last_task();
 }
 
 void ShutdownRunner::carry_out(ShutdownSteps steps) {
@@ -90,12 +119,7 @@ void ShutdownRunner::carry_out(shutdown_step::SetTimeout& step) {
     if (const auto last = listener_.latest_end(step.phase)) due = std::min(due, *last);
     phase_ends_at_ = due;
     phase_timeouts_[step.phase] = runtime_.schedule(due, [weak = weak_from_this(), phase = step.phase] {
-        const auto self = weak.lock();
-        if (!self) return;
-        self->phase_timeouts_.erase(phase);
-        ShutdownSteps steps;
-        self->shutdown_.on_timeout(phase, steps);
-        self->carry_out(std::move(steps));
+        if (const auto self = weak.lock()) self->on_timeout(phase);
     });
 }
 
@@ -109,11 +133,14 @@ void ShutdownRunner::carry_out(shutdown_step::CancelTimeout& step) {
 void ShutdownRunner::carry_out(shutdown_step::PhaseTimedOut& step) {
     after_other_tasks_ = {};
     for (const auto& name : step.unfinished) running_.erase({step.phase, name});
+    log_timeout(step);
+}
 
+void ShutdownRunner::log_timeout(const shutdown_step::PhaseTimedOut& late) {
     std::string names;
-    for (const auto& name : step.unfinished) names += (names.empty() ? "" : ", ") + name;
+    for (const auto& name : late.unfinished) names += (names.empty() ? "" : ", ") + name;
     runtime_.log().warning("node.shutdown.phase_timeout", {},
-                           {{"phase", std::string(to_string(step.phase))}, {"unfinished", names}});
+                           {{"phase", std::string(to_string(late.phase))}, {"unfinished", names}});
 }
 
 void ShutdownRunner::carry_out(shutdown_step::TaskFailed& step) {
@@ -125,7 +152,7 @@ void ShutdownRunner::carry_out(shutdown_step::TaskFailed& step) {
 
 void ShutdownRunner::carry_out(shutdown_step::Finished& step) {
     if (!step.completed) runtime_.log().error("node.shutdown.cut_short", {}, {});
-    listener_.on_finished(step.completed);
+    listener_.on_finished();
 }
 
 } // namespace muster

@@ -19,8 +19,8 @@ public:
     struct Listener {
         /// The latest end of a phase that begins now, if more than its timeout limits it.
         std::function<std::optional<Instant>(ShutdownPhase)> latest_end;
-        /// False if a phase without `recover` has failed, and the rest were skipped.
-        std::function<void(bool is_complete)> on_finished;
+        /// Also if a phase without `recover` has failed, and the rest were skipped.
+        std::function<void()> on_finished;
     };
 
     ShutdownRunner(net::Runtime& runtime, std::shared_ptr<RuntimeGate> gate,
@@ -38,13 +38,16 @@ public:
     Instant phase_ends_at() const noexcept { return phase_ends_at_; }
     /// If `phase` is under way, its timeout starts again, and Listener::latest_end is asked again.
     void restart_timeout(ShutdownPhase phase);
-    /// For one running task per phase: calls `action` once no other task runs, unless the phase times out.
-    void after_other_tasks(UniqueFunction<void()> action);
-    /// Whether no task runs apart from `task` and `others`.
-    bool runs_only(std::string_view task, const std::set<std::string>& others) const;
+    /// For one running task per phase: calls `action` once no other task runs. The phase's timeout then
+    /// applies only to those others, unless it cuts the shutdown short.
+    void after_other_tasks(std::string task, UniqueFunction<void()> action);
+    /// The sum of the timeouts of the enabled phases after `phase` that have a task whose name `counts`.
+    Duration time_of_tasks_after(ShutdownPhase phase, bool (*counts)(std::string_view name)) const;
 
 private:
     void resume_last_task();
+    void on_timeout(ShutdownPhase phase);
+    void log_timeout(const shutdown_step::PhaseTimedOut& late);
     void carry_out(ShutdownSteps steps);
     void carry_out(shutdown_step::RunTask& step);
     void carry_out(shutdown_step::SetTimeout& step);
@@ -61,6 +64,7 @@ private:
     std::map<ShutdownPhase, net::TimerId> phase_timeouts_;
     Instant phase_ends_at_{};
     std::set<std::pair<ShutdownPhase, std::string>> running_;
+    std::string last_task_; ///< of after_other_tasks()
     UniqueFunction<void()> after_other_tasks_;
 };
 

@@ -6,6 +6,7 @@
 #include "fair_queues/cycle_workload.hpp"
 #include "fair_queues/slow_recipient_workload.hpp"
 #include "fleet_workload.hpp"
+#include "leave_intake_workload.hpp"
 #include "metadata_workload.hpp"
 #include "service/ask_expiry_workload.hpp"
 #include "service/bank_workload.hpp"
@@ -33,6 +34,7 @@ Workloads make_workloads(World& world, const Scenario& scenario, const Replicas&
     all.push_back(make_bystander_workload(world, scenario));
     if (scenario.slow_recipients) all.push_back(make_slow_recipient_workload(world, scenario));
     if (scenario.cycles) all.push_back(make_cycle_workload(world, scenario));
+    if (!scenario.corrupts()) all.push_back(make_leave_intake_workload(world));
     if (!scenario.orchestrated) return all;
 
     all.push_back(make_ask_expiry_workload(world, scenario));

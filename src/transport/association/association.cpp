@@ -156,6 +156,7 @@ void Association::dial_once() {
 }
 
 void Association::seen_alive(const UniqueAddress& peer) {
+    outgoing_.session.note_resident(peer);
     if (const auto left = dialler_.left_link(); left && left->peer() != peer) left->superseded(peer);
     if (const auto link = dialler_.link(); link && link->peer() != peer) {
         if (link->is_open() || (link->dials() && link->link().phase() != Link::Phase::Ended))
@@ -176,7 +177,12 @@ void Association::quarantine(const UniqueAddress& node, bool harmless) {
     if (is_resident) close_link(reason);
 }
 
+void Association::refuse_tells_to(const UniqueAddress& leaver) {
+    if (resident().known().value_or(leaver) == leaver) outgoing_.session.refuse_tells_to(leaver);
+}
+
 void Association::expect(const UniqueAddress& node) {
+    outgoing_.session.note_resident(node);
     dialler_.drive([&](Dialling& dialling, DiallingActions& out) { dialling.expect(node, out); });
 }
 

@@ -68,6 +68,8 @@ public:
     void quarantine(const UniqueAddress& node, bool harmless);
     /// Another incarnation than a quarantined one is a member: NoRoute ends before anybody connected.
     void expect(const UniqueAddress& node);
+    /// As TransportControl::refuse_tells_to().
+    void refuse_tells_to(const UniqueAddress& leaver);
     /// This node got another uid: reconnects under it.
     void renew();
     /// As TransportControl::mark_tells().

@@ -19,6 +19,7 @@
 #include "transport/link/memory_budget.hpp"
 #include "transport/link/quarantine_list.hpp"
 #include "transport/session/session_account.hpp"
+#include "wire/pause_rules.hpp"
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -194,6 +195,8 @@ struct Context : std::enable_shared_from_this<Context> {
     bool node_has_waiting_handshakes = false; ///< only on an I/O loop
     bool is_delivery_paused = false;          ///< only on an I/O loop, whose node does not run
     bool is_intake_stopped = false;           ///< see TransportControl
+    wire::PauseRules leave_pauses;            ///< see TransportControl::pause_senders()
+    std::optional<Instant> closing_since;     ///< see TransportControl::close_intake()
     bool started = false;
     bool stopping = false;    ///< shuts down in order, or is abandoned
     Instant flush_deadline{}; ///< while stopping: until when confirmations are awaited

@@ -347,6 +347,7 @@ void LiveLink::take_session_frame(const wire::SessionFrame& frame) {
         return session_.resume(link_.origin(), *resume);
     if (const auto* sample = std::get_if<wire::ClockSample>(&frame)) return session_.add_sample(*sample);
     if (const auto* ticket = std::get_if<wire::SessionTicket>(&frame)) return take_ticket(*ticket);
+    if (std::holds_alternative<wire::TellsSent>(frame)) return session_.on_tells_sent();
     if (sender_) sender_->acknowledged(frame);
 }
 

@@ -313,6 +313,28 @@ void IoLoops::mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane 
             loop, [report, lane](LoopHub& hub) { hub.mark_tells(report, lane); }, [] {});
 }
 
+void IoLoops::pause_senders(const wire::PauseRules& rules) {
+    for (std::size_t loop = 0; loop < loops_.size(); ++loop)
+        post(loop, [rules](LoopHub& hub) { hub.sessions().pause_senders(rules); });
+}
+
+void IoLoops::close_intake() {
+    for (std::size_t loop = 0; loop < loops_.size(); ++loop)
+        post(loop, [](LoopHub& hub) { hub.sessions().close_intake(); });
+}
+
+void IoLoops::count_last_senders(const std::shared_ptr<std::atomic<std::size_t>>& count) {
+    for (std::size_t loop = 0; loop < loops_.size(); ++loop)
+        post_and_settle(
+            loop, [count](LoopHub& hub) { *count += hub.sessions().count_last_senders(); }, [] {});
+}
+
+void IoLoops::refuse_tells_to(const UniqueAddress& leaver) {
+    if (!serves(leaver.address())) return home_.refuse_tells_to(leaver);
+    post_and_settle(
+        placement_.loop_of(leaver.address()), [leaver](LoopHub& hub) { hub.refuse_tells_to(leaver); }, [] {});
+}
+
 void IoLoops::stop_intake() {
     if (home_.is_intake_stopped) return;
     home_.sessions().stop_intake();

@@ -57,6 +57,10 @@ public:
     void add_service(const wire::ServiceFrame& frame, FrameService& service) override;
     bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
                     std::span<const std::byte> fields) override;
+    void pause_senders(const wire::PauseRules& rules) override;
+    void close_intake() override;
+    void count_last_senders(const std::shared_ptr<std::atomic<std::size_t>>& count) override;
+    void refuse_tells_to(const UniqueAddress& leaver) override;
     void stop_intake() override;
     void mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) override;
     std::optional<Errc> shortage() override { return home_.shortage(); }

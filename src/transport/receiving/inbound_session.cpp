@@ -2,6 +2,7 @@
 #include "inbound_session.hpp"
 
 #include "transport/session/flight_window.hpp"
+#include "wire/service_path.hpp"
 
 namespace muster::transport {
 namespace {
@@ -47,7 +48,7 @@ InboundSession::InboundSession(Context& context, ReceiveBudget& budget, TellOrig
 void InboundSession::set_carrier(SessionCarrier* carrier) noexcept {
     carrier_ = carrier;
     unused_since_.reset();
-    has_sent_lane_closed_ = false;
+    has_sent_lane_closed_ = has_sent_intake_closing_ = false;
     stated_rules_.reset();
     owes_rules_ = origin_.agreement.meets(wire::pause_rule_needs);
 }
@@ -118,9 +119,24 @@ void InboundSession::schedule_rules() {
     if (carrier_ && stated_rules_ && !std::exchange(owes_rules_, true)) carrier_->write_soon();
 }
 
+wire::PauseRules InboundSession::current_rules() const {
+    if (context_.closing_since && !knows_intake_closing())
+        return {{{"/", true}, true}, {{std::string{shard_path_front}, true}, false}};
+
+    wire::PauseRules rules = budget_.pause_rules(origin_.peer.address());
+    for (const auto& [pattern, pauses] : context_.leave_pauses)
+        if (rules.size() < wire::pause_rules_max) rules[pattern] |= pauses;
+    return rules;
+}
+
 void InboundSession::collect_rules(SendBatch& batch) {
     owes_rules_ = false;
-    wire::PauseRules rules = budget_.pause_rules(origin_.peer.address());
+    if (context_.closing_since && knows_intake_closing()) {
+        if (!std::exchange(has_sent_intake_closing_, true)) batch.add_frame(wire::IntakeClosing{});
+        if (!stated_rules_) stated_rules_.emplace();
+        return; // the sender drops its rules
+    }
+    wire::PauseRules rules = current_rules();
     if (stated_rules_ == rules) return;
     batch.add(encode_rule_changes(stated_rules_ ? *stated_rules_ : stated_rules_.emplace(), rules));
     stated_rules_ = std::move(rules);
@@ -150,6 +166,18 @@ void InboundSession::collect_acks(SendBatch& batch, AckPacing pacing) {
         const std::uint64_t text_credit = lanes_[lane] ? lanes_[lane]->text_credit() : 0;
         batch.add_frame(wire::Ack{lane, undelivered.acknowledge(), text_credit, time});
     }
+}
+
+bool InboundSession::awaits_last_tells() {
+    if (closed_ || !context_.closing_since) return false;
+    const Instant now = context_.now();
+    last_tells_.note_received(receiver_.undelivered(wire::Lane::Ordinary).received(), now);
+    const auto is_undelivered = [this](wire::Lane lane) {
+        return receiver_.undelivered(lane).backlog() != 0 ||
+               (lanes_[lane] && lanes_[lane]->has_waiting_tells());
+    };
+    return is_undelivered(wire::Lane::Ordinary) || is_undelivered(wire::Lane::Priority) ||
+           last_tells_.are_awaited(knows_intake_closing(), *context_.closing_since, now);
 }
 
 void InboundSession::on_peer_stopped() {
@@ -184,6 +212,7 @@ void InboundSession::fail(const StreamFault& fault) {
 }
 
 void InboundSession::sweep(Instant now) {
+    last_tells_.note_received(receiver_.undelivered(wire::Lane::Ordinary).received(), now);
     for (const auto& lane : lanes_.items) {
         if (!lane || closed_) continue;
         lane->sweep(now, carrier_ != nullptr);

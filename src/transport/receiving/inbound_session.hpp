@@ -3,6 +3,7 @@
 /// Drives the receiving end of one session.
 #include "lane_delivery.hpp"
 #include "transport/common/send_batch.hpp"
+#include "transport/session/last_tells.hpp"
 #include "transport/session/session_receiver.hpp"
 
 namespace muster::transport {
@@ -44,7 +45,7 @@ public:
     bool confirm_detoured() noexcept;
     /// Has the carrier acknowledge, now or after the delay, if there is news.
     void schedule_acks();
-    /// Has the carrier send what has changed in the rules for paused recipients.
+    /// Has the carrier send what has changed in the rules for paused recipients, and an IntakeClosing.
     void schedule_rules();
     /// Adds those changes, the Acks that are due, and a LaneClosed.
     void collect(SendBatch& batch, AckPacing pacing);
@@ -53,6 +54,10 @@ public:
     std::optional<std::uint64_t> held_position(wire::Lane lane) noexcept {
         return !closed_ && lanes_[lane] ? lanes_[lane]->held_position() : std::nullopt;
     }
+
+    void on_tells_sent() noexcept { last_tells_.on_tells_sent(); }
+    /// After TransportControl::close_intake(): whether tells of the peer are undelivered or on their way.
+    bool awaits_last_tells();
 
     /// The peer has sent Goodbye{stopping} on the session's connection, so no further tell arrives. A Goodbye
     /// on another connection does not count, because it may overtake tells.
@@ -71,6 +76,8 @@ private:
     bool owes_lane_closed() noexcept;
     void collect_acks(SendBatch& batch, AckPacing pacing);
     void collect_rules(SendBatch& batch);
+    wire::PauseRules current_rules() const;
+    bool knows_intake_closing() const noexcept { return origin_.agreement.meets(wire::intake_closing_needs); }
     void on_ack_timer();
     bool may_postpone_acks(Instant now) const noexcept;
 
@@ -80,6 +87,7 @@ private:
     const wire::Token token_;
     SessionReceiver receiver_;
     PeerClock clock_;
+    LastTells last_tells_;
     wire::PerLane<std::unique_ptr<LaneDelivery>> lanes_; ///< made on first use
     wire::PerLane<bool> scheduled_;
     SessionCarrier* carrier_ = nullptr;
@@ -90,7 +98,8 @@ private:
     std::optional<wire::PauseRules> stated_rules_; ///< to the present carrier
     bool owes_rules_ = false;
     bool awaits_detour_ = false;
-    bool has_sent_lane_closed_ = false; ///< to the present carrier
+    bool has_sent_lane_closed_ = false;    ///< to the present carrier
+    bool has_sent_intake_closing_ = false; ///< to the present carrier
     bool has_peer_stopped_ = false;
     bool closed_ = false;
 };

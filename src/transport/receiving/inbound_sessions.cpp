@@ -75,6 +75,22 @@ void InboundSessions::end_all() {
     scheduler_.stop();
 }
 
+void InboundSessions::pause_senders(wire::PauseRules rules) {
+    context_.leave_pauses = std::move(rules);
+    for (const auto& [token, session] : by_token_) session->schedule_rules();
+}
+
+void InboundSessions::close_intake() {
+    context_.closing_since = context_.now();
+    pause_senders({});
+}
+
+std::size_t InboundSessions::count_last_senders() {
+    std::size_t senders = 0;
+    for (const auto& [token, session] : by_token_) senders += session->awaits_last_tells() ? 1 : 0;
+    return senders;
+}
+
 void InboundSessions::stop_intake() {
     context_.is_intake_stopped = true;
     for (const auto& [token, session] : by_token_) session->schedule_acks();

@@ -32,8 +32,12 @@ public:
     /// Ends the sessions of other incarnations at the address of `peer`.
     void end_predecessors(const UniqueAddress& peer);
     void end_all();
-    /// As TransportControl::stop_intake(), for the peers of this loop.
+    // As the functions of TransportControl, for the peers of this loop.
+    void pause_senders(wire::PauseRules rules);
+    void close_intake();
+    std::size_t count_last_senders();
     void stop_intake();
+
     /// As InboundSession::schedule_rules(), for the sessions of `peer`.
     void schedule_rules(const Address& peer) const;
     void sweep(Instant now);

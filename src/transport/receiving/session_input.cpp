@@ -13,6 +13,10 @@ void SessionInput::detach() noexcept {
     if (auto* const session = attached()) session->set_carrier(nullptr);
 }
 
+void SessionInput::on_tells_sent() noexcept {
+    if (auto* const session = attached()) session->on_tells_sent();
+}
+
 void SessionInput::peer_stops() {
     if (attached() != nullptr) session_.lock()->on_peer_stopped();
 }

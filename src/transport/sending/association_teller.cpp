@@ -59,9 +59,11 @@ std::optional<TellResult> AssociationTeller::tell_addressed(const Tell& tell) {
 
 TellResult AssociationTeller::tell(const Tell& tell) {
     if (fork_stamp_.refuses_use()) return TellResult::NoRoute;
-    if (queues_->has_pauses() && queues_->refuses_as_paused(tell)) [[unlikely]] {
-        hand_over(); // the caller may wait for room without a flush
-        return TellResult::Full;
+    if (queues_->is_restricted()) [[unlikely]] {
+        if (const std::optional<TellResult> refused = queues_->refusal_of(tell)) {
+            hand_over(); // the caller may wait for room without a flush
+            return *refused;
+        }
     }
     if (goes_alone(tell)) [[unlikely]]
         return tell_alone(tell);
@@ -86,9 +88,11 @@ TellResult AssociationTeller::tell_alone(const Tell& tell) {
 TellResult AssociationTeller::tell_in_place(const Tell& tell, std::size_t payload_bytes,
                                             PayloadWriter write) {
     if (fork_stamp_.refuses_use()) return TellResult::NoRoute;
-    if (queues_->has_pauses() && queues_->refuses_as_paused(tell)) [[unlikely]] {
-        hand_over(); // the caller may wait for room without a flush
-        return TellResult::Full;
+    if (queues_->is_restricted()) [[unlikely]] {
+        if (const std::optional<TellResult> refused = queues_->refusal_of(tell)) {
+            hand_over(); // the caller may wait for room without a flush
+            return *refused;
+        }
     }
     bool gathers = payload_bytes <= Gathering::payload_bytes_max && !goes_alone(tell);
     if (gathers && !gathering_.has_room(payload_bytes)) [[unlikely]] {

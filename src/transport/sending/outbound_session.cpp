@@ -86,6 +86,7 @@ const SessionSender* OutboundSession::sender() const noexcept { return stream_ ?
 void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& agreement) {
     const CheckOnReturn checked{[this] { check(); }};
     if (exists() && peer != peer_) end(SessionEnd::Reason::Restarted, Unsent::None);
+    note_resident(peer);
     peer_ = peer;
     agreement_ = agreement;
     progressed_ = false;
@@ -107,7 +108,8 @@ void OutboundSession::release_uplink() noexcept {
 
 void OutboundSession::detach() {
     const CheckOnReturn checked{[this] { check(); }};
-    attached_ = false;
+    attached_ = awaits_tells_sent_ = false;
+    if (!leaving_member_) queues_.set_peer_leaving(false);
     if (stream_ && !stream_->sender.has_begun()) stream_.reset();
     if (stream_ && !has_tells()) {
         stream_.reset();
@@ -144,6 +146,10 @@ std::size_t OutboundSession::collect(SendBatch& batch, std::uint64_t ticket) {
     }
     if (stream_->first_lane == first && needs_keepalive(context_.now()))
         add_segment(wire::Lane::Ordinary, batch);
+    if (owes_tells_sent()) [[unlikely]] {
+        batch.add_frame(wire::TellsSent{});
+        awaits_tells_sent_ = false;
+    }
     update_flush();
     return tells;
 }
@@ -206,7 +212,7 @@ bool OutboundSession::needs_keepalive(Instant now) const noexcept {
 bool OutboundSession::sleep() {
     if (!attached_) return true;
     if (!stream_ || !stream_->sender.is_connected()) return !awaits_peer() && queues_.sleep();
-    if (stream_->owes_clock_sample) return false;
+    if (stream_->owes_clock_sample || owes_tells_sent()) return false;
     return std::ranges::all_of(wire::all_lanes, [this](wire::Lane lane) {
         LaneQueue* const queue = queues_.find(lane);
         return !queue || (stream_->sender.is_hungry(lane) ? queue->sleep() : !stream_->sender.can_send(lane));
@@ -230,11 +236,14 @@ std::optional<Instant> OutboundSession::flush_deadline(wire::GoodbyeReason reaso
 Violation OutboundSession::receive(const wire::SessionFrame& frame) {
     const CheckOnReturn checked{[this] { check(); }};
     if (!attached_) return std::nullopt;
+    if (std::holds_alternative<wire::IntakeClosing>(frame)) [[unlikely]] {
+        on_peer_leaving();
+        awaits_tells_sent_ = true;
+        return std::nullopt;
+    }
     if (const auto* const closed = std::get_if<wire::LaneClosed>(&frame); closed && stream_) {
         stream_->sender.note_closed(closed->lane);
-        // The peer has left, and its quarantine would fail these calls only seconds later.
-        if (closed->lane == wire::Lane::Ordinary)
-            context_.counters.tells_refused_no_route.add(queues_.drop_paused_tells(TellResult::NoRoute));
+        if (closed->lane == wire::Lane::Ordinary) on_peer_leaving(); // 0.14.0 gives no earlier notice
         update_flush();
         return std::nullopt;
     }
@@ -419,6 +428,32 @@ void OutboundSession::report(SessionEnd::Reason reason, std::uint64_t tells) {
                             {"reason", std::string{to_string(reason)}},
                             {"unconfirmed", fmt::to_string(tells)}});
     context_.report({peer_, reason, tells});
+}
+
+// --- a peer that leaves
+
+void OutboundSession::on_peer_leaving() {
+    if (context_.reporter.is_member(peer_)) leaving_member_ = peer_.uid();
+    queues_.set_peer_leaving(true);
+}
+
+void OutboundSession::refuse_tells_to(const UniqueAddress& leaver) {
+    leaving_member_ = leaver.uid();
+    queues_.set_peer_leaving(true);
+}
+
+void OutboundSession::note_resident(const UniqueAddress& node) {
+    if (!leaving_member_ || *leaving_member_ == node.uid()) return;
+    leaving_member_.reset();
+    queues_.set_peer_leaving(false);
+}
+
+bool OutboundSession::owes_tells_sent() const {
+    const auto is_sent = [this](wire::Lane lane) {
+        const LaneQueue* const queue = queues_.find(lane);
+        return queue == nullptr || (queue->empty() && stream_->sender.unsent(lane) == 0);
+    };
+    return awaits_tells_sent_ && is_sent(wire::Lane::Ordinary) && is_sent(wire::Lane::Priority);
 }
 
 // --- the flush of a leave

@@ -62,6 +62,11 @@ public:
     /// are reported.
     void note_dropped_without_session(const Address& peer, SessionEnd::Reason reason, std::uint64_t tells);
 
+    /// As TransportControl::refuse_tells_to().
+    void refuse_tells_to(const UniqueAddress& leaver);
+    /// `node` has the address. That ends the refusal of tells to another incarnation.
+    void note_resident(const UniqueAddress& node);
+
     /// Whether tells to this address belong to a session.
     bool exists() const noexcept { return !peer_.is_unknown(); }
     /// Whether tells were sent and are not confirmed, or a recipient is paused. Only the peer can end either,
@@ -88,6 +93,8 @@ private:
     void reset_account();
     void note_dropped(std::uint64_t of_application);
     void update_flush();
+    void on_peer_leaving();
+    bool owes_tells_sent() const;
     SessionAccount::Loss drop(wire::Lane lane, SessionEnd::Reason reason, Unsent unsent);
     std::vector<Slice> unconfirmed_frames(wire::Lane lane) const;
     void report(SessionEnd::Reason reason, std::uint64_t tells);
@@ -105,10 +112,14 @@ private:
     std::shared_ptr<SessionAccount> account_; ///< while the session exists()
     bool attached_ = false;
     bool progressed_ = false;
+    bool awaits_tells_sent_ = false;        ///< the peer, on this connection
     std::uint32_t own_without_session_ = 0; ///< never more than the queues hold
     Duration waited_{};                     ///< with tells, since the last progress
     Instant checked_at_ = Instant::min();   ///< the minimum if no check has found tells since then
-    std::unique_ptr<SessionFlush> flush_;   ///< null until mark_tells()
+    /// The member to which tells are refused until it has a successor. Tells to a non-member are refused only
+    /// while its connection lasts, because nobody would announce its successor.
+    std::optional<Uid> leaving_member_;
+    std::unique_ptr<SessionFlush> flush_; ///< null until mark_tells()
 };
 
 } // namespace muster::transport

@@ -3,6 +3,7 @@
 
 #include "association_teller.hpp"
 #include "transport/route_queues.hpp"
+#include "wire/service_path.hpp"
 #include <typeinfo>
 
 /// Each awaited tell to a handler calls it, and a dynamic_cast costs far more.
@@ -41,6 +42,11 @@ bool is_recipient_paused(const TellRoute& route, const Tell& tell) {
     return queues != nullptr && queues->is_paused(tell);
 }
 
+bool is_peer_leaving(const TellRoute& route) noexcept {
+    const TellQueues* const queues = queues_of(route);
+    return queues != nullptr && queues->is_peer_leaving();
+}
+
 TellQueues::TellQueues(QueueOwner& owner, Context& context, std::size_t frame_bytes_max)
     : owner_(owner), lifeline_(context.lifeline), priority_bytes_max_(context.options.priority_bytes_max),
       tell_bytes_max_(context.options.tell_bytes_max), chunks_(context.runtime.chunks()),
@@ -67,19 +73,44 @@ LaneQueue& TellQueues::make(wire::Lane lane) {
     return *queue.release();
 }
 
-[[gnu::noinline]] bool TellQueues::refuses_as_paused(const Tell& tell) const {
-    return may_be_paused(tell) && paused_->refuses(tell.target_path);
+bool TellQueues::is_refused_for_leave(const Tell& tell) const noexcept {
+    return is_peer_leaving() && !tell.reply && is_refused_by_leaver(wire::handler_path_of(tell.target_path));
 }
 
-[[gnu::noinline]] TellResult TellQueues::tell_beside_pauses(const Tell& tell) {
-    return refuses_as_paused(tell) ? TellResult::Full : queue_for(tell).tell(tell);
+[[gnu::noinline]] std::optional<TellResult> TellQueues::refusal_of(const Tell& tell) const {
+    if (is_refused_for_leave(tell)) {
+        lifeline_->use([](net::Runtime&, Counters& counters) { counters.tells_refused_no_route.add(); });
+        return TellResult::NoRoute;
+    }
+    if (may_be_paused(tell) && paused_->refuses(tell.target_path)) return TellResult::Full;
+    return std::nullopt;
+}
+
+void TellQueues::refuse_for_leave(UniqueFunction<void(TellResult)> done) {
+    lifeline_->use([](net::Runtime&, Counters& counters) { counters.tells_refused_no_route.add(); });
+    lifeline_->post_callback([refuse = std::move(done)]() mutable { refuse(TellResult::NoRoute); });
+}
+
+void TellQueues::set_peer_leaving(bool is_leaving) {
+    if (is_peer_leaving() == is_leaving) return;
+    set_restriction(peer_leaves, is_leaving);
+    if (!is_leaving) return;
+
+    std::size_t refused = drop_paused_tells(TellResult::NoRoute);
+    set_pause_rules({});
+    if (LaneQueue* const queue = find(wire::Lane::Ordinary))
+        refused += queue->drop_waiting(TellResult::NoRoute);
+    lifeline_->use(
+        [refused](net::Runtime&, Counters& counters) { counters.tells_refused_no_route.add(refused); });
 }
 
 TellBatchResult TellQueues::tell_batch(std::span<const Tell> tells) {
-    if (!has_pauses()) [[likely]]
+    if (!is_restricted()) [[likely]]
         return tell_batch_by_lane(tells);
-    const bool has_paused = std::ranges::any_of(tells, [this](const Tell& tell) { return is_paused(tell); });
-    return has_paused ? Target::tell_batch(tells) : tell_batch_by_lane(tells);
+    const auto is_refused = [this](const Tell& tell) {
+        return is_paused(tell) || is_refused_for_leave(tell);
+    };
+    return std::ranges::any_of(tells, is_refused) ? Target::tell_batch(tells) : tell_batch_by_lane(tells);
 }
 
 /// Consecutive tells of one lane share a lock.
@@ -97,7 +128,7 @@ TellBatchResult TellQueues::tell_batch_by_lane(std::span<const Tell> tells) {
 
 TellBatchResult TellQueues::tell_all(const Tell& tell, std::span<const std::string_view> targets) {
     const auto is_refused = [this](std::string_view target) { return paused_->contains(target); };
-    if (std::ranges::any_of(targets, wire::is_ask_path) ||
+    if (is_peer_leaving() || std::ranges::any_of(targets, wire::is_ask_path) ||
         (has_pauses() && std::ranges::any_of(targets, is_refused)))
         return Target::tell_all(tell, targets);
     return queue_for({.priority = tell.priority, .reply = tell.reply}).tell_all(tell, targets);
@@ -152,13 +183,14 @@ void TellQueues::limit(std::uint64_t tell_bytes_max) {
 }
 
 void TellQueues::set_pause_rules(wire::PauseRules rules) {
-    if (const std::scoped_lock lock{mutex_}; closed_) rules.clear();
+    if (const std::scoped_lock lock{mutex_}; closed_ || is_peer_leaving()) rules.clear();
     const bool has_rules = !rules.empty();
     if (!has_rules && !has_pauses()) return;
     if (!paused_) paused_ = std::make_unique<PausedRecipients>(get(wire::Lane::Ordinary), *lifeline_);
-    has_pauses_ = true; // first, so that no tell misses a pause for which another one waits
+    set_restriction(pauses_recipients,
+                    true); // first, so that no tell misses a pause for which another one waits
     paused_->set_rules(std::move(rules));
-    has_pauses_.store(has_rules, std::memory_order_release);
+    set_restriction(pauses_recipients, has_rules);
 }
 
 void TellQueues::set_closed(bool closed) {

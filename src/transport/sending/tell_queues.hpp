@@ -19,10 +19,10 @@ public:
     ~TellQueues() override;
 
     TellResult tell(const Tell& tell) override {
+        if (is_restricted()) [[unlikely]]
+            if (const std::optional<TellResult> refused = refusal_of(tell)) return *refused;
         if (tell.priority) [[unlikely]]
             return get(wire::Lane::Priority).tell_with_priority(tell);
-        if (has_pauses()) [[unlikely]]
-            return tell_beside_pauses(tell);
         return queue_for(tell).tell(tell);
     }
     TellBatchResult tell_batch(std::span<const Tell> tells) override;
@@ -35,6 +35,8 @@ public:
         return queue_for(refused).when_room({refused, std::move(callback)});
     }
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
+        if (is_restricted() && is_refused_for_leave(tell)) [[unlikely]]
+            return refuse_for_leave(std::move(done));
         if (may_be_paused(tell)) return paused_->tell_when_room(tell, std::move(done));
         queue_for(tell).tell_when_room(tell, std::move(done), wait_limit_of(tell));
     }
@@ -62,18 +64,25 @@ public:
     }
 
     /// Whether the peer has paused any recipient.
-    bool has_pauses() const noexcept { return has_pauses_.load(std::memory_order_acquire); }
+    bool has_pauses() const noexcept { return (restrictions() & pauses_recipients) != 0; }
+    /// Whether the peer leaves, so that the application's tells answer NoRoute.
+    bool is_peer_leaving() const noexcept { return (restrictions() & peer_leaves) != 0; }
+    /// False if refusal_of() is empty for every tell.
+    bool is_restricted() const noexcept { return restrictions() != 0; }
     /// Whether the recipient of `tell` is paused.
     bool is_paused(const Tell& tell) const {
         return may_be_paused(tell) && paused_->contains(tell.target_path);
     }
-    /// The same, which counts as a refusal.
-    bool refuses_as_paused(const Tell& tell) const;
+    /// The answer to `tell` if its recipient is paused or its node leaves. It counts the refusal.
+    std::optional<TellResult> refusal_of(const Tell& tell) const;
+    /// When the peer begins to leave, the calls that wait for a paused recipient or for room in the ordinary
+    /// lane fail. Runtime's thread.
+    void set_peer_leaving(bool is_leaving);
     /// As PausedRecipients::take_refusals(). Runtime's thread.
     PausedRecipients::Refusals take_paused_refusals() {
         return paused_ ? paused_->take_refusals() : PausedRecipients::Refusals{};
     }
-    /// Closed queues take no rules.
+    /// Closed queues take no rules, and neither do those to a peer that leaves.
     void set_pause_rules(wire::PauseRules rules);
     /// As PausedRecipients::longest_awaited().
     std::optional<std::string> longest_awaited_pause() const {
@@ -140,6 +149,14 @@ public:
     }
 
 private:
+    // The bits of restrictions_.
+    static constexpr std::uint8_t pauses_recipients = 1;
+    static constexpr std::uint8_t peer_leaves = 2;
+
+    std::uint8_t restrictions() const noexcept { return restrictions_.load(std::memory_order_acquire); }
+    void set_restriction(std::uint8_t bit, bool is_set) noexcept {
+        restrictions_ = static_cast<std::uint8_t>(is_set ? restrictions() | bit : restrictions() & ~bit);
+    }
     /// The path of an ask is never in a slab, so the text of an ActorAddress is not read.
     static bool is_reply(const Tell& tell) noexcept {
         if (muster::detail::ActorSlab::of(tell.target_path.data())) return false;
@@ -149,7 +166,8 @@ private:
     bool may_be_paused(const Tell& tell) const noexcept {
         return has_pauses() && lane_for(tell) == wire::Lane::Ordinary;
     }
-    TellResult tell_beside_pauses(const Tell& tell);
+    bool is_refused_for_leave(const Tell& tell) const noexcept;
+    void refuse_for_leave(UniqueFunction<void(TellResult)> done);
     TellBatchResult tell_batch_by_lane(std::span<const Tell> tells);
     LaneQueue& make(wire::Lane lane);
 
@@ -160,9 +178,9 @@ private:
     const std::shared_ptr<ChunkPool> chunks_;
     const Outbox::Limits limits_;
     wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owned
-    std::unique_ptr<PausedRecipients> paused_;     ///< made at the first pause, and published by has_pauses_
-    std::atomic<bool> has_pauses_{false};
-    bool is_paced_;       ///< with pace_bursts, if the queues lead to a link
+    std::unique_ptr<PausedRecipients> paused_;     ///< made at the first pause, and published by its bit
+    std::atomic<std::uint8_t> restrictions_{0};    ///< only the Runtime's thread writes it
+    bool is_paced_;                                ///< with pace_bursts, if the queues lead to a link
     bool is_fair_ = true; ///< all lanes but the priority lane, unless the queues lead to this node
 
     BriefMutex mutex_; ///< for the state that a new lane has to catch up with, below

@@ -45,6 +45,7 @@ public:
     }
     /// The position to send to the peer.
     wire::LanePosition acknowledge() noexcept;
+    std::uint64_t received() const noexcept { return position_.received; }
     std::uint64_t delivered() const noexcept { return position_.tells; }
     std::size_t window() const noexcept { return window_; }
     std::size_t backlog() const noexcept { return position_.received - processed_; }

@@ -158,6 +158,12 @@ private:
     void on_shutdown(ShutdownPhase phase, UniqueFunction<void()> done);
     Instant tend_leave(Instant now);
     bool routes_until_exit() const;
+    bool routes_for_handlers();
+    void send_last_messages(Instant now);
+    bool is_running_down() const;
+    /// As LeaveBacklog::awaited_until().
+    Instant confirm_last_messages(Instant now);
+    void halt_after_last_messages();
     bool may_send_to(const Impl& other, Instant now) const;
     void note_halt();
     void finish();
@@ -253,6 +259,7 @@ private:
     ShutdownPhase shutdown_phase_{};        ///< of the last of those
     std::optional<Instant> flush_deadline_; ///< of a leave that has handed over
     bool is_confirmed_ = false;             ///< the owners have handled its last messages
+    bool has_joined_rounds_ = false;        ///< it routes through the rounds of the leave
     bool has_noted_halt_ = false;
     bool is_finished_ = false;
     sharding::FailedBegins failed_starts_;

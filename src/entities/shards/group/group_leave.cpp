@@ -2,7 +2,7 @@
 /// A shard group in coordinated shutdown: it hands its shards over, routes for the work that the node has
 /// accepted, delivers its last messages, and then says goodbye.
 #include "group_impl.hpp"
-#include "node/leave_waits.hpp"
+#include "node/leave_steps.hpp"
 #include <algorithm>
 #include <array>
 
@@ -16,26 +16,9 @@ constexpr std::array group_shutdown_phases = {ShutdownPhase::ClusterShardingShut
                                               ShutdownPhase::BeforeActorSystemTerminate};
 constexpr std::chrono::milliseconds confirm_poll_interval{2};
 
-using detail::LeaveWaits;
-
 bool is_asked_to_leave(const NodeServices& node) {
     const auto reason = node.snapshot().shutdown_reason;
     return reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
-}
-
-/// Whether the group, whose shutdown task is `task`, still routes for the work of the node's handlers.
-bool routes_for_handlers(const NodeServices& node, const std::string& group, const std::string& task,
-                         bool has_staying_host) {
-    const auto waits = LeaveWaits::of(node);
-    waits->set_has_staying_host(task, has_staying_host);
-    if (node.leave_steps().poll_member_drain()) return false;
-    if (has_staying_host || !waits->is_routing_prolonged()) return true;
-
-    node.log(
-        LogLevel::Warning, "node.drain.routing_ended",
-        {{"group", group},
-         {"advice", "the node's backlog cannot reach this group any more, because none of its hosts stays"}});
-    return false;
 }
 
 } // namespace
@@ -90,45 +73,76 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
     if (is_finished_ || !core_) return Instant::max();
     if (core_->has_ended()) finish();
     if (shutdown_waiters_.empty()) return Instant::max();
-    const auto flush_began = [this] { return *flush_deadline_ - options_.drain_timeout; };
     if (core_->is_halted() && flush_deadline_) {
         // The entities of the last host handle their backlog before their shards end.
-        const Instant end = LeaveWaits::of(node_)->latest_end(LeaveWaits::Wait::Workers, flush_began());
+        const Instant end = node_.leave_steps().last_shards_end(*flush_deadline_ - options_.drain_timeout);
         if (now < end) return end;
         finish();
     }
-    if (core_->is_halted() || !core_->has_handed_over(now)) return Instant::max();
-    if (!flush_deadline_) {
-        const auto may_send = [this, now](const auto& group) { return group->may_send_to(*this, now); };
-        if (std::ranges::any_of(sharding::GroupRegistry::groups(node_), may_send))
-            return now + confirm_poll_interval;
-        if (routes_until_exit()) {
-            for (auto& done : std::exchange(shutdown_waiters_, {})) done();
-            return Instant::max();
-        }
-        if (routes_for_handlers(node_, options_.name, message_path_, core_->has_staying_host()))
-            return now + confirm_poll_interval;
-        flush_deadline_ = now + options_.drain_timeout;
-        router_->close({Errc::closed, "shard group " + options_.name, "this node has left it"});
+    if (core_->is_halted() || flush_deadline_ || !core_->has_handed_over(now)) return Instant::max();
+
+    const auto may_send = [this, now](const auto& group) { return group->may_send_to(*this, now); };
+    if (std::ranges::any_of(sharding::GroupRegistry::groups(node_), may_send))
+        return now + confirm_poll_interval;
+    if (routes_until_exit()) {
+        for (auto& done : std::exchange(shutdown_waiters_, {})) done();
+        return Instant::max();
     }
-    // The node still takes part, so its last messages follow their shards.
+    if (routes_for_handlers()) return now + confirm_poll_interval;
+    send_last_messages(now);
+    return Instant::max();
+}
+
+/// The rounds of a leave follow the tasks of cluster-exiting. So a group that routes through them ends its
+/// task, and the leave waits for the group afterwards.
+bool ShardGroup::Impl::routes_for_handlers() {
+    detail::LeaveSteps& leave = node_.leave_steps();
+    const bool has_staying_host = core_->has_staying_host();
+    const bool joins_rounds = has_staying_host && shutdown_phase_ == ShutdownPhase::ClusterExiting;
+    if (joins_rounds && leave.has_handlers() && !std::exchange(has_joined_rounds_, true)) {
+        for (auto& done : std::exchange(shutdown_waiters_, {})) done();
+        shutdown_waiters_.push_back(leave.add_router());
+    }
+    return leave.needs_routing(options_.name, joins_rounds);
+}
+
+void ShardGroup::Impl::send_last_messages(Instant now) {
+    flush_deadline_ = now + options_.drain_timeout;
+    router_->close({Errc::closed, "shard group " + options_.name, "this node has left it"});
+
+    const auto awaited_until = [weak = weak_from_this()](Instant at) {
+        const auto self = weak.lock();
+        return self && self->is_running_down() ? self->confirm_last_messages(at)
+                                               : detail::LeaveBacklog::finished;
+    };
+    node_.leave_steps().work_off(
+        detail::backlog_of("the last messages to shard group " + options_.name, awaited_until),
+        [weak = weak_from_this()] {
+            const auto self = weak.lock();
+            if (self && self->is_running_down()) self->halt_after_last_messages();
+        });
+}
+
+bool ShardGroup::Impl::is_running_down() const {
+    return !is_stopped_ && !is_finished_ && core_ && !core_->is_halted();
+}
+
+/// The node still takes part, so its last messages follow their shards.
+Instant ShardGroup::Impl::confirm_last_messages(Instant now) {
+    update_members();
     is_confirmed_ = router_->confirm_all(!core_->expects_owners(now));
     // An unreachable owner returns or is removed, and the leave cannot complete before that anyway.
     if (core_->has_accused_host()) flush_deadline_ = now + options_.drain_timeout;
     if (is_confirmed_) core_->note_sent_all();
-    const auto waits = LeaveWaits::of(node_);
-    const Instant end =
-        std::min(*flush_deadline_, waits->latest_end(LeaveWaits::Wait::LastMessages, flush_began()));
-    if (now < end && (!is_confirmed_ || core_->expects_messages())) {
-        if (waits->take_log_turn(flush_began(), now))
-            node_.log(LogLevel::Warning, "node.stop.waiting",
-                      LeaveWaits::log_fields("the last messages to shard group " + options_.name, end - now));
-        return now + confirm_poll_interval;
-    }
+    wake();
+    return is_confirmed_ && !core_->expects_messages() ? detail::LeaveBacklog::finished : *flush_deadline_;
+}
+
+void ShardGroup::Impl::halt_after_last_messages() {
     is_confirmed_ = is_confirmed_ || router_->confirm_all(true); // finish() deals with those without an owner
     if (!is_confirmed_) node_.count("sharding.drain.timed_out");
     core_->halt();
-    return now;
+    wake();
 }
 
 /// Callers stop choosing a node only when it is Leaving, so the group lets the leave begin and ends in
@@ -136,7 +150,7 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
 bool ShardGroup::Impl::routes_until_exit() const {
     return shutdown_phase_ == ShutdownPhase::ClusterShardingShutdownRegion && core_ && !core_->has_shards() &&
            node_.config().shutdown_phase(ShutdownPhase::ClusterExiting).enabled &&
-           node_.leave_steps().drains_as_member();
+           node_.leave_steps().has_handlers();
 }
 
 /// The shards of one group may send to another until they have ended.
