@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What the sessions of a leaving node report about their marked tells (sessions.md, The flush of a leave).
+/// What the sessions of a leaving node report about their marked tells (leave.md, The flush).
 #include <algorithm>
 #include <cstdint>
 #include <map>

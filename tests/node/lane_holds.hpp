@@ -27,11 +27,12 @@ use_up_held_paths(sim::Network& network, ClusterDaemonHandle& from, ClusterDaemo
     return holds;
 }
 
-/// A further member whose handshake lacks feature_fair_queues, as that of 0.14.0 may. It must be destroyed
+/// A further member whose handshake lacks a feature, as that of 0.14.0 does or may. It must be destroyed
 /// before its world.
-class PeerWithoutFairQueues {
+class OlderPeer {
 public:
-    PeerWithoutFairQueues(sim::World& world, RemoteAdapterConfig config) {
+    OlderPeer(sim::World& world, RemoteAdapterConfig config,
+              std::uint64_t lacks = wire::feature_fair_queues) {
         const std::size_t machine = world.add_node();
         const UniqueAddress self{world[machine].address, Uid{14}};
         net::RuntimeOptions options;
@@ -42,8 +43,7 @@ public:
         const net::Endpoint endpoint = world.network().address(world.host(machine), *self.address().port);
         const auto hub = std::make_shared<transport::Hub>(*runtime_, config.transport, nullptr,
                                                           runtime_->listen(endpoint, {}).value(), self);
-        hub->identity.set_offer(
-            {.features = wire::features_offered & ~std::uint64_t{wire::feature_fair_queues}});
+        hub->identity.set_offer({.features = wire::features_offered & ~lacks});
 
         DaemonConfig& daemon = config.daemon;
         daemon.restarts_when_downed = true;

@@ -121,7 +121,7 @@ protected:
     boost::asio::io_context hung;
     Registration registration;
     std::optional<sim::World> world;
-    std::optional<PeerWithoutFairQueues> unfair_peer;
+    std::optional<OlderPeer> unfair_peer;
 };
 
 TEST_F(OverloadedMailbox, RefusesNothingWhileItCatchesUpAfterAStall) {
@@ -169,7 +169,7 @@ TEST_F(OverloadedMailbox, GivesAWorkerAQuarterOfItsProgressBesideAnEndlessStream
     EXPECT_NEAR(queued, 50 + 250, 20); // half a mailbox was saved up
 }
 
-TEST_F(OverloadedMailbox, ReleasesTheLaneOfAPeerWithoutFairQueuesBesideAnEndlessStream) {
+TEST_F(OverloadedMailbox, ReleasesTheLaneOfAOlderPeerBesideAnEndlessStream) {
     start();
     unfair_peer.emplace(*world, options.config);
     stream(1, 2);

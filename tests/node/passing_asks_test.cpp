@@ -218,8 +218,8 @@ TEST_F(AsksBesideABacklog, GetOnlyOneOfSixteenCallsDuringALeaveHoweverLongTheyHa
 
 TEST_F(AsksBesideABacklog, KeepTheirPlaceWithoutFairQueues) {
     start({.executor = executor.get_executor(), .tells_max = 200});
-    PeerWithoutFairQueues teller{*world, options.config};
-    PeerWithoutFairQueues asker{*world, options.config};
+    OlderPeer teller{*world, options.config};
+    OlderPeer asker{*world, options.config};
     for (int i = 0; i < 200; ++i)
         ASSERT_EQ(teller.node.tell(node(0).actor("/store"), text(std::to_string(i))), TellResult::Queued);
     world->run_for(200ms);

@@ -179,7 +179,7 @@ protected:
     TcpTransportOptions& transport = options.config.transport;
     std::deque<Slow> slows;
     std::optional<sim::World> world;
-    std::optional<PeerWithoutFairQueues> unfair_peer;
+    std::optional<OlderPeer> unfair_peer;
 };
 
 /// The sender's node, and whether it is a worker.
@@ -357,7 +357,7 @@ TEST_F(PausedRecipient, StillGetsRepliesInItsWholeReserve) {
     catch_up(slow);
 }
 
-TEST_F(PausedRecipient, HoldsTheLaneOfAPeerWithoutFairQueues) {
+TEST_F(PausedRecipient, HoldsTheLaneOfAOlderPeer) {
     start();
     unfair_peer.emplace(*world, options.config);
     sender = unfair;

@@ -26,7 +26,7 @@ public:
         world_[node].daemon().receive(path, handler).value().detach();
         return {nullptr, [this, &process](void* /*null*/) {
                     process.dropped = tells_dropped_by_sender(world_[process.node].runtime->metrics());
-                    process.end = world_[process.node].end.value_or(End::Crashed);
+                    process.end = world_[process.node].end;
                 }};
     }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Follows the tells to one peer that were queued or waited for room at a mark, until the peer has confirmed
-/// them (sessions.md, The flush of a leave).
+/// them (leave.md, The flush).
 ///
 /// Later tells may overtake them, so no number of tells or bytes is known in advance. A mark gets its
 /// position in the outbox when the last waiting tell is admitted, and its place in the session when the

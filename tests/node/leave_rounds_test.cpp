@@ -1,0 +1,322 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The two rounds of a leave: every accepted tell is handled, or the leave fails.
+#include "lane_holds.hpp"
+#include "node/common/exit_deadline.hpp"
+#include <boost/asio/io_context.hpp>
+#include <gmock/gmock.h>
+#include <muster/node/responder.hpp>
+#include <muster/node/services.hpp>
+#include <muster/sharding/topics.hpp>
+#include <muster/sim/world.hpp>
+
+namespace muster::test::leave_rounds {
+namespace {
+
+using namespace std::chrono_literals;
+using boost::asio::awaitable;
+
+/// Node 0 leaves. The parameter is the number of I/O loops.
+class LeaveRounds : public testing::TestWithParam<std::size_t> {
+protected:
+    void SetUp() override {
+        options.links.delay.min = options.links.delay.max = 5ms;
+        options.config.transport.io_loops = GetParam();
+        world.emplace(options).start_all();
+        ASSERT_TRUE(world->run_until_agreed(30s));
+        jobs = node(0).actor("/jobs");
+        log = (*world)[0].log;
+    }
+    Node& node(std::size_t at) { return *(*world)[at].node; }
+    bool has_ended() { return !(*world)[0].running(); }
+    auto work(Duration call_time) {
+        return [this, call_time](const Delivery& job) -> awaitable<void> {
+            const result<void> slept = co_await (*world)[0].runtime->sleep_for(call_time);
+            if (!slept) co_return;
+            ++handled;
+            if (job.is_question()) job.reply({});
+        };
+    }
+    void serve(Duration call_time) { node(0).receive("/jobs", work(call_time)).value().detach(); }
+    TellResult tell(ClusterDaemonHandle& from, const Tell& message = {}) {
+        const TellResult told = from.tell(jobs, message);
+        accepted += told == TellResult::Queued ? 1 : 0;
+        return told;
+    }
+    void add_backlog(std::size_t from, int tells) {
+        for (int i = 0; i < tells; ++i) ASSERT_EQ(tell(node(from)), TellResult::Queued);
+        world->run_for(50ms);
+    }
+    /// Until ten seconds after the leaver's end.
+    void every(Duration interval, const std::function<void()>& action) {
+        if (outcome && world->now() > began + took + 10s) return;
+        action();
+        world->after(interval, [this, interval, action] { every(interval, action); });
+    }
+    void begin_leave() {
+        began = world->now();
+        node(0).async_leave([this](const result<void>& left) {
+            outcome = left ? "left" : left.error().advice;
+            took = world->now() - began;
+            has_failed = NodeServices{node(0)}.has_leave_failed();
+        });
+    }
+    void end_leave() {
+        ASSERT_TRUE(world->run_until([this] { return has_ended(); }, 130s));
+        world->run_for(11s);
+    }
+    void leave() {
+        begin_leave();
+        end_leave();
+    }
+    void expect_no_loss() {
+        EXPECT_EQ(outcome, "left");
+        EXPECT_FALSE(has_failed);
+        EXPECT_GT(accepted, 0);
+        EXPECT_EQ(handled, accepted);
+        EXPECT_EQ(log->count("node.shutdown.phase_timeout"), 0U);
+    }
+
+    sim::WorldOptions options{.nodes = 3, .check = false};
+    ActorAddress jobs;
+    int accepted = 0;
+    int handled = 0;
+    std::optional<std::string> outcome;
+    bool has_failed = false;
+    Instant began{};
+    Duration took{};
+    std::shared_ptr<MemoryLogSink> log;
+    boost::asio::io_context executor;
+    std::optional<sim::World> world;
+};
+INSTANTIATE_TEST_SUITE_P(IoLoops, LeaveRounds, testing::Values(0, 2));
+
+TEST_P(LeaveRounds, LoseNoTellOfAStreamThatGoesOn) {
+    serve(100us);
+    TellResult last{};
+    every(2ms, [&] { last = tell(node(1)); });
+    every(7ms, [&] { tell(node(2), {.priority = true}); });
+    world->run_for(100ms);
+    leave();
+    expect_no_loss();
+    EXPECT_EQ(last, TellResult::NoRoute);
+    EXPECT_LT(took, 200ms);
+}
+
+TEST_P(LeaveRounds, WaitForTheQueueOfASenderOnASlowLink) {
+    node(0).receive("/jobs", [this](const Delivery&) { ++handled; }).value().detach();
+    world->links().set_bandwidth(world->host(1), 100'000);
+    const std::string body(1000, 'x');
+    for (int i = 0; i < 1000; ++i) tell(node(1), text(body));
+    leave();
+    expect_no_loss();
+    EXPECT_GT(took, 9s);
+}
+
+TEST_P(LeaveRounds, OutlastAResetConnectionAndAPausedSender) {
+    serve(100us);
+    every(2ms, [&] {
+        if (!(*world)[1].is_frozen()) tell(node(1));
+    });
+    node(0).add_shutdown_task(ShutdownPhase::ClusterExiting, "faults", [this](UniqueFunction<void()> done) {
+        world->after(200ms, [this, done = std::make_shared<UniqueFunction<void()>>(std::move(done))] {
+            world->reset_connections(0, 1);
+            world->pause(1, 1s);
+            (*done)();
+        });
+    });
+    leave();
+    expect_no_loss();
+}
+
+TEST_P(LeaveRounds, LoseNoTellOfASenderOfThePreviousRelease) {
+    OlderPeer older{*world, options.config, wire::feature_release_0_15};
+    serve(100us);
+    TellResult last{};
+    every(2ms, [&] { last = tell(older.node); });
+    world->run_for(100ms);
+    begin_leave();
+    world->run_for(300ms);
+    EXPECT_EQ(last, TellResult::Full) << "it is paused instead";
+    end_leave();
+    expect_no_loss();
+    EXPECT_LT(took, 1s);
+}
+
+TEST_P(LeaveRounds, RefuseTheFirstTellOfANodeUntilTheLeaverHasASuccessor) {
+    serve(1ms);
+    begin_leave();
+    ASSERT_TRUE(world->run_until([this] { return has_ended(); }, 1s));
+    world->run_for(100ms);
+    EXPECT_EQ(tell(node(2)), TellResult::NoRoute);
+
+    world->start(0);
+    serve(1ms);
+    ASSERT_TRUE(world->run_until_agreed(30s));
+    EXPECT_EQ(tell(node(2)), TellResult::Queued);
+    world->run_for(100ms);
+    EXPECT_EQ(handled, 1);
+}
+
+TEST_P(LeaveRounds, ServeOtherRecipientsAtFirstAndLaterRefuseAsksButTakeReplies) {
+    const auto echo = [](const Delivery& ask) { ask.reply({}); };
+    for (const std::size_t at : {0U, 1U}) node(at).receive("/echo", echo).value().detach();
+    const auto ask = [this](std::size_t from, std::size_t to) {
+        std::optional<result<Answer>> reply;
+        node(from).async_ask(node(to).actor("/echo"), {}, 5s,
+                             [&](result<Answer> got) { reply = std::move(got); });
+        world->run_for(100ms);
+        return reply.value();
+    };
+    serve(3s);
+    add_backlog(1, 1);
+    begin_leave();
+    world->run_for(2s);
+    EXPECT_TRUE(ask(1, 0));
+    add_backlog(1, 1);
+    world->run_for(2s);
+    EXPECT_EQ(ask(1, 0).error(), Errc::not_found);
+    EXPECT_TRUE(ask(0, 1));
+    end_leave();
+    expect_no_loss();
+}
+
+TEST_P(LeaveRounds, TakeLittleLongerThanTheBacklogBesideASteadySender) {
+    serve(20ms);
+    add_backlog(1, 1000);
+    every(20ms, [&] { tell(node(2)); });
+    leave();
+    expect_no_loss();
+    EXPECT_LT(took, 22s);
+}
+
+TEST_P(LeaveRounds, WaitForACallBeyondTheTimeoutOfTheirPhase) {
+    serve(100s);
+    add_backlog(1, 1);
+    leave();
+    expect_no_loss();
+}
+
+TEST_P(LeaveRounds, FollowATaskThatHasUsedUpItsPhase) {
+    serve(70s);
+    add_backlog(1, 1);
+    node(0).add_shutdown_task(ShutdownPhase::ClusterExiting, "hung", [](UniqueFunction<void()> /*done*/) {});
+    leave();
+    EXPECT_EQ(outcome, "left");
+    EXPECT_EQ(handled, 1);
+    EXPECT_EQ(log->count("node.shutdown.phase_timeout"), 1U);
+}
+
+TEST_P(LeaveRounds, WaitForTheNodesOwnTells) {
+    serve(100ms);
+    add_backlog(0, 300);
+    leave();
+    expect_no_loss();
+}
+
+TEST_P(LeaveRounds, WaitForTellsOnAnExecutor) {
+    const auto count = [this](const Delivery&) { ++handled; };
+    node(0).receive("/jobs", count, {.executor = executor.get_executor()}).value().detach();
+    add_backlog(1, 5);
+    world->after(30s, [this] { executor.poll(); });
+    leave();
+    expect_no_loss();
+    EXPECT_GT(took, 29s);
+}
+
+TEST_P(LeaveRounds, FailWithTheNumberOfTellsThatTheExitDeadlineLeavesNoTimeFor) {
+    serve(1s);
+    add_backlog(0, 20);
+    add_backlog(1, 20);
+    muster::detail::set_exit_deadline(node(0), world->now() + 20s);
+    leave();
+    EXPECT_EQ(outcome, std::to_string(40 - handled) + " confirmed tells are unhandled");
+    EXPECT_TRUE(has_failed);
+    EXPECT_EQ(log->count("node.leave.unhandled"), 1U);
+    EXPECT_GT(handled, 15);
+    EXPECT_LT(took, 20s);
+}
+
+TEST_P(LeaveRounds, FailIfTheTellsOfASenderDoNotArriveInTime) {
+    node(0).receive("/jobs", [this](const Delivery&) { ++handled; }).value().detach();
+    world->links().set_bandwidth(world->host(1), 100'000);
+    const std::string body(1000, 'x');
+    for (int i = 0; i < 3000; ++i) tell(node(1), text(body));
+    muster::detail::set_exit_deadline(node(0), world->now() + 10s);
+    leave();
+    EXPECT_EQ(outcome, "the last tells of 1 node are undelivered");
+    EXPECT_LT(took, 10s);
+}
+
+TEST_P(LeaveRounds, EndInTimeForTheSumOfThePhasesAndLeaveLaterTasksTheirTime) {
+    serve(1h);
+    add_backlog(1, 1);
+    node(0).add_shutdown_task(ShutdownPhase::ClusterShutdown, "hung", [](UniqueFunction<void()> /*done*/) {});
+    const Duration budget = NodeServices{node(0)}.config().shutdown_time_max();
+    leave();
+    EXPECT_EQ(outcome, "1 confirmed tell is unhandled");
+    EXPECT_GT(took, budget - 10s);
+    EXPECT_LT(took, budget);
+}
+
+TEST_P(LeaveRounds, GiveAKeptResponderThreeSecondsAndFailForNoTimerThatTellsTheNode) {
+    std::vector<Responder> polls;
+    node(0).receive("/poll", [&](const Delivery& ask) { polls.push_back(ask.responder()); }).value().detach();
+    node(1).async_ask(node(0).actor("/poll"), {}, 1h, [](const result<Answer>&) {});
+    serve(9ms);
+    every(10ms, [&] {
+        if (!has_ended()) tell(node(0));
+    });
+    world->run_for(100ms);
+    leave();
+    expect_no_loss();
+    EXPECT_NEAR(took / 1.0s, 3, 0.3);
+}
+
+TEST_P(LeaveRounds, DoNotWaitForACallThatAwaitsTheLeave) {
+    const auto stop = [this](const Delivery&) -> awaitable<void> {
+        begin_leave();
+        static_cast<void>(co_await (*world)[0].runtime->sleep_for(1h));
+    };
+    node(0).receive("/jobs", stop).value().detach();
+    add_backlog(1, 1);
+    end_leave();
+    EXPECT_LT(took, 4s);
+}
+
+TEST_P(LeaveRounds, EndWhenTheNodeIsDowned) {
+    serve(1h);
+    add_backlog(1, 1);
+    world->after(5s, [this] { node(1).down(node(0).address()); });
+    leave();
+    EXPECT_TRUE(has_failed);
+    EXPECT_LT(took, 10s);
+}
+
+TEST_P(LeaveRounds, AreSkippedByAPublicationWhichReachesTheOtherSubscribers) {
+    std::vector<Topics> topics;
+    for (std::size_t at = 0; at < 3; ++at) topics.push_back(Topics::start(node(at)).value());
+    int at_stayer = 0;
+    int succeeded = 0;
+    int published = 0;
+    topics[0].subscribe("news", work(1ms)).value().detach();
+    topics[2].subscribe("news", [&](const Delivery&) { ++at_stayer; }).value().detach();
+    node(0).add_shutdown_task(ShutdownPhase::ClusterExitingDone, "slow", [this](UniqueFunction<void()> done) {
+        world->after(1s, [done = std::make_shared<UniqueFunction<void()>>(std::move(done))] { (*done)(); });
+    });
+    world->run_for(5s);
+    begin_leave();
+    for (; published < 500; ++published, world->run_for(5ms))
+        topics[1].async_publish("news", {}, [&](const result<void>& sent) { succeeded += sent ? 1 : 0; });
+    end_leave();
+
+    EXPECT_EQ(outcome, "left");
+    EXPECT_EQ(succeeded, published);
+    EXPECT_EQ(at_stayer, published);
+    const auto dropped = (*world)[1].runtime->metrics().value("sharding.topics.dropped.not_queued");
+    EXPECT_NEAR(static_cast<double>(dropped), 200, 10) << "for one second";
+    EXPECT_EQ((*world)[1].runtime->metrics().value("transport.tells.dropped.unconfirmed"), 0);
+    EXPECT_GT(handled, 0);
+}
+
+} // namespace
+} // namespace muster::test::leave_rounds
