@@ -2,7 +2,6 @@
 /// The order of a graceful end: stop taking work, finish what was accepted, flush, close.
 #include "node/common/exit_deadline.hpp"
 #include "node/messaging/drain.hpp"
-#include "node/shutdown/leave_flush.hpp"
 #include "node_pair.hpp"
 #include <muster/sharding/topics.hpp>
 
@@ -31,15 +30,15 @@ public:
     void keep_responders(const char* at = path) {
         serve(1, at, [this](const Delivery& ask) { responders.push_back(ask.responder()); });
     }
-    /// Returns a second after the flush, when an idle node would long have stopped.
-    void begin_leave(Duration flush_time = {}) {
+    /// Returns a second later, when an idle node would long have stopped.
+    void begin_leave(std::size_t members_left = 2) {
         world.network.run_for(100ms);
         node(1).leave();
-        world.network.run_for(flush_time + 1s);
-        ASSERT_EQ(node(0).snapshot().members().size(), 2U);
+        world.network.run_for(1s);
+        ASSERT_EQ(node(0).snapshot().members().size(), members_left);
     }
-    /// The flush gives up on tells whose executor does not run, and leaves them to the drain.
-    void begin_leave_with_idle_executor() { begin_leave(LeaveFlush::stall_max); }
+    /// The node stays a member until the executor has handled its tells.
+    void begin_leave_with_idle_executor() { begin_leave(3); }
     bool stops_within(Duration limit) {
         world.network.run_for(limit);
         return world[1].stopped.has_value();
@@ -146,25 +145,21 @@ TEST_P(GracefulEnd, FollowsWorkThroughLocalTells) {
     EXPECT_EQ(arrived, 500);
 }
 
-TEST_P(GracefulEnd, PassesOnEveryTellThatItConfirmsAndLeavesTheRestToTheSender) {
+TEST_P(GracefulEnd, PassesOnEveryTellThatItsSenderHasQueued) {
     constexpr std::int64_t backlog = 6000;
     start_nodes();
-    std::int64_t handled = 0;
     std::int64_t arrived = 0;
     serve(2, path, [&arrived](const Delivery&) { ++arrived; });
     serve(1, path, [&](const Delivery&) {
-        ++handled;
         world[1].runtime->spend(1ms);
         static_cast<void>(node(1).tell(worker(2), {}));
     });
     tell(0, 1, backlog);
-    begin_leave();
-    expect_clean_stop();
+    begin_leave(3);
+    EXPECT_TRUE(stops_within(6s));
     world.network.run_for(10s);
-    EXPECT_EQ(arrived, handled);
-    const std::int64_t confirmed = backlog - metric(0, "transport.tells.dropped.unconfirmed");
-    EXPECT_LE(confirmed, handled);
-    EXPECT_GT(confirmed, handled - 16) << "tells are confirmed in batches of at most 16";
+    EXPECT_EQ(arrived, backlog);
+    EXPECT_EQ(metric(0, "transport.tells.dropped.unconfirmed"), 0);
 }
 
 TEST_P(GracefulEnd, TakesNoNewTellWhileItWaits) {
@@ -174,12 +169,12 @@ TEST_P(GracefulEnd, TakesNoNewTellWhileItWaits) {
         1, "/user/late", [](const Delivery&) { ADD_FAILURE(); }, on_worker());
     ask(0, 1);
     begin_leave();
-    ASSERT_EQ(node(0).tell(actor(1, "/user/late"), {}), TellResult::Queued);
+    ASSERT_EQ(node(0).tell(actor(1, "/user/late"), {}), TellResult::NoRoute);
     EXPECT_FALSE(stops_within(1s));
     responders.clear();
     expect_clean_stop();
     world.network.run_for(10s);
-    EXPECT_EQ(metric(0, "transport.tells.dropped.unconfirmed"), 1);
+    EXPECT_EQ(metric(0, "transport.tells.dropped.unconfirmed"), 0);
 }
 
 TEST_P(GracefulEnd, CountsAndLogsWhatIsLeftAtItsTimeout) {
@@ -188,9 +183,10 @@ TEST_P(GracefulEnd, CountsAndLogsWhatIsLeftAtItsTimeout) {
     });
     keep_responders();
     serve(1, "/user/stuck", echo, on_executor());
-    for (int i = 0; i < 7; ++i) ASSERT_EQ(node(0).tell(actor(1, "/user/stuck"), {}), TellResult::Queued);
-    begin_leave_with_idle_executor();
-    ask(1, 1, 3);
+    ask(0, 1);
+    begin_leave();
+    for (int i = 0; i < 7; ++i) ASSERT_EQ(node(1).tell(actor(1, "/user/stuck"), {}), TellResult::Queued);
+    ask(1, 1, 2);
     EXPECT_TRUE(stops_within(1500ms));
     EXPECT_EQ(metric(1, "node.drain.unfinished.tells"), 7);
     EXPECT_EQ(metric(1, "node.drain.unfinished.responders"), 3);
@@ -328,19 +324,19 @@ TEST_P(GracefulEnd, GivesTheBacklogOfAWorkerTheWholePhase) {
     EXPECT_EQ(asks.succeeded, 400U) << asks.last_error;
 }
 
-TEST_P(GracefulEnd, CountsWhatIsLeftAfterItsLastRound) {
+TEST_P(GracefulEnd, RefusesTheTellsOfAHandlerToItselfAfterItsLastRound) {
     start_nodes();
-    const auto again = [this](const Delivery&) { static_cast<void>(node(1).tell(worker(1), {})); };
+    TellResult last{};
+    const auto again = [&](const Delivery&) { last = node(1).tell(worker(1), {}); };
     serve(1, path, again, on_executor());
     tell(0, 1, 1);
     begin_leave_with_idle_executor();
     for (int i = 0; i < 2 * Drain::rounds && !stops_within(50ms); ++i) poll();
-    EXPECT_TRUE(world[1].stopped.has_value());
-    EXPECT_EQ(metric(1, "node.drain.unfinished.tells"), 1);
-    EXPECT_EQ(world[1].log->count("node.drain.incomplete"), 1U);
+    expect_clean_stop();
+    EXPECT_EQ(last, TellResult::NoRoute);
 }
 
-TEST_P(GracefulEnd, TakesTellsUntilTheOtherTasksOfItsPhaseAreDone) {
+TEST_P(GracefulEnd, TakesItsOwnTellsUntilTheOtherTasksOfItsPhaseAreDone) {
     start_nodes();
     keep_responders();
     UniqueFunction<void()> end_task;
@@ -349,7 +345,7 @@ TEST_P(GracefulEnd, TakesTellsUntilTheOtherTasksOfItsPhaseAreDone) {
     begin_leave();
     serve(1, "/user/back", [&end_task](const Delivery&) { end_task(); });
     ask(1, 1);
-    ASSERT_EQ(node(0).tell(actor(1, "/user/back"), {}), TellResult::Queued);
+    ASSERT_EQ(node(1).tell(actor(1, "/user/back"), {}), TellResult::Queued);
     EXPECT_FALSE(stops_within(500ms)) << "it waits for the Responder that was opened during the task";
     responders.clear();
     expect_clean_stop();

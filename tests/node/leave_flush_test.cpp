@@ -266,14 +266,14 @@ TEST_P(FlushOnLeave, FailsIfTellsToShardsOutlastTheirDrainTimeout) {
     EXPECT_TRUE(error.starts_with("an owner has not confirmed")) << error;
 }
 
-TEST_P(FlushOnLeave, GivesUpAtTheTimeoutOfItsPhase) {
+TEST_P(FlushOnLeave, OutlastsTheTimeoutOfItsPhaseWhichLimitsOnlyTasks) {
     options.config.daemon.cluster.patient_leave = false;
     options.config.daemon.shutdown_phase(ShutdownPhase::ClusterExiting) = {.timeout = 2s, .recover = false};
     start();
     send(2000);
     leave();
-    EXPECT_LT(std::chrono::abs(stayed - 2s), 200ms);
-    expect_number_of_unconfirmed(2000);
+    EXPECT_EQ(handled_as_member, 2000);
+    EXPECT_EQ(error, "");
 }
 
 TEST_P(FlushOnLeave, EndsBeforeTheExitDeadline) {

@@ -97,7 +97,7 @@ protected:
                 leave_error = left ? "" : left.error().advice;
                 leave_time = world->now() - began;
                 handled_at_leave = handled;
-                EXPECT_FALSE(services.has_leave_failed());
+                EXPECT_EQ(services.has_leave_failed(), !left);
             });
     }
     std::string end_of_leave() {
@@ -298,14 +298,14 @@ TEST_F(OverloadedMailbox, FailsALeaveWithTheNumberOfTellsThatItHadNoTimeFor) {
     start();
     ASSERT_EQ(tell(1, store, 200), 200);
     world->run_for(100ms);
-    ASSERT_EQ(tell(0, store, 2), 2); // no peer relies on these
+    ASSERT_EQ(tell(0, store, 2), 2);
     begin_leave();
     const std::string error = end_of_leave();
-    EXPECT_EQ(error, std::to_string(200 - handled_at_leave) + " confirmed tells are unhandled");
+    EXPECT_EQ(error, std::to_string(202 - handled_at_leave) + " confirmed tells are unhandled");
     EXPECT_THAT(log_of(0), testing::HasSubstr("node.leave.unhandled"));
 }
 
-TEST_F(OverloadedMailbox, FailsNoLeaveByTheNodesOwnTellsToABusyWorker) {
+TEST_F(OverloadedMailbox, HasTheNodesOwnTellsToABusyWorkerWorkedOffByALeave) {
     start();
     ASSERT_EQ(tell(1, store), 1);
     world->run_for(100ms);
@@ -313,23 +313,22 @@ TEST_F(OverloadedMailbox, FailsNoLeaveByTheNodesOwnTellsToABusyWorker) {
     ASSERT_EQ(tell(0, store, 2), 2);
     begin_leave();
     EXPECT_EQ(end_of_leave(), "");
-    EXPECT_EQ(handled_at_leave, 1);
+    EXPECT_EQ(handled_at_leave, 3);
 }
 
-TEST_F(OverloadedMailbox, DelaysALeaveByThreeSecondsIfItsExecutorHangsAndKeepsItsTells) {
+TEST_F(OverloadedMailbox, FailsALeaveAtTheEndOfItsBudgetIfItsExecutorHangsAndKeepsItsTells) {
     start();
     store = add_hung_mailbox();
     tell(1, store, 7);
     world->run_for(100ms);
     begin_leave();
-    EXPECT_EQ(end_of_leave(), "");
-    EXPECT_GT(leave_time, 5s);
-    EXPECT_LT(leave_time, 7s); // the drain takes 3 s too
+    EXPECT_EQ(end_of_leave(), "7 confirmed tells are unhandled");
+    EXPECT_GT(leave_time, 110s);
     hung.poll();
     EXPECT_EQ(handled, 7);
 }
 
-TEST_F(OverloadedMailbox, NeitherDelaysTheFlushNorFailsTheLeaveByARunningCall) {
+TEST_F(OverloadedMailbox, NeitherHoldsUpNorFailsALeaveByACallThatWaitsForIt) {
     start();
     const auto leave_in_call = [this](const Delivery&) {
         begin_leave();

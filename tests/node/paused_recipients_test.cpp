@@ -540,7 +540,7 @@ TEST_F(PausedRecipient, FailsItsWaitingTellsWhenItsNodeIsUnreachable) {
 TEST_F(PausedRecipient, FailsItsWaitingTellsWhenItsNodeLeaves) {
     const Slow& slow = start_paused();
     world->leave(1);
-    EXPECT_NE(completion_of(slow, 30s), Errc{});
+    EXPECT_EQ(completion_of(slow, 120s), Errc::not_found) << "its executor hangs through the first round";
 }
 
 TEST_F(PausedRecipient, GetsTheWaitingTellsOfASenderThatFlushesOnLeave) {

@@ -119,7 +119,8 @@ TEST_P(LeavingGateway, IsNotHeldUpByACallerThatNeverStops) {
         if (!leaves.contains(gateway)) submit(20ms);
         run_for(5ms);
     }
-    expect_left_within(100ms, 1);
+    // The last host is its own caller, whose asks no round refuses.
+    expect_left_within(100ms, GetParam() == GatewayKind::LastHost ? 1 : 0);
 }
 
 TEST_P(LeavingGateway, LogsAResponderThatOutlastsTheWait) {

@@ -356,12 +356,12 @@ TEST_F(LeaveWithBacklog, RoutesUntilFiveSecondsBeforeTheExitDeadline) {
     EXPECT_EQ(log->count("node.drain.routing_ended"), 1U);
 }
 
-TEST_F(LeaveWithBacklog, LeavesItsShardGroupsTheEndOfTheirPhase) {
+TEST_F(LeaveWithBacklog, LeavesItsShardGroupsTheEndOfItsBudget) {
     start();
     start_entities();
-    add_backlog(BacklogIn::Worker, 4000);
+    add_backlog(BacklogIn::Worker, 7000);
     stop();
-    EXPECT_GT(entity_work.jobs, 50s / call_time);
+    EXPECT_GT(entity_work.jobs, 110s / call_time);
     EXPECT_EQ(log->count("sharding.leave.incomplete"), 0U);
     EXPECT_THAT(error, testing::HasSubstr("confirmed tells are unhandled"));
 }
@@ -435,7 +435,7 @@ TEST_F(LeaveWithBacklog, WaitsForOneBacklogWhileASenderKeepsItsMailboxFull) {
     start_entities();
     add_backlog(BacklogIn::Worker, 20s / call_time);
     keep_sending(node(0).actor("/jobs"));
-    // The marks are set after 3 s, and the handlers get 3 s after the last marked tell.
+    // The sender is paused once a second of its tells waits behind the backlog.
     const Instant began = world().now();
     Duration exit_time = Duration::max();
     node(0).add_shutdown_task(ShutdownPhase::ClusterExitingDone, "time", [&](UniqueFunction<void()> done) {
@@ -443,8 +443,10 @@ TEST_F(LeaveWithBacklog, WaitsForOneBacklogWhileASenderKeepsItsMailboxFull) {
         done();
     });
     stop();
-    EXPECT_LT(exit_time / 1ms, 27'000);
-    EXPECT_GT(entity_work.jobs, 23s / call_time);
+    EXPECT_LT(exit_time / 1ms, 22'000);
+    EXPECT_GT(handled, 20s / call_time);
+    EXPECT_EQ(entity_work.jobs, handled);
+    EXPECT_EQ(error, "");
 }
 
 TEST_F(LeaveWithBacklog, FlushesAndRoutesTheTellsThatArriveDuringATaskOfClusterExiting) {
@@ -511,15 +513,18 @@ TEST_F(ExitDeadlineOnSlowLinks, IsMetByTheLastHostWhileTheOtherMembersAreStillLe
     expect_stop_in_time();
 }
 
-TEST_F(LeaveWithBacklog, RoutesNoLongerForAMailboxThatMakesNoProgress) {
+TEST_F(LeaveWithBacklog, RoutesForAMailboxThatStallsForLongerThanThePhaseAllowsItsTasks) {
     start();
     start_entities();
     add_backlog(BacklogIn::Executor, 500);
     is_executor_stuck = true;
-    log = world()[0].log;
-    node(0).leave();
-    world().run_for(3500ms);
-    EXPECT_EQ(log->count("node.drain.routing_ended"), 1U);
+    world().after(70s, [this] {
+        is_executor_stuck = false;
+        run_executor();
+    });
+    stop();
+    EXPECT_EQ(entity_work.jobs, 500);
+    EXPECT_EQ(error, "");
 }
 
 TEST_F(LeaveWithBacklog, StillFlushesTheTellsThatArriveWhileItRoutes) {
