@@ -262,13 +262,17 @@ TEST_P(GracefulEnd, OfNodesThatTellEachOtherDoesNotWaitForTheOthersConfirmation)
     node(2).leave();
     ASSERT_TRUE(world.run_until([&] { return node(0).snapshot().members().size() == 1; }));
     world.network.run_for(1s);
-    tell(1, 2, 5);
-    tell(2, 1, 5);
+    std::array<int, 3> accepted{}; // a node that has seen the other one's removal refuses the tells
+    for (const std::size_t at : {1U, 2U})
+        for (int i = 0; i < 5; ++i)
+            accepted.at(at) += node(at).tell(worker(3 - at), {}) == TellResult::Queued ? 1 : 0;
+    EXPECT_GT(accepted[1] + accepted[2], 0);
     world.network.run_for(100ms);
     responders.clear();
     EXPECT_TRUE(stops_within(500ms));
     EXPECT_TRUE(world[2].stopped.has_value());
-    for (const std::size_t at : {1U, 2U}) EXPECT_EQ(metric(at, "transport.tells.dropped.unconfirmed"), 5);
+    for (const std::size_t at : {1U, 2U})
+        EXPECT_EQ(metric(at, "transport.tells.dropped.unconfirmed"), accepted.at(at));
 }
 
 TEST_P(GracefulEnd, StillPublishesAndForgetsTheSubscribersAtItsExit) {

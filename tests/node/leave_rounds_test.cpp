@@ -300,10 +300,10 @@ TEST_P(LeaveRounds, AreSkippedByAPublicationWhichReachesTheOtherSubscribers) {
     int published = 0;
     topics[0].subscribe("news", work(1ms)).value().detach();
     topics[2].subscribe("news", [&](const Delivery&) { ++at_stayer; }).value().detach();
-    node(0).add_shutdown_task(ShutdownPhase::ClusterExitingDone, "slow", [this](UniqueFunction<void()> done) {
-        world->after(1s, [done = std::make_shared<UniqueFunction<void()>>(std::move(done))] { (*done)(); });
-    });
+    serve(1s);
     world->run_for(5s);
+    add_backlog(2, 1);
+    world->after(500ms, [this] { tell(node(2)); });
     begin_leave();
     for (; published < 500; ++published, world->run_for(5ms))
         topics[1].async_publish("news", {}, [&](const result<void>& sent) { succeeded += sent ? 1 : 0; });
@@ -313,9 +313,9 @@ TEST_P(LeaveRounds, AreSkippedByAPublicationWhichReachesTheOtherSubscribers) {
     EXPECT_EQ(succeeded, published);
     EXPECT_EQ(at_stayer, published);
     const auto dropped = (*world)[1].runtime->metrics().value("sharding.topics.dropped.not_queued");
-    EXPECT_NEAR(static_cast<double>(dropped), 200, 10) << "for one second";
+    EXPECT_NEAR(static_cast<double>(dropped), 200, 10) << "for the second round, which takes a second";
     EXPECT_EQ((*world)[1].runtime->metrics().value("transport.tells.dropped.unconfirmed"), 0);
-    EXPECT_GT(handled, 0);
+    EXPECT_NEAR(handled, 2 + 190, 10) << "the jobs, and the publications of the first round";
 }
 
 } // namespace
