@@ -21,6 +21,7 @@ protected:
     void SetUp() override {
         options.links.delay.min = options.links.delay.max = 5ms;
         options.config.transport.io_loops = GetParam();
+        options.config.daemon.workers = 1;
         world.emplace(options).start_all();
         ASSERT_TRUE(world->run_until_agreed(30s));
         jobs = node(0).actor("/jobs");
@@ -37,6 +38,13 @@ protected:
         };
     }
     void serve(Duration call_time) { node(0).receive("/jobs", work(call_time)).value().detach(); }
+    void serve_on_loop(Duration call_time) {
+        const auto occupy_loop = [this, call_time](const Delivery&) {
+            (*world)[0].runtime->spend(call_time);
+            ++handled;
+        };
+        node(0).receive("/jobs", occupy_loop).value().detach();
+    }
     TellResult tell(ClusterDaemonHandle& from, const Tell& message = {}) {
         const TellResult told = from.tell(jobs, message);
         accepted += told == TellResult::Queued ? 1 : 0;
@@ -213,6 +221,52 @@ TEST_P(LeaveRounds, WaitForTheNodesOwnTells) {
     expect_no_loss();
 }
 
+TEST_P(LeaveRounds, WaitForTheTellsOfAWorkerToAHandlerWithoutAMailbox) {
+    serve_on_loop(10ms);
+    node(0).workers()[0]->post([this] {
+        for (int i = 0; i < 2000; ++i) tell(node(0));
+    });
+    world->run_for(50ms);
+    leave();
+    expect_no_loss();
+    EXPECT_EQ(accepted, 2000);
+}
+
+TEST_P(LeaveRounds, FailIfTheNodesOwnTellsToAHandlerWithoutAMailboxOutlastTheExitDeadline) {
+    serve_on_loop(10ms);
+    add_backlog(0, 2000);
+    muster::detail::set_exit_deadline(node(0), world->now() + 10s);
+    leave();
+    EXPECT_LT(handled, accepted);
+    EXPECT_THAT(outcome.value_or(""), testing::EndsWith("confirmed tells are unhandled"));
+}
+
+TEST_P(LeaveRounds, FailIfAPlainCallOutlastsTheExitDeadline) {
+    const auto wait_for_end = [this](const Delivery&) {
+        world->run_until([this] { return outcome.has_value(); }, 20s);
+    };
+    node(0).receive("/jobs", wait_for_end, {.executor = executor.get_executor()}).value().detach();
+    add_backlog(1, 1);
+    muster::detail::set_exit_deadline(node(0), world->now() + 10s);
+    begin_leave();
+    executor.poll();
+    EXPECT_EQ(outcome, "1 confirmed tell is unhandled");
+}
+
+TEST_P(LeaveRounds, WaitForASenderWhoseLaneWasHeldForLong) {
+    std::shared_ptr<void> hold;
+    const auto hold_at_first = [&](const Delivery& job) {
+        if (++handled == 1) hold = (*job.raw().gate)->hold();
+    };
+    node(0).receive("/jobs", hold_at_first).value().detach();
+    world->links().set_bandwidth(world->host(1), 100'000);
+    const std::string body(1000, 'x');
+    for (int i = 0; i < 1000; ++i) tell(node(1), text(body));
+    world->after(10s, [&hold] { hold.reset(); });
+    leave();
+    expect_no_loss();
+}
+
 TEST_P(LeaveRounds, WaitForTellsOnAnExecutor) {
     const auto count = [this](const Delivery&) { ++handled; };
     node(0).receive("/jobs", count, {.executor = executor.get_executor()}).value().detach();
@@ -280,6 +334,7 @@ TEST_P(LeaveRounds, DoNotWaitForACallThatAwaitsTheLeave) {
     node(0).receive("/jobs", stop).value().detach();
     add_backlog(1, 1);
     end_leave();
+    EXPECT_EQ(outcome, "left");
     EXPECT_LT(took, 4s);
 }
 

@@ -169,7 +169,7 @@ TEST_F(OverloadedMailbox, GivesAWorkerAQuarterOfItsProgressBesideAnEndlessStream
     EXPECT_NEAR(queued, 50 + 250, 20); // half a mailbox was saved up
 }
 
-TEST_F(OverloadedMailbox, ReleasesTheLaneOfAOlderPeerBesideAnEndlessStream) {
+TEST_F(OverloadedMailbox, ReleasesTheLaneOfAPeerWithoutFairQueuesBesideAnEndlessStream) {
     start();
     unfair_peer.emplace(*world, options.config);
     stream(1, 2);

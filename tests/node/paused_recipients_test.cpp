@@ -357,7 +357,7 @@ TEST_F(PausedRecipient, StillGetsRepliesInItsWholeReserve) {
     catch_up(slow);
 }
 
-TEST_F(PausedRecipient, HoldsTheLaneOfAOlderPeer) {
+TEST_F(PausedRecipient, HoldsTheLaneOfAPeerWithoutFairQueues) {
     start();
     unfair_peer.emplace(*world, options.config);
     sender = unfair;

@@ -582,7 +582,7 @@ TEST_F(Workers, AStopThatCannotWaitForThemSaysSo) {
                          .value();
     tell_numbers(1, worker(1), 0, 1000);
     node(1).leave();
-    ASSERT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }));
+    ASSERT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }, 130s));
     EXPECT_EQ(metric(1, "node.mailbox.unfinished"), 1);
 }
 

@@ -190,7 +190,9 @@ public:
     OpenGenerations handler_responders; ///< those of the application's handlers, without entities
     OpenCount mailbox_pauses;           ///< by replies that wait for room
     std::atomic<bool> has_fair_queues{false};
-    std::atomic<bool> has_ended_calls{false};   ///< no call of a coroutine handler begins any more
+    std::atomic<bool> has_ended_calls{false}; ///< no call of a coroutine handler begins any more
+    /// The queues that pass arrived tells on to the handlers. A leave waits for them too.
+    MailboxList feeders;
     std::atomic<bool> refuses_own_tells{false}; ///< the node is about to end
     /// The tells to coroutine handlers that were cancelled or dropped since has_ended_calls.
     std::atomic<std::size_t> abandoned_tells{0};

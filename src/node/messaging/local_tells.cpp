@@ -91,7 +91,9 @@ private:
 
 LocalTells::LocalTells(std::shared_ptr<Delivery::Port> port)
     : port_(std::move(port)), via_loop_(mail::Mailbox::make<ViaLoop>(port_->loops.front()->inbox())),
-      dispatched_(std::make_shared<std::atomic<std::uint64_t>>(0)), batches_(port_->loops.size()) {}
+      dispatched_(std::make_shared<std::atomic<std::uint64_t>>(0)), batches_(port_->loops.size()) {
+    port_->feeders.add(via_loop_);
+}
 
 bool LocalTells::is_ordinary(const Tell& tell) const noexcept {
     return !tell.priority && !tell.reply && !awaits_answer(port_->own_path(tell.target_path));

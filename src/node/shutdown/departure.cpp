@@ -238,14 +238,15 @@ net::Task<void> Departure::drain() {
         return std::min(std::max(drain_end(began), least), budget_->last_work_end(began));
     };
     auto arrivals = work_off_arrivals(last_calls_end);
-    static_cast<void>(co_await std::move(arrivals));
+    const bool have_arrived = co_await std::move(arrivals);
+    has_given_up_arrivals_ = !have_arrived;
     auto mailboxes = work_off_mailboxes(last_calls_end);
     static_cast<void>(co_await std::move(mailboxes));
 }
 
 /// Nothing can cancel a plain handler, so the workers get the rest of the phase.
 net::Task<void> Departure::finish_workers(Instant began, Instant phase_end) {
-    messaging_.end_calls(); // a suspended call could hold the token for ever
+    cancel_calls(); // a suspended call could hold the token for ever
     const LeaveWaiter::Start pass = [this](const mail::Token& token) {
         messaging_.drain_workers([token] {});
     };
@@ -263,11 +264,13 @@ net::Task<void> Departure::close_transport() {
         if (transport_control_ != nullptr) transport_control_->stop_intake(); // the drain may not have run
         log_unfinished_work();
     }
-    messaging_.end_calls(); // while the failures of their asks can still be sent
+    cancel_calls(); // while the failures of their asks can still be sent
 
     // A node that never was a member sends no farewell, and does not wait for silent seeds.
     const Instant now = runtime_.monotonic_now();
-    const Instant phase_end = are_phases_over_ ? Instant::max() : held_->timeout_at;
+    const Instant phase_end = are_phases_over_
+                                  ? now + config_.transport_shutdown_timeout + LeaveBudget::exit_reserve
+                                  : held_->timeout_at;
     Instant end =
         now + (was_member_ ? config_.transport_shutdown_timeout
                            : std::min(config_.transport_shutdown_timeout, stranger_shutdown_timeout));
@@ -280,9 +283,14 @@ net::Task<void> Departure::close_transport() {
             transport->shutdown(deadline, [kept = token]() mutable { kept.reset(); });
         });
     };
-    const End timeout = [phase_end](Instant) { return phase_end; };
+    const End timeout = [phase_end](Instant /*began*/) { return phase_end; };
+    const Counter& dropped = runtime_.metrics().counter("transport.tells.dropped.shutdown");
+    const auto dropped_before = dropped.value();
     auto closing = waiter_.pass_token(close, timeout, {});
     const bool has_closed = co_await std::move(closing);
+    // The queue to this node itself has no session that would report its loss.
+    if (has_given_up_arrivals_)
+        dropped_own_tells_ = static_cast<std::size_t>(dropped.value() - dropped_before);
     if (!has_closed) co_return;
 
     const LeaveWaiter::Start finish = [this, end](const mail::Token& token) {
@@ -319,10 +327,11 @@ net::Task<bool> Departure::work_off_arrivals(End end) {
     auto own_tells = waiter_.pass_token(pass, end, "the tells of this node to itself");
     const bool have_arrived = co_await std::move(own_tells);
 
-    const std::vector<const MailboxList*> lists(1, &feeders_);
+    const std::vector<const MailboxList*> lists(1, &port_.feeders);
     auto feeders = waiter_.work_off(std::make_shared<MailboxRound>(lists, stopping_calls_), end);
     const bool are_passed_on = co_await std::move(feeders);
-    co_return have_arrived&& are_passed_on;
+    const bool is_finished = have_arrived && are_passed_on;
+    co_return is_finished;
 }
 
 net::Task<bool> Departure::work_off_follow_ups(Drain::Intake intake, End end) {
@@ -336,12 +345,31 @@ net::Task<bool> Departure::work_off_follow_ups(Drain::Intake intake, End end) {
 
 // --- what is left
 
+bool Departure::is_in_stopping_call(const mail::Mailbox& mailbox) const {
+    return std::ranges::any_of(stopping_calls_,
+                               [&mailbox](const StoppingCall& call) { return call.runs_in(mailbox); });
+}
+
+/// A call that awaits the leave is cancelled too, but is no loss.
+void Departure::cancel_calls() {
+    if (!port_.has_ended_calls)
+        port_.handlers.lock()->mailboxes_with_calls.for_each([this](const mail::Mailbox& mailbox) {
+            if (is_in_stopping_call(mailbox)) ++cancelled_stopping_calls_;
+        });
+    messaging_.end_calls();
+}
+
+/// The running call of a plain handler counts, because it can no longer reply or tell.
 std::size_t Departure::unhandled_tells() const {
-    std::size_t tells = port_.abandoned_tells;
-    const auto count = [&tells](const mail::Mailbox& mailbox) { tells += mailbox.unhandled_tells(); };
-    port_.handlers.lock()->for_each_mailbox(count);
-    feeders_.for_each(count);
-    return tells;
+    std::size_t tells = dropped_own_tells_;
+    port_.handlers.lock()->for_each_mailbox([&](const mail::Mailbox& mailbox) {
+        const bool counts_call = !mailbox.call_counts() && !is_in_stopping_call(mailbox);
+        tells += counts_call ? mailbox.unfinished() : mailbox.unhandled_tells();
+    });
+    port_.feeders.for_each([&tells](const mail::Mailbox& queue) { tells += queue.unhandled_tells(); });
+    const std::size_t abandoned =
+        port_.abandoned_tells; // last, because a tell enters it before it leaves its mailbox
+    return tells + abandoned - std::min(abandoned, cancelled_stopping_calls_);
 }
 
 void Departure::log_unfinished_work() const {

@@ -12,6 +12,8 @@
 #include "mailbox_round.hpp"
 #include "node/messaging/drain.hpp"
 #include "shutdown_runner.hpp"
+#include <atomic>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -63,7 +65,7 @@ public:
 
     // detail::LeaveSteps
     void work_off(std::shared_ptr<detail::LeaveBacklog> backlog, UniqueFunction<void()> done) override;
-    void add_feeder(std::weak_ptr<mail::Mailbox> queue) override { feeders_.add(std::move(queue)); }
+    void add_feeder(std::weak_ptr<mail::Mailbox> queue) override { port_.feeders.add(std::move(queue)); }
     bool has_handlers() const override;
     UniqueFunction<void()> add_router() override;
     bool needs_routing(const std::string& group, bool through_rounds) override;
@@ -108,13 +110,15 @@ private:
 
     // What the steps wait for.
     net::Task<bool> work_off_mailboxes(End end);
-    /// The node's tells to itself and the queues of add_feeder(), whose tells are in no handler's mailbox
+    /// The node's tells to itself and the port's feeders, whose tells are in no handler's mailbox
     /// yet.
     net::Task<bool> work_off_arrivals(End end);
     net::Task<bool> work_off_follow_ups(Drain::Intake intake, End end);
     /// The rounds also end when the node is downed or removed.
     End rounds_end() const;
     std::vector<const MailboxList*> mailbox_lists() const;
+    bool is_in_stopping_call(const mail::Mailbox& mailbox) const;
+    void cancel_calls();
     std::size_t unhandled_tells() const;
     void log_unfinished_work() const;
 
@@ -134,7 +138,6 @@ private:
     std::optional<LeaveBudget> budget_; ///< set by the beginning at the latest
     Duration later_tasks_{};            ///< as in LeaveBudget::rounds_end()
     std::optional<HeldPhase> held_;
-    MailboxList feeders_;
     std::vector<StoppingCall> stopping_calls_;
     std::shared_ptr<LeaveFlush> flush_; ///< null unless the node was asked to leave, and has sessions
     std::shared_ptr<BriefRouting> brief_routing_;
@@ -143,6 +146,9 @@ private:
     std::weak_ptr<void> routers_;
     /// The sessions whose last tells have not arrived. Null unless the second round has given them up.
     std::shared_ptr<std::atomic<std::size_t>> unfinished_senders_;
+    std::size_t cancelled_stopping_calls_ = 0;
+    bool has_given_up_arrivals_ = false; ///< in the drain
+    std::size_t dropped_own_tells_ = 0;  ///< by the transport, when it has closed
     std::optional<Instant> removed_at_;
     bool was_member_ = false;
     bool is_abandoned_ = false;

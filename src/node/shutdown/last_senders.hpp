@@ -5,6 +5,7 @@
 #include "node/leave_steps.hpp"
 #include "transport/node_interface.hpp"
 #include <atomic>
+#include <cstdint>
 #include <memory>
 #include <string>
 

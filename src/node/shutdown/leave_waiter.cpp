@@ -17,7 +17,6 @@ net::Task<bool> LeaveWaiter::work_off(std::shared_ptr<detail::LeaveBacklog> back
     return poll(std::move(backlog), std::move(end), std::make_shared<net::Notifier>(runtime_));
 }
 
-// NOLINTNEXTLINE(performance-unnecessary-value-param): callers hand over all three in the same way
 net::Task<bool> LeaveWaiter::pass_token(Start start, End end, std::string description) {
     auto wake = std::make_shared<net::Notifier>(runtime_);
     const auto is_released = std::make_shared<bool>(false);

@@ -53,8 +53,7 @@ Instant MailboxRound::awaited_until(Instant now) {
 
 bool MailboxRound::is_awaited(const mail::Mailbox& mailbox, const Mark& mark, Instant now) const {
     const auto waits_for_leave = [&](const StoppingCall& call) {
-        return now >= call.since + StoppingCall::patience && call.mailbox.lock().get() == &mailbox &&
-               mailbox.is_in_call(call.position);
+        return now >= call.since + StoppingCall::patience && call.runs_in(mailbox);
     };
     return !mailbox.has_finished(mark.position) && std::ranges::none_of(stopping_calls_, waits_for_leave);
 }

@@ -22,6 +22,10 @@ struct StoppingCall {
     /// After this long the rounds no longer wait for its mailbox.
     static constexpr std::chrono::milliseconds patience{500};
 
+    bool runs_in(const mail::Mailbox& other) const {
+        return mailbox.lock().get() == &other && other.is_in_call(position);
+    }
+
     std::weak_ptr<const mail::Mailbox> mailbox;
     std::uint64_t position = 0;
     Instant since{};

@@ -176,8 +176,10 @@ bool InboundSession::awaits_last_tells() {
         return receiver_.undelivered(lane).backlog() != 0 ||
                (lanes_[lane] && lanes_[lane]->has_waiting_tells());
     };
-    return is_undelivered(wire::Lane::Ordinary) || is_undelivered(wire::Lane::Priority) ||
-           last_tells_.are_awaited(knows_intake_closing(), *context_.closing_since, now);
+    if (!is_undelivered(wire::Lane::Ordinary) && !is_undelivered(wire::Lane::Priority))
+        return last_tells_.are_awaited(knows_intake_closing(), *context_.closing_since, now);
+    last_tells_.note_backlog(now);
+    return true;
 }
 
 void InboundSession::on_peer_stopped() {

@@ -27,6 +27,8 @@ public:
         if (bytes != received_) received_at_ = now;
         received_ = bytes;
     }
+    /// Tells are undelivered, so the sender may be silent only for lack of credit.
+    void note_backlog(Instant now) noexcept { received_at_ = now; }
     void on_tells_sent() noexcept { are_sent_ = true; }
 
     bool are_awaited(bool sender_answers, Instant closing_since, Instant now) const noexcept {
