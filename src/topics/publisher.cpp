@@ -81,6 +81,7 @@ result<void> Publisher::Outcomes::settle_sent(Publication* publication, const Ad
 
 void Publisher::Outcomes::skip(Publication* publication) const {
     node.with_runtime([this](net::Runtime&) { dropped->add(); });
+    if (publication) publication->note_skipped();
     settle(publication, {});
 }
 
@@ -259,11 +260,15 @@ void Publisher::send(const Outcomes& outcomes, std::string_view topic, const Tel
                      const UniqueAddress& to, std::shared_ptr<Publication> publication) {
     TopicTell tell{topic, message};
     if (publication && publication->skips_unreachable()) {
+        const std::weak_ptr<Publication> weak = publication;
         const auto wait = std::make_shared<QueueWaits::Wait>(std::move(publication));
-        outcomes.node.tell_when_room(
-            to.address(), tell.to(to.uid()), [outcomes, wait, to](result<void> told) {
-                wait->settle(outcomes.settle_sent(nullptr, to.address(), std::move(told)));
-            });
+        auto on_told = [outcomes, wait, weak, to](result<void> told) {
+            const bool is_refused = !told;
+            result<void> outcome = outcomes.settle_sent(nullptr, to.address(), std::move(told));
+            if (const auto open = is_refused && outcome ? weak.lock() : nullptr) open->note_skipped();
+            wait->settle(std::move(outcome));
+        };
+        outcomes.node.tell_when_room(to.address(), tell.to(to.uid()), std::move(on_told));
         if (!wait->is_settled()) outcomes.queue_waits->add(to, wait);
         return;
     }

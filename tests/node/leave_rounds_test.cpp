@@ -347,6 +347,22 @@ TEST_P(LeaveRounds, EndWhenTheNodeIsDowned) {
     EXPECT_LT(took, 10s);
 }
 
+TEST_P(LeaveRounds, FailAPublicationThatHasNoOtherSubscriber) {
+    std::vector<Topics> topics;
+    for (std::size_t at = 0; at < 2; ++at) topics.push_back(Topics::start(node(at)).value());
+    topics[0].subscribe("news", work(1s)).value().detach();
+    world->run_for(5s);
+    std::vector<Errc> outcomes;
+    begin_leave();
+    for (int i = 0; i < 3; ++i, world->run_for(600ms))
+        topics[1].async_publish("news", {}, [&](const result<void>& sent) {
+            outcomes.push_back(sent ? Errc{} : sent.error().code);
+        });
+    end_leave();
+    EXPECT_THAT(outcomes, testing::ElementsAre(Errc{}, Errc{}, Errc::not_found));
+    EXPECT_EQ(handled, 2);
+}
+
 TEST_P(LeaveRounds, AreSkippedByAPublicationWhichReachesTheOtherSubscribers) {
     std::vector<Topics> topics;
     for (std::size_t at = 0; at < 3; ++at) topics.push_back(Topics::start(node(at)).value());
