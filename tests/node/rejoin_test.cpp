@@ -164,6 +164,20 @@ TEST_F(Rejoining, AlsoWaitsForTheVotersThatItsOwnVotersWaitFor) {
     EXPECT_TRUE(agree({at.begin(), at.end()}, 30s));
 }
 
+TEST_F(Rejoining, AdvisesNoBootstrapWhileAFormerVoterIsInAnotherCluster) {
+    form(3);
+    cut({0});
+    await_stop(0);
+    at[1]->kill();
+    at[2]->kill();
+    start(2, [&](RemoteAdapterConfig& config) { config.daemon.cluster.seed_nodes = {world.address_of(2)}; });
+    world.heal();
+    restart_when_downed({0});
+    run_for(20s);
+    EXPECT_TRUE(has_logged(0, "a cluster runs"));
+    EXPECT_FALSE(has_logged(0, "muster bootstrap"));
+}
+
 TEST_F(Rejoining, JoinsAFormerVoterWithoutAnySeed) {
     form(3);
     cut({2});

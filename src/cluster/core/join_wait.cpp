@@ -22,6 +22,12 @@ constexpr const char* objection_advice =
 constexpr const char* mixed_settings_advice =
     "if this lasts, run all nodes with this release and bootstrap-expect all; on Kubernetes, scale the "
     "Deployment to 0, and up again once its pods are gone";
+constexpr const char* refusal_reason = "a seed refuses this node";
+constexpr const char* refusal_advice =
+    "give this node the cluster name and TLS settings of its seeds, or correct the seeds; behind a proxy, a "
+    "node that is off looks the same: see \"Beside a service mesh\" in deployment.md";
+constexpr const char* running_cluster_advice = "to join that cluster, give this node the seeds of its "
+                                               "members; otherwise correct the seeds, or stop that cluster";
 constexpr const char* no_member_advice = "if no cluster runs anywhere, run `muster bootstrap`";
 
 /// Pods have no write access as shipped, and need none: their cluster forms once the silent ones are
@@ -95,7 +101,53 @@ std::vector<BootstrapHold> Joining::awaited_nodes(Instant now) const {
     for (SeedProcess::Peer& peer : process_->peers(now))
         if (peer.is_silent)
             all.push_back({std::move(peer.address), "it does not reply", {}, peer.is_terminating, true});
-    return one_per_node(std::move(all));
+    all = one_per_node(std::move(all));
+    show_failed_handshakes(all, now);
+    return all;
+}
+
+void Joining::show_failed_handshakes(std::vector<BootstrapHold>& holds, Instant now) const {
+    for (BootstrapHold& hold : holds) {
+        // The proxy of a terminating pod closes connections, and its own reason says what helps.
+        if (!hold.is_silent || hold.is_terminating) continue;
+        if (auto reason = failed_handshakes_.reason_of(hold.node, now)) hold.reason = *std::move(reason);
+    }
+}
+
+/// A former voter that is no seed does not count: its address may have passed to another program, and then
+/// only an operator's bootstrap ends the wait for it.
+std::optional<JoinWait> Joining::wait_for_refusing_seed(const std::vector<BootstrapHold>& awaited,
+                                                        Instant now) const {
+    const auto refuses = [&](const BootstrapHold& hold) {
+        return hold.is_silent && !hold.is_terminating && process_->is_seed(hold.node) &&
+               failed_handshakes_.reason_of(hold.node, now);
+    };
+    if (std::ranges::none_of(awaited, refuses)) return std::nullopt;
+    JoinWait wait{JoinWaitCause::Nodes, refusal_reason, refusal_advice, awaited};
+    for (BootstrapHold& hold : wait.nodes)
+        if (refuses(hold)) hold.is_silent = false;
+    return wait;
+}
+
+std::optional<JoinWait> Joining::wait_beside_member(const std::vector<BootstrapHold>& awaited,
+                                                    Instant now) const {
+    std::vector<BootstrapHold> nodes;
+    for (const auto& [node, member] : other_members_)
+        if (std::ranges::count(awaited, node, &BootstrapHold::node) == 0) // else it has stopped replying
+            nodes.push_back(
+                {node,
+                 "it replies at " + member.seed.host_port() + " as a member of a cluster with other seeds",
+                 {}});
+    const bool is_foreign =
+        !nodes.empty() || (waits_for_former_voters() && rejoin_->has_voter_in_other_cluster(now));
+    const bool is_own = (unanimity_ && unanimity_->member() != nullptr) ||
+                        (waits_for_former_voters() && rejoin_->has_voter_in_own_cluster(now));
+    if (!is_foreign && !is_own) return std::nullopt;
+
+    nodes.insert(nodes.end(), awaited.begin(), awaited.end());
+    // A cluster of this deployment admits the node or ends, so that wait needs no operator.
+    return JoinWait{JoinWaitCause::Nodes, "a cluster runs, and has not admitted this node",
+                    is_foreign ? running_cluster_advice : "", one_per_node(std::move(nodes))};
 }
 
 std::optional<JoinWait> Joining::wait(Instant now) const {
@@ -131,6 +183,9 @@ JoinWait Joining::wait_in_seed_process(Instant now) const {
                 "an operator's bootstrap is under way on " + quorum_.proposer()->host_port()};
 
     std::vector<BootstrapHold> nodes = awaited_nodes(now);
+    // These two come before every advice to bootstrap, which would form a second cluster.
+    if (auto wait = wait_for_refusing_seed(nodes, now)) return *std::move(wait);
+    if (auto wait = wait_beside_member(nodes, now)) return *std::move(wait);
     if (nodes.empty()) return wait_among_waiting_nodes(now);
     // Within the first seed timeout, the replies may only be slow.
     if (!was_dialled_ && process_->attempts() > 1 && process_->has_only_handshakes(now))
@@ -139,12 +194,17 @@ JoinWait Joining::wait_in_seed_process(Instant now) const {
     const bool has_silent = std::ranges::any_of(nodes, is_silent);
     // A forced bootstrap fails beside a process that runs and does not reply, or that is a member.
     const bool has_objection = !std::ranges::all_of(seed_holds(now), is_silent);
+    const auto has_refused = [&](const BootstrapHold& hold) {
+        return !hold.is_silent && failed_handshakes_.reason_of(hold.node, now);
+    };
+    if (has_objection && std::ranges::any_of(nodes, has_refused))
+        return {JoinWaitCause::Nodes, refusal_reason, objection_advice, std::move(nodes)};
     std::string advice;
     if (has_objection)
         advice = objection_advice;
     else if (has_silent)
         advice = advice_on_silent_nodes(trusts_list(), may_force().has_value());
-    else if (!unanimity_ || unanimity_->member() == nullptr)
+    else
         advice = trusts_list() ? mixed_settings_advice : (may_force() ? no_member_advice : "");
     return {JoinWaitCause::Nodes,
             has_silent ? "no member replies, and a cluster may run on the nodes that are silent"
@@ -222,6 +282,14 @@ void Joining::report_wait(const Now& now, Effects& out) {
     }
     explain_in_log(wait(now.monotonic), discovery_veto(), fields);
     log(out, LogLevel::Warning, "cluster.bootstrap.waiting", {}, std::move(fields));
+}
+
+void Joining::report_rejoin_wait(Instant now, Effects& out) {
+    if (!rejoin_->take_report_turn(now)) return;
+    LogFields fields;
+    explain_in_log(wait(now), nullptr, fields);
+    count(out, "cluster.rejoin.waiting");
+    log(out, LogLevel::Warning, "cluster.rejoin.waiting", {}, std::move(fields));
 }
 
 void Joining::report_silent_seeds(Effects& out) const {

@@ -232,6 +232,7 @@ void Joining::end_seed_process() {
     pending_.reset();
     held_request_.reset();
     other_members_.clear();
+    failed_handshakes_.clear();
     unanimity_.reset();
     seed_coverage_.reset();
     quorum_.abandon();
@@ -402,6 +403,7 @@ bool Joining::advance_forced(const Now& now, Effects& out) {
             {{"confirmed_off",
               listed(forced_->confirmed_off(), [](const Address& node) { return node.host_port(); })}});
     }
+    if (*outcome) show_failed_handshakes((*outcome)->silent, now.monotonic);
     end_forced(std::move(*outcome));
     return is_formed;
 }
@@ -494,7 +496,7 @@ bool Joining::tick(const Now& now, Effects& out) {
     update_listed_nodes(now.monotonic);
     report_wait(now, out);
     if (rejoin_) rejoin_->tick(seeds_.deployment, now.monotonic, out);
-    if (waits_for_former_voters()) rejoin_->report_wait(now.monotonic, out);
+    if (waits_for_former_voters()) report_rejoin_wait(now.monotonic, out);
     return advance(now, out);
 }
 
@@ -589,6 +591,7 @@ void Joining::drop_unlisted_proposer(Instant now) {
 // --- what comes
 
 bool Joining::on_connect_refused(const Address& peer, const Now& now, Effects& out) {
+    failed_handshakes_.forget(peer);
     quorum_.on_gone(peer);
     if (pending_) pending_->on_gone(peer);
     return process_ && carry_out(process(now).on_refused(peer, now.monotonic), now, out);
@@ -599,6 +602,10 @@ void Joining::on_handshake_refused(const Address& peer, const Error& why, const 
     if (forced_) forced_->on_handshake_refused(peer, why);
 }
 
+void Joining::note_failed_handshake(const Address& peer, std::string_view cause, Instant now) {
+    if (process_) failed_handshakes_.note(peer, cause, now);
+}
+
 void Joining::on_dial_lacked_resources(const Address& peer, Errc lack, const Now& now) {
     if (!process_) return;
     const Error why{lack, "this node could not dial it", "raise this node's limits, or look for a leak", {}};
@@ -606,6 +613,7 @@ void Joining::on_dial_lacked_resources(const Address& peer, Errc lack, const Now
 }
 
 void Joining::on_connected(const Address& peer) {
+    failed_handshakes_.forget(peer);
     if (process_) process_->on_connected(peer);
     if (forced_) forced_->unanimity().on_contact(peer);
 }

@@ -3,6 +3,7 @@
 /// How this node gets into a cluster (protocol.md §5.1 to §5.5): seeds, the Join and its retries.
 #include "bootstrap_quorum.hpp"
 #include "core_state.hpp"
+#include "failed_handshakes.hpp"
 #include "forced_attempt.hpp"
 #include "pending_join.hpp"
 #include "rejoin.hpp"
@@ -69,6 +70,7 @@ public:
     void on_discovery_failed();
     bool on_connect_refused(const Address& peer, const Now& now, Effects& out);
     void on_handshake_refused(const Address& peer, const Error& why, const Now& now);
+    void note_failed_handshake(const Address& peer, std::string_view cause, Instant now);
     /// A seed that this node could not ask may be a member, so it holds back a bootstrap (§5.3).
     void on_dial_lacked_resources(const Address& peer, Errc lack, const Now& now);
     void on_connected(const Address& peer);
@@ -189,11 +191,19 @@ private:
     // --- join_wait.cpp; these need a seed process
     std::vector<BootstrapHold> seed_holds(Instant now) const;
     std::vector<BootstrapHold> awaited_nodes(Instant now) const;
+    /// Replaces the reason of each silent node whose handshake fails.
+    void show_failed_handshakes(std::vector<BootstrapHold>& holds, Instant now) const;
+    /// The wait, if a seed runs and lets no handshake succeed.
+    std::optional<JoinWait> wait_for_refusing_seed(const std::vector<BootstrapHold>& awaited,
+                                                   Instant now) const;
+    /// The wait, if a node that this one asks has replied that it is in a cluster.
+    std::optional<JoinWait> wait_beside_member(const std::vector<BootstrapHold>& awaited, Instant now) const;
     JoinWait wait_in_seed_process(Instant now) const;
     JoinWait wait_among_waiting_nodes(Instant now) const;
     /// Empty if the own attempt lacks none.
     std::string describe_commits(Instant now) const;
     void report_wait(const Now& now, Effects& out);
+    void report_rejoin_wait(Instant now, Effects& out);
     void report_silent_seeds(Effects& out) const;
 
     CoreState& core_;
@@ -213,7 +223,8 @@ private:
     Instant next_follow_{};                        ///< limits follow_forced_proposer()
     std::optional<BootstrapRequest> held_request_; ///< the latest; until no seed may be a member
     std::map<Address, OtherMember> other_members_; ///< found by process_
-    Instant driven_at_{};                          ///< the last call of process()
+    FailedHandshakes failed_handshakes_;
+    Instant driven_at_{}; ///< the last call of process()
     Duration listen_min_{};
     Instant next_invitation_{}; ///< limits the InitJoins that on_probe() sends
     Instant next_wait_report_{};

@@ -2,7 +2,6 @@
 #include "rejoin.hpp"
 
 #include "emit.hpp"
-#include "listed.hpp"
 #include <algorithm>
 #include <iterator>
 #include <memory>
@@ -15,8 +14,6 @@ constexpr Duration rejoin_round_interval = std::chrono::milliseconds{250};
 constexpr std::size_t rejoin_fanout = 8;
 /// A reply counts until the voter's next turn, and this much longer.
 constexpr Duration rejoin_reply_margin = std::chrono::seconds{2};
-constexpr const char* rejoin_advice = "start the missing nodes, or repair the network; if they are off and "
-                                      "stay off, run `muster bootstrap` on a voting node";
 
 } // namespace
 
@@ -134,29 +131,29 @@ std::vector<BootstrapHold> Rejoin::holds(Instant now) const {
     std::vector<BootstrapHold> all;
     for (const Voter& voter : voters_)
         if (voter.recent_reply(now) != Reply::InNoCluster)
-            all.push_back({voter.address, describe(voter, now), rejoin_advice, false,
-                           voter.recent_reply(now) == Reply::None});
+            all.push_back(
+                {voter.address, describe(voter, now), {}, false, voter.recent_reply(now) == Reply::None});
     return all;
 }
 
-void Rejoin::report_wait(Instant now, Effects& out) {
+bool Rejoin::has_voter_in_own_cluster(Instant now) const {
+    return std::ranges::any_of(voters_, [now](const Voter& voter) {
+        const Reply reply = voter.recent_reply(now);
+        return reply == Reply::Member || reply == Reply::Stopping;
+    });
+}
+
+bool Rejoin::has_voter_in_other_cluster(Instant now) const {
+    return std::ranges::any_of(
+        voters_, [now](const Voter& voter) { return voter.recent_reply(now) == Reply::OtherDeployment; });
+}
+
+bool Rejoin::take_report_turn(Instant now) {
     const Instant next = now + core_.settings().seed_node_timeout;
     if (!next_report_) next_report_ = next;
-    if (now < *next_report_) return;
+    if (now < *next_report_) return false;
     next_report_ = next;
-
-    const std::vector<BootstrapHold> missing = holds(now);
-    LogFields fields;
-    if (missing.empty())
-        fields = {{"reason", "the last cluster has ended, and no node has formed a new one"},
-                  {"advice", "start the nodes that the bootstrap settings require, or run `muster bootstrap` "
-                             "on a voting node"}};
-    else
-        fields = {{"waits_for", listed(missing, [](const BootstrapHold& h) { return h.node.host_port(); })},
-                  {"reason", "these voters of the last cluster may still run it"},
-                  {"advice", rejoin_advice}};
-    count(out, "cluster.rejoin.waiting");
-    log(out, LogLevel::Warning, "cluster.rejoin.waiting", {}, std::move(fields));
+    return true;
 }
 
 } // namespace muster

@@ -60,8 +60,12 @@ public:
     bool is_cluster_gone(Instant now) const;
     /// The voters that have not.
     std::vector<BootstrapHold> holds(Instant now) const;
-    /// Logs what this node waits for, once per seed-node-timeout.
-    void report_wait(Instant now, Effects& out);
+    /// Whether one of those has replied that it is still in this deployment's cluster.
+    bool has_voter_in_own_cluster(Instant now) const;
+    /// Whether one has replied as a member of a cluster with other seeds.
+    bool has_voter_in_other_cluster(Instant now) const;
+    /// True once per seed-node-timeout, when the wait is to be logged.
+    bool take_report_turn(Instant now);
 
 private:
     enum class Reply : std::uint8_t { None, InNoCluster, Joining, Stopping, Member, OtherDeployment };

@@ -112,7 +112,10 @@ void advise_on_unreachable(ConvergenceReport& r, const MembershipState& state) {
                                      caution);
     for (const UnreachableReport& u : r.unreachable)
         if (u.blocks)
-            r.leader_waits_for.push_back(short_name(u.node) + " must be downed or become reachable");
+            r.leader_waits_for.push_back(
+                short_name(u.node) +
+                " must be downed or become reachable; if its process is off, run `muster down " +
+                short_name(u.node) + '`');
 }
 
 } // namespace
