@@ -470,6 +470,17 @@ TEST_F(EarlyVote, IsHeldForStableAfterFromAStall) {
     expect_early_down_by(30'200);
 }
 
+TEST_F(EarlyVote, CountsDownToTheEndOfTheLeadersHoldAndIgnoresAnotherMembers) {
+    v.run_until(10'000);
+    for (const char host : {'a', 'b'}) v[host].runtime.set_health({.stalled = milliseconds{500}}, at(10'000));
+    v.run_until(13'000);
+    cut_off_e();
+    expect_held_until(13'500, "decides in 17 s, when an early verdict is due");
+    const std::string of_follower = v['b'].runtime.decision_wait(at(20'000));
+    EXPECT_EQ(of_follower.find("no early verdict"), std::string::npos) << of_follower;
+    expect_held_until(29'900, "decides in 1 s, when an early verdict is due");
+}
+
 TEST_F(EarlyVote, IsHeldAfterAPollWithoutAMajority) {
     cut_off_e();
     v.split("ab");
