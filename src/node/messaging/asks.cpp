@@ -3,6 +3,7 @@
 
 #include "base/actor_access.hpp"
 #include "net/application_calls.hpp"
+#include "wire/report_paths.hpp"
 #include <algorithm>
 #include <limits>
 #include <string>
@@ -141,7 +142,7 @@ std::optional<Asks::Added> Asks::add(const ActorAddress& to, std::optional<Uid> 
     std::push_heap(due_.begin(), due_.end());
     if (is_local)
         ++uncounted_;
-    else
+    else if (!is_report_path(to.path()))
         asked_.add();
     const bool is_next = deadline < armed_;
     if (is_next) armed_ = deadline;
@@ -307,7 +308,7 @@ std::optional<Instant> Asks::expire(Instant now) {
         armed_ = next.value_or(Instant::max());
     }
     for (const Question& question : ended) {
-        if (!question.asker->is_over()) timed_out_.add();
+        if (!question.asker->is_over() && !is_report_path(question.to.path())) timed_out_.add();
         net::note_application_call();
         complete(question, Error{Errc::timed_out,
                                  question.to.to_string(),

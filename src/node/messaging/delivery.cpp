@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Delivery: a handler's ways to reply.
+#include "wire/report_paths.hpp"
 #include <muster/node/dispatcher.hpp>
 
 #include "base/actor_access.hpp"
@@ -164,6 +165,10 @@ TellResult Delivery::reply(std::string_view manifest, std::span<const std::byte>
 TellResult Delivery::reply(Tell answer) const {
     const ReplyTarget target{tell_, port_};
     if (!port_ || !target) return TellResult::NoRoute;
+    if (is_report_path(path_)) [[unlikely]] {
+        port_->reports_delivered.add(); // the ask
+        port_->reports_sent.add();
+    }
     answer.sender_path = path_;
     answer.target_path = target.path();
     answer.ask = tell_.ask;

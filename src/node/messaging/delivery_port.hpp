@@ -94,6 +94,8 @@ public:
           forwards_failed(metrics.counter("node.forwards.dropped.failed")),
           forwards_looped(metrics.counter("node.forwards.dropped.hop_limit")),
           asks_expired(metrics.counter("node.asks.expired")),
+          reports_sent(metrics.counter("node.reports.sent")),
+          reports_delivered(metrics.counter("node.reports.delivered")),
           self(node.transport->self().address().to_string()),
           ask_front(self + std::string{wire::ask_path_front}) {}
 
@@ -169,6 +171,8 @@ public:
     Counter& forwards_failed;
     Counter& forwards_looped;
     Counter& asks_expired;
+    Counter& reports_sent; ///< see is_report_path()
+    Counter& reports_delivered;
     const std::string self;      ///< this node's address
     const std::string ask_front; ///< and what a question's path has before its number
 

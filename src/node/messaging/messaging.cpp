@@ -13,6 +13,7 @@
 #include "transport/route_queues.hpp"
 #include "waiting_asks.hpp"
 #include "wire/ask_path_text.hpp"
+#include "wire/report_paths.hpp"
 #include "wire/service_path.hpp"
 #include <algorithm>
 #include <map>
@@ -261,7 +262,10 @@ void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::m
         tell.sender_path = sender.write(port_->ask_front, *number);
         tell.ask = sender.number();
         // muster's own services rely on getting an ask even after its timeout.
-        if (!is_service_path(without_incarnation(to.path()))) tell.time = {deadline, timeout};
+        if (!is_service_path(without_incarnation(to.path())))
+            tell.time = {deadline, timeout};
+        else if (is_report_path(to.path()))
+            port_->reports_sent.add();
         const OutgoingAsk ask{to, tell, loop, *number, send == Send::Gathered ? outlet : nullptr};
         if (send == Send::WhenRoom) return send_when_room(ask, nullptr);
         auto told = TellResult::Full;
@@ -317,6 +321,8 @@ std::uint64_t Messaging::open_ask(const ActorAddress& to, Instant deadline, Asks
 }
 
 void Messaging::on_answer(std::uint64_t number, const ReceivedTell& tell) const {
+    if (tell.sender_path && is_report_path(*tell.sender_path)) [[unlikely]]
+        port_->reports_delivered.add();
     const std::size_t loop = LoopMessaging::loop_of_ask(number);
     if (loop == 0 || loop >= loops().size()) return loops().front()->answer(number, tell, *port_);
     loops()[loop]->answers()->put_from_loop(tell, port_->origin_of(tell));
