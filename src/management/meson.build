@@ -11,7 +11,8 @@ muster_management_lib = static_library('muster_management', metric_table, status
         'access.cpp', 'cluster_json.cpp', 'cluster_routes.cpp', 'codec.cpp', 'event_stream.cpp', 'http_server.cpp', 'metric_names.cpp',
         'metrics_text.cpp', 'node_routes.cpp', 'options.cpp', 'probes.cpp', 'router.cpp', 'schemas.cpp', 'server.cpp', 'target.cpp',
         'host_replies.cpp', 'key_routes.cpp', 'metadata_route.cpp', 'owner_route.cpp', 'retry_batch.cpp', 'shape_routes.cpp',
-        'shard_routes.cpp', 'token_files.cpp', 'version_route.cpp', 'why_route.cpp', 'data_center_route.cpp', 'bootstrap_route.cpp'),
+        'shard_routes.cpp', 'token_files.cpp', 'version_route.cpp', 'why_route.cpp', 'data_center_route.cpp', 'bootstrap_route.cpp',
+        'problems.cpp', 'problems_route.cpp'),
   include_directories: includes, cpp_args: layer_args + fuzzed_args, dependencies: [pch['tools'], muster_node, boost_json, fmt], pic: true, override_options: tool_options)
 muster_management = declare_dependency(link_with: muster_management_lib, include_directories: includes,
   dependencies: [muster_node, boost_json, fmt])

@@ -29,6 +29,8 @@ Route::Handler why_handler(net::Runtime& runtime, ClusterDaemonHandle& daemon);
 void add_activity_route(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon, Access& access);
 /// /cluster/shards.
 void add_shard_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon);
+/// /cluster/problems, which calls the handlers of the routes above. `router` must not move afterwards.
+void add_problems_route(Router& router);
 /// /cluster/owner.
 void add_owner_route(Router& router, ClusterDaemonHandle& daemon);
 /// Looks up the fields `type` and `key`, and passes on what /cluster/owner returns, unless `route` has

@@ -16,7 +16,7 @@ endif
 # The command line of a cluster: a client of management, which it does not link.
 muster_exe = executable('muster', files('manual.cpp', 'muster/answers.cpp', 'muster/client.cpp', 'muster/main.cpp', 'muster/options.cpp', 'muster/table.cpp', 'muster/top.cpp', 'muster/views.cpp',
         'muster/entity_command.cpp', 'muster/entity_view.cpp', 'muster/status_problems.cpp', 'muster/shape_command.cpp', 'muster/shards_view.cpp', 'muster/waiting.cpp',
-        'muster/bootstrap_command.cpp'),
+        'muster/bootstrap_command.cpp', '../management/problems.cpp'),
   cpp_args: layer_args + additions_args, dependencies: [pch['tools'], muster_config_text, muster_platform, boost_json, fmt, cli11, threads], override_options: tool_options, install: true)
 
 # Manual pages and completion, made by the programs themselves. A cross build can run them only with an exe_wrapper.

@@ -40,6 +40,7 @@ constexpr auto groupless_cases = std::to_array<GrouplessCase>({
     {"DELETE", "/cluster/members/x:1", 404},
     {"GET", "/cluster/metadata", 200},
     {"GET", "/cluster/peers", 200},
+    {"GET", "/cluster/problems", 200, R"({"problems":[]})"},
     {"GET", "/cluster/reachability", 200},
     {"GET", "/cluster/versions", 200},
     {"GET", "/cluster/why", 200},

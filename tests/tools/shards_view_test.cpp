@@ -28,16 +28,10 @@ TEST(ActivityView, ShowsTheWorstProblemOfEachKindAndKeysAsText) {
       {"cause":"Slow key","name":"lots","text":"a\u001b"},{"cause":"Slow key","name":"lots","text":"b"}],
       "slowest":[{"name":"lots","key":"a\u001b","message":"bid","turnRate":4.96E0,"turnMsMax":2.004E2,
                   "waitMsMax":0E0,"node":"x://s@a:1"}]})");
-    EXPECT_EQ(problems_view(activity, false), "Slow key: lots  a?\n\n");
     EXPECT_EQ(activity_view(activity, false),
               "SLOWEST KEY  TYPE  MESSAGE  TURNS/S  MAX MS  WAIT MS  HOST\n"
               "a?           lots  bid      5        200     0        a:1\n\n");
     EXPECT_EQ(activity_view({}, false), "");
-}
-
-TEST(ActivityView, NamesAHostThatHasNotReported) {
-    EXPECT_EQ(problems_view(boost::json::parse(R"({"unanswered":["x://s@d:1"]})"), false),
-              "no response from d:1\n\n");
 }
 
 TEST(OwnerView, TellsARunningShardFromOneThatIsCutOffOrRunsNowhere) {

@@ -45,6 +45,21 @@ TEST(MembersView, HasAColumnForMetadataIfAnyMemberHasSome) {
     EXPECT_THAT(members_view(members, false), HasSubstr("http=80 zone=?[2J\n"));
 }
 
+TEST(MembersView, LetsNoValueChangeItsNeighbours) {
+    boost::json::value members = two_members;
+    members.at("members").at(1).as_object()["metadata"] =
+        boost::json::parse(R"({"a": "1 b=2", "c": "x\u202ey\u200f\u2069\u061c\u2026", "d": "4"})");
+    EXPECT_THAT(members_view(members, false), HasSubstr("a=\"1 b=2\" c=x?y???\u2026 d=4\n"));
+}
+
+TEST(MembersView, HidesMustersOwnRolesButMarksANonVotingMember) {
+    boost::json::value members = two_members;
+    members.at("members").at(1).as_object()["roles"] = {"a,b", "muster:failover", "muster:non-voting", "web"};
+    const std::string text = members_view(members, false);
+    EXPECT_THAT(text, HasSubstr("\"a,b\",web   non-voting"));
+    EXPECT_THAT(text, Not(HasSubstr("muster:")));
+}
+
 TEST(Views, TakeAnythingThatANodeMaySay) {
     for (const char* const text :
          {"null", "[]", "7", "{}",

@@ -22,15 +22,18 @@
  * @typedef {{type: string, shard: number, owner?: string, reachable?: boolean}} Owner
  * @typedef {{sent: number, delivered: number, dropped: number, refused: number, timedOut: number, failed: number}} Traffic
  * @typedef {Record<string, string | number>} ActivityRow
- * @typedef {Record<'problems' | 'types' | 'slowest' | 'busiest' | 'stores', ActivityRow[]> &
- *           {unanswered: string[], needsToken?: true}} Activity
+ * @typedef {Record<'types' | 'slowest' | 'busiest' | 'stores', ActivityRow[]> & {needsToken?: true}} Activity
+ * @typedef {{cause: string, name: string, text: string, node?: string}} Problem
  * @typedef {'bad' | 'moving' | 'good'} Tone
  * @typedef {{address: string, status: string, tone: Tone, notes: string[], roles: string[], shards: string[],
- *            muster: string, application: string, metadata: string[]}} MemberRow
+ *            muster: string, application: string, metadata: [string, string][]}} MemberRow
  */
 
 const NAMES_LISTED_MAX = 5;
 const UNSET_VERSION = '0.0.0';
+/** By these roles muster tells the other members its settings. */
+const OWN_ROLE_PREFIX = 'muster:';
+const NON_VOTING_ROLE = 'muster:non-voting';
 const collator = new Intl.Collator('en', {numeric: true});
 
 /**
@@ -113,11 +116,12 @@ function memberRows(members, shards, versions, metadata = []) {
       address: hostPort(node),
       status: unreachable.has(node) ? `${status}, unreachable` : status,
       tone: isBad ? 'bad' : status === 'Up' ? 'good' : 'moving',
-      notes: marks.filter(([, address]) => address === node).map(([mark]) => mark),
-      roles,
+      notes: [...marks.filter(([, address]) => address === node).map(([mark]) => mark),
+        ...roles.includes(NON_VOTING_ROLE) ? ['non-voting'] : []],
+      roles: roles.filter(role => !role.startsWith(OWN_ROLE_PREFIX)),
       muster: known?.musterVersion ?? '',
       application: known?.appVersion === UNSET_VERSION ? '' : known?.appVersion ?? '',
-      metadata: Object.entries(metadataOf.get(`${node}#${nodeUid}`) ?? {}).map(([key, value]) => `${key}=${value}`),
+      metadata: Object.entries(metadataOf.get(`${node}#${nodeUid}`) ?? {}),
       shards: types.flatMap(({name, of}) => of.get(node)?.host ? [`${name}: ${of.get(node)?.shards}`] : []),
     });
   });
@@ -138,10 +142,9 @@ function joinWaitLines({reason, advice, nodes}) {
   ].filter(Boolean);
 }
 
-/** @param {Members} members @param {Why} why @returns {string[]} empty if the cluster has converged */
+/** @param {Members} members @param {Why} why @returns {string[]} empty if the cluster waits for nothing */
 function reasons(members, why) {
   if (!hasJoined(members)) return why.joinWait ? joinWaitLines(why.joinWait) : ['This node is in no cluster'];
-  if (why.converged) return [];
   const blocking = why.unreachable.filter(one => one.blocks).map(one => one.node);
   return [
     blocking.length > 0 ? `Unreachable, and neither back nor downed yet: ${listed(blocking)}` : '',
@@ -151,30 +154,53 @@ function reasons(members, why) {
   ].filter(Boolean);
 }
 
-/**
- * @param {Activity | null} activity @param {Traffic | null} rates @param {LoopLoad[]} loops
- * @returns {string} what is wrong with the application or this node's loops, or nothing
- */
-function trouble(activity, rates, loops) {
-  // The node's view of the cluster does not change during a stall, so the rest of the page may be out of date.
-  if (loops.some(loop => loop.stalledForMs > 0)) return 'Stalled I/O loop';
-  const causes = [...new Set(activity?.problems.map(one => one.cause))];
-  if (loops.some(loop => loop.full)) causes.push('Full loop');
-  if (causes.length > 0) return causes[0] + (causes.length > 1 ? ` and ${causes.length - 1} more` : '');
-  if (rates?.timedOut) return 'Asks time out';
-  return activity?.unanswered.length ? `No reply from ${listed(activity.unanswered)}` : '';
+/** @param {Problem[]} problems @returns {string} their causes in a few words, or nothing */
+function trouble(problems) {
+  const causes = [...new Set(problems.map(one => one.cause))];
+  return (causes[0] ?? '') + (causes.length > 1 ? ` and ${causes.length - 1} more` : '');
 }
 
-/** @param {string} metrics in the Prometheus text format @returns {Traffic} */
+/**
+ * Green means that all is well, so it needs the list of problems, and every member Up.
+ * @param {Members} members @param {Why} why @param {Problem[] | null} problems null until they are known
+ * @returns {{text: string, tone: Tone | ''}}
+ */
+function clusterState(members, why, problems) {
+  if (!hasJoined(members)) return {text: 'Not joined', tone: why.joinWait?.advice ? 'bad' : 'moving'};
+  if (!why.converged) return {text: 'Not converged', tone: 'bad'};
+  if (healthyCount(members) < members.members.length) return {text: 'Converged', tone: 'moving'};
+  return {text: 'Converged', tone: problems?.length === 0 ? 'good' : ''};
+}
+
+/** @param {number} ms @returns {string} */
+function ageText(ms) {
+  const seconds = Math.floor(ms / 1000);
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`;
+}
+
+/**
+ * Without the tells that pages like this one cause on any member.
+ * @param {string} metrics in the Prometheus text format @returns {Traffic}
+ */
 function trafficCounters(metrics) {
   const sum = (/** @type {string} */ name) =>
     [...metrics.matchAll(new RegExp(`^muster_${name}\\w*(?:\\{.*\\})? (\\S+)$`, 'gm'))]
         .reduce((total, [, value]) => total + Number(value), 0);
   return {
-    sent: sum('transport_tells_sent'), delivered: sum('transport_tells_delivered'),
+    sent: sum('transport_tells_sent') - sum('node_reports_sent'),
+    delivered: sum('transport_tells_delivered') - sum('node_reports_delivered'),
     dropped: sum('transport_tells_dropped'), refused: sum('transport_tells_refused'),
     timedOut: sum('node_asks_timed_out'), failed: sum('sharding_asks_failed'),
   };
+}
+
+/**
+ * A report is counted just before the transport counts its tell, so a difference may dip for a moment.
+ * @param {Traffic} before @param {Traffic} after @returns {Traffic} `after`, but nowhere below `before`
+ */
+function neverFalling(before, after) {
+  return {...after, sent: Math.max(before.sent, after.sent), delivered: Math.max(before.delivered, after.delivered)};
 }
 
 /** @param {Traffic} before @param {Traffic} after @param {number} seconds @returns {Traffic | null} null after a restart */

@@ -5,6 +5,7 @@
 const REFRESH_GAP_MS = 200;
 const POLL_INTERVAL_MS = 2000;
 const RECONNECT_DELAY_MS = 1000;
+const AGE_INTERVAL_MS = 1000;
 
 const tokenInput = /** @type {HTMLInputElement} */ (byId('token'));
 const filterInput = /** @type {HTMLInputElement} */ (byId('filter'));
@@ -37,10 +38,10 @@ class Session {
     this.rates = null;
     /** @type {Traffic | null} */
     this.totals = null;
-    /** @type {Activity | null} */
-    this.activity = null;
-    /** @type {LoopLoad[]} */
-    this.loops = [];
+    /** @type {Problem[] | null} */
+    this.problems = null;
+    /** @type {Date | null} when the node last replied, once the page shows its data */
+    this.updated = null;
     this.ownerQuery = '';
     this.changes = new EventTarget();
     this.isOutdated = false;
@@ -81,39 +82,44 @@ class Session {
       const [members, why, {decisions}] =
           await Promise.all(['members', 'why', 'decisions'].map(name => this.api.json(`cluster/${name}`)));
       this.cluster = {members, why, decisions};
-      this.show();
+      this.showUpdate();
       await delay(REFRESH_GAP_MS);
     }
   }
 
   async pollRates() {
+    /** @type {{totals: Traffic, at: number} | null} */
     let before = null;
     while (!this.stop.signal.aborted) {
-      const now = {totals: trafficCounters(await this.api.text('metrics')), at: performance.now()};
+      const counted = trafficCounters(await this.api.text('metrics'));
+      const now = {totals: neverFalling(this.totals ?? counted, counted), at: performance.now()};
       this.rates = before && trafficRates(before.totals, now.totals, (now.at - before.at) / 1000);
       this.totals = now.totals;
       before = now;
       const {workers, loops} = await this.api.json('cluster/workers');
-      this.loops = loops;
       showLoops(loops);
       showWorkers(workers);
-      // What the resolver waits for, and a dry run's decision, change without an event.
-      if (this.cluster && !this.cluster.why.converged) this.outdate();
-      this.show();
+      // What the cluster waits for, and a dry run's decision, change without an event.
+      if (this.cluster && (!this.cluster.why.converged || reasons(this.cluster.members, this.cluster.why).length > 0)) {
+        this.outdate();
+      }
+      this.showUpdate();
       await delay(POLL_INTERVAL_MS);
     }
   }
 
   async pollMembers() {
     while (!this.stop.signal.aborted) {
-      const [shards, {members}, metadata, activity] =
-          await Promise.all(['shards', 'versions', 'metadata', 'activity'].map(name => this.api.json(`cluster/${name}`)));
+      // Requests that arrive together share the node's asks to the members.
+      const [shards, activity, {problems}, {members}, metadata] = await Promise.all(
+          ['shards', 'activity', 'problems', 'versions', 'metadata'].map(name => this.api.json(`cluster/${name}`)));
       this.shards = withSilentTypes(shards, this.shards);
       this.versions = members;
-      this.activity = activity;
-      showActivity(activity);
+      this.problems = problems;
+      showProblems(problems);
+      showActivity(activity, problems);
       this.metadata = metadata.members;
-      this.show();
+      this.showUpdate();
       await this.lookUpOwner();
       // The node asks every member for this, so the interval grows with the cluster.
       await delay(POLL_INTERVAL_MS + 25 * (this.cluster?.members.members.length ?? 0));
@@ -128,17 +134,23 @@ class Session {
     if (query === this.ownerQuery) showOwner(/** @type {{text: string, tone: Tone}} */ (state));
   }
 
+  showUpdate() {
+    if (this.cluster && !this.stop.signal.aborted) this.updated = new Date();
+    this.show();
+  }
+
   show() {
     if (!this.cluster || this.stop.signal.aborted) return;
     const {members, why, decisions} = this.cluster;
-    showSummary(members, why, this.shards, trouble(this.activity, this.rates, this.loops));
+    showSummary(members, why, this.shards, this.problems);
     showTraffic(this.rates, this.totals);
-    showProblems(members, why);
+    showWaits(members, why);
     showDownings(why.recentDownings ?? []);
     showMembers(memberRows(members, this.shards, this.versions, this.metadata), filterInput.value);
     showShards(this.shards);
     showDecisions(decisions);
     showConnection('Live', 'good');
+    showAge(null);
     byId('view').hidden = false;
   }
 }
@@ -167,13 +179,21 @@ async function main() {
     filterInput.dispatchEvent(new Event('input'));
   });
   let token = '';
+  /** @type {Date | null} */
+  let updated = null;
+  setInterval(() => showAge(byId('view').matches('.stale:not([hidden])') ? updated : null), AGE_INTERVAL_MS);
   for (;;) {
+    if (document.hidden) showConnection('Paused', 'moving');
     while (document.hidden) await nextEvent(document, 'visibilitychange');
-    const failure = await new Session(new Api(token)).run().catch(error => error);
+    const session = new Session(new Api(token));
+    const failure = await session.run().catch(error => error);
+    updated = session.updated ?? updated;
+    if (document.hidden) continue;
     if (failure instanceof Refusal && [401, 429].includes(failure.status)) {
       token = await askForToken(token ? `The node refused the token: ${failure.message}` : '');
     } else {
-      showConnection(failure instanceof Refusal ? `Refused: ${failure.message}` : 'Disconnected, retrying', 'bad');
+      if (failure instanceof Refusal) showConnection(`Refused: ${failure.message}`, 'bad', 'Refused');
+      else showConnection('Disconnected, retrying', 'bad', 'Disconnected');
       await delay(RECONNECT_DELAY_MS);
     }
   }

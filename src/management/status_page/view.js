@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Fills the page. Names come from peers, so everything is set as text, never as markup.
 
-/** @typedef {string | number | {text: string, classes: string}} Cell */
+/** @typedef {string | number | {text: string | Node[], classes: string}} Cell */
 
 const compact = new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 3});
 
@@ -59,14 +59,19 @@ function showTraffic(rates, totals) {
     asks('Asks timed out', 'timedOut'), asks('Asks to shards failed', 'failed')]);
 }
 
-/** @param {Members} members @param {Why} why @param {Shards} shards @param {string} wrong see trouble() */
-function showSummary(members, why, shards, wrong) {
+/** @param {string} state */
+function showTitle(state) {
+  document.title = `${state} · ${byId('cluster').textContent}`;
+}
+
+/** @param {Members} members @param {Why} why @param {Shards} shards @param {Problem[] | null} problems */
+function showSummary(members, why, shards, problems) {
   const up = healthyCount(members);
   const missing = shards.types.reduce((total, type) => total + Math.max(0, type.count - type.running), 0);
-  const [state, tone] = !hasJoined(members) ? ['Not joined', why.joinWait?.advice ? 'bad' : 'moving'] :
-    why.converged ? ['Converged', wrong ? '' : 'good'] : ['Not converged', 'bad'];
-  document.title = `${why.converged && wrong || state} · ${clusterName(members.selfNode)}`;
+  const {text: state, tone} = clusterState(members, why, problems);
+  const wrong = trouble(problems ?? []);
   fill('cluster', [new Text(clusterName(members.selfNode))]);
+  showTitle(state === 'Converged' && wrong || state);
   fill('self', [new Text(`as seen by ${hostPort(members.selfNode)}`)]);
   fill('summary', [
     ...wrong ? [tile('Needs attention', wrong, 'bad')] : [],
@@ -78,11 +83,28 @@ function showSummary(members, why, shards, wrong) {
   ]);
 }
 
+/**
+ * The node writes commands between backticks.
+ * @param {string} text @returns {Node[]}
+ */
+function withCommands(text) {
+  return text.split(/`(muster [^`]*)`/).map((part, i) => i % 2 === 1 ? element('code', part) : new Text(part));
+}
+
+/** @param {Problem[]} problems */
+function showProblems(problems) {
+  byId('problems-section').hidden = problems.length === 0;
+  fillTable('problems', ['Cause', 'Subject', 'Node', 'Detail'], problems.map(one => [
+    {text: one.cause, classes: 'badge bad'}, one.name, {text: hostPort(one.node ?? ''), classes: 'whole'},
+    {text: withCommands(one.text), classes: ''},
+  ]));
+}
+
 /** @param {Members} members @param {Why} why */
-function showProblems(members, why) {
+function showWaits(members, why) {
   const lines = reasons(members, why);
   byId('why-section').hidden = lines.length === 0;
-  fill('why', lines.map(line => element('li', line)));
+  fill('why', lines.map(line => element('li', withCommands(line))));
   byId('reachability-section').hidden = members.unreachable.length === 0;
   fillTable('reachability', ['Member', 'Cannot be reached by'],
       members.unreachable.map(one => [hostPort(one.node), listed(one.observedBy)]));
@@ -97,20 +119,33 @@ function showDownings(downings) {
   ]));
 }
 
+/**
+ * Each item is a box of its own, so no character in it can join, split or reorder its neighbours.
+ * @param {(string | Node[])[]} items @returns {Cell}
+ */
+function itemsCell(items, classes = '') {
+  return {text: [element('div', items.map(item => element('div', item)), 'items')], classes};
+}
+
+/** @param {[string, string]} pair @returns {Node[]} */
+function metadataPair([key, value]) {
+  return [element('span', key), new Text('='), element('span', value)];
+}
+
 /** @param {MemberRow[]} rows @param {string} filter */
 function showMembers(rows, filter) {
   const wanted = filter.trim().toLowerCase();
   const hasShards = rows.some(row => row.shards.length > 0);
   const hasMetadata = rows.some(row => row.metadata.length > 0);
   const shown = rows.filter(row =>
-    [row.address, row.status, row.muster, row.application, ...row.notes, ...row.roles, ...row.metadata]
-        .some(text => text.toLowerCase().includes(wanted)));
+    [row.address, row.status, row.muster, row.application, ...row.notes, ...row.roles,
+      ...row.metadata.map(pair => pair.join('='))].some(text => text.toLowerCase().includes(wanted)));
   const headings = ['Address', 'Status', '', 'Roles', 'muster', 'Application',
     ...hasShards ? ['Shards'] : [], ...hasMetadata ? ['Metadata'] : []];
   fillTable('members', headings, shown.map(row => [
     row.address, {text: row.status, classes: `badge ${row.tone}`}, {text: row.notes.join(', '), classes: 'muted'},
-    row.roles.join(', '), row.muster, row.application, ...hasShards ? [row.shards.join(', ')] : [],
-    ...hasMetadata ? [{text: row.metadata.join(', '), classes: 'wide'}] : [],
+    itemsCell(row.roles), row.muster, row.application, ...hasShards ? [itemsCell(row.shards)] : [],
+    ...hasMetadata ? [itemsCell(row.metadata.map(metadataPair), 'wide')] : [],
   ]), wanted ? 'No member matches the filter' : 'None');
   const mappedMin = 16; // fewer members fit the table without scrolling
   const inPlace = [...rows].sort((a, b) => collator.compare(a.address, b.address));
@@ -122,12 +157,11 @@ function showMembers(rows, filter) {
   }));
 }
 
-/** @param {Activity} activity */
-function showActivity(activity) {
+/** @param {Activity} activity @param {Problem[]} problems */
+function showActivity(activity, problems) {
   const turns = {turnRate: 'Turns/s', turnMsMax: 'Longest turn, ms', waitMsMax: 'Longest wait, ms'};
   const keys = {name: 'Type', key: 'Key', message: 'Message', node: 'Host', totalMs: 'Time in turns, ms', ...turns};
   const tables = {
-    problems: {cause: 'Cause', name: 'Subject', node: 'Node', text: 'Detail'},
     types: {name: 'Type', entities: 'In memory', ...turns, waitingLetters: 'Waiting messages', pendingSends: 'Pending sends',
       failureRate: 'Failures/s', refusalRate: 'Refusals/s', failedAskRate: 'Failed asks/s'},
     slowest: keys,
@@ -136,13 +170,12 @@ function showActivity(activity) {
       batchMax: 'Largest batch', waitingCalls: 'Waiting calls'},
   };
   byId('show-keys').hidden = !activity.needsToken;
-  const troubled = new Set(activity.problems.map(one => one.name));
+  const troubled = new Set(problems.map(one => one.name));
   for (const id of /** @type {(keyof typeof tables)[]} */ (Object.keys(tables))) {
     byId(`${id}-section`).hidden = activity[id].length === 0;
     fillTable(id, Object.values(tables[id]), activity[id].map(row => Object.keys(tables[id]).map(field => {
       const value = row[field] ?? '';
       if (typeof value === 'number') return value < 10 ? Number(value.toPrecision(2)) : Math.round(value);
-      if (field === 'cause') return {text: value, classes: 'badge bad'};
       if (field === 'name' && !row.node) return {text: value, classes: `badge ${troubled.has(value) ? 'bad' : 'good'}`};
       return field === 'node' ? {text: hostPort(value), classes: 'whole'} : value;
     })));
@@ -202,9 +235,17 @@ function showDecisions(decisions) {
   ]).reverse());
 }
 
-/** @param {string} text @param {Tone} tone */
-function showConnection(text, tone) {
+/** @param {string} text @param {Tone} tone @param {string} title for the tab, unless the page is live */
+function showConnection(text, tone, title = text) {
+  if (tone !== 'good') showTitle(title);
   fill('connection', [new Text(text)]);
   byId('connection').className = `badge ${tone}`;
   byId('view').classList.toggle('stale', tone !== 'good');
+}
+
+/** @param {Date | null} updated when the node last replied; null while the page is live, or has no data */
+function showAge(updated) {
+  const text = updated &&
+      `Last update ${ageText(Date.now() - updated.getTime())} ago, at ${updated.toISOString().slice(11, 19)} UTC`;
+  fill('age', text ? [new Text(text)] : []);
 }

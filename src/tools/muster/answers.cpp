@@ -3,7 +3,6 @@
 
 #include <boost/json/object.hpp>
 #include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
 #include <map>
 
 namespace muster::tools {
@@ -60,32 +59,6 @@ json::value with_details(Client& client, json::value members) {
 std::string refusal_text(const Answer& answer) {
     const std::string why = text_at(parsed(answer.body), "message");
     return answer.url + " returned HTTP " + std::to_string(answer.status) + (why.empty() ? "" : ": ") + why;
-}
-
-const json::value& at(const json::value& object, std::string_view name) {
-    static const json::value nothing;
-    const json::object* const fields = object.if_object();
-    const json::value* const found = fields ? fields->if_contains(name) : nullptr;
-    return found ? *found : nothing;
-}
-
-const json::array& list_at(const json::value& object, std::string_view name) {
-    static const json::array empty;
-    const json::array* const list = at(object, name).if_array();
-    return list ? *list : empty;
-}
-
-bool flag_at(const json::value& object, std::string_view name) {
-    const bool* const flag = at(object, name).if_bool();
-    return flag != nullptr && *flag;
-}
-
-std::string text_at(const json::value& object, std::string_view name) { return text_of(at(object, name)); }
-
-std::string text_of(const json::value& value) {
-    if (value.is_null()) return {};
-    if (const json::string* text = value.if_string()) return std::string{text->data(), text->size()};
-    return json::serialize(value);
 }
 
 } // namespace muster::tools

@@ -3,6 +3,7 @@
 /// What a node answers, as JSON. None of it is to be trusted: what is missing, or something else than
 /// expected, is null, false or empty.
 #include "client.hpp"
+#include "management/reply_fields.hpp"
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
 #include <string>
@@ -22,11 +23,10 @@ boost::json::value with_details(Client& client, boost::json::value members);
 /// "URL returned HTTP 401: MESSAGE"
 std::string refusal_text(const Answer& answer);
 
-const boost::json::value& at(const boost::json::value& object, std::string_view name);
-const boost::json::array& list_at(const boost::json::value& object, std::string_view name);
-bool flag_at(const boost::json::value& object, std::string_view name);
-std::string text_at(const boost::json::value& object, std::string_view name);
-/// Of a text itself, else JSON.
-std::string text_of(const boost::json::value& value);
+using replies::at;
+using replies::flag_at;
+using replies::list_at;
+using replies::text_at;
+using replies::text_of;
 
 } // namespace muster::tools

@@ -114,17 +114,14 @@ MusterExit show_status(Client& client, const MusterOptions& options) {
     // Only this route checks the token of a node without a read token. Repeating a wrong one locks us out.
     if (options.watch && activity && activity->status == 401) return refused(*activity);
     std::string trouble;
-    const auto report = look(activity, trouble);
-    const auto shards = look(client, "/cluster/shards", trouble);
-    const auto workers = look(client, "/cluster/workers", trouble);
-    boost::json::array problems = status_problems(report, shards, workers);
-    add_outages(problems, parsed(why->body));
-    add_missing_cluster(problems, parsed(members->body), parsed(why->body));
+    const replies::StatusReplies status{
+        .members = parsed(members->body), .why = parsed(why->body), .activity = look(activity, trouble)};
+    boost::json::array problems = fetch_problems(client, status, trouble);
     if (!trouble.empty())
         problems.push_back({{"cause", "Incomplete report"}, {"name", members->url}, {"text", trouble}});
     print(options.json ? fmt::format("{{\"members\":{},\"why\":{},\"problems\":{}}}\n", members->body,
                                      why->body, boost::json::serialize(problems))
-                       : status_view(parsed(members->body), parsed(why->body), options.coloured) +
+                       : status_view(status.members, status.why, options.coloured) +
                              status_problems_view(problems, options.coloured));
     return MusterExit::Done;
 }

@@ -5,7 +5,6 @@
 #include "table.hpp"
 #include "views.hpp"
 #include <fmt/format.h>
-#include <set>
 
 namespace muster::tools {
 namespace {
@@ -80,17 +79,6 @@ std::string owner_view(const boost::json::value& owner, bool coloured) {
     if (flag_at(owner, "reachable")) return shard + " runs on " + node + '\n';
     return shard + " belongs to " + node + ", " + in_colour("which is unreachable", Colour::Red, coloured) +
            '\n';
-}
-
-std::string problems_view(const boost::json::value& activity, bool coloured) {
-    std::string text = unanswered_view(activity, coloured);
-    std::set<std::string> headings; // a screen has room for the worst of each kind
-    for (const boost::json::value& problem : list_at(activity, "problems"))
-        if (const auto heading = text_at(problem, "cause") + ": " + text_at(problem, "name");
-            headings.insert(heading).second)
-            text += in_colour(for_terminal(heading), Colour::Red, coloured) + "  " +
-                    for_terminal(text_at(problem, "text")) + '\n';
-    return text.empty() ? text : text + '\n';
 }
 
 std::string activity_view(const boost::json::value& activity, bool coloured) {

@@ -11,8 +11,7 @@ std::string shards_view(const boost::json::value& shards, bool coloured);
 /// One line for the answer of /cluster/owner.
 std::string owner_view(const boost::json::value& owner, bool coloured);
 
-/// /cluster/activity: the problems, and the other tables. Empty where there is nothing to show.
-std::string problems_view(const boost::json::value& activity, bool coloured);
+/// The tables of /cluster/activity. Empty where there is nothing to show.
 std::string activity_view(const boost::json::value& activity, bool coloured);
 
 } // namespace muster::tools

@@ -14,6 +14,19 @@ std::size_t width_of(std::string_view text) noexcept {
         std::ranges::count_if(text, [](char c) { return (static_cast<unsigned char>(c) & 0xc0U) != 0x80; }));
 }
 
+/// The bytes of the character at the front of `text`, if that changes the direction of the text around it.
+std::size_t direction_mark_bytes(std::string_view text) noexcept {
+    const auto byte = [text](std::size_t i) {
+        return i < text.size() ? static_cast<unsigned char>(text[i]) : 0U;
+    };
+    if (byte(0) == 0xd8 && byte(1) == 0x9c) return 2; // U+061C
+    if (byte(0) != 0xe2) return 0;
+    const unsigned point = 0x2000U | (byte(1) & 0x3fU) << 6U | (byte(2) & 0x3fU);
+    const bool is_mark = point == 0x200e || point == 0x200f || (point >= 0x202a && point <= 0x202e) ||
+                         (point >= 0x2066 && point <= 0x2069);
+    return is_mark ? 3 : 0;
+}
+
 } // namespace
 
 std::string for_terminal(std::string_view text) {
@@ -24,6 +37,8 @@ std::string for_terminal(std::string_view text) {
         const bool is_c1 =
             byte == 0xc2 && i + 1 < safe.size() && static_cast<unsigned char>(safe[i + 1]) < 0xa0;
         if (is_c1) safe.replace(i, 2, "?");
+        if (const std::size_t mark = direction_mark_bytes(std::string_view{safe}.substr(i)); mark != 0)
+            safe.replace(i, mark, "?");
         if (byte < 0x20 || byte == 0x7f) safe[i] = '?';
     }
     return safe;

@@ -31,7 +31,7 @@ private:
 
 /// `text` in a colour, for a terminal.
 std::string in_colour(std::string_view text, Colour colour, bool coloured);
-/// Without control characters.
+/// Without control characters, and without the marks that reorder the text around them.
 std::string for_terminal(std::string_view text);
 /// Green for Up, red for Down, yellow for everything on its way.
 Colour colour_of_status(std::string_view status) noexcept;

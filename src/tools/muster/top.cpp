@@ -3,6 +3,7 @@
 
 #include "answers.hpp"
 #include "shards_view.hpp"
+#include "status_problems.hpp"
 #include "table.hpp"
 #include "views.hpp"
 #include <algorithm>
@@ -64,16 +65,21 @@ private:
 class Rates {
 public:
     std::string text(const std::string& metrics) {
-        static constexpr std::pair<std::string_view, std::string_view> panel[] = {
-            {"muster_transport_tells_sent_total", "tells sent"},
-            {"muster_transport_tells_delivered_total", "received"},
+        struct Figure {
+            std::string_view name;
+            std::string_view about;
+            std::string_view polling{}; ///< the part of it that tools like this one cause
+        };
+        static constexpr Figure panel[] = {
+            {"muster_transport_tells_sent_total", "tells sent", "muster_node_reports_sent_total"},
+            {"muster_transport_tells_delivered_total", "received", "muster_node_reports_delivered_total"},
             {"muster_transport_sent_bytes_total", "bytes sent"},
             {"muster_transport_received_bytes_total", "received"}};
         const auto now = std::chrono::steady_clock::now();
         const double seconds = std::chrono::duration<double>(now - at_).count();
         std::string line;
-        for (const auto& [name, about] : panel) {
-            const double value = value_of(metrics, name);
+        for (const auto& [name, about, polling] : panel) {
+            const double value = value_of(metrics, name) - (polling.empty() ? 0 : value_of(metrics, polling));
             const auto [last, is_first] = last_.try_emplace(name, value);
             const double rate = is_first || value < last->second ? 0 : (value - last->second) / seconds;
             last->second = value;
@@ -129,10 +135,12 @@ MusterExit run_top(Client& client, const MusterOptions& options) {
         const auto peers = look(client, "/cluster/peers", trouble);
         const auto metrics = client.get("/metrics");
         const auto activity = look(report, trouble);
+        const auto problems =
+            fetch_problems(client, {.members = members, .why = why, .activity = activity}, trouble);
         std::string frame = in_colour("muster top", Colour::Bold, true) + "   q quits\n\n";
         if (!trouble.empty()) frame += in_colour(for_terminal(trouble), Colour::Red, true) + "\n\n";
         if (!members.is_null())
-            frame += problems_view(activity, true) + status_view(members, why, true) +
+            frame += brief_problems_view(problems, true) + status_view(members, why, true) +
                      (metrics ? rates.text(metrics->body) : "") + "\n\n" + activity_view(activity, true) +
                      members_view(with_details(client, members), true) + '\n' + peers_view(peers, true);
         Screen::draw(frame);

@@ -5,6 +5,7 @@
 #include "table.hpp"
 #include <algorithm>
 #include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <map>
 #include <muster/time.hpp>
@@ -104,11 +105,32 @@ std::vector<std::string> downing_lines(const json::array& downings) {
     return lines;
 }
 
+/// Quotes a text that could otherwise be read as several items of a list.
+std::string list_item(std::string_view text) {
+    const bool is_plain = text.find_first_of(" ,\"") == std::string_view::npos;
+    return is_plain ? std::string{text} : json::serialize(json::string{text});
+}
+
+bool has_role(const json::value& member, std::string_view role) {
+    return std::ranges::any_of(list_at(member, "roles"),
+                               [role](const json::value& one) { return text_of(one) == role; });
+}
+
+/// Without the roles by which muster tells other members its settings.
+std::string roles_text(const json::value& member) {
+    std::string text;
+    for (const json::value& one : list_at(member, "roles"))
+        if (const std::string role = text_of(one); !role.starts_with("muster:"))
+            text += (text.empty() ? "" : ",") + list_item(role);
+    return text;
+}
+
 std::string metadata_text(const json::value& member) {
     std::string text;
     if (const json::object* const pairs = at(member, "metadata").if_object())
         for (const auto& pair : *pairs)
-            text += (text.empty() ? "" : " ") + std::string{pair.key()} + '=' + text_of(pair.value());
+            text +=
+                (text.empty() ? "" : " ") + list_item(pair.key()) + '=' + list_item(text_of(pair.value()));
     return text;
 }
 
@@ -121,11 +143,6 @@ std::map<std::string, std::string> observers_of(const json::value& members) {
 }
 
 } // namespace
-
-std::string_view short_address(std::string_view address) noexcept {
-    const auto at = address.find('@');
-    return at == std::string_view::npos ? address : address.substr(at + 1);
-}
 
 std::string members_view(const json::value& members, bool coloured) {
     if (!has_joined(members)) return not_joined(coloured) + '\n';
@@ -147,9 +164,10 @@ std::string members_view(const json::value& members, bool coloured) {
         const auto cut_off = observers.find(node);
         std::string marks = node == self ? "answers" : "";
         if (node == leader) marks += marks.empty() ? "leader" : ", leader";
+        if (has_role(member, "muster:non-voting")) marks += marks.empty() ? "non-voting" : ", non-voting";
         std::vector<Cell> row{std::string{short_address(node)},
                               {status, colour_of_status(status)},
-                              joined(list_at(member, "roles")),
+                              roles_text(member),
                               marks,
                               {cut_off == observers.end() ? "" : cut_off->second, Colour::Red}};
         const std::string own = text_at(member, "musterVersion");

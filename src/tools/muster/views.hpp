@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What the commands print for people, made of the node's JSON.
+#include "management/reply_fields.hpp"
 #include <boost/json/value.hpp>
 #include <string>
 #include <string_view>
 
 namespace muster::tools {
 
-/// "host:port" of "akka.tcp://sys@host:port".
-std::string_view short_address(std::string_view address) noexcept;
+using replies::short_address;
 
 std::string members_view(const boost::json::value& members, bool coloured);
 std::string status_view(const boost::json::value& members, const boost::json::value& why, bool coloured);

@@ -32,9 +32,10 @@ REPLIES = {
                                       for node in NODES[:5]]},
     '/cluster/activity': {
         **dict.fromkeys(['types', 'slowest', 'busiest', 'unanswered'], []),
-        'problems': [{'cause': 'Slow store', 'name': STORE, 'node': NODES[1], 'text': 'commits take up to 1250 ms'}],
         'stores': [{'name': STORE, 'hosts': 299, 'connected': 299, 'commitRate': 4200, 'commitMsMax': 1250,
                     'batchMax': 1024, 'waitingCalls': 77}]},
+    '/cluster/problems': {
+        'problems': [{'cause': 'Slow store', 'name': STORE, 'node': NODES[1], 'text': 'commits take up to 1250 ms'}]},
     '/cluster/workers': {'workers': [], 'loops': [{'name': 'node', 'load': 0.02, 'full': False, 'stalledForMs': 0}]},
     '/cluster/decisions': {'decisions': [{
         'when_ms': 1_800_000_000_000, 'strategy': MARKUP, 'trigger': 'stable', 'decision': 'DownUnreachable',

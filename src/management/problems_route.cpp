@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/// GET /cluster/problems: what the status page and `muster status` report as problems.
+#include "problems.hpp"
+#include "routes.hpp"
+#include <algorithm>
+#include <array>
+#include <boost/json/parse.hpp>
+#include <memory>
+#include <muster/ensure.hpp>
+
+namespace muster::management {
+namespace {
+
+using replies::StatusReplies;
+
+struct ProblemSource {
+    std::string_view path;
+    boost::json::value StatusReplies::*reply;
+};
+constexpr std::array<ProblemSource, 5> problem_sources{{{"/cluster/members", &StatusReplies::members},
+                                                        {"/cluster/why", &StatusReplies::why},
+                                                        {"/cluster/activity", &StatusReplies::activity},
+                                                        {"/cluster/shards", &StatusReplies::shards},
+                                                        {"/cluster/workers", &StatusReplies::workers}}};
+
+/// Collects the replies for one request. A list that lacks a part would look healthier than the cluster is,
+/// so the first refusal becomes the response.
+class ProblemsRequest {
+public:
+    explicit ProblemsRequest(Responder responder) noexcept : responder_(std::move(responder)) {}
+
+    void on_response(const ProblemSource& source, Response response) {
+        if (missing_ == 0) return;
+        if (response.status != 200) {
+            missing_ = 0;
+            return responder_(std::move(response));
+        }
+        while (const auto piece = response.more ? response.more() : std::nullopt) response.body += *piece;
+        boost::system::error_code malformed;
+        status_.*source.reply = boost::json::parse(response.body, malformed);
+        if (--missing_ == 0) responder_(json_response({{"problems", replies::problems_in(status_)}}));
+    }
+
+private:
+    Responder responder_;
+    StatusReplies status_;
+    std::size_t missing_ = problem_sources.size();
+};
+
+const Route& route_at(const Router& router, std::string_view path) {
+    const auto routes = router.routes();
+    const auto found = std::ranges::find_if(
+        routes, [path](const Route& route) { return route.method == Method::Get && route.path == path; });
+    MUSTER_ENSURE(found != routes.end(), "the router has every source of problems");
+    return *found;
+}
+
+} // namespace
+
+void add_problems_route(Router& router) {
+    // /cluster/activity sees the request's token, and leaves out the users' data if there is none.
+    const auto handler = [&router](const Request& request, const std::string&, Responder answer) {
+        const auto collected = std::make_shared<ProblemsRequest>(std::move(answer));
+        for (const ProblemSource& source : problem_sources) {
+            Responder collect{[collected, &source](Response response) {
+                collected->on_response(source, std::move(response));
+            }};
+            route_at(router, source.path).handler(request, {}, std::move(collect));
+        }
+    };
+    router.add({Method::Get,
+                "/cluster/problems",
+                Permission::PartlyUserData,
+                "The problems that the status page and `muster status` report",
+                "Problems",
+                {},
+                handler});
+    router.add_schema("Problems", R"({"type": "object", "required": ["problems"],
+      "properties": {"problems": {"type": "array", "items": {"type": "object",
+        "required": ["cause", "name", "text"],
+        "patternProperties": {"^(name|node|key|message|cause|text)$": {"type": "string"}},
+        "additionalProperties": {"type": "number"}}}}})");
+}
+
+} // namespace muster::management
