@@ -223,6 +223,7 @@ TEST(SimIoLoops, AreDrawnByAQuarterOfTheSeedsAndChangeNoOtherDraw) {
         ASSERT_EQ(Scenario::from_json(scenario.to_json()).value(), scenario) << seed;
         Scenario plain = draw_without_io_loops(seed);
         draw_slow_recipients(plain, 16);
+        draw_cycles(plain, 16);
         EXPECT_TRUE(only_adds_io_loops(scenario, plain)) << seed;
 
         const bool stalls = std::ranges::any_of(scenario.faults,
