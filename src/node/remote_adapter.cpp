@@ -3,6 +3,7 @@
 
 #include "base/address_text.hpp"
 #include "base/utf8.hpp"
+#include "common/dependent_settings.hpp"
 #include "messaging/messaging.hpp"
 #include "wire/tell_limits.hpp"
 #include <algorithm>
@@ -15,7 +16,7 @@
 namespace muster {
 
 result<void> RemoteAdapterConfig::validate() const {
-    if (auto ok = daemon.validate(); !ok) return ok;
+    if (auto ok = with_default_resolver(daemon).validate(); !ok) return ok;
     if (auto ok = transport.validate(); !ok) return ok;
     if (auto ok = atomr.validate(); !ok) return ok;
     const ClusterSettings& cluster = daemon.cluster;
@@ -67,7 +68,8 @@ result<ClusterRemoteAdapter> ClusterRemoteAdapter::start(net::Runtime& runtime, 
         atomr_address = (*wrapped)->listener_address();
         outermost = std::move(*wrapped);
     }
-    auto daemon = spawn_daemon(runtime, std::move(outermost), std::move(config.daemon), std::move(sink));
+    auto daemon = spawn_daemon(runtime, std::move(outermost), with_default_resolver(std::move(config.daemon)),
+                               std::move(sink));
     if (!daemon) return daemon.error();
     Delivery::Port& delivery = *NodeServices{*daemon}.messaging().port();
     delivery.tell_bytes_max = limits.completed(frame_bytes_max).tell_bytes_max;

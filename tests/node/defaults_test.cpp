@@ -71,6 +71,13 @@ TEST_F(NodeDefaults, RemoveAFrozenMemberAfterStableAfter) {
     EXPECT_THAT(time_to_remove_a_frozen_node(), testing::AllOf(testing::Ge(20s), testing::Lt(25s)));
 }
 
+TEST_F(NodeDefaults, ReachADaemonConfigThatReplacesTheFirstOneButNotOneWithoutItsResolver) {
+    config.daemon.sbr.reset();
+    EXPECT_FALSE(resolver_of(start(0).value()));
+    config.daemon = {.cluster = config.daemon.cluster};
+    EXPECT_EQ(resolver_of(start(1).value()).value().strategy, "keep-majority");
+}
+
 TEST_F(NodeDefaults, LetNodesThatNothingRestartsSurvivePausesOfFiveSeconds) {
     ASSERT_NO_FATAL_FAILURE(form(5));
     for (std::size_t i = 4; i > 0; --i) {

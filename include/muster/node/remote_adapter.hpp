@@ -14,9 +14,9 @@ namespace muster {
 /// The configuration of a node.
 struct RemoteAdapterConfig {
     TcpTransportOptions transport;
-    /// Starts with the resolver keep-majority, which `daemon.sbr.reset()` turns off. Assign single fields,
-    /// because a new DaemonConfig has no resolver.
-    DaemonConfig daemon{.sbr = SbrSettings{}};
+    /// Starts with the resolver keep-majority, which `daemon.sbr.reset()` turns off. If you replace it by a
+    /// new DaemonConfig without `sbr`, the node gets that resolver when it starts.
+    DaemonConfig daemon{.sbr = SbrSettings{}, .began_with_sbr = true};
     AtomrOptions atomr{}; ///< tells to and from atomr-cluster nodes; off by default
 
     /// Whether these settings are good, each by itself and with the others: start() refuses what this

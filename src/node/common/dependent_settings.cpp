@@ -54,6 +54,11 @@ void report_failover(const DaemonConfig& config, const result<void>& is_on, Logg
 
 } // namespace
 
+DaemonConfig with_default_resolver(DaemonConfig config) {
+    if (!config.sbr && !config.began_with_sbr) config.sbr.emplace();
+    return config;
+}
+
 result<void> resolve_dependent_settings(DaemonConfig& config, Logger* log) {
     if (auto ok = adopt_strategy_objects(config); !ok) return ok;
     if (auto ok = resolve_bootstrap_rule(config.cluster); !ok) return ok;

@@ -7,6 +7,9 @@
 
 namespace muster {
 
+/// For RemoteAdapterConfig::daemon: adds the default resolver, unless the program has chosen one or none.
+DaemonConfig with_default_resolver(DaemonConfig config);
+
 /// Sets each of them, after adopt_strategy_objects(). `log`, if given, is told of a result that an operator
 /// may not expect. Errors: invalid_argument if a rule for the bootstrap is required, and none is chosen;
 /// those of adopt_strategy_objects().

@@ -143,6 +143,7 @@ RemoteAdapterConfig World::config_of(const Node& node) {
     Random random(options_.seed ^ ((node.index + 1) << 32) ^ node.lives);
     config.daemon.random_seed = random.next();
     if (options_.configure) options_.configure(node.index, config);
+    config.daemon = with_default_resolver(std::move(config.daemon));
     config.daemon.restarts_when_downed = true;
     choose_bootstrap_rule(node, config.daemon.cluster);
     if (options_.check) checker_->configure(node.index, config);
