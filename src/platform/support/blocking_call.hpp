@@ -2,6 +2,7 @@
 #pragma once
 /// Awaits a blocking function without blocking the loop.
 #include "base/own_thread.hpp"
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -16,8 +17,11 @@ namespace muster::platform {
 /// What becomes of the outcome of a function that ends after its run() has timed out.
 enum class LateOutcome : std::uint8_t {
     Drop,
-    Keep, ///< the next run() returns it, so a function that is always too slow still has an effect
+    /// The next run() returns it, so a function that is always too slow still has an effect. After
+    /// late_outcome_age_max, as after a pause of this process, it is dropped as out of date.
+    Keep,
 };
+inline constexpr std::chrono::seconds late_outcome_age_max{30};
 
 /// Runs a function on a short-lived thread. A function that hangs occupies one thread at most, and the
 /// destructor does not wait for it. Runtime's thread only; one run() at a time.
@@ -35,7 +39,10 @@ public:
 
     /// Awaits the previous function instead if that still runs. Errors: the function's, timed_out, cancelled.
     net::Task<result<T>> run(Function function, Instant deadline) {
-        if (!job_ || (late_ == LateOutcome::Drop && !job_->is_running())) {
+        const Instant given_up_at = std::exchange(last_deadline_, deadline);
+        const bool keeps =
+            late_ == LateOutcome::Keep && runtime_.monotonic_now() - late_outcome_age_max <= given_up_at;
+        if (!job_ || (!keeps && !job_->is_running())) {
             const auto started = start(std::move(function));
             if (!started) co_return started.error();
         }
@@ -112,6 +119,7 @@ private:
     std::string thread_name_;
     std::string subject_;
     LateOutcome late_;
+    Instant last_deadline_{};
     std::shared_ptr<Job> job_; ///< the latest, until its outcome is returned
 };
 
