@@ -39,6 +39,11 @@ class Deployment(unittest.TestCase):
         self.assertGreater(len(lines), 1000)
         self.assertEqual([(path, line) for path, line in lines if changed.search(line)], [])
 
+    def test_only_the_optional_role_grants_leases(self):
+        granting = [path.relative_to(SOURCE).as_posix() for path in SOURCE.rglob('*.yaml')
+                    if 'leases' in without_comments(path)]
+        self.assertEqual(granting, ['deploy/kubernetes/optional/lease-rbac.yaml'])
+
     def test_pods_bootstrap_only_when_all_pods_of_their_deployment_agree(self):
         for path in MANIFESTS:
             manifest = without_comments(path)

@@ -223,7 +223,7 @@ class Etcd(Server):
 class Kubernetes(Server):
     """kube-apiserver with RBAC, on an etcd of its own. There is no kubelet, and at first no controller.
 
-    All manifests in src/deploy/kubernetes are applied to `namespace`. `token_file` holds a token of the
+    All manifests below src/deploy/kubernetes are applied to `namespace`. `token_file` holds a token of the
     ServiceAccount `muster`, and `ca_file` the server's CA.
     """
 
@@ -265,10 +265,12 @@ class Kubernetes(Server):
             self.etcd.start()
             self.start()
             self.call("POST", "/api/v1/namespaces", {"metadata": {"name": self.namespace}})
-            for manifest in sorted(MANIFESTS.glob("*.yaml")):
+            for manifest in sorted(MANIFESTS.rglob("*.yaml")):
                 self.apply(manifest)
             files.replace(self.token_file, self.token_of("muster"))
             wait_until("the role is in effect", lambda: self.allows("muster", "list", "pods"))
+            wait_until("the lease's role is in effect",
+                       lambda: self.allows("muster", "update", "leases", "coordination.k8s.io"))
         except BaseException:
             self.close()
             raise

@@ -15,6 +15,7 @@
 #include <muster/store/open.hpp>
 #include <sys/fsuid.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 namespace muster::store::test {
@@ -70,6 +71,28 @@ protected:
     SqliteSite site;
     std::shared_ptr<EntityStore> store = site.open();
 };
+
+TEST(SqliteMode, OfANewStoreAndItsSideFilesAdmitsOnlyTheOwner) {
+    for (const bool is_behind_link : {false, true}) {
+        SqliteSite site;
+        const std::string file = site.path() + (is_behind_link ? ".target" : "");
+        if (is_behind_link) fs::create_symlink(fs::path{file}.filename(), site.path());
+        const mode_t before = ::umask(0);
+        const auto store = site.open();
+        load_now(*store, owner(1)).value();
+        ::umask(before);
+        for (const char* const suffix : {"", "-wal", "-shm"})
+            EXPECT_EQ(fs::status(file + suffix).permissions(), fs::perms{0600}) << file << suffix;
+    }
+}
+
+TEST(SqliteMode, OfAFileThatExistsStays) {
+    SqliteSite site;
+    std::ofstream{site.path()}.close();
+    fs::permissions(site.path(), fs::perms{0660});
+    load_now(*site.open(), owner(1)).value();
+    EXPECT_EQ(fs::status(site.path()).permissions(), fs::perms{0660});
+}
 
 TEST(SqliteUpgrade, AFileOfAnOlderReleaseGainsTheQueueCallsAndKeepsItsVersion) {
     SqliteSite site;

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The permissions of a muster node in its own namespace. Delete the rule of a feature that you do not use.
+# The permission that discovery needs, in the node's own namespace. For a lease, see optional/lease-rbac.yaml.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -10,14 +10,9 @@ kind: Role
 metadata:
   name: muster
 rules:
-  # Discovery
   - apiGroups: [""]
     resources: [pods]
     verbs: [list]
-  # The lease of the split-brain resolver
-  - apiGroups: [coordination.k8s.io]
-    resources: [leases]
-    verbs: [get, create, update]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -2,6 +2,8 @@
 #include "sqlite_connection.hpp"
 
 #include <chrono>
+#include <filesystem>
+#include <sys/stat.h>
 #include <thread>
 
 namespace muster::store {
@@ -12,6 +14,17 @@ int retry_every_millisecond(void* /*context*/, int attempts) {
     if (attempts >= 100) return 0;
     std::this_thread::sleep_for(std::chrono::milliseconds{1});
     return 1;
+}
+
+/// SQLite would let all users read a new file, and gives the side files the mode of the store. A file that
+/// exists keeps its mode, and SQLite reports any other failure. mknod() needs no descriptor, whose closing
+/// would release the locks of the process's other connections.
+void create_private_file(std::filesystem::path path) {
+    constexpr int links_max = 40;
+    std::error_code ignored;
+    for (int links = 0; links < links_max && std::filesystem::is_symlink(path, ignored); ++links)
+        path = path.parent_path() / std::filesystem::read_symlink(path, ignored);
+    static_cast<void>(::mknod(path.c_str(), S_IFREG | S_IRUSR | S_IWUSR, 0));
 }
 
 /// SQLite's default: 4 MB.
@@ -83,6 +96,7 @@ void SqliteQuery::check(int code) const {
 }
 
 SqliteConnection::SqliteConnection(const std::string& path, bool may_create) {
+    if (may_create) create_private_file(path);
     sqlite3* opened = nullptr;
     const int code = sqlite3_open_v2(path.c_str(), &opened,
                                      SQLITE_OPEN_READWRITE | (may_create ? SQLITE_OPEN_CREATE : 0), nullptr);
