@@ -97,10 +97,7 @@ template <class Number>
 Value numbers_by_role(std::map<std::string, Number>& field) {
     return assignments("ROLE=N", [&field](const std::string& role, const std::string& item) {
         const auto store = [&field, role](std::uint64_t n) { field[role] = static_cast<Number>(n); };
-        // A leading zero has never meant octal here.
-        const auto zeros =
-            ascii::is_digits(item) ? std::min(item.find_first_not_of('0'), item.size() - 1) : 0;
-        return integer({}, store, 0, std::numeric_limits<Number>::max()).parse({item.substr(zeros)});
+        return integer({}, store, 0, std::numeric_limits<Number>::max()).parse({item});
     });
 }
 
@@ -108,7 +105,7 @@ Value numbers_by_role(std::map<std::string, Number>& field) {
 Value metadata_pairs(MemberMetadata& field) {
     return assignments("KEY=VALUE", [&field](const std::string& key, const std::string& value) {
         Parsed parsed{{value}, [&field, key, value] { field[key] = value; }};
-        // A release has read "a=1,b=2" as one pair, so it stays one.
+        // A value is free text, so "a=1,b=2" is one pair.
         if (const auto equals = value.find('=');
             equals != std::string::npos && value.find_first_of(",; ") < equals)
             parsed.warning = fmt::format(
@@ -142,7 +139,7 @@ Value on_off_or_duration(Field& field, Field on, Field off, Field (*after)(milli
             if (is_keyword(item, "off")) return Parsed{{"off"}, [&field, off] { field = off; }};
             auto parsed = parsed_duration(item, 0ms, longest_duration, "on, off",
                                           [&field, after](milliseconds time) { field = after(time); });
-            if (parsed && parsed->warning.empty()) parsed->text = {item}; // as releases print it
+            if (parsed) parsed->text = {item}; // as releases print it
             return parsed;
         },
         [standard = std::move(standard)] { return Items{standard}; });
@@ -175,8 +172,8 @@ void add_membership(Settings& s, Draft& d) {
         .known_as("seed-nodes");
     s.add("bootstrap-expect", number_of_nodes_or_all(c),
           "Nodes that must agree before one of them forms a cluster. Use all with kubernetes: or file: "
-          "discovery, and otherwise the number of all voters; 0 is off. With the value required, a node with "
-          "several seeds does not start.");
+          "discovery, and otherwise the number of all voters; 0 is off. With the value required, a node that "
+          "could form a cluster starts only on loopback, and with at most one seed.");
     s.add("no-bootstrap", negated(c.bootstrap), "Only joins an existing cluster and never forms one.");
     s.add(
         "non-voting", negated(c.voting),
@@ -344,18 +341,15 @@ void add_failure_detection(Settings& s, Draft& d) {
           "A node that loses most connections within this time suspects itself.");
 }
 
-/// What to do with a setting that the strategy does not read: a warning where a release accepted it.
-enum class Unread : std::uint8_t { Warn, Refuse, RefuseUnlessOff };
+/// When a setting that the strategy does not read is an error, and not a warning.
+enum class Unread : std::uint8_t { Refuse, RefuseUnlessOff };
 
 Requirement with_strategy(const SbrSettings& sbr, const Items& strategies, Unread unread) {
     std::string names = joined(strategies);
     if (strategies.size() > 1) names.replace(names.rfind(','), 1, " or");
     return {"--strategy " + names,
             [&sbr, strategies] { return std::ranges::count(strategies, sbr.strategy) != 0; },
-            [&sbr, unread] {
-                return unread == Unread::Refuse ||
-                       (unread == Unread::RefuseUnlessOff && sbr.strategy != "off");
-            }};
+            [&sbr, unread] { return unread == Unread::Refuse || sbr.strategy != "off"; }};
 }
 
 /// "auto" leaves the field at its default, and "off" stores 0.
@@ -420,7 +414,7 @@ void add_strategies(Settings& s, Draft& d) {
     const Items weighing{"keep-majority", "static-quorum", "role-weighted-quorum"};
     s.add("sbr-role", text(r.role, "ROLE"), "Counts only members with this role.")
         .needs(with_strategy(r, {"keep-majority", "static-quorum", "keep-oldest", "lease-majority"},
-                             Unread::Warn))
+                             Unread::RefuseUnlessOff))
         .known_as(prefix + "role");
     s.add("weight", numbers_by_role(r.weights), "Weights of members by role.")
         .needs(with_strategy(r, weighing, Unread::RefuseUnlessOff))
@@ -429,14 +423,14 @@ void add_strategies(Settings& s, Draft& d) {
         .needs(with_strategy(r, weighing, Unread::Refuse));
     s.add("quorum-size", integer(r.quorum_size, 1),
           "Members that a side needs to survive with a quorum strategy.")
-        .needs(with_strategy(r, {"static-quorum", "role-weighted-quorum"}, Unread::Warn))
+        .needs(with_strategy(r, {"static-quorum", "role-weighted-quorum"}, Unread::RefuseUnlessOff))
         .known_as(prefix + "static-quorum.quorum-size");
     s.add("keep-oldest-when-alone", negated(r.down_if_alone),
           "Lets the oldest member survive alone with keep-oldest.")
-        .needs(with_strategy(r, {"keep-oldest"}, Unread::Warn));
+        .needs(with_strategy(r, {"keep-oldest"}, Unread::RefuseUnlessOff));
     s.add("referee", node_names(d.referee, Value::Shape::Single),
           "Node whose side survives with keep-referee.")
-        .needs(with_strategy(r, {"keep-referee"}, Unread::Warn))
+        .needs(with_strategy(r, {"keep-referee"}, Unread::RefuseUnlessOff))
         .known_as(prefix + "keep-referee.referee");
     s.add("down-all-if-less-than-nodes", integer(r.down_all_if_less_than_nodes),
           "Members that the referee's side needs to survive.")

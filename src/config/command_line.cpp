@@ -3,6 +3,7 @@
 
 #include "base/ascii.hpp"
 #include "base/store_location.hpp"
+#include "mistyped_values.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/config/values.hpp>
@@ -12,8 +13,6 @@ namespace muster::config {
 namespace {
 
 constexpr std::string_view empty_value = "its value is empty; is a variable not set?";
-/// A release read `--advertise ""` and the like as "not set".
-constexpr std::string_view may_be_empty[] = {"advertise", "sbr-role", "referee", "lease-file"};
 
 bool is_action(std::string_view name) { return std::ranges::count(actions, name, &Action::name) != 0; }
 
@@ -86,11 +85,8 @@ private:
         // What follows the flag is a value, and may be a password.
         if (const std::string front = name.substr(0, name.find_first_of(" \t\r\n:")); front != name) {
             if (!is_known_flag("--" + front)) return unknown(argument, front);
-            Error problem =
-                refusal(front, "the flag and its value are one argument; separate them, or join them with =");
-            if (!takes_arguments_) return problem;
-            line_.warnings.push_back(problem.subject);
-            return other(argument);
+            return refusal(front,
+                           "the flag and its value are one argument; separate them, or join them with =");
         }
         const std::string near = nearest_name(name, known_);
         if (!takes_arguments_)
@@ -112,30 +108,14 @@ private:
             return ok;
         }
         if (!is_new) return refusal(setting.name, "it is given twice");
-        if (!value.empty())
-            entry->second.values.push_back(value);
-        else if (std::ranges::count(may_be_empty, setting.name) != 0)
-            line_.warnings.push_back(fmt::format("--{}: {}", setting.name, empty_value));
-        else
-            return refusal(setting.name, empty_value);
-        return {};
+        return add_item(setting, value, entry->second);
     }
 
-    result<void> add_item(const Setting& setting, const std::string& value, GivenSetting& given) {
-        Items& items = given.values;
+    static result<void> add_item(const Setting& setting, const std::string& value, GivenSetting& given) {
         if (value.empty()) return refusal(setting.name, empty_value);
-        if (setting.value.shape == Value::Shape::CommaList || !value.starts_with('[') ||
-            !value.ends_with(']')) {
-            items.push_back(value);
-            return {};
-        }
-        // Released command lines read "[a,b]" as two items.
-        for (std::string& item : split_list(value.substr(1, value.size() - 2)))
-            items.push_back(std::move(item));
-        given.has_warning = true;
-        line_.warnings.push_back(
-            fmt::format("--{}: '{}' is read as a list because of its brackets; repeat the flag instead",
-                        setting.name, value));
+        if (setting.value.shape != Value::Shape::Single && is_list_in_brackets({value}))
+            return refusal(setting.name, "a list has no brackets here; repeat the flag for each item");
+        given.values.push_back(value);
         return {};
     }
 

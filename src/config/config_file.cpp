@@ -65,7 +65,8 @@ public:
                 done = takes_pairs(setting) ? read(*inner, name + '-', setting)
                                             : read(*inner, name + '-', pairs, dotted + '.');
             else
-                done = pairs && !setting ? add_pair(*pairs, dotted, node, line) : add(name, node, line);
+                done = pairs && !setting ? add_pair(*pairs, dotted, node, line, table.is_inline())
+                                         : add(name, node, line);
             if (!done) return done;
         }
         return {};
@@ -82,14 +83,17 @@ private:
                setting->value.type.find('=') != std::string::npos;
     }
     result<void> add_pair(const Setting& setting, const std::string& key, const toml::node& node,
-                          std::size_t line) {
+                          std::size_t line, bool is_inline) {
         const std::string what = fmt::format("'{}' in [{}]", key, setting.name);
         if (key.find('=') != std::string::npos) return error(line, what + " contains =", {});
         const auto value = text_of(node, Value::Kind::Text);
         if (!value) return error(line, what + " is not a string, a number or a boolean", {});
         GivenSetting& given = settings[setting.name];
         if (given.from.empty()) given.from = fmt::format("{}:{}", file_, line);
-        if (!value->empty()) given.values.push_back(key + '=' + *value);
+        given.is_from_file = true;
+        if (value->empty()) return {};
+        given.values.push_back(key + '=' + *value);
+        if (!is_inline) given.table_keys.push_back(key);
         return {};
     }
     result<void> add(const std::string& name, const toml::node& node, std::size_t line) {
@@ -100,7 +104,7 @@ private:
                          near.empty() ? "--example-config lists all settings"
                                       : fmt::format("did you mean '{}'?", near));
         }
-        GivenSetting given{{}, fmt::format("{}:{}", file_, line)};
+        GivenSetting given{{}, fmt::format("{}:{}", file_, line), true};
         const toml::array* const list = node.as_array();
         const std::size_t count = list ? list->size() : 1;
         for (std::size_t i = 0; i < count; ++i) {

@@ -66,6 +66,18 @@ std::string to_json(std::span<const EffectiveSetting> settings) {
     return json::serialize(json::object{{"settings", std::move(list)}});
 }
 
+std::vector<EffectiveSetting> without_own_texts(std::vector<EffectiveSetting> settings, const Settings& own) {
+    for (EffectiveSetting& setting : settings) {
+        const Setting* const described = own.find(setting.name);
+        if (described == nullptr || described->value.kind != Value::Kind::Text) continue;
+        // The type of a choice lists its keywords, which --help shows to everybody.
+        const std::string keywords = '|' + described->value.type + '|';
+        for (std::string& value : setting.values)
+            if (keywords.find('|' + value + '|') == std::string::npos) value = "***";
+    }
+    return settings;
+}
+
 std::vector<std::string> changed_settings(std::span<const EffectiveSetting> before,
                                           std::span<const EffectiveSetting> after) {
     std::vector<std::string> changed;

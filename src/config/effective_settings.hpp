@@ -15,6 +15,8 @@ std::string to_toml(std::span<const EffectiveSetting> settings);
 std::string example_toml(std::string_view program, std::span<const EffectiveSetting> settings);
 /// {"settings":[{"name","value","from"}]}, one JSON object on one line.
 std::string to_json(std::span<const EffectiveSetting> settings);
+/// Replaces the texts of a program's `own` settings with ***, because any of them may be a password.
+std::vector<EffectiveSetting> without_own_texts(std::vector<EffectiveSetting> settings, const Settings& own);
 /// The names of those that differ.
 std::vector<std::string> changed_settings(std::span<const EffectiveSetting> before,
                                           std::span<const EffectiveSetting> after);

@@ -99,8 +99,14 @@ Items environment_items(std::string_view value, const Setting& setting) {
     return value.empty() ? Items{} : Items{std::string{value}};
 }
 
-GivenSettings read_environment(const std::vector<std::string>& environment, const Settings& known,
-                               std::vector<std::string>& warnings) {
+bool is_empty_variable(const std::vector<std::string>& environment, std::string_view variable) {
+    const std::string front = std::string{variable} + '=';
+    const auto is_set = [&front](const std::string& entry) { return entry.starts_with(front); };
+    return std::ranges::any_of(environment, is_set) && environment_value(environment, variable).empty();
+}
+
+result<GivenSettings> read_environment(const std::vector<std::string>& environment, const Settings& known,
+                                       std::vector<std::string>& warnings) {
     GivenSettings given;
     for (const std::string& entry : environment) {
         const auto equals = entry.find('=');
@@ -110,21 +116,17 @@ GivenSettings read_environment(const std::vector<std::string>& environment, cons
         std::string name = ascii::lower(variable.substr(variable_prefix.size()));
         std::ranges::replace(name, '_', '-');
         const Setting* const setting = environment_name(name) == variable ? known.find(name) : nullptr;
+        if (value.empty()) continue;
         if (setting != nullptr) {
-            const bool has_brackets =
-                setting->value.shape == Value::Shape::List && value.starts_with('[') && value.ends_with(']');
-            if (has_brackets)
-                warnings.push_back(variable + ": the brackets become part of the items; write a,b");
-            if (Items items = environment_items(value, *setting); !items.empty())
-                given.emplace(name, GivenSetting{std::move(items), variable, has_brackets});
-            else if (!value.empty())
-                warnings.push_back(fmt::format("{}: {}", variable, list_without_item));
-        } else if (!value.empty() && std::ranges::count(other_variables, variable) == 0 &&
-                   !is_service_link(variable, value)) {
-            const std::string near = nearest_name(name, known);
-            warnings.push_back(
-                fmt::format("{} is not a setting and is ignored{}", variable,
-                            near.empty() ? "" : "; did you mean " + environment_name(near) + "?"));
+            Items items = environment_items(value, *setting);
+            if (items.empty())
+                return Error{Errc::invalid_argument, fmt::format("{}: {}", variable, list_without_item), {}};
+            given.emplace(name, GivenSetting{std::move(items), variable});
+        } else if (std::ranges::count(other_variables, variable) == 0 && !is_service_link(variable, value)) {
+            if (const std::string near = nearest_name(name, known); !near.empty())
+                return Error{Errc::invalid_argument, variable + " is not a setting",
+                             "did you mean " + environment_name(near) + "?"};
+            warnings.push_back(variable + " is not a setting and is ignored");
         }
     }
     return given;

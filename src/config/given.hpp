@@ -9,9 +9,10 @@
 namespace muster::config {
 
 struct GivenSetting {
-    Items values;             ///< no item is empty; without items, the setting keeps its default
-    std::string from;         ///< "flag", "node.toml:12", "MUSTER_LISTEN"
-    bool has_warning = false; ///< its source has warned of how it is written
+    Items values;     ///< no item is empty; without items, the setting keeps its default
+    std::string from; ///< "flag", "node.toml:12", "MUSTER_LISTEN"
+    bool is_from_file = false;
+    Items table_keys{}; ///< of the pairs that a file has below the heading of a table
 };
 using GivenSettings = std::map<std::string, GivenSetting, std::less<>>;
 
@@ -29,9 +30,12 @@ std::string environment_name(std::string_view name);
 std::string_view environment_value(const std::vector<std::string>& environment, std::string_view variable);
 /// The items of a variable's value. An empty value sets nothing: compose files write MUSTER_SEED= for that.
 Items environment_items(std::string_view value, const Setting& setting);
-/// Adds a warning for each MUSTER_ variable that is not a setting, unless Kubernetes or the CLI defines it.
-GivenSettings read_environment(const std::vector<std::string>& environment, const Settings& known,
-                               std::vector<std::string>& warnings);
+/// A MUSTER_ variable that is not a setting is an error if it resembles one. Otherwise it gets a warning,
+/// unless Kubernetes or the CLI defines it.
+result<GivenSettings> read_environment(const std::vector<std::string>& environment, const Settings& known,
+                                       std::vector<std::string>& warnings);
+/// Whether the variable is set, and has only blanks.
+bool is_empty_variable(const std::vector<std::string>& environment, std::string_view variable);
 
 /// Problems that several sources report.
 inline constexpr std::string_view content_for_file = "give the path of a file, not its content";

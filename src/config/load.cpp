@@ -13,18 +13,17 @@
 #include "flag_names.hpp"
 #include "help.hpp"
 #include "mistyped_values.hpp"
+#include "node/common/beyond_loopback.hpp"
 #include "retired_settings.hpp"
 #include "sources.hpp"
 #include "start_checks.hpp"
 #include "value_parts.hpp"
 #include <algorithm>
-#include <array>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fmt/format.h>
 #include <muster/config/values.hpp>
-#include <muster/net/endpoint.hpp>
 #include <muster/version.hpp>
 #include <unistd.h>
 
@@ -76,19 +75,16 @@ Settings all_settings(const Program& program, const Settings& library) {
     return settings;
 }
 
-/// Releases read "[a,b]" as a list. The brackets of "[::1]" and of "[::1]:1,[::2]" belong to the addresses.
-bool is_list_in_brackets(std::string_view text) {
-    return text.starts_with('[') && text.ends_with(']') &&
-           !net::Endpoint::parse(text.substr(0, text.find(']') + 1), 0);
-}
-
 Items split_items(const Items& items) {
     Items all;
-    for (std::string_view item : items) {
-        if (is_list_in_brackets(item)) item = item.substr(1, item.size() - 2);
+    for (const std::string& item : items)
         for (std::string& part : split_list(item)) all.push_back(std::move(part));
-    }
     return all;
+}
+
+/// Without it, a node would run with less protection and no further sign.
+bool is_credential(const Setting& setting) {
+    return setting.value.type == "FILE" && setting.name != "log-file" && setting.name != "lease-file";
 }
 
 /// One pass from the sources to a Config.
@@ -123,6 +119,9 @@ public:
         if (asks("print-config"))
             return EarlyExit{to_toml(config.settings), ExitCode::Stopped, config.warnings};
         if (!asks("check-config")) return std::move(config);
+        if (auto ok = check_beyond_loopback(config.node, joins_itself(config)); !ok)
+            return EarlyExit{for_output(in_terms_of_flags(settings_, program_.settings, ok.error())),
+                             ExitCode::Usage};
         if (auto ok = check_start(config); !ok)
             return EarlyExit{for_output(in_terms_of_flags(settings_, program_.settings, ok.error())),
                              ExitCode::CannotStart};
@@ -132,6 +131,10 @@ public:
 private:
     bool asks(std::string_view action) const { return line_.actions.contains(action); }
     bool is_own(std::string_view name) const { return program_.settings.find(name) != nullptr; }
+    bool is_from_operator(std::string_view name) const {
+        const auto given = given_.find(name);
+        return given != given_.end() && given->second.from != "program";
+    }
     /// During a reload the program is using its fields.
     bool may_touch(const Setting& setting) const { return is_first_ || !is_own(setting.name); }
     Items value_of(const Setting& setting) const {
@@ -204,21 +207,25 @@ private:
         }
     }
 
-    /// A line that is appended to a file belongs to its last table. Common metadata keys get no warning.
-    void warn_of_settings_in_metadata(const GivenSettings& in_file) {
-        constexpr std::array<std::string_view, 4> ordinary_keys{"backend", "protocol", "role", "weight"};
-        const auto pairs = in_file.find("metadata");
-        if (pairs == in_file.end() || is_own("metadata")) return;
-        for (const std::string& pair : pairs->second.values) {
-            const std::string key = pair.substr(0, pair.find('='));
-            std::string name = key;
-            std::ranges::replace(name, '.', '-');
-            if (settings_.find(name) == nullptr || std::ranges::count(ordinary_keys, name) != 0) continue;
-            warn("metadata",
-                 fmt::format("'{}' is a key of the metadata, and does not set --{}; if it should, "
-                             "move it above [metadata]",
-                             key, name));
+    result<void> refuse_empty_credentials() const {
+        for (const Setting& setting : library_.all()) {
+            const std::string variable = environment_name(setting.name);
+            if (is_credential(setting) && !is_own(setting.name) &&
+                is_empty_variable(sources_->environment, variable))
+                return Error{Errc::invalid_argument, variable + " is empty",
+                             "set it to the path of the file, or unset it"};
         }
+        return {};
+    }
+
+    /// Also for a table that a flag or a variable overrides, because the line would be lost all the same.
+    result<void> refuse_settings_below_tables(const GivenSettings& in_file) const {
+        for (const auto& [name, given] : in_file) {
+            if (is_own(name)) continue;
+            const std::string mistake = setting_below_table(*readable_.find(name), given, settings_);
+            if (!mistake.empty()) return Error{Errc::invalid_argument, given.from + ": " + mistake, {}};
+        }
+        return {};
     }
 
     /// merge() keeps what is there, so the order is that of precedence.
@@ -226,7 +233,10 @@ private:
         draft_.config.warnings = std::move(line_.warnings);
         warn_of_hidden_names();
         GivenSettings given = std::move(line_.settings);
-        given.merge(read_environment(sources_->environment, readable_, draft_.config.warnings));
+        if (auto ok = refuse_empty_credentials(); !ok) return ok;
+        auto in_environment = read_environment(sources_->environment, readable_, draft_.config.warnings);
+        if (!in_environment) return in_environment.error();
+        given.merge(*in_environment);
         std::string file = line_.config_file;
         if (file.empty() && !is_own("config"))
             file = environment_value(sources_->environment, "MUSTER_CONFIG");
@@ -235,7 +245,7 @@ private:
             auto in_file = read_config(file, readable_);
             if (!in_file) return in_file.error();
             std::erase_if(*in_file, [](const auto& entry) { return entry.second.values.empty(); });
-            warn_of_settings_in_metadata(*in_file);
+            if (auto ok = refuse_settings_below_tables(*in_file); !ok) return ok;
             given.merge(*in_file);
         }
         given.merge(given_);
@@ -244,33 +254,44 @@ private:
         return {};
     }
 
+    result<Parsed> parse(const Setting& setting, const GivenSetting& given) {
+        const std::string& name = setting.name;
+        const Value& value = setting.value;
+        if (value.shape == Value::Shape::Single && given.values.size() > 1)
+            return refusal(name, "it takes one value, not a list");
+        // The error of opening it would put a private key into the log.
+        if (value.type == "FILE" && given.values.front().find("-----BEGIN") != std::string::npos)
+            return refusal(name, content_for_file);
+        Items items = value.shape == Value::Shape::CommaList ? split_items(given.values) : given.values;
+        if (items.empty()) return refusal(name, list_without_item);
+        if (value.shape != Value::Shape::Single && !is_own(name) && is_list_in_brackets(items))
+            return refusal(name, given.is_from_file
+                                     ? R"(the brackets are inside a string; write an array: ["a", "b"])"
+                                     : "a list has no brackets here; write a,b");
+        if (given.is_from_file && add_saved_units(setting, items))
+            warn(name, fmt::format("a number without a unit means milliseconds; write {}", joined(items)));
+
+        auto parsed = value.parse(items);
+        if (!parsed) return refusal(name, problem_text(parsed.error()));
+        std::string mistake = parsed->warning;
+        if (mistake.empty())
+            mistake = is_own(name) ? probable_mistake_in_own(setting, items, given)
+                                   : probable_mistake(setting, items, given);
+        if (mistake.empty()) return parsed;
+        const bool is_free_text = is_own(name) || name == "metadata";
+        if (!is_free_text) return refusal(name, mistake);
+        warn(name, mistake);
+        return parsed;
+    }
+
     result<void> store() {
         if (auto ok = skip_retired(given_, program_.settings, draft_.config.warnings); !ok) return ok;
 
         std::vector<std::function<void()>> assignments;
         for (auto& [name, given] : given_) {
             const Setting& setting = *settings_.find(name);
-            const Value& value = setting.value;
-            if (value.shape == Value::Shape::Single && given.values.size() > 1)
-                return refusal(name, "it takes one value, not a list");
-            // The error of opening it would put a private key into the log.
-            if (value.type == "FILE" && given.values.front().find("-----BEGIN") != std::string::npos)
-                return refusal(name, content_for_file);
-            const Items items =
-                value.shape == Value::Shape::CommaList ? split_items(given.values) : given.values;
-            if (items.empty()) warn(name, list_without_item);
-            auto parsed = value.parse(items);
-            const bool may_be_ignored = setting.requirement.holds && !setting.requirement.is_error;
-            if (!parsed && may_be_ignored && may_touch(setting) && is_out_of_range(parsed.error())) {
-                out_of_range_[name] = problem_text(parsed.error());
-                changed_.insert(name);
-                continue;
-            }
-            if (!parsed) return refusal(name, problem_text(parsed.error()));
-            if (parsed->warning.empty() && !given.has_warning)
-                parsed->warning = is_own(name) ? probable_mistake_in_own(setting, items, given)
-                                               : probable_mistake(setting, items, given);
-            if (!parsed->warning.empty()) warn(name, parsed->warning);
+            auto parsed = parse(setting, given);
+            if (!parsed) return parsed.error();
             given.values = std::move(parsed->text);
             if (given.values != value_of(setting)) changed_.insert(name);
             if (may_touch(setting)) assignments.push_back(std::move(parsed->assign));
@@ -290,8 +311,6 @@ private:
         std::erase_if(for_library, [this](const auto& entry) { return is_own(entry.first); });
         if (ok) ok = resolve_security(draft_, for_library);
         if (ok) ok = resolve_node(draft_, for_library);
-        for (const auto& [name, problem] : out_of_range_)
-            if (!ok || settings_.find(name)->requirement.holds()) return refusal(name, problem);
         if (!ok) return ok;
         // The effective settings show the number, as they do for --workers auto.
         if (draft_.io_loops_follow_workers)
@@ -300,9 +319,11 @@ private:
             const Requirement& needed = setting.requirement;
             if (!changed_.contains(setting.name) || !may_touch(setting) || !needed.holds || needed.holds())
                 continue;
+            // An operator who chooses a strategy cannot unset the program's defaults for another one.
+            if (!is_from_operator(setting.name) && is_from_operator("strategy")) continue;
             if (needed.is_error && needed.is_error())
                 return refusal(setting.name, "it requires " + needed.text);
-            if (given_.at(setting.name).from != "program")
+            if (is_from_operator(setting.name))
                 warn(setting.name, "it requires " + needed.text + "; it is ignored");
         }
         return {};
@@ -374,8 +395,6 @@ private:
     CommandLine line_;
     GivenSettings given_;
     std::set<std::string> changed_; ///< given, and not with the default value
-    /// Problems that count only if the setting has an effect: 5f064bc did not check the others.
-    std::map<std::string, std::string> out_of_range_;
 };
 
 std::string program_name(int argc, const char* const* argv, const Program& program) {
@@ -401,6 +420,16 @@ bool is_reloadable(const Sources& sources, std::string_view name) {
     const Settings settings = all_settings(sources.program, library_settings(draft));
     const Setting* const setting = settings.find(name);
     return setting != nullptr && setting->reloads;
+}
+
+Error in_terms_of_flags(const Sources& sources, Error error) {
+    Draft draft;
+    const Settings settings = all_settings(sources.program, library_settings(draft));
+    const std::string message = in_terms_of_flags(settings, sources.program.settings, error);
+    const std::size_t colon = message.find(": ");
+    error.subject = message.substr(0, colon);
+    error.advice = message.substr(colon + 2);
+    return error;
 }
 
 Loaded load(Program program, std::vector<std::string> arguments, std::vector<std::string> environment) {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
+#include <muster/net/endpoint.hpp>
 
 namespace muster::config {
 namespace {
@@ -55,7 +56,7 @@ std::string several_in_one(const Setting& setting, std::string_view name, const 
     const Value& value = setting.value;
     if (value.shape == Value::Shape::Single) {
         if (!takes_names(setting) || name.find_first_of(",;") == std::string_view::npos) return {};
-        return fmt::format("'{}' is one name, because this setting takes no list", name);
+        return fmt::format("'{}' is one name, because this setting takes no list; write a single name", name);
     }
     if (name.find_first_of(",; \t") == std::string_view::npos) return {};
     if (takes_pairs(setting))
@@ -77,7 +78,7 @@ std::string mistake_in_item(const Setting& setting, std::string_view item, const
         return "the comment after # becomes part of the value; put it on a line of its own";
     if (has_unexpanded_variable(name) || has_unexpanded_variable(value) ||
         (takes_names(setting) && has_variable_in_name(name)))
-        return "a variable in the value was not expanded";
+        return "a variable in the value was not expanded; write its value";
     return several_in_one(setting, name, given);
 }
 
@@ -90,8 +91,42 @@ std::string probable_mistake(const Setting& setting, const Items& items, const G
 }
 
 std::string probable_mistake_in_own(const Setting& setting, const Items& items, const GivenSetting& given) {
-    const bool is_quoted = is_from_variable(setting, given) && std::ranges::any_of(items, has_quotes);
-    return is_quoted ? std::string{quotes_problem} : std::string{};
+    if (!is_from_variable(setting, given)) return {};
+    if (setting.value.shape != Value::Shape::Single && is_list_in_brackets(items))
+        return "the brackets become part of the items; write a,b";
+    return std::ranges::any_of(items, has_quotes) ? std::string{quotes_problem} : std::string{};
+}
+
+bool is_list_in_brackets(const Items& items) {
+    if (items.empty() || !items.front().starts_with('[') || !items.back().ends_with(']')) return false;
+    return !net::Endpoint::parse(items.front().substr(0, items.front().find(']') + 1), 0);
+}
+
+std::string setting_below_table(const Setting& pairs, const GivenSetting& given, const Settings& known) {
+    constexpr std::array<std::string_view, 4> ordinary_keys{"backend", "protocol", "role", "weight"};
+    for (const std::string& key : given.table_keys) {
+        std::string name = key;
+        std::ranges::replace(name, '.', '-');
+        if (known.find(name) == nullptr || std::ranges::count(ordinary_keys, name) != 0) continue;
+        return fmt::format(R"('{0}' stands below [{1}], so it would not set --{2}; move it above that )"
+                           R"(heading, or write {1} = ["{0}=..."] if it is meant as a key)",
+                           key, pairs.name, name);
+    }
+    return {};
+}
+
+bool add_saved_units(const Setting& setting, Items& items) {
+    constexpr std::size_t digits_min = 4;
+    const Value& value = setting.value;
+    if (value.kind != Value::Kind::Duration && !value.type.ends_with("=DURATION")) return false;
+    bool has_added = false;
+    for (std::string& item : items) {
+        const std::string_view number = ascii::trimmed(std::string_view{item}.substr(item.find('=') + 1));
+        if (number.size() < digits_min || number.starts_with('0') || !ascii::is_digits(number)) continue;
+        item = std::string{ascii::trimmed(item)} + "ms";
+        has_added = true;
+    }
+    return has_added;
 }
 
 } // namespace muster::config

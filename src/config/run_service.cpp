@@ -65,7 +65,7 @@ private:
 
     int fail(const Error& why) const {
         impl_.report_failed_start(why);
-        return static_cast<int>(ExitCode::CannotStart);
+        return static_cast<int>(impl_.failed_start_code);
     }
 
     result<void> start() {

@@ -35,7 +35,10 @@ void add_tls(Settings& s, Draft& d) {
     s.add("tls", choice(d.tls_mode, {"off", "accept", "prefer", "require"}),
           "Encryption between nodes. Accept and prefer are migration steps. The default is require with "
           "credentials, otherwise off.");
-    s.add("insecure", boolean(options.insecure), "Silences the warning about listening without TLS.").basic();
+    s.add("insecure", boolean(options.insecure),
+          "Allows listening beyond loopback without requiring TLS. Whoever reaches the port can then join "
+          "and down members.")
+        .basic();
     s.add("credentials-reload-interval", duration(files.reload_interval),
           "Time between checks for changed certificate, secret and token files. With 0, only SIGHUP reloads "
           "them.");

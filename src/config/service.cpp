@@ -7,9 +7,11 @@
 #include "net/haltable.hpp"
 #include "net/owned_run.hpp"
 #include "net/port_wait.hpp"
+#include "node/common/beyond_loopback.hpp"
 #include "node/common/exit_deadline.hpp"
 #include "service_impl.hpp"
 #include "sources.hpp"
+#include "start_checks.hpp"
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
@@ -100,7 +102,11 @@ result<void> Service::Impl::start_runtime() {
 result<void> Service::Impl::start_management() {
     if (!config.management) return {};
     management::ManagementOptions wanted = *config.management;
-    if (!wanted.config) wanted.config = [this] { return to_json(config.settings); };
+    if (!wanted.config)
+        wanted.config = [this] {
+            return to_json(sources ? without_own_texts(config.settings, sources->program.settings)
+                                   : config.settings);
+        };
     // Several nodes on one machine share the default port. A probe spares them the listener's long wait.
     const auto endpoint = net::Endpoint::parse(wanted.host, wanted.port);
     const bool has_choice = config.management_port_is_default && !wanted.probes_only;
@@ -151,6 +157,10 @@ void Service::Impl::watch_liveness() {
 
 result<void> Service::Impl::start() {
     if (config.systemd_notify) enable_journal_priorities();
+    if (auto ok = check_beyond_loopback(config.node, joins_itself(config)); !ok) {
+        failed_start_code = ExitCode::Usage;
+        return sources ? in_terms_of_flags(*sources, ok.error()) : ok.error();
+    }
     // Only run_service() would correct a wrong guess.
     if (chosen_host && chosen_host->is_guess && !rejoins)
         return Error{
@@ -332,8 +342,9 @@ Service Service::start_or_exit(Config config, ServiceOptions options) {
     const auto ok = impl->start();
     if (ok) return Service{std::move(impl)};
     impl->report_failed_start(ok.error());
+    const ExitCode code = impl->failed_start_code;
     impl.reset();
-    std::exit(static_cast<int>(ExitCode::CannotStart));
+    std::exit(static_cast<int>(code));
 }
 
 net::Runtime& Service::runtime() const noexcept { return *impl_->runtime; }
@@ -354,10 +365,7 @@ int Service::run() {
             impl->exit_code = ExitCode::LeaveUnfinished;
         impl->runtime->stop();
     });
-    // The program may have added seeds or discovery to the loaded Config.
-    const DaemonConfig& daemon = impl->config.node.daemon;
-    if (impl->config.bootstraps_alone && daemon.cluster.seed_nodes.empty() && !daemon.discovery)
-        impl->node->join(impl->node->address());
+    if (joins_itself(impl->config)) impl->node->join(impl->node->address());
     const ExitWatchdog::Wait wait{impl->watchdog, "a call on the node's loop"};
     net::run_logging_exceptions(*impl->runtime);
     impl->systemd.feed_for(impl->config.exit_deadline);

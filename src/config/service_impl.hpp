@@ -75,6 +75,7 @@ struct Service::Impl {
     SystemdNotifier systemd;
     std::unique_ptr<ThreadStarter> thread_starter; ///< null outside run_service()
     ExitCode exit_code = ExitCode::Stopped;
+    ExitCode failed_start_code = ExitCode::CannotStart; ///< Usage if no further attempt can succeed
     bool stopping = false;
     bool is_blocked_stop_explained = false;
     Instant stop_ends_by{};          ///< set while stopping

@@ -18,8 +18,6 @@ using std::chrono::milliseconds;
 
 static_assert(longest_duration == setting_duration_max);
 
-constexpr std::string_view out_of_range_problem = "is out of range";
-
 std::string range_text(bool has_min, const std::string& min, bool has_max, const std::string& max) {
     if (has_max) return min + " to " + max;
     return has_min ? min + " or more" : "";
@@ -30,14 +28,14 @@ std::string duration_range(milliseconds min, milliseconds max) {
 }
 
 Error out_of_range(std::string_view text, const std::string& range) {
-    return bad_value(text, out_of_range_problem, "use " + range);
+    return bad_value(text, "is out of range", "use " + range);
 }
 
-/// Blanks at either end stay, because a released node has kept them too.
+/// It does not quote the text, which may be a password.
 std::string blanks_warning(const Items& items) {
-    for (const std::string& item : items)
-        if (ascii::trimmed(item) != item) return fmt::format("'{}' begins or ends with whitespace", item);
-    return {};
+    const auto has_blanks = [](const std::string& item) { return ascii::trimmed(item) != item; };
+    return std::ranges::any_of(items, has_blanks) ? "the value begins or ends with whitespace; remove it"
+                                                  : "";
 }
 
 Value whole_number(Kind kind, std::function<Items()> print, std::function<void(std::uint64_t)> set,
@@ -49,11 +47,7 @@ Value whole_number(Kind kind, std::function<Items()> print, std::function<void(s
         if (!number) return number.error();
         if (*number < min || *number > max)
             return out_of_range(item, range_text(true, shown(min), max != unlimited, shown(max)));
-        Parsed parsed{{fmt::to_string(*number)}, [set, n = *number] { set(n); }};
-        if (item.starts_with('0') && ascii::is_digits(item) && *number >= 8)
-            parsed.warning =
-                fmt::format("'{}' has a leading zero, so it is octal and means {}", item, *number);
-        return parsed;
+        return Parsed{{fmt::to_string(*number)}, [set, n = *number] { set(n); }};
     };
     Value value = single(kind, is_size ? "SIZE" : "N", parse, std::move(print));
     // The limit of the field's type is not worth showing.
@@ -110,8 +104,6 @@ Error bad_value(std::string_view text, std::string_view problem, std::string adv
     return {Errc::invalid_argument, fmt::format("'{}' {}", text, problem), std::move(advice)};
 }
 
-bool is_out_of_range(const Error& error) { return error.subject.ends_with(out_of_range_problem); }
-
 bool is_keyword(std::string_view text, std::string_view keyword) {
     return ascii::lower(ascii::trimmed(text)) == keyword;
 }
@@ -136,11 +128,10 @@ result<Parsed> parsed_duration(const std::string& text, milliseconds min, millis
     if (!time && !words.empty() && (text.empty() || !ascii::is_digit(text.front())))
         return bad_value(text, fmt::format("is neither {} nor a duration", words), time.error().advice);
     if (!time) return time.error();
-    if (*time < min || *time > max) return out_of_range(text, duration_range(min, max));
-    Parsed parsed{{duration_text(*time)}, [store, stored = *time] { store(stored); }};
     if (time->count() != 0 && ascii::is_digit(text.back()))
-        parsed.warning = fmt::format("{0} has no unit and means {0} milliseconds; write {0}ms or {0}s", text);
-    return parsed;
+        return bad_value(text, "has no unit", fmt::format("write {0}s or {0}ms", text));
+    if (*time < min || *time > max) return out_of_range(text, duration_range(min, max));
+    return Parsed{{duration_text(*time)}, [store, stored = *time] { store(stored); }};
 }
 
 std::string joined(const Items& items, std::string_view separator) {

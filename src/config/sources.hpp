@@ -19,5 +19,7 @@ struct Sources {
 Loaded load_again(const std::shared_ptr<const Sources>& sources);
 /// Whether the node's or the program's descriptor of this name is reloadable.
 bool is_reloadable(const Sources& sources, std::string_view name);
+/// `error` is an invalid_argument about a setting of the library, and the result names its flag.
+Error in_terms_of_flags(const Sources& sources, Error error);
 
 } // namespace muster::config

@@ -5,8 +5,12 @@
 #include "log_output.hpp"
 #include "net/congestion.hpp"
 #include "net/socket_directory.hpp"
+#include "node/common/beyond_loopback.hpp"
+#include "transport/common/claim_bounds.hpp"
 #include "transport/common/guard.hpp"
+#include <cerrno>
 #include <dlfcn.h>
+#include <filesystem>
 #include <future>
 #include <muster/cluster/sbr/lease.hpp>
 #include <unistd.h>
@@ -42,10 +46,22 @@ result<void> check_lease(const DaemonConfig& daemon) {
     return answer.error.value_or(Error{Errc::io, "the lease", "its backend reports that it cannot work"});
 }
 
+/// SQLite creates its side files in the folder of the store.
+result<void> check_sqlite_folder(const std::string& location) {
+    const std::filesystem::path file = location.substr(store::sqlite_prefix.size());
+    std::error_code unresolved;
+    const std::filesystem::path folder =
+        std::filesystem::weakly_canonical(file, unresolved).parent_path() / ".";
+    if (::access(folder.c_str(), W_OK) == 0) return {};
+    return from_errno(errno, "entity store " + location,
+                      "use a folder that exists, and that this user may write");
+}
+
 /// Only the installed libpq knows its parameters. It is loaded here, so that programs without a store need
 /// none.
 result<void> check_entity_store(const std::string& location) {
-    if (location.empty() || location.starts_with(store::sqlite_prefix)) return {};
+    if (location.empty()) return {};
+    if (location.starts_with(store::sqlite_prefix)) return check_sqlite_folder(location);
     static void* const libpq = dlopen("libpq.so.5", RTLD_LAZY);
     if (libpq == nullptr) return {};
     const auto parse = reinterpret_cast<void* (*)(const char*, char**)>(dlsym(libpq, "PQconninfoParse"));
@@ -57,7 +73,28 @@ result<void> check_entity_store(const std::string& location) {
     return {};
 }
 
+/// A start only logs this, because a reload can correct it. Until then every peer refuses the node.
+result<void> check_own_certificate(const TcpTransportOptions& options) {
+    const TlsOptions& tls = options.tls;
+    const Address self = advertised_address_of(options);
+    const bool lacks_port =
+        self.port.value_or(0) == 0 && tls.certificate_uri.find("{port}") != std::string::npos;
+    if (tls.mode == Tls::Off || lacks_port) return {};
+    for (const auto& credentials : {tls.credentials, tls.also_takes}) {
+        if (!credentials || credentials->kind() != tls::Credentials::Kind::Certificates) continue;
+        if (const auto why = transport::own_name_objection(tls, *credentials, self))
+            return Error{Errc::mismatch, "--tls-cert",
+                         *why + "; add that name to it, or set --advertise to a name that it has"};
+    }
+    return {};
+}
+
 } // namespace
+
+bool joins_itself(const Config& config) {
+    const DaemonConfig& daemon = config.node.daemon;
+    return config.bootstraps_alone && daemon.cluster.seed_nodes.empty() && !daemon.discovery;
+}
 
 result<void> check_start(const Config& config) {
     if (auto ok = check_log_output(config.log); !ok) return ok;
@@ -70,11 +107,7 @@ result<void> check_start(const Config& config) {
     if (auto ok = check_socket_directory(options); !ok) return ok;
     const auto guard = transport::Guard::make(**runtime, options);
     if (!guard) return guard.error();
-    const std::string& host = options.advertised_host.empty() ? options.listen_host : options.advertised_host;
-    const std::uint16_t port = options.advertised_port != 0 ? options.advertised_port : options.listen_port;
-    // A URI may contain the port, which is unknown if the system chooses it.
-    if (*guard && (port != 0 || options.tls.certificate_uri.empty()))
-        (*guard)->check_own_name(Address::remote(options.protocol, options.cluster_name, host, port));
+    if (auto ok = check_own_certificate(options); !ok) return ok;
     if (auto ok = check_congestion_control(options.congestion_control); !ok) return ok;
     return check_lease(config.node.daemon);
 }

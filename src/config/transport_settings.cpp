@@ -17,7 +17,7 @@ Value or_auto(Value value, std::function<result<Parsed>()> automatic) {
     value.parse = [parse = std::move(value.parse), automatic = std::move(automatic)](const Items& items) {
         if (is_keyword(items.front(), "auto")) return automatic();
         result<Parsed> parsed = parse(items);
-        if (parsed || is_out_of_range(parsed.error())) return parsed;
+        if (parsed || !parsed.error().advice.empty()) return parsed;
         Error error = parsed.error();
         error.advice = "use a number or auto";
         return result<Parsed>{std::move(error)};

@@ -7,8 +7,6 @@ namespace muster::config {
 
 /// A parser's error: "'TEXT' PROBLEM".
 Error bad_value(std::string_view text, std::string_view problem, std::string advice = {});
-/// Whether a Value could read its text, and only its range refused it.
-bool is_out_of_range(const Error& error);
 /// Ignores the case of `text` and the blanks around it. `keyword` is in lower case.
 bool is_keyword(std::string_view text, std::string_view keyword);
 /// A Value with one item, which `parse` gets without blanks around it.
@@ -18,8 +16,8 @@ Value single(Value::Kind kind, std::string type, std::function<result<Parsed>(co
 Value comma_list(Items& field, std::string type);
 /// The canonical form of a duration: "1500ms".
 std::string duration_text(std::chrono::milliseconds time);
-/// Reads a duration, warns if it has no unit, and hands it to `store` on assignment. For the error, `words`
-/// names what else the setting accepts: "on, off".
+/// Reads a duration, which needs a unit unless it is 0, and hands it to `store` on assignment. For the error,
+/// `words` names what else the setting accepts: "on, off".
 result<Parsed> parsed_duration(const std::string& text, std::chrono::milliseconds min,
                                std::chrono::milliseconds max, std::string_view words,
                                const std::function<void(std::chrono::milliseconds)>& store);

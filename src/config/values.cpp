@@ -159,7 +159,9 @@ std::string format_size(std::uint64_t bytes) {
 result<std::uint64_t> parse_integer(std::string_view text) {
     text = ascii::trimmed(text);
     std::string_view digits = without_plus(text);
-    int base = digits.starts_with('0') ? 8 : 10;
+    if (digits.size() > 1 && digits.starts_with('0') && ascii::is_digits(digits))
+        return unreadable(text, "has a leading zero, so it could be octal", "write it without that zero");
+    int base = 10;
     if (digits.starts_with("0x") || digits.starts_with("0X")) {
         base = 16;
         digits.remove_prefix(2);
@@ -186,12 +188,10 @@ result<double> parse_real(std::string_view text) {
 result<bool> parse_boolean(std::string_view text) {
     text = ascii::trimmed(text);
     const std::string word = ascii::lower(text);
-    for (const std::string_view yes : {"true", "on", "yes", "enable", "t", "y", "+"})
+    for (const std::string_view yes : {"true", "on", "yes", "enable", "1"})
         if (word == yes) return true;
-    for (const std::string_view no : {"false", "off", "no", "disable", "f", "n", "-"})
+    for (const std::string_view no : {"false", "off", "no", "disable", "0"})
         if (word == no) return false;
-    if (word.starts_with('-') && ascii::is_digits(std::string_view{word}.substr(1))) return false;
-    if (const auto number = parse_integer(word)) return *number != 0;
     return unreadable(text, "is neither true nor false");
 }
 

@@ -258,6 +258,10 @@ std::string BacklogMonitor::problems_json(FailedAsks& asks) const {
     if (!dial_problem_.empty()) // a cause, so it weighs as much as a store that is unavailable
         put(fmt::format(R"({{"cause":"New connections fail","weight":1e9,"name":"network","text":{}}})",
                         backlog_json_string(dial_problem_)));
+    if (!bootstrap_problem_.empty()) // a risk, so it weighs less than any present trouble
+        put(fmt::format(R"({{"cause":"Setting too low","weight":-1e9,"name":"bootstrap-expect",)"
+                        R"("text":{},"publicName":1}})",
+                        backlog_json_string(bootstrap_problem_)));
     return fmt::format(R"({{"problems":[{}]}})", rows);
 }
 

@@ -37,6 +37,8 @@ public:
     void add(Backlog sample);
     /// Why tells to members without a connection wait, for problems_json(). Empty: new connections work.
     void set_dial_problem(std::string text) noexcept { dial_problem_ = std::move(text); }
+    /// Why bootstrap-expect is too low, for problems_json(). Empty: it is not.
+    void set_bootstrap_problem(std::string text) noexcept { bootstrap_problem_ = std::move(text); }
     /// This node's report for /cluster/activity: an object with the table "problems".
     std::string problems_json(FailedAsks& asks) const;
     /// Takes this node's share out of the gauges.
@@ -59,6 +61,7 @@ private:
     std::vector<Probe> probes_;
     BacklogTable table_;
     std::string dial_problem_;
+    std::string bootstrap_problem_;
     /// The nodes of a Runtime share its gauges, so each adds its own changes.
     std::int64_t gauged_queues_ = 0;
     std::int64_t gauged_bytes_ = 0;

@@ -88,9 +88,10 @@ boost::json::object merge_without_keys(const Address& /*self*/, const std::vecto
     boost::json::object all = merge_activity(reports);
     for (boost::json::value& problem : all["problems"].as_array()) {
         boost::json::object& row = problem.as_object();
-        if (!row.contains("waitingBytes"))
+        const bool is_public = figure_of(row.if_contains(public_name_field)) == 1;
+        if (!is_public && !row.contains("waitingBytes"))
             row["text"] = "details need a token";
-        else if (figure_of(row.if_contains(public_name_field)) != 1)
+        else if (!is_public)
             row["name"] = "(its name needs a token)";
         row.erase(public_name_field);
     }

@@ -2,6 +2,7 @@
 #include <muster/management/options.hpp>
 
 #include "base/setting_limits.hpp"
+#include "net/loopback_address.hpp"
 #include "tls/secret_file.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -17,11 +18,6 @@ constexpr std::size_t token_bytes_max = 1024;
 
 Error setting(std::string_view name, std::string advice) {
     return Error{Errc::invalid_argument, fmt::format("setting management.{}", name), std::move(advice), {}};
-}
-
-bool is_loopback(const net::Endpoint& endpoint) noexcept {
-    if (endpoint.family == net::Endpoint::Family::V4) return endpoint.bytes[0] == 127;
-    return endpoint.bytes == net::Endpoint::parse("::1", 0)->bytes;
 }
 
 bool is_path(std::string_view path) noexcept {
@@ -50,7 +46,7 @@ result<void> validate_address(const ManagementOptions& o) {
     if (o.probes_only) return {};
     const auto endpoint = net::Endpoint::parse(o.host, o.port);
     if (!endpoint) return setting("host", "use an IP address, or 127.0.0.1 for local access only");
-    if (is_loopback(*endpoint)) return {};
+    if (net::is_loopback_address(*endpoint)) return {};
     if (o.access.tokens.read.empty())
         return setting("read-token-file",
                        "a read token is required because other machines can reach " + o.host);

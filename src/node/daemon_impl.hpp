@@ -14,6 +14,7 @@
 #include "loop_monitor.hpp"
 #include "messaging/messaging.hpp"
 #include "net/timer_slot.hpp"
+#include "outgrown_bootstrap.hpp"
 #include "own_stalls.hpp"
 #include "removal/service.hpp"
 #include "service_state.hpp"
@@ -240,6 +241,7 @@ private:
     /// Before the snapshot gets the published state.
     void record_downings(const effect::Publish& published);
     void report_failing_dials();
+    void report_outgrown_bootstrap();
     void update_join_wait();
     // daemon_ordered_start.cpp
     bool is_lone_pod() const;
@@ -325,7 +327,8 @@ private:
     std::shared_ptr<ownership::Service> ownership_; ///< never null
     std::shared_ptr<metadata::Service> metadata_;   ///< never null
 
-    GossipPtr measured_;                 ///< the state that the tombstone gauges describe
+    GossipPtr measured_; ///< the state that the tombstone gauges describe
+    OutgrownBootstrap outgrown_bootstrap_;
     std::optional<Instant> diverged_at_; ///< until all have seen the state again
     bool ever_joined_ = false;           ///< has been a member; Runtime's thread
     bool was_reached_ = false;           ///< by another node's connection or message

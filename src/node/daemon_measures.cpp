@@ -54,6 +54,12 @@ void Daemon::report_failing_dials() {
     messaging().port()->backlogs->set_dial_problem(std::move(text));
 }
 
+void Daemon::report_outgrown_bootstrap() {
+    messaging().port()->backlogs->set_bootstrap_problem(
+        outgrown_bootstrap_.check(core_.settings(), core_.state()->latest(), core_.self().address(),
+                                  runtime_.monotonic_now(), runtime_.log()));
+}
+
 void Daemon::measure_convergence(const std::vector<ClusterEvent>& events) {
     for (const ClusterEvent& event : events) {
         const auto* seen = std::get_if<SeenChanged>(&event);

@@ -139,6 +139,7 @@ void Daemon::add_ticks() {
         removal_->tick_shortages();
         tick_unmonitored();
         report_failing_dials();
+        report_outgrown_bootstrap();
         loop_monitor_.sample_loads();
         return join_tick_interval();
     });

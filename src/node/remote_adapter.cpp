@@ -5,6 +5,8 @@
 #include "base/utf8.hpp"
 #include "common/dependent_settings.hpp"
 #include "messaging/messaging.hpp"
+#include "node/common/beyond_loopback.hpp"
+#include "transport/open_port.hpp"
 #include "wire/tell_limits.hpp"
 #include <algorithm>
 #include <muster/cluster/state/gossip_limits.hpp>
@@ -48,6 +50,8 @@ ClusterRemoteAdapter::ClusterRemoteAdapter(Address address, ClusterDaemonHandle 
 result<ClusterRemoteAdapter> ClusterRemoteAdapter::start(net::Runtime& runtime, RemoteAdapterConfig config,
                                                          std::shared_ptr<RemoteMessageSink> sink) {
     if (auto ok = config.validate(); !ok) return ok.error();
+    if (auto ok = check_beyond_loopback(config); !ok && runtime.backend() != "sim") return ok.error();
+    config.atomr.insecure = config.atomr.insecure || config.transport.tls.insecure;
     const std::size_t frame_bytes_max = config.transport.frame_bytes_max;
     const std::size_t association_bytes_max = config.transport.association_bytes_max;
     const std::size_t priority_bytes_max = config.transport.priority_bytes_max;
@@ -92,6 +96,10 @@ result<ClusterRemoteAdapter> start_node(net::Runtime& runtime, std::string_view 
     config.transport.cluster_name = cluster;
     config.transport.listen_host = self->host.value_or("");
     config.transport.listen_port = self->port.value_or(0);
+    if (transport::has_open_port(config.transport) && runtime.backend() != "sim")
+        return Error{Errc::invalid_argument, "start_node at " + config.transport.listen_host,
+                     "it has no TLS, so it takes only a loopback address; use Node::start with "
+                     "RemoteAdapterConfig::transport.tls, which requires TLS or sets insecure"};
     for (const std::string& seed : seeds) {
         const auto name = NodeName::parse_with_optional_port(seed);
         const std::uint16_t own_port = config.transport.listen_port;

@@ -227,7 +227,9 @@ result<void> identify(Credentials::Impl& impl, const std::vector<OwnedCertificat
     if (X509_check_private_key(own, key->get()) != 1)
         return Error{Errc::mismatch,
                      subject_of("key", files.key),
-                     fmt::format("the key does not match the certificate in {}", files.chain),
+                     fmt::format("the key does not match the certificate in {}; in a chain, the node's own "
+                                 "certificate comes first",
+                                 files.chain),
                      {}};
     if (SSL_CTX_use_certificate(context, own) != 1 || SSL_CTX_use_PrivateKey(context, key->get()) != 1)
         return Error{Errc::mismatch, subject, take_errors(), {}}; // too weak a key, for example

@@ -9,6 +9,7 @@
 #include "net/io_loops.hpp"
 #include "transport/association/association.hpp"
 #include "transport/common/claim_bounds.hpp"
+#include "transport/open_port.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -74,21 +75,6 @@ result<void> validate_names(const TcpTransportOptions& o) {
         return setting(fmt::format("{} \"{}\"", listened ? "listen_host" : "advertised_host", to_utf8(host)),
                        "use a host name or an IP address");
     return {};
-}
-
-bool is_loopback(const net::Endpoint& at) {
-    if (at.family == net::Endpoint::Family::V4) return at.bytes[0] == 127;
-    return at.bytes == net::Endpoint::parse("::1", 0)->bytes;
-}
-
-/// Whoever reaches the port may join, unless TLS is required.
-void warn_of_open_port(net::Runtime& runtime, const TlsOptions& tls, const net::Endpoint& at) {
-    if (tls.mode == Tls::Require || is_loopback(at)) return;
-    runtime.metrics().gauge("transport.port.open").set(1);
-    if (tls.insecure) return;
-    runtime.log().warning("transport.port.open", at.to_string(),
-                          {{"advice", "anyone who can reach this port can join: set tls to require, or to "
-                                      "insecure if a firewall admits only members"}});
 }
 
 result<void> validate_tls(const TcpTransportOptions& o) {
@@ -248,6 +234,7 @@ result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Ru
     if (auto valid = options.validate(); !valid) return valid.error();
     auto endpoint = net::Endpoint::parse(options.listen_host, options.listen_port);
     if (!endpoint) return setting("listen_host", "use an IP address, or \"0.0.0.0\" for all interfaces");
+    if (auto ok = transport::refuse_open_port(options); !ok && runtime.backend() != "sim") return ok.error();
     if (auto ok = validate_directory(options); !ok) return ok.error();
     auto guard = transport::Guard::make(runtime, options);
     if (!guard) return guard.error();
@@ -264,7 +251,7 @@ result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Ru
     }
     auto io_loops = start_io_loops(runtime, options.io_loops);
     if (!io_loops) return io_loops.error();
-    warn_of_open_port(runtime, options.tls, (*listener)->local());
+    if (transport::has_open_port(options)) runtime.metrics().gauge("transport.port.open").set(1);
     const std::string& host = options.advertised_host.empty() ? options.listen_host : options.advertised_host;
     const std::uint16_t port = options.advertised_port ? options.advertised_port : (*listener)->local().port;
     Uid uid;

@@ -162,7 +162,7 @@ def layer_of(path):
     if parts[:2] == ('src', 'transport'):
         # Its interfaces to the node.
         if rest[1] in ('flush_report.hpp', 'node_interface.hpp', 'loop_receiver.hpp', 'paced_target.hpp',
-                       'route_queues.hpp'):
+                       'route_queues.hpp', 'open_port.hpp'):
             return 'transport'
         return 'transport/wiring' if len(rest) == 2 or rest[1] == 'loops' else f'transport/{rest[1]}'
     if parts[:2] == ('src', 'node'):

@@ -53,7 +53,7 @@ protected:
     Config config_on(const std::string& listen) const {
         return std::get<Config>(load({},
                                      {"--listen", listen, "--seed=127.0.0.1:2551", "--log-level=off",
-                                      "--management-listen=off", "--seed-ask-again-after=10ms",
+                                      "--insecure", "--management-listen=off", "--seed-ask-again-after=10ms",
                                       "--strategy=lease-majority", "--lease-file", lease_file.path()},
                                      {}));
     }

@@ -79,7 +79,8 @@ TEST(ConfigFile, IsReadWholeOrNotAtAll) {
 TEST(Environment, HasTheNamesOfTheFlags) {
     EXPECT_EQ(environment_name("stable-after"), "MUSTER_STABLE_AFTER");
     Items warnings;
-    const auto settings = read_environment({"MUSTER_SEED=a:1,b:2", "MUSTER_LISTEN=x,y"}, known, warnings);
+    const auto settings =
+        read_environment({"MUSTER_SEED=a:1,b:2", "MUSTER_LISTEN=x,y"}, known, warnings).value();
     EXPECT_THAT(settings.at("seed").values, ElementsAre("a:1", "b:2"));
     EXPECT_THAT(settings.at("listen").values, ElementsAre("x,y"));
     EXPECT_EQ(settings.at("seed").from, "MUSTER_SEED");
@@ -88,7 +89,7 @@ TEST(Environment, HasTheNamesOfTheFlags) {
 
 TEST(Environment, DoesNotSetWhatAVariableLeavesEmpty) {
     Items warnings;
-    auto settings = read_environment({"MUSTER_LISTEN=", "MUSTER_SEED=,a:1,,"}, known, warnings);
+    auto settings = read_environment({"MUSTER_LISTEN=", "MUSTER_SEED=,a:1,,"}, known, warnings).value();
     EXPECT_THAT(settings.at("seed").values, ElementsAre("a:1"));
     settings.merge(parse_config("listen = 'x:1'\nseed = ['b:2']", "n.toml", known).value());
     EXPECT_THAT(settings.at("listen").values, ElementsAre("x:1")) << "the file's value counts";

@@ -50,8 +50,7 @@ TEST(EntityStoreSetting, InOneArgumentWithItsFlagIsNamedWithoutThePassword) {
         EXPECT_THAT(std::get<EarlyExit>(load({}, {flag + url}, {})).output, is_named);
         Program program;
         program.takes_arguments = true;
-        EXPECT_THAT(std::get<Config>(load(program, {flag + url}, {})).warnings,
-                    testing::ElementsAre(is_named));
+        EXPECT_THAT(std::get<EarlyExit>(load(program, {flag + url}, {})).output, is_named);
     }
     EXPECT_THAT(std::get<EarlyExit>(load({}, {"--entity-stor " + url}, {})).output,
                 shows_but_hides_password("did you mean --entity-store?"));
@@ -69,11 +68,19 @@ TEST(EntityStoreSetting, GivenToAnotherFlagIsNotQuotedWithItsPassword) {
     }
 }
 
-TEST(EntityStoreSetting, WarnsWhenItsPrintedFormIsLoaded) {
+TEST(EntityStoreSetting, IsRefusedWithTheMaskInPlaceOfItsPassword) {
     const ScratchFile printed{
         std::get<EarlyExit>(load({}, {"--entity-store", url_with_passwords, "--print-config"}, {})).output};
-    EXPECT_THAT(std::get<Config>(load({}, {"--config", printed.path()}, {})).warnings,
-                testing::ElementsAre(testing::HasSubstr("--entity-store: its password is ***")));
+    EXPECT_THAT(std::get<EarlyExit>(load({}, {"--config", printed.path()}, {})).output,
+                testing::HasSubstr("--entity-store: its password is ***"));
+}
+
+TEST(EntityStoreSetting, InSqliteIsCheckedForItsFolder) {
+    const auto checked = [](const std::string& path) {
+        return std::get<EarlyExit>(load({}, {"--check-config", "--entity-store", "sqlite:" + path}, {})).code;
+    };
+    EXPECT_EQ(checked("/no/such/state.db"), ExitCode::CannotStart);
+    EXPECT_EQ(checked(ScratchFile{""}.path()), ExitCode::Stopped);
 }
 
 TEST(EntityStoreSetting, IsCheckedByLibpq) {

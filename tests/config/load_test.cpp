@@ -75,8 +75,8 @@ TEST(AddressWithoutAPort, KeepsTheBracketsOfAnIpv6Address) {
         EXPECT_THAT(seeds_of(loaded({listen, rule}, {"MUSTER_SEED=" + list})),
                     ElementsAre("[fd00::7]:7", "[fd00::8]:7"));
     }
-    EXPECT_THAT(seeds_of(loaded({listen, rule, "--seed=[[fd00::7],a:9]"})),
-                ElementsAre("[fd00::7]:7", "a:9"));
+    EXPECT_THAT(output_of(ExitCode::Usage, {listen, rule, "--seed=[[fd00::7],a:9]"}),
+                HasSubstr("no brackets"));
 }
 
 TEST(AddressWithoutAPort, NamesTheSameDiscoverySourceAsWithIt) {
@@ -119,26 +119,14 @@ TEST(MetadataSetting, WarnsOfSeveralPairsInOneItem) {
     EXPECT_THAT(loaded({"--metadata", "zones=a,b", "--metadata", "dn=cn=a,ou=b"}).warnings, IsEmpty());
 }
 
-TEST(MetadataSetting, WarnsOfASettingThatWasAppendedBelowItsTable) {
-    const auto warnings = [](const std::string& lines) {
-        return loaded({"--config", ScratchFile{"[metadata]\nzone = 'a'\n" + lines}.path()}).warnings;
-    };
-    for (const std::string key : {"tls-secret", "tls.secret", "tls", "seed", "listen"})
-        EXPECT_THAT(warnings(key + " = 'x'"),
-                    ElementsAre(HasSubstr("'" + key + "' is a key of the metadata")));
-    EXPECT_THAT(warnings("bootstrap-expect = 3"), ElementsAre(HasSubstr("does not set --bootstrap-expect")));
-    EXPECT_THAT(warnings("role = 'db'\nhttp-port = 80"), IsEmpty());
-    EXPECT_THAT(loaded({"--metadata", "seed=1"}).warnings, IsEmpty());
-}
-
 TEST(ListOfPairs, MayBeATableThatIsStillAPrefixOfOtherSettings) {
     const ScratchFile file{"role-min-members = {db = 2}\n"
-                           "[metadata]\nzone = 'a'\napp.version = 1.10\nunset = ''\nurl = 'own'\n"};
+                           "[metadata]\nzone = 'a'\napp.build = 1.10\nunset = ''\nurl = 'own'\n"};
     std::string url;
     Program program;
     program.settings.add("metadata-url", text(url), "A setting of the program.");
     const DaemonConfig daemon = loaded({"--config", file.path()}, {}, program).node.daemon;
-    EXPECT_EQ(daemon.metadata, (MemberMetadata{{"app.version", "1.10"}, {"zone", "a"}}));
+    EXPECT_EQ(daemon.metadata, (MemberMetadata{{"app.build", "1.10"}, {"zone", "a"}}));
     EXPECT_THAT(daemon.cluster.role_min_nr_of_members, ElementsAre(testing::Pair("db", 2)));
     EXPECT_EQ(url, "own");
     for (const char* bad : {"[metadata]\na = [1]", "[metadata]\n'a=b' = 1"})
@@ -263,10 +251,8 @@ TEST(Load, TrimsVariablesAndRefusesWhatIsNoHost) {
 }
 
 TEST(Load, WarnsOfUnknownVariablesButNotOfThoseOfKubernetes) {
-    EXPECT_THAT(loaded({}, {"MUSTER_SEEDS=a:1", "MUSTER_SEED_NODES=a:1", "MUSTER_PORT=2551"}).warnings,
-                ElementsAre("MUSTER_SEEDS is not a setting and is ignored; did you mean MUSTER_SEED?",
-                            HasSubstr("did you mean MUSTER_SEED?"),
-                            HasSubstr("MUSTER_PORT is not a setting")));
+    EXPECT_THAT(loaded({}, {"MUSTER_PORT=2551"}).warnings,
+                ElementsAre("MUSTER_PORT is not a setting and is ignored"));
     EXPECT_THAT(loaded({}, {"MUSTER_PORT=tcp://10.0.0.1:2551", "MUSTER_SERVICE_HOST=10.0.0.1",
                             "MUSTER_SERVICE_PORT=1", "MUSTER_SEED_SERVICE_PORT_HTTP=1",
                             "MUSTER_SEED_PORT=udp://10.0.0.1:1", "MUSTER_PORT_2551_TCP=tcp://10.0.0.1:2551",
@@ -276,17 +262,8 @@ TEST(Load, WarnsOfUnknownVariablesButNotOfThoseOfKubernetes) {
                 IsEmpty());
 }
 
-TEST(Load, WarnsOfAListOfUnsetVariables) {
-    EXPECT_THAT(loaded({}, {"MUSTER_SEED= ,"}).warnings,
-                ElementsAre(AllOf(HasSubstr("MUSTER_SEED"), HasSubstr("no item"))));
-    EXPECT_THAT(loaded({"--seed", ","}).warnings,
-                ElementsAre(AllOf(HasSubstr("--seed"), HasSubstr("no item"))));
+TEST(Load, TakesAListWithAnUnsetVariableOrWithIpv6Addresses) {
     EXPECT_THAT(loaded({}, {"MUSTER_SEED=", "MUSTER_ROLE=a,"}).warnings, IsEmpty());
-}
-
-TEST(Load, WarnsOfBracketsAroundTheItemsOfAVariable) {
-    EXPECT_THAT(loaded({}, {R"(MUSTER_ROLE=["a","b"])"}).warnings,
-                ElementsAre(AllOf(HasSubstr("MUSTER_ROLE"), HasSubstr("brackets"))));
     EXPECT_THAT(loaded({"--no-bootstrap"}, {"MUSTER_SEED=[::1]:1,[::1]:2"}).warnings, IsEmpty());
 }
 
@@ -320,25 +297,13 @@ TEST(Load, RefusesToReadAPipeAgain) {
     }
 }
 
-TEST(Load, WarnsOfEveryDurationWithoutAUnit) {
-    const ScratchFile file{"stable-after = 20\nmanagement-drain = 0\n"};
-    const Config config = loaded({"--config", file.path()});
-    EXPECT_EQ(config.node.daemon.sbr->stable_after, 20ms);
-    EXPECT_THAT(config.warnings, ElementsAre(HasSubstr(file.path() + ":1: --stable-after: 20 has no unit")));
-    EXPECT_THAT(output_of(ExitCode::Stopped, {"--config", file.path(), "--print-config"}),
-                HasSubstr("stable-after = \"20ms\""));
-    for (const char* const flag : {"--weakly-up-after=7", "--down-all-when-unstable=7",
-                                   "--publish-stats-interval=7", "--phase-timeout=service-stop=7"})
-        EXPECT_THAT(loaded({flag}).warnings, ElementsAre(HasSubstr("has no unit"))) << flag;
-}
-
 TEST(Load, TakesTextsOfAFileAsWritten) {
     const ScratchFile file{"\xEF\xBB\xBF"
-                           "app-version = 1.10\nrole = ['[a,b]', '\xc3\xa9', 2.50, 0x10]\n"
+                           "app-version = 1.10\nrole = ['[a]', '\xc3\xa9', 2.50, 0x10]\n"
                            "min-members = 3.0\nframe-bytes-max = 1_000_000\n"};
     const Config config = loaded({"--config", file.path()});
     EXPECT_EQ(config.node.daemon.cluster.app_version.text(), "1.10");
-    EXPECT_THAT(config.node.daemon.cluster.roles, ElementsAre("[a,b]", "\xc3\xa9", "2.50", "0x10"));
+    EXPECT_THAT(config.node.daemon.cluster.roles, ElementsAre("[a]", "\xc3\xa9", "2.50", "0x10"));
     EXPECT_EQ(config.node.daemon.cluster.min_nr_of_members, 3U);
     EXPECT_EQ(config.node.transport.frame_bytes_max, 1'000'000U);
 }
@@ -387,13 +352,6 @@ TEST(Load, NamesOnlySettingsThatExistWhenTwoContradictEachOther) {
             EXPECT_NE(settings.find(word), nullptr) << word << " in: " << output;
         }
     }
-}
-
-TEST(Load, RefusesAValueOutOfRangeOnlyWhereItHasAnEffect) {
-    EXPECT_THAT(loaded({"--tls-records-per-key", "0"}).warnings,
-                ElementsAre(AllOf(HasSubstr("--tls-records-per-key"), HasSubstr("it is ignored"))));
-    EXPECT_THAT(output_of(ExitCode::Usage, {"--atomr-listen", "127.0.0.1:0", "--atomr-frame-timeout", "0"}),
-                AllOf(HasSubstr("--atomr-frame-timeout"), HasSubstr("out of range")));
 }
 
 TEST(Load, TakesANonVotingNodeOnlyWithAWayToJoin) {

@@ -128,6 +128,8 @@ class ActorCluster:
             secret.touch(0o600)
             secret.write_text(f"1 {secrets.token_hex(32)}")
             self.flags += ["--tls-secret", secret]
+        else:
+            self.flags.append("--insecure")
         c.make_hosts(5, namespaces)
         self.form()
 
@@ -143,7 +145,7 @@ class ActorCluster:
                    *(c.io_loop_flags() if self.program == c.options.actor_load else released.FLAGS),
                    "--process", str(number), "--type", entity_type or self.entity_type, *["--client"] * is_client,
                    *(word for node in c.live() for word in ("--seed", node.address)),
-                   *["--no-bootstrap"] * bool(c.live())]
+                   "--no-bootstrap" if c.live() else "--bootstrap-expect=0"]
         node = ActorNode(command, f"node{number}", c.log_dir / f"node{number}.log", host, address)
         node.number, node.is_client, node.program = number, is_client, self.program
         c.nodes.append(node)

@@ -72,6 +72,8 @@ class Deployment:
             secret.touch(0o600)
             secret.write_text(f"1 {secrets.token_hex(32)}")
             self.flags += ["--tls-secret", str(secret)]
+        else:
+            self.flags.append("--insecure")
         if dns:
             self.hosts_file.touch()
             self.update_dns()

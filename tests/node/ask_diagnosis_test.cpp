@@ -75,12 +75,6 @@ TEST_F(ExplainedAsks, NameTheAdvertisedAddressOfAnAskerThatCannotBeDialled) {
     EXPECT_EQ(ran, 2);
 }
 
-TEST_F(ExplainedAsks, TellAnAskerOnLoopbackToListenElsewhere) {
-    client_config.transport.listen_host = "127.0.0.1";
-    start();
-    EXPECT_THAT(ask("/echo"), fails(Errc::timed_out, testing::HasSubstr("127.0.0.1:2551; set listen")));
-}
-
 TEST_F(ExplainedAsks, DoNotDoubtTheAddressOnceAReplyHasArrived) {
     start();
     EXPECT_EQ(ask("/echo"), std::nullopt);

@@ -207,10 +207,9 @@ TEST_F(AtomrReceive, ThereIsNoListenerUnlessItIsConfigured) {
     EXPECT_TRUE(world[0].runtime->listen(world.network.address(world.hosts[0], atomr_port), {}));
 }
 
-TEST_F(AtomrReceive, AWildcardListenerAdvertisesTheHostOfTheNodeAndWarns) {
+TEST_F(AtomrReceive, AWildcardListenerAdvertisesTheHostOfTheNode) {
     start_nodes([](AtomrOptions& options) { options.listen_host = "0.0.0.0"; });
     EXPECT_EQ(listener, Address::remote("akka.tcp", "test", *world.address_of(0).host, atomr_port));
-    EXPECT_EQ(world[0].log->count("transport.atomr.port.open"), 1U);
     EXPECT_EQ(world[0].log->count("transport.atomr.bypasses_tls"), 0U);
 }
 

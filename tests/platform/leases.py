@@ -86,6 +86,8 @@ class Cluster:
         # All three times are shortened.
         flags = ["--seed", self.addresses[0], "--stable-after", "2s", "--lease-time-to-live", "9s",
                  "--lease-operation-timeout", "3s", *flags]
+        if network:
+            flags += ["--insecure", "--bootstrap-expect=0"]
         self.nodes = [mp.Node([*(network.prefix(i) if network else ()), *node_command(options, address, flags)],
                               name=address, log_path=self.logs[i])
                       for i, address in enumerate(self.addresses)]

@@ -40,7 +40,7 @@ def printed_keys_and_variables_mean_what_the_flags_mean(c):
         assert printed(c, "--config", str(file)) == expected, flags
         variables = {
             "MUSTER_" + name.upper().replace("-", "_"): ",".join(value) if isinstance(value, list) else str(value)
-            for name, value in expected.items()}
+            for name, value in expected.items() if value != ""}  # an empty variable for a credential is an error
         assert printed(c, env=variables) == expected, flags
 
 

@@ -43,8 +43,8 @@ def change_address(network, i, verb, address, device="eth0"):
 
 
 def run_on(c, network, *flags):
-    return subprocess.run([*network.prefix(0), c.options.node, *flags], capture_output=True, text=True, timeout=30,
-                          stdin=subprocess.DEVNULL, check=False)
+    return subprocess.run([*network.prefix(0), c.options.node, "--insecure", *flags], capture_output=True, text=True,
+                          timeout=30, stdin=subprocess.DEVNULL, check=False)
 
 
 def advertised(c, network, listen):
@@ -77,7 +77,8 @@ def a_node_on_every_address_advertises_the_only_one_of_its_machine(c):
 
         network.ip(network.hosts[0], "ip", "link", "set", "spare", "up")
         assert ": 10.98.0.1, 10.99.0.1;" in refusal_of(c, network, EVERY_ADDRESS)
-        checked = run_on(c, network, "--listen", EVERY_ADDRESS, "--advertise", "10.99.0.1", "--check-config")
+        checked = run_on(c, network, "--listen", EVERY_ADDRESS, "--advertise", "10.99.0.1", "--bootstrap-expect=1",
+                         "--check-config")
         assert checked.returncode == 0
 
         change_address(network, 0, "del", "10.98.0.1/24", "spare")

@@ -137,7 +137,7 @@ def check_config_reports_a_certificate_for_another_host(c: Any) -> None:
     flags = security.certificate_flags(security.make_pki(c))
     done = subprocess.run([c.options.node, "--check-config", "--listen", "127.0.0.2:2551", *flags],
                           capture_output=True, text=True, timeout=60)
-    assert "does not cover 127.0.0.2: it has IP:127.0.0.1" in done.stderr, done
+    assert done.returncode == 3 and "does not cover 127.0.0.2: it has IP:127.0.0.1" in done.stderr, done
 
 
 def a_removed_token_ends_its_event_stream(c: Any) -> None:

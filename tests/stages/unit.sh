@@ -98,7 +98,7 @@ stage_release() {
 
 stage_clang-tests() {
     need clang || return
-    MUSTER_TLS_CONNECTIONS=100000 MUSTER_SCHEDULES=100000 MUSTER_ENUMERATION_FULL=1 suites clang build-clang
+    MUSTER_TEST_CONNECTIONS=100000 MUSTER_SCHEDULES=100000 MUSTER_ENUMERATION_FULL=1 suites clang build-clang
 }
 
 # Whether the suite runs and its charts can be drawn: a short round tells nothing of speed.

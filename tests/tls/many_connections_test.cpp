@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Nothing of a connection outlives it, however it ended. MUSTER_TLS_CONNECTIONS says how many there are.
+// Nothing of a connection outlives it, however it ended. MUSTER_TEST_CONNECTIONS says how many there are.
 #include "pki.hpp"
 #include "tls/session.hpp"
 #include <array>
@@ -101,7 +101,7 @@ private:
 
 TEST(ManyConnections, LeaveNothingBehind) {
     ASSERT_TRUE(is_counted) << "OpenSSL had memory before";
-    const char* const wanted = std::getenv("MUSTER_TLS_CONNECTIONS");
+    const char* const wanted = std::getenv("MUSTER_TEST_CONNECTIONS");
     const int connections = wanted != nullptr ? std::stoi(wanted) : connections_default;
     const Folder folder;
     const Authority authority{folder};

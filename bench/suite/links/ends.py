@@ -52,9 +52,9 @@ class Ends:
     def pair(self) -> Pair:
         """Two ends that have exchanged an ask. The sender is the older node."""
         if self.libraries:
-            sender = self._node(NEAR, _NODE_PORT, NEAR)
+            sender = self._node(NEAR, _NODE_PORT, NEAR, "--insecure")
             sender.read()
-            receiver = self._node(FAR, _NODE_PORT, NEAR)
+            receiver = self._node(FAR, _NODE_PORT, NEAR, "--insecure")
             receiver.read()
             sender.call("target", f"{FAR}:{_NODE_PORT}")
         else:
@@ -81,4 +81,5 @@ class Ends:
         # Not a flag, which a baseline without that setting would refuse.
         settings = ["env", f"MUSTER_{self.setting.upper().replace('-', '_')}=true"] if self.setting else []
         return self.network.start(host, f"the {name}", [
-            *settings, str(build / MUSTER_END), f"--listen={host}:{port}", f"--seed={seed_host}:{_NODE_PORT}", *flags])
+            *settings, str(build / MUSTER_END), f"--listen={host}:{port}", f"--seed={seed_host}:{_NODE_PORT}",
+            "--bootstrap-expect=0", *flags])

@@ -99,7 +99,8 @@ public:
     /// signals.
     MUSTER_SAME_FLAGS
     static result<Service> start(Config config, ServiceOptions options = {});
-    /// On an error, prints it and calls std::exit() with ExitCode::CannotStart.
+    /// On an error, prints it and calls std::exit() with ExitCode::CannotStart, or with ExitCode::Usage if
+    /// the node lacks TLS or a rule for the bootstrap.
     MUSTER_SAME_FLAGS
     static Service start_or_exit(Config config, ServiceOptions options = {});
     /// Not during run(). Does not leave the cluster. In a forked child it does nothing.

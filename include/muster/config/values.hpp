@@ -25,11 +25,11 @@ result<std::uint64_t> parse_size(std::string_view text);
 /// "16MiB", in the largest binary unit that is exact. parse_size() reads it back.
 std::string format_size(std::uint64_t bytes);
 
-/// Reads a whole number of 0 or more, as C does: "0x10" is hexadecimal and "010" is octal.
+/// Reads a whole number of 0 or more. "0x10" is hexadecimal, and "010" is refused.
 result<std::uint64_t> parse_integer(std::string_view text);
 /// Reads a finite number.
 result<double> parse_real(std::string_view text);
-/// Reads true/false, on/off, yes/no, enable/disable or a number, in any letter case.
+/// Reads true/false, on/off, yes/no, enable/disable or 1/0, in any letter case.
 result<bool> parse_boolean(std::string_view text);
 
 /// Splits at commas and line ends, trims the items and drops the empty ones.

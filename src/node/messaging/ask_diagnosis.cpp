@@ -16,20 +16,14 @@ std::string printable_cause(std::string_view cause) {
     return text;
 }
 
-bool names_loopback(const Address& address) {
-    const std::string host = address.host.value_or("");
-    return host.starts_with("127.") || host == "::1" || host == "localhost";
-}
-
 bool ends_process(LinkEvent event) {
     return event == LinkEvent::GoodbyeStopping || event == LinkEvent::OtherIncarnation ||
            event == LinkEvent::ProcessEnded;
 }
 
-std::string advice_on_silent_peer(const Address& self, const Address& peer) {
-    const bool is_hidden = names_loopback(self) && !names_loopback(peer);
+std::string advice_on_silent_peer(const Address& self) {
     return ": either its handler is slow, or that node " + cannot_reach_text(self) + "; " +
-           (is_hidden ? "set listen to an address that other hosts can dial" : dial_back_advice(self));
+           dial_back_advice(self);
 }
 
 } // namespace
@@ -109,7 +103,7 @@ void AskDiagnosis::explain(const Address& peer, Error& why) const {
     if (!found->second.handshake_failure.empty())
         why.advice += found->second.handshake_failure;
     else if (found->second.kind == Kind::Silent && why == Errc::timed_out)
-        why.advice += advice_on_silent_peer(self_, peer);
+        why.advice += advice_on_silent_peer(self_);
 }
 
 } // namespace muster

@@ -5,6 +5,7 @@
 #include "base/membership_only.hpp"
 #include "base/setting_limits.hpp"
 #include "local_replies.hpp"
+#include "net/loopback_address.hpp"
 #include "net/send_budget.hpp"
 #include "node/common/callbacks.hpp"
 #include "open_calls.hpp"
@@ -19,6 +20,8 @@
 #include <map>
 #include <muster/ensure.hpp>
 #include <muster/net/loop_context.hpp>
+#include <muster/transport/atomr.hpp>
+#include <muster/transport/tcp.hpp>
 
 namespace muster {
 namespace {
@@ -101,6 +104,13 @@ Error refused_ask(const LoopMessaging& loop, const ActorAddress& to) {
     return unsent_ask({Errc::limit_reached, to.to_string(), "too many asks are pending for that node", {}});
 }
 
+/// The addresses of another transport say nothing about its reach.
+bool is_dialled_at_loopback(ClusterTransport& transport) {
+    const bool dials = dynamic_cast<TcpClusterTransport*>(&transport) != nullptr ||
+                       dynamic_cast<AtomrTransport*>(&transport) != nullptr;
+    return dials && net::is_loopback_host(transport.self().address().host.value_or(""));
+}
+
 std::chrono::milliseconds within_setting_range(std::chrono::milliseconds duration) noexcept {
     return std::clamp<std::chrono::milliseconds>(duration, {}, setting_duration_max);
 }
@@ -115,7 +125,9 @@ Messaging::Messaging(net::Runtime& runtime, std::vector<net::Runtime*> workers,
       sender_(std::make_shared<Sender>(transport)),
       port_(make_port(runtime, workers_, {std::move(gate), &transport, sender_.get(), {}}, config, random)),
       watches_(std::make_shared<WatchService>(runtime, port_, random)),
-      waiting_asks_(std::make_shared<WaitingAsks>()), node_loop_(loops().front()->context()) {
+      waiting_asks_(std::make_shared<WaitingAsks>()),
+      loopback_asks_(is_dialled_at_loopback(transport) ? std::make_shared<LoopbackAsks>() : nullptr),
+      node_loop_(loops().front()->context()) {
     std::vector<std::shared_ptr<Outlet>> outlets;
     outlets.reserve(workers_.size());
     for (net::Runtime* const worker : workers_)
@@ -267,6 +279,7 @@ void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::m
         else if (is_report_path(to.path()))
             port_->reports_sent.add();
         const OutgoingAsk ask{to, tell, loop, *number, send == Send::Gathered ? outlet : nullptr};
+        if (loopback_asks_ && !may_send_from_loopback(runtime, ask)) return;
         if (send == Send::WhenRoom) return send_when_room(ask, nullptr);
         auto told = TellResult::Full;
         if (Asks::is_of_application(kind)) {
@@ -307,6 +320,37 @@ bool Messaging::lacks_only_queue_room(const OutgoingAsk& ask) const {
         return &ask.loop == &ask.outlet->loop() && ask.outlet->waits_for_node_loop(ask.tell);
     const TellRoute route = port_->node.transport->route(ask.to.node());
     return transport::has_fair_queues(route) && !transport::is_recipient_paused(route, ask.tell);
+}
+
+bool Messaging::may_send_from_loopback(net::Runtime& runtime, const OutgoingAsk& ask) const {
+    using Place = LoopbackAsks::Place;
+    const std::optional<std::string>& host = ask.to.node().host;
+    if (!host || net::is_loopback_host(*host)) [[likely]]
+        return true;
+    if (member_at(*port_->published.state(), ask.to.node())) return true; // it has dialled this node
+
+    const Address self = port_->node.transport->self().address();
+    if (const std::optional<Place> place = loopback_asks_->place_of(runtime, *host)) {
+        if (place == Place::OtherMachine) ask.loop.fail_ask(ask.number, LoopbackAsks::refusal(self, ask.to));
+        return place == Place::Here;
+    }
+    const KeptTell borrowed{ask.tell};
+    auto resume = [node = port_->node, loop = ask.loop.shared_from_this(), number = ask.number, self,
+                   to = ask.to, kept = borrowed](Place place) {
+        if (place == Place::OtherMachine) return loop->fail_ask(number, LoopbackAsks::refusal(self, to));
+        const auto done = [loop, number, to](TellResult told) {
+            if (told != TellResult::Queued)
+                loop->fail_ask(number, unsent_ask(tell_error(told, to.to_string())));
+        };
+        // A node that has ended has failed its asks.
+        node.pass([&](net::Runtime&, const Sender&) {
+            node.transport->tell_when_room(to.node(), kept.view(), done);
+        });
+    };
+    const std::size_t bytes = sizeof resume + ask.tell.payload.size();
+    if (!loopback_asks_->await_lookup(runtime, *host, bytes, std::move(resume)))
+        ask.loop.fail_ask(ask.number, unsent_ask(tell_error(TellResult::Full, ask.to.to_string())));
+    return false;
 }
 
 std::uint64_t Messaging::open_ask(const ActorAddress& to, Instant deadline, Asks::Asker asker,

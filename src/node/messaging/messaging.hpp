@@ -5,6 +5,7 @@
 /// rest of the daemon.
 #include "base/dropped_asks.hpp"
 #include "delivery_port.hpp"
+#include "loopback_asks.hpp"
 #include "session_observers.hpp"
 #include "transport/loop_receiver.hpp"
 #include "transport/node_interface.hpp"
@@ -118,6 +119,8 @@ private:
         std::uint64_t number;
         Outlet* outlet; ///< null unless a worker gathers it
     };
+    /// If false, the ask has failed, or will be sent or failed after a lookup.
+    bool may_send_from_loopback(net::Runtime& runtime, const OutgoingAsk& ask) const;
     TellResult send_now(const OutgoingAsk& ask) const;
     /// Keeps `place` while the ask waits.
     void send_when_room(const OutgoingAsk& ask, mail::Token place) const;
@@ -133,7 +136,8 @@ private:
     const std::shared_ptr<Delivery::Port> port_;
     const std::shared_ptr<WatchService> watches_;
     const std::shared_ptr<WaitingAsks> waiting_asks_;
-    const void* const node_loop_; ///< its execution context; only compared
+    const std::shared_ptr<LoopbackAsks> loopback_asks_; ///< null unless peers dial a loopback address
+    const void* const node_loop_;                       ///< its execution context; only compared
     /// Null unless the transport is a TcpClusterTransport. Only the node's loop, while the gate is open.
     transport::TransportControl* control_ = nullptr;
     /// The transport does not pace, and its plain tells overtake none that wait for room.

@@ -135,7 +135,6 @@ RemoteAdapterConfig World::config_of(const Node& node) {
     config.transport.listen_host = ip_of(network_, node.host);
     if (options_.host_names) config.transport.advertised_host = *node.address.host;
     config.transport.listen_port = options_.port;
-    config.transport.tls.insecure = true; // there is nobody else in this world
     config.daemon.cluster.seed_nodes.clear();
     for (std::size_t seed = 0; seed < std::min(options_.seed_nodes, nodes_.size()); ++seed)
         config.daemon.cluster.seed_nodes.push_back(nodes_[seed]->address);

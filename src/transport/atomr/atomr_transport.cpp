@@ -3,6 +3,7 @@
 
 #include "inbound.hpp"
 #include "outbound.hpp"
+#include "transport/open_port.hpp"
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <fmt/format.h>
@@ -39,20 +40,10 @@ Address advertised_address(const AtomrOptions& options, const Address& self, con
                            options.advertised_port != 0 ? options.advertised_port : at.port);
 }
 
-void warn_of_exposure(Logger& log, const AtomrOptions& options, bool has_tls, const net::Listener* listener) {
-    if (has_tls)
-        log.warning("transport.atomr.bypasses_tls", {},
-                    {{"advice", "the cluster uses TLS, but atomr-cluster links are neither encrypted nor "
-                                "authenticated; restrict them with a firewall or a tunnel"}});
-    if (listener == nullptr) return;
-    const net::Endpoint& at = listener->local();
-    const bool is_local = at.family == net::Endpoint::Family::V4
-                              ? at.bytes[0] == 127
-                              : at.bytes == net::Endpoint::parse("::1", 0)->bytes;
-    if (!is_local)
-        log.warning("transport.atomr.port.open", at.to_string(),
-                    {{"advice", fmt::format("anyone who reaches this port can send to the handlers below {}",
-                                            options.path_prefix)}});
+void warn_of_bypassed_tls(Logger& log) {
+    log.warning("transport.atomr.bypasses_tls", {},
+                {{"advice", "the cluster uses TLS, but atomr-cluster links are neither encrypted nor "
+                            "authenticated; restrict them with a firewall or a tunnel"}});
 }
 
 } // namespace
@@ -115,6 +106,7 @@ AtomrTransport::wrap(net::Runtime& runtime, std::shared_ptr<ClusterTransport> in
     namespace atomr = transport::atomr;
     if (!inner) return Error{Errc::invalid_argument, "the inner transport", "pass a non-null transport", {}};
     if (auto ok = options.validate(); !ok) return ok.error();
+    if (auto ok = transport::refuse_open_port(options); !ok && runtime.backend() != "sim") return ok.error();
     Address self = inner->self().address();
     if (std::ranges::find(options.peers, self) != options.peers.end())
         return Error{Errc::invalid_argument, "setting atomr.peers", "leave out this node's own address", {}};
@@ -122,7 +114,7 @@ AtomrTransport::wrap(net::Runtime& runtime, std::shared_ptr<ClusterTransport> in
     if (!listener) return listener.error();
     std::optional<Address> advertised;
     if (*listener) advertised = atomr::advertised_address(options, self, (*listener)->local());
-    atomr::warn_of_exposure(runtime.log(), options, inner->is_encrypted(), listener->get());
+    if (inner->is_encrypted()) atomr::warn_of_bypassed_tls(runtime.log());
     auto links = std::make_shared<Links>(runtime, std::move(options), std::move(self), std::move(advertised),
                                          std::move(*listener));
     return std::unique_ptr<AtomrTransport>{new AtomrTransport{std::move(inner), std::move(links)}};

@@ -75,8 +75,9 @@ muster::RemoteAdapterConfig config_of(const json::value& options) {
     for (const auto& seed : options.at("seeds").as_array()) cluster.seed_nodes.push_back(address_of(seed));
     if (std::ranges::count(cluster.seed_nodes, self) == 0)
         cluster.bootstrap = false;
-    else if (cluster.seed_nodes.size() > 1)
-        cluster.bootstrap_expect = cluster.seed_nodes.size();
+    else
+        cluster.bootstrap_expect = cluster.seed_nodes.size() > 1 ? cluster.seed_nodes.size() : 0;
+    config.transport.tls.insecure = options.at("pki").is_null(); // its hosts are network namespaces
     if (!field<bool>(options, "same_host")) config.transport.same_host = muster::SameHost::Off;
     if (!options.at("pki").is_null()) {
         const auto pki = field<std::string>(options, "pki") + "/";
