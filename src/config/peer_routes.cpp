@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "peer_routes.hpp"
 
+#include "net/loopback_address.hpp"
 #include "net/sockaddr.hpp"
 #include "net/system_lookup.hpp"
 #include <algorithm>
@@ -67,7 +68,7 @@ void add_route(PeerRoutes& routes, const net::Endpoint& peer, const net::Endpoin
 /// about the right one.
 void add_routes_of_name(PeerRoutes& routes, std::vector<net::Endpoint> addresses,
                         const net::Endpoint& listen) {
-    std::erase_if(addresses, net::is_loopback_host);
+    std::erase_if(addresses, net::is_loopback_address);
     const auto is_own = [&](const net::Endpoint& address) {
         return address.family == listen.family && is_own_address(address);
     };
@@ -85,7 +86,7 @@ bool is_advertisable(const net::Endpoint& address) {
     const bool is_link_local = address.family == net::Endpoint::Family::V6
                                    ? bytes[0] == 0xfe && (bytes[1] & 0xc0U) == 0x80
                                    : bytes[0] == 169 && bytes[1] == 254;
-    return !is_link_local && !net::is_loopback_host(address) && bytes != net::Endpoint{}.bytes;
+    return !is_link_local && !net::is_loopback_address(address) && bytes != net::Endpoint{}.bytes;
 }
 
 /// The route to a secondary IPv4 address has the primary one as its source.

@@ -50,8 +50,4 @@ std::string host_text(const Endpoint& address) {
     return text.data();
 }
 
-bool is_loopback_host(const Endpoint& address) {
-    return address.family == Endpoint::Family::V4 ? address.bytes[0] == 127 : host_text(address) == "::1";
-}
-
 } // namespace muster::net

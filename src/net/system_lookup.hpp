@@ -14,7 +14,5 @@ result<std::vector<Endpoint>> system_lookup(const std::string& host);
 
 /// An IP address without a port and without brackets.
 std::string host_text(const Endpoint& address);
-/// Whether an IP address is in 127.0.0.0/8, or is ::1.
-bool is_loopback_host(const Endpoint& address);
 
 } // namespace muster::net

@@ -3,6 +3,7 @@
 /// Parallel. A first pod that needs others to become Up then waits for ever, and nothing in Kubernetes says
 /// why.
 #include "daemon_impl.hpp"
+#include <algorithm>
 #include <cstdlib>
 #include <muster/node/discovery.hpp>
 #include <string>
@@ -24,7 +25,8 @@ bool ClusterDaemonHandle::Daemon::is_lone_pod() const {
 
 void ClusterDaemonHandle::Daemon::advise_on_ordered_start(JoinWait& wait) {
     const bool waits_for_nodes =
-        wait.cause == JoinWaitCause::Nodes || wait.cause == JoinWaitCause::TooFewNodes;
+        (wait.cause == JoinWaitCause::Nodes || wait.cause == JoinWaitCause::TooFewNodes) &&
+        std::ranges::all_of(wait.nodes, [](const auto& node) { return node.is_silent; });
     // The Kubernetes API lists only pods that exist.
     const bool are_all_started = core_.settings().bootstrap_expect_all && config_.discovery &&
                                  config_.discovery->node_coverage() == DiscoveryCoverage::CompleteAndCurrent;

@@ -2,6 +2,7 @@
 // dns:NAME[:PORT] and srv:NAME
 #include "base/address_text.hpp"
 #include "dns_client.hpp"
+#include "net/loopback_address.hpp"
 #include "net/system_lookup.hpp"
 #include "per_node.hpp"
 #include "platform/support/blocking_call.hpp"
@@ -97,8 +98,8 @@ Discovery::Nodes resolve_request(const DnsRequest& request) {
 
 /// Debian resolves a machine's own name to 127.0.1.1, on which its node may not listen.
 std::string host_of_target(const net::Endpoint& found, const net::Endpoint& self) {
-    const bool is_self_remote = !net::is_loopback_host(self) && self.bytes != net::Endpoint{}.bytes;
-    return net::host_text(is_self_remote && net::is_loopback_host(found) ? self : found);
+    const bool is_self_remote = !net::is_loopback_address(self) && self.bytes != net::Endpoint{}.bytes;
+    return net::host_text(is_self_remote && net::is_loopback_address(found) ? self : found);
 }
 
 /// Replaces each target by its addresses in the family of `self`. One without any keeps its name.
