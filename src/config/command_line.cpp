@@ -3,7 +3,6 @@
 
 #include "base/ascii.hpp"
 #include "base/store_location.hpp"
-#include "mistyped_values.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/config/values.hpp>
@@ -113,8 +112,6 @@ private:
 
     static result<void> add_item(const Setting& setting, const std::string& value, GivenSetting& given) {
         if (value.empty()) return refusal(setting.name, empty_value);
-        if (setting.value.shape != Value::Shape::Single && is_list_in_brackets({value}))
-            return refusal(setting.name, "a list has no brackets here; repeat the flag for each item");
         given.values.push_back(value);
         return {};
     }

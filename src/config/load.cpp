@@ -264,10 +264,10 @@ private:
             return refusal(name, content_for_file);
         Items items = value.shape == Value::Shape::CommaList ? split_items(given.values) : given.values;
         if (items.empty()) return refusal(name, list_without_item);
-        if (value.shape != Value::Shape::Single && !is_own(name) && is_list_in_brackets(items))
-            return refusal(name, given.is_from_file
-                                     ? R"(the brackets are inside a string; write an array: ["a", "b"])"
-                                     : "a list has no brackets here; write a,b");
+        // The items of a program's plain list are free text.
+        if (value.shape == Value::Shape::CommaList || !is_own(name))
+            if (const std::string mistake = brackets_mistake(setting, items, given); !mistake.empty())
+                return refusal(name, mistake);
         if (given.is_from_file && add_saved_units(setting, items))
             warn(name, fmt::format("a number without a unit means milliseconds; write {}", joined(items)));
 

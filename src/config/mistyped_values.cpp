@@ -78,7 +78,8 @@ std::string mistake_in_item(const Setting& setting, std::string_view item, const
         return "the comment after # becomes part of the value; put it on a line of its own";
     if (has_unexpanded_variable(name) || has_unexpanded_variable(value) ||
         (takes_names(setting) && has_variable_in_name(name)))
-        return "a variable in the value was not expanded; write its value";
+        return fmt::format("a variable in the value was not expanded; write its value{}",
+                           setting.name == "entity-store" ? ", or write a $ in a password as %24" : "");
     return several_in_one(setting, name, given);
 }
 
@@ -91,6 +92,8 @@ std::string probable_mistake(const Setting& setting, const Items& items, const G
 }
 
 std::string probable_mistake_in_own(const Setting& setting, const Items& items, const GivenSetting& given) {
+    if (given.from == "flag" && !brackets_mistake(setting, items, given).empty())
+        return "the brackets become part of the item; for several items, repeat the flag";
     if (!is_from_variable(setting, given)) return {};
     if (setting.value.shape != Value::Shape::Single && is_list_in_brackets(items))
         return "the brackets become part of the items; write a,b";
@@ -100,6 +103,16 @@ std::string probable_mistake_in_own(const Setting& setting, const Items& items, 
 bool is_list_in_brackets(const Items& items) {
     if (items.empty() || !items.front().starts_with('[') || !items.back().ends_with(']')) return false;
     return !net::Endpoint::parse(items.front().substr(0, items.front().find(']') + 1), 0);
+}
+
+std::string brackets_mistake(const Setting& setting, const Items& items, const GivenSetting& given) {
+    if (setting.value.shape == Value::Shape::Single) return {};
+    const auto is_in_brackets = [](const std::string& value) { return is_list_in_brackets({value}); };
+    if (given.from == "flag" && std::ranges::any_of(given.values, is_in_brackets))
+        return "a list has no brackets here; repeat the flag for each item";
+    if (!is_list_in_brackets(items)) return {};
+    return given.is_from_file ? R"(the brackets are inside a string; write an array: ["a", "b"])"
+                              : "a list has no brackets here; write a,b";
 }
 
 std::string setting_below_table(const Setting& pairs, const GivenSetting& given, const Settings& known) {

@@ -16,6 +16,8 @@ std::string probable_mistake_in_own(const Setting& setting, const Items& items, 
 
 /// Whether the items were written as "[a,b]". The brackets of "[::1]" belong to the address.
 bool is_list_in_brackets(const Items& items);
+/// What to write instead of a list in brackets. Empty if `items`, which come from `given`, are no such list.
+std::string brackets_mistake(const Setting& setting, const Items& items, const GivenSetting& given);
 
 /// A line that is appended to a file belongs to its last table. Returns the mistake if a key in the table of
 /// `pairs` is the name of one of the `known` settings.

@@ -27,12 +27,13 @@ void add_missing_cluster(boost::json::array& problems, const StatusReplies& stat
                 reason.empty() ? "this node has not joined" : reason);
 }
 
-/// A converged leader moves joiners to Up at once, unless a setting or a shutdown forbids it. Only then does
-/// its report have a sentence about them.
+/// Joiners that a setting or a shutdown keeps from being Up, by the words of Leadership::explain_waiting().
+/// Those that only wait for convergence are no problem.
 void add_held_joiners(boost::json::array& problems, const StatusReplies& status) {
-    if (!flag_at(status.why, "converged")) return;
     for (const boost::json::value& wait : list_at(status.why, "leaderWaitsFor"))
-        if (const std::string sentence = text_of(wait); sentence.find(" joining member") != std::string::npos)
+        if (const std::string sentence = text_of(wait);
+            sentence.find("waiting for min-members") != std::string::npos ||
+            sentence.find("cannot be admitted") != std::string::npos)
             add_problem(problems, "Members not Up", "leader", sentence);
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// GET /cluster/problems: what the status page and `muster status` report as problems.
+#include "base/utf8.hpp"
 #include "problems.hpp"
 #include "routes.hpp"
 #include <algorithm>
@@ -17,17 +18,26 @@ struct ProblemSource {
     std::string_view path;
     boost::json::value StatusReplies::*reply;
 };
-constexpr std::array<ProblemSource, 5> problem_sources{{{"/cluster/members", &StatusReplies::members},
-                                                        {"/cluster/why", &StatusReplies::why},
+constexpr std::array<ProblemSource, 4> problem_sources{{{"/cluster/why", &StatusReplies::why},
                                                         {"/cluster/activity", &StatusReplies::activity},
                                                         {"/cluster/shards", &StatusReplies::shards},
                                                         {"/cluster/workers", &StatusReplies::workers}}};
+
+/// The list of members grows with the cluster, and is a problem only if it is empty. So any other is left
+/// out.
+boost::json::value members_if_none(const DaemonSnapshot& snapshot) {
+    if (!snapshot.members().empty()) return nullptr;
+    return boost::json::object{{"selfNode", to_utf8(snapshot.self().address().to_string())},
+                               {"members", boost::json::array{}}};
+}
 
 /// Collects the replies for one request. A list that lacks a part would look healthier than the cluster is,
 /// so the first refusal becomes the response.
 class ProblemsRequest {
 public:
-    explicit ProblemsRequest(Responder responder) noexcept : responder_(std::move(responder)) {}
+    ProblemsRequest(Responder responder, const DaemonSnapshot& snapshot) : responder_(std::move(responder)) {
+        status_.members = members_if_none(snapshot);
+    }
 
     void on_response(const ProblemSource& source, Response response) {
         if (missing_ == 0) return;
@@ -57,10 +67,10 @@ const Route& route_at(const Router& router, std::string_view path) {
 
 } // namespace
 
-void add_problems_route(Router& router) {
+void add_problems_route(Router& router, ClusterDaemonHandle& daemon) {
     // /cluster/activity sees the request's token, and leaves out the users' data if there is none.
-    const auto handler = [&router](const Request& request, const std::string&, Responder answer) {
-        const auto collected = std::make_shared<ProblemsRequest>(std::move(answer));
+    const auto handler = [&router, &daemon](const Request& request, const std::string&, Responder answer) {
+        const auto collected = std::make_shared<ProblemsRequest>(std::move(answer), daemon.snapshot());
         for (const ProblemSource& source : problem_sources) {
             Responder collect{[collected, &source](Response response) {
                 collected->on_response(source, std::move(response));

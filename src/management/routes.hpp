@@ -30,7 +30,7 @@ void add_activity_route(Router& router, net::Runtime& runtime, ClusterDaemonHand
 /// /cluster/shards.
 void add_shard_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon);
 /// /cluster/problems, which calls the handlers of the routes above. `router` must not move afterwards.
-void add_problems_route(Router& router);
+void add_problems_route(Router& router, ClusterDaemonHandle& daemon);
 /// /cluster/owner.
 void add_owner_route(Router& router, ClusterDaemonHandle& daemon);
 /// Looks up the fields `type` and `key`, and passes on what /cluster/owner returns, unless `route` has

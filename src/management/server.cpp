@@ -65,7 +65,7 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
         add_node_routes(router, r, daemon, options, access);
         add_activity_route(router, r, daemon, access);
         add_shard_routes(router, r, daemon);
-        add_problems_route(router);
+        add_problems_route(router, daemon);
         add_owner_route(router, daemon);
         add_key_routes(router, daemon);
         add_shape_routes(router, daemon);

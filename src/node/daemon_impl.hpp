@@ -113,6 +113,8 @@ public:
     /// Makes this node the dispatcher's. False when that belongs to another one.
     bool bind_dispatcher();
     void unbind_dispatcher();
+    /// Before start(). A join that names only this node then logs `why` and stops the node.
+    void forbid_self_join(Error why) { self_join_error_ = std::move(why); }
     /// The coroutine that keeps the daemon alive from spawn to its end, and notices when the Runtime is
     /// destroyed first.
     class Stake;
@@ -284,6 +286,8 @@ private:
     void begin();
     void cannot_start(Error why);
     bool is_held_back(const DaemonCmd::Any& command) const;
+    bool is_forbidden_self_join(const DaemonCmd::Any& command) const;
+    void refuse_self_join();
     Departure::Listener departure_listener();
     void before_exit(UniqueFunction<void()> confirm_exit);
 
@@ -329,6 +333,7 @@ private:
 
     GossipPtr measured_; ///< the state that the tombstone gauges describe
     OutgrownBootstrap outgrown_bootstrap_;
+    std::optional<Error> self_join_error_;
     std::optional<Instant> diverged_at_; ///< until all have seen the state again
     bool ever_joined_ = false;           ///< has been a member; Runtime's thread
     bool was_reached_ = false;           ///< by another node's connection or message

@@ -6,6 +6,7 @@
 #include "node/common/exit_deadline.hpp"
 #include "node/common/peer_contact.hpp"
 #include "ownership/service.hpp"
+#include <algorithm>
 #include <string>
 
 namespace muster {
@@ -31,6 +32,22 @@ std::shared_ptr<LeaseKeeper> Daemon::make_lease_keeper() {
 bool Daemon::is_held_back(const DaemonCmd::Any& command) const {
     return !begun_ && (std::holds_alternative<DaemonCmd::Join>(command) ||
                        std::holds_alternative<DaemonCmd::JoinSeedNodes>(command));
+}
+
+bool Daemon::is_forbidden_self_join(const DaemonCmd::Any& command) const {
+    if (!self_join_error_ || core_.is_joined()) return false;
+    const auto is_self = [this](const Address& seed) { return seed == core_.self().address(); };
+    if (const auto* const join = std::get_if<DaemonCmd::Join>(&command)) return is_self(join->to);
+    // With discovery, the core ignores the seeds of a command.
+    const auto* const join = std::get_if<DaemonCmd::JoinSeedNodes>(&command);
+    return join != nullptr && !config_.discovery && !join->seeds.empty() &&
+           std::ranges::all_of(join->seeds, is_self);
+}
+
+void Daemon::refuse_self_join() {
+    if (!self_join_error_) return;
+    runtime_.log().error("cluster.join.unsuccessful", {}, {{"reason", self_join_error_->message()}});
+    begin_shutdown(ShutdownReason::JoinUnsuccessful);
 }
 
 void Daemon::begin() {

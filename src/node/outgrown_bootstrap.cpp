@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "outgrown_bootstrap.hpp"
 
+#include "net/loopback_address.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 
@@ -12,7 +13,9 @@ std::string OutgrownBootstrap::check(const ClusterSettings& settings, const Goss
     const auto is_up_voter = [](const Member& member) {
         return member.is_voting() && member.status() == MemberStatus::Up;
     };
-    const bool may_exceed = expected != 0 && gossip.members().size() > expected;
+    // Nodes on loopback share one machine, so no partition can separate them.
+    const bool may_exceed =
+        expected != 0 && gossip.members().size() > expected && !net::is_loopback_host(self.host.value_or(""));
     const auto voters =
         may_exceed ? static_cast<std::size_t>(std::ranges::count_if(gossip.members(), is_up_voter)) : 0;
     if (voters <= expected) {

@@ -109,7 +109,8 @@ result<ClusterRemoteAdapter> start_node(net::Runtime& runtime, std::string_view 
         config.daemon.cluster.seed_nodes.push_back(*std::move(address));
     }
     const std::vector<Address>& listed = config.daemon.cluster.seed_nodes;
-    config.daemon.cluster.bootstrap_expect = std::set<Address>(listed.begin(), listed.end()).size();
+    const std::size_t seed_count = std::set<Address>(listed.begin(), listed.end()).size();
+    config.daemon.cluster.bootstrap_expect = seed_count > 1 ? seed_count : 0;
     auto node = ClusterRemoteAdapter::start(runtime, std::move(config));
     // Its own seed, under the port that it got.
     if (node && seeds.empty()) node->join_seed_nodes({node->address()});

@@ -143,6 +143,27 @@ TEST_F(BeyondLoopback, AnOnlySeedInCodeNeedsARuleToo) {
     EXPECT_EQ(refusal_of(config), "");
 }
 
+TEST_F(BeyondLoopback, AJoinOfItselfNeedsARuleToo) {
+    for (const bool has_rule : {false, true})
+        for (const bool as_seed : {false, true}) {
+            SCOPED_TRACE(testing::Message() << "has_rule " << has_rule << ", as_seed " << as_seed);
+            RemoteAdapterConfig config = node_at("127.0.0.1");
+            config.transport.advertised_host = "192.0.2.1";
+            if (has_rule) config.daemon.cluster.bootstrap_expect = 1;
+            auto node = Node::start(*runtime, std::move(config)).value();
+            if (as_seed)
+                node.join_seed_nodes({node.address()});
+            else
+                node.join(node.address());
+
+            const Instant deadline = runtime->monotonic_now() + std::chrono::seconds{20};
+            while (!node.snapshot().joined && !node.snapshot().stopped && runtime->monotonic_now() < deadline)
+                runtime->run_until(runtime->monotonic_now() + std::chrono::milliseconds{10});
+            EXPECT_EQ(node.snapshot().joined, has_rule);
+            EXPECT_EQ(node.snapshot().shutdown_reason == ShutdownReason::JoinUnsuccessful, !has_rule);
+        }
+}
+
 TEST_F(BeyondLoopback, CheckConfigFailsForACertificateWithoutTheAdvertisedAddress) {
     const tls::CertificateFiles files =
         test::Authority{folder}.issue("node", {.names = {"DNS:a.test", "URI:node:a.test"}});

@@ -153,6 +153,32 @@ TEST(MistypedValue, InAFileIsToldToWriteAnArray) {
     EXPECT_THAT(refusal_of_file("seed = '[a:1,b:2]'"), testing::HasSubstr("write an array"));
 }
 
+TEST(MistypedValue, InADatabasePasswordIsToldHowToWriteADollar) {
+    EXPECT_THAT(refusal_of_file("entity-store = 'postgresql://u:a$(b@h/db'"),
+                testing::HasSubstr("write a $ in a password as %24"));
+    EXPECT_EQ(refusal_of_file("entity-store = 'postgresql://u:a%24(b@h/db'"), "it is accepted");
+}
+
+TEST(ListInBrackets, IsAnErrorInACommaListOfAProgram) {
+    Items hosts;
+    Value value = list(hosts);
+    value.shape = Value::Shape::CommaList;
+    Program program;
+    program.settings.add("hosts", std::move(value), "The program's own.");
+    EXPECT_THAT(refusal_of_file("hosts = '[a,b]'", program), testing::HasSubstr("write an array"));
+    for (const char* const typed : {"--hosts=[a,b]", "MUSTER_HOSTS=[a,b]"})
+        EXPECT_THAT(refusal_of_typed(typed, program), testing::HasSubstr("no brackets")) << typed;
+}
+
+TEST(ListInBrackets, IsFreeTextInAPlainListOfAProgram) {
+    Items patterns;
+    Program program;
+    program.settings.add("pattern", list(patterns), "The program's own.");
+    EXPECT_THAT(config_with_typed("--pattern=[a-z]+[0-9]", program).warnings,
+                is_one_warning_with("brackets"));
+    EXPECT_THAT(patterns, testing::ElementsAre("[a-z]+[0-9]"));
+}
+
 TEST(MistypedValue, OfAProgramIsOnlyOneWithQuotesInAVariableAndIsNotShown) {
     std::string password;
     Items headers;

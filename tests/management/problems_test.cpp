@@ -67,6 +67,30 @@ TEST(Problems, LeaveOutJoinersThatOnlyWaitForConvergence) {
                 IsEmpty());
 }
 
+TEST(Problems, IncludeHeldJoinersAlsoWithoutConvergence) {
+    for (const std::string wait :
+         {"2 joining members waiting for min-members 3",
+          "1 joining member cannot be admitted: the cluster is preparing for shutdown"}) {
+        const std::string why = R"({"converged": false, "leaderWaitsFor": [")" + wait + R"("]})";
+        EXPECT_THAT(lines_of(replies::problems_in({.why = parse(why)})),
+                    ElementsAre("Members not Up|leader|" + wait));
+    }
+}
+
+TEST(ProblemsRoute, NamesANodeInNoCluster) {
+    World world;
+    for (int i = 0; i < 2; ++i) world.add_host();
+    RemoteAdapterConfig config = world.config(0);
+    config.daemon.cluster.seed_nodes = {world.address_of(1)};
+    world.start(0, std::move(config));
+    const auto server = management::ManagementServer::start(*world[0].runtime, world[0].daemon(), {}).value();
+    world.network.run_for(2s);
+    const HttpClient client(world, world.hosts[0], server.local(), get("/cluster/problems"));
+    ASSERT_TRUE(world.run_until([&] { return client.closed(); }));
+    EXPECT_THAT(lines_of(parse(client.body()).at("problems").as_array()),
+                ::testing::Contains(HasSubstr("No cluster|" + world.address_of(0).host_port() + '|')));
+}
+
 TEST(ProblemsRoute, NamesMinMembersUntilEnoughHaveJoined) {
     World world;
     for (int i = 0; i < 3; ++i) world.add_host();

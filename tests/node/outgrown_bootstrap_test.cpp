@@ -64,6 +64,35 @@ TEST_F(OutgrownCluster, CountsNoNonVotingMember) {
     EXPECT_EQ(problems(), none);
 }
 
+TEST_F(OutgrownCluster, IsNoProblemOnLoopback) {
+    form(3);
+    const DaemonSnapshot snapshot = world[0].daemon().snapshot();
+    ClusterSettings settings;
+    settings.bootstrap_expect = 1;
+    const auto problem_at = [&](const std::string& host) {
+        return OutgrownBootstrap{}.check(settings, snapshot.state->latest(),
+                                         Address::remote("akka.tcp", "test", host, 2551), Instant{},
+                                         world[0].runtime->log());
+    };
+    EXPECT_THAT(problem_at("10.0.0.1"), testing::HasSubstr("3 voters"));
+    EXPECT_EQ(problem_at("127.0.0.1"), "");
+}
+
+TEST(OutgrownStartNode, IsNoProblemWithOneSeed) {
+    sim::Network network{sim::NetworkOptions{}};
+    const auto of_ada = network.make_runtime(network.add_host("ada"));
+    const auto of_bob = network.make_runtime(network.add_host("bob"));
+    const auto ada = start_node(*of_ada, "test", "10.0.0.1:7000").value();
+    auto bob = start_node(*of_bob, "test", "10.0.0.2:7000", {"10.0.0.1"}).value();
+    network.run_for(15s);
+    ASSERT_EQ(bob.snapshot().self_status(), MemberStatus::Up);
+    std::string report;
+    bob.async_ask(bob.address(), {.target_path = activity_path}, 1s,
+                  [&](const result<Answer>& reply) { report = reply.value().payload.text(); });
+    network.run_for(2s);
+    EXPECT_EQ(report, OutgrownCluster::none);
+}
+
 TEST_F(OutgrownCluster, IsNoProblemWithTheRuleOff) {
     form(0);
     EXPECT_EQ(problems(), none);

@@ -153,6 +153,7 @@ void Leadership::explain_waiting(ConvergenceReport& r, std::vector<UniqueAddress
     const std::string until_converged = r.converged ? "" : " for convergence";
     const auto say = [&](std::string text) { r.leader_waits_for.push_back(std::move(text)); };
     if (const auto outage = outage_of_joiner(*core_.membership())) return say(outage->advice());
+    // management/problems.cpp looks for "cannot be admitted" and "waiting for min-members".
     if (joins != 0 && core_.is_preparing_for_shutdown()) {
         say(numbered(joins, "joining member") + " cannot be admitted: the cluster is preparing for shutdown");
     } else if (joins != 0 && !would_admit) {

@@ -129,29 +129,38 @@ function memberRows(members, shards, versions, metadata = []) {
   return rows.sort((a, b) => rank[a.tone] - rank[b.tone] || collator.compare(a.address, b.address));
 }
 
-/** @param {JoinWait} wait @returns {string[]} */
+/**
+ * Only muster's own advice has commands. Other lines may quote a peer.
+ * @typedef {{text: string, isAdvice: boolean}} WaitLine
+ */
+
+/** @param {string[]} facts @param {string[]} advice @returns {WaitLine[]} without the empty ones */
+function waitLines(facts, advice = []) {
+  return [...facts.map(text => ({text, isAdvice: false})), ...advice.map(text => ({text, isAdvice: true}))]
+      .filter(line => line.text);
+}
+
+/** @param {JoinWait} wait @returns {WaitLine[]} */
 function joinWaitLines({reason, advice, nodes}) {
   const more = nodes.length - NAMES_LISTED_MAX;
   const waitsFor = (/** @type {AwaitedNode} */ one) =>
     `Waits for ${hostPort(one.node)}: ${one.reason}` + (one.terminating && one.advice ? `; ${one.advice}` : '');
-  return [
+  return waitLines([
     `This node is in no cluster: ${reason}`,
     ...nodes.slice(0, NAMES_LISTED_MAX).map(waitsFor),
     more > 0 ? `Waits for ${more} more` : '',
-    advice ? `Advice: ${advice}` : '',
-  ].filter(Boolean);
+  ], advice ? [`Advice: ${advice}`] : []);
 }
 
-/** @param {Members} members @param {Why} why @returns {string[]} empty if the cluster waits for nothing */
+/** @param {Members} members @param {Why} why @returns {WaitLine[]} empty if the cluster waits for nothing */
 function reasons(members, why) {
-  if (!hasJoined(members)) return why.joinWait ? joinWaitLines(why.joinWait) : ['This node is in no cluster'];
+  if (!hasJoined(members)) return why.joinWait ? joinWaitLines(why.joinWait) : waitLines(['This node is in no cluster']);
   const blocking = why.unreachable.filter(one => one.blocks).map(one => one.node);
-  return [
+  return waitLines([
     blocking.length > 0 ? `Unreachable, and neither back nor downed yet: ${listed(blocking)}` : '',
     why.resolverWaitsFor ? why.resolverWaitsFor[0].toUpperCase() + why.resolverWaitsFor.slice(1) : '',
     why.notSeen.length > 0 ? `Yet to confirm the latest state: ${listed(why.notSeen)}` : '',
-    ...why.leaderWaitsFor.slice(0, NAMES_LISTED_MAX).map(sentence => `Leader: ${sentence}`),
-  ].filter(Boolean);
+  ], why.leaderWaitsFor.slice(0, NAMES_LISTED_MAX).map(sentence => `Leader: ${sentence}`));
 }
 
 /** @param {Problem[]} problems @returns {string} their causes in a few words, or nothing */

@@ -84,7 +84,7 @@ function showSummary(members, why, shards, problems) {
 }
 
 /**
- * The node writes commands between backticks.
+ * The node writes commands between backticks. Not for a text that may quote a key, an error or a peer.
  * @param {string} text @returns {Node[]}
  */
 function withCommands(text) {
@@ -96,7 +96,7 @@ function showProblems(problems) {
   byId('problems-section').hidden = problems.length === 0;
   fillTable('problems', ['Cause', 'Subject', 'Node', 'Detail'], problems.map(one => [
     {text: one.cause, classes: 'badge bad'}, one.name, {text: hostPort(one.node ?? ''), classes: 'whole'},
-    {text: withCommands(one.text), classes: ''},
+    {text: one.cause === 'Outage' ? withCommands(one.text) : one.text, classes: ''},
   ]));
 }
 
@@ -104,7 +104,7 @@ function showProblems(problems) {
 function showWaits(members, why) {
   const lines = reasons(members, why);
   byId('why-section').hidden = lines.length === 0;
-  fill('why', lines.map(line => element('li', withCommands(line))));
+  fill('why', lines.map(line => element('li', line.isAdvice ? withCommands(line.text) : line.text)));
   byId('reachability-section').hidden = members.unreachable.length === 0;
   fillTable('reachability', ['Member', 'Cannot be reached by'],
       members.unreachable.map(one => [hostPort(one.node), listed(one.observedBy)]));

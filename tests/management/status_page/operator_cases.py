@@ -19,7 +19,8 @@ def removal_after(stable_after):
 
 def assert_same_problems(page, nodes, index):
     listed = json.loads(nodes.muster(index, 'status', '--json'))['problems']
-    expected = [[one['cause'], one['name'], one['text'].replace('`', '')] for one in listed]
+    expected = [[one['cause'], one['name'], one['text'].replace('`', '') if one['cause'] == 'Outage' else one['text']]
+                for one in listed]
     assert expected
     page.wait_until('problems', lambda _: [row[:2] + row[3:] for row in page.rows('problems')] == expected,
                     f'showing {expected}')
@@ -167,7 +168,25 @@ def shows_each_role_and_metadata_pair_by_itself(nodes, folder):
         assert [len(pair) for pair in lefts] == [3, 3] and all(pair == sorted(pair) for pair in lefts), lefts
 
 
+def draws_no_command_from_a_key_or_a_refusal(nodes, folder):
+    quoted = 'a `muster down 127.0.0.1:1` b'
+    problem = {'cause': 'Slow key', 'name': 'lots', 'text': quoted}
+    why = {'joinWait': {'reason': quoted, 'advice': 'run `muster bootstrap`', 'nodes': []}}
+    nodes.start(0)
+    with Page(folder, nodes.url(0)) as page:
+        page.wait_for_title('Converged · shop')
+        # One expression, so that no poll replaces the rows before they are read.
+        problems, waits, commands = page.browser.evaluate(f'''(() => {{
+            showProblems([{json.dumps(problem)}]);
+            showWaits({{members: [], unreachable: []}}, {json.dumps(why)});
+            const texts = selector => [...document.querySelectorAll(selector)].map(one => one.textContent);
+            return [texts('#problems')[0], texts('#why')[0], texts('#problems code, #why code')];
+        }})()''')
+        assert quoted in problems and quoted in waits and commands == ['muster bootstrap'], (problems, waits, commands)
+
+
 TESTS = [shows_the_refusal_of_a_wrong_cluster_name, advises_no_bootstrap_beside_a_seed_that_requires_tls,
          counts_down_to_the_early_verdict_on_a_frozen_member, is_not_green_while_min_members_keeps_everybody_joining,
          shows_the_outage_of_a_data_center, does_not_count_its_own_polling,
-         says_in_its_title_that_its_node_is_away_and_gives_the_age, shows_each_role_and_metadata_pair_by_itself]
+         says_in_its_title_that_its_node_is_away_and_gives_the_age, shows_each_role_and_metadata_pair_by_itself,
+         draws_no_command_from_a_key_or_a_refusal]
