@@ -35,6 +35,18 @@ protected:
                 errors.push_back(answer.error());
         });
     }
+    /// Call it on the worker of node 0.
+    void ask_own_node(int count, std::chrono::milliseconds timeout) {
+        const auto note = [this](const result<Answer>& answer) {
+            if (answer)
+                ++answered;
+            else
+                errors.push_back(answer.error());
+        };
+        for (int i = 0; i < count; ++i)
+            node(0).async_ask(at(0, "/store"), text(numbered(sent++, mebibyte)), timeout,
+                              boost::asio::bind_executor(worker(0).executor(), note));
+    }
     void expect_all_answered_in_order(int count) {
         world->run_for(5s);
         EXPECT_EQ(answered, count);
@@ -72,6 +84,41 @@ TEST_F(AsksAtAFullQueue, ABurstOfAWorkerToItsOwnNodeIsAnswered) {
                 }));
     });
     expect_all_answered_in_order(32);
+}
+
+TEST_F(AsksAtAFullQueue, OfAWorkerToItsOwnNodeAreLimitedInBytesAndLeaveRoomForAwaitedTells) {
+    start();
+    std::optional<result<void>> told;
+    worker(0).post([&] {
+        ask_own_node(80, 30s);
+        node(0).async_tell(at(0, "/store"), text(numbered(sent++, mebibyte)),
+                           [&](result<void> outcome) { told = std::move(outcome); });
+    });
+    world->run_for(5s);
+    EXPECT_TRUE(told.value());
+    // 8 MiB are queued, and 48 MiB wait.
+    EXPECT_GE(answered, 48);
+    EXPECT_LE(answered, 56);
+    EXPECT_EQ(std::ssize(errors), 80 - answered);
+    for (const Error& error : errors) EXPECT_EQ(error.code, Errc::limit_reached);
+
+    answered = 0;
+    worker(0).post([this] { ask_own_node(32, 30s); });
+    world->run_for(5s);
+    EXPECT_EQ(answered, 32);
+}
+
+TEST_F(AsksAtAFullQueue, OfAWorkerToItsOwnNodeAreNotSentAfterTheirTimeout) {
+    options.config.daemon.asks_expire = false;
+    start();
+    loop(0).pause();
+    worker(0).post([this] { ask_own_node(32, 100ms); });
+    world->run_for(200ms);
+    loop(0).resume();
+    world->run_for(5s);
+    EXPECT_EQ(errors.size(), 32U);
+    EXPECT_THAT(arrived, testing::Not(testing::IsEmpty()));
+    EXPECT_LE(arrived.size(), 8U); // those that were queued
 }
 
 TEST_F(AsksAtAFullQueue, KeepTheirOrderWithTellsOfAnySizeFromTheLoopAndFromAWorker) {

@@ -2,6 +2,7 @@
 #include "outlet.hpp"
 
 #include "wire/ask_path.hpp"
+#include <muster/wire/frame.hpp>
 #include <utility>
 
 namespace muster {
@@ -11,6 +12,10 @@ namespace {
 constexpr std::size_t outlet_peers_max = 4096;
 /// Further ones answer Full.
 constexpr std::size_t waiting_local_tells_max = 65'536;
+/// An ask waits only among fewer, so that a flood of asks fails no awaited tell.
+constexpr std::size_t waiting_local_asks_max = waiting_local_tells_max - waiting_local_tells_max / 4;
+/// What the default settings allow the asks that wait for a peer.
+constexpr std::size_t waiting_local_ask_bytes_max = std::size_t{48} << 20;
 /// Lines of waiting tells that are tried at a time.
 constexpr std::size_t retried_lines_max = 256;
 
@@ -91,9 +96,8 @@ void Outlet::tell_when_room(const Address& to, const Tell& tell, UniqueFunction<
     const TellResult told = send(peer, tell);
     if (told != TellResult::Full) return done(told);
     const NamedParty recipient = recipient_of(tell);
-    if (!fits_or_has_share(waiting_by_recipient_.of(recipient) + 1, waiting_by_recipient_.total() + 1,
-                           waiting_local_tells_max, reserve_beside(waiting_local_tells_max)))
-        return done(told);
+    const std::size_t ask_bytes = tell.time ? wire::tell_frame_bytes(tell) : 0;
+    if (!may_wait(recipient, ask_bytes)) return done(told);
     if (turns_.empty()) {
         is_fair_ = port_->has_fair_queues;
         schedule_retry();
@@ -101,7 +105,19 @@ void Outlet::tell_when_room(const Address& to, const Tell& tell, UniqueFunction<
     const auto [line, is_new] = waiting_.try_emplace(is_fair_ ? recipient : NamedParty{});
     if (is_new) turns_.push_back(line->first);
     waiting_by_recipient_.add(recipient);
-    line->second.emplace_back(KeptTell{tell}, std::move(done));
+    if (ask_bytes != 0) waiting_ask_bytes_.add(recipient, ask_bytes);
+    line->second.emplace_back(KeptTell{tell}, std::move(done), ask_bytes);
+}
+
+bool Outlet::may_wait(NamedParty recipient, std::size_t ask_bytes) const noexcept {
+    const auto admits = [recipient](const PartyHoldings<NamedParty>& held, std::size_t amount,
+                                    std::size_t limit) {
+        return fits_or_has_share(held.of(recipient) + amount, held.total() + amount, limit,
+                                 reserve_beside(limit));
+    };
+    if (ask_bytes == 0) return admits(waiting_by_recipient_, 1, waiting_local_tells_max);
+    return admits(waiting_by_recipient_, 1, waiting_local_asks_max) &&
+           admits(waiting_ask_bytes_, ask_bytes, waiting_local_ask_bytes_max);
 }
 
 void Outlet::schedule_retry() {
@@ -127,12 +143,18 @@ void Outlet::retry_waiting() try {
 bool Outlet::send_waiting(std::list<Waiting>& line) {
     const UniqueAddress self = port_->published.state()->self;
     while (!line.empty()) {
-        is_retrying_ = true;
-        const TellResult told = tell(self.address(), line.front().tell.view());
-        is_retrying_ = false;
-        if (told == TellResult::Full) return false;
-        auto done = std::move(line.front().done);
-        waiting_by_recipient_.remove(recipient_of(line.front().tell.view()));
+        Waiting& first = line.front();
+        auto told = TellResult::Full;
+        if (first.ask_bytes == 0 || now() < first.tell.view().time.deadline) {
+            is_retrying_ = true;
+            told = tell(self.address(), first.tell.view());
+            is_retrying_ = false;
+            if (told == TellResult::Full) return false;
+        }
+        auto done = std::move(first.done);
+        const NamedParty recipient = recipient_of(first.tell.view());
+        waiting_by_recipient_.remove(recipient);
+        if (first.ask_bytes != 0) waiting_ask_bytes_.remove(recipient, first.ask_bytes);
         line.pop_front();
         done(told);
     }

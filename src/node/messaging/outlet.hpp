@@ -68,10 +68,11 @@ private:
         Peer* peer = nullptr;
     };
     struct Waiting {
-        Waiting(const KeptTell& borrowed, UniqueFunction<void(TellResult)> call)
-            : tell(borrowed), done(std::move(call)) {}
+        Waiting(const KeptTell& borrowed, UniqueFunction<void(TellResult)> call, std::size_t bytes)
+            : tell(borrowed), done(std::move(call)), ask_bytes(bytes) {}
         KeptTell tell;
         UniqueFunction<void(TellResult)> done;
+        std::size_t ask_bytes; ///< 0 unless it is an ask with a deadline
     };
 
     Peer& peer_at(const Address& address);
@@ -80,10 +81,12 @@ private:
     /// Whether it may overtake the waiting tells: if none is for its recipient, as an ask or with
     /// fair queues.
     bool passes_waiting(const Tell& tell) const noexcept;
+    /// Whether the limits admit one more waiting tell. `ask_bytes` is as in Waiting.
+    bool may_wait(NamedParty recipient, std::size_t ask_bytes) const noexcept;
     void post_flush();
     void schedule_retry();
     void retry_waiting();
-    /// False if a tell is left.
+    /// False if a tell is left. An ask whose deadline has passed is not sent, and ends with Full.
     bool send_waiting(std::list<Waiting>& line);
 
     net::Runtime& worker_;
@@ -101,6 +104,7 @@ private:
     std::unordered_map<NamedParty, std::list<Waiting>> waiting_;
     std::deque<NamedParty> turns_; ///< the keys of waiting_; a retry is scheduled or running while it has any
     PartyHoldings<NamedParty> waiting_by_recipient_;
+    PartyHoldings<NamedParty> waiting_ask_bytes_;
 };
 
 } // namespace muster
