@@ -112,6 +112,7 @@ TEST_F(AsksAtAFullQueue, OfAWorkerToItsOwnNodeAreNotSentAfterTheirTimeout) {
     options.config.daemon.asks_expire = false;
     start();
     loop(0).pause();
+    worker(0).resume(); // it was paused with its node
     worker(0).post([this] { ask_own_node(32, 100ms); });
     world->run_for(200ms);
     loop(0).resume();
