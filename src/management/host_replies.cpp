@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "host_replies.hpp"
 
+#include "base/ask_verdict.hpp"
 #include "base/json_text.hpp"
 #include "base/utf8.hpp"
 #include "wire/entity_commands.hpp"
@@ -90,6 +91,7 @@ Response facts_response(boost::json::object body, std::string_view reply) {
 }
 
 Response refusal_response(const Error& why, std::string_view operation) {
+    const Error said = without_default_verdict(why);
     const bool is_of_message =
         operation == sharding::retry_manifest || operation == sharding::discard_manifest;
     const bool is_write = is_of_message || operation == sharding::retry_failing_manifest ||
@@ -97,18 +99,18 @@ Response refusal_response(const Error& why, std::string_view operation) {
                           operation == sharding::forget_shape_manifest ||
                           operation == sharding::assume_shape_manifest;
     // The first is the transport's text for a path that nobody receives at.
-    if (why == Errc::not_found && (why.advice.starts_with("no handler is registered") || !is_of_message))
+    if (said == Errc::not_found && (said.advice.starts_with("no handler is registered") || !is_of_message))
         return message(404, "this type is no Actor or DurableActor");
-    if (why == Errc::not_found)
+    if (said == Errc::not_found)
         return message(404, "this key has no send or reminder with this id; it may have succeeded meanwhile");
-    if (why == Errc::closed && why.advice.ends_with("this is no message of Actors"))
+    if (said == Errc::closed && said.advice.ends_with("this is no message of Actors"))
         return message(
             400, "the host runs an older muster, which lacks this command; upgrade the hosts of this type");
     const std::string text =
-        to_utf8(why.advice.empty() || why == Errc::timed_out ? why.message() : why.advice);
-    if (why == Errc::invalid_argument || why == Errc::too_large || why == Errc::not_supported)
+        to_utf8(said.advice.empty() || said == Errc::timed_out ? said.message() : said.advice);
+    if (said == Errc::invalid_argument || said == Errc::too_large || said == Errc::not_supported)
         return message(400, text);
-    return message(503, is_write && why == Errc::timed_out ? text + "; it may still take effect" : text);
+    return message(503, is_write && said == Errc::timed_out ? text + "; it may still take effect" : text);
 }
 
 bool is_hex(std::string_view text) noexcept {

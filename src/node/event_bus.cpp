@@ -35,6 +35,7 @@ struct Notice {
     StatePtr from;
     StatePtr state; ///< what the subscriber knows afterwards; null: as before
     bool shutting_down = false;
+    StatePtr before_shutdown{}; ///< of a Diff that covers the shutdown
 };
 
 template <class Event>
@@ -243,6 +244,9 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
             }
             // An undelivered snapshot becomes one of the newest state.
             if (waiting.kind == Notice::Kind::Snapshot) folded.kind = Notice::Kind::Snapshot;
+            if (waiting.shutting_down && !folded.shutting_down)
+                folded.before_shutdown =
+                    waiting.kind == Notice::Kind::Diff ? waiting.before_shutdown : folded.state;
             folded.state = waiting.state;
             folded.shutting_down = folded.shutting_down || waiting.shutting_down;
         }
@@ -286,11 +290,15 @@ struct ClusterEventBus::Impl : std::enable_shared_from_this<Impl> {
         if (next.kind == Notice::Kind::Events) return deliver_events(s, *next.events);
         if (next.kind == Notice::Kind::Snapshot)
             call(s, [&] { s.callbacks.on_snapshot(snapshot_of(next.state)); });
-        if (next.shutting_down) deliver_events(s, std::array{ClusterEvent{ClusterShuttingDown{}}});
-        if (next.kind == Notice::Kind::Diff && next.state != nullptr)
-            deliver_events(s,
-                           as_delivered(next.from, *next.state,
-                                        diff_events(next.from.get(), next.state.get()), next.shutting_down));
+        const auto deliver_diff = [&](const StatePtr& from, const StatePtr& to, bool shutting_down) {
+            if (next.kind != Notice::Kind::Diff || to == nullptr) return;
+            deliver_events(s, as_delivered(from, *to, diff_events(from.get(), to.get()), shutting_down));
+        };
+        if (!next.shutting_down) return deliver_diff(next.from, next.state, false);
+        // In two steps, because the shutdown hides the removals of other members.
+        deliver_diff(next.from, next.before_shutdown, false);
+        deliver_events(s, std::array{ClusterEvent{ClusterShuttingDown{}}});
+        deliver_diff(next.before_shutdown, next.state, true);
     }
 
     void deliver_events(Subscription& s, std::span<const ClusterEvent> events) {

@@ -283,6 +283,22 @@ TEST(ClusterEventBus, AFoldedQueueThatBeganWithASnapshotBeginsWithANewerOne) {
     EXPECT_EQ(seen, (Names{"snapshot a b c", "MemberUp d"}));
 }
 
+TEST(ClusterEventBus, AFoldedShutdownKeepsTheRemovalsBeforeIt) {
+    Manual busy;
+    Publisher p{{.executor = busy.executor(), .queue_max = 1}};
+    p.install({member("a"), member("b"), member("c")});
+    Names seen;
+    const auto handle = p.bus.subscribe(EventCategory::Member, record(seen), InitialState::Events);
+    busy.run();
+    seen.clear();
+    p.install({member("a"), member("c")});
+    const StatePtr nothing = shared(state("a", gossip(std::vector<Member>{})));
+    p.bus.publish(nothing, {ClusterEvent{ClusterShuttingDown{}}});
+    for (int i = 0; i < 2; ++i) p.bus.publish(nothing, {});
+    busy.run();
+    EXPECT_EQ(seen, (Names{"MemberRemoved b", "MemberRemoved a"}));
+}
+
 TEST(ClusterEventBus, EventsWithoutAStateAreDroppedOldestFirstWhenTheQueueIsFull) {
     Manual busy;
     ClusterEventBus bus{{.executor = busy.executor(), .queue_max = 2}};

@@ -128,7 +128,7 @@ TEST_F(Responders, FailLater) {
     send();
     kept.at(0).fail({Errc::fenced, {}, "epoch 7"});
     EXPECT_EQ(wait().error(), Errc::fenced);
-    EXPECT_EQ(wait().error().advice, "epoch 7");
+    EXPECT_EQ(wait().error().advice, "epoch 7; the ask may have run");
 }
 
 TEST_F(Responders, FailTheAskWhenDestroyedOrAssignedTo) {

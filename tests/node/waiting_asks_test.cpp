@@ -60,6 +60,47 @@ protected:
     std::vector<int> arrived;
 };
 
+class AskVerdicts : public ThreeNodes {
+protected:
+    void expect_may_have_run(std::string_view path, Errc code) {
+        const Error why = ask(0, at(1, path)).error();
+        EXPECT_EQ(why.code, code) << path;
+        EXPECT_THAT(why.advice, HasSubstr("the ask may have run")) << path;
+        EXPECT_THAT(why.advice, testing::Not(HasSubstr("not run"))) << path;
+    }
+};
+
+TEST_F(AskVerdicts, AHandlerThatPassesOnAnErrorMayHaveRun) {
+    start();
+    Error inner = ask(1, at(2, "/nobody")).error();
+    ASSERT_THAT(inner.advice, HasSubstr("the ask has not run"));
+    node(1).receive("/fails", [&inner](const Delivery& asked) { asked.fail(inner); }).value().detach();
+    node(1)
+        .receive("/quotes", [&inner](const Delivery& asked) { asked.fail(inner.advice); })
+        .value()
+        .detach();
+    expect_may_have_run("/fails", Errc::not_found);
+    expect_may_have_run("/quotes", Errc::closed);
+    inner.code = Errc::overloaded;
+    expect_may_have_run("/fails", Errc::limit_reached);
+}
+
+TEST_F(AskVerdicts, AForwardedAskMayHaveRun) {
+    start();
+    const auto pass_on = [this](const Delivery& asked) { EXPECT_TRUE(asked.forward(at(2, "/nobody"))); };
+    node(1).receive("/forwards", pass_on).value().detach();
+    expect_may_have_run("/forwards", Errc::not_found);
+}
+
+TEST_F(AskVerdicts, AnErrorWithoutOneGetsOne) {
+    start();
+    node(1)
+        .receive("/drops", [](const Delivery& asked) { static_cast<void>(asked.responder()); })
+        .value()
+        .detach();
+    expect_may_have_run("/drops", Errc::closed);
+}
+
 TEST_F(AsksAtAFullQueue, ABurstIsAnsweredAndCountsNoRefusal) {
     start();
     for (int i = 0; i < 32; ++i) ask_later(at(1, "/store"), mebibyte);

@@ -5,6 +5,8 @@
 #include "raw_peer.hpp"
 
 #include <chrono>
+#include <memory>
+#include <string>
 
 namespace muster::test {
 namespace {
@@ -118,6 +120,21 @@ TEST_P(Agreement, WithoutSessionsALinkCarriesMembershipMessagesAndNoTells) {
     EXPECT_EQ(metric("transport.frames.skipped.foreign"), 1);
     EXPECT_TRUE(node_->sink->empty());
     EXPECT_FALSE(raw.has_received(Told{}.text));
+}
+
+TEST_P(Agreement, ATellThatWaitsForRoomAtARefusingPeerIsUnreachable) {
+    RawPeer raw{*runtime_};
+    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, 0});
+    ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 1; }));
+    const Told told{.text = std::string(10'000, 'x')};
+    TellResult last = TellResult::Queued;
+    for (int i = 0; i < 10'000 && last == TellResult::Queued; ++i)
+        last = node_->transport->tell(peer.address(), told.tell());
+    ASSERT_EQ(last, TellResult::Full);
+    const auto waited = std::make_shared<TellResult>(TellResult::Full);
+    node_->transport->tell_when_room(peer.address(), told.tell(), [waited](TellResult r) { *waited = r; });
+    ASSERT_TRUE(run_until([&] { return *waited != TellResult::Full; }));
+    EXPECT_EQ(*waited, TellResult::Unreachable);
 }
 
 TEST_P(Agreement, APeerOutsideTheWindowGetsNoSessionAndKeepsItsLink) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ask_failure.hpp"
 
+#include "base/ask_verdict.hpp"
 #include "base/utf8.hpp"
 #include <charconv>
 #include <optional>
@@ -58,14 +59,17 @@ std::string ask_failure_payload(AskFailure failure, std::string_view cause) {
 }
 
 std::string ask_failure_payload(const Error& why) {
-    std::string text = cut_advice(why.advice);
+    // Only a refusal is made in place of the handler's call. An error that is passed on has a subject.
+    const bool is_refusal = why == Errc::overloaded && why.subject.empty();
+    const Error said = is_refusal ? why : weaken_verdict(why);
+    std::string text = cut_advice(said.advice);
     if (const auto code = why.application_code()) {
         text.insert(
             0,
             std::string{application_code_front}.append(std::to_string(*code)).append(application_code_back));
         return ask_failure_payload(AskFailure::Application, text);
     }
-    const int code = static_cast<int>(why.code);
+    const int code = static_cast<int>(said.code);
     if (!is_known_errc(code)) return ask_failure_payload(AskFailure::Failed, text);
     return text.insert(0, 1, static_cast<char>(static_cast<int>(AskFailure::Coded) + code));
 }

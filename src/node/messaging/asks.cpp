@@ -2,6 +2,7 @@
 #include "asks.hpp"
 
 #include "base/actor_access.hpp"
+#include "base/ask_verdict.hpp"
 #include "net/application_calls.hpp"
 #include "wire/report_paths.hpp"
 #include <algorithm>
@@ -208,8 +209,10 @@ void Asks::answer(std::uint64_t number, const ReceivedTell& tell, From from,
     net::note_application_call();
     const auto outcome = [&] { // a function, so that the Answer is not moved once more
         result<Answer> reply = read(ended->to, tell);
-        if (!reply) [[unlikely]]
+        if (!reply) [[unlikely]] {
             observe(*ended, reply.error());
+            reply = result<Answer>{with_verdict(reply.error())};
+        }
         return reply;
     };
     ended->asker->complete_at_once(outcome());
@@ -282,7 +285,7 @@ void Asks::observe(const Question& question, const Error& why) const {
 void Asks::complete(const Question& question, Error why) const {
     if (diagnosis_) diagnosis_->explain(question.to.node(), why);
     observe(question, why);
-    question.asker->complete(std::move(why));
+    question.asker->complete(with_verdict(std::move(why)));
 }
 
 bool Asks::has_unreported_failures() const {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "coroutine_call.hpp"
 
+#include "base/ask_verdict.hpp"
 #include "base/what_of.hpp"
 #include "forwarding.hpp"
 #include "net/loop_holds.hpp"
@@ -57,7 +58,7 @@ bool reports_cancellation(const std::exception_ptr& thrown) noexcept {
 } // namespace
 
 void CoroutineCall::Asker::fail(std::string_view cause) const {
-    port->replies->reject(node, path, AskFailure::Failed, cause);
+    port->replies->reject(node, path, AskFailure::Failed, weaken_verdict(std::string{cause}));
 }
 
 CoroutineCall::CoroutineCall(std::shared_ptr<LoopMessaging> loop, boost::asio::any_io_executor executor,

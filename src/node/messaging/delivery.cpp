@@ -4,6 +4,7 @@
 #include <muster/node/dispatcher.hpp>
 
 #include "base/actor_access.hpp"
+#include "base/ask_verdict.hpp"
 #include "base/sender_cache.hpp"
 #include "base/setting_limits.hpp"
 #include "base/split_mix64.hpp"
@@ -36,6 +37,12 @@ Replies::Holds pause_requests(const Address& peer, DeliveryGate* gate, mail::Mai
         holds.mailbox = std::make_shared<CountedPause>(
             CountedPause{port->shared_from_this(), port->mailbox_pauses.open(), mailbox->pause(peer)});
     return holds;
+}
+
+/// The handler that forwarded the ask has run, whatever this node says.
+std::string failure_after_forward(std::string_view payload) {
+    const Error why = read_ask_failure(payload, {});
+    return says_not_run(why.advice) ? ask_failure_payload(weaken_verdict(why)) : std::string{payload};
 }
 
 } // namespace
@@ -172,6 +179,13 @@ TellResult Delivery::reply(Tell answer) const {
     answer.sender_path = path_;
     answer.target_path = target.path();
     answer.ask = tell_.ask;
+    std::string failure;
+    if (target.is_forwarded() && answer.manifest == ask_failed_manifest) [[unlikely]] {
+        failure = failure_after_forward(
+            {reinterpret_cast<const char*>(answer.payload.data()), answer.payload.size()});
+        answer.payload = payload_of(failure);
+        answer.payload_owner = {};
+    }
     wire::share_payload(tell_, answer);
     const auto pause = [this] {
         return pause_requests(tell_.from->address(), tell_.gate ? tell_.gate->get() : nullptr,
@@ -183,7 +197,7 @@ TellResult Delivery::reply(Tell answer) const {
 
 void Delivery::fail(std::string_view why) const {
     if (!is_question()) return;
-    const std::string said = ask_failure_payload(AskFailure::Failed, why);
+    const std::string said = ask_failure_payload(AskFailure::Failed, weaken_verdict(std::string{why}));
     static_cast<void>(reply(ask_failed_manifest, payload_of(said)));
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "handler_mailbox.hpp"
 
+#include "base/ask_verdict.hpp"
 #include "base/setting_limits.hpp"
 #include "base/what_of.hpp"
 #include "forwarding.hpp"
@@ -160,8 +161,13 @@ void HandlerMailbox::report_drop(const ReceivedTell& tell, const mail::Origin& o
     const auto report = [&](Counter* counter, AskFailure failure, std::string_view cause) {
         port->node.gate->pass([&](net::Runtime&) { counter->add(); });
         const ReplyTarget asker{tell, port};
-        if (asker && awaits_answer(asker.path()))
-            port->replies->reject(asker.node(), asker.path(), failure, cause);
+        if (!asker || !awaits_answer(asker.path())) return;
+        if (!asker.is_forwarded()) return port->replies->reject(asker.node(), asker.path(), failure, cause);
+        // The handler that forwarded the ask has run. The first byte of a payload is its AskFailure.
+        const Error why = read_ask_failure(ask_failure_payload(failure, cause), {});
+        const std::string said = ask_failure_payload(weaken_verdict(why));
+        port->replies->reject(asker.node(), asker.path(), static_cast<AskFailure>(said.front()),
+                              std::string_view{said}.substr(1));
     };
     switch (reason) {
     case mail::Drop::Full:

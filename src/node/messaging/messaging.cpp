@@ -42,7 +42,8 @@ void note_failed_ask(detail::FailedAsks& failed, net::Runtime& runtime, const Ac
 Asks::Cause cause_of_drop(detail::DroppedAsks::Reason reason) noexcept {
     using Reason = detail::DroppedAsks::Reason;
     switch (reason) {
-    case Reason::TooLarge: return {Errc::too_large, "send less, or raise tell-bytes-max on that node"};
+    case Reason::TooLarge:
+        return {Errc::too_large, "send less, or raise tell-bytes-max on that node; the ask has not run"};
     case Reason::Refused:
         return {Errc::unreachable, "that node accepts no tells from this one, so the ask has not run"};
     case Reason::SessionTimedOut:
@@ -248,10 +249,10 @@ LoopMessaging& Messaging::loop_of(const Asks::Asker& asker, const Outlet* outlet
 void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit,
                     Asks::Asker asker, Send send, Asks::Kind kind) const {
     if (to.is_nobody())
-        return asker->complete(Error{
-            Errc::invalid_argument, "the target of the ask", "give it a path like \"/user/greeter\"", {}});
+        return asker->complete(unsent_ask(
+            {Errc::invalid_argument, "the target of the ask", "give it a path like \"/user/greeter\"", {}}));
     if (!carries_tells()) [[unlikely]]
-        return asker->complete(require_tells(to.to_string()).error());
+        return asker->complete(unsent_ask(require_tells(to.to_string()).error()));
     Outlet* const outlet = sender_->outlet();
     LoopMessaging& loop = loop_of(asker, outlet);
     const bool runs = port_->node.gate->pass_as_leaf([&](net::Runtime& runtime) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "replies.hpp"
 
+#include "base/ask_verdict.hpp"
 #include "outlet.hpp"
 #include "transport/route_queues.hpp"
 #include "via_path.hpp"
@@ -366,7 +367,9 @@ void Replies::report(const Address& to, const Tell& reply, Drop drop, const Call
     const ReplyDropCause& cause = reply_drop_causes.at(static_cast<std::size_t>(drop));
     dropped_.at(static_cast<std::size_t>(drop))->add();
     if (drop != Drop::NoRoute && awaits_answer(reply.target_path)) {
-        const std::string notice = ask_failure_payload(cause.failure, cause.text);
+        std::string notice = ask_failure_payload(cause.failure, cause.text);
+        // The dropped reply may be the refusal of an ask that never ran.
+        if (reply.manifest == ask_failed_manifest) notice.erase(notice.rfind(';')).append(default_verdict);
         send_notice(to, {.target_path = reply.target_path,
                          .manifest = ask_failed_manifest,
                          .payload = payload_of(notice)});

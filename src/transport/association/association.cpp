@@ -334,8 +334,10 @@ void Association::drop_tells(Counted cause) {
     };
     if (!outgoing_.session.exists()) {
         // The callers of these get an error, so they are not reported again.
+        const bool has_route = cause == Counted::tells_unreachable || cause == Counted::tells_refused_by_peer;
+        const TellResult told = has_route ? TellResult::Unreachable : TellResult::NoRoute;
         const std::size_t waiting =
-            tells().sum([](LaneQueue& queue) { return queue.drop_waiting(TellResult::NoRoute); });
+            tells().sum([told](LaneQueue& queue) { return queue.drop_waiting(told); });
         const std::size_t dropped = tells().sum(drop);
         context_.counters.of(cause).add(waiting + dropped);
         return outgoing_.session.note_dropped_without_session(address_, reason_for(cause), dropped);

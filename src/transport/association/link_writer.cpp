@@ -213,7 +213,7 @@ Traffic LinkWriter::collect_tells() {
 
 void LinkWriter::refuse_tells() {
     const std::size_t waiting =
-        outgoing_.tells.sum([](LaneQueue& queue) { return queue.drop_waiting(TellResult::NoRoute); });
+        outgoing_.tells.sum([](LaneQueue& queue) { return queue.drop_waiting(TellResult::Unreachable); });
     const std::size_t tells = outgoing_.tells.sum(
         [](LaneQueue& queue) { return queue.drop_and_report(DroppedAsks::Reason::Refused); });
     if (waiting + tells == 0) return;
