@@ -25,7 +25,7 @@ enum class MailboxOverflow : std::uint8_t {
     /// own.
     ///
     /// A full mailbox that handles nothing for a second accepts more, because its handler may be waiting for
-    /// a paused sender. The limits in bytes still hold.
+    /// a paused sender. The limits in bytes of other nodes still hold, and workers get twice as much.
     Backpressure,
     /// Drops new tells and counts them (node.mailbox.dropped.full). An ask fails with Errc::limit_reached.
     Reject,
