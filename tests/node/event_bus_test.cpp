@@ -288,7 +288,8 @@ TEST(ClusterEventBus, AFoldedShutdownKeepsTheRemovalsBeforeIt) {
     Publisher p{{.executor = busy.executor(), .queue_max = 1}};
     p.install({member("a"), member("b"), member("c")});
     Names seen;
-    const auto handle = p.bus.subscribe(EventCategory::Member, record(seen), InitialState::Events);
+    const auto handle =
+        p.bus.subscribe(EventCategory::Member, record(seen), ClusterEventBus::InitialState::Events);
     busy.run();
     seen.clear();
     p.install({member("a"), member("c")});
