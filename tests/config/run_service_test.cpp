@@ -302,7 +302,8 @@ TEST_F(RunService, EndsTheCallsOfCoroutineHandlersBeforeRunReturns) {
         EXPECT_EQ(calls, 0);
         return code;
     };
-    EXPECT_EQ(run_service(joiner({"--workers=1"}), application), 0);
+    // The leave waits for the calls until shortly before the deadline, and then fails.
+    EXPECT_EQ(run_service(joiner({"--workers=1", "--exit-deadline=12s"}), application), 8);
     EXPECT_EQ(starts, 2);
 }
 

@@ -242,7 +242,8 @@ TEST_F(Activity, NamesTheWholeKeyOfAFailureAsTextAndItsExceptionInItsOwnWords) {
     pass(3s);
     EXPECT_THAT(problems(),
                 testing::HasSubstr("Failing reminder: key \"" + key + "\", reminder noon: cracked\n"));
-    EXPECT_THAT(problems(), testing::ContainsRegex("Failing asks: key \"Zoë\" in [^\n]*: cracked\n"));
+    EXPECT_THAT(problems(), testing::ContainsRegex(
+                                "Failing asks: key \"Zoë\" in [^\n]*: cracked; the ask may have run\n"));
     EXPECT_THAT(problems(), testing::Not(testing::HasSubstr("closed")));
 }
 

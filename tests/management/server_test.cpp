@@ -341,7 +341,7 @@ TEST(OpenApi, DescribesEveryRouteThatAnswers) {
     ManagedWorld world(1);
     const json::object document = json::parse(world.ask(get("/openapi.json")).second).as_object();
     const auto& paths = document.at("paths").as_object();
-    EXPECT_EQ(paths.size(), 27U);
+    EXPECT_EQ(paths.size(), 28U);
     for (const auto& [path, operations] : paths) {
         for (const auto& [method, operation] : operations.as_object()) {
             std::string name = method;

@@ -310,7 +310,7 @@ TEST_F(GroupBadInput, ABlockedLaneDelaysNoJoinAndLosesNothing) {
     for (std::size_t shard = 0; shard < count; ++shard) EXPECT_EQ(state(shard), "late");
 }
 
-TEST_F(GroupBadInput, ABlockedLaneDelaysNoLeaveAndLosesNothing) {
+TEST_F(GroupBadInput, ABlockedLaneDelaysNoHandOverOfALeaveAndLosesNothing) {
     form(2, 2);
     std::shared_ptr<void> paused;
     const auto blocker =
@@ -325,7 +325,10 @@ TEST_F(GroupBadInput, ABlockedLaneDelaysNoLeaveAndLosesNothing) {
     start_leave(1);
     ASSERT_TRUE(world.run_until([&] { return answer.has_value(); }, 100ms));
     EXPECT_TRUE(*answer);
-    ASSERT_TRUE(world.run_until([&] { return leaves.contains(1); }));
+    run_for(10s);
+    EXPECT_FALSE(leaves.contains(1)) << "it waits for the accepted tells in that lane";
+    paused.reset();
+    ASSERT_TRUE(world.run_until([&] { return leaves.contains(1); }, 5s));
     EXPECT_TRUE(leaves.at(1));
     EXPECT_EQ(state(shard), "kept and late!");
 }

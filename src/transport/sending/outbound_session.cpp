@@ -109,7 +109,7 @@ void OutboundSession::release_uplink() noexcept {
 void OutboundSession::detach() {
     const CheckOnReturn checked{[this] { check(); }};
     attached_ = awaits_tells_sent_ = false;
-    if (!leaving_member_) queues_.set_peer_leaving(false);
+    if (!has_leaving_member_) queues_.set_peer_leaving(false);
     if (stream_ && !stream_->sender.has_begun()) stream_.reset();
     if (stream_ && !has_tells()) {
         stream_.reset();
@@ -433,18 +433,22 @@ void OutboundSession::report(SessionEnd::Reason reason, std::uint64_t tells) {
 // --- a peer that leaves
 
 void OutboundSession::on_peer_leaving() {
-    if (context_.reporter.is_member(peer_)) leaving_member_ = peer_.uid();
+    if (context_.reporter.is_member(peer_)) {
+        leaving_member_ = peer_.uid();
+        has_leaving_member_ = true;
+    }
     queues_.set_peer_leaving(true);
 }
 
 void OutboundSession::refuse_tells_to(const UniqueAddress& leaver) {
     leaving_member_ = leaver.uid();
+    has_leaving_member_ = true;
     queues_.set_peer_leaving(true);
 }
 
 void OutboundSession::note_resident(const UniqueAddress& node) {
-    if (!leaving_member_ || *leaving_member_ == node.uid()) return;
-    leaving_member_.reset();
+    if (!has_leaving_member_ || leaving_member_ == node.uid()) return;
+    has_leaving_member_ = false;
     queues_.set_peer_leaving(false);
 }
 

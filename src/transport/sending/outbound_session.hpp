@@ -113,12 +113,13 @@ private:
     bool attached_ = false;
     bool progressed_ = false;
     bool awaits_tells_sent_ = false;        ///< the peer, on this connection
+    bool has_leaving_member_ = false;       ///< an optional would take a word more in each idle association
     std::uint32_t own_without_session_ = 0; ///< never more than the queues hold
     Duration waited_{};                     ///< with tells, since the last progress
     Instant checked_at_ = Instant::min();   ///< the minimum if no check has found tells since then
     /// The member to which tells are refused until it has a successor. Tells to a non-member are refused only
     /// while its connection lasts, because nobody would announce its successor.
-    std::optional<Uid> leaving_member_;
+    Uid leaving_member_{};
     std::unique_ptr<SessionFlush> flush_; ///< null until mark_tells()
 };
 

@@ -39,18 +39,25 @@ private:
 
     /// Returns whether `to` has since been replaced, or `from` has had a reason to take it for dead.
     std::function<bool()> watch_for_death(std::size_t from, std::size_t to) {
-        const auto is_suspected = std::make_shared<bool>(false);
-        const auto note = [is_suspected, address = world_[to].address](const ClusterEvent& event) {
+        // No event names an unreachable member of another data center, so this reads the state.
+        const auto is_unreachable = [this, from, peer = world_[to].identity.value()] {
+            return world_[from].running() &&
+                   !world_[from].snapshot().state->latest().reachability().is_reachable(peer);
+        };
+        const auto is_suspected = std::make_shared<bool>(is_unreachable());
+        const auto note = [is_suspected, is_unreachable,
+                           address = world_[to].address](const ClusterEvent& event) {
             const auto* const unreachable = std::get_if<UnreachableMember>(&event);
             const auto* const downed = std::get_if<MemberDowned>(&event);
-            if ((unreachable != nullptr && unreachable->member.address() == address) ||
+            if (is_unreachable() || (unreachable != nullptr && unreachable->member.address() == address) ||
                 (downed != nullptr && downed->member.address() == address))
                 *is_suspected = true;
         };
         world_[from]
             .daemon()
             .events()
-            .subscribe(EventCategory::Domain, note, ClusterEventBus::InitialState::Events)
+            .subscribe(EventCategory::Domain | EventCategory::ReachabilityTable, note,
+                       ClusterEventBus::InitialState::Events)
             .detach();
         return [this, is_suspected, to, lives = world_[to].lives] {
             return *is_suspected || world_[to].lives != lives;
