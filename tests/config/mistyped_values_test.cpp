@@ -141,7 +141,7 @@ TEST(SettingOfAnotherStrategy, IsNoErrorAsTheDefaultOfAProgram) {
 
 TEST(MistypedValue, IsNotSuspectedInAnOrdinaryOne) {
     for (const char* const typed :
-         {"MUSTER_ROLE=api, worker", "--role=c#", "--dc=US East", "--metadata=zones=a,b",
+         {"MUSTER_ROLE=api, worker", "--role=c#", "--role=team a", "--dc=US East", "--metadata=zones=a,b",
           "--metadata=note=build #5", R"(--metadata=motto=say "hi")", "--metadata=price=$5",
           "--log-file=the node's, first.log", "--management-host-names=a.test,b.test"})
         EXPECT_THAT(config_with_typed(typed).warnings, testing::IsEmpty()) << typed;
