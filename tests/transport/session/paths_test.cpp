@@ -2,6 +2,8 @@
 // What a session's windows cost on links with delay, a bounded queue or a competing flow.
 #include "sessions.hpp"
 
+#include "../../support/io_loops_switch.hpp"
+
 namespace muster::test {
 namespace {
 
@@ -120,7 +122,9 @@ TEST_F(SessionPaths, FloodsInOppositeDirectionsDoNotOutbidEachOther) {
         }
     }
     EXPECT_LT(longest, 200ms);
-    const int least = 2700; // of 5000
+    // Of 5000 each. The send quantum divides the link unevenly: without it the slower direction gets 3400.
+    const int least = forced_io_loops() == 0 ? 2700 : 2400;
+    EXPECT_GE(b.sink->next["/x"] + a.sink->next["/y"], 7000);
     EXPECT_GE(b.sink->next["/x"], least);
     EXPECT_GE(a.sink->next["/y"], least);
 }
