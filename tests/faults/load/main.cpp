@@ -216,7 +216,6 @@ private:
         return {{"sent", sent},
                 {"received", recipients_.arrivals().report()},
                 {"entities", entities_.report()},
-                {"retained_bytes", recipients_.retained_bytes()},
                 {"open_calls_max", recipients_.open_calls_max()}};
     }
 

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <boost/asio/awaitable.hpp>
-#include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <muster/version.hpp>
 
@@ -15,25 +14,28 @@ namespace load {
 /// |----------------|-------------------------------------------------------------------------|
 /// | /user/sink     | records it                                                              |
 /// | /user/busy     | records it, and computes on its loop for the set cost                   |
-/// | /user/slow     | records it, and retains it for a thread that sleeps for the set cost    |
+/// | /user/slow     | records it, and sleeps for the set cost                                 |
 /// | /user/reply    | replies with the request's manifest, and as many bytes as its text says |
 /// | /user/awaiting | awaits a timer for the set cost, and then records it; not before 0.13   |
 ///
-/// /user/slow runs on the node's loop. The others each have a worker, if the node has workers.
+/// /user/slow has a mailbox on a thread of its own. The others each have a worker, if the node has workers.
 class Recipients {
 public:
     Recipients(muster::net::Runtime& runtime, muster::ClusterDaemonHandle& node) {
         using muster::Delivery;
         receive_on_a_worker(node, "/user/sink", [this](const Delivery& tell) { arrivals_.record(tell); });
         receive_on_a_worker(node, "/user/busy", [this](const Delivery& tell) { compute(tell); });
-        node.receive("/user/slow", [this](const Delivery& tell) { pass_to_worker(tell); }).value().detach();
+        const muster::MailboxOptions on_own_thread{worker_.get_executor()};
+        node.receive(
+                "/user/slow", [this](const Delivery& tell) { sleep(tell); }, on_own_thread)
+            .value()
+            .detach();
         receive_on_a_worker(node, "/user/reply", &reply);
         receive_awaiting(runtime, node);
     }
 
     void set_cost(std::chrono::microseconds cost) { cost_ = cost; }
     const Arrivals& arrivals() const { return arrivals_; }
-    std::uint64_t retained_bytes() const { return retained_bytes_; }
     /// The most calls of /user/awaiting that were open at once.
     std::size_t open_calls_max() const { return open_calls_max_; }
 
@@ -70,13 +72,9 @@ private:
         }
     }
 
-    void pass_to_worker(const muster::Delivery& tell) {
+    void sleep(const muster::Delivery& tell) {
         arrivals_.record(tell);
-        retained_bytes_ += tell.payload().size();
-        boost::asio::post(worker_, [this, payload = tell.retain()] {
-            std::this_thread::sleep_for(cost_.load());
-            retained_bytes_ -= payload.size();
-        });
+        std::this_thread::sleep_for(cost_.load());
     }
 
     // Ignores the result of reply(), as most applications do.
@@ -88,7 +86,6 @@ private:
     Arrivals arrivals_;
     std::atomic<std::chrono::microseconds> cost_{};
     std::chrono::steady_clock::time_point busy_until_;
-    std::atomic<std::uint64_t> retained_bytes_ = 0;
     std::uint64_t calls_begun_ = 0; ///< without a lock, because calls never run in parallel
     std::uint64_t calls_ended_ = 0;
     std::atomic<std::size_t> open_calls_max_ = 0;

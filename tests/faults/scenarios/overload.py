@@ -4,7 +4,6 @@
 import time
 
 from catalog import FLOOD_MIB, KIB, MIB, MIXED_SIZES, REPLY_SHARE_MIB, RETAINED_MIB, scenario
-from load_node import wait_until
 
 
 def flood_busy_handlers(c, nodes):
@@ -49,13 +48,7 @@ def a_slow_recipient_does_not_delay_a_bystander(c):
     receiver, flooder, bystander = c.form(3)
     receiver.call("cost", us=4000)
     flood = c.stream(flooder, receiver, recipient="slow", sizes=[4 * KIB])
-
-    def budget_is_exhausted():
-        before = receiver.query("report")["retained_bytes"]
-        flood.wait_full()
-        return RETAINED_MIB * MIB // 2 <= receiver.query("report")["retained_bytes"] <= before
-
-    wait_until("the slow recipient's backlog stops growing", budget_is_exhausted)
+    flood.wait_full()
     # More than a receive window, so the bystander needs new credit. Its asks queue behind these tells.
     traffic = c.stream(bystander, receiver, sizes=[16 * KIB], per_second=500)
     for _ in range(c.pick(30, 150)):
