@@ -59,7 +59,8 @@ std::string several_in_one(const Setting& setting, std::string_view name, const 
         return fmt::format("'{}' is one name, because this setting takes no list; write a single name", name);
     }
     // A role may contain a blank, and only a variable holds a whole list in one text.
-    const bool may_have_blanks = takes_names(setting) && !is_from_variable(setting, given);
+    const bool may_have_blanks =
+        value.shape == Value::Shape::List && takes_names(setting) && !is_from_variable(setting, given);
     if (name.find_first_of(may_have_blanks ? ",;" : ",; \t") == std::string_view::npos) return {};
     if (takes_pairs(setting))
         return fmt::format("'{}' is one key; give each key its own value", store::without_passwords(name));

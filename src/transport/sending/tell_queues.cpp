@@ -48,11 +48,11 @@ bool is_peer_leaving(const TellRoute& route) noexcept {
 }
 
 TellQueues::TellQueues(QueueOwner& owner, Context& context, std::size_t frame_bytes_max)
-    : owner_(owner), lifeline_(context.lifeline), priority_bytes_max_(context.options.priority_bytes_max),
+    : is_paced_(context.options.pace_bursts), owner_(owner), lifeline_(context.lifeline),
+      priority_bytes_max_(context.options.priority_bytes_max),
       tell_bytes_max_(context.options.tell_bytes_max), chunks_(context.runtime.chunks()),
       limits_{context.options.association_bytes_max, context.options.waiting_tells_max,
-              context.options.waiting_bytes_max, frame_bytes_max},
-      is_paced_(context.options.pace_bursts) {}
+              context.options.waiting_bytes_max, frame_bytes_max} {}
 
 TellQueues::~TellQueues() {
     for (const wire::Lane lane : wire::all_lanes) delete find(lane);

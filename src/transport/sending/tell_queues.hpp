@@ -171,6 +171,11 @@ private:
     TellBatchResult tell_batch_by_lane(std::span<const Tell> tells);
     LaneQueue& make(wire::Lane lane);
 
+    // These come first, because they fill the last word of the base class.
+    std::atomic<std::uint8_t> restrictions_{0}; ///< only the Runtime's thread writes it
+    bool is_paced_;                             ///< with pace_bursts, if the queues lead to a link
+    bool is_fair_ = true; ///< all lanes but the priority lane, unless the queues lead to this node
+
     QueueOwner& owner_;
     const std::shared_ptr<Lifeline> lifeline_;
     const std::size_t priority_bytes_max_;
@@ -179,16 +184,13 @@ private:
     const Outbox::Limits limits_;
     wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owned
     std::unique_ptr<PausedRecipients> paused_;     ///< made at the first pause, and published by its bit
-    std::atomic<std::uint8_t> restrictions_{0};    ///< only the Runtime's thread writes it
-    bool is_paced_;                                ///< with pace_bursts, if the queues lead to a link
-    bool is_fair_ = true; ///< all lanes but the priority lane, unless the queues lead to this node
 
     BriefMutex mutex_; ///< for the state that a new lane has to catch up with, below
-    std::uint64_t peer_tell_bytes_max_ = UINT64_MAX;
     std::optional<LaneTerms> terms_;
-    bool suspended_ = false;
-    bool closed_ = false;
-    bool is_sealed_ = false;
+    bool suspended_ : 1 = false;
+    bool closed_ : 1 = false;
+    bool is_sealed_ : 1 = false;
+    std::uint64_t peer_tell_bytes_max_ = UINT64_MAX;
 };
 
 } // namespace muster::transport

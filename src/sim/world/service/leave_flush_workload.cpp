@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "leave_flush_workload.hpp"
 
+#include <algorithm>
 #include <fmt/format.h>
 #include <functional>
 #include <map>
@@ -40,9 +41,13 @@ private:
     /// Returns whether `to` has since been replaced, or `from` has had a reason to take it for dead.
     std::function<bool()> watch_for_death(std::size_t from, std::size_t to) {
         // No event names an unreachable member of another data center, so this reads the state.
-        const auto is_unreachable = [this, from, peer = world_[to].identity.value()] {
-            return world_[from].running() &&
-                   !world_[from].snapshot().state->latest().reachability().is_reachable(peer);
+        const auto is_unreachable = [this, from, address = world_[to].address] {
+            if (!world_[from].running()) return false;
+            const DaemonSnapshot view = world_[from].snapshot();
+            return std::ranges::any_of(view.members(), [&](const Member& member) {
+                return member.address() == address &&
+                       !view.state->latest().reachability().is_reachable(member.unique_address());
+            });
         };
         const auto is_suspected = std::make_shared<bool>(is_unreachable());
         const auto note = [is_suspected, is_unreachable,
