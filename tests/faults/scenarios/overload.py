@@ -3,7 +3,7 @@
 
 import time
 
-from catalog import FLOOD_MIB, KIB, MIB, MIXED_SIZES, REPLY_SHARE_MIB, RETAINED_MIB, scenario
+from catalog import FLOOD_MIB, KIB, MIXED_SIZES, REPLY_SHARE_MIB, RETAINED_MIB, scenario
 
 
 def flood_busy_handlers(c, nodes):
