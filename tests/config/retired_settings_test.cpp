@@ -3,6 +3,7 @@
 #include <muster/config/config.hpp>
 
 #include "config/given.hpp"
+#include "config/sources.hpp"
 #include "scratch_file.hpp"
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

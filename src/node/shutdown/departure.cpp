@@ -390,6 +390,7 @@ void Departure::log_unfinished_work() const {
 std::vector<Error> Departure::report_losses() const {
     std::vector<Error> losses;
     if (is_abandoned_ || !is_leave(shutdown_->reason().value_or(ShutdownReason::Downed))) return losses;
+    if (MUSTER_MUTANT(leave_not_flushed)) return losses;
     const auto fail = [&losses](std::string advice) {
         losses.push_back(Error{Errc::timed_out, "leave", std::move(advice)});
     };

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "net/io_loops.hpp"
+#include "node/common/dependent_settings.hpp"
 #include "sim/halt.hpp"
 #include "text.hpp"
 #include <algorithm>
