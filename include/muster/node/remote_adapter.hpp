@@ -16,7 +16,12 @@ struct RemoteAdapterConfig {
     TcpTransportOptions transport;
     /// Starts with the resolver keep-majority, which `daemon.sbr.reset()` turns off. If you replace it by a
     /// new DaemonConfig without `sbr`, the node gets that resolver when it starts.
-    DaemonConfig daemon{.sbr = SbrSettings{}, .began_with_sbr = true};
+    DaemonConfig daemon = [] { // a designated initialiser would warn in programs that use -Wextra
+        DaemonConfig first;
+        first.sbr.emplace();
+        first.began_with_sbr = true;
+        return first;
+    }();
     AtomrOptions atomr{}; ///< tells to and from atomr-cluster nodes; off by default
 
     /// Whether these settings are good, each by itself and with the others: start() refuses what this
