@@ -275,7 +275,7 @@ TEST_F(AskingNodes, AskWithValues) {
                           [&](result<Reply> r) { right.emplace(std::move(r)); });
     here.async_ask<Question>(target, Question{"x"}, 5s,
                              [&](result<Question> r) { wrong.emplace(std::move(r)); });
-    EXPECT_EQ(here.tell(world[1].node->actor("/user/note"), Question{"hi"}).value(), TellResult::Queued);
+    EXPECT_TRUE(here.try_tell(world[1].node->actor("/user/note"), Question{"hi"}));
     ASSERT_TRUE(world.run_until([&] { return right && wrong && !told.empty(); }, 1s));
     EXPECT_EQ(right->value().length, 4U);
     EXPECT_EQ(wrong->error(), Errc::mismatch) << "the answer is of another type";

@@ -134,7 +134,7 @@ TEST_F(NodeSessions, PrioritySurvivesEveryWayToTellAndAsk) {
     };
     const Address to = world.address_of(1);
     const Tell urgent{.target_path = path, .manifest = "m", .priority = true};
-    EXPECT_TRUE(typed(0).tell(worker(1), TextValue{"stays behind"}));
+    EXPECT_TRUE(typed(0).try_tell(worker(1), TextValue{"stays behind"}));
     node(0).tell(worker(1), urgent);
     arrives("tell");
     node(0).tell_members(path, urgent);
@@ -157,14 +157,14 @@ TEST_F(NodeSessions, PrioritySurvivesEveryWayToTellAndAsk) {
     arrives("async_reply");
 
     TypedNode system = typed(0).with_priority();
-    EXPECT_TRUE(system.tell(worker(1), TextValue{}));
+    EXPECT_TRUE(system.try_tell(worker(1), TextValue{}));
     arrives("typed tell");
     system.async_ask<TextValue>(worker(1), TextValue{}, 1h, asks.token());
     arrives("typed async_ask");
     system.async_reply(worker(1), TextValue{}, 1h, replies.token());
     arrives("typed async_reply");
     const auto echo = system.receive<TextValue>(path, [](const TextValue& value) { return value; }).value();
-    EXPECT_TRUE(typed(1).tell(worker(0), TextValue{}, worker(1)));
+    EXPECT_TRUE(typed(1).try_tell(worker(0), TextValue{}, worker(1)));
     arrives("typed reply");
 }
 

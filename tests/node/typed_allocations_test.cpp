@@ -82,7 +82,7 @@ TEST_F(TypedAllocations, AreNoneForATellAndItsReply) {
     const ActorAddress sender = here->actor("/user/client");
     const auto replies =
         client->receive<std::uint64_t>("/user/client", [&](std::uint64_t) { on_reply(); }).value();
-    send = [&] { client->tell(to, payment, sender).value(); };
+    send = [&] { client->try_tell(to, payment, sender).value(); };
     EXPECT_LE(least(4 * new_values + 1), 4 * new_values + 1);
 }
 

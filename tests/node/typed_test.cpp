@@ -78,7 +78,7 @@ TEST_F(TypedTells, TryTellSucceedsExactlyForTheTellsThatArrive) {
     const Error no_route = client.try_tell(ActorAddress::parse("p://other@h:1/a").value(), 1).error();
     EXPECT_THAT(no_route.message(), testing::HasSubstr("p://other@h:1/a"));
     EXPECT_EQ(no_route, Errc::not_found);
-    EXPECT_EQ(client.try_tell(worker(1), 1.5).error(), client.tell(worker(1), 1.5).error().code);
+    EXPECT_EQ(client.try_tell(worker(1), 1.5).error(), Errc::not_found);
 }
 
 TEST_F(TypedTells, OnePathTakesSeveralTypesAndFailsAsksOfOthers) {
@@ -88,7 +88,7 @@ TEST_F(TypedTells, OnePathTakesSeveralTypesAndFailsAsksOfOthers) {
                                               [](int number, const Delivery&) { return number + 1; });
     const auto actor = node(1).receive(path, std::move(handler).value()).value();
     TypedNode client = values(0);
-    client.tell(worker(1), TextValue{"text"}).value();
+    client.try_tell(worker(1), TextValue{"text"}).value();
     client.async_ask<int>(worker(1), 41, 1s,
                           [&](const result<int>& n) { got.push_back(std::to_string(n.value())); });
     client.async_ask<int>(worker(1), MaybeNoted{}, 1s, asks.token());
@@ -112,9 +112,9 @@ TEST_F(TypedTells, CarryATraceContext) {
     };
     const auto actor = values(1).receive<int>(path, note).value();
     const TypedNode client = values(0);
-    client.with_trace_context(payload_of("tell")).tell(worker(1), 1).value();
+    client.with_trace_context(payload_of("tell")).try_tell(worker(1), 1).value();
     client.with_trace_context(payload_of("ask")).async_ask<int>(worker(1), 2, 1s, asks.token());
-    client.tell(worker(1), 3).value();
+    client.try_tell(worker(1), 3).value();
     ASSERT_TRUE(received(3));
     EXPECT_EQ(got, (Texts{"tell", "ask", ""}));
 }
@@ -125,7 +125,7 @@ TEST_F(TypedTells, AValueHoldsNothingOfTheOneBefore) {
         values(1).receive<MaybeNoted>(path, [&](const MaybeNoted& v) { got.push_back(v.note); }).value();
     const std::string large(100 * kib, 'x');
     for (const MaybeNoted& value : {MaybeNoted{true, "secret"}, MaybeNoted{}, MaybeNoted{true, large}})
-        values(0).tell(worker(1), value).value();
+        values(0).try_tell(worker(1), value).value();
     ASSERT_TRUE(received(3));
     EXPECT_EQ(got, (Texts{"secret", "none", large}));
 }
@@ -137,8 +137,8 @@ TEST_F(TypedTells, AReferenceThatOutlivesItsHandlerIsReportedByAsan) {
     const auto keep = [&](const auto& value) { kept.push_back(&value); };
     const auto actor =
         node(1).receive(path, values(1).handler_for<TextValue, int>(keep, keep).value()).value();
-    values(0).tell(worker(1), TextValue{"text"}).value();
-    values(0).tell(worker(1), 1).value();
+    values(0).try_tell(worker(1), TextValue{"text"}).value();
+    values(0).try_tell(worker(1), 1).value();
     ASSERT_TRUE(world.run_until([&] { return kept.size() == 2; }));
     for (const void* value : kept) EXPECT_TRUE(__asan_address_is_poisoned(value));
 }
@@ -163,7 +163,7 @@ TEST_F(TypedTells, NodesOfTwoReleasesAskEachOtherWithAnAppendedField) {
 
     new_node.async_ask<New>(worker(0), New{1, "axe"}, 1s, [&](const result<New>& r) { note(r.value()); });
     ASSERT_TRUE(received(2));
-    new_node.tell(worker(1), New{2, "bow"}).value();
+    new_node.try_tell(worker(1), New{2, "bow"}).value();
     ASSERT_TRUE(received(3));
     old_node.async_ask<Old>(worker(1), Old{3}, 1s, [&](const result<Old>& r) { note(r.value()); });
     ASSERT_TRUE(received(5));
@@ -176,7 +176,7 @@ TEST_F(TypedTells, ADeferredAskKeepsItsValueAndCompletesOnTheTokensExecutor) {
         values(1).receive<TextValue>(path, [](const TextValue& value) { return value; }).value();
     TypedNode client = values(0);
     auto later = client.async_ask<TextValue>(worker(1), TextValue{"first"}, 5s, boost::asio::deferred);
-    client.tell(worker(1), TextValue{"other"}).value();
+    client.try_tell(worker(1), TextValue{"other"}).value();
     const auto note = [&](const result<TextValue>& echo) { got.push_back(echo.value().text); };
     std::move(later)(boost::asio::bind_executor(context->get_executor(), note));
     world.network.run_for(1s);
@@ -226,7 +226,7 @@ TEST_F(TypedTells, AsyncTellKeepsItsValueAndOptionsUntilItIsAwaited) {
         auto first = client.async_tell(worker(1), 1, worker(0), boost::asio::use_awaitable);
         auto second = client.async_tell(worker(1), 2, boost::asio::deferred);
         auto unregistered = client.async_tell(worker(1), 0.5, boost::asio::use_awaitable);
-        client.tell(worker(1), 0).value();
+        client.try_tell(worker(1), 0).value();
         const auto count = replies.token();
         count(co_await std::move(first));
         count(co_await std::move(second));

@@ -39,8 +39,8 @@ protected:
 
 TEST_F(TypedSharding, EntitiesReceiveAndAnswerValues) {
     const Typed typed{types.at(0), codec};
-    EXPECT_EQ(typed.tell("alice", 5).value(), TellResult::Queued);
-    EXPECT_EQ(typed.tell("alice", std::string{"four"}).value(), TellResult::Queued);
+    EXPECT_TRUE(typed.try_tell("alice", 5));
+    EXPECT_TRUE(typed.try_tell("alice", std::string{"four"}));
     auto later = typed.async_ask<int>(std::string{"alice"}, 100, 5s, boost::asio::deferred);
     typed.async_ask<int>("alice", 1, 5s, keep());
     EXPECT_EQ(wait().value(), 10);
@@ -102,7 +102,7 @@ TEST_F(TypedSharding, AGroupThatEndsAtOnceIsNoDroppedSubscription) {
 
 TEST_F(TypedSharding, AWrongTypeFailsTheAsk) {
     const Typed typed{types.at(0), codec};
-    EXPECT_EQ(typed.tell("alice", 'c').error(), Errc::not_found);
+    EXPECT_EQ(typed.try_tell("alice", 'c').error(), Errc::not_found);
     typed.async_ask<int>("alice", 'c', 5s, keep());
     EXPECT_EQ(wait().error(), Errc::not_found);
     typed.async_ask<int>("alice", 1.5, 5s, keep());
@@ -118,7 +118,7 @@ TEST_F(TypedSharding, SingletonsAndTopicsCarryValues) {
         .begin = [](const ShardStart&) {}, .end = [] { return std::string{}; }, .receive = add};
     const auto singleton = Singleton::start(node, {.name = "adder"}, work).value();
     const Typed adder{singleton, codec};
-    EXPECT_EQ(adder.tell(1).value(), TellResult::Queued);
+    EXPECT_TRUE(adder.try_tell(1));
     EXPECT_TRUE(adder.try_tell(0));
     adder.async_ask<int>(2, 5s, keep());
     EXPECT_EQ(wait().value(), 3);

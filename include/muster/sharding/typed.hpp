@@ -18,13 +18,13 @@ namespace muster {
 /// each of `Messages`. What that returns, if anything, goes to the sender. Any other message throws.
 ///
 ///     struct Account : muster::TypedEntity<Account, Deposit> {
-///         using TypedEntity::TypedEntity;
 ///         Balance on(const Deposit& deposit) { return {cents += deposit.cents}; }
 ///         long cents = 0;
 ///     };
 template <class Self, class... Messages>
 class TypedEntity : public Entity {
 public:
+    TypedEntity() noexcept : codec_(*wire::Codec::shared_empty()) {}
     /// `codec` must outlive the entity.
     explicit TypedEntity(const wire::Codec& codec) noexcept : codec_(codec) {}
 
@@ -54,11 +54,12 @@ private:
 /// of the target, with the errors of Codec::encode and Codec::decode added. Copyable; any thread.
 /// TypedNode::handler_for makes the handler of a singleton or a subscriber.
 ///
-///     const muster::Typed typed{accounts, codec};
+///     const muster::Typed typed{accounts};
 ///     typed.async_ask<Balance>("alice", Deposit{5}, 2s, [](muster::result<Balance> balance) { .. });
 template <class Target>
 class Typed {
 public:
+    explicit Typed(const Target& target) noexcept : Typed(target, wire::Codec::shared_empty()) {}
     Typed(const Target& target, std::shared_ptr<const wire::Codec> codec) noexcept
         : target_(&target), codec_(std::move(codec)) {}
 
@@ -66,16 +67,9 @@ public:
     template <class T>
         requires std::same_as<Target, Entities>
     [[nodiscard]] result<void> try_tell(std::string_view key, const T& value) const {
-        return detail::queued_or_error(tell(key, value), "an entity");
-    }
-    /// Prefer try_tell(). This result is true also if the tell was refused: compare its value with
-    /// TellResult::Queued.
-    template <class T>
-        requires std::same_as<Target, Entities>
-    result<TellResult> tell(std::string_view key, const T& value) const {
         detail::TypedTell encoded{*codec_, value, {}};
         if (!encoded) return encoded.error();
-        return target_->tell(key, encoded.tell());
+        return detail::queued_or_error(target_->tell(key, encoded.tell()), "an entity");
     }
     template <class T, boost::asio::completion_token_for<void(result<void>)> Token>
         requires std::same_as<Target, Entities>
@@ -93,15 +87,9 @@ public:
     template <class T>
         requires std::same_as<Target, Singleton>
     [[nodiscard]] result<void> try_tell(const T& value) const {
-        return detail::queued_or_error(tell(value), "a singleton");
-    }
-    /// Prefer try_tell(), as for Entities.
-    template <class T>
-        requires std::same_as<Target, Singleton>
-    result<TellResult> tell(const T& value) const {
         detail::TypedTell encoded{*codec_, value, {}};
         if (!encoded) return encoded.error();
-        return target_->tell(encoded.tell());
+        return detail::queued_or_error(target_->tell(encoded.tell()), "a singleton");
     }
     template <class T, boost::asio::completion_token_for<void(result<void>)> Token>
         requires std::same_as<Target, Singleton>

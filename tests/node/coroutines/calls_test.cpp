@@ -414,7 +414,7 @@ TEST_F(TypedCoroutines, ServeSeveralTypesBesidePlainHandlersAndFailAnAskOfAnothe
     };
     const auto size = [this](const Size&) { return std::to_string(finished.size()); };
     registration = node(0).receive("/store", typed(0).co_handler_for<Put, Size>(put, size).value()).value();
-    ASSERT_TRUE(typed(1).tell(store, Put{"a"}));
+    ASSERT_TRUE(typed(1).try_tell(store, Put{"a"}));
     ask_value(Size{});
     ask_value(Get{});
     run_for(20ms);
