@@ -63,7 +63,8 @@ struct alignas(64) ActorSlab {
     std::uint16_t free = no_cell;    ///< a list of cells that were freed under an earlier stamp
     std::uint16_t retired = no_cell; ///< and of those freed under this one
     std::uint16_t retired_count = 0;
-    bool is_open = false; ///< it is in the list of slabs with room
+    bool is_open = false;   ///< it is in the list of slabs with room
+    bool is_sparse = false; ///< its node had too few addresses to fill it
 };
 
 /// The start of an aligned mapping, whose further blocks are those of its slabs. Never unmapped.
@@ -92,7 +93,7 @@ static_assert(sizeof(ActorRegion) <= ActorSlab::bytes);
 
 /// Where a view begins, if that is the start of the text() or path() of an ActorAddress. Two views with the
 /// same place, size and stamp have the same bytes. The path of an ask has no place, nor has a text of more
-/// than about 512 bytes.
+/// than about 512 bytes, nor an address that was made while ActorCells::sparse_slabs_max was reached.
 struct ActorPlace {
     /// `text` is a valid view, which is not read.
     [[gnu::always_inline]] static ActorPlace of(std::string_view text) noexcept {
@@ -119,6 +120,10 @@ struct ActorPlace {
 /// A node with many addresses has slabs for each length of text, so that a lane keeps one length per slab.
 class ActorCells {
 public:
+    /// Slabs of the process that went to nodes with few addresses. A message may name any number of nodes, so
+    /// beyond this their cells come from the heap.
+    static constexpr std::size_t sparse_slabs_max = 2048;
+
     ActorCells() = default;
     /// No cell is in use.
     ~ActorCells();
@@ -133,6 +138,7 @@ public:
 private:
     static constexpr std::size_t many = 1024;
 
+    /// Null if the node may not have another slab.
     void* take_cell(ActorNode& node, std::size_t cell_bytes, std::uint16_t kind);
     void set_open(ActorSlab& slab, bool is_open) noexcept;
     void give_up_spare() noexcept;

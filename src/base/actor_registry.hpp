@@ -11,5 +11,7 @@ ActorCell& register_actor(const Address& node, std::string_view path);
 ActorCell& register_actor(const UniqueAddress& node, std::string_view path);
 /// Frees a cell whose last reference is gone. Any thread.
 void unregister_actor(ActorCell& cell) noexcept;
+/// The nodes that have addresses, and up to 512 that have had some. For tests.
+std::size_t registered_actor_nodes() noexcept;
 
 } // namespace muster::detail

@@ -20,6 +20,9 @@ void serialize_actor_address(OArchive& ar, const ActorAddress& address) { ar.put
 void serialize_actor_address(IArchive& ar, ActorAddress& address) {
     const std::size_t at = ar.offset();
     const std::string_view text = ar.get_text();
+    // As if it were the first address of its node, so that the outcome depends on the bytes alone.
+    constexpr std::size_t node_bytes = 1024;
+    if (!text.empty()) ar.charge(node_bytes + 4 * text.size());
     auto parsed = text.empty() ? result<ActorAddress>{ActorAddress{}} : ActorAddress::parse(text);
     if (!parsed) refuse(at, "this is not the address of an actor: " + parsed.error().message());
     address = *std::move(parsed);

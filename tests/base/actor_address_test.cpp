@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/actor_access.hpp"
+#include "base/actor_registry.hpp"
 #include "base/incarnation_path.hpp"
 #include "base/sender_cache.hpp"
 #include <gtest/gtest.h>
@@ -174,6 +175,23 @@ TEST(ActorAddress, TakesMemoryInProportionToTheLiveOnes) {
     for (std::uint16_t port = 1; port < 20'000; ++port)
         ASSERT_TRUE(ActorAddress::of(Address::remote("akka.tcp", "a", "gone", port), "/user/x"));
     EXPECT_LE(detail::actor_arena_bytes_in_use(), before + 1024 * detail::ActorSlab::bytes);
+}
+
+TEST(ActorAddress, OfManyNodesTakeFewSlabsAndLeaveFewNodesBehind) {
+    const std::size_t bytes_before = detail::actor_arena_bytes_in_use();
+    const std::size_t nodes_before = detail::registered_actor_nodes();
+    std::vector<ActorAddress> many;
+    for (std::uint16_t port = 1; port <= 10'000; ++port)
+        many.push_back(ActorAddress::of(Address::remote("akka.tcp", "a", "many", port), "/user/x").value());
+    EXPECT_LE(detail::actor_arena_bytes_in_use(),
+              bytes_before + detail::ActorCells::sparse_slabs_max * detail::ActorSlab::bytes);
+    EXPECT_FALSE(detail::ActorPlace::of(many.back().text()));
+    EXPECT_EQ(many.back(), ActorAddress::parse("akka.tcp://a@many:10000/user/x").value());
+
+    many.clear();
+    EXPECT_LE(detail::registered_actor_nodes(), nodes_before + 512);
+    const ActorAddress later = ActorAddress::parse("akka.tcp://a@later:1/user/x").value();
+    EXPECT_TRUE(detail::ActorPlace::of(later.text()));
 }
 
 TEST(ActorAddress, MayBeMadeOnOneThreadWhileAnEqualOneEndsOnAnother) {

@@ -65,6 +65,15 @@ TEST(ActorAddressField, IsCheckedWhenItIsRead) {
     }
 }
 
+TEST(ActorAddressField, CountsAgainstTheLimitOfMemory) {
+    const ArchiveLimits limits{.memory_base = 0};
+    const auto read = [&](std::string_view text) {
+        return decode<std::vector<ActorAddress>>(encode(std::vector(100, at(text)))->bytes(), limits);
+    };
+    EXPECT_TRUE(read("akka.tcp://a@h:1/user/x"));
+    EXPECT_THAT(read("p://s@h:1/a").error().message(), testing::HasSubstr("more memory than ArchiveLimits"));
+}
+
 TEST(ActorAddressField, WithAChangedByteIsRefusedOrCanBeWrittenAgain) {
     std::mt19937 random{1}; // NOLINT(bugprone-random-generator-seed,cert-msc32-c,cert-msc51-cpp): repeatable
     const auto intact = unhex(stored(at("akka.tcp://shop@[::1]:2551/user/a")));
