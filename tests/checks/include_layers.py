@@ -157,7 +157,7 @@ def layer_of(path):
         return {'store': 'entity_store', 'sql': 'store'}.get(rest[1], 'sharding')
     if rest[0] == 'sharding':
         return {'fencing_token.hpp': 'sharding/values', 'shard_types.hpp': 'sharding/values',
-                'topics.hpp': 'topics', 'topic_subscription.hpp': 'topics',
+                'topics.hpp': 'topics', 'topic_subscription.hpp': 'topics', 'next_of.hpp': 'topics',
                 'entity_store.hpp': 'entity_store', 'memory_entity_store.hpp': 'entity_store'}.get(rest[1], 'sharding')
     if parts[:2] == ('src', 'transport'):
         # Its interfaces to the node.

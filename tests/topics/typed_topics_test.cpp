@@ -183,6 +183,15 @@ protected:
         std::visit([this](const auto& won) { this->note(won); }, pair);
     }
 
+    template <class... Results>
+    void note_first(const std::variant<Results...>& first) {
+        std::visit([this](const auto& won) { this->note(won); }, first);
+    }
+    template <class... Results>
+    void note_first(const result<std::variant<Results...>>& first) {
+        note_first(first.value());
+    }
+
     /// Awaits `race` twice on each kind of executor, and then reads what is left.
     template <class MakeRace>
     void expect_no_loss(const MakeRace& race) {
@@ -192,7 +201,7 @@ protected:
         const std::function<Race()> body = [&]() -> Race {
             for (int round = 0; round < 2; ++round) {
                 const auto first = co_await race();
-                std::visit([this](const auto& won) { this->note(won); }, first);
+                note_first(first);
             }
             for (const auto* rest : {&*quotes, &*copies})
                 for (auto quote = co_await rest->next(1ms); quote; quote = co_await rest->next(1ms))
@@ -253,6 +262,55 @@ TEST_F(RacingReads, LoseNothingInAChain) {
 
 TEST_F(RacingReads, LoseNothingInAChainOfReads) {
     expect_no_loss([this] { return quotes->next() || copies->next() || quiet->next(); });
+}
+
+TEST_F(RacingReads, LoseNothingInNextOf) {
+    expect_no_loss([this] { return next_of(1h, *quiet, *quotes, *copies); });
+}
+
+TEST_F(RacingReads, TakeTurnsInNextOfAndThenTimeOut) {
+    copies.emplace(receiver->subscribe<Quote>("quotes").value());
+    for (const long value : {1, 2}) publish(Quote{value});
+    std::string order;
+    run_in_turn([&]() -> Race {
+        while (true) {
+            const auto first = co_await next_of(1s, *quotes, *copies);
+            if (first) {
+                order += std::to_string(first->index());
+                continue;
+            }
+            EXPECT_EQ(first.error(), Errc::timed_out);
+            co_return;
+        }
+    });
+    EXPECT_EQ(order, "0101");
+}
+
+TEST_F(RacingReads, WakeNextOfByAnySourceAndLoseNothingToItsCancellation) {
+    quiet.emplace(receiver->subscribe<Quote>("quiet").value());
+    const auto events = world[1].daemon().events().read(EventCategory::Member);
+    std::vector<std::string> seen;
+    const auto once = [&]() -> Race {
+        const auto first = co_await next_of({}, *quiet, *quotes, events);
+        seen.push_back(first ? std::to_string(first->index()) : "failed");
+    };
+    const auto start = [&](boost::asio::cancellation_slot slot) {
+        boost::asio::co_spawn(world[1].runtime->executor(), once,
+                              boost::asio::bind_cancellation_slot(slot, boost::asio::detached));
+        world.run_until([] { return false; }, 1s);
+    };
+    boost::asio::cancellation_signal cancel;
+    start(cancel.slot());
+    cancel.emit(boost::asio::cancellation_type::terminal);
+    publish(Quote{1});
+    EXPECT_EQ(next().value().cents, 1);
+
+    start({});
+    publish(Quote{2});
+    start({});
+    world[0].daemon().async_leave(boost::asio::detached);
+    ASSERT_TRUE(world.run_until([&] { return seen.size() == 3; }));
+    EXPECT_EQ(seen, (std::vector<std::string>{"failed", "1", "2"}));
 }
 
 TEST_F(RacingReads, LoseNothingInATurnWheneverTheLastOperandCompletes) {

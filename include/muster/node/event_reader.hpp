@@ -12,6 +12,10 @@
 
 namespace muster {
 
+namespace detail {
+struct ReaderAccess;
+} // namespace detail
+
 /// Made by ClusterEventBus::read(). The subscription lasts while this lives. Movable; any thread, with one
 /// read at a time. It may outlive its node.
 ///
@@ -36,12 +40,13 @@ public:
         return detail::initiate_read<ClusterEvent>(default_executor(), std::forward<Token>(token),
                                                    Source{queue_});
     }
-    /// The same for co_await. On one thread or strand, a read that loses in Asio's `||` takes no event. In a
-    /// chain of three or more operands, all but the last must be reads of events or of topics.
+    /// The same for co_await. On one thread or strand, a read that loses in Asio's `||` takes no event. That
+    /// holds for two operands. To wait for events and topics with a timeout, use next_of().
     boost::asio::awaitable<result<ClusterEvent>> next() const;
 
 private:
     friend class ClusterEventBus;
+    friend struct detail::ReaderAccess;
     /// For detail::initiate_read().
     struct Source {
         void wait(std::shared_ptr<detail::Completable<result<void>>> reader) const;
