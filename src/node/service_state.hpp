@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <muster/error.hpp>
+#include <muster/sync_function.hpp>
 #include <muster/unique_function.hpp>
 #include <mutex>
 #include <optional>
@@ -24,7 +25,7 @@ struct ServiceState {
     std::vector<Error> losses; ///< of Departure::report_losses()
     std::uint64_t last_number = 0;
     std::map<std::string, UniqueFunction<void()>> exit_reports;
-    std::function<void()> on_silent_members;
+    SyncFunction<void()> on_silent_members;
 
     void set_losses(std::vector<Error> errors) {
         const std::scoped_lock lock{mutex};

@@ -6,6 +6,7 @@
 #include <map>
 #include <muster/net/timer_heap.hpp>
 #include <muster/sim/runtime.hpp>
+#include <muster/sync_function.hpp>
 #include <set>
 #include <string>
 #include <vector>
@@ -80,8 +81,8 @@ public:
     Fate decide(const Segment& segment, std::span<std::byte> payload);
     void trace(TraceEvent::Kind kind, const Segment& segment, std::uint64_t payload_hash = 0,
                std::span<const std::byte> payload = {});
-    void set_observer(std::function<void(const TraceEvent&)> observer) { observer_ = std::move(observer); }
-    void set_turn_observer(std::function<void(Runtime&)> observer) { turn_observer_ = std::move(observer); }
+    void set_observer(SyncFunction<void(const TraceEvent&)> observer) { observer_ = std::move(observer); }
+    void set_turn_observer(SyncFunction<void(Runtime&)> observer) { turn_observer_ = std::move(observer); }
     std::uint64_t trace_hash() const noexcept { return trace_hash_; }
     std::uint64_t trace_count() const noexcept { return trace_count_; }
 
@@ -106,8 +107,8 @@ private:
     bool stepping_ = false;
     std::uint64_t turns_ = 0; ///< at this instant
 
-    std::function<void(const TraceEvent&)> observer_;
-    std::function<void(Runtime&)> turn_observer_;
+    SyncFunction<void(const TraceEvent&)> observer_;
+    SyncFunction<void(Runtime&)> turn_observer_;
     std::uint64_t trace_hash_ = 0x6d75737465722e31;
     std::uint64_t trace_count_ = 0;
 };

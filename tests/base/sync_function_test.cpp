@@ -6,7 +6,15 @@
 
 namespace {
 
-static_assert(std::is_same_v<muster::SyncFunction<void(int)>, std::function<void(int)>>);
+TEST(SyncFunction, IsEmptyIfItsSourceIs) {
+    using Callback = muster::SyncFunction<void()>;
+    EXPECT_FALSE(Callback{std::function<void()>{}});
+    EXPECT_FALSE(Callback{static_cast<void (*)()>(nullptr)});
+    Callback callback = [] {};
+    EXPECT_TRUE(callback);
+    callback = nullptr;
+    EXPECT_FALSE(Callback{callback});
+}
 
 /// A program's own task. It begins suspended and gives itself to a scheduler, so its result may be dropped.
 struct ScheduledTask {

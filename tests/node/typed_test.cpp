@@ -29,6 +29,10 @@ struct WithField {
     Field field;
     std::string after;
 };
+struct NamedGreeting {
+    static constexpr auto manifest = "greeting";
+    std::string text;
+};
 struct TreeValue {
     std::vector<TreeValue> children;
 };
@@ -79,6 +83,23 @@ TEST_F(TypedTells, TryTellSucceedsExactlyForTheTellsThatArrive) {
     EXPECT_THAT(no_route.message(), testing::HasSubstr("p://other@h:1/a"));
     EXPECT_EQ(no_route, Errc::not_found);
     EXPECT_EQ(client.try_tell(worker(1), 1.5).error(), Errc::not_found);
+}
+
+TEST_F(TypedTells, NeedNoCodecForAStructWithAManifest) {
+    start();
+    const auto greet = [&](const NamedGreeting& from) {
+        got.push_back(from.text);
+        return NamedGreeting{"hello " + from.text};
+    };
+    const auto actor = TypedNode{node(1)}.receive<NamedGreeting>(path, greet).value();
+    TypedNode client{node(0)};
+    client.async_ask<NamedGreeting>(
+        worker(1), NamedGreeting{"Ada"}, 1s,
+        [&](const result<NamedGreeting>& reply) { got.push_back(reply.value().text); });
+    ASSERT_TRUE(received(2));
+    client.try_tell(worker(1), NamedGreeting{"Bob"}).value();
+    ASSERT_TRUE(received(3));
+    EXPECT_EQ(got, (Texts{"Ada", "hello Ada", "Bob"}));
 }
 
 TEST_F(TypedTells, OnePathTakesSeveralTypesAndFailsAsksOfOthers) {

@@ -165,6 +165,7 @@ struct StartBlockingWork {
     executor_type get_executor() const noexcept { return caller; }
     template <class Handler, class Work>
     void operator()(Handler handler, Work work) const {
+        refuse_coroutine<Handler, std::exception_ptr, Value...>();
         BlockingWork<Work, Handler, Value...>::start(executor, std::move(work), std::move(handler), caller);
     }
 

@@ -19,6 +19,7 @@
 #include <muster/ensure.hpp>
 #include <muster/net/loop_context.hpp>
 #include <muster/net/runtime.hpp>
+#include <muster/sync_function.hpp>
 #include <optional>
 #include <utility>
 
@@ -188,6 +189,7 @@ private:
         template <class Handler>
         void operator()(Handler&& handler, Waiter* waiter, ParkingLot* lot, Cancellable cancellable,
                         const char* subject) const {
+            muster::detail::refuse_coroutine<std::decay_t<Handler>, Result>();
             MUSTER_ENSURE(!waiter->parked_, "one coroutine waits at a time");
             auto parked = std::make_unique<ParkedHandler<std::decay_t<Handler>>>(
                 std::forward<Handler>(handler), executor, subject);

@@ -22,9 +22,6 @@ class ClusterEventReader; // node/event_reader.hpp
 namespace detail {
 class ClusterEventQueue;
 struct BusNode;
-
-template <class Callback, class Argument>
-concept CoroutineOf = LazyCoroutine<std::invoke_result_t<Callback&, const Argument&>>;
 } // namespace detail
 
 /// Kinds of events, combined with `|`.
@@ -163,29 +160,6 @@ public:
     /// events describe the current state, and the later ones follow without gap or duplicate.
     [[nodiscard]] ClusterEventReader read(EventCategory categories = EventCategory::Domain,
                                           InitialState initial = InitialState::None);
-
-    // These refuse a coroutine at compile time, because it would never run. Use read() instead.
-    template <detail::CoroutineOf<ClusterEvent> Callback>
-    [[nodiscard]] SubscriptionHandle subscribe(Callback /*on_event*/) {
-        detail::refuse_coroutine<Callback&, const ClusterEvent&>();
-        return {};
-    }
-    template <class Callback, class Initial = InitialState>
-        requires std::same_as<Initial, InitialState> && detail::CoroutineOf<Callback, ClusterEvent>
-    [[nodiscard]] SubscriptionHandle subscribe(EventCategory /*categories*/, Callback /*on_event*/,
-                                               Initial /*initial*/ = {}) {
-        detail::refuse_coroutine<Callback&, const ClusterEvent&>();
-        return {};
-    }
-    template <class OnSnapshot, std::invocable<const ClusterEvent&> OnEvent>
-        requires detail::CoroutineOf<OnEvent, ClusterEvent> ||
-                 detail::CoroutineOf<OnSnapshot, CurrentClusterState>
-    [[nodiscard]] SubscriptionHandle subscribe(EventCategory /*categories*/, OnSnapshot /*on_snapshot*/,
-                                               OnEvent /*on_event*/) {
-        detail::refuse_coroutine<OnSnapshot&, const CurrentClusterState&>();
-        detail::refuse_coroutine<OnEvent&, const ClusterEvent&>();
-        return {};
-    }
 
     /// Calls back once, when self becomes Up; soon if it is.
     void on_member_up(SyncFunction<void()> callback);

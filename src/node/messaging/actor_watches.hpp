@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <muster/node/daemon.hpp>
+#include <muster/sync_function.hpp>
 #include <optional>
 #include <set>
 #include <span>
@@ -34,7 +35,7 @@ struct WatchMessage {
 
 /// One watch. Its owner may end it on any thread; everything else belongs to the Runtime's thread.
 struct ActorWatch final : Registration::Entry, std::enable_shared_from_this<ActorWatch> {
-    using Callback = std::function<void(ActorFate, std::string_view reason)>;
+    using Callback = SyncFunction<void(ActorFate, std::string_view reason)>;
 
     void end() noexcept override {
         if (!is_over.exchange(true) && cancel) cancel(shared_from_this());

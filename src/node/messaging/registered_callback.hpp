@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <muster/sync_function.hpp>
 #include <mutex>
 #include <utility>
 #include <vector>
@@ -20,7 +21,7 @@ enum class CallbackRuns : std::uint8_t { Once, Repeatedly };
 template <class... Arguments>
 class RegisteredCallback {
 public:
-    using Function = std::function<void(Arguments...)>;
+    using Function = SyncFunction<void(Arguments...)>;
     RegisteredCallback(CallbackRuns runs, Function function) : function_(std::move(function)), runs_(runs) {}
 
     /// Does nothing after release().
@@ -116,7 +117,7 @@ private:
 /// `add` gets a function that calls `function`, puts it into a table of `loop`, and returns its Registration.
 template <class... Arguments, class Add>
 Registration register_callback(std::weak_ptr<LoopMessaging> loop, CallbackRuns runs,
-                               std::function<void(Arguments...)> function, const Add& add) {
+                               SyncFunction<void(Arguments...)> function, const Add& add) {
     using Callback = RegisteredCallback<Arguments...>;
     auto callback = std::make_shared<Callback>(runs, std::move(function));
     Registration listed = add([callback](Arguments... arguments) { callback->call(arguments...); });

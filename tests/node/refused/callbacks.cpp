@@ -2,7 +2,10 @@
 // Gives a coroutine to the callbacks that refuse one. coroutines.py expects one error for each.
 // Without WITH_COROUTINES they are plain functions, and the file compiles.
 #include <boost/asio/bind_executor.hpp>
+#include <muster/cluster/sbr/lease.hpp>
+#include <muster/config/service.hpp>
 #include <muster/net/loop_context.hpp>
+#include <muster/net/spawn_blocking.hpp>
 #include <muster/node/as_error_code.hpp>
 #include <muster/node/services.hpp>
 #include <muster/sharding/actors.hpp>
@@ -41,11 +44,33 @@ void subscribers(ClusterEventBus& events) {
 
 void callbacks(Node& node, const ActorAddress& to) {
     (void)node.watch(to, COROUTINE(ActorFate));
+    (void)node.watch(to, COROUTINE(ActorFate, std::string_view));
+    (void)node.watch_node({}, COROUTINE(NodeFate));
+    (void)node.call_after(patience, COROUTINE());
+    (void)node.on_metadata(COROUTINE(const MetadataChanged&));
+    (void)node.on_session_ended(COROUTINE(const SessionEnd&));
+    node.on_member_up(COROUTINE());
+    node.on_member_removed(COROUTINE());
     node.on_started(COROUTINE(result<void>));
     node.on_stopped(COROUTINE(ShutdownReason));
     node.on_removals_settled(COROUTINE());
     (void)node.route(to.node()).when_room({}, COROUTINE());
     node.route(to.node()).teller()->tell_in_place({}, 1, COROUTINE(std::span<std::byte>));
+}
+
+void handlers(Node& node, const Topics::SharedMailbox& mailbox) {
+    (void)node.receive_prefix("/", COROUTINE(const Delivery&));
+    (void)node.dispatcher().make_mailbox("a", COROUTINE(const Delivery&), {});
+    node.dispatcher().on_dead_letter(COROUTINE(const Delivery&));
+    (void)mailbox.subscribe("a", COROUTINE(const Delivery&));
+}
+
+void hooks(SingletonHost& singleton, config::ServiceOptions& service, ShutdownTask& task, Lease& lease) {
+    singleton.begin = COROUTINE(ShardStart);
+    singleton.receive = COROUTINE(const Delivery&);
+    service.on_reloaded = COROUTINE(const std::string&);
+    task = COROUTINE(UniqueFunction<void()>);
+    lease.acquire(COROUTINE(LeaseAnswer));
 }
 
 void posts(const NodeServices& node, net::Runtime& runtime, net::LoopContext& loop, sim::World& world) {
@@ -57,6 +82,8 @@ void posts(const NodeServices& node, net::Runtime& runtime, net::LoopContext& lo
 
 void completions(Node& node, const ActorAddress& to, const boost::asio::any_io_executor& executor) {
     node.async_up(COROUTINE(result<void>));
+    spawn_blocking(
+        executor, +[] {}, COROUTINE(std::exception_ptr));
     node.async_leave(COROUTINE(result<void>));
     node.async_tell(to, {}, COROUTINE(result<void>));
     node.async_ask(to, {}, patience, COROUTINE(result<Answer>));

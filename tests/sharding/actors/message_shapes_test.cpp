@@ -2,6 +2,7 @@
 /// Reminders, sends and kept replies that one release stores and another reads.
 #include "shape_nodes.hpp"
 
+#include "../../wire/upgraded_types.hpp"
 #include "entities/runtime/common/encoded.hpp"
 
 namespace muster::test::state_shapes {
@@ -44,6 +45,33 @@ struct AppendingRelease {
         std::string note{};
     };
 };
+/// Before and after the changelog's steps for an inherited serialize() and for a time of steady_clock.
+template <class Pay, class Lock>
+struct SteppedRelease {
+    struct Refund {
+        static constexpr auto manifest = "refund";
+        Pay pay{{"trace"}};
+        Lock lock{};
+        long cents = 0;
+    };
+    struct Receipt {
+        Pay pay{{"trace"}};
+        Lock lock{};
+        long paid = 0;
+        long left = 0;
+    };
+    struct State {
+        Pay pay{};
+        Lock lock{};
+        void set(const std::string& text) {
+            pay.trace = text;
+            lock.cents = 5;
+        }
+        std::string text() const { return pay.trace + ' ' + to_string(lock.cents); }
+    };
+};
+using BeforeTheSteps = SteppedRelease<upgraded::OldPay, upgraded::OldLock>;
+using AfterTheSteps = SteppedRelease<upgraded::Pay, upgraded::Lock>;
 
 struct Till {
     bool takes_refunds = false;
@@ -132,6 +160,26 @@ TEST_P(StoredShapesOfKind, AMessageThatDoesNotFitIsNotRunIsListedAndRunsAfterThe
     const auto appending = release<AppendingRelease>();
     ASSERT_TRUE(world.run_until([&] { return !till.refunded.empty(); }, 200s));
     EXPECT_THAT(till.refunded, ElementsAre(5));
+}
+
+TEST_P(StoredShapesOfKind, AMessageAndAKeptReplyOpenAfterTheUpgradeSteps) {
+    const auto before = release<BeforeTheSteps>();
+    ASSERT_EQ(charge(before).value(), "5");
+    ASSERT_TRUE(set(before, GetParam()));
+    run_for(2s);
+    const auto after = release<AfterTheSteps>();
+    EXPECT_EQ(charge(after).value(), "5");
+    EXPECT_EQ(till.payments, 1);
+    till.takes_refunds = true;
+    ASSERT_TRUE(world.run_until([&] { return !till.refunded.empty(); }, 200s));
+    EXPECT_THAT(till.refunded, ElementsAre(5));
+}
+
+TEST_F(StoredShapes, AStateOpensAfterTheUpgradeSteps) {
+    const auto before = deploy<Account<BeforeTheSteps::State>>();
+    ASSERT_TRUE(set(before, "trace"));
+    const auto after = deploy<Account<AfterTheSteps::State>>();
+    EXPECT_EQ(get(after).value(), "trace 5");
 }
 
 INSTANTIATE_TEST_SUITE_P(Kinds, StoredShapesOfKind, testing::Values("send", "remind"));

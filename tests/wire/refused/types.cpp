@@ -30,6 +30,12 @@
 #define CASE_aggregate_long_array 27
 #define CASE_aggregate_reference 28
 #define CASE_aggregate_bit_field 29
+#define CASE_inherited_serialize 30
+#define CASE_steady_time 31
+#define CASE_monotonic_time 32
+#define CASE_thread_id 33
+#define CASE_returned_reply 34
+#define CASE_returned_reply_of_shard 35
 #define JOIN(a, b) a##b
 #define VALUE_OF(name) JOIN(CASE_, name)
 #define IS(name) (VALUE_OF(CASE) == CASE_##name)
@@ -37,6 +43,7 @@
 // Boost's headers come first: what is refused must not depend on the order.
 #include <boost/serialization/base_object.hpp>
 #include <boost/serialization/tracking.hpp>
+#include <muster/time.hpp>
 #include <muster/wire/archive.hpp>
 
 namespace wire = muster::wire;
@@ -123,6 +130,16 @@ struct Subject : Polymorphic {
     std::bitset<8> field;
 #elif IS(enum_order)           // expect: EnumOrder must list each enumerator once
     Sparse field{};
+#elif IS(inherited_serialize)  // expect: this class inherits its serialize(), which leaves out its own fields
+    struct Pay : Pod {
+        long cents = 0;
+    } field;
+#elif IS(steady_time)          // expect: a time of a steady clock
+    std::vector<std::chrono::steady_clock::time_point> field;
+#elif IS(monotonic_time)       // expect: a time of a steady clock
+    muster::Now field;
+#elif IS(thread_id)            // expect: a thread::id or type_index means nothing in another process
+    std::thread::id field;
 #else
     int field = 0;
 #endif
@@ -161,6 +178,16 @@ struct Waiter : muster::TypedEntity<Waiter, Pod> {
     boost::asio::awaitable<int> on(Pod pod) { co_return pod.value; }
 };
 void serve(const wire::Codec& codec, const muster::Delivery& message) { Waiter{codec}.receive(message); }
+#elif IS(returned_reply) // expect only: what a handler of bytes returns is not sent
+#include <muster/node/dispatcher.hpp>
+const muster::Dispatcher::Handler replying = [](const muster::Delivery& ask) { return ask.reply({}); };
+const muster::Dispatcher::Handler forwarding = [](const muster::Delivery& ask) { return ask.forward({}); };
+const muster::Dispatcher::Handler returning = [](const muster::Delivery&) { return muster::text("hello"); };
+#elif IS(returned_reply_of_shard) // expect only: what a handler of bytes returns is not sent
+#include <muster/sharding/shard_group.hpp>
+void serve(muster::ShardHost& host) {
+    host.receive = [](std::size_t, std::string_view, const muster::Delivery&) { return 1; };
+}
 #endif
 
 int main() {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <functional>
 #include <muster/error.hpp>
+#include <muster/sync_function.hpp>
 #include <muster/time.hpp>
 #include <optional>
 #include <string>
@@ -62,7 +63,7 @@ struct LeaseRecordIdentity {
 /// nor released ends by itself (time to live), so a crashed owner does not keep it.
 class Lease {
 public:
-    using Done = std::function<void(LeaseAnswer)>;
+    using Done = SyncFunction<void(LeaseAnswer)>;
     virtual ~Lease() = default;
     /// Whether the lease can work at all. Asked at start, before the node joins: a permanent failure ends the
     /// node then, and not in the middle of a split. Outcomes as of check(), which is the default.
