@@ -3,13 +3,13 @@
 //
 //     actor_workloads api=actor actors=1000 backend=uring
 //
-// api=actor: node.tell(ActorAddress) into handlers. api=typed: the same through a TypedNode.
+// api=actor: node.tell(ActorAddress) into handlers. api=typed: a TypedNode with a registered type.
 // api=route: a TellRoute into a sink. trace=1 adds a trace context. workers=N gives each handler a mailbox on
 // one of N workers, and executor=1 on an io_context with one thread. nodes=N spreads the actors over N
 // members on the receiver's loop. batch=N sends N tells with each call of a route.
 // api=sink: api=route with ActorAddresses, into a sink that reads each path. There, incarnation=1 makes them
 // with of_incarnation(), sender=1 calls Delivery::sender(), and temporary=1 makes a new sender for each tell.
-// api=struct: api=typed with the plain struct of the guide. There, coroutine=1 makes the handlers coroutines.
+// api=struct: a TypedNode with a struct that has a manifest. There, coroutine=1 makes handlers coroutines.
 // await=1: a coroutine on the sender's loop awaits each async_tell. With api=actor, zero_copy=1 then sends a
 // zero_copy_tell. With api=struct and coroutine=1, asks=1 awaits one async_ask at a time instead, and each
 // handler returns its reply. Workload, Wiring and NodeSetup have the other options.
@@ -28,6 +28,7 @@ namespace {
 
 /// About 64 bytes when encoded.
 struct Payment {
+    static constexpr auto manifest = "payment";
     std::uint64_t id = 1;
     std::uint64_t cents = 1250;
     std::string note = "rent for the month of March, with heating and a garage";
@@ -35,8 +36,10 @@ struct Payment {
 
 } // namespace
 
+/// The program is also built against baselines whose TypedNode needs a Codec.
+constexpr bool needs_codec = !std::is_constructible_v<muster::TypedNode, muster::ClusterDaemonHandle&>;
 template <>
-inline constexpr bool muster::wire::use_serializer<Payment> = true;
+inline constexpr bool muster::wire::use_serializer<Payment> = needs_codec;
 
 namespace {
 
@@ -114,11 +117,14 @@ struct Transfer {
     }
 };
 
-std::shared_ptr<wire::Codec> make_codec() {
+template <class Typed = TypedNode>
+Typed make_typed(ClusterDaemonHandle& node, const Setup& setup) {
+    if constexpr (std::is_constructible_v<Typed, ClusterDaemonHandle&>)
+        if (setup.api != "typed") return Typed{node};
     auto codec = std::make_shared<wire::Codec>();
     codec->add<Transfer>("transfer").value();
-    codec->add<Payment>("payment").value();
-    return codec;
+    codec->add<Payment>(Payment::manifest).value();
+    return Typed{node, codec};
 }
 
 /// The handler does not suspend. One that `replies` leaves the counting to the asker. This is a template
@@ -218,7 +224,7 @@ private:
     }
 
     void register_handlers() {
-        TypedNode typed{nodes_.front(), make_codec()};
+        TypedNode typed = make_typed(nodes_.front(), setup_);
         const auto receive = [&](std::size_t actor, const std::string& path) {
             auto& node = nodes_[actor % nodes_.size()];
             bench::Tally& tally = meter_.tallies[setup_.thread_of(actor)];
@@ -371,15 +377,18 @@ private:
 
     template <class Value>
     [[noreturn]] void tell_value_forever(const Value& value, std::uint64_t seed) {
-        const TypedNode typed{node_, make_codec()};
+        const TypedNode typed = make_typed(node_, setup_);
         bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {
-            return setup_.checked(typed.tell(accounts_[message.recipient], value, clients_[message.sender]));
+            const auto told = typed.try_tell(accounts_[message.recipient], value, clients_[message.sender]);
+            if (told) return TellResult::Queued;
+            if (told.error() != Errc::limit_reached) bench::fail(setup_.program, told.error().message());
+            return TellResult::Full;
         });
     }
 
     /// Never returns.
     boost::asio::awaitable<void> await_asks() {
-        TypedNode typed{node_, make_codec()};
+        TypedNode typed = make_typed(node_, setup_);
         Payment payment;
         for (bench::Traffic traffic{setup_.workload, 0};; ++payment.id) {
             const ActorAddress& to = accounts_[traffic.next().recipient];
@@ -393,7 +402,7 @@ private:
     /// Never returns.
     void await_tells() {
         using boost::asio::use_awaitable;
-        const TypedNode typed{node_, make_codec()};
+        const TypedNode typed = make_typed(node_, setup_);
         const Payment payment;
         const auto buffer = std::make_shared<const std::vector<std::byte>>(
             std::max(setup_.workload.payload, bench::Traffic::mixed_bytes_max));

@@ -23,8 +23,9 @@ struct Order {
     }
 };
 
-/// The same fields with use_serializer, as the guide advises.
+/// The same fields with a manifest, as the guide advises.
 struct SerializedOrder {
+    static constexpr auto manifest = "order";
     std::uint64_t id = 0;
     double price = 0;
     std::string item;
@@ -32,9 +33,6 @@ struct SerializedOrder {
 };
 
 } // namespace
-
-template <>
-inline constexpr bool muster::wire::use_serializer<SerializedOrder> = true;
 
 namespace muster::wire {
 namespace {
@@ -90,7 +88,7 @@ T order() {
 template <class T>
 void EncodeStruct(benchmark::State& state) {
     Codec codec;
-    codec.add<T>("order").value();
+    if constexpr (!HasManifest<T>) codec.add<T>("order").value();
     const T value = order<T>();
     repeat(state, [&] {
         PayloadSink sink;
@@ -103,7 +101,7 @@ BENCHMARK(EncodeStruct<SerializedOrder>);
 template <class T>
 void DecodeStruct(benchmark::State& state) {
     Codec codec;
-    codec.add<T>("order").value();
+    if constexpr (!HasManifest<T>) codec.add<T>("order").value();
     const T value = order<T>();
     const EncodedValue encoded = codec.encode(value).value();
     repeat(state,

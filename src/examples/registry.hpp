@@ -13,32 +13,23 @@
 namespace example {
 
 struct Publish {
+    static constexpr auto manifest = "registry.publish";
     std::string name, actor;
-    template <class Archive>
-    void serialize(Archive& archive, unsigned) {
-        archive& name& actor;
-    }
 };
 struct Find {
+    static constexpr auto manifest = "registry.find";
     std::string name;
-    template <class Archive>
-    void serialize(Archive& archive, unsigned) {
-        archive& name;
-    }
 };
 struct Found {
+    static constexpr auto manifest = "registry.found";
     std::string actor; ///< empty: nobody has that name
-    template <class Archive>
-    void serialize(Archive& archive, unsigned) {
-        archive& actor;
-    }
 };
 
 /// One of these runs on each node, on the Runtime's thread.
 class Registry {
 public:
     explicit Registry(muster::ClusterRemoteAdapter& node)
-        : node_(node), typed_(node, codec()),
+        : node_(node), typed_(node),
           publishes_(typed_
                          .receive<Publish>("/user/registry/publish",
                                            [this](const Publish& p, const muster::Delivery& d) {
@@ -78,13 +69,6 @@ private:
         muster::Registration watch;
     };
 
-    static std::shared_ptr<const muster::wire::Codec> codec() {
-        auto types = std::make_shared<muster::wire::Codec>();
-        types->add<Publish>("registry.publish").value();
-        types->add<Find>("registry.find").value();
-        types->add<Found>("registry.found").value();
-        return types;
-    }
     static muster::ActorAddress at(const muster::Member& member, std::string_view path) {
         return muster::ActorAddress::of(member.address(), path).value();
     }
