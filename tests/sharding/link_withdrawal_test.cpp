@@ -160,6 +160,44 @@ TEST_F(BrokenLinkOfAHost, TheYoungerEndHandsEachShardOverOnceWithItsStateBeforeI
     expect_served(0, 6s);
 }
 
+TEST_F(BrokenLinkOfAHost, NoStateIsLostWithTheOlderEndIfItHasPausedBefore) {
+    form(3);
+    world->pause(0, 2s);
+    world->run_for(30s);
+    keep_asking(2);
+    break_links(1, {0});
+    world->run_for(10s);
+    EXPECT_THAT(withdrawn(), ElementsAre(0, 1));
+    EXPECT_EQ(shards_on(2).size(), options.count);
+
+    ASSERT_TRUE(world->run_until([&] { return world->running().size() == 2; }, 30s));
+    expect_served(2, 6s);
+}
+
+TEST_F(BrokenLinkOfAHost, TheOlderEndWithdrawsIfItsLinkToAThirdMemberWasBroken) {
+    form(3);
+    break_links(2, {0});
+    world->run_for(8s);
+    world->heal();
+    world->run_for(40s);
+    break_links(1, {0});
+    world->run_for(10s);
+    EXPECT_EQ(shards_on(2).size(), options.count);
+
+    ASSERT_TRUE(world->run_until([&] { return world->running().size() == 2; }, 30s));
+    world->run_for(30s);
+    EXPECT_THAT(lost, IsEmpty());
+}
+
+TEST_F(BrokenLinkOfAHost, AnOldPauseIsForgotten) {
+    form(3);
+    world->pause(0, 2s);
+    world->run_for(sharding::RecentFaults::remembered + 10s);
+    break_links(1, {0});
+    world->run_for(10s);
+    EXPECT_THAT(withdrawn(), ElementsAre(1));
+}
+
 TEST_F(BrokenLinkOfAHost, IsLoggedOnceWithBothEndsAndIsNoObstacle) {
     form(3);
     break_links(1, {0});

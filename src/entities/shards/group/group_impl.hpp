@@ -171,6 +171,7 @@ private:
     // group_withdrawal.cpp: the withdrawal behind a broken link
     void watch_links(const ClusterDaemonHandle& node);
     void learn_release_of(const UniqueAddress& peer);
+    void review_links(const MembershipState& state, Instant now);
     Instant tend_withdrawal(Instant now);
     void log_withdrawal() const;
 
@@ -243,6 +244,7 @@ private:
     std::shared_ptr<const MembershipState> membership_;
     std::optional<sharding::HostTraits> traits_ = extras_.traits;
     bool is_withdrawn_ = false; ///< by set_withdrawn()
+    sharding::RecentFaults recent_faults_;
     sharding::LinkWithdrawal link_withdrawal_;
     Registration takeover_;
     std::shared_ptr<sharding::HandoverWindows> handover_windows_; ///< from the first move on

@@ -23,6 +23,12 @@ void ShardGroup::Impl::learn_release_of(const UniqueAddress& peer) {
         peer_releases_->add(peer);
 }
 
+void ShardGroup::Impl::review_links(const MembershipState& state, Instant now) {
+    recent_faults_.on_stall(own_stalls_->latest(now));
+    recent_faults_.on_state(state, now);
+    link_withdrawal_.on_accusers(sharding::accusers_across_links(state, recent_faults_, now), now);
+}
+
 /// Returns when it is due again.
 Instant ShardGroup::Impl::tend_withdrawal(Instant now) {
     if (is_finished_) return Instant::max();

@@ -4,10 +4,36 @@
 #include "base/failover_role.hpp"
 #include "cluster/state/credibility.hpp"
 #include <algorithm>
+#include <utility>
 
 namespace muster::sharding {
 
-std::vector<UniqueAddress> accusers_across_links(const MembershipState& state) {
+void RecentFaults::on_state(const MembershipState& state, Instant now) {
+    // The resolver remembers addresses, so it also holds the faults of an earlier process against this one.
+    const auto is_predecessor = [&](const Tombstone& one) {
+        return one.node.address() == state.self.address();
+    };
+    if (!std::exchange(has_state_, true) && std::ranges::any_of(state.latest().tombstones(), is_predecessor))
+        own_fault_at_ = now;
+
+    for (auto& [node, until] : counterparts_) until = std::min(until, now);
+    std::erase_if(counterparts_, [now](const auto& one) { return one.second <= now - remembered; });
+    for (const Reachability::Record& record : state.latest().reachability().records()) {
+        if (record.status == ReachabilityStatus::Reachable) continue;
+        if (record.observer == state.self) counterparts_[record.subject] = Instant::max();
+        if (record.subject == state.self) counterparts_[record.observer] = Instant::max();
+    }
+}
+
+bool RecentFaults::has_any_without(const UniqueAddress& peer, Instant now) const {
+    const Instant forgotten = now - remembered;
+    return own_fault_at_ > forgotten || std::ranges::any_of(counterparts_, [&](const auto& one) {
+               return one.first != peer && one.second > forgotten;
+           });
+}
+
+std::vector<UniqueAddress> accusers_across_links(const MembershipState& state, const RecentFaults& faults,
+                                                 Instant now) {
     const Gossip& gossip = state.latest();
     const Member* const self = gossip.find(state.self);
     if (self == nullptr || !self->has_role(detail::failover_role) ||
@@ -26,7 +52,7 @@ std::vector<UniqueAddress> accusers_across_links(const MembershipState& state) {
         accusers.push_back(observer);
         has_older = has_older || member->is_older_than(*self);
     }
-    if (!has_older && accusers.size() < 2) return {};
+    if (!has_older && accusers.size() == 1 && !faults.has_any_without(accusers.front(), now)) return {};
 
     std::ranges::sort(accusers);
     return accusers;

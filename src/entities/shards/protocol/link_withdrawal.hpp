@@ -3,21 +3,50 @@
 /// LinkWithdrawal: decides when a host withdraws because of a broken link, and when it returns
 /// (internals/sharding.md, Broken links). It has no clock: call check() at next_due().
 ///
-/// The resolver downs the younger end of a broken link only after stable-after, and until then the other end
+/// The resolver downs one end of a broken link only after stable-after, and until then the other end
 /// cannot reach its shards. A withdrawn host hands them over by ordinary moves, so a wrong decision costs
 /// moves and never safety.
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <muster/cluster/state/membership.hpp>
 #include <muster/time.hpp>
 #include <vector>
 
 namespace muster::sharding {
 
-/// The other ends of the broken links for which the resolver would blame this node: the voters of its data
-/// center that accuse it, and that no third member accuses. Empty unless they are two, or one is older than
-/// this node. Sorted.
-std::vector<UniqueAddress> accusers_across_links(const MembershipState& state);
+/// Whether the resolver may hold a recent fault against this node. It then downs this node for a broken link,
+/// although the other end is younger.
+///
+/// That depends on the records that the deciding member has seen, and a short accusation does not reach every
+/// member. So this counts all that any member may remember, and the younger end withdraws in either case.
+class RecentFaults {
+public:
+    /// The resolver's memory, and the time until its decision.
+    static constexpr std::chrono::minutes remembered{6};
+
+    /// Takes each new membership state.
+    void on_state(const MembershipState& state, Instant now);
+    /// A stall, for which this node may have been accused without learning of it.
+    void on_stall(Instant ended_at) noexcept { own_fault_at_ = std::max(own_fault_at_, ended_at); }
+
+    /// Earlier records between this node and `peer` speak against both alike, and do not count.
+    bool has_any_without(const UniqueAddress& peer, Instant now) const;
+
+private:
+    bool has_state_ = false;
+    Instant own_fault_at_ = Instant::min();
+    /// The nodes with which this one has shared a negative record, and until when. Instant::max() while it
+    /// does.
+    std::map<UniqueAddress, Instant> counterparts_;
+};
+
+/// The other ends of the broken links for which the resolver may blame this node: the voters of its data
+/// center that accuse it, and that no third member accuses. Empty if that is one younger member, unless
+/// `faults` has a fault. Sorted.
+std::vector<UniqueAddress> accusers_across_links(const MembershipState& state, const RecentFaults& faults,
+                                                 Instant now);
 
 /// What is known about the releases of a group's other hosts. One before 0.14.0 follows a suggestion to move
 /// a shard to a withdrawn host, which passes it back, for as long as the link is broken.
