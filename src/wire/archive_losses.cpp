@@ -20,11 +20,19 @@ ArchiveLosses::~ArchiveLosses() { current_losses = outer_; }
 
 bool ArchiveLosses::has_duplicated_object() {
     std::ranges::sort(shared_objects_); // NOLINT(bugprone-nondeterministic-pointer-iteration-order)
-    return std::ranges::adjacent_find(shared_objects_) != shared_objects_.end();
+    // Of the pointers to one object, the mutable ones come last.
+    const auto is_duplicate = [](const auto& one, const auto& next) {
+        return one.first == next.first && next.second;
+    };
+    return std::ranges::adjacent_find(shared_objects_, is_duplicate) != shared_objects_.end();
 }
 
-void detail::note_shared_object(const void* object) {
-    if (current_losses) current_losses->note_shared_object(object);
+void detail::note_shared_object(const void* object, bool is_mutable) {
+    if (current_losses) current_losses->note_shared_object(object, is_mutable);
+}
+
+void detail::note_skipped_fields() noexcept {
+    if (current_losses) current_losses->note_skipped_fields();
 }
 
 void detail::note_other_comparator() noexcept {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// UnknownFields: what a newer program has appended to a state, kept while an older one changes the rest
-/// (guide/persistence.md).
+/// (internals/actors.md, Unknown fields).
 #include "shape.hpp"
 #include <optional>
 
@@ -9,9 +9,8 @@ namespace muster::wire {
 
 /// Immutable; any thread.
 ///
-/// A struct that is reached through structs and tuples alone is the same object for the life of the state, so
-/// its trailing fields are appended again. An element of a container, optional or variant has no such
-/// identity. That whole value keeps its stored bytes until it changes.
+/// The fields belong to a value, and follow it. A field of a struct is the same value as before by its place,
+/// an entry of a map by its key, and any other element by the bytes that the reader knows of it.
 class UnknownFields {
 public:
     /// `stored` has been decoded as `reader`, and that value encodes as `own`. Nothing if `own` lacks
@@ -22,7 +21,8 @@ public:
     struct Merged {
         std::string bytes{};
         bool has_kept = false;
-        /// The first value whose unknown fields are missing, such as "state.lines". Empty if there is none.
+        /// The first value with unknown fields that has changed beyond recognition, such as "state.lines".
+        /// Empty if there is none. An element that was only removed is no such value.
         std::string lost_in{};
     };
     /// Adds them to `changed`, a later encoding of the state. `reader` is the shape that find() got.
@@ -30,18 +30,22 @@ public:
 
     /// A value with unknown fields in it.
     struct Place {
-        std::size_t part = 0; ///< of its parent
-        /// Not 0: `bytes` is the whole stored value, and counts while the reader's encoding has this digest.
-        std::uint64_t own_digest = 0;
-        std::string bytes{};       ///< otherwise its trailing fields, if any
-        std::uint32_t version = 0; ///< the class version that they need
-        std::vector<Place> inner{};
+        bool operator==(const Place&) const = default;
+
+        std::size_t part = 0; ///< of its parent, in the reader's encoding
+        /// The value cannot be taken apart. `bytes` is all of it as it was stored, and counts until it
+        /// changes.
+        bool is_whole = false;
+        std::string bytes{};        ///< otherwise its trailing fields, if any
+        std::uint32_t version = 0;  ///< the class version that they need
+        std::vector<Place> inner{}; ///< in the order of their parts
     };
 
 private:
-    explicit UnknownFields(Place root) noexcept : root_(std::move(root)) {}
+    UnknownFields(Place root, std::string_view own) : root_(std::move(root)), own_(own) {}
 
     Place root_;
+    std::string own_; ///< the value that the places refer to
 };
 
 } // namespace muster::wire

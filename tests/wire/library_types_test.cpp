@@ -51,6 +51,19 @@ void expect_kept_or_noted(const Container& value, const Container& constructed) 
     EXPECT_TRUE(losses.has_other_comparator());
 }
 
+TEST(SharedObjects, AreDuplicatedOnlyIfOneOfTheirPointersCanChangeThem) {
+    const auto is_duplicated = [](const auto& pointers) {
+        ArchiveLosses losses;
+        reloaded(pointers);
+        return losses.has_duplicated_object();
+    };
+    const auto object = std::make_shared<int>();
+    const std::shared_ptr<const int> constant = object;
+    EXPECT_TRUE(is_duplicated(std::pair{object, object}));
+    EXPECT_TRUE(is_duplicated(std::pair{object, constant}));
+    EXPECT_FALSE(is_duplicated(std::pair{constant, constant}));
+}
+
 TEST(Comparators, StayAsConstructedOrTheirLossIsNoted) {
     const Direction reversed{true};
     const Heap heap{reversed, {20, 10, 30}};

@@ -3,6 +3,7 @@
 #include "wire/unknown_fields.hpp"
 #include <muster/wire/detail/shape_of.ipp>
 
+#include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/actor_address.hpp>
 #include <random>
@@ -127,17 +128,128 @@ TEST(UnknownFields, AChangeKeepsThoseOfStructsAndOfUnchangedContainers) {
     }
 }
 
-TEST(UnknownFields, AChangedContainerOrOptionalLosesItsOwnAndIsNamed) {
-    NewOrder expected = new_order();
-    expected.lines = {{4, ""}};
-    auto merged =
-        changed_by<OldOrder>(new_order(), [](OldOrder& old) { old.lines.erase(old.lines.begin()); });
-    EXPECT_EQ(value_of<NewOrder>(merged.bytes), expected);
-    EXPECT_EQ(merged.lost_in, "state.lines");
+template <class Line>
+struct Depot {
+    struct Parcel {
+        long state = 0;
+        std::vector<Line> lines;
+        bool operator==(const Parcel&) const = default;
+    };
+    std::vector<Line> open;
+    std::vector<Line> done;
+    std::unordered_map<int, Line> by_key;
+    std::vector<Parcel> parcels;
+    std::optional<Line> last;
+    std::variant<int, Line> either;
+    std::array<Line, 2> pair;
+    bool operator==(const Depot&) const = default;
+};
 
-    merged = changed_by<OldOrder>(new_order(), [](OldOrder& old) { old.last = OldLine{6}; });
-    EXPECT_EQ(value_of<NewOrder>(merged.bytes).last, (NewLine{6, ""}));
-    EXPECT_EQ(merged.lost_in, "state.last");
+Depot<NewLine> new_depot() {
+    return {{{1, "a"}, {2, "b"}, {3, "c"}},
+            {},
+            {{1, {10, "x"}}, {2, {10, "y"}}, {3, {30, "z"}}},
+            {{0, {{40, "p"}, {41, "q"}}}},
+            NewLine{50, "last"},
+            NewLine{60, "either"},
+            {{{70, "left"}, {71, "right"}}}};
+}
+
+/// The older build's change has the result that the newer one's would have.
+void expect_kept(const auto& change, const Depot<NewLine>& depot = new_depot()) {
+    Depot<NewLine> expected = depot;
+    change(expected);
+    const auto merged = changed_by<Depot<OldLine>>(depot, change);
+    EXPECT_EQ(merged.lost_in, "");
+    EXPECT_TRUE(value_of<Depot<NewLine>>(merged.bytes) == expected);
+}
+std::string lost_by(void (*change)(Depot<OldLine>&), const Depot<NewLine>& depot = new_depot()) {
+    return changed_by<Depot<OldLine>>(depot, change).lost_in;
+}
+
+TEST(UnknownFields, ElementsKeepThemWhenOthersAreAddedRemovedOrReordered) {
+    expect_kept([](auto& depot) { depot.open.emplace(depot.open.begin())->count = 9; });
+    expect_kept([](auto& depot) { depot.open.emplace_back().count = 2; });
+    expect_kept([](auto& depot) { depot.open.erase(depot.open.begin()); });
+    expect_kept([](auto& depot) { depot.open.clear(); });
+    expect_kept([](auto& depot) { std::ranges::reverse(depot.open); });
+    expect_kept([](auto& depot) { std::swap(depot.pair[0], depot.pair[1]); });
+    expect_kept([](auto& depot) { depot.last.reset(); });
+    expect_kept([](auto& depot) { depot.either = 1; });
+}
+
+TEST(UnknownFields, TheEntriesOfAMapKeepThemByTheirKeyInAnyOrder) {
+    expect_kept([](auto& depot) { depot.by_key[2].count = 30; });
+    expect_kept([](auto& depot) {
+        depot.by_key.erase(1);
+        for (int key = 100; key < 200; ++key) depot.by_key[key].count = key;
+    });
+}
+
+TEST(UnknownFields, TheyMoveWithTheirElement) {
+    expect_kept([](auto& depot) { depot.done = std::exchange(depot.open, {}); });
+    expect_kept([](auto& depot) { depot.done.push_back(depot.by_key.extract(3).mapped()); });
+    expect_kept([](auto& depot) { depot.parcels.push_back({1, std::exchange(depot.open, {})}); });
+    expect_kept([](auto& depot) { depot.parcels.front().state = 1; });
+}
+
+TEST(UnknownFields, AChangedElementWithoutAKeyIsNamed) {
+    using Old = Depot<OldLine>;
+    EXPECT_EQ(lost_by([](Old& old) { old.open[1].count = 9; }), "state.open");
+    EXPECT_EQ(lost_by([](Old& old) { old.open[1].count = 1; }), "state.open");
+    EXPECT_EQ(lost_by([](Old& old) { old.last->count = 9; }), "state.last");
+    EXPECT_EQ(lost_by([](Old& old) { old.either = OldLine{9}; }), "state.either");
+    EXPECT_EQ(lost_by([](Old& old) { old.pair[0].count = 9; }), "state.pair");
+    EXPECT_EQ(lost_by([](Old& old) { old.parcels[0].lines[0].count = 9; }), "state.parcels");
+    EXPECT_EQ(lost_by([](Old& old) {
+                  old.done.push_back({old.open.back().count + 9});
+                  old.open.pop_back();
+              }),
+              "state.open");
+    EXPECT_EQ(lost_by([](Old& old) { old.by_key[4] = old.by_key.extract(3).mapped(); }), "state.by_key");
+}
+
+TEST(UnknownFields, OneOfTwoEqualElementsCanBeRemovedOnlyIfTheirsAreEqualToo) {
+    Depot<NewLine> depot = new_depot();
+    depot.open = {{1, "a"}, {1, "a"}};
+    expect_kept([](auto& one) { one.open.pop_back(); }, depot);
+    depot.open.back().note = "b";
+    expect_kept([](auto& one) { one.open.emplace_back().count = 1; }, depot);
+    expect_kept([](auto& one) { one.open.clear(); }, depot);
+    EXPECT_EQ(lost_by([](Depot<OldLine>& old) { old.open.pop_back(); }, depot), "state.open");
+}
+
+TEST(UnknownFields, ThoseOfARemovedElementDoNotReturnWithALaterOne) {
+    const Shape reader = shape<Depot<OldLine>>();
+    const std::string stored = bytes_of(new_depot());
+    auto old = value_of<Depot<OldLine>>(stored);
+    const auto first = UnknownFields::find(reader, stored, bytes_of(old)).value();
+    old.by_key.erase(3);
+    const auto second =
+        UnknownFields::find(reader, first.merge(reader, bytes_of(old)).bytes, bytes_of(old)).value();
+    old.by_key[3] = {30};
+    old.open.push_back({4});
+    const auto merged = second.merge(reader, bytes_of(old));
+    EXPECT_EQ(merged.lost_in, "");
+    EXPECT_EQ(value_of<Depot<NewLine>>(merged.bytes).by_key.at(3).note, "");
+    EXPECT_EQ(value_of<Depot<NewLine>>(merged.bytes).by_key.at(2).note, "y");
+}
+
+TEST(UnknownFields, ALongContainerIsMatchedAtOnce) {
+    Depot<NewLine> depot = new_depot();
+    for (long count = 100; count < 20'100; ++count) depot.open.push_back({count, std::to_string(count)});
+    expect_kept([](auto& one) { std::ranges::reverse(one.open); }, depot);
+}
+
+TEST(UnknownFields, ElementsWithASerializeKeepThem) {
+    const std::vector<Item<2>> items{{.id = 1, .name = "one"}, {.id = 2, .name = "two"}};
+    const auto merged =
+        changed_by<std::vector<Item<0>>>(items, [](std::vector<Item<0>>& old) { old.erase(old.begin()); });
+    EXPECT_EQ(merged.bytes, bytes_of(std::vector<Item<2>>{items.back()}));
+    EXPECT_EQ(merged.lost_in, "");
+    EXPECT_EQ(
+        changed_by<std::vector<Item<0>>>(items, [](std::vector<Item<0>>& old) { old[0].id = 3; }).lost_in,
+        "state");
 }
 
 TEST(UnknownFields, AClassWithASerializeKeepsThemWithTheirVersion) {
@@ -175,6 +287,8 @@ TEST(UnknownFields, WhateverDecodesIsMergedToBytesThatDecodeAlike) {
         if (!old || !unknown) continue;
         ++merged;
         old->owner = "changed";
+        std::ranges::reverse(old->lines);
+        if (round % 2 == 0 && old->last) old->lines.push_back(*std::exchange(old->last, {}));
         const std::string own = bytes_of(*old);
         ASSERT_EQ(bytes_of(value_of<OldOrder>(unknown->merge(reader, own).bytes)), own) << round;
     }

@@ -91,7 +91,7 @@ Response response_to(const muster::result<long>& balance) {
         response.body() = balance.error().advice + '\n';
     } else if (balance.error() == muster::Errc::invalid_argument) {
         response.result(http::status::unprocessable_entity);
-        response.body() = "this Idempotency-Key was used for another kind of request\n";
+        response.body() = "this Idempotency-Key was used for another request\n";
     } else {
         response.result(http::status::service_unavailable);
         response.body() = "the outcome is unknown; repeat the request with the same Idempotency-Key\n";

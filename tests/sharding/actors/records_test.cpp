@@ -21,8 +21,12 @@ TEST(ActorRecords, AStoredReminderKeepsItsBytes) {
                                            .period_ms = 60,
                                            .attempts = 3,
                                            .time_ms = 4,
-                                           .shape = "i64"}),
-              "\xff\x33\x03\x04tick\x02hix\x03\x08" + std::string(9, '\0') + "\x03i64");
+                                           .shape = "i64",
+                                           .ask_digest = "z"}),
+              "\xff\x37\x04\x04tick\x02hix\x03\x08" + std::string(9, '\0') + "\x03i64\x01z");
+    const std::string of_0_14 = "\xff\x33\x03\x04tick\x02hix\x03\x08" + std::string(9, '\0') + "\x03i64";
+    EXPECT_EQ(decode_record<ReminderRecord>(of_0_14).value().shape, "i64");
+    EXPECT_EQ(decode_record<ReminderRecord>(of_0_14).value().ask_digest, "");
     const ReminderRecord read = decode_record<ReminderRecord>(bytes).value();
     EXPECT_EQ(read.manifest, "tick");
     EXPECT_EQ(read.payload, "hi");

@@ -19,7 +19,14 @@ struct Lines {
     long cents = 100;
     std::vector<Line> lines{{}};
     void set(const std::string& text) {
-        text == "line" ? void(lines.emplace_back()) : void(cents = std::stol(text));
+        if (text == "line")
+            lines.emplace_back();
+        else if (text == "count")
+            ++lines.front().count;
+        else if (text == "clear")
+            lines.clear();
+        else
+            cents = std::stol(text);
     }
     std::string text() const { return to_string(cents); }
 };

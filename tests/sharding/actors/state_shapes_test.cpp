@@ -103,14 +103,78 @@ TEST_F(StateShapes, SaveKeepsAppendedFieldsToo) {
     EXPECT_EQ(get(start<Wallet<Appended>>()).value(), "500 ada ada");
 }
 
-TEST_F(StateShapes, ThoseOfAChangedContainerAreCountedAndLoggedOnce) {
+TEST_F(StateShapes, AnOlderProgramAddsElementsAndFailsOnlyTheTurnThatChangesOne) {
     const auto newer = deploy<Account<Appended>>();
     ASSERT_TRUE(set(newer, "ada"));
     const auto older = deploy<Account<First>>();
     ASSERT_TRUE(set(older, "line") && set(older, "line"));
-    EXPECT_EQ(total("sharding.state.fields_lost"), 1);
-    EXPECT_EQ(logged("sharding.state.fields_lost"), "name=probes key=a field=state.lines ");
+    EXPECT_THAT(set(older, "count"), FailsWith(Errc::mismatch, HasSubstr("state.lines")));
+    ASSERT_TRUE(set(older, "500"));
+    EXPECT_EQ(total("sharding.state.fields_lost"), 0);
+    EXPECT_EQ(get(deploy<Account<Appended>>()).value(), "500 ada ada");
+}
+
+TEST_F(StateShapes, ANewElementDoesNotGetTheFieldsOfOneThatAnEarlierTurnHasRemoved) {
+    const auto newer = deploy<Account<Appended>>();
+    ASSERT_TRUE(set(newer, "ada"));
+    const auto older = deploy<Account<First>>();
+    ASSERT_TRUE(set(older, "clear") && set(older, "line") && set(older, "count"));
     EXPECT_EQ(get(deploy<Account<Appended>>()).value(), "100 ada none");
+}
+
+TEST_F(StateShapes, SaveFailsIfItWouldLoseThem) {
+    const auto newer = deploy<Wallet<Appended>>();
+    ASSERT_TRUE(set(newer, "ada"));
+    const auto older = deploy<Wallet<First>>();
+    EXPECT_FALSE(set(older, "count"));
+    ASSERT_TRUE(set(older, "500"));
+    crash(1);
+    EXPECT_EQ(get(start<Wallet<Appended>>()).value(), "500 ada ada");
+}
+
+TEST_F(StateShapes, AHandOverThatLosesThemIsCountedAndLogged) {
+    options.store = nullptr;
+    const auto newer = deploy<Wallet<Appended>>();
+    ASSERT_TRUE(set(newer, "ada"));
+    const auto older = deploy<Wallet<First>>();
+    ASSERT_TRUE(set(older, "count"));
+    EXPECT_EQ(get(deploy<Wallet<Appended>>()).value(), "100 ada none");
+    EXPECT_EQ(world[1].log->count("sharding.state.fields_lost"), 1U);
+}
+
+/// "share" makes both pointers name one object, which changes no byte.
+struct Purses {
+    std::shared_ptr<long> hers = std::make_shared<long>();
+    std::shared_ptr<long> his = std::make_shared<long>();
+    void set(const std::string& text) { text == "share" ? void(his = hers) : void(*hers = std::stol(text)); }
+    std::string text() const { return to_string(*hers) + ' ' + to_string(*his); }
+};
+
+TEST_F(StateShapes, ATurnThatSharesAMutableObjectFailsAndIsUndone) {
+    const auto purses = deploy<Account<Purses>>();
+    for (const char* const cents : {"0", "5"}) { // without a stored state, and with one
+        EXPECT_THAT(set(purses, "share"), FailsWith(Errc::mismatch, HasSubstr("two shared_ptrs")));
+        EXPECT_EQ(set(purses, cents).value(), std::string{cents} + " 0");
+    }
+}
+
+TEST_F(StateShapes, AReusedIdempotencyKeyIsRefusedAlsoAfterACrash) {
+    const auto once = [this](const Actors<Account<First>>& type, const char* cents) {
+        const auto outcome = std::make_shared<Outcome::element_type>();
+        type.with_idempotency_key("order-1").async_ask(
+            "a", with<Add>(cents), 60s,
+            [outcome](result<std::string> reply) { *outcome = std::move(reply); });
+        return await(outcome);
+    };
+    const auto is_reuse = FailsWith(Errc::invalid_argument, HasSubstr("another message has run"));
+    const auto first = deploy<Account<First>>();
+    EXPECT_EQ(once(first, "5").value(), "5");
+    EXPECT_THAT(once(first, "6"), is_reuse);
+    crash(0);
+    const auto second = start<Account<First>>();
+    EXPECT_THAT(once(second, "50"), is_reuse);
+    EXPECT_EQ(once(second, "5").value(), "5");
+    EXPECT_EQ(get(second).value(), "5");
 }
 
 TEST_F(StateShapes, KeptFieldsKeepTheTagOfTheShapeThatKnowsThem) {

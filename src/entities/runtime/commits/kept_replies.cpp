@@ -68,14 +68,14 @@ void KeptReplies::note_archived(const std::vector<std::string>& names, bool has_
 }
 
 void KeptReplies::append(KeptReply reply) {
-    recent_bytes_ += reply.bytes.size() + reply.shape.size();
+    recent_bytes_ += reply.bytes.size() + reply.shape.size() + reply.ask_digest.size();
     const auto at = recent_.insert(recent_.end(), std::move(reply));
     recent_by_name_.emplace(at->name, at);
 }
 
 KeptReply KeptReplies::take(List::iterator reply) {
     recent_by_name_.erase(reply->name);
-    recent_bytes_ -= reply->bytes.size() + reply->shape.size();
+    recent_bytes_ -= reply->bytes.size() + reply->shape.size() + reply->ask_digest.size();
     KeptReply taken = std::move(*reply);
     recent_.erase(reply);
     return taken;

@@ -145,12 +145,13 @@ void ActorContext::note_skipped_ticks(std::string_view key, std::string_view dur
          {"advice", "one turn has run for several periods; entity_context().ticks() tells it how many"}});
 }
 
-void ActorContext::report_losses(wire::ArchiveLosses& losses) const {
-    if (!has_reported_sharing_ && losses.has_duplicated_object() && !has_reported_sharing_.exchange(true))
+void ActorContext::report_sharing(std::string_view advice) const {
+    if (!has_reported_sharing_.exchange(true))
         node.log(LogLevel::Warning, "sharding.state.sharing_lost",
-                 {{"name", options.name},
-                  {"advice", "two shared_ptrs point to one object, which a reload makes two; "
-                             "keep it in one place, and refer to it by a key"}});
+                 {{"name", options.name}, {"advice", std::string{advice}}});
+}
+
+void ActorContext::report_losses(const wire::ArchiveLosses& losses) const {
     if (losses.has_other_comparator() && !has_reported_comparator_.exchange(true))
         node.log(LogLevel::Warning, "sharding.state.order_lost",
                  {{"name", options.name},

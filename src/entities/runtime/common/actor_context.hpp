@@ -86,7 +86,9 @@ struct ActorContext {
     void note_skipped_ticks(std::string_view key, std::string_view during, std::uint64_t ticks,
                             Instant now) const;
     /// Warns of each kind of loss once.
-    void report_losses(wire::ArchiveLosses& losses) const;
+    void report_losses(const wire::ArchiveLosses& losses) const;
+    /// Logs once that a state with one object behind two shared_ptrs was written or handed over.
+    void report_sharing(std::string_view advice) const;
     void add_entities(std::int64_t keys) noexcept;
     void count_start() const;
 

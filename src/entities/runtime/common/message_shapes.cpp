@@ -22,6 +22,8 @@ MessageShapes::MessageShapes(std::span<const detail::ActorHandler> handlers) : h
     shapes_.reserve(handlers.size());
     for (const detail::ActorHandler& handler : handlers)
         shapes_.push_back({{shape_for_row(handler.message_shape)}, {shape_for_row(handler.reply_shape)}});
+    for (OfHandler& shapes : shapes_)
+        if (auto parsed = wire::Shape::parse(shapes.message.text)) shapes.parsed_message = *std::move(parsed);
 }
 
 result<void> MessageShapes::check_message(const detail::ActorHandler& handler,

@@ -2,6 +2,7 @@
 #pragma once
 /// MessageShapes: whether a stored message or a kept reply fits this program. Such a row holds the text of
 /// its shape, so it can be checked without a further read (internals/actors.md, Shapes).
+#include "wire/shape.hpp"
 #include <map>
 #include <muster/sharding/actor/base.hpp>
 #include <mutex>
@@ -21,6 +22,10 @@ public:
     const std::string& of_message(const detail::ActorHandler& handler) const noexcept {
         return shapes_of(handler).message.text;
     }
+    /// The shape "unknown" if of_message() is empty.
+    const wire::Shape& parsed_message(const detail::ActorHandler& handler) const noexcept {
+        return shapes_of(handler).parsed_message;
+    }
     const std::string& of_reply(const detail::ActorHandler& handler) const noexcept {
         return shapes_of(handler).reply.text;
     }
@@ -36,6 +41,7 @@ private:
     struct OfHandler {
         Reader message;
         Reader reply;
+        wire::Shape parsed_message{};
     };
 
     const OfHandler& shapes_of(const detail::ActorHandler& handler) const noexcept {

@@ -261,6 +261,8 @@ struct ReminderRecord {
     std::int64_t successor_due_ms = 0;
     // A record that 0.6.0 has stored ends here.
     std::string shape{}; ///< of `payload`; empty if it is not known
+    // A record that 0.14.0 has stored ends here.
+    std::string ask_digest{}; ///< of a kept reply
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
@@ -270,6 +272,7 @@ struct ReminderRecord {
             serialize_fields(archive, sender_type, sender_key, trace_context, sent_ms, last_error,
                              postponements, postponed_to_ms, successor, successor_due_ms);
         if (format >= 3) serialize_fields(archive, shape);
+        if (format >= 4) serialize_fields(archive, ask_digest);
     }
 };
 
@@ -334,7 +337,7 @@ result<Record> decode_record(std::string_view bytes);
 } // namespace muster::sharding
 
 BOOST_CLASS_VERSION(muster::sharding::Inheritance, 2)
-BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 3)
+BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 4)
 BOOST_CLASS_VERSION(muster::sharding::BeatRecord, 2)
 BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)
 // The previous release reads the later fields of these three only if their numbers announce them.

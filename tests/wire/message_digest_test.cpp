@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Which messages count as a retry of which.
+#include "evolving_types.hpp"
+#include "wire/message_digest.hpp"
+#include <muster/wire/detail/shape_of.ipp>
+
+#include <gtest/gtest.h>
+#include <random>
+
+namespace muster::evolving::digests {
+namespace {
+
+template <class T>
+std::string payload(const T& value) {
+    const Bytes bytes = encoded(value);
+    return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+template <class T>
+wire::Shape host() {
+    return wire::Shape::parse(wire::detail::shape_of<T>()).value();
+}
+/// A host of the build First has run `first`, and one of the build Second gets `second`.
+template <class First, class Second = First>
+bool is_refused(const auto& first, const auto& second, bool is_flat = false) {
+    return wire::is_other_message(wire::digest_of_message(host<First>(), payload(first)), host<Second>(),
+                                  payload(second), is_flat);
+}
+
+struct OldLeg {
+    std::string to;
+    long cents = 0;
+};
+struct OldPay {
+    std::vector<OldLeg> legs;
+};
+struct NewLeg {
+    std::string to;
+    long cents = 0;
+    std::string note;
+};
+struct NewPay {
+    std::vector<NewLeg> legs;
+    long fee = 0;
+};
+
+TEST(MessageDigest, TellsAnotherMessageOfTheSameBuild) {
+    const OldPay pay{{{"bob", 5}, {"carol", 50}}};
+    EXPECT_FALSE(is_refused<OldPay>(pay, pay));
+    EXPECT_TRUE(is_refused<OldPay>(pay, OldPay{{{"bob", 6}, {"carol", 50}}}));
+    EXPECT_TRUE(is_refused<OldPay>(pay, OldPay{{{"bob", 50}, {"carol", 5}}}));
+    EXPECT_TRUE(is_refused<OldPay>(pay, OldPay{{{"bob", 5}}}));
+    EXPECT_TRUE(is_refused<OldPay>(pay, OldPay{}));
+    EXPECT_TRUE(is_refused<NewPay>(NewPay{{}, 1}, NewPay{{}, 2}));
+}
+
+template <class First, class Second>
+void expect_only_common_fields_to_count() {
+    const OldPay old_pay{{{"bob", 5}}};
+    const NewPay new_pay{{{"bob", 5, "rent"}}, 1};
+    EXPECT_FALSE((is_refused<First, Second>(old_pay, new_pay)));
+    EXPECT_FALSE((is_refused<First, Second>(new_pay, old_pay)));
+    EXPECT_FALSE((is_refused<First, Second>(old_pay, old_pay)));
+    EXPECT_FALSE((is_refused<First, Second>(new_pay, new_pay)));
+    EXPECT_TRUE((is_refused<First, Second>(OldPay{{{"bob", 6}}}, new_pay)));
+    EXPECT_TRUE((is_refused<First, Second>(new_pay, OldPay{{{"eve", 5}}})));
+}
+
+TEST(MessageDigest, AnAppendedFieldDoesNotCountWhicheverSenderOrHostHasIt) {
+    expect_only_common_fields_to_count<OldPay, OldPay>();
+    expect_only_common_fields_to_count<OldPay, NewPay>();
+    expect_only_common_fields_to_count<NewPay, OldPay>();
+    expect_only_common_fields_to_count<NewPay, NewPay>();
+}
+
+struct Tables {
+    std::unordered_map<int, std::string> map;
+    std::unordered_multiset<int> bag;
+};
+struct OpaqueTables {
+    Tables tables;
+    void serialize(auto& archive, unsigned /*version*/) { archive& tables.map& tables.bag; }
+};
+
+TEST(MessageDigest, TheOrderOfAHashTableDoesNotCount) {
+    Tables one;
+    Tables other;
+    for (int i = 0; i < 20; ++i) {
+        one.map[i] = std::to_string(i);
+        one.bag.insert(i);
+        other.map[19 - i] = std::to_string(19 - i);
+        other.bag.insert(19 - i);
+    }
+    ASSERT_NE(payload(one), payload(other));
+    EXPECT_FALSE(is_refused<Tables>(one, other));
+    EXPECT_FALSE(is_refused<OpaqueTables>(OpaqueTables{one}, OpaqueTables{other}, true));
+    std::swap(other.map[1], other.map[2]);
+    EXPECT_TRUE(is_refused<Tables>(one, other));
+}
+
+TEST(MessageDigest, AnEnumeratorThatHasGainedAnIndexIsTheSame) {
+    enum class Before { Open, Paid = 2 };
+    enum class After { Open, Reserved, Paid };
+    ASSERT_NE(payload(Before::Paid), payload(After::Paid));
+    EXPECT_FALSE((is_refused<Before, After>(Before::Paid, After::Paid)));
+    EXPECT_FALSE((is_refused<After, Before>(After::Paid, Before::Paid)));
+    EXPECT_TRUE((is_refused<Before, After>(Before::Paid, After::Open)));
+}
+
+TEST(MessageDigest, ARetiredFieldDoesNotCount) {
+    struct Before {
+        long rate = 0;
+    };
+    struct After {
+        long old_rate = 0;
+        double rate = 0;
+    };
+    EXPECT_FALSE((is_refused<Before, After>(Before{5}, After{0, 5.0})));
+}
+
+TEST(MessageDigest, AClassIsComparedUnlessItMayHaveGainedAField) {
+    EXPECT_TRUE(is_refused<Item<1>>(Item<1>{.id = 1}, Item<1>{.id = 2}));
+    EXPECT_TRUE(is_refused<Item<1>>(Item<1>{.name = "bob"}, Item<1>{.name = "carol"}, true));
+    EXPECT_FALSE((is_refused<Item<1>, Item<2>>(Item<1>{}, Item<2>{}, true)));
+    EXPECT_FALSE((is_refused<Item<2>, Item<1>>(Item<2>{}, Item<1>{}, true)));
+    // These have the same version, and differ in the objects inside.
+    EXPECT_FALSE(is_refused<Bag<0>>(Bag<0>{}, Bag<1>{}));
+    EXPECT_FALSE(is_refused<Bag<1>>(Bag<1>{}, Bag<0>{}));
+}
+
+TEST(MessageDigest, NothingIsRefusedWithoutADigestOrAShape) {
+    const std::string pay = payload(OldPay{{{"bob", 5}}});
+    EXPECT_FALSE(wire::is_other_message("", host<OldPay>(), pay, false));
+    EXPECT_EQ(wire::digest_of_message(wire::Shape{}, pay), "");
+    EXPECT_FALSE(
+        wire::is_other_message(wire::digest_of_message(host<OldPay>(), pay), wire::Shape{}, "x", false));
+}
+
+TEST(MessageDigest, IsAStoredFormat) {
+    std::string hex;
+    for (const char byte :
+         wire::digest_of_message(host<OldPay>(), payload(OldPay{{{"a name of over 16 bytes", 5}}})))
+        hex += {"0123456789abcdef"[static_cast<unsigned char>(byte) / 16],
+                "0123456789abcdef"[static_cast<unsigned char>(byte) % 16]};
+    EXPECT_EQ(hex, "96629ace6a65cb87636dacf5f843b226bd171e408a582fcac43af70889025cc1d7ba9404ee941b65");
+}
+
+TEST(MessageDigest, DamagedBytesAreNoOtherMessageThanThemselves) {
+    const wire::Shape shape = host<NewPay>();
+    const std::string original = payload(NewPay{{{"bob", 5, "rent"}, {"carol", 50, ""}}, 1});
+    std::mt19937 random{1};
+    for (int round = 0; round < 1000; ++round) {
+        std::string damaged = original;
+        const std::size_t at = random() % damaged.size();
+        damaged[at] = static_cast<char>(random());
+        ASSERT_FALSE(wire::is_other_message(wire::digest_of_message(shape, damaged), shape, damaged, false));
+    }
+}
+
+} // namespace
+} // namespace muster::evolving::digests
