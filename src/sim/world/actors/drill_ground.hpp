@@ -16,6 +16,7 @@ public:
         std::optional<Actors<Account>> desks; ///< their asks expire
         std::optional<Actors<Vault>> vaults;
         std::optional<Actors<Purse>> purses;
+        std::shared_ptr<void> carts;       ///< the Actors of either build
         std::shared_ptr<void> application; ///< what the process ran before
     };
     struct Host {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "state_drills.hpp"
 
+#include "rollout_drill.hpp"
 #include <muster/sim/world/checker.hpp>
 
 namespace muster::sim::drills {
@@ -125,6 +126,7 @@ void run_state_drills(Ground& ground) {
     drill_other_database(ground);
     drill_freeze(ground);
     drill_cancelled_save(ground);
+    if (ground.hosts.size() > 1 && ground.random.chance(1, 2)) drill_rollout(ground);
     drill_late_type(ground);
     drill_halt(ground);
 }

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "rollout_drill.hpp"
+
+#include <algorithm>
+#include <map>
+#include <muster/sharding/durable_actor.hpp>
+
+namespace muster::sim::drills {
+namespace {
+
+using namespace std::chrono_literals;
+
+enum class CartStep : std::uint8_t { Add, Remove, Reverse, Ship, Change };
+
+struct OldCartLine {
+    std::uint64_t id = 0;
+};
+struct NewCartLine {
+    std::uint64_t id = 0;
+    std::uint64_t discount = 0;
+};
+/// The newer build replies with a checksum of the discounts, and the older one with 0.
+struct OldCartEdit {
+    static constexpr auto manifest = "edit";
+    using Reply = std::uint64_t;
+    CartStep step = CartStep::Add;
+    std::uint64_t id = 0;
+};
+struct NewCartEdit {
+    static constexpr auto manifest = "edit";
+    using Reply = std::uint64_t;
+    CartStep step = CartStep::Add;
+    std::uint64_t id = 0;
+    std::uint64_t discount = 0;
+};
+
+struct OldCart : DurableActor<OldCart, OldCartEdit> {
+    std::uint64_t on(const OldCartEdit& edit) {
+        const auto line = std::ranges::find(state.open, edit.id, &OldCartLine::id);
+        if (edit.step == CartStep::Add)
+            state.open.push_back({edit.id});
+        else if (edit.step == CartStep::Reverse)
+            std::ranges::reverse(state.open);
+        else if (line != state.open.end())
+            change(line, edit.step);
+        return 0;
+    }
+    void change(std::vector<OldCartLine>::iterator line, CartStep step) {
+        if (step == CartStep::Change) {
+            line->id += 1'000'000;
+            return;
+        }
+        if (step == CartStep::Ship) state.shipped[line->id] = *line;
+        state.open.erase(line);
+    }
+
+    struct State {
+        std::vector<OldCartLine> open;
+        std::map<std::uint64_t, OldCartLine> shipped;
+    } state;
+};
+
+struct NewCart : DurableActor<NewCart, NewCartEdit> {
+    std::uint64_t on(const NewCartEdit& edit) {
+        state.open.push_back({edit.id, edit.discount});
+        std::uint64_t sum = 0;
+        for (const NewCartLine& line : state.open) sum += line.id * line.discount;
+        for (const auto& [id, line] : state.shipped) sum += id * line.discount;
+        return sum;
+    }
+
+    struct State {
+        std::vector<NewCartLine> open;
+        std::map<std::uint64_t, NewCartLine> shipped;
+    } state;
+};
+
+/// Runs the carts on every host, each of which it restarts in turn with another build.
+class CartRollout {
+public:
+    explicit CartRollout(Ground& ground) : ground_(ground) {}
+
+    template <class Cart>
+    void deploy() {
+        for (const Ground::Host& host : ground_.hosts) {
+            const ActorOptions usual = ground_.options_for(host, "carts");
+            const DurableActorOptions options{.name = usual.name, .count = usual.count, .store = usual.store};
+            host.types->carts.reset();
+            host.types->carts = std::make_shared<Actors<Cart>>(
+                Actors<Cart>::start(ground_.world[host.node].daemon(), options).value());
+            ground_.world.run_for(2s);
+        }
+    }
+
+    /// All hosts run that build.
+    template <class Cart, class Edit>
+    result<std::uint64_t> ask(const Edit& edit, const std::string& request = {}) {
+        const auto reply = std::make_shared<std::optional<result<std::uint64_t>>>();
+        static_cast<const Actors<Cart>*>(ground_.any_host().types->carts.get())
+            ->with_idempotency_key(request)
+            .async_ask("cart", edit, ask_timeout,
+                       [reply](result<std::uint64_t> outcome) { *reply = std::move(outcome); });
+        ground_.require(ground_.world.run_until([&] { return reply->has_value(); }, 2 * ask_timeout),
+                        "an ask never completes");
+        return **reply;
+    }
+
+private:
+    Ground& ground_;
+};
+
+/// By the id of their line, for the lines that are not shipped.
+using OpenDiscounts = std::map<std::uint64_t, std::uint64_t>;
+
+/// Returns what the removed lines have added to NewCart's sum.
+std::uint64_t edit_with_older_build(Ground& ground, CartRollout& rollout, OpenDiscounts open) {
+    std::uint64_t removed = 0;
+    for (std::uint64_t round = 0; round < 12; ++round) {
+        const auto step = static_cast<CartStep>(ground.random.below(5));
+        const std::uint64_t id = step == CartStep::Add ? 100 + round : 1 + ground.random.below(8);
+        const auto edited = rollout.ask<OldCart>(OldCartEdit{step, id});
+        if (step == CartStep::Change && open.contains(id)) {
+            ground.require(!edited && edited.error() == Errc::mismatch,
+                           "an older build has changed a line that has a discount");
+            continue;
+        }
+        ground.require_success(edited, "an edit by an older build");
+        if (step == CartStep::Remove && open.contains(id)) removed += id * open.at(id);
+        if (step == CartStep::Remove || step == CartStep::Ship) open.erase(id);
+    }
+    return removed;
+}
+
+} // namespace
+
+void drill_rollout(Ground& ground) {
+    CartRollout rollout{ground};
+    rollout.deploy<NewCart>();
+    OpenDiscounts discounts;
+    std::uint64_t sum = 0;
+    for (std::uint64_t id = 1; id <= 8; ++id) {
+        discounts[id] = 1 + ground.random.below(50);
+        sum += id * discounts[id];
+        ground.require_success(
+            rollout.ask<NewCart>(NewCartEdit{CartStep::Add, id, discounts[id]}, std::to_string(id)),
+            "an edit by a newer build");
+    }
+
+    rollout.deploy<OldCart>();
+    const auto retried = rollout.ask<OldCart>(OldCartEdit{CartStep::Add, 8}, "8");
+    ground.require(retried && *retried == sum, "a retry by an older build does not get the kept reply");
+    const auto reused = rollout.ask<OldCart>(OldCartEdit{CartStep::Add, 9}, "8");
+    ground.require(!reused && reused.error() == Errc::invalid_argument,
+                   "a reused idempotency key is not refused");
+    ground.require_success(rollout.ask<OldCart>(OldCartEdit{CartStep::Add, 50}, "50"),
+                           "an edit by an older build");
+    sum -= edit_with_older_build(ground, rollout, discounts);
+
+    rollout.deploy<NewCart>();
+    const auto retried_anew = rollout.ask<NewCart>(NewCartEdit{CartStep::Add, 50, 7}, "50");
+    ground.require(retried_anew && *retried_anew == 0,
+                   "a retry by a newer build does not get the kept reply");
+    const auto found = rollout.ask<NewCart>(NewCartEdit{CartStep::Add, 200, 0});
+    ground.require(found && *found == sum, "an older build has lost or mixed up the discounts");
+    for (const Ground::Host& host : ground.hosts) host.types->carts.reset();
+}
+
+} // namespace muster::sim::drills
