@@ -120,6 +120,7 @@ void Hub::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> s)
 HandlerAdapter& Hub::attach(TransportHandler& handler, TransportControl& control) {
     HandlerAdapter& adapter = adapter_.emplace(handler, service_table);
     adapter.hooks().attach(control);
+    budgets->shapes = adapter.hooks().shapes();
 
     wire::Offer offer = identity.offer();
     for (const ServiceTable::Entry& entry : service_table.entries()) offer.features |= entry.frame.feature;

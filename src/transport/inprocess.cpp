@@ -163,6 +163,10 @@ void InProcessClusterTransport::start(TransportHandler& handler, std::shared_ptr
     node_->start(handler, std::move(sink));
 }
 
+void InProcessClusterTransport::use_shapes(std::shared_ptr<wire::ShapeDirectory> shapes) {
+    node_->use_shapes(std::move(shapes));
+}
+
 result<void> InProcessClusterTransport::start_with_inbox(UniqueFunction<void(GossipPdu)> gossip_inbox,
                                                          std::shared_ptr<RemoteMessageSink> sink) {
     if (!gossip_inbox) return Error{Errc::invalid_argument, "gossip inbox", "pass a non-empty function"};

@@ -16,7 +16,8 @@
 
 namespace muster::wire {
 struct ExcessBudget;
-}
+class ShapeDirectory;
+} // namespace muster::wire
 
 namespace muster::transport {
 
@@ -108,6 +109,8 @@ class NodeHooks {
 public:
     /// When the transport starts. `control` lives as long as the transport. This call may only add services.
     virtual void attach(TransportControl& /*control*/) {}
+    /// Once, when the transport starts. Null: it sends no declarations, and ignores those of peers.
+    virtual std::shared_ptr<wire::ShapeDirectory> shapes() const { return nullptr; }
     /// Asks that were answered Queued have been dropped unsent, or unconfirmed at a session's timeout.
     virtual void on_asks_dropped(const muster::detail::DroppedAsks& /*asks*/) {}
     /// The handshake of a dial was refused by either side, or broke off. `cause` is for users, and may quote

@@ -36,6 +36,9 @@ bool session_fields(auto& f, detail::Like<PauseRule> auto& m) {
 bool session_fields(auto& /*f*/, detail::Like<ApplyRules> auto& /*m*/) { return true; }
 bool session_fields(auto& /*f*/, detail::Like<IntakeClosing> auto& /*m*/) { return true; }
 bool session_fields(auto& /*f*/, detail::Like<TellsSent> auto& /*m*/) { return true; }
+bool session_fields(auto& f, detail::Like<Shapes> auto& m) {
+    return f(m.offset) && f.any_bytes(m.bytes) && m.bytes.size() <= Shapes::bytes_max;
+}
 
 struct SessionFieldWriter {
     bool operator()(const Token& token) noexcept {
@@ -50,6 +53,7 @@ struct SessionFieldWriter {
         out = put_varint(out, static_cast<std::uint64_t>(number));
         return true;
     }
+    bool any_bytes(std::string_view bytes) noexcept { return (*this)(bytes); }
     bool unless_zero(std::uint64_t number) noexcept { return number == 0 || (*this)(number); }
     bool unless_zero(std::uint64_t first, std::uint64_t last) noexcept {
         return last == 0 ? unless_zero(first) : (*this)(first) && (*this)(last);
@@ -70,6 +74,12 @@ struct SessionFieldReader {
     bool operator()(std::string_view& text) noexcept { return in.text(text); }
     bool operator()(PauseRule::Effect& effect) noexcept { return below(3, effect); }
     bool operator()(Lane& lane) noexcept { return below(all_lanes.size(), lane); }
+    bool any_bytes(std::string_view& bytes) noexcept {
+        std::span<const std::byte> raw;
+        if (!in.bytes(raw)) return false;
+        bytes = {reinterpret_cast<const char*>(raw.data()), raw.size()};
+        return true;
+    }
     bool unless_zero(std::uint64_t& number) noexcept {
         return in.at_end() || (in.u64(number) && number != 0);
     }
@@ -110,7 +120,8 @@ std::optional<SessionFrame> parse_session_frame(std::span<const std::byte> body)
     case 7: return parse_session_fields<PauseRule>(body);
     case 8: return parse_session_fields<ApplyRules>(body);
     case 9: return parse_session_fields<IntakeClosing>(body);
-    default: return parse_session_fields<TellsSent>(body);
+    case 10: return parse_session_fields<TellsSent>(body);
+    default: return parse_session_fields<Shapes>(body);
     }
 }
 

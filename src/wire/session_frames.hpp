@@ -120,16 +120,26 @@ struct TellsSent {
 };
 inline constexpr Needs intake_closing_needs{.features = feature_release_0_15};
 
+/// A part of the sender's log of declarations (wire.md, Declarations).
+struct Shapes {
+    static constexpr std::size_t bytes_max = 1024;
+
+    std::uint64_t offset = 0;
+    std::string_view bytes; ///< a view into the frame, if it was parsed
+    bool operator==(const Shapes&) const = default;
+};
+inline constexpr Needs shapes_needs{.features = feature_release_0_15};
+
 /// In the order of their numbers on the wire.
 using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed, ClockSample, SessionTicket,
-                                  PauseRule, ApplyRules, IntakeClosing, TellsSent>;
+                                  PauseRule, ApplyRules, IntakeClosing, TellsSent, Shapes>;
 inline constexpr std::uint32_t session_frame_number_first = 64;
 static_assert(frame_number_end <= session_frame_number_first);
 
 /// The credit with which each lane of a session begins.
 inline constexpr std::size_t lane_credit_initial = 64 * 1024;
 inline constexpr std::size_t segment_bytes_max = 512 * 1024;
-/// Of any encoded session frame, with its length prefix and without the path of a PauseRule.
+/// Of any encoded session frame, with its length prefix and without the text of a PauseRule or Shapes.
 inline constexpr std::size_t session_frame_bytes_max = 128;
 
 inline bool is_session_frame(std::span<const std::byte> body) noexcept {

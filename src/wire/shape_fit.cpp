@@ -46,7 +46,8 @@ std::optional<std::size_t> own_place_of(const std::string& name, const Shape::No
 /// Walks both shapes breadth first, since either may be recursive.
 class FitCheck {
 public:
-    FitCheck(const Shape& written, const Shape& reader) noexcept : written_(written), reader_(reader) {}
+    FitCheck(const Shape& written, const Shape& reader, AppendedFields appended) noexcept
+        : written_(written), reader_(reader), appended_fields_(appended) {}
 
     result<void> run(const Shape::Node& written, const Shape::Node& reader, std::string_view root) {
         pairs_.push_back({&written, &reader, 0, std::string{root}});
@@ -92,8 +93,21 @@ private:
         if (written.kind != reader.kind) return {};
         if (written.kind == Shape::Kind::Enum) return check_enumerators(at, written, reader);
         if (auto named = check_names(at, written, reader); !named) return named;
+        if (appended_fields_ == AppendedFields::Refused && written.kind == Shape::Kind::Struct &&
+            written.parts.size() != reader.parts.size())
+            return unmatched_field(at, written, reader);
         add_parts(at, written, reader);
         return {};
+    }
+
+    Error unmatched_field(std::size_t at, const Shape::Node& written, const Shape::Node& reader) const {
+        const bool is_written = written.parts.size() > reader.parts.size();
+        return {Errc::mismatch,
+                path_of(at) + (is_written ? step_to(written, reader.parts.size())
+                                          : step_to(reader, written.parts.size())),
+                fmt::format("only the {} has this field, and bincode cannot gain fields; give the new type a "
+                            "new manifest",
+                            is_written ? "writer" : "reader")};
     }
 
     result<void> check_enumerators(std::size_t at, const Shape::Node& written,
@@ -151,7 +165,7 @@ private:
         if (!accepts_replacements_ || older.kind != Shape::Kind::Struct || appended < older.parts.size() ||
             newer.parts[retired].name.find(older.parts[retired].name) == std::string::npos)
             return false;
-        FitCheck types{written_, reader_};
+        FitCheck types{written_, reader_, appended_fields_};
         types.accepts_replacements_ = false; // or recursive types would be compared for ever
         return !types.run(written_[written.parts[places.written]], reader_[reader.parts[places.reader]], {});
     }
@@ -191,6 +205,7 @@ private:
 
     const Shape& written_;
     const Shape& reader_;
+    const AppendedFields appended_fields_;
     bool accepts_replacements_ = true;
     std::vector<Pair> pairs_;
     std::set<std::pair<std::size_t, std::size_t>> seen_;
@@ -201,16 +216,18 @@ private:
 
 } // namespace
 
-result<void> check_fit(const Shape& written, const Shape& reader, std::string_view root) {
-    return FitCheck{written, reader}.run(written.root(), reader.root(), root);
+result<void> check_fit(const Shape& written, const Shape& reader, std::string_view root,
+                       AppendedFields appended) {
+    return FitCheck{written, reader, appended}.run(written.root(), reader.root(), root);
 }
 
-result<void> check_fit_of_texts(std::string_view written, std::string_view reader, std::string_view root) {
+result<void> check_fit_of_texts(std::string_view written, std::string_view reader, std::string_view root,
+                                AppendedFields appended) {
     if (written == reader) return {};
     const auto written_shape = Shape::parse(written);
     const auto reader_shape = Shape::parse(reader);
     if (!written_shape || !reader_shape) return {};
-    return check_fit(*written_shape, *reader_shape, root);
+    return check_fit(*written_shape, *reader_shape, root, appended);
 }
 
 } // namespace muster::wire

@@ -6,6 +6,7 @@
 #include "core_script.hpp"
 #include "link_script.hpp"
 #include "tls_script.hpp"
+#include "wire/declaration.hpp"
 #include "wire/extensions.hpp"
 #include "wire/session_frames.hpp"
 
@@ -153,10 +154,12 @@ int main(int argc, char** argv) {
             lane.insert(lane.end(), tell.begin(), tell.end());
         }
         const Segment segment{Lane::Ordinary, true, false, static_cast<std::uint32_t>(lane.size())};
+        const std::string declared =
+            encode_declaration({.key = "order", .type_name = "Order", .shape = "struct<cents:i64>"}, 0);
         for (const SessionFrame& frame :
              std::vector<SessionFrame>{Resume{{}, 1, 1}, resumed, Ack{Lane::Reply, {6, 6, 1, 1000}},
                                        PauseRule{PauseRule::Effect::Paused, true, "/user/"}, ApplyRules{},
-                                       IntakeClosing{}, TellsSent{}, segment}) {
+                                       IntakeClosing{}, TellsSent{}, Shapes{0, declared}, segment}) {
             Bytes bytes(session_frame_bytes_max);
             session.emplace_back(bytes.data() + frame_header_bytes, write_session_frame(bytes.data(), frame));
         }

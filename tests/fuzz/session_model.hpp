@@ -5,6 +5,7 @@
 #include "transport/link/tell_decoder.hpp"
 #include "transport/session/session_receiver.hpp"
 #include "transport/session/session_sender.hpp"
+#include "wire/shape_directory.hpp"
 #include <muster/ensure.hpp>
 
 namespace muster::transport::fuzz {
@@ -20,6 +21,7 @@ public:
         MUSTER_ENSURE(wire::parse_session_frame({bytes.data() + wire::frame_header_bytes, end}) == frame,
                       "a session frame round-trips");
         if (const auto* resume = std::get_if<wire::Resume>(&frame)) return take(*resume);
+        if (const auto* shapes = std::get_if<wire::Shapes>(&frame)) return take(*shapes);
         if (const auto* segment = std::get_if<wire::Segment>(&frame))
             return take(*segment, script.bytes(segment->bytes), now);
         if (const auto* ack = std::get_if<wire::Ack>(&frame)) {
@@ -38,6 +40,15 @@ private:
     void reconnect(Instant now) {
         sender_.disconnect();
         sender_.connect({}, 1, now);
+    }
+    void take(const wire::Shapes& part) {
+        static const wire::detail::MessageType order{[] { return std::string{"Order"}; },
+                                                     [] { return std::string{"struct<id:i64,cents:i64>"}; }};
+        const UniqueAddress& peer = receiver_.peer();
+        if (!shapes_.receive(peer, part.offset, part.bytes, false)) return;
+        const auto fit = shapes_.check({.type = &order, .key = "order", .root = "order"}, {&peer, 0});
+        MUSTER_ENSURE(fit || fit.error().advice.size() < 4096, "the error of a misfit is short");
+        static_cast<void>(shapes_.relay("order", {&peer, 0}));
     }
     void take(const wire::Resume& resume) {
         const auto resumes = [&] {
@@ -106,6 +117,7 @@ private:
     MemoryBudget memory_{limit};
     TellDecoder decoder_{memory_, memory_, limit};
     FrameReader reader_{limit};
+    wire::ShapeDirectory shapes_{Address::remote("akka", "fuzz", "reader", 1)};
     bool failed_ = false;
 };
 

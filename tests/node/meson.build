@@ -26,7 +26,7 @@ node_tests = executable('muster-node-tests',
   objects: world_objects, cpp_args: test_args, override_options: test_units,
   dependencies: [node_world, muster_runtime, boost_json, source_path, gtest, gmock, threads])
 has_asan = get_option('sanitize_layers') or get_option('b_sanitize').contains('address')
-test('typed', executable('muster-typed-tests', files('typed_test.cpp'), objects: world_objects,
+test('typed', executable('muster-typed-tests', files('typed_test.cpp', 'checked_messages_test.cpp'), objects: world_objects,
     cpp_args: test_args + (has_asan ? ['-DMUSTER_ADDRESS_SANITIZER'] : []),
     dependencies: [node_world, muster_runtime, instrumented_gtest, gmock, threads]),
   protocol: 'gtest', suite: 'node')

@@ -92,7 +92,7 @@ TEST_F(TypedAllocations, AreNoneForEncodingALargeValue) {
     for (const std::size_t bytes : {40'000, 200'000, 1'000'000}) {
         const Payment large{1, std::string(bytes, 'x'), {}};
         const auto is_shared = [&] {
-            return detail::TypedTell{codec, large, {}}.tell().payload_owner != nullptr;
+            return detail::TypedTell{nullptr, codec, large, {}}.tell().payload_owner != nullptr;
         };
         EXPECT_TRUE(is_shared());
         const std::uint64_t before = bench::allocations();

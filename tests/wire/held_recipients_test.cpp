@@ -267,6 +267,10 @@ TEST(PauseRuleFrames, HaveFixedBytesAndAreValidated) {
     EXPECT_EQ(body_of(IntakeClosing{}), std::string(1, 73));
     EXPECT_EQ(body_of(TellsSent{}), std::string(1, 74));
     EXPECT_TRUE(parse(body) == rule);
+    const SessionFrame shapes = Shapes{7, "\xff\x01"};
+    EXPECT_EQ(body_of(shapes), "\x4b\x07\x02\xff\x01");
+    EXPECT_TRUE(parse(body_of(shapes)) == shapes);
+    EXPECT_FALSE(parse(body_of(Shapes{0, std::string(Shapes::bytes_max + 1, 'x')})));
 
     for (std::size_t size = 0; size < body.size(); ++size) EXPECT_FALSE(parse(body.substr(0, size)));
     EXPECT_FALSE(parse(body + "x"));

@@ -60,6 +60,7 @@ struct Answer {
     std::string manifest;
     Slice payload; ///< shares the memory that it arrived in
     UniqueAddress from;
+    std::uint8_t relay = 0; ///< set by muster
 };
 
 } // namespace muster

@@ -155,6 +155,8 @@ public:
     };
 
     Messenger messenger() const noexcept;
+    /// Valid while this object lives.
+    wire::detail::ShapeCheck& shapes() const noexcept;
     std::span<net::Runtime* const> workers() const noexcept;
     /// That of the calling worker, and 0 on any other thread.
     std::size_t current_loop() const noexcept;

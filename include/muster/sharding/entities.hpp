@@ -167,6 +167,7 @@ private:
     Entities(Impl* impl, std::shared_ptr<Impl> owned) noexcept;
     StartAsk asks() const;
     StartTell tells() const;
+    wire::detail::ShapeCheck* shapes() const noexcept;
     std::shared_ptr<detail::PreparedSend> prepare_tell(std::string_view key, const Tell& message,
                                                        std::chrono::milliseconds timeout) const;
 

@@ -24,7 +24,7 @@
 /// - More than the last 63 bytes of a name, or the field names of a struct that has a volatile field or a
 ///   std::tuple_size.
 ///
-/// A host does not check timers, the states of a plain Entity or of a shard, rows that were stored without a
+/// A host does not check the states of a plain Entity or of a shard, rows that were stored without a
 /// shape (entity-store.md), or a shape of over 64 KiB or 128 levels. Without a store the limit is 1 KiB,
 /// which is some 60 fields.
 #include <muster/sharding/actors.hpp>
@@ -64,7 +64,7 @@ result<void> check_against_store(const ShapesOfType& type, EntityStore& store, c
 
 } // namespace detail
 
-/// The shapes of this build's state, messages and kept replies. Save them with a release, and check the next
+/// The shapes of this build's state, messages and replies. Save them with a release, and check the next
 /// one against that file.
 template <class Self>
 std::string entity_shapes_json() {

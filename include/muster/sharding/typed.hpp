@@ -37,6 +37,7 @@ private:
     template <class Message>
     bool receive_as(const Delivery& message) {
         if (codec_.manifest_of<Message>().value() != message.manifest()) return false;
+        if (!detail::admits<Message>(detail::DeliveryShapes::of(message), codec_, message)) return true;
         const auto call = [&self = static_cast<Self&>(*this)](const Message& value,
                                                               const Delivery& delivery) {
             if constexpr (requires { self.on(value, delivery); })
@@ -67,7 +68,7 @@ public:
     template <class T>
         requires std::same_as<Target, Entities>
     [[nodiscard]] result<void> try_tell(std::string_view key, const T& value) const {
-        detail::TypedTell encoded{*codec_, value, {}};
+        detail::TypedTell encoded{shapes(), *codec_, value, {}};
         if (!encoded) return encoded.error();
         return detail::queued_or_error(target_->tell(key, encoded.tell()), "an entity");
     }
@@ -87,7 +88,7 @@ public:
     template <class T>
         requires std::same_as<Target, Singleton>
     [[nodiscard]] result<void> try_tell(const T& value) const {
-        detail::TypedTell encoded{*codec_, value, {}};
+        detail::TypedTell encoded{shapes(), *codec_, value, {}};
         if (!encoded) return encoded.error();
         return detail::queued_or_error(target_->tell(encoded.tell()), "a singleton");
     }
@@ -107,25 +108,37 @@ public:
     template <class T>
         requires std::same_as<Target, Topics>
     result<Topics::Published> publish(std::string_view topic, const T& value) const {
-        detail::TypedTell encoded{*codec_, value, {}};
+        detail::TypedTell encoded{shapes(), *codec_, value, {}};
         if (!encoded) return encoded.error();
         return target_->publish(topic, encoded.tell());
     }
 
 private:
+    /// Null for a target that has been moved from.
+    wire::detail::ShapeCheck* shapes() const noexcept {
+        if constexpr (std::same_as<Target, Singleton>)
+            return target_->group().shapes();
+        else
+            return target_->shapes();
+    }
+
     /// `to` is what the target's initiation takes before the question.
     template <class Reply, class StartAsk, class T, class Token, class... To>
     auto ask(StartAsk asks, const T& question, std::chrono::milliseconds timeout, Token&& token,
              To... to) const {
         auto fallback = std::move(asks.fallback);
-        auto start = [asks = std::move(asks), codec = codec_, timeout, ... to = std::move(to)](
-                         auto handler, const auto& executor, const KeptTell& kept, const Error& error) {
+        wire::detail::ShapeCheck* const declared = shapes();
+        auto start = [asks = std::move(asks), codec = codec_,
+                      check = declared ? declared->shared_from_this() : nullptr, timeout,
+                      ... to = std::move(to)](auto handler, const auto& executor, const KeptTell& kept,
+                                              const Error& error) {
             auto asker = detail::pending_completion<result<Answer>>(
-                detail::DecodingHandler<Reply, decltype(handler)>{std::move(handler), codec}, executor);
+                detail::DecodingHandler<Reply, decltype(handler)>{std::move(handler), codec, check},
+                executor);
             if (error.code != Errc{}) return asker->complete(error);
             asks.start(to..., kept.view(), timeout, std::move(asker));
         };
-        detail::TypedTell encoded{*codec_, question, {}};
+        detail::TypedTell encoded{shapes(), *codec_, question, {}};
         return boost::asio::async_initiate<Token, void(result<Reply>)>(
             detail::Initiation{std::move(fallback), std::move(start)}, token, KeptTell{encoded.tell()},
             encoded.error());
@@ -142,7 +155,7 @@ private:
                 tells.start(to..., kept.view(), timeout, std::move(caller));
             });
         };
-        detail::TypedTell encoded{*codec_, value, {}};
+        detail::TypedTell encoded{shapes(), *codec_, value, {}};
         return boost::asio::async_initiate<Token, void(result<void>)>(
             detail::Initiation{std::move(fallback), std::move(start)}, token, KeptTell{encoded.tell()},
             encoded.error());

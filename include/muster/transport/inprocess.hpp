@@ -14,6 +14,10 @@ class Runtime;
 
 namespace muster {
 
+class Messaging;
+namespace wire {
+class ShapeDirectory;
+}
 class InProcessClusterTransport;
 
 /// Who is there: nodes of one process by address. Shared by their transports. Thread-safe.
@@ -74,6 +78,10 @@ public:
     TellResult send_remote(const Address& to, const Tell& message) { return tell(to, message); }
 
 private:
+    friend class Messaging;
+    /// Those of its node, which may send before start().
+    void use_shapes(std::shared_ptr<wire::ShapeDirectory> shapes);
+
     class Route;
     struct Inbox;
     InProcessClusterTransport(std::shared_ptr<InProcessRegistry> registry, net::Runtime& runtime,

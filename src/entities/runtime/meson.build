@@ -11,6 +11,7 @@ muster_actors_sources = files(
     'cell/pending_work.cpp',
     'common/actor_context.cpp',
     'common/actor_loop.cpp',
+    'common/declared_messages.cpp',
     'common/message_shapes.cpp',
     'common/records.cpp',
     'entity_context.cpp',

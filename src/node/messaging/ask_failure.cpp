@@ -74,6 +74,11 @@ std::string ask_failure_payload(const Error& why) {
     return text.insert(0, 1, static_cast<char>(static_cast<int>(AskFailure::Coded) + code));
 }
 
+std::string ask_refusal_payload(Errc code, std::string_view advice) {
+    const auto kind = static_cast<char>(static_cast<int>(AskFailure::Coded) + static_cast<int>(code));
+    return std::string(1, kind).append(advice).append("; the ask has not run");
+}
+
 Error read_ask_failure(std::string_view payload, std::string asked) {
     Error error = payload.empty()
                       ? Error{Errc::malformed, {}, "the failure reply is empty"}

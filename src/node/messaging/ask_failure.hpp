@@ -23,6 +23,8 @@ enum class AskFailure : std::uint8_t {
 std::string ask_failure_payload(AskFailure failure, std::string_view cause);
 /// Carries the code, the application's code and the advice.
 std::string ask_failure_payload(const Error& why);
+/// For an ask that no handler has seen, which the text then says.
+std::string ask_refusal_payload(Errc code, std::string_view advice);
 /// Any payload is some error. `asked` becomes its subject.
 Error read_ask_failure(std::string_view payload, std::string asked);
 

@@ -2,6 +2,7 @@
 #include "local_replies.hpp"
 
 #include "base/what_of.hpp"
+#include "via_path.hpp"
 #include <muster/wire/frame.hpp>
 #include <muster/wire/payload_sink.hpp>
 
@@ -21,6 +22,9 @@ LocalReplies::LocalReplies(std::shared_ptr<Delivery::Port> port, std::size_t loo
 bool LocalReplies::add(std::uint64_t number, const Tell& reply) {
     if (wire::tell_frame_bytes(reply) - wire::frame_header_bytes > port_->tell_bytes_max ||
         reply.trace_context.size() > trace_context_bytes_max || loop_.is_stopped()) [[unlikely]]
+        return false;
+    // The reader of a forwarded reply needs the sender path, which this queue does not keep.
+    if (reply.sender_path && parse_via_path(wire::path_of(*reply.sender_path))) [[unlikely]]
         return false;
     const bool is_shared =
         reply.payload_owner != nullptr && reply.payload.size() >= wire::PayloadSink::shared_bytes_min;

@@ -3,6 +3,7 @@
 /// The sender path of a forwarded tell: "/temp/ask/via/HOPS/ORIGIN" on the forwarding node (wire.md,
 /// Forwarding).
 #include "wire/ask_path.hpp"
+#include <algorithm>
 #include <charconv>
 #include <cstdint>
 #include <optional>
@@ -18,6 +19,7 @@ inline constexpr std::uint64_t forwarded_ask_bit = std::uint64_t{1} << 62;
 
 struct ViaPath {
     std::uint32_t hops = 0;
+    std::size_t zeros = 0;   ///< before the hops: which of the forwarder's relayed declarations applies
     std::string_view origin; ///< the text of an ActorAddress; empty if the tell had no sender
 };
 
@@ -30,6 +32,7 @@ inline std::optional<ViaPath> parse_via_path(std::string_view path) noexcept {
     ViaPath via{.origin = path.substr(slash + 1)};
     const auto parsed = std::from_chars(path.data(), path.data() + slash, via.hops);
     if (parsed.ec != std::errc{} || parsed.ptr != path.data() + slash) return std::nullopt;
+    via.zeros = std::min(path.find_first_not_of('0'), slash - 1);
     return via;
 }
 

@@ -33,7 +33,7 @@ bool is_of_interest(const Segment& segment) noexcept {
 std::string_view name_of_frame(wire::FrameKind kind) noexcept {
     constexpr std::array of_sessions{"Resume",     "Resumed",       "Segment",       "Ack",
                                      "LaneClosed", "ClockSample",   "SessionTicket", "PauseRule",
-                                     "ApplyRules", "IntakeClosing", "TellsSent"};
+                                     "ApplyRules", "IntakeClosing", "TellsSent",     "Shapes"};
     static_assert(of_sessions.size() == std::variant_size_v<wire::SessionFrame>);
     const std::size_t index = static_cast<std::size_t>(kind) - wire::session_frame_number_first;
     return index < of_sessions.size() ? of_sessions[index] : wire::name_of(kind);

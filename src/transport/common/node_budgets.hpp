@@ -17,6 +17,10 @@
 #include <muster/transport/tcp.hpp>
 #include <utility>
 
+namespace muster::wire {
+class ShapeDirectory;
+}
+
 namespace muster::transport {
 
 inline std::shared_ptr<wire::ExcessBudget> excess_budget_of(const TcpTransportOptions& options,
@@ -62,6 +66,7 @@ struct NodeBudgets {
 
     const std::shared_ptr<Uplink> uplink = std::make_shared<Uplink>();
     SideSource side;
+    std::shared_ptr<wire::ShapeDirectory> shapes; ///< set before any connection opens; may stay null
 };
 
 /// One owner's part of a sum in NodeBudgets, which it gives back at its end. Loops check a sum and then add

@@ -51,6 +51,16 @@ void InProcessEndpoint::start(TransportHandler& handler, std::shared_ptr<RemoteM
     for (auto& task : std::exchange(before_start_, {})) enqueue(task);
 }
 
+void InProcessEndpoint::use_shapes(std::shared_ptr<wire::ShapeDirectory> shapes) {
+    const std::scoped_lock lock{mutex_};
+    shapes_ = std::move(shapes);
+}
+
+std::shared_ptr<wire::ShapeDirectory> InProcessEndpoint::shapes() const {
+    const std::scoped_lock lock{mutex_};
+    return shapes_;
+}
+
 bool InProcessEndpoint::has_started() const {
     const std::scoped_lock lock{mutex_};
     return has_started_;
@@ -183,8 +193,9 @@ TellResult InProcessEndpoint::accept_tell(InProcessEndpoint& from, const Tell& t
     const bool is_awaited = static_cast<bool>(done);
     // `kept` gets memory of its own when the closure is moved.
     auto deliver = [this, kept = KeptTell{tell}, sender = from.address(), time = to_local(tell.time, from),
-                    is_awaited] {
+                    is_awaited, declared = from.shapes()] {
         heartbeats_->run_waiting();
+        if (declared && declared->log_bytes() != 0) copy_shapes(sender, *declared);
         if (is_awaited)
             deliver_awaited(kept.view(), sender, time);
         else
@@ -218,6 +229,15 @@ TellResult InProcessEndpoint::accept_tell(InProcessEndpoint& from, const Tell& t
     else if (!waits)
         entry.done(outcome);
     return outcome;
+}
+
+void InProcessEndpoint::copy_shapes(const UniqueAddress& from, const wire::ShapeDirectory& theirs) const {
+    const std::shared_ptr<wire::ShapeDirectory> ours = shapes();
+    if (!ours || ours.get() == &theirs) return;
+    const std::size_t known = ours->received_bytes(from);
+    // The nodes of one process share their types, so their logs stay far below the limit of the memory.
+    if (known < theirs.log_bytes())
+        static_cast<void>(ours->receive(from, known, theirs.log_from(known), true));
 }
 
 void InProcessEndpoint::deliver_tell(const Tell& tell, const UniqueAddress& from,

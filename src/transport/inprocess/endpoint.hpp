@@ -9,6 +9,7 @@
 #include "heartbeat_bypass.hpp"
 #include "overrun_lines.hpp"
 #include "transport/link/quarantine_list.hpp"
+#include "wire/shape_directory.hpp"
 #include <memory>
 #include <muster/net/runtime.hpp>
 #include <muster/transport/transport.hpp>
@@ -29,6 +30,7 @@ public:
 
     // --- for its own transport
     void start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink);
+    void use_shapes(std::shared_ptr<wire::ShapeDirectory> shapes);
     bool has_started() const;
     /// Delivers what was posted before, and then calls `done`.
     void shutdown(UniqueFunction<void()> done);
@@ -66,6 +68,8 @@ private:
     muster::detail::AskTime to_local(const muster::detail::AskTime& time,
                                      const InProcessEndpoint& from) const;
 
+    std::shared_ptr<wire::ShapeDirectory> shapes() const;
+    void copy_shapes(const UniqueAddress& from, const wire::ShapeDirectory& theirs) const;
     void deliver_tell(const Tell& tell, const UniqueAddress& from, muster::detail::AskTime time);
     void deliver_awaited(const Tell& tell, const UniqueAddress& from, muster::detail::AskTime time);
 
@@ -81,6 +85,7 @@ private:
     bool is_closing_ = false;
     std::vector<UniqueFunction<void()>> before_start_;
     QuarantineList quarantined_;
+    std::shared_ptr<wire::ShapeDirectory> shapes_; ///< null without a node
     OverrunLines lines_;
     std::set<const InProcessEndpoint*> polling_; ///< the senders with a pending poll_lines()
 

@@ -17,6 +17,11 @@ void SessionInput::on_tells_sent() noexcept {
     if (auto* const session = attached()) session->on_tells_sent();
 }
 
+/// Without a session the segments are discarded too, and the sender begins its log anew with its next Resume.
+void SessionInput::take_shapes(const wire::Shapes& part) {
+    if (attached() != nullptr) session_.lock()->take_shapes(part);
+}
+
 void SessionInput::peer_stops() {
     if (attached() != nullptr) session_.lock()->on_peer_stopped();
 }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// shape_of<T>(): the text that says what the evolving format writes for a T (internals/wire.md, Shapes).
-/// Included by sharding/actors.hpp and sharding/durable_actor.hpp only.
 ///
 /// It reads types alone: it constructs no T and calls none of its functions. So it does not look into a
 /// serialize(), which may exist only for OArchive and IArchive, and may write other fields for other values.
+#include <boost/core/typeinfo.hpp>
+#include <muster/wire/detail/shape_check.hpp>
 #include <muster/wire/serializer.hpp>
 
 namespace muster::wire::detail {
@@ -328,5 +329,14 @@ std::string shape_of() {
         return "unknown";
     }
 }
+
+/// From the name in the ABI, on which compilers agree.
+template <class T>
+std::string qualified_name_of() {
+    return boost::core::demangled_name(BOOST_CORE_TYPEID(T));
+}
+
+template <class T>
+inline constinit MessageType message_type{&qualified_name_of<T>, &shape_of<T>};
 
 } // namespace muster::wire::detail

@@ -135,6 +135,8 @@ void Cell::receive(const Delivery& message) {
         if (incoming.manifest == room_manifest) return pending().enqueue(incoming.keep());
         return Call{context(), key(), incoming}.reject(ActorContext::unknown(incoming.manifest));
     }
+    if (!context().declared_messages.admits(context().index_of(*handler), message, incoming.ask != nullptr))
+        return;
     if (incoming.ask && !admission().unpack(incoming)) return;
     const bool runs_at_once = may_run_at_once(*handler, incoming);
     const bool waits_in_line = !runs_at_once && !(is_read(*handler, true) && saving().is_slowed());
@@ -263,6 +265,7 @@ void Cell::run_letter(EntityLetter letter) {
         if (!timer) return;
         letter.manifest = std::move(timer->manifest);
         letter.payload = std::move(timer->payload);
+        letter.shape = std::move(timer->shape);
         origin = timer->keeps_alive ? Origin::Timer : Origin::Background;
     }
     Incoming incoming = Incoming::of(letter);
@@ -270,6 +273,10 @@ void Cell::run_letter(EntityLetter letter) {
     const detail::ActorHandler* const handler = context().find(letter.manifest);
     if (!handler) return Call{context(), key(), incoming}.reject(ActorContext::unknown(letter.manifest));
     incoming.manifest = handler->manifest;
+    if (!letter.shape.empty() || !letter.reply_shape.empty()) [[unlikely]] {
+        const auto fit = context().message_shapes.check_moved(*handler, letter.shape, letter.reply_shape);
+        if (!fit) return Call{context(), key(), incoming}.reject(fit.error());
+    }
     if (admission().has_expired(incoming, *handler, true)) return;
     if (context().options.asks_expire) pending_->pace.note_turn(loop().now(), pending_->backlog.size());
     net::note_application_call();

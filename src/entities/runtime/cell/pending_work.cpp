@@ -156,7 +156,8 @@ void PendingWork::drop_after_failed_start(const Error& why, bool keeps_tells) {
 
 // --- moves
 
-void PendingWork::pack_time(EntityLetter& letter) const {
+void PendingWork::pack(EntityLetter& letter) const {
+    host_.context().add_shapes(letter);
     if (const AskTime time = std::exchange(letter.time, {}))
         append_timeout(letter.chain,
                        std::chrono::floor<std::chrono::milliseconds>(time.deadline - host_.loop().now()));
@@ -165,7 +166,9 @@ void PendingWork::pack_time(EntityLetter& letter) const {
 KeyRecord PendingWork::take_record() {
     KeyRecord record{std::exchange(inheritance, std::nullopt), std::exchange(borrow, std::nullopt),
                      backlog.take_all()};
-    for (EntityLetter& letter : record.letters) pack_time(letter);
+    for (EntityLetter& letter : record.letters) pack(letter);
+    if (record.inheritance)
+        for (TimerRecord& timer : record.inheritance->timers) host_.context().add_shapes(timer);
     return record;
 }
 

@@ -45,7 +45,7 @@ public:
     /// Appends the record's letters.
     void restore(KeyRecord record);
     /// For a letter that goes to another host.
-    void pack_time(EntityLetter& letter) const;
+    void pack(EntityLetter& letter) const;
 
     void back_off(BackOff pauses);
     void reset_back_off() noexcept;

@@ -3,6 +3,7 @@
 /// ActorContext holds what all loops of one entity type share on a node: the options, the handlers, the store
 /// and the reporting of failures. The type's keys are spread over several loops, so any thread may use the
 /// context.
+#include "declared_messages.hpp"
 #include "entities/shards/group/group_impl.hpp"
 #include "message_shapes.hpp"
 #include "records.hpp"
@@ -67,6 +68,10 @@ struct ActorContext {
     std::uint16_t index_of(const detail::ActorHandler& handler) const noexcept {
         return static_cast<std::uint16_t>(&handler - type.handlers.data());
     }
+    /// Adds this build's shapes to a message that leaves for another host, unless it has those of an earlier
+    /// one.
+    void add_shapes(EntityLetter& letter) const;
+    void add_shapes(TimerRecord& timer) const;
     static Error unknown(std::string_view manifest);
     Error lacks_state() const;
 
@@ -96,6 +101,7 @@ struct ActorContext {
     const ActorOptions options; ///< without its store
     const detail::ActorType type;
     const MessageShapes message_shapes{type.handlers};
+    const DeclaredMessages declared_messages{node.shapes(), options.name, type.messages};
     const std::string message_path;
     const std::string control_path;
     const std::shared_ptr<TypeMeter> meter = TypeMeter::of(node, options.name);

@@ -46,6 +46,17 @@ result<void> MessageShapes::check_reply(const detail::ActorHandler& handler,
                      fit.error().subject + ": " + fit.error().advice};
 }
 
+result<void> MessageShapes::check_moved(const detail::ActorHandler& handler, const std::string& message,
+                                        const std::string& reply) const {
+    auto fit = check(shapes_of(handler).message, message, handler.manifest);
+    if (fit) fit = check(shapes_of(handler).reply, reply, "reply");
+    if (fit) return {};
+    return Error{Errc::mismatch,
+                 {},
+                 "the message has moved here from a host of another build, and does not fit this one: " +
+                     fit.error().subject + ": " + fit.error().advice};
+}
+
 result<void> MessageShapes::check(const Reader& reader, const std::string& written,
                                   std::string_view root) const {
     if (written == reader.text || written.empty() || reader.text.empty()) [[likely]]

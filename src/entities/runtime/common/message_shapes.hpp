@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// MessageShapes: whether a stored message or a kept reply fits this program. Such a row holds the text of
-/// its shape, so it can be checked without a further read (internals/actors.md, Shapes).
+/// MessageShapes: whether a stored or moved message, or a kept reply, fits this program. Such a row holds the
+/// text of its shape, so it can be checked without a further read (internals/actors.md, Shapes).
 #include "wire/shape.hpp"
 #include <map>
 #include <muster/sharding/actor/base.hpp>
@@ -32,6 +32,9 @@ public:
     // `written` is the shape in a row; an empty one fits. Error: mismatch, with the field in its advice.
     result<void> check_message(const detail::ActorHandler& handler, const std::string& written) const;
     result<void> check_reply(const detail::ActorHandler& handler, const std::string& written) const;
+    /// For a message that another host has accepted, with that host's shapes.
+    result<void> check_moved(const detail::ActorHandler& handler, const std::string& message,
+                             const std::string& reply) const;
 
 private:
     struct Reader {

@@ -56,6 +56,9 @@ struct EntityLetter {
     std::string chain{};
     std::string trace_context{};
     ReturnAddress asker{};
+    // A letter of 0.14.0 ends here. The host that has accepted a letter adds these when it passes it on.
+    std::string shape{};
+    std::string reply_shape{};
 
     // These stay on one host.
     enum class Source : std::uint8_t { Sender, Timer };
@@ -67,7 +70,11 @@ struct EntityLetter {
     std::optional<std::uint16_t> handler{}; ///< its index, unless it interleaves
     bool is_read = false;                   ///< an ask that cannot change a durable entity
 
-    MUSTER_RECORD_FIELDS(manifest, payload, chain, trace_context, asker)
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, manifest, payload, chain, trace_context, asker);
+        if (format >= 1) serialize_fields(archive, shape, reply_shape);
+    }
 };
 
 struct TimerRecord {
@@ -77,7 +84,14 @@ struct TimerRecord {
     std::int64_t left_ns = 0;
     std::int64_t period_ns = 0; ///< 0: a single one
     bool keeps_alive = true;
-    MUSTER_RECORD_FIELDS(name, manifest, payload, left_ns, period_ns, keeps_alive)
+    // A timer of 0.14.0 ends here.
+    std::string shape{}; ///< of `payload`, once the timer has left the host that has set it
+
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, name, manifest, payload, left_ns, period_ns, keeps_alive);
+        if (format >= 1) serialize_fields(archive, shape);
+    }
 };
 
 /// What an entity leaves to the next one of its key.
@@ -336,6 +350,8 @@ result<Record> decode_record(std::string_view bytes);
 
 } // namespace muster::sharding
 
+BOOST_CLASS_VERSION(muster::sharding::EntityLetter, 1)
+BOOST_CLASS_VERSION(muster::sharding::TimerRecord, 1)
 BOOST_CLASS_VERSION(muster::sharding::Inheritance, 2)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 4)
 BOOST_CLASS_VERSION(muster::sharding::BeatRecord, 2)

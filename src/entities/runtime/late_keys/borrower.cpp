@@ -43,7 +43,9 @@ void Borrower::relay(Cell& cell) {
     for (const EntityLetter& letter : pending.backlog.exclusive()) {
         bytes += letter.payload.size() + letter.chain.size();
         if (relay.letters.size() == count_max || (!relay.letters.empty() && bytes > relay_bytes_max)) break;
-        pending.pack_time(relay.letters.emplace_back(letter));
+        EntityLetter& relayed = relay.letters.emplace_back(letter);
+        pending.pack(relayed);
+        bytes += relayed.shape.size() + relayed.reply_shape.size();
     }
     borrow.unconfirmed = std::max<std::uint64_t>(borrow.unconfirmed, relay.letters.size());
     pending.is_relaying = true;

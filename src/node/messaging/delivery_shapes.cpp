@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "delivery_shapes.hpp"
+
+#include "ask_failure.hpp"
+#include "delivery_port.hpp"
+#include "forwarding.hpp"
+#include <muster/node/dispatcher.hpp>
+#include <string>
+
+namespace muster {
+
+std::shared_ptr<wire::ShapeDirectory> make_shape_directory(const NodeAccess& node, Metrics& metrics) {
+    auto observer = [gate = node.gate, &misfits = metrics.counter("node.messages.dropped.misfit")](
+                        const UniqueAddress& peer, const Error& why, bool is_first) {
+        gate->pass([&](net::Runtime& runtime) {
+            misfits.add();
+            if (is_first)
+                runtime.log().error("node.message.misfit", peer.to_string(), {{"error", why.advice}});
+        });
+    };
+    return std::make_shared<wire::ShapeDirectory>(node.transport->self().address(), std::move(observer));
+}
+
+wire::detail::ShapeCheck* detail::DeliveryShapes::of(const Delivery& delivery) noexcept {
+    return delivery.port_ ? delivery.port_->shapes.get() : nullptr;
+}
+
+bool detail::DeliveryShapes::admit(const Delivery& delivery, const wire::detail::MessageUse& use) {
+    if (!delivery.port_ || !delivery.from()) return true;
+    const auto fit = delivery.port_->shapes->check(use, {delivery.from(), relay_of(delivery.raw())});
+    if (fit) return true;
+
+    if (delivery.is_question()) {
+        // Not Delivery::fail(), which is for an ask that a handler has seen.
+        const std::string failure = ask_refusal_payload(Errc::mismatch, fit.error().advice);
+        static_cast<void>(delivery.reply(ask_failed_manifest, payload_of(failure)));
+    }
+    show_dead_letter_later(delivery, *delivery.port_);
+    return false;
+}
+
+} // namespace muster
