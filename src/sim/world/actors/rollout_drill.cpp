@@ -75,6 +75,16 @@ struct NewCart : DurableActor<NewCart, NewCartEdit> {
     } state;
 };
 
+/// A forbidden edit, of which only a proxy runs.
+struct SwappedCartEdit {
+    static constexpr auto manifest = "edit";
+    using Reply = std::uint64_t;
+    CartStep step = CartStep::Add;
+    std::uint64_t discount = 0;
+    std::uint64_t id = 0;
+};
+struct SwappedCart : DurableActor<SwappedCart, SwappedCartEdit> {};
+
 /// Runs the carts on every host, each of which it restarts in turn with another build.
 class CartRollout {
 public:
@@ -131,6 +141,30 @@ std::uint64_t edit_with_older_build(Ground& ground, CartRollout& rollout, OpenDi
     return removed;
 }
 
+/// One node runs a build whose message does not fit that of the others.
+void send_forbidden_edit(Ground& ground) {
+    const Ground::Host& sender = ground.any_host();
+    std::vector<Actors<NewCart>> hosts;
+    std::optional<Actors<SwappedCart>> proxy;
+    for (const Ground::Host& host : ground.hosts) {
+        const ActorOptions usual = ground.options_for(host, "edited-carts");
+        const DurableActorOptions options{.name = usual.name, .count = usual.count, .store = usual.store};
+        ClusterDaemonHandle& node = ground.world[host.node].daemon();
+        if (host.node == sender.node)
+            proxy.emplace(Actors<SwappedCart>::start_proxy(node, options).value());
+        else
+            hosts.push_back(Actors<NewCart>::start(node, options).value());
+    }
+
+    const auto reply = std::make_shared<std::optional<result<std::uint64_t>>>();
+    proxy.value().async_ask("cart", SwappedCartEdit{CartStep::Add, 5, 1}, 30s,
+                            [reply](result<std::uint64_t> outcome) { *reply = std::move(outcome); });
+    ground.require(ground.world.run_until([&] { return reply->has_value(); }, 60s), "an ask never completes");
+    const result<std::uint64_t>& outcome = reply->value();
+    ground.require(!outcome && outcome.error() == Errc::mismatch,
+                   "a message with swapped fields is not refused");
+}
+
 } // namespace
 
 void drill_rollout(Ground& ground) {
@@ -163,6 +197,7 @@ void drill_rollout(Ground& ground) {
     const auto found = rollout.ask<NewCart>(NewCartEdit{CartStep::Add, 200, 0});
     ground.require(found && *found == sum, "an older build has lost or mixed up the discounts");
     for (const Ground::Host& host : ground.hosts) host.types->carts.reset();
+    send_forbidden_edit(ground);
 }
 
 } // namespace muster::sim::drills
