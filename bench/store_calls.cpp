@@ -130,7 +130,7 @@ private:
 
     void use_states() {
         each("generation", [&](Claim claim) { store_->generation(scope_->cluster, claim.key, done()); });
-        each("load_in_shard", [&](Claim claim) { store_->load_in_shard(claim, 1, done()); });
+        each("load_entity_row, new", [&](Claim claim) { store_->load_entity_row(claim, 1, done()); });
         each("release_claim", [&](Claim claim) { store_->release_claim(claim, 1, done()); });
         each("load", [&](Claim claim) { store_->load(claim, done()); });
         each("erase", [&](Claim claim) { store_->erase(claim, 1, done()); });
@@ -152,19 +152,20 @@ private:
             store_->set_reminder(claim, {claim.key, "r", 1, now, "m"}, done());
         });
         each("clear_reminder", [&](Claim claim) { store_->clear_reminder(claim, "r", 2, done()); });
-        each("reminders_of", [&](Claim claim) { store_->reminders_of(claim, now, done()); });
         each("read_waiting_rows: reminders", [&](Claim claim) {
             store_->read_waiting_rows(claim, {.reminders = {now, {}, rows_}}, done());
         });
         once("list_upcoming_rows", [&] { store_->list_upcoming_rows(scope_, {now}, done()); });
         once("list_overdue_types", [&] { store_->list_overdue_types(scope_, now, done()); });
-        once("take_due", [&] { store_->take_due(scope_, now, later, all_rows(), done()); });
-        ++version_;
-        each("commit_turns: remove reminders", [&](Claim claim) {
-            TurnChanges turn;
-            for (std::uint32_t row = 0; row < rows_; ++row)
-                turn.reminders.push_back({.name = std::to_string(row)});
-            store_->commit_turns(claim, version_, std::move(turn), done());
+        take_due("reminders");
+        commit("remove reminders", [](auto& turn, Claim, std::uint32_t row) {
+            turn.changes.reminders.push_back({.name = std::to_string(row)});
+        });
+    }
+
+    void take_due(const std::string& rows) {
+        once("take_due_rows: " + rows, [&] {
+            store_->take_due_rows(scope_, {now, later, now, all_rows()}, done());
         });
     }
 
@@ -184,14 +185,14 @@ private:
                 if (ends_lookup(row)) store_->read_waiting_rows(claim, std::exchange(query, {}), done());
             }
         });
-        once("take_due_keys", [&] { store_->take_due_keys(scope_, now, later, all_rows(), done()); });
+        take_due("first sends");
         commit("consume sends", [](auto& turn, Claim, std::uint32_t row) {
             turn.consumed_sends.push_back(send_name(row, 0));
         });
         commit("send as one sender", [&](auto& turn, Claim claim, std::uint32_t row) {
             turn.changes.reminders.push_back({scope_, claim.key, send_name(rows_, row), {}, now, "m"});
         });
-        once("take_due_rows", [&] { store_->take_due_rows(scope_, {now, later, now, all_rows()}, done()); });
+        take_due("sends of one sender");
         commit("remove sends", [&](auto& turn, Claim, std::uint32_t row) {
             turn.changes.reminders.push_back({.name = send_name(rows_, row)});
         });

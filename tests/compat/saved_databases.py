@@ -41,10 +41,10 @@ def postgres(folder):
 
 
 @contextlib.contextmanager
-def postgres_with_least_privileges(folder):
-    """The user has only what the manual of the release asks for once the tables exist."""
+def postgres_with_least_privileges(setup_script, folder):
+    """The user has only what the output of `muster store-sql` grants."""
     with pg.Postgres() as server:
         server.sql(dump(folder, 'postgres.sql'))
-        server.sql(f'ALTER DATABASE {pg.DATABASE} OWNER TO postgres; REVOKE CREATE ON SCHEMA public FROM PUBLIC;'
-                   f'GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO {pg.USER}')
+        server.sql(f'ALTER DATABASE {pg.DATABASE} OWNER TO postgres; REVOKE CREATE ON SCHEMA public FROM PUBLIC')
+        server.sql(setup_script)
         yield server.url

@@ -44,7 +44,11 @@ def read_cases(muster, *restores):
 
 
 def postgres_cases(muster):
-    return read_cases(muster, saved_databases.postgres, saved_databases.postgres_with_least_privileges)
+    def postgres_with_least_privileges(folder):
+        script = muster.run('muster', 'store-sql', saved_databases.pg.USER)
+        return saved_databases.postgres_with_least_privileges(script, folder)
+
+    return read_cases(muster, saved_databases.postgres, postgres_with_least_privileges)
 
 
 def cases(muster):

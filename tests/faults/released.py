@@ -58,7 +58,7 @@ def build_program(build, folder):
     if not program.exists() or any(path.stat().st_mtime > program.stat().st_mtime for path in inputs):
         objects = {source: f"{program}-{source.stem}.o" for source in sorted((HERE / folder).glob("*.cpp"))}
         for source, target in objects.items():
-            compiler("--cflags", "-std=c++20", "-c", source, "-o", target)
+            compiler("--cflags", "-std=c++20", "-DPREVIOUS_RELEASE", "-c", source, "-o", target)
         # Unlike RUNPATH, RPATH also serves the libraries that the program's libraries need.
         compiler("--libs", *objects.values(), "-o", f"{program}.new", "-lboost_json",
                  f"-Wl,--disable-new-dtags,-rpath,{package.parents[1]}")

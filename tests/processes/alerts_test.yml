@@ -235,15 +235,13 @@ tests:
         alertname: MusterStateIncompatible
         exp_alerts: [{exp_labels: {severity: critical, job: m}, exp_annotations: {summary: stored states do not fit the program on 1 nodes}}]
       - {eval_time: 20m, alertname: MusterStateIncompatible}
-  - name: lost fields and slowed senders raise an alert at once, large states and a basic store only if they last
+  - name: lost fields and slowed senders raise an alert at once, large states only if they last
     interval: 1m
     input_series:
       - {series: 'muster_sharding_state_fields_lost_total{job="m", instance="a"}', values: '0 0 1x60'}
       - {series: 'muster_sharding_sends_slowed_total{job="m", instance="a"}', values: '0 0 1x60'}
       - {series: 'muster_sharding_state_oversized_total{job="m", instance="a"}', values: '0+1x60'}
       - {series: 'muster_sharding_state_oversized_total{job="once", instance="a"}', values: '0 1x60'}
-      - {series: 'muster_sharding_store_basic_total{job="m", instance="a"}', values: '1x60'}
-      - {series: 'muster_sharding_store_basic_total{job="m", instance="b"}', values: '0x60'}
     alert_rule_test:
       - eval_time: 3m
         alertname: MusterStateFieldsLost
@@ -252,15 +250,11 @@ tests:
         alertname: MusterSendsSlowed
         exp_alerts: [{exp_labels: {severity: warning, job: m}, exp_annotations: {summary: a backlog of sends has slowed their senders on 1 nodes}}]
       - {eval_time: 9m, alertname: MusterStateOversized}
-      - {eval_time: 9m, alertname: MusterStoreBasic}
       - {eval_time: 40m, alertname: MusterStateFieldsLost}
       - {eval_time: 40m, alertname: MusterSendsSlowed}
       - eval_time: 40m
         alertname: MusterStateOversized
         exp_alerts: [{exp_labels: {severity: info, job: m}, exp_annotations: {summary: 1 nodes keep writing states of over 100 kB}}]
-      - eval_time: 40m
-        alertname: MusterStoreBasic
-        exp_alerts: [{exp_labels: {severity: info, job: m}, exp_annotations: {summary: the store of 1 nodes lacks the queue calls}}]
   - interval: 1m
     input_series:
       - series: 'muster_node_loops_load_percent{job="m", instance="a", loop="0"}'

@@ -84,14 +84,15 @@ TEST(BatchLimit, AStoreDoesNotReturnToASizeThatWasCancelledAndCommitsALargerTurn
     auto database = std::make_unique<CancellingDatabase>();
     const auto& cancelled = database->cancelled;
     const auto store = start_store(std::move(database), {.call = 60s, .silence = 0s}).value(); // all are slow
-    std::vector<Later<void>> commits(40);
+    std::vector<Later<CommitVerdict>> commits(40);
     // The completion occupies the store's thread, so the commits wait together.
     store->generation("shop", "life", [&](const result<std::uint64_t>& /*refused*/) {
         for (std::size_t key = 0; key < commits.size(); ++key) {
             TurnChanges turn;
             for (int send = 0; send < (key == 20 ? 600 : 30); ++send)
                 turn.reminders.push_back(send_to("bob", std::to_string(send)));
-            store->commit_turns(owner(1, std::to_string(key)), 1, std::move(turn), commits[key].done());
+            store->commit_checked_turns(owner(1, std::to_string(key)), 1, {.changes = std::move(turn)},
+                                        commits[key].done());
         }
     });
     for (const auto& commit : commits) EXPECT_THAT(commit.get(), Succeeds());

@@ -70,9 +70,10 @@ private:
         return row ? row->stored.state.value_or("") : "";
     }
     std::string under_way() {
-        const Reply reply = tables_.apply({Kind::RemindersOf, claim_of(1)}).value();
+        const WaitingRowQuery all{.reminders = {.due_by = WallTime{1}, .rows_max = 9}};
+        const Reply reply = tables_.apply(read_waiting_rows(claim_of(1), all, {}).request).value();
         std::string names;
-        for (const StoredReminder& send : std::get<std::vector<StoredReminder>>(reply)) names += send.name;
+        for (const StoredReminder& send : std::get<WaitingRowPage>(reply).rows) names += send.name;
         return names;
     }
 
@@ -103,7 +104,8 @@ private:
                 changes.reminders.push_back({.name = name});
         }
         changes.state = one.state;
-        one.commits.push_back(commit_turns(claim_of(who), ++one.version, std::move(changes), {}).request);
+        one.commits.push_back(
+            commit_checked_turns(claim_of(who), ++one.version, {.changes = std::move(changes)}, {}).request);
         one.is_waiting = true;
     }
 

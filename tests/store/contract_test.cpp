@@ -146,7 +146,6 @@ TEST_P(StoreContract, AReleaseKeepsARowThatIsStillNeeded) {
 }
 
 TEST_P(StoreContract, CommitsStateRemindersAndSendsTogether) {
-    EXPECT_TRUE(a.commits_turns());
     ASSERT_THAT(load_now(a, owner(1)), Succeeds());
     for (const char* name : {"removed", "replaced"})
         ASSERT_THAT(remind(a, owner(1), name, 9, 10), Succeeds());
@@ -166,7 +165,7 @@ TEST_P(StoreContract, CommitsStateRemindersAndSendsTogether) {
     ASSERT_THAT(start_commit(a, owner(1), 2, {.reminders = {send_to("bob", "pay")}}).get(), Succeeds());
     EXPECT_EQ(state_of(b, owner(1)), "2:one");
     EXPECT_EQ(state_of(b, owner(1, "bob")), "0");
-    EXPECT_THAT(reminders_at(b, owner(1, "bob"), 0), ElementsAre("bob/pay#1@0=m"));
+    EXPECT_THAT(reminders_at(b, owner(1, "bob"), 1), ElementsAre("bob/pay#1@1=m"));
     ASSERT_THAT(start_commit(a, owner(1), 3, {.erases = true}).get(), Succeeds());
     EXPECT_EQ(state_of(b, owner(1)), "3");
 }

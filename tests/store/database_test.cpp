@@ -51,13 +51,13 @@ TEST_P(OnDatabase, ItsIdentityIsThatOfItsSchema) {
 TEST_P(OnDatabase, WaitingCallsFormOneBatchInTheOrderOfTheirKeys) {
     HeldStore held{site->location()};
     held.hold();
-    Later<std::vector<std::string>> due;
-    held.store->take_due(accounts(), {}, {}, 1, due.done());
+    Later<std::vector<DueRowName>> due;
+    held.store->take_due_rows(accounts(), {.count_max = 1}, due.done());
     for (const char* key : {"c", "a", "b"}) start_load(*held.store, owner(1, key));
     const auto save = start_save(*held.store, owner(1, "a"), 1, "x");
     held.release();
     EXPECT_THAT(save.get(), Succeeds());
-    EXPECT_THAT(held.batches(), testing::ElementsAre("a a b c "));
+    EXPECT_EQ(held.batches().front(), "a a b c ");
 }
 
 TEST_P(OnDatabase, OneBadRowFailsOnlyItsOwnCall) {
@@ -129,7 +129,7 @@ TEST_P(OnDatabase, RandomBatchesHaveTheOutcomesOfSingleCallsInMemory) {
 TEST_P(OnDatabase, ReleasedKeysLeaveOneRowPerShard) {
     std::vector<Later<void>> releases(3000);
     for (std::size_t key = 0; key < releases.size(); ++key) {
-        other->load_in_shard(owner(1, std::to_string(key)), key % 3, [](const auto&) {});
+        other->load_entity_row(owner(1, std::to_string(key)), key % 3, [](const auto&) {});
         other->release_claim(owner(1, std::to_string(key)), key % 3, releases[key].done());
     }
     for (const auto& release : releases) ASSERT_THAT(release.get(), Succeeds());
@@ -154,7 +154,7 @@ TEST_P(OnDatabase, EachCommitOfABatchMakesOnlyItsOwnChanges) {
         EXPECT_EQ(site->sql("SELECT count(*) FROM muster_reminders"), "8");
     }
     EXPECT_THAT(reminders_at(*other, owner(1, "3")), testing::IsEmpty());
-    EXPECT_THAT(reminders_at(*other, owner(2, "4")), testing::UnorderedElementsAre("4/2#2@0=m", "4/3#3@0=m"));
+    EXPECT_THAT(reminders_at(*other, owner(2, "4")), testing::UnorderedElementsAre("4/2#2@1=m", "4/3#3@1=m"));
     EXPECT_EQ(state_of(*other, owner(1, "7")), "3:kept");
 }
 
@@ -169,7 +169,7 @@ TEST_P(OnDatabase, ACommitWhoseSendIsRefusedLeavesNoTrace) {
 TEST_P(OnDatabase, ACommitThatPrecededTheNextClaimSucceedsAlthoughItsReplyIsLost) {
     const auto store = losing(Lost::Reply, [this] { take_over(2); });
     EXPECT_THAT(start_commit(*store, owner(1), 1, {.reminders = {send_to("bob", "pay")}}).get(), Succeeds());
-    EXPECT_THAT(reminders_at(*other, owner(1, "bob")), testing::ElementsAre("bob/pay#1@0=m"));
+    EXPECT_THAT(reminders_at(*other, owner(1, "bob")), testing::ElementsAre("bob/pay#1@1=m"));
 }
 
 TEST_P(OnDatabase, ABatchEndsEarlyWhenItsRowsAreLarge) {

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Batches with many items on a database of 0.10.0, with and without the right to add muster_apply_5.
+/// Batches with many items on a database of 0.10.0, which lacks muster_apply_5.
 #include "postgres_site.hpp"
 
 #include "entities/sql/postgres_setup.hpp"
 #include "entities/store/row_names.hpp"
 #include "queue_calls.hpp"
 #include <fmt/format.h>
-#include <muster/log.hpp>
 
 namespace muster::store::test {
 namespace {
@@ -68,28 +67,18 @@ protected:
 TEST_F(PostgresBursts, NodesThatStartTogetherAddTheRoutinesAndLeaveTheReleasedOnesToOlderNodes) {
     const char* const released =
         "SELECT array_agg(xmin ORDER BY proname) FROM pg_proc WHERE proname ~ '^muster_.*[1-4]$'";
-    const auto old_node = site.open();
-    EXPECT_TRUE(wakes_with_a_cursor(*old_node));
     const std::string before = site.sql(released);
     allow_upgrade();
     const std::array nodes{site.open(), site.open(), site.open()};
     for (const auto& node : nodes) start_load(*node, owner(1));
     for (const auto& node : nodes) EXPECT_FALSE(wakes_with_a_cursor(*node));
-    EXPECT_TRUE(wakes_with_a_cursor(*old_node));
     EXPECT_EQ(site.sql(released), before);
 }
 
-TEST_F(PostgresBursts, AUserWhoMayNotAddThemIsWarnedAndCommitsFewItemsButWholeTurns) {
-    EXPECT_TRUE(stderr_log_sink()->flush(60s));
-    testing::internal::CaptureStderr();
-    EXPECT_EQ(transactions_for({150, 150, 150, 600, 100}), "01 2 3 4");
-    EXPECT_TRUE(stderr_log_sink()->flush(60s));
-    EXPECT_THAT(testing::internal::GetCapturedStderr(),
-                testing::ContainsRegex("slow_schema.*muster_apply_5"));
-}
-
-TEST_F(PostgresBursts, WithoutThemManySendsOfFewSendersStillShareATransaction) {
-    EXPECT_EQ(transactions_for({200, 200, 200, 200, 200}, 200), "01234");
+TEST_F(PostgresBursts, AUserWhoMayNotAddThemIsRefused) {
+    const auto loaded = load_now(*site.open(), owner(1));
+    EXPECT_THAT(loaded, FailsWith(Errc::permission_denied, "muster_apply_5"));
+    EXPECT_THAT(loaded, FailsWith(Errc::permission_denied, "muster store-sql"));
 }
 
 TEST_F(PostgresBursts, FewTurnsWithManyItemsAreDividedAmongConnectionsByTheirItems) {
@@ -104,7 +93,7 @@ TEST_F(PostgresBursts, TheAdministratorsScriptAddsThemAndGrantsAll) {
     EXPECT_EQ(transactions_for({150, 150, 150, 600, 100}), "01234");
 }
 
-TEST_F(PostgresBursts, ARunningStoreFailsNoCallIfItLosesOneOfThem) {
+TEST_F(PostgresBursts, ARunningStoreCreatesOneOfThemAgainAndNamesALostGrant) {
     allow_upgrade();
     for (const std::string routine : {"muster_apply_5", "muster_write_5"}) {
         const auto node = site.open();
@@ -112,7 +101,8 @@ TEST_F(PostgresBursts, ARunningStoreFailsNoCallIfItLosesOneOfThem) {
         site.sql("DROP ROUTINE " + routine);
         EXPECT_FALSE(wakes_with_a_cursor(*node));
         site.sql("REVOKE EXECUTE ON ROUTINE " + routine + " FROM PUBLIC, muster");
-        EXPECT_TRUE(wakes_with_a_cursor(*node));
+        EXPECT_THAT(start_commit(*node, owner(1), 99, {.reminders = {send_to("bob", "pay")}}).get(),
+                    FailsWith(Errc::permission_denied, "muster store-sql"));
         site.sql(postgres_setup_script("muster"));
     }
 }

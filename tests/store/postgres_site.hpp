@@ -56,12 +56,10 @@ public:
     }
     /// The schema of 0.7.0 to 0.10.0, for a user who may not add to it.
     void create_schema_without_procedure_5() {
-        sql(std::string{"SET ROLE muster;"} + postgres_tables + postgres_procedure_1 + postgres_procedure_2 +
-            postgres_migration(1) + postgres_poll_procedure);
+        sql(std::string{"SET ROLE muster;"} + postgres_tables + postgres_migration(1) +
+            postgres_poll_procedure);
         sql("REVOKE CREATE ON SCHEMA public FROM muster");
     }
-    /// The stores that open from now on use the procedures that a node of 0.5.0 uses.
-    void deny_queue_calls() { sql("REVOKE EXECUTE ON PROCEDURE muster_apply_3 FROM PUBLIC, muster"); }
 
 private:
     std::string url_;

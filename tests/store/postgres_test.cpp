@@ -7,7 +7,6 @@
 #include "entities/store/store_meter.hpp"
 #include <array>
 #include <fmt/format.h>
-#include <muster/log.hpp>
 #include <muster/store/open.hpp>
 #include <sys/socket.h>
 
@@ -87,7 +86,7 @@ TEST_F(Postgres, AMissingPermissionIsNamedAndMayBeGrantedLater) {
     EXPECT_THAT(save_now(*store, owner(1), 2, "x"),
                 FailsWith(Errc::permission_denied, "table muster_entities"));
     site.sql("GRANT UPDATE ON muster_entities TO muster");
-    site.deny_queue_calls();
+    site.sql("REVOKE EXECUTE ON PROCEDURE muster_apply_3 FROM PUBLIC, muster");
     EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::permission_denied, "muster_apply_3"));
     EXPECT_EQ(stored_state(), "kept");
     site.sql("GRANT EXECUTE ON PROCEDURE muster_apply_3 TO PUBLIC");
@@ -119,13 +118,12 @@ TEST_F(Postgres, AServerWithoutFsyncIsRefusedUnlessTheUrlAllowsIt) {
 }
 
 TEST_F(Postgres, AMissingProcedureIsCreatedAgain) {
-    site.sql("DROP PROCEDURE muster_apply_1, muster_apply_3");
+    site.sql("DROP PROCEDURE muster_apply_3");
     EXPECT_EQ(state_of(*site.open(), owner(1)), "1:kept");
-    site.sql("DROP PROCEDURE muster_apply_1, muster_apply_3");
+    site.sql("DROP PROCEDURE muster_apply_3");
     EXPECT_EQ(state_of(*store, owner(1)), "1:kept");
-    site.sql("DROP PROCEDURE muster_apply_1, muster_apply_3; REVOKE CREATE ON SCHEMA public FROM muster");
-    EXPECT_THAT(load_now(*store, owner(1)),
-                FailsWith(Errc::permission_denied, "cannot create the procedure"));
+    site.sql("DROP PROCEDURE muster_apply_3; REVOKE CREATE ON SCHEMA public FROM muster");
+    EXPECT_THAT(load_now(*store, owner(1)), FailsWith(Errc::permission_denied, "cannot upgrade the schema"));
 }
 
 TEST_F(Postgres, OnlyANewStoreBeginsAnewAfterTheTablesWereDropped) {
@@ -319,7 +317,7 @@ TEST_F(PostgresBatches, EachRunOfSavesIsOneStatement) {
     claim_keys(*store, 1, 100);
     HeldStore held{url};
     save_keys(held, 100,
-              [&] { held.store->reminders_of(owner(1, "50 and a half"), {}, [](const auto&) {}); });
+              [&] { held.store->read_recent_replies(owner(1, "50 and a half"), [](const auto&) {}); });
     EXPECT_EQ(distinct("cmin"), "1");
     Later<StoredState> between;
     save_keys(held, 100, [&] { between = start_load(*held.store, owner(1, "50")); });
@@ -368,50 +366,12 @@ TEST_F(PostgresBatches, ARunLocksInTheOrderOfItsCallsAndReadsNoOtherRowWhateverT
     }
 }
 
-TEST_F(PostgresBatches, AUserWithoutSchemaRightsIsWarnedAtTheFirstCallAndGoesOn) {
-    claim_keys(*store, 1, 10);
-    site.sql("DROP PROCEDURE muster_apply_2, muster_apply_3; REVOKE CREATE ON SCHEMA public FROM muster");
-    testing::internal::CaptureStderr();
-    HeldStore before{url};
-    EXPECT_THAT(generation_of(*before.store, "shop", "life"), Succeeds());
-    EXPECT_TRUE(stderr_log_sink()->flush(60s));
-    EXPECT_THAT(testing::internal::GetCapturedStderr(),
-                testing::AllOf(HasSubstr("sharding.store.slow_schema"), HasSubstr("permission denied"),
-                               HasSubstr("muster store-sql"), Not(HasSubstr("horse"))));
-    EXPECT_THAT(release_now(*before.store, owner(1, "0")), Succeeds()); // and keeps the row
-    save_keys(before, 10);
-    EXPECT_THAT(start_commit(*before.store, owner(1), 2, {}).get(),
-                FailsWith(Errc::permission_denied, "muster store-sql"));
-    site.sql(postgres_setup_script("muster"));
-    EXPECT_THAT(start_commit(*before.store, owner(1), 2, {}).get(), Succeeds());
-    HeldStore after{url};
-    save_keys(after, 10);
-    EXPECT_EQ(distinct("cmin"), "1");
-    save_keys(before, 10);
-    EXPECT_EQ(distinct("cmin"), "1");
-    site.sql("REVOKE EXECUTE ON PROCEDURE muster_apply_2 FROM PUBLIC, muster");
-    save_keys(before, 10);
-    EXPECT_EQ(distinct("cmin"), "10");
-}
-
 TEST_F(Postgres, TheAdministratorsScriptPreparesAnEmptyDatabase) {
     site.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO muster");
     const auto restricted = site.open();
     EXPECT_THAT(load_now(*restricted, owner(1)), FailsWith(Errc::permission_denied, "muster store-sql"));
     site.sql(postgres_setup_script("muster"));
     EXPECT_EQ(state_of(*restricted, owner(1)), "0");
-}
-
-TEST_F(PostgresBatches, AnUpgradeKeepsTheVersionAndTheFirstProcedure) {
-    claim_keys(*store, 1, 10);
-    site.sql("DROP PROCEDURE muster_apply_2, muster_apply_3");
-    const char* const schema =
-        "SELECT (s, p.xmin) FROM muster_schema s, pg_proc p WHERE proname = 'muster_apply_1'";
-    const std::string released = site.sql(schema);
-    HeldStore held{url};
-    save_keys(held, 10);
-    EXPECT_EQ(distinct("cmin"), "1");
-    EXPECT_EQ(site.sql(schema), released);
 }
 
 TEST_F(PostgresBatches, OnlyABacklogHasExtraConnections) {
@@ -596,27 +556,7 @@ std::vector<EngineOf<Kind>> server_engines() {
 
 } // namespace
 
-std::vector<EngineOf<Site>> queue_engines() {
-    const auto without_procedure_5 = [] {
-        auto site = std::make_unique<PostgresSite>();
-        site->create_schema_without_procedure_5();
-        return site;
-    };
-    std::vector<EngineOf<Site>> engines = server_engines<Site>();
-    engines.push_back({"Procedure3", without_procedure_5});
-    return engines;
-}
-std::vector<EngineOf<Site>> all_engines() {
-    const auto as_an_older_node = [] {
-        auto site = std::make_unique<PostgresSite>();
-        site->sql("SET ROLE muster;" + postgres_setup_script("muster"));
-        site->deny_queue_calls();
-        return site;
-    };
-    std::vector<EngineOf<Site>> engines = queue_engines();
-    engines.push_back({"OlderProcedures", as_an_older_node});
-    return engines;
-}
+std::vector<EngineOf<Site>> all_engines() { return server_engines<Site>(); }
 std::vector<EngineOf<DatabaseSite>> database_engines() { return server_engines<DatabaseSite>(); }
 
 } // namespace muster::store::test

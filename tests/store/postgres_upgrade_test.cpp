@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// A database of 0.5.0 gains the parts for the queue calls, while its nodes go on.
+/// A database of 0.5.0 gains the parts that it lacks, or is refused.
 #include "postgres_site.hpp"
 
 #include "entities/sql/postgres_setup.hpp"
@@ -10,45 +10,42 @@ namespace {
 
 class PostgresUpgrade : public testing::Test {
 protected:
-    /// Without the right to change the schema, a store makes the calls of 0.5.0.
     PostgresUpgrade() {
-        site.sql(std::string{"SET ROLE muster;"} + postgres_tables + postgres_procedure_1 +
-                 postgres_procedure_2);
+        site.sql(std::string{"SET ROLE muster;"} + postgres_tables + R"(
+            CREATE PROCEDURE muster_apply_1() LANGUAGE sql AS '';
+            INSERT INTO muster_entities (cluster, data_center, type, key, fence, version, state)
+            VALUES ('shop', 'eu', 'accounts', 'alice', '', 1, 'kept');
+            INSERT INTO muster_reminders
+            SELECT 'shop', 'eu', 'accounts', 'alice',
+                decode('ff', 'hex') || ('send' || repeat('a', 16) || '0000000' || n)::bytea, '', 1, 0, 30, 'm'
+            FROM generate_series(1, 2) n)");
         site.sql("REVOKE CREATE ON SCHEMA public FROM muster");
-        load_now(*old_node, owner(1)).value();
-        save_now(*old_node, owner(1), 1, "kept").value();
-        add_sends(*old_node, {send_to("alice", send_name('a', 1)), send_to("alice", send_name('a', 2))});
     }
     void allow_upgrade() { site.sql("GRANT CREATE ON SCHEMA public TO muster"); }
 
     PostgresSite site;
-    std::shared_ptr<EntityStore> old_node = site.open();
 };
 
-TEST_F(PostgresUpgrade, AUserWhoMayNotChangeTheSchemaHasNoQueueCallsUntilARestart) {
-    Later<StoredEntityRow> row;
-    old_node->load_entity_row(owner(2), 7, row.done());
-    EXPECT_THAT(row.get(), FailsWith(Errc::not_supported, "muster store-sql"));
-    EXPECT_EQ(taken_keys(*old_node, 30, 40), "error: not supported");
-    EXPECT_EQ(commit_checked(*old_node, owner(1), 2, {}), "error: not supported");
-    EXPECT_EQ(state_of(*old_node, owner(1)), "1:kept");
+const auto needs_the_script = FailsWith(Errc::permission_denied, "muster store-sql");
+
+TEST_F(PostgresUpgrade, AUserWhoMayNotChangeTheSchemaIsRefusedUntilTheScriptHasRun) {
+    const auto node = site.open();
+    EXPECT_THAT(load_now(*node, owner(1)), needs_the_script);
     site.sql(postgres_setup_script("muster"));
-    EXPECT_EQ(entity_row(*old_node, owner(1)), "error: not supported");
-    EXPECT_EQ(entity_row(*site.open(), owner(1)), "v1:kept shape 0, 2 sends");
+    EXPECT_EQ(entity_row(*node, owner(1)), "v1:kept shape 0, 2 sends");
 }
 
 TEST_F(PostgresUpgrade, AUserWhoDoesNotOwnTheTablesAddsNoPart) {
     allow_upgrade();
     site.sql("ALTER TABLE muster_entities OWNER TO postgres; GRANT ALL ON muster_entities TO muster");
-    EXPECT_EQ(entity_row(*site.open(), owner(1)), "error: not supported");
+    EXPECT_THAT(load_now(*site.open(), owner(1)), needs_the_script);
     EXPECT_EQ(site.sql("SELECT (to_regclass('muster_replies'), to_regproc('muster_apply_3'))::text"), "(,)");
 }
 
 TEST_F(PostgresUpgrade, NodesThatStartTogetherRewriteNoRowAndNoProcedure) {
     const char* const released = R"(
         SELECT (s, pg_relation_filenode('muster_entities'), (
-            SELECT array_agg(xmin ORDER BY proname) FROM pg_proc
-            WHERE proname IN ('muster_apply_1', 'muster_apply_2')))::text FROM muster_schema s)";
+            SELECT xmin FROM pg_proc WHERE proname = 'muster_apply_1'))::text FROM muster_schema s)";
     const std::string before = site.sql(released);
     allow_upgrade();
     const std::array nodes{site.open(), site.open(), site.open()};
@@ -57,37 +54,22 @@ TEST_F(PostgresUpgrade, NodesThatStartTogetherRewriteNoRowAndNoProcedure) {
     EXPECT_EQ(site.sql(released), before);
 }
 
-TEST_F(PostgresUpgrade, AnOlderNodeTakesAKeyBackWithAllOfItsSends) {
-    allow_upgrade();
-    const auto new_node = site.open();
-    ASSERT_EQ(entity_row(*new_node, owner(2)), "v1:kept shape 0, 2 sends");
-    ASSERT_EQ(taken_keys(*new_node, 30, 40), "alice"); // parks the second
-    ASSERT_EQ(commit_checked(*new_node, owner(2), 2,
-                             {.changes = {"new", false, {due_row(reply_name("x"), 99)}},
-                              .shape = 5,
-                              .archived_replies = {reply_name("x")}}),
-              "applied");
-    EXPECT_EQ(state_of(*old_node, owner(3)), "2:new");
-    EXPECT_THAT(reminders_at(*old_node, owner(3)), testing::SizeIs(2));
-    EXPECT_THAT(start_commit(*old_node, owner(3), 3, {"old", false, {{.name = send_name('a', 1)}}}).get(),
-                Succeeds());
-    EXPECT_EQ(entity_row(*new_node, owner(4)), "v3:old shape 0, 1 sends, archive");
-}
-
-TEST_F(PostgresUpgrade, WaitsForADumpWhileOlderNodesGoOn) {
+TEST_F(PostgresUpgrade, WaitsForADumpWhileOtherSessionsGoOn) {
     allow_upgrade();
     Administrator dump;
     dump.sql("BEGIN; LOCK TABLE muster_entities IN ACCESS SHARE MODE");
-    const auto new_node = site.open_with({.call = 1s});
-    eventually([&] { return entity_row(*new_node, owner(1)).find("pg_dump") != std::string::npos; });
-    EXPECT_THAT(save_now(*old_node, owner(1), 2, "x"), Succeeds());
+    const auto node = site.open_with({.call = 1s});
+    eventually([&] { return entity_row(*node, owner(1)).find("pg_dump") != std::string::npos; });
+    site.sql("UPDATE muster_entities SET version = 2, state = 'x'");
     dump.sql("COMMIT");
-    eventually([&] { return entity_row(*new_node, owner(1)) == "v2:x shape 0, 2 sends"; });
+    eventually([&] { return entity_row(*node, owner(1)) == "v2:x shape 0, 2 sends"; });
 }
 
 TEST_F(PostgresUpgrade, SetsTheOptionsForAQueueAndCompressesWithLz4) {
     allow_upgrade();
-    save_now(*site.open(), owner(1), 2, std::string(100'000, 's')).value();
+    const auto node = site.open();
+    load_now(*node, owner(1)).value();
+    save_now(*node, owner(1), 2, std::string(100'000, 's')).value();
     EXPECT_EQ(site.sql("SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_class "
                        "WHERE reloptions::text LIKE '%autovacuum_vacuum_scale_factor%'"),
               "muster_entities muster_reminders muster_replies");
@@ -95,24 +77,19 @@ TEST_F(PostgresUpgrade, SetsTheOptionsForAQueueAndCompressesWithLz4) {
               "lz4");
 }
 
-TEST_F(PostgresUpgrade, AUserWhoMayNotAddThePollProcedureKeepsTheQueueCalls) {
+TEST_F(PostgresUpgrade, AUserWhoMayNotAddThePollProcedureIsRefused) {
     site.sql(postgres_setup_script("muster") + "DROP PROCEDURE muster_poll_4");
-    const auto node = site.open();
-    EXPECT_EQ(taken_rows(*node, {{30}, {40}, {30}, 10}), "error: not supported");
-    EXPECT_EQ(taken_keys(*node, 30, 40), "alice");
-    site.sql(postgres_setup_script("muster"));
-    EXPECT_EQ(taken_rows(*site.open(), {{40}, {50}, {40}, 10}), "alice/a1");
+    EXPECT_THAT(load_now(*site.open(), owner(1)), needs_the_script);
 }
 
-TEST_F(PostgresUpgrade, ARunningStoreGoesOnIfItLosesThePollProcedure) {
+TEST_F(PostgresUpgrade, ARunningStoreCreatesThePollProcedureAgainAndNamesALostGrant) {
     allow_upgrade();
     const auto node = site.open();
     ASSERT_EQ(taken_rows(*node, {{30}, {40}, {30}, 10}), "alice/a1");
     site.sql("DROP PROCEDURE muster_poll_4");
     EXPECT_EQ(taken_rows(*node, {{40}, {50}, {40}, 10}), "alice/a1");
     site.sql("REVOKE EXECUTE ON PROCEDURE muster_poll_4 FROM PUBLIC, muster");
-    EXPECT_EQ(taken_rows(*node, {{50}, {60}, {50}, 10}), "error: not supported");
-    EXPECT_EQ(taken_keys(*node, 50, 60), "alice");
+    EXPECT_THAT(taken_rows(*node, {{50}, {60}, {50}, 10}), testing::HasSubstr("muster store-sql"));
 }
 
 TEST(PostgresServer, ReportsItsClockAndEachNewConnectionBeforeACallCompletes) {

@@ -33,7 +33,6 @@ std::string text_or_error(const Later<T>& call, Describe describe) {
     const result<T> outcome = call.get();
     if (outcome) return describe(*outcome);
     if (outcome.error() == Errc::fenced) return "error: fenced";
-    if (outcome.error() == Errc::not_supported) return "error: not supported";
     return "error: " + outcome.error().message();
 }
 
@@ -136,9 +135,7 @@ std::string archived_replies(EntityStore& store, const std::vector<std::string>&
 }
 
 std::string taken_keys(EntityStore& store, std::int64_t now, std::int64_t retry_at, std::size_t count_max) {
-    Later<std::vector<std::string>> call;
-    store.take_due_keys(accounts(), WallTime{now}, WallTime{retry_at}, count_max, call.done());
-    return text_or_error(call, sorted_words);
+    return sorted_words(due_keys(store, now, retry_at, count_max));
 }
 
 std::string taken_rows(EntityStore& store, const DueRowQuery& query) {

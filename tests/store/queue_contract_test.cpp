@@ -35,7 +35,7 @@ protected:
     EntityStore& store = *client;
     std::uint64_t version = 0;
 };
-INSTANTIATE_TEST_SUITE_P(Engines, QueueContract, testing::ValuesIn(queue_engines()),
+INSTANTIATE_TEST_SUITE_P(Engines, QueueContract, testing::ValuesIn(all_engines()),
                          testing::PrintToStringParamName());
 
 TEST_P(QueueContract, APollForRowsNamesRemindersAndFirstSendsAndParksTheOthers) {
@@ -228,7 +228,6 @@ TEST_P(QueueContract, OnlyALookupByNameFindsAnArchivedReply) {
     EXPECT_EQ(archived_replies(store, {"old", "new", "kept", "missing"}),
               "alice/?new#2@70=3 alice/?old#1@50=1");
     EXPECT_EQ(recent_replies(store), "alice/?kept#1@60=2");
-    EXPECT_THAT(reminders_at(store, owner(1)), SizeIs(1));
     EXPECT_EQ(entity_row(store, owner(1)), "v2 shape 0, 0 sends, archive");
 }
 
@@ -275,10 +274,10 @@ TEST_P(QueueContract, ASendBehindAnotherIsParkedUntilACommitMakesItTheFirst) {
     EXPECT_EQ(taken_keys(store, 3001, 9000), "alice");
 }
 
-TEST_P(QueueContract, AParkedSendIsFoundAfterAnHourIfAnUncheckedCommitRemovedTheFirst) {
+TEST_P(QueueContract, AParkedSendIsFoundAfterAnHourIfNoCommitRemovedTheFirst) {
     send('a', 1, 2);
     ASSERT_EQ(taken_keys(store, 30, 40), "alice");
-    start_commit(store, owner(1), 1, {.reminders = {{.name = send_name('a', 1)}}}).get().value();
+    forget(store, owner(1), send_name('a', 1), 1).value();
     EXPECT_EQ(taken_keys(store, 3'600'029, 4'000'000), "");
     EXPECT_EQ(taken_keys(store, 3'600'030, 4'000'000), "alice");
 }

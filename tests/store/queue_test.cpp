@@ -117,7 +117,8 @@ TEST_F(QueueOrder, ASmallCallPassesABurstOfSendsAndItsRoundHasOnlyAPartOfThem) {
     TurnChanges turn;
     for (int send = 0; send < 100; ++send) turn.reminders.push_back(send_to("bob", std::to_string(send)));
     for (int i = 0; i < 300; ++i)
-        queue.push(commit_turns(owner(1, "L"), 1, turn, [](const result<void>&) {}));
+        queue.push(
+            commit_checked_turns(owner(1, "L"), 1, {.changes = turn}, [](const result<CommitVerdict>&) {}));
     push(Kind::Save, "accounts", "s");
     EXPECT_EQ(serve(999), "s" + std::string(round_items_max / 100 + 1, 'L'));
 }

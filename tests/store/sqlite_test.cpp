@@ -312,8 +312,6 @@ std::vector<EngineOf<Site>> all_engines() {
             {"Sqlite", [] { return std::make_unique<SqliteSite>(); }}};
 }
 
-std::vector<EngineOf<Site>> queue_engines() { return all_engines(); }
-
 std::vector<EngineOf<DatabaseSite>> database_engines() {
     return {{"Sqlite", [] { return std::make_unique<SqliteSite>(); }}};
 }

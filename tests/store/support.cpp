@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "support.hpp"
 
+#include "entities/store/row_names.hpp"
 #include <condition_variable>
 #include <fmt/format.h>
 #include <thread>
@@ -47,12 +48,18 @@ Later<void> start_save(EntityStore& store, KeyClaim claim, std::uint64_t version
 
 Later<void> start_commit(EntityStore& store, KeyClaim claim, std::uint64_t version, TurnChanges changes) {
     Later<void> later;
-    store.commit_turns(std::move(claim), version, std::move(changes), later.done());
+    store.commit_checked_turns(std::move(claim), version, {.changes = std::move(changes)},
+                               [done = later.done()](const result<CommitVerdict>& verdict) mutable {
+                                   if (!verdict) return done(verdict.error());
+                                   if (*verdict == CommitVerdict::Applied) return done({});
+                                   done(Error{Errc::io, "commit", "it was not applied"});
+                               });
     return later;
 }
 
 ReminderChange send_to(std::string key, std::string name) {
-    return {accounts(), std::move(key), std::move(name), WallTime{0}, WallTime{30}, "m"};
+    const WallTime due{is_send_name(name) ? 0 : 1};
+    return {accounts(), std::move(key), std::move(name), due, WallTime{30}, "m"};
 }
 
 result<std::uint64_t> generation_of(EntityStore& store, std::string cluster, std::string identity) {
@@ -66,9 +73,11 @@ result<StoredState> load_now(EntityStore& store, KeyClaim claim) {
 }
 
 result<StoredState> load_in(EntityStore& store, KeyClaim claim, std::uint64_t shard) {
-    Later<StoredState> later;
-    store.load_in_shard(std::move(claim), shard, later.done());
-    return later.get();
+    Later<StoredEntityRow> later;
+    store.load_entity_row(std::move(claim), shard, later.done());
+    const result<StoredEntityRow> row = later.get();
+    if (!row) return row.error();
+    return row->stored;
 }
 
 result<void> release_now(EntityStore& store, KeyClaim claim, std::uint64_t shard) {
@@ -104,9 +113,13 @@ result<void> forget(EntityStore& store, KeyClaim claim, std::string name, std::u
 
 std::vector<std::string> due_keys(EntityStore& store, std::int64_t now, std::int64_t retry_at,
                                   std::size_t count_max, std::shared_ptr<const StoreScope> scope) {
-    Later<std::vector<std::string>> later;
-    store.take_due(std::move(scope), WallTime{now}, WallTime{retry_at}, count_max, later.done());
-    return later.get().value();
+    Later<std::vector<DueRowName>> later;
+    store.take_due_rows(std::move(scope), {{now}, {retry_at}, {now}, count_max}, later.done());
+    const std::vector<DueRowName> rows = later.get().value();
+    std::vector<std::string> keys;
+    keys.reserve(rows.size());
+    for (const DueRowName& row : rows) keys.push_back(row.key);
+    return keys;
 }
 
 void claim_keys(EntityStore& store, std::uint64_t nth_owner, int count) {
@@ -124,9 +137,10 @@ std::string state_of(EntityStore& store, KeyClaim claim) {
 }
 
 std::vector<std::string> reminders_at(EntityStore& store, KeyClaim claim, std::int64_t due_by) {
-    Later<std::vector<StoredReminder>> later;
-    store.reminders_of(std::move(claim), WallTime{due_by}, later.done());
-    const std::vector<StoredReminder> reminders = later.get().value();
+    Later<WaitingRowPage> later;
+    store.read_waiting_rows(std::move(claim), {.reminders = {.due_by = {due_by}, .rows_max = 100}},
+                            later.done());
+    const std::vector<StoredReminder> reminders = later.get().value().rows;
     std::vector<std::string> texts;
     texts.reserve(reminders.size());
     for (const StoredReminder& r : reminders)

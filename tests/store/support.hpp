@@ -52,7 +52,6 @@ struct EngineOf {
 };
 // Each test program defines these.
 std::vector<EngineOf<Site>> all_engines();
-std::vector<EngineOf<Site>> queue_engines(); ///< those with the queue calls
 std::vector<EngineOf<DatabaseSite>> database_engines();
 
 std::shared_ptr<EntityStore> open_at(const std::string& location, Timeouts timeouts = patient);
@@ -78,8 +77,10 @@ private:
 
 Later<StoredState> start_load(EntityStore& store, KeyClaim claim);
 Later<void> start_save(EntityStore& store, KeyClaim claim, std::uint64_t version, std::string state);
+/// Any verdict but Applied is an error.
 Later<void> start_commit(EntityStore& store, KeyClaim claim, std::uint64_t version, TurnChanges changes);
-/// The message "m" to a key of accounts(). It is due at 0, and wakes at 30.
+/// The message "m" to a key of accounts(), which wakes at 30. It is due at 0 if `name` is that of a send, and
+/// otherwise a reminder that is due at 1.
 ReminderChange send_to(std::string key, std::string name);
 
 // Calls that block.
@@ -130,7 +131,6 @@ public:
 
     const std::string& name() const noexcept override { return real_->name(); }
     std::optional<Failure> connect(const std::stop_token& stop) override { return real_->connect(stop); }
-    std::optional<Error> queue_call_refusal() const override { return real_->queue_call_refusal(); }
     BatchResult run(Batch batch, const std::stop_token& stop) override {
         return hook_(batch, [&] { return real_->run(batch, stop); });
     }

@@ -84,17 +84,10 @@ public:
     void erase(KeyClaim claim, std::uint64_t version, Done<void> done) override;
     void set_reminder(KeyClaim claim, StoredReminder reminder, Done<void> done) override;
     void clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, Done<void> done) override;
-    void reminders_of(KeyClaim claim, WallTime due_by, Done<std::vector<StoredReminder>> done) override;
-    void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
-                  std::size_t count_max, Done<std::vector<std::string>> done) override;
     /// Calls no hook.
     void identify_database(std::uint64_t proposal, Done<std::uint64_t> done) override;
-    void load_in_shard(KeyClaim claim, std::uint64_t shard, Done<StoredState> done) override;
     /// Calls no hook.
     void release_claim(KeyClaim claim, std::uint64_t shard, Done<void> done) override;
-    bool commits_turns() const noexcept override { return true; }
-    /// Hooks see it as a Save.
-    void commit_turns(KeyClaim claim, std::uint64_t version, TurnChanges changes, Done<void> done) override;
     // Hooks see these as a Load.
     void list_stored_keys(std::shared_ptr<const StoreScope> scope, StoredKeyQuery query,
                           Done<StoredKeyPage> done) override;
@@ -109,11 +102,9 @@ public:
     void read_recent_replies(KeyClaim claim, Done<std::vector<StoredReminder>> done) override;
     void find_archived_replies(KeyClaim claim, std::vector<std::string> names,
                                Done<std::vector<StoredReminder>> done) override;
-    // Hooks see these as a TakeDue.
+    /// Hooks see it as a TakeDue.
     void take_due_rows(std::shared_ptr<const StoreScope> scope, DueRowQuery query,
                        Done<std::vector<DueRowName>> done) override;
-    void take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
-                       std::size_t count_max, Done<std::vector<std::string>> done) override;
     // These call no hook.
     void list_upcoming_rows(std::shared_ptr<const StoreScope> scope, UpcomingRowQuery query,
                             Done<UpcomingRowPage> done) override;

@@ -184,8 +184,3 @@ groups:
         expr: count by (job) (increase(muster_sharding_sends_slowed_total[30m]) > 0)
         labels: {severity: warning}
         annotations: {summary: "a backlog of sends has slowed their senders on {{ $value }} nodes"}
-      - alert: MusterStoreBasic
-        expr: count by (job) (muster_sharding_store_basic_total > 0)
-        for: 15m
-        labels: {severity: info}
-        annotations: {summary: "the store of {{ $value }} nodes lacks the queue calls"}

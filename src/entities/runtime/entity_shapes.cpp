@@ -51,9 +51,6 @@ result<ShapeRecord> read_shape_record(EntityStore& store, const StoreScope& scop
     using Done = EntityStore::Done<StoredState>;
     const KeyClaim claim = shape_row_of(scope);
     auto row = wait_for_store<StoredState>([&](Done done) { store.load_unclaimed(claim, std::move(done)); });
-    // All hosts claim this row with the same fence, so a load disturbs none.
-    if (!row && row.error() == Errc::not_supported)
-        row = wait_for_store<StoredState>([&](Done done) { store.load(claim, std::move(done)); });
     if (!row) return std::move(row).error();
     return decode_shape_row(*row, scope);
 }
@@ -98,8 +95,7 @@ result<void> detail::check_against_store(const ShapesOfType& type, EntityStore& 
             [&, key = *from](EntityStore::Done<StateShapePage> done) {
                 store.count_state_shapes(shared_scope, key, std::move(done));
             });
-        if (!page && page.error() != Errc::not_supported) return page.error();
-        if (!page) return sharding::host_refusal(scope.type, *sharding::misfit_without_counts(misfits));
+        if (!page) return page.error();
         if (const Error* const misfit = sharding::misfit_with_rows(misfits, *page))
             return sharding::host_refusal(scope.type, *misfit);
         from = page->next;

@@ -32,7 +32,6 @@ muster_actors_sources = files(
     'store_access/majority_clock.cpp',
     'store_access/own_side.cpp',
     'store_access/poll_duty.cpp',
-    'store_access/queue_calls.cpp',
     'store_access/row.cpp',
     'store_access/shape_record.cpp',
     'store_access/shape_registry.cpp',

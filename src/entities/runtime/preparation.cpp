@@ -73,26 +73,7 @@ void Preparation::identify() {
 void Preparation::on_identified(const result<std::uint64_t>& database) {
     if (!database) return fail(database.error());
     traits_.database = *database;
-    try_queue_calls();
-}
-
-void Preparation::try_queue_calls() {
-    const auto store = storage_->store();
-    if (!store) return;
-    using Types = result<std::vector<OverdueEntityType>>;
-    const auto on_loop = [weak = weak_from_this()](const Types& tried) {
-        const auto self = weak.lock();
-        if (!self) return;
-        if (!tried && tried.error() != Errc::not_supported) return self->fail(tried.error());
-        if (tried)
-            self->storage_->note_queue_calls();
-        else
-            self->storage_->alarms().note_basic_store(self->group_->options().name, tried.error());
-        self->check_stored_states();
-    };
-    store->list_overdue_types(storage_->scope(), WallTime{}, [node = group_->node(), on_loop](Types tried) {
-        node.post([on_loop, tried = std::move(tried)] { on_loop(tried); });
-    });
+    check_stored_states();
 }
 
 void Preparation::check_stored_states() {
@@ -111,19 +92,19 @@ void Preparation::await_fitting_states() {
     await_callees();
 }
 
-/// The database's user may lack the procedure for commits. Nobody claims this key, so the commit is fenced.
+/// The database's user may lack the permission to write. Nobody claims this key, so the commit has no effect.
 void Preparation::try_commit() {
     const auto store = storage_->store();
     if (!store) return;
-    const auto on_loop = [weak = weak_from_this()](const result<void>& tried) {
+    const auto on_loop = [weak = weak_from_this()](const result<CommitVerdict>& tried) {
         const auto self = weak.lock();
-        if (self && !tried && tried.error() != Errc::fenced) return self->fail(tried.error());
+        if (self && !tried) return self->fail(tried.error());
         if (self) self->await_callees();
     };
-    store->commit_turns({std::make_shared<const StoreScope>(), {}, {}}, 1, {},
-                        [node = group_->node(), on_loop](result<void> tried) {
-                            node.post([on_loop, tried = std::move(tried)] { on_loop(tried); });
-                        });
+    store->commit_checked_turns({std::make_shared<const StoreScope>(), {}, {}}, 1, {},
+                                [node = group_->node(), on_loop](result<CommitVerdict> tried) {
+                                    node.post([on_loop, tried = std::move(tried)] { on_loop(tried); });
+                                });
 }
 
 void Preparation::fail(const Error& why) {

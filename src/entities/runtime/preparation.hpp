@@ -22,7 +22,6 @@ public:
 private:
     void identify();
     void on_identified(const result<std::uint64_t>& database);
-    void try_queue_calls();
     void check_stored_states();
     void await_fitting_states();
     void try_commit();

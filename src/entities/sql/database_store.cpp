@@ -64,11 +64,11 @@ public:
 
     void identify_database(std::uint64_t /*proposal*/, Done<std::uint64_t> done) override {
         // Any read connects, and has the usual timeout and errors.
-        reminders_of({std::make_shared<const StoreScope>(), {}, {}}, {},
-                     [queue = queue_.get(), done = std::move(done)](const auto& read) mutable {
-                         if (!read) return done(read.error());
-                         done(queue->database_identity.load());
-                     });
+        read_recent_replies({std::make_shared<const StoreScope>(), {}, {}},
+                            [queue = queue_.get(), done = std::move(done)](const auto& read) mutable {
+                                if (!read) return done(read.error());
+                                done(queue->database_identity.load());
+                            });
     }
     std::shared_ptr<const std::atomic<std::uint32_t>> database_reconnects() const override {
         return queue_->reconnects();
@@ -80,9 +80,6 @@ public:
     void load(KeyClaim claim, Done<StoredState> done) override {
         queue_->push(store::load(std::move(claim), std::move(done)));
     }
-    void load_in_shard(KeyClaim claim, std::uint64_t shard, Done<StoredState> done) override {
-        queue_->push(store::load_in_shard(std::move(claim), shard, std::move(done)));
-    }
     void release_claim(KeyClaim claim, std::uint64_t shard, Done<void> done) override {
         queue_->push(store::release_claim(std::move(claim), shard, std::move(done)));
     }
@@ -92,18 +89,11 @@ public:
     void erase(KeyClaim claim, std::uint64_t version, Done<void> done) override {
         queue_->push(store::erase(std::move(claim), version, std::move(done)));
     }
-    bool commits_turns() const noexcept override { return true; }
-    void commit_turns(KeyClaim claim, std::uint64_t version, TurnChanges changes, Done<void> done) override {
-        queue_->push(store::commit_turns(std::move(claim), version, std::move(changes), std::move(done)));
-    }
     void set_reminder(KeyClaim claim, StoredReminder reminder, Done<void> done) override {
         queue_->push(store::set_reminder(std::move(claim), std::move(reminder), std::move(done)));
     }
     void clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, Done<void> done) override {
         queue_->push(store::clear_reminder(std::move(claim), std::move(name), sequence, std::move(done)));
-    }
-    void reminders_of(KeyClaim claim, WallTime due_by, Done<std::vector<StoredReminder>> done) override {
-        queue_->push(store::reminders_of(std::move(claim), due_by, std::move(done)));
     }
     void list_stored_keys(std::shared_ptr<const StoreScope> scope, StoredKeyQuery query,
                           Done<StoredKeyPage> done) override {
@@ -115,10 +105,6 @@ public:
     void count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
                             Done<StateShapePage> done) override {
         queue_->push(store::count_state_shapes(std::move(scope), std::move(from), std::move(done)));
-    }
-    void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
-                  std::size_t count_max, Done<std::vector<std::string>> done) override {
-        queue_->push(store::take_due(std::move(scope), now, retry_at, count_max, std::move(done)));
     }
     void load_entity_row(KeyClaim claim, std::uint64_t shard, Done<StoredEntityRow> done) override {
         queue_->push(store::load_entity_row(std::move(claim), shard, std::move(done)));
@@ -144,10 +130,6 @@ public:
     void take_due_rows(std::shared_ptr<const StoreScope> scope, DueRowQuery query,
                        Done<std::vector<DueRowName>> done) override {
         queue_->push(store::take_due_rows(std::move(scope), query, std::move(done)));
-    }
-    void take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
-                       std::size_t count_max, Done<std::vector<std::string>> done) override {
-        queue_->push(store::take_due_keys(std::move(scope), now, retry_at, count_max, std::move(done)));
     }
     void list_upcoming_rows(std::shared_ptr<const StoreScope> scope, UpcomingRowQuery query,
                             Done<UpcomingRowPage> done) override {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// muster_apply_3, which can run every call, the queue calls too. Databases keep the released text of it and
+/// muster_apply_3, which runs the calls of a batch. Databases keep the released text of it and
 /// of its functions, so that text never changes.
 ///
 /// No plan rests on statistics or on the predicate of an index. Sequential scans and sorts are disabled, and

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The arguments of the queue calls as the ranges of an index, which SQLite and PostgreSQL read alike.
+/// The arguments of calls on waiting rows as ranges of an index, which SQLite and PostgreSQL read alike.
 #include "entities/store/call.hpp"
 
 namespace muster::store {

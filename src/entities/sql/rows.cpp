@@ -119,7 +119,6 @@ Outcome outcome_of(const Request& request, std::span<Row> rows, bool is_repeated
     case Kind::CountWaiting:
         return Reply{WaitingRowCounts{as_count(rows[1].number), as_count(rows[0].number),
                                       as_count(rows[0].time), as_count(rows[1].time)}};
-    case Kind::RemindersOf:
     case Kind::RecentReplies:
     case Kind::FindArchived: return Reply{stored_rows(request, rows)};
     case Kind::ReadWaiting: return Reply{waiting_page(request, rows)};
@@ -135,12 +134,6 @@ Outcome outcome_of(const Request& request, std::span<Row> rows, bool is_repeated
         std::vector<DueRowName> names;
         for (Row& row : rows) names.push_back({std::move(row.name), std::move(row.value).value_or("")});
         return Reply{std::move(names)};
-    }
-    case Kind::TakeDue:
-    case Kind::TakeDueKeys: {
-        std::vector<std::string> keys;
-        for (Row& row : rows) keys.push_back(std::move(row.name));
-        return Reply{std::move(keys)};
     }
     default: return reply_to_write(request);
     }

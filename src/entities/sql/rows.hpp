@@ -15,7 +15,6 @@ namespace muster::store {
 /// | a read of rows | per row      | sequence                        | due          | name        | message |
 /// | CountWaiting   | first        | sends                           | their bytes  |             |         |
 /// |                | second       | reminders                       | replies      |             |         |
-/// | TakeDue(Keys)  | per row      |                                 |              | key         |         |
 /// | TakeDueRows    | per row      |                                 |              | key         | name    |
 /// | Peek           | 0 or 1       | version                         |              |             | state   |
 /// | List           | per key      | version                         | size         | key         |         |

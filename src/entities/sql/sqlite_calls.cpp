@@ -17,8 +17,6 @@ public:
         case Kind::LoadRow: return load();
         case Kind::SetReminder:
         case Kind::ClearReminder: return write_reminder();
-        case Kind::RemindersOf: return reminders();
-        case Kind::TakeDue: return take_due();
         case Kind::Release: return release();
         case Kind::Peek: return peek();
         case Kind::List: return list();
@@ -101,12 +99,6 @@ private:
         return {};
     }
 
-    std::vector<Row> reminders() {
-        return select(R"(
-            SELECT sequence, due, name, message FROM muster_reminders INDEXED BY muster_reminders_of_key
-            WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4) AND due <= ?9)");
-    }
-
     std::vector<Row> peek() {
         return select(R"(
             SELECT version, 0, NULL, state FROM muster_entities
@@ -134,19 +126,6 @@ private:
                 AND (cluster, data_center, type) = (?1, ?2, ?3) AND length(state) >= 0
             GROUP BY 2
             UNION ALL SELECT -1, 0, key, NULL FROM stop)");
-    }
-
-    std::vector<Row> take_due() {
-        std::vector<Row> rows = select(R"(
-            SELECT rowid, 0, key, NULL FROM muster_reminders INDEXED BY muster_reminders_due
-            WHERE (cluster, data_center, type) = (?1, ?2, ?3) AND wake_at <= ?9 ORDER BY wake_at LIMIT ?6)");
-        for (const Row& row : rows) {
-            SqliteQuery postpone =
-                query("UPDATE muster_reminders SET wake_at = max(due, ?10) WHERE rowid = ?11");
-            postpone.bind(11, row.number);
-            postpone.next();
-        }
-        return rows;
     }
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// The queue calls on SQLite that read rows or find the keys which are due.
+/// The calls on SQLite that read waiting rows or find the keys which are due.
 #include "entities/store/row_names.hpp"
 #include "queue_plans.hpp"
 #include "sqlite_statements.hpp"
@@ -279,7 +279,6 @@ std::vector<Row> run_sqlite_queue_call(const SqliteStatements& statements) {
     case Kind::CountWaiting: return count_sqlite_rows(statements);
     case Kind::RecentReplies: return read_sqlite_replies(statements);
     case Kind::FindArchived: return find_sqlite_replies(statements);
-    case Kind::TakeDueKeys:
     case Kind::TakeDueRows: return SqliteSweep{statements}.take_due_rows();
     case Kind::ListUpcoming: return list_sqlite_upcoming(statements);
     default: return list_sqlite_overdue(statements);

@@ -62,7 +62,7 @@ private:
 
 /// A Save, an Erase or a Touch.
 std::vector<Row> run_sqlite_write(const SqliteStatements& statements);
-/// The queue calls that neither claim nor commit.
+/// The calls on waiting rows that neither claim nor commit.
 std::vector<Row> run_sqlite_queue_call(const SqliteStatements& statements);
 /// The second row of a LoadRow.
 Row sqlite_queue_summary(const SqliteStatements& statements);

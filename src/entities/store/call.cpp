@@ -173,11 +173,6 @@ Call load(KeyClaim claim, EntityStore::Done<StoredState> done) {
     return typed_call<StoredState>({Kind::Load, std::move(claim)}, std::move(done));
 }
 
-Call load_in_shard(KeyClaim claim, std::uint64_t shard, EntityStore::Done<StoredState> done) {
-    return typed_call<StoredState>({.kind = Kind::Load, .claim = std::move(claim), .shard = shard},
-                                   std::move(done));
-}
-
 Call release_claim(KeyClaim claim, std::uint64_t shard, EntityStore::Done<void> done) {
     return typed_call<void>({.kind = Kind::Release, .claim = std::move(claim), .shard = shard},
                             std::move(done));
@@ -191,10 +186,6 @@ Call erase(KeyClaim claim, std::uint64_t version, EntityStore::Done<void> done) 
     return typed_call<void>({Kind::Erase, std::move(claim), version}, std::move(done));
 }
 
-Call commit_turns(KeyClaim claim, std::uint64_t version, TurnChanges changes, EntityStore::Done<void> done) {
-    return typed_call<void>(commit_request(std::move(claim), version, std::move(changes)), std::move(done));
-}
-
 Call set_reminder(KeyClaim claim, StoredReminder reminder, EntityStore::Done<void> done) {
     return typed_call<void>({Kind::SetReminder, std::move(claim), reminder.sequence, std::move(reminder.name),
                              std::move(reminder.message), reminder.due},
@@ -204,11 +195,6 @@ Call set_reminder(KeyClaim claim, StoredReminder reminder, EntityStore::Done<voi
 Call clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, EntityStore::Done<void> done) {
     return typed_call<void>({Kind::ClearReminder, std::move(claim), sequence, std::move(name)},
                             std::move(done));
-}
-
-Call reminders_of(KeyClaim claim, WallTime due_by, EntityStore::Done<std::vector<StoredReminder>> done) {
-    return typed_call<std::vector<StoredReminder>>({Kind::RemindersOf, std::move(claim), 0, {}, {}, due_by},
-                                                   std::move(done));
 }
 
 Call list_stored_keys(std::shared_ptr<const StoreScope> scope, const StoredKeyQuery& query,
@@ -222,13 +208,6 @@ Call list_stored_keys(std::shared_ptr<const StoreScope> scope, const StoredKeyQu
 
 Call load_unclaimed(KeyClaim claim, EntityStore::Done<StoredState> done) {
     return typed_call<StoredState>({Kind::Peek, std::move(claim)}, std::move(done));
-}
-
-Call take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at, std::size_t count_max,
-              EntityStore::Done<std::vector<std::string>> done) {
-    const auto count = std::min<std::uint64_t>(count_max, stored_number_max);
-    return typed_call<std::vector<std::string>>(
-        {Kind::TakeDue, {std::move(scope), {}, {}}, count, {}, {}, now, retry_at}, std::move(done));
 }
 
 Call load_entity_row(KeyClaim claim, std::uint64_t shard, EntityStore::Done<StoredEntityRow> done) {
@@ -271,13 +250,6 @@ Call find_archived_replies(KeyClaim claim, std::vector<std::string> names,
     Request request{Kind::FindArchived, std::move(claim)};
     request.details = sorted_set(std::move(names));
     return typed_call<std::vector<StoredReminder>>(std::move(request), std::move(done));
-}
-
-Call take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
-                   std::size_t count_max, EntityStore::Done<std::vector<std::string>> done) {
-    Call call = take_due(std::move(scope), now, retry_at, count_max, std::move(done));
-    call.request.kind = Kind::TakeDueKeys;
-    return call;
 }
 
 Call take_due_rows(std::shared_ptr<const StoreScope> scope, const DueRowQuery& query,

@@ -14,12 +14,12 @@ inline constexpr std::size_t value_bytes_max = std::size_t{64} << 20; ///< of a 
 /// Per store. Further calls fail with limit_reached.
 inline constexpr std::size_t pending_calls_max = 65'536;
 
-// The bounds of the queue calls. muster_apply_3 has the same numbers.
+// The bounds of the calls on waiting rows. The procedures in PostgreSQL have the same numbers.
 inline constexpr std::size_t counted_sends_max = 1024; ///< StoredEntityRow::waiting_sends
 /// Of the archived replies in WaitingRowCounts, and in PostgreSQL also of the reminders and of the sends. It
 /// takes about a second, and still shows that a key has reached the limit at which its senders are slowed.
 inline constexpr std::size_t counted_rows_max = 1'000'000;
-/// The replies that one take_due_keys() deletes, per table. Four calls a second expire 32 000.
+/// The replies that one take_due_rows() deletes, per table. Four calls a second expire 32 000.
 inline constexpr std::size_t swept_rows_max = 8192;
 /// A send that it parks counts as this many of them.
 inline constexpr std::size_t parking_cost = 2;
@@ -34,7 +34,8 @@ inline constexpr std::size_t overdue_replies_max = 1000; ///< that list_overdue_
 /// The rows of all types that one count_state_shapes() reads, so that entities wait for it only briefly.
 inline constexpr std::size_t shape_scan_max = 10'000;
 
-/// The procedure in PostgreSQL knows the kinds by their numbers.
+/// The procedures in PostgreSQL know the kinds by their numbers. A commit of turns is a Save, an Erase or a
+/// Touch with CommitChecks.
 enum class Kind : std::uint8_t {
     Generation,
     Load,
@@ -42,43 +43,35 @@ enum class Kind : std::uint8_t {
     Erase,
     SetReminder,
     ClearReminder,
-    RemindersOf,
-    TakeDue,
-    Release,
+    Release = 8,
     Touch, ///< a Save that keeps the state
     Peek,  ///< a Load that claims nothing
     List,  ///< at most `number` keys, from its key on and below its `value`
-    // The queue calls. A checked commit is a Save, an Erase or a Touch with CommitChecks.
     LoadRow,
     ReadWaiting,
     CountWaiting,
     RecentReplies,
     FindArchived,
-    TakeDueKeys,
-    ListUpcoming, ///< from the row with its `retry_at` as wake_at, its key and its name
+    ListUpcoming = 18, ///< from the row with its `retry_at` as wake_at, its key and its name
     ListOverdue,
     TakeDueRows,
     CountShapes = 40, ///< with the arguments of a List. No procedure runs it.
 };
 
 constexpr bool claims_row(Kind kind) noexcept { return kind == Kind::Load || kind == Kind::LoadRow; }
-constexpr bool takes_due(Kind kind) noexcept {
-    return kind == Kind::TakeDue || kind == Kind::TakeDueKeys || kind == Kind::TakeDueRows;
-}
+constexpr bool takes_due(Kind kind) noexcept { return kind == Kind::TakeDueRows; }
 /// Whether it only reads reminders, sends or replies.
-constexpr bool reads_rows(Kind kind) noexcept {
-    return kind == Kind::RemindersOf || (kind > Kind::LoadRow && !takes_due(kind));
-}
+constexpr bool reads_rows(Kind kind) noexcept { return kind > Kind::LoadRow && !takes_due(kind); }
 
 constexpr bool raises_version(Kind kind) noexcept {
     return kind == Kind::Save || kind == Kind::Erase || kind == Kind::Touch;
 }
 
 /// What a call returns: the alternative of its EntityStore::Done, or std::monostate for void.
-using Reply = std::variant<std::monostate, std::uint64_t, StoredState, std::vector<StoredReminder>,
-                           std::vector<DueRowName>, std::vector<std::string>, StoredKeyPage, StoredEntityRow,
-                           CommitVerdict, WaitingRowPage, WaitingRowCounts, UpcomingRowPage,
-                           std::vector<OverdueEntityType>, StateShapePage>;
+using Reply =
+    std::variant<std::monostate, std::uint64_t, StoredState, std::vector<StoredReminder>,
+                 std::vector<DueRowName>, StoredKeyPage, StoredEntityRow, CommitVerdict, WaitingRowPage,
+                 WaitingRowCounts, UpcomingRowPage, std::vector<OverdueEntityType>, StateShapePage>;
 using Outcome = result<Reply>;
 
 /// What CheckedTurnChanges adds to TurnChanges.
@@ -91,7 +84,7 @@ struct CommitChecks {
     std::optional<std::string> erased_reply{};
 };
 
-/// What TakeDueRows adds to TakeDueKeys.
+/// What a TakeDueRows does to kept replies.
 struct ReplyExpiry {
     WallTime by{};           ///< at most the call's `now`
     WallTime parked_until{}; ///< for the replies that are due only at `now`
@@ -101,23 +94,19 @@ struct ReplyExpiry {
 struct Request {
     Kind kind{};
     KeyClaim claim;
-    std::uint64_t number = 0; ///< a version, a sequence, or the count_max of TakeDue
+    std::uint64_t number = 0; ///< a version, a sequence, or the count_max of TakeDueRows
     std::string name{};       ///< of a reminder
     std::string value{};      ///< a state or a message
-    WallTime time{};          ///< a reminder's `due`, `due_by`, or the `now` of TakeDue
+    WallTime time{};          ///< a reminder's `due`, or the `now` of TakeDueRows
     WallTime retry_at{};
-    std::optional<std::uint64_t> shard{};    ///< of a Release, and of a Load that heeds releases
+    std::optional<std::uint64_t> shard{};    ///< of a Release and a LoadRow
     std::vector<ReminderChange> reminders{}; ///< changed if, and only if, this call raises the version
     /// Of a checked commit, a ReadWaiting, a FindArchived, whose names are sorted, or a TakeDueRows.
     std::variant<std::monostate, CommitChecks, WaitingRowQuery, std::vector<std::string>, ReplyExpiry>
         details{};
 
     const CommitChecks* checks() const noexcept { return std::get_if<CommitChecks>(&details); }
-    ReplyExpiry reply_expiry() const noexcept {
-        const auto* const expiry = std::get_if<ReplyExpiry>(&details);
-        return expiry ? *expiry : ReplyExpiry{time, time};
-    }
-    bool is_queue_call() const noexcept { return kind >= Kind::LoadRow || checks() != nullptr; }
+    const ReplyExpiry& reply_expiry() const { return std::get<ReplyExpiry>(details); }
 };
 
 /// Whether it deletes a send to the committing key.
@@ -136,19 +125,14 @@ struct Call {
 // The functions of EntityStore.
 Call generation(std::string cluster, std::string identity, EntityStore::Done<std::uint64_t> done);
 Call load(KeyClaim claim, EntityStore::Done<StoredState> done);
-Call load_in_shard(KeyClaim claim, std::uint64_t shard, EntityStore::Done<StoredState> done);
 Call release_claim(KeyClaim claim, std::uint64_t shard, EntityStore::Done<void> done);
 Call save(KeyClaim claim, std::uint64_t version, std::string state, EntityStore::Done<void> done);
 Call erase(KeyClaim claim, std::uint64_t version, EntityStore::Done<void> done);
-Call commit_turns(KeyClaim claim, std::uint64_t version, TurnChanges changes, EntityStore::Done<void> done);
 Call set_reminder(KeyClaim claim, StoredReminder reminder, EntityStore::Done<void> done);
 Call clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, EntityStore::Done<void> done);
-Call reminders_of(KeyClaim claim, WallTime due_by, EntityStore::Done<std::vector<StoredReminder>> done);
 Call list_stored_keys(std::shared_ptr<const StoreScope> scope, const StoredKeyQuery& query,
                       EntityStore::Done<StoredKeyPage> done);
 Call load_unclaimed(KeyClaim claim, EntityStore::Done<StoredState> done);
-Call take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at, std::size_t count_max,
-              EntityStore::Done<std::vector<std::string>> done);
 Call load_entity_row(KeyClaim claim, std::uint64_t shard, EntityStore::Done<StoredEntityRow> done);
 Call commit_checked_turns(KeyClaim claim, std::uint64_t version, CheckedTurnChanges changes,
                           EntityStore::Done<CommitVerdict> done);
@@ -157,8 +141,6 @@ Call count_waiting_rows(KeyClaim claim, EntityStore::Done<WaitingRowCounts> done
 Call read_recent_replies(KeyClaim claim, EntityStore::Done<std::vector<StoredReminder>> done);
 Call find_archived_replies(KeyClaim claim, std::vector<std::string> names,
                            EntityStore::Done<std::vector<StoredReminder>> done);
-Call take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
-                   std::size_t count_max, EntityStore::Done<std::vector<std::string>> done);
 Call take_due_rows(std::shared_ptr<const StoreScope> scope, const DueRowQuery& query,
                    EntityStore::Done<std::vector<DueRowName>> done);
 Call list_upcoming_rows(std::shared_ptr<const StoreScope> scope, const UpcomingRowQuery& query,
@@ -170,7 +152,7 @@ Call count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string fro
 
 /// The UpcomingRowPage::next of a page that ends before this row.
 std::string upcoming_cursor(WallTime wake_at, std::string_view key, std::string_view name);
-/// When a send that take_due_keys() parks at `now` is looked at again.
+/// When a send that take_due_rows() parks at `now` is looked at again.
 WallTime parked_until(WallTime now) noexcept;
 
 /// Errors: too_large beyond a limit above or for a number of 2^63 or more; invalid_argument without a scope,

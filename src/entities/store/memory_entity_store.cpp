@@ -165,10 +165,6 @@ void MemoryEntityStore::load(KeyClaim claim, Done<StoredState> done) {
     client_->start(CallKind::Load, store::load(std::move(claim), std::move(done)));
 }
 
-void MemoryEntityStore::load_in_shard(KeyClaim claim, std::uint64_t shard, Done<StoredState> done) {
-    client_->start(CallKind::Load, store::load_in_shard(std::move(claim), shard, std::move(done)));
-}
-
 void MemoryEntityStore::release_claim(KeyClaim claim, std::uint64_t shard, Done<void> done) {
     client_->start(std::nullopt, store::release_claim(std::move(claim), shard, std::move(done)));
 }
@@ -179,12 +175,6 @@ void MemoryEntityStore::save(KeyClaim claim, std::uint64_t version, std::string 
 
 void MemoryEntityStore::erase(KeyClaim claim, std::uint64_t version, Done<void> done) {
     client_->start(CallKind::Erase, store::erase(std::move(claim), version, std::move(done)));
-}
-
-void MemoryEntityStore::commit_turns(KeyClaim claim, std::uint64_t version, TurnChanges changes,
-                                     Done<void> done) {
-    client_->start(CallKind::Save,
-                   store::commit_turns(std::move(claim), version, std::move(changes), std::move(done)));
 }
 
 void MemoryEntityStore::set_reminder(KeyClaim claim, StoredReminder reminder, Done<void> done) {
@@ -198,11 +188,6 @@ void MemoryEntityStore::clear_reminder(KeyClaim claim, std::string name, std::ui
                    store::clear_reminder(std::move(claim), std::move(name), sequence, std::move(done)));
 }
 
-void MemoryEntityStore::reminders_of(KeyClaim claim, WallTime due_by,
-                                     Done<std::vector<StoredReminder>> done) {
-    client_->start(CallKind::RemindersOf, store::reminders_of(std::move(claim), due_by, std::move(done)));
-}
-
 void MemoryEntityStore::list_stored_keys(std::shared_ptr<const StoreScope> scope, StoredKeyQuery query,
                                          Done<StoredKeyPage> done) {
     client_->start(CallKind::Load, store::list_stored_keys(std::move(scope), query, std::move(done)));
@@ -210,12 +195,6 @@ void MemoryEntityStore::list_stored_keys(std::shared_ptr<const StoreScope> scope
 
 void MemoryEntityStore::load_unclaimed(KeyClaim claim, Done<StoredState> done) {
     client_->start(CallKind::Load, store::load_unclaimed(std::move(claim), std::move(done)));
-}
-
-void MemoryEntityStore::take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
-                                 std::size_t count_max, Done<std::vector<std::string>> done) {
-    client_->start(CallKind::TakeDue,
-                   store::take_due(std::move(scope), now, retry_at, count_max, std::move(done)));
 }
 
 void MemoryEntityStore::load_entity_row(KeyClaim claim, std::uint64_t shard, Done<StoredEntityRow> done) {
@@ -250,13 +229,6 @@ void MemoryEntityStore::find_archived_replies(KeyClaim claim, std::vector<std::s
 void MemoryEntityStore::take_due_rows(std::shared_ptr<const StoreScope> scope, DueRowQuery query,
                                       Done<std::vector<DueRowName>> done) {
     client_->start(CallKind::TakeDue, store::take_due_rows(std::move(scope), query, std::move(done)));
-}
-
-void MemoryEntityStore::take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now,
-                                      WallTime retry_at, std::size_t count_max,
-                                      Done<std::vector<std::string>> done) {
-    client_->start(CallKind::TakeDue,
-                   store::take_due_keys(std::move(scope), now, retry_at, count_max, std::move(done)));
 }
 
 void MemoryEntityStore::list_upcoming_rows(std::shared_ptr<const StoreScope> scope, UpcomingRowQuery query,

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// What the queue calls do to MemoryTables. The cost of each follows the rows that it returns or changes.
+/// Commits and the calls on waiting rows in MemoryTables. The cost of each follows the rows that it returns
+/// or changes.
 #include "memory_tables.hpp"
 #include "row_names.hpp"
 #include <algorithm>
@@ -139,12 +140,6 @@ std::vector<StoredReminder> MemoryTables::find_archived(const Entity& entity,
         if (const auto found = entity.archive.find(name); found != entity.archive.end())
             replies.push_back(found->second);
     return replies;
-}
-
-std::vector<std::string> MemoryTables::take_due_keys(const Request& request) {
-    std::vector<std::string> keys;
-    for (DueRowName& row : take_due_rows(request)) keys.push_back(std::move(row.key));
-    return keys;
 }
 
 std::vector<DueRowName> MemoryTables::take_due_rows(const Request& request) {

@@ -29,8 +29,6 @@ Outcome MemoryTables::apply(Request request) {
     case Kind::Load:
     case Kind::LoadRow: return load(request);
     case Kind::Release: release(request); return Reply{};
-    case Kind::RemindersOf: return Reply{reminders_of(claim, request.time)};
-    case Kind::TakeDue: return Reply{take_due(request)};
     case Kind::Peek: return Reply{entity_of(claim).stored};
     case Kind::List: return Reply{list(request)};
     case Kind::CountShapes: return Reply{count_shapes(request)};
@@ -45,7 +43,6 @@ Outcome MemoryTables::apply(Request request) {
     case Kind::FindArchived:
         return Reply{find_archived(entity_of(claim), std::get<std::vector<std::string>>(request.details))};
     case Kind::TakeDueRows: return Reply{take_due_rows(request)};
-    case Kind::TakeDueKeys: return Reply{take_due_keys(request)};
     case Kind::ListUpcoming: return Reply{list_upcoming(request)};
     case Kind::ListOverdue: return Reply{list_overdue(request)};
     default: return request.checks() ? commit_checked(std::move(request)) : write(std::move(request));
@@ -150,7 +147,7 @@ void MemoryTables::remove_reminder(Scope& scope, Entity& entity, const std::stri
     const auto old = entity.reminders.find(name);
     if (old == entity.reminders.end()) return;
     scope.wakes.erase({old->second.wake_at, old->second.stored.key, name});
-    (is_reminder_name(name) ? entity.reminder_dues : entity.other_dues).erase({old->second.stored.due, name});
+    if (is_reminder_name(name)) entity.reminder_dues.erase({old->second.stored.due, name});
     --count_of(entity.counts, name);
     if (is_send_name(name)) entity.counts.send_bytes -= old->second.stored.message.size();
     entity.reminders.erase(old);
@@ -161,40 +158,10 @@ void MemoryTables::add_reminder(Scope& scope, Reminder reminder) {
     const std::string name = reminder.stored.name;
     if (entity.reminders.contains(name)) return;
     scope.wakes.emplace(reminder.wake_at, reminder.stored.key, name);
-    (is_reminder_name(name) ? entity.reminder_dues : entity.other_dues).emplace(reminder.stored.due, name);
+    if (is_reminder_name(name)) entity.reminder_dues.emplace(reminder.stored.due, name);
     ++count_of(entity.counts, name);
     if (is_send_name(name)) entity.counts.send_bytes += reminder.stored.message.size();
     entity.reminders.emplace(name, std::move(reminder));
-}
-
-std::vector<StoredReminder> MemoryTables::reminders_of(const KeyClaim& claim, WallTime due_by) {
-    const Entity& entity = entity_of(claim);
-    std::vector<StoredReminder> reminders;
-    for (const Dues* dues : {&entity.reminder_dues, &entity.other_dues})
-        for (const auto& [due, name] : *dues) {
-            if (due > due_by) break;
-            reminders.push_back(entity.reminders.at(name).stored);
-        }
-    std::ranges::sort(reminders, {}, [](const StoredReminder& row) { return std::tie(row.due, row.name); });
-    return reminders;
-}
-
-std::vector<std::string> MemoryTables::take_due(const Request& request) {
-    Scope& scope = scopes_[*request.claim.scope];
-    std::vector<std::string> keys;
-    decltype(scope.wakes) postponed;
-    while (keys.size() < request.number && !scope.wakes.empty() &&
-           std::get<WallTime>(*scope.wakes.begin()) <= request.time) {
-        auto wake = scope.wakes.extract(scope.wakes.begin());
-        auto& [wake_at, key, name] = wake.value();
-        Reminder& reminder = scope.entities.at(key).reminders.at(name);
-        reminder.wake_at = std::max(reminder.stored.due, request.retry_at);
-        wake_at = reminder.wake_at;
-        keys.push_back(key);
-        postponed.insert(std::move(wake));
-    }
-    scope.wakes.merge(postponed);
-    return keys;
 }
 
 StoredKeyPage MemoryTables::list(const Request& request) {

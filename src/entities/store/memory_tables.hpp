@@ -22,7 +22,7 @@ private:
     struct Reminder {
         StoredReminder stored;
         std::optional<KeyFence> fence; ///< of set_reminder()
-        WallTime wake_at;              ///< its due time, until take_due() postpones it
+        WallTime wake_at;              ///< its due time, until take_due_rows() postpones it
     };
     using Rows = std::map<std::string, Reminder, std::less<>>;   ///< by name
     using Dues = std::set<std::pair<WallTime, std::string>>;     ///< due and name
@@ -34,7 +34,6 @@ private:
         std::uint64_t shape = 0;
         Rows reminders; ///< with the sends and the recent replies
         Dues reminder_dues;
-        Dues other_dues;
         WaitingRowCounts counts; ///< of `reminders`
         std::map<std::string, StoredReminder> archive;
     };
@@ -55,13 +54,11 @@ private:
     static void remove_reminder(Scope& scope, Entity& entity, const std::string& name);
     /// Keeps an existing one of that name.
     static void add_reminder(Scope& scope, Reminder reminder);
-    std::vector<StoredReminder> reminders_of(const KeyClaim& claim, WallTime due_by);
-    std::vector<std::string> take_due(const Request& request);
     StoredKeyPage list(const Request& request);
     StateShapePage count_shapes(const Request& request);
     Error refuse();
 
-    // The queue calls, in memory_queues.cpp.
+    // The calls on waiting rows, in memory_queues.cpp.
     Outcome commit_checked(Request request);
     static bool may_consume(const Entity& entity, const Request& request);
     static void erase_rows(Scope& scope, Entity& entity, const std::string& erased_reply);
@@ -73,7 +70,6 @@ private:
     static std::vector<StoredReminder> recent_replies(const Entity& entity);
     static std::vector<StoredReminder> find_archived(const Entity& entity,
                                                      const std::vector<std::string>& names);
-    std::vector<std::string> take_due_keys(const Request& request);
     std::vector<DueRowName> take_due_rows(const Request& request);
     static void expire_archive(Scope& scope, WallTime now);
     /// Deletes or parks the row, unless its key must be woken.

@@ -58,6 +58,7 @@ public:
                         Done<void> done) override {
         store_->clear_reminder(filter(claim), std::move(name), sequence, std::move(done));
     }
+#ifdef PREVIOUS_RELEASE
     void reminders_of(muster::KeyClaim claim, muster::WallTime due_by,
                       Done<std::vector<muster::StoredReminder>> done) override {
         store_->reminders_of(filter(claim), due_by, std::move(done));
@@ -66,6 +67,23 @@ public:
                   muster::WallTime retry_at, std::size_t count_max,
                   Done<std::vector<std::string>> done) override {
         store_->take_due(std::move(scope), now, retry_at, count_max, std::move(done));
+    }
+#endif
+
+    void release_claim(muster::KeyClaim claim, std::uint64_t shard, Done<void> done) override {
+        if (!fences_) return done({});
+        store_->release_claim(std::move(claim), shard, std::move(done));
+    }
+    void load_unclaimed(muster::KeyClaim claim, Done<muster::StoredState> done) override {
+        store_->load_unclaimed(std::move(claim), std::move(done));
+    }
+    void list_stored_keys(std::shared_ptr<const muster::StoreScope> scope, muster::StoredKeyQuery query,
+                          Done<muster::StoredKeyPage> done) override {
+        store_->list_stored_keys(std::move(scope), std::move(query), std::move(done));
+    }
+    void count_state_shapes(std::shared_ptr<const muster::StoreScope> scope, std::string from,
+                            Done<muster::StateShapePage> done) override {
+        store_->count_state_shapes(std::move(scope), std::move(from), std::move(done));
     }
 
     void load_entity_row(muster::KeyClaim claim, std::uint64_t shard,
@@ -106,11 +124,6 @@ public:
     void take_due_rows(std::shared_ptr<const muster::StoreScope> scope, muster::DueRowQuery query,
                        Done<std::vector<muster::DueRowName>> done) override {
         store_->take_due_rows(std::move(scope), query, std::move(done));
-    }
-    void take_due_keys(std::shared_ptr<const muster::StoreScope> scope, muster::WallTime now,
-                       muster::WallTime retry_at, std::size_t count_max,
-                       Done<std::vector<std::string>> done) override {
-        store_->take_due_keys(std::move(scope), now, retry_at, count_max, std::move(done));
     }
     void list_upcoming_rows(std::shared_ptr<const muster::StoreScope> scope, muster::UpcomingRowQuery query,
                             Done<muster::UpcomingRowPage> done) override {

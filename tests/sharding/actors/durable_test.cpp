@@ -85,19 +85,6 @@ struct Shelf : DurableActor<Shelf, Add, Later> {
     Labels state;
 };
 
-/// An application's store from before commit_turns().
-struct StoreWithoutCommits : EntityStore {
-    void generation(std::string, std::string, Done<std::uint64_t>) override {}
-    void load(KeyClaim, Done<StoredState>) override {}
-    void save(KeyClaim, std::uint64_t, std::string, Done<void>) override {}
-    void erase(KeyClaim, std::uint64_t, Done<void>) override {}
-    void set_reminder(KeyClaim, StoredReminder, Done<void>) override {}
-    void clear_reminder(KeyClaim, std::string, std::uint64_t, Done<void>) override {}
-    void reminders_of(KeyClaim, WallTime, Done<std::vector<StoredReminder>>) override {}
-    void take_due(std::shared_ptr<const StoreScope>, WallTime, WallTime, std::size_t,
-                  Done<std::vector<std::string>>) override {}
-};
-
 /// Sends its text to the Ledger of its own key, or for "-" of the empty key.
 struct Clerk : DurableActor<Clerk, Add> {
     std::string on(const Add& add) {
@@ -625,9 +612,6 @@ TEST_F(DurableNodes, ItReplacesAnActorNodeByNodeAndNeedsAStore) {
     EXPECT_EQ(commits, 1);
     EXPECT_THAT(Actors<Journal>::start(world[1].daemon(), {.name = "other"}, std::ref(plays)),
                 FailsWith(Errc::not_supported, HasSubstr("store")));
-    const DurableActorOptions own{.name = "other", .store = std::make_shared<StoreWithoutCommits>()};
-    EXPECT_THAT(Actors<Journal>::start(world[1].daemon(), own, std::ref(plays)),
-                FailsWith(Errc::not_supported, HasSubstr("commit_turns")));
 }
 
 class DurableFaults : public DurableNodes, public testing::WithParamInterface<unsigned> {

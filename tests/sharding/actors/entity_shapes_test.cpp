@@ -45,8 +45,6 @@ TEST_F(BuildCheck, AgainstTheDatabaseItAgreesWithAHostAndChangesNothing) {
 
     ASSERT_TRUE(operate(sharding::erase_manifest, "a"));
     EXPECT_TRUE(check_entity_shapes<Account<Swapped>>(*store, scope));
-    BasicStore without_counts{store};
-    EXPECT_THAT(check_entity_shapes<Account<Swapped>>(without_counts, scope), names_the_field);
 }
 
 TEST_F(BuildCheck, AMisspeltNameDoesNotPass) {

@@ -116,14 +116,6 @@ TEST_F(Rollouts, TheOnlyRowThatDoesNotFitIsFoundOnALaterPage) {
     EXPECT_NE(obstacle_of(appended), "");
 }
 
-TEST_F(Rollouts, AStoreThatCannotCountHasRowsOfEveryRecordedShape) {
-    options.store = std::make_shared<BasicStore>(store);
-    const auto first = deploy<Wallet<First>>();
-    ASSERT_TRUE(set(first, "500"));
-    EXPECT_THAT(obstacle_of(add_canary<Wallet<Swapped>>()), HasSubstr("state.limit"));
-    EXPECT_EQ(obstacle_of(add_canary<Wallet<Appended>>()), "");
-}
-
 TEST_F(Rollouts, TheCheckIsRepeatedBeforeTheFirstWriteAndTheHostThenGivesUpItsShards) {
     const auto first = deploy<Account<First>>();
     const auto swapped = add_canary<Account<Swapped>>();

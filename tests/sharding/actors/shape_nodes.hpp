@@ -94,38 +94,6 @@ struct Wallet : Actor<Wallet<State>, Add, Later> {
     State state;
 };
 
-/// A store of an application that has only the required calls.
-class BasicStore final : public EntityStore {
-public:
-    explicit BasicStore(std::shared_ptr<EntityStore> inner) : inner_(std::move(inner)) {}
-    void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override {
-        inner_->generation(cluster, identity, std::move(done));
-    }
-    void load(KeyClaim claim, Done<StoredState> done) override { inner_->load(claim, std::move(done)); }
-    void save(KeyClaim claim, std::uint64_t version, std::string state, Done<void> done) override {
-        inner_->save(claim, version, state, std::move(done));
-    }
-    void erase(KeyClaim claim, std::uint64_t version, Done<void> done) override {
-        inner_->erase(claim, version, std::move(done));
-    }
-    void set_reminder(KeyClaim claim, StoredReminder reminder, Done<void> done) override {
-        inner_->set_reminder(claim, reminder, std::move(done));
-    }
-    void clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, Done<void> done) override {
-        inner_->clear_reminder(claim, name, sequence, std::move(done));
-    }
-    void reminders_of(KeyClaim claim, WallTime due_by, Done<std::vector<StoredReminder>> done) override {
-        inner_->reminders_of(claim, due_by, std::move(done));
-    }
-    void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
-                  std::size_t count_max, Done<std::vector<std::string>> done) override {
-        inner_->take_due(scope, now, retry_at, count_max, std::move(done));
-    }
-
-private:
-    const std::shared_ptr<EntityStore> inner_;
-};
-
 class ShapeNodes : public ProbeNodes {
 protected:
     ShapeNodes() { options.store = store; }

@@ -262,19 +262,11 @@ TEST_F(StateShapes, ShapesThatTheDatabaseHasLostAreRecordedAgain) {
     EXPECT_THAT(recorded(), ElementsAre(shape_of<Appended>(), shape_of<First>()));
 }
 
-TEST_F(StateShapes, RowsOfAStoreWithoutTagsAreNotTakenForTheFirstShape) {
-    options.store = std::make_shared<BasicStore>(store);
-    const auto first = deploy<Wallet<First>>();
-    ASSERT_TRUE(set(first, "500", "other"));
-    const auto swapped = deploy<Wallet<Swapped>>();
-    EXPECT_THAT(logged("sharding.state.incompatible"), HasSubstr("state.limit"));
-    ASSERT_TRUE(set(swapped, "500"));
-    crash(1);
-    const auto restarted = start<Wallet<Swapped>>();
-    EXPECT_EQ(get(restarted).value(), "500");
-    crash(2);
-    options.store = store;
-    EXPECT_EQ(get(start<Wallet<Swapped>>()).value(), "500");
+TEST_F(StateShapes, UntaggedRowsThatAnEarlierReleaseHasMixedAreNotTakenForTheFirstShape) {
+    overwrite("muster.shapes", "probes",
+              sharding::encode_record(ShapeRecord{{shape_of<First>(), shape_of<Swapped>()}, true}));
+    store_untagged("a", Swapped{.cents = 500});
+    EXPECT_EQ(get(deploy<Wallet<Swapped>>()).value(), "500");
 }
 
 TEST_F(StateShapes, AHandOverWithoutAStoreIsCheckedAndKeepsAppendedFields) {

@@ -429,7 +429,7 @@ TEST_F(Stored, TheLastSaveWaitsWhileTheStoreHasTooManyCalls) {
     }});
     bool is_full = false;
     while (!is_full)
-        store->reminders_of(other, {}, [&is_full](const auto& read) { is_full = is_full || !read; });
+        store->read_recent_replies(other, [&is_full](const auto& read) { is_full = is_full || !read; });
     store->set_hooks({});
     std::optional<result<void>> left;
     world[0].daemon().async_leave([&left](result<void> outcome) { left = std::move(outcome); });

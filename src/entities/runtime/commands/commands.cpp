@@ -71,12 +71,10 @@ private:
         auto counting = row.count_waiting_rows();
         counts_ = co_await std::move(counting);
         // Sends stay, because their senders have committed them.
-        const RowWrites writes =
-            row.has_queue_calls() ? RowWrites::InOneCommit : row_writes_of(key.context().type);
-        auto removing = remove_reminders(key, row, writes);
+        auto removing = remove_reminders(key, row);
         co_await std::move(removing);
         if (counts_.kept_replies > 0) {
-            auto forgetting = remove_recent_replies(row, writes, end_of_time);
+            auto forgetting = remove_recent_replies(row);
             co_await std::move(forgetting);
         }
         if (loaded.has_archived_replies) {
@@ -90,7 +88,7 @@ private:
         row.release_if_unused();
     }
 
-    static boost::asio::awaitable<void> remove_reminders(EntityPort& key, Row& row, RowWrites writes) {
+    static boost::asio::awaitable<void> remove_reminders(EntityPort& key, Row& row) {
         for (bool has_more = true; has_more;) {
             std::vector<ReminderChange> removals;
             auto visiting =
@@ -101,7 +99,7 @@ private:
                 });
             co_await std::move(visiting);
             has_more = removals.size() == erased_rows_per_commit;
-            auto writing = write_rows(row, writes, std::move(removals), key.wall_now());
+            auto writing = write_rows(row, RowWrites::InOneCommit, std::move(removals), key.wall_now());
             co_await std::move(writing);
         }
     }

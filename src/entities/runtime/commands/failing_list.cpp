@@ -30,8 +30,6 @@ std::string failing_page_json(UpcomingRowPage page, WallTime now) {
 void list_failing_messages(const ActorContext& context, std::string_view request, Responder asker) {
     const auto store = context.storage ? context.storage->store() : nullptr;
     if (!store) return asker.fail({Errc::not_supported, {}, "this type has no store"});
-    if (!context.storage->has_queue_calls())
-        return asker.fail({Errc::not_supported, {}, "the store of this type lacks the queue calls"});
     auto from = parse_hex_member(request, "from");
     if (!from) return asker.fail(for_asker(from.error()));
 

@@ -46,13 +46,12 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
         }
         store->load_unclaimed({storage->scope(), key, {}}, done);
         const KeyClaim unclaimed{storage->scope(), key, {}};
-        const QueueCalls calls = storage->queue_calls(*store);
         // Apart, so that large reminders hide no send.
-        calls.read_waiting_rows(unclaimed, {.reminders = {.due_by = end_of_time, .rows_max = rows_max}},
-                                done);
-        calls.read_waiting_rows(unclaimed,
-                                {.senders = {.senders_max = rows_max, .rows_per_sender = rows_max}}, done);
-        calls.count_waiting_rows(unclaimed, done);
+        store->read_waiting_rows(unclaimed, {.reminders = {.due_by = end_of_time, .rows_max = rows_max}},
+                                 done);
+        store->read_waiting_rows(unclaimed,
+                                 {.senders = {.senders_max = rows_max, .rows_per_sender = rows_max}}, done);
+        store->count_waiting_rows(unclaimed, done);
         facts["reminders"].emplace_array();
         facts["sends"].emplace_array();
     }

@@ -21,19 +21,17 @@ class ShapeCommand : public std::enable_shared_from_this<ShapeCommand> {
 public:
     ShapeCommand(const ActorContext& context, Responder asker)
         : node_(context.node), name_(context.options.name), handlers_(context.type.handlers),
-          registry_(context.shapes), table_(context.node, context.storage),
-          has_tags_(context.storage->has_queue_calls()), asker_(std::move(asker)) {}
+          registry_(context.shapes), table_(context.node, context.storage), asker_(std::move(asker)) {}
 
     void list(std::string from) {
         table_.count(std::move(from), [self = shared_from_this()](result<StateShapePage> page) {
-            if (!page && page.error() != Errc::not_supported) return self->fail(page.error());
+            if (!page) return self->fail(page.error());
             // Afterwards, so that the record has each tag that was counted.
-            self->table_.read([self, counted = std::move(page)](const result<ShapeRecord>& record) {
+            self->table_.read([self, rows = *std::move(page)](const result<ShapeRecord>& record) {
                 if (!record) return self->fail(record.error());
-                const StateShapePage* const rows = counted && self->has_tags_ ? &*counted : nullptr;
                 boost::json::object all =
-                    describe_shapes(*record, rows, self->registry_->own_text(), self->handlers_);
-                if (rows && rows->next) all["next"] = to_hex(*rows->next);
+                    describe_shapes(*record, &rows, self->registry_->own_text(), self->handlers_);
+                if (rows.next) all["next"] = to_hex(*rows.next);
                 self->reply(all);
             });
         });
@@ -85,8 +83,6 @@ private:
     }
 
     void change(std::uint64_t tag, const char* outcome, ShapeTable::Edit edit) {
-        if (!has_tags_)
-            return fail({Errc::not_supported, {}, "the store of this type lacks the queue calls"});
         table_.update(std::move(edit),
                       [self = shared_from_this(), tag, outcome](const result<ShapeRecord>& record) {
                           if (!record) return self->fail(record.error());
@@ -119,7 +115,6 @@ private:
     const std::span<const detail::ActorHandler> handlers_; ///< static
     const std::shared_ptr<ShapeRegistry> registry_;
     const ShapeTable table_;
-    const bool has_tags_;
     Responder asker_;
 };
 

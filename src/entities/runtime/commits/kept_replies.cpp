@@ -42,10 +42,8 @@ void KeptReplies::take_lookup(const std::vector<std::string>& names, std::vector
     }
 }
 
-std::vector<std::string> KeptReplies::take_expired(WallTime now) {
-    std::vector<std::string> names;
-    while (!recent_.empty() && recent_.front().expires_at <= now) names.push_back(take(recent_.begin()).name);
-    return names;
+void KeptReplies::forget_expired(WallTime now) {
+    while (!recent_.empty() && recent_.front().expires_at <= now) take(recent_.begin());
 }
 
 std::vector<std::string> KeptReplies::add(KeptReply reply) {
@@ -62,9 +60,9 @@ std::vector<std::string> KeptReplies::add(KeptReply reply) {
     return pushed_out;
 }
 
-void KeptReplies::note_archived(const std::vector<std::string>& names, bool has_archive) {
+void KeptReplies::note_archived(const std::vector<std::string>& names) {
     for (const std::string& name : names) leaving_.erase(name);
-    has_archive_ = has_archive_ || (has_archive && !names.empty());
+    has_archive_ = has_archive_ || !names.empty();
 }
 
 void KeptReplies::append(KeptReply reply) {

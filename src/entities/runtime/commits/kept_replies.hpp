@@ -28,12 +28,12 @@ public:
     /// No reply was added while the lookup ran.
     void take_lookup(const std::vector<std::string>& names, std::vector<StoredReminder> rows);
 
-    /// Forgets the oldest ones if they have expired, and returns their names.
-    std::vector<std::string> take_expired(WallTime now);
+    /// Forgets the oldest ones if they have expired. The store deletes them by itself.
+    void forget_expired(WallTime now);
     /// Returns the names of those that it pushes out, which the commit must move to the archive.
     std::vector<std::string> add(KeptReply reply);
-    /// Such a commit has succeeded. Without an archive the store has dropped them.
-    void note_archived(const std::vector<std::string>& names, bool has_archive);
+    /// Such a commit has succeeded.
+    void note_archived(const std::vector<std::string>& names);
 
 private:
     using List = std::list<KeptReply>;

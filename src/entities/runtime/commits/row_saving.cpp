@@ -19,22 +19,17 @@ boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context,
 }
 
 /// Runs after an entity has failed to start, and postpones the key's due reminders and sends. Otherwise the
-/// store would offer those messages again without a growing pause. On a store without the queue calls, the
-/// command only replaces the start mark.
+/// store would offer those messages again without a growing pause.
 class PostponeCommand final : public KeyCommand {
 public:
-    PostponeCommand(Error why, std::optional<SenderSet> senders, std::string marked_name) noexcept
-        : why_(std::move(why)), senders_(std::move(senders)), marked_name_(std::move(marked_name)) {}
+    PostponeCommand(Error why, std::optional<SenderSet> senders) noexcept
+        : why_(std::move(why)), senders_(std::move(senders)) {}
 
     boost::asio::awaitable<void> run(EntityPort& key, std::optional<Inheritance>& /*inheritance*/) override {
         Row row{key};
         auto loading = row.load(0);
         co_await std::move(loading);
-        boost::asio::awaitable<void> postponing;
-        if (row.has_queue_calls())
-            postponing = postpone_stored_messages(key, row, why_, std::move(senders_));
-        else
-            postponing = replace_start_mark(key, row, marked_name_, why_);
+        auto postponing = postpone_stored_messages(key, row, why_, std::move(senders_));
         co_await std::move(postponing);
     }
     /// After a failure the store offers the messages again with its first pause.
@@ -43,7 +38,6 @@ public:
 private:
     Error why_;
     std::optional<SenderSet> senders_;
-    std::string marked_name_;
 };
 
 } // namespace
@@ -93,8 +87,7 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
     // crash. With a handed-over state, the commit of the start mark would outrank that state.
     const bool may_back_off = stored_ && activation.has_only_wakes && !inheritance.has_state;
     if (may_back_off && stored_->is_start_forbidden()) {
-        auto ending = stored_->end_without_entity();
-        if (ending.valid()) co_await std::move(ending);
+        stored_->end_without_entity();
         co_return std::nullopt;
     }
     seat_.note_use(); // the next key may load during the write
@@ -116,16 +109,13 @@ boost::asio::awaitable<bool> RowSaving::needs_entity(bool has_other_cause, std::
         if (!has_other_cause) throw;
     }
     if (has_other_cause || stored_->needs_entity()) co_return true;
-    auto ending = stored_->end_without_entity();
-    if (ending.valid()) co_await std::move(ending);
+    stored_->end_without_entity();
     co_return false;
 }
 
 std::unique_ptr<KeyCommand> RowSaving::after_failed_start(const Error& why) const {
-    const std::optional<std::string> marked = stored_ ? stored_->marked_name() : std::nullopt;
-    if (!was_woken_ || (!row_.has_queue_calls() && !marked)) return nullptr;
-    return std::make_unique<PostponeCommand>(why, stored_ ? stored_->senders_to_postpone() : std::nullopt,
-                                             marked.value_or(""));
+    if (!was_woken_) return nullptr;
+    return std::make_unique<PostponeCommand>(why, stored_ ? stored_->senders_to_postpone() : std::nullopt);
 }
 
 // --- the claim
@@ -197,7 +187,7 @@ bool RowSaving::may_end_unverified() const noexcept {
     // A move must not wait for a read of every row. The commit of on_stop is checked, and the next host
     // compares the handed-over version with the row. A passivation has time, and so can raise the alarm.
     if (entity_.life().shard != LifeCycle::ShardState::Stays && !row_.has_newer_findings() &&
-        row_writes() == RowWrites::InOneCommit && row_.has_queue_calls())
+        row_writes() == RowWrites::InOneCommit)
         return true;
     // Without the store it must still be able to move.
     return ticket_ ? services_.verifications.is_store_away() : verification_ == Verification::Failed;

@@ -34,10 +34,8 @@ std::unique_ptr<Saving> make_saving(EntityPort& entity, SavingServices& services
 }
 
 result<void> check_store(const detail::ActorType& type, const std::string& name, const EntityStore* store) {
-    if (!type.is_durable || (store && store->commits_turns())) return {};
-    return Error{Errc::not_supported, "entities " + name,
-                 store ? "this EntityStore does not implement commit_turns(), which a DurableActor needs"
-                       : "a DurableActor needs a store"};
+    if (!type.is_durable || store) return {};
+    return Error{Errc::not_supported, "entities " + name, "a DurableActor needs a store"};
 }
 
 RowWrites row_writes_of(const detail::ActorType& type) noexcept {

@@ -132,11 +132,11 @@ struct SavingServices {
 std::unique_ptr<Saving> make_saving(EntityPort& entity, SavingServices& services);
 Saving& no_saving() noexcept;
 
-/// Error: not_supported, if the type cannot run on this store, which may be null.
+/// Error: not_supported, if the type needs a store and `store` is null.
 result<void> check_store(const detail::ActorType& type, const std::string& name, const EntityStore* store);
 /// How work that runs no handler writes the rows of such a type.
 RowWrites row_writes_of(const detail::ActorType& type) noexcept;
-/// Whether a host must be allowed EntityStore::commit_turns() before it takes a shard.
+/// Whether a host must be allowed to commit turns before it takes a shard.
 bool needs_commits(const detail::ActorType& type) noexcept;
 
 // For the implementations.

@@ -27,8 +27,7 @@ void Pass::take(const WaitingRowQuery& query, WaitingRowPage page, WallTime now)
     const std::span<StoredReminder> reminders{page.rows.begin(), first_send};
     const std::span<StoredReminder> sends{first_send, page.rows.end()};
     if (query.reminders.rows_max > 0)
-        has_more_reminders_ =
-            !reads_all_ && (reminders.size() >= query.reminders.rows_max || (page.is_cut && sends.empty()));
+        has_more_reminders_ = reminders.size() >= query.reminders.rows_max || (page.is_cut && sends.empty());
     if (!reminders.empty()) last_reminder_ = {reminders.back().due, reminders.back().name};
     for (StoredReminder& row : reminders) {
         if (row.due > now)

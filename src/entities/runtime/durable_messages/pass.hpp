@@ -10,8 +10,7 @@ namespace muster::sharding {
 class Pass {
 public:
     /// Reminders that are due after `due_by` are left to a later pass. The rest is for SendQueue.
-    Pass(WallTime due_by, std::string after_sender, bool reads_all)
-        : sends_(std::move(after_sender), reads_all), due_by_(due_by), reads_all_(reads_all) {}
+    Pass(WallTime due_by, std::string after_sender) : sends_(std::move(after_sender)), due_by_(due_by) {}
 
     /// Nothing unless the next message has to wait for a read.
     std::optional<WaitingRowQuery> next_query();
@@ -44,7 +43,6 @@ private:
 
     SendQueue sends_;
     WallTime due_by_;
-    bool reads_all_;
     std::deque<ReminderMessage> reminders_;
     std::optional<std::pair<WallTime, std::string>> last_reminder_;
     bool has_more_reminders_ = true;

@@ -105,7 +105,7 @@ boost::asio::awaitable<void> visit_reminders(Row& row, WallTime due_by,
     for (bool has_more = true; has_more;) {
         auto reading = row.read_waiting_rows(query);
         WaitingRowPage page = co_await std::move(reading);
-        has_more = row.has_queue_calls() && (page.is_cut || page.rows.size() >= task_page_rows);
+        has_more = page.is_cut || page.rows.size() >= task_page_rows;
         if (has_more) query.reminders.after = {page.rows.back().due, page.rows.back().name};
         for (StoredReminder& stored : page.rows)
             if (!visit(std::get<ReminderMessage>(parse_row(std::move(stored))))) co_return;
@@ -161,29 +161,13 @@ boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites wri
     resolution.done(manifests);
 }
 
-boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, WallTime expire_by) {
+boost::asio::awaitable<void> remove_recent_replies(Row& row) {
     auto reading = row.read_recent_replies();
     std::vector<StoredReminder> replies = co_await std::move(reading);
     std::vector<ReminderChange> removals;
-    for (StoredReminder& reply : replies)
-        if (reply.due <= expire_by) removals.push_back(removal_of(std::move(reply.name)));
-    auto writing = write_rows(row, writes, std::move(removals), {});
-    co_await std::move(writing);
-}
-
-boost::asio::awaitable<void> replace_start_mark(EntityPort& entity, Row& row, std::string name, Error why) {
-    std::vector<std::string> names(1, name);
-    auto finding = find_messages(row, std::move(names));
-    std::vector<StoredRow> found = co_await std::move(finding);
-    std::vector<ReminderChange> changes;
-    for (StoredRow& one : found) {
-        if (!has_start_mark(message_of_row(one))) continue;
-        note_error(message_of_row(one), why);
-        const WallTime next_offer = entity.wall_now() + reminder_back_off.first;
-        changes.push_back(without_pause(one, entity.wall_now()));
-        changes.back().wake_at = next_offer;
-    }
-    auto writing = write_rows(row, RowWrites::InOneCommit, std::move(changes), entity.wall_now());
+    removals.reserve(replies.size());
+    for (StoredReminder& reply : replies) removals.push_back(removal_of(std::move(reply.name)));
+    auto writing = write_rows(row, RowWrites::InOneCommit, std::move(removals), {});
     co_await std::move(writing);
 }
 

@@ -43,13 +43,7 @@ boost::asio::awaitable<void> write_rows(Row& row, RowWrites writes, std::vector<
 /// Calls `resolution.done` only on success.
 boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites writes, Resolution resolution);
 
-/// Those that expire by then. A store without the queue calls, and a poll by a node of 0.5.0, leave that to
-/// the key.
-boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, WallTime expire_by);
-
-/// Replaces the start mark of the row `name` with the error of the failed start. For a store that cannot
-/// postpone messages.
-boost::asio::awaitable<void> replace_start_mark(EntityPort& entity, Row& row, std::string name, Error why);
+boost::asio::awaitable<void> remove_recent_replies(Row& row);
 
 /// The entity has failed to start. So the store offers its due reminders and its senders' first sends again
 /// only after a pause, which grows as that after a failed attempt does. With `senders`, it reads no other.

@@ -20,9 +20,7 @@ public:
         std::vector<std::string> senders{};
     };
     Verdict take(Wake wake);
-    std::chrono::milliseconds pause(bool is_blocked, bool has_queue_calls) const noexcept {
-        return pressure_.pause(is_blocked, has_queue_calls);
-    }
+    std::chrono::milliseconds pause(bool is_blocked) const noexcept { return pressure_.pause(is_blocked); }
 
     // --- passes
 

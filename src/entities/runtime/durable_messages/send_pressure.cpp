@@ -31,15 +31,14 @@ SendLoad& SendLoad::operator-=(SendLoad other) noexcept {
     return *this;
 }
 
-std::chrono::milliseconds pause_behind_failure(SendLoad waiting, bool has_queue_calls) noexcept {
-    if (!has_queue_calls) return pause_for_lag(waiting);
+std::chrono::milliseconds pause_behind_failure(SendLoad waiting) noexcept {
     const bool is_over_limit =
         waiting.count >= blocked_load_max.count || waiting.bytes >= blocked_load_max.bytes;
     return is_over_limit ? sender_back_off.longest : std::chrono::milliseconds{};
 }
 
-std::chrono::milliseconds SendPressure::pause(bool is_blocked, bool has_queue_calls) const noexcept {
-    return is_blocked ? pause_behind_failure(blocked_, has_queue_calls) : pause_for_lag(lag_);
+std::chrono::milliseconds SendPressure::pause(bool is_blocked) const noexcept {
+    return is_blocked ? pause_behind_failure(blocked_) : pause_for_lag(lag_);
 }
 
 } // namespace muster::sharding

@@ -16,9 +16,8 @@ struct SendLoad {
     std::uint64_t bytes = 0;
 };
 
-/// The pause of a sender whose sends wait behind a failure: none below a million sends or 2 GB. Without the
-/// queue calls a key reads all of its rows at once, so there they count as those of a slow recipient.
-std::chrono::milliseconds pause_behind_failure(SendLoad waiting, bool has_queue_calls) noexcept;
+/// The pause of a sender whose sends wait behind a failure: none below a million sends or 2 GB.
+std::chrono::milliseconds pause_behind_failure(SendLoad waiting) noexcept;
 
 /// What has gathered during a failure slows nobody while it drains. So only the *lag* counts: by how much the
 /// announced sends have outgrown the handled ones.
@@ -32,7 +31,7 @@ public:
     void set_blocked(SendLoad sends) noexcept { blocked_ = sends; }
     SendLoad blocked() const noexcept { return blocked_; }
 
-    std::chrono::milliseconds pause(bool is_blocked, bool has_queue_calls) const noexcept;
+    std::chrono::milliseconds pause(bool is_blocked) const noexcept;
 
 private:
     SendLoad lag_;

@@ -117,10 +117,10 @@ void SendQueue::take(const WaitingRowQuery& query, std::span<StoredReminder> row
             surveyed_to_ = store::sender_of(rows.front().name);
             const auto own = take_front(rows, surveyed_to_);
             const bool is_full = own.size() >= query.senders.rows_per_sender || (is_cut && rows.empty());
-            append(surveyed_to_, own, is_full && !reads_all_, now);
+            append(surveyed_to_, own, is_full, now);
         }
         surveyed_senders_ += senders;
-        const bool has_seen_all = reads_all_ || (!is_cut && senders < query.senders.senders_max);
+        const bool has_seen_all = !is_cut && senders < query.senders.senders_max;
         if (has_seen_all) surveyed_to_.clear();
         is_surveyed_ = has_seen_all || surveyed_senders_ >= senders_max;
     }
@@ -163,7 +163,6 @@ void SendQueue::append(std::string_view sender, std::span<StoredReminder> rows, 
 }
 
 void SendQueue::shed() {
-    if (reads_all_) return;
     for (auto at = order_.rbegin();
          (rows_ > rows_max || bytes_ > bytes_max) && std::next(at) != order_.rend(); ++at) {
         SenderQueue& queue = queues_.find(at->second)->second;

@@ -26,9 +26,8 @@ public:
     static constexpr std::size_t rows_max = 32'768;
     static constexpr std::size_t bytes_max = std::size_t{16} << 20;
 
-    /// The survey begins above that sender. `reads_all`: the store ignores the limits of a query.
-    SendQueue(std::string after_sender, bool reads_all)
-        : surveyed_to_(std::move(after_sender)), reads_all_(reads_all) {}
+    /// The survey begins above that sender.
+    explicit SendQueue(std::string after_sender) : surveyed_to_(std::move(after_sender)) {}
 
     // Before the first read, for the writes that it may not reflect yet.
     /// This send has run, and so have the earlier ones of its sender.
@@ -84,7 +83,6 @@ private:
     void shed();
 
     std::string surveyed_to_;
-    bool reads_all_;
     bool is_surveyed_ = false;
     std::size_t surveyed_senders_ = 0;
     std::map<std::string, std::string, std::less<>> skipped_to_; ///< by sender, until its queue exists

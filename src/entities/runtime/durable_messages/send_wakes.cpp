@@ -118,8 +118,7 @@ void SendWakes::on_failed(Outboxes::iterator outbox, std::string sender) {
         context_.node.count("sharding.sends.left_to_poll", outbox->second.unconfirmed.count);
         return remove(outbox);
     }
-    slow_down(outbox->first,
-              pause_behind_failure(outbox->second.unconfirmed, context_.storage->has_queue_calls()));
+    slow_down(outbox->first, pause_behind_failure(outbox->second.unconfirmed));
     // The next Wake makes it read. It does not announce these sends again, since they have waited behind a
     // failure.
     announce_carried(outbox->second.next);

@@ -17,7 +17,6 @@ public:
     /// Of the last write that was attempted.
     std::uint64_t version() const noexcept { return version_; }
     const KeyFence& fence() const noexcept { return fence_; }
-    bool has_queue_calls() const noexcept { return storage().has_queue_calls(); }
     /// Removes the row of a passivated entity that was never written.
     void release_if_unused() const;
 

@@ -33,7 +33,7 @@ using ShapeMisfits = std::map<std::uint64_t, Error>;
 ShapeMisfits blocking_misfits(const ShapeRecord& record, const std::string& own);
 /// One of `misfits` that has rows, and a tagged one if there is any. Null if none has.
 const Error* misfit_with_rows(const ShapeMisfits& misfits, const StateShapePage& page);
-/// The same for a store that cannot count, where each may have rows.
+/// The same after a search that was cut short, where each may have rows.
 const Error* misfit_without_counts(const ShapeMisfits& misfits) noexcept;
 /// Adds that the written shape is an assumption, and how to correct it.
 Error as_assumed(Error misfit);

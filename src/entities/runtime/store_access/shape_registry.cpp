@@ -184,7 +184,7 @@ void ShapeRegistry::complete(ShapeRecord stored, EntityStore::Done<ShapeRecord> 
     for (const Entry& known : recorded_) restore_shape(stored, known.text);
     // The database has lost the record, unless an operator has named the shape.
     if (stored.named_tag == 0 && has_mixed_untagged_rows_) stored.has_mixed_untagged_rows = true;
-    if (has_used_own_tag_) add_own_shape(stored);
+    if (has_used_own_tag_) add_shape(stored, own_text_);
     if (purpose_ == Purpose::Read) return done(std::move(stored));
 
     ShapeMisfits misfits =
@@ -194,22 +194,16 @@ void ShapeRegistry::complete(ShapeRecord stored, EntityStore::Done<ShapeRecord> 
         const auto self = weak.lock();
         if (!self) return;
         if (!decided) return done(decided.error());
-        if (!self->refusal_ && self->purpose_ == Purpose::Record) self->add_own_shape(stored);
+        if (!self->refusal_ && self->purpose_ == Purpose::Record) add_shape(stored, self->own_text_);
         done(std::move(stored));
     };
     decide_refusal(std::move(misfits), std::move(on_decided));
 }
 
-void ShapeRegistry::add_own_shape(ShapeRecord& stored) const {
-    add_shape(stored, own_text_);
-    if (!storage_->has_queue_calls() && !wire::check_fit_of_texts(stored.shapes.front(), own_text_, {}))
-        stored.has_mixed_untagged_rows = true;
-}
-
 /// The search begins where the last one has ended, since the rows found there usually still exist.
 void ShapeRegistry::decide_refusal(ShapeMisfits misfits, EntityStore::Done<void> done) {
-    if (misfits.empty() || !storage_->has_queue_calls()) {
-        set_refusal(misfit_without_counts(misfits));
+    if (misfits.empty()) {
+        set_refusal(nullptr);
         return done({});
     }
     std::vector<std::uint64_t> tags;
@@ -219,9 +213,7 @@ void ShapeRegistry::decide_refusal(ShapeMisfits misfits, EntityStore::Done<void>
         const auto self = weak.lock();
         if (!self) return;
         if (found) return self->on_searched(std::move(misfits), *found, std::move(done));
-        if (found.error() != Errc::not_supported) return done(found.error());
-        self->set_refusal(misfit_without_counts(misfits));
-        done({});
+        done(found.error());
     };
     table_.find_rows(std::move(tags), misfit_page_,
                      purpose_ == Purpose::Record ? pages_before_record_max : ShapeTable::all_pages,
@@ -278,16 +270,14 @@ void ShapeRegistry::learn(const ShapeRecord& stored) {
         entries.push_back(known ? *known : compare(text));
     }
     result<void> untagged_fit;
-    if (untagged_shape(stored) && storage_->has_queue_calls()) untagged_fit = entries.front().fit;
+    if (untagged_shape(stored)) untagged_fit = entries.front().fit;
     if (!untagged_fit && is_untagged_shape_assumed(stored)) untagged_fit = as_assumed(untagged_fit.error());
 
     const std::scoped_lock lock{mutex_};
     recorded_ = std::move(entries);
     has_mixed_untagged_rows_ = stored.has_mixed_untagged_rows;
     untagged_fit_ = std::move(untagged_fit);
-    // A host without tags must also record that its untagged rows do not fit the first shape.
-    needs_record_ = !find(own_tag_) || (!storage_->has_queue_calls() && !has_mixed_untagged_rows_ &&
-                                        !wire::check_fit_of_texts(stored.shapes.front(), own_text_, {}));
+    needs_record_ = !find(own_tag_);
 }
 
 void ShapeRegistry::end_round(const result<ShapeRecord>& outcome) {

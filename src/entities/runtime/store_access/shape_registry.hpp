@@ -89,7 +89,6 @@ private:
     // The node's loop.
     void begin_round();
     void complete(ShapeRecord stored, EntityStore::Done<ShapeRecord> done);
-    void add_own_shape(ShapeRecord& stored) const;
     void decide_refusal(ShapeMisfits misfits, EntityStore::Done<void> done);
     void set_refusal(const Error* misfit);
     void on_searched(ShapeMisfits misfits, const ShapeTable::Found& found, EntityStore::Done<void> done);

@@ -29,9 +29,8 @@ public:
     void update(Edit edit, EntityStore::Done<ShapeRecord> done) const {
         update(std::move(edit), 0, std::move(done));
     }
-    /// Error: not_supported, if the store has no tags or cannot count them.
     void count(std::string from, EntityStore::Done<StateShapePage> done) const;
-    /// Counts from `from` on, until a page has rows with one of `tags`. It fails as count() does.
+    /// Counts from `from` on, until a page has rows with one of `tags`.
     void find_rows(std::vector<std::uint64_t> tags, std::string from, std::size_t pages_max,
                    EntityStore::Done<Found> done) const;
 

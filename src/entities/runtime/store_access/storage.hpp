@@ -5,15 +5,18 @@
 #include "entities/store/store_meter.hpp"
 #include "expiry_clock.hpp"
 #include "majority_clock.hpp"
-#include "queue_calls.hpp"
 #include "store_alarms.hpp"
 #include <atomic>
 #include <boost/asio/use_awaitable.hpp>
+#include <limits>
 #include <muster/node/services.hpp>
 #include <muster/sharding/entity_store.hpp>
 #include <mutex>
 
 namespace muster::sharding {
+
+/// Every reminder is due by then.
+inline constexpr WallTime end_of_time{std::numeric_limits<std::int64_t>::max()};
 
 class Storage {
 public:
@@ -24,10 +27,6 @@ public:
     std::shared_ptr<EntityStore> store() const;
     void stop();
 
-    /// It is settled before the first shard begins.
-    bool has_queue_calls() const noexcept { return has_queue_calls_.load(std::memory_order_relaxed); }
-    void note_queue_calls() noexcept { has_queue_calls_ = true; }
-    QueueCalls queue_calls(EntityStore& store) const noexcept { return {store, has_queue_calls()}; }
     StoreAlarms& alarms() const noexcept { return *alarms_; }
 
     /// EntityStore::database_reconnects(), or 0.
@@ -53,8 +52,7 @@ public:
         ++meter_->waiting_calls;
         return [meter = meter_, began_at = meter_->begin(), is_timed,
                 done = std::move(done)](result<T> outcome) mutable {
-            const bool has_failed =
-                !outcome && outcome.error() != Errc::fenced && outcome.error() != Errc::not_supported;
+            const bool has_failed = !outcome && outcome.error() != Errc::fenced;
             --meter->waiting_calls;
             meter->end(began_at, has_failed ? 0 : 1, is_timed);
             if (has_failed)
@@ -81,7 +79,6 @@ private:
     const std::shared_ptr<const std::atomic<std::uint32_t>> reconnects_;
     HostsClock hosts_clock_;
     MajorityClock majority_clock_;
-    std::atomic<bool> has_queue_calls_{false};
     std::atomic<bool> has_success_{false};
     std::atomic<bool> has_failure_{false};
     mutable std::mutex mutex_;

@@ -18,12 +18,6 @@ std::shared_ptr<StoreAlarms> StoreAlarms::of(const NodeServices& node) {
     return node.shared<StoreAlarms>("store alarms", [&node] { return std::make_shared<StoreAlarms>(node); });
 }
 
-void StoreAlarms::note_basic_store(const std::string& type, const Error& why) {
-    if (has_basic_store_.exchange(true)) return;
-    node_.count("sharding.store.basic");
-    node_.log(LogLevel::Warning, "sharding.store.basic", {{"name", type}, {"error", why.message()}});
-}
-
 void StoreAlarms::note_rewound(const std::string& type, std::uint64_t generation) {
     {
         const std::scoped_lock lock{mutex_};

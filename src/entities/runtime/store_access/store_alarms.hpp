@@ -16,9 +16,6 @@ public:
     explicit StoreAlarms(NodeServices node) : node_(std::move(node)) {}
     static std::shared_ptr<StoreAlarms> of(const NodeServices& node);
 
-    /// The store lacks the queue calls.
-    void note_basic_store(const std::string& type, const Error& why);
-
     /// The database has lost commits that were made under this generation.
     void note_rewound(const std::string& type, std::uint64_t generation);
     /// The highest such generation, or 0.
@@ -32,7 +29,6 @@ public:
 private:
     const NodeServices node_;
     std::atomic<std::uint64_t> rewound_generation_{0};
-    std::atomic<bool> has_basic_store_{false};
     std::mutex mutex_;
     std::map<std::string, Instant> silent_until_; ///< by type
 };

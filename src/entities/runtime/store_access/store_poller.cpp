@@ -11,8 +11,6 @@ namespace {
 constexpr std::chrono::milliseconds store_poll_interval{250};
 /// For a store that has no timeout of its own.
 constexpr std::chrono::seconds fetch_patience{10};
-/// An administrator may have added the procedure meanwhile.
-constexpr std::chrono::minutes row_polls_tried_every{1};
 /// Hosts whose clocks are all stepped together disagree until the next pulse.
 constexpr std::chrono::seconds clocks_reported_after{5};
 constexpr std::chrono::minutes clocks_reported_every{10};
@@ -171,62 +169,14 @@ void StorePoller::fetch(std::size_t room_min) {
                             .retry_at = time.lower + reminder_back_off.first,
                             .replies_expired_by = clocks_agree(earliest, time.upper) ? time.upper : earliest,
                             .count_max = count};
-    if (storage_->has_queue_calls() && now.monotonic >= lacks_row_polls_until_)
-        fetch_rows(*store, query, time);
-    else
-        fetch_keys(*store, query, time);
-}
-
-void StorePoller::fetch_rows(EntityStore& store, const DueRowQuery& query, AgreedTime time) {
     using Rows = std::vector<DueRowName>;
-    const auto next = [count = query.count_max, time](StorePoller& self, result<Rows> rows) {
-        if (rows || rows.error() != Errc::not_supported)
-            return self.on_fetched(std::move(rows), true, count, time);
-        self.lacks_row_polls_until_ = self.clocks().monotonic + row_polls_tried_every;
-        self.fetching_until_ = Instant::min();
-        self.fetch(0);
+    const auto next = [count, time](StorePoller& self, result<Rows> rows) {
+        self.on_fetched(std::move(rows), count, time);
     };
-    store.take_due_rows(storage_->scope(), query, storage_->metered<Rows>(then<Rows>(next), false));
+    store->take_due_rows(storage_->scope(), query, storage_->metered<Rows>(then<Rows>(next), false));
 }
 
-/// take_due_keys() also deletes by its time, so it gets the earlier one.
-void StorePoller::fetch_keys(EntityStore& store, const DueRowQuery& query, AgreedTime time) {
-    using Keys = std::vector<std::string>;
-    const WallTime by = storage_->has_queue_calls() ? query.replies_expired_by : query.now;
-    const auto next = [query, time, by](StorePoller& self, result<Keys> keys) {
-        if (keys && by < query.now && keys->size() < query.count_max)
-            return self.fetch_keys_ahead(*std::move(keys), query, time);
-        self.on_keys(std::move(keys), query.count_max, time);
-    };
-    storage_->queue_calls(store).take_due_keys(storage_->scope(), by, query.retry_at, query.count_max,
-                                               storage_->metered<Keys>(then<Keys>(next), false));
-}
-
-/// Adds the keys that are due only by the later clock, with a call that deletes nothing.
-void StorePoller::fetch_keys_ahead(std::vector<std::string> keys, const DueRowQuery& query, AgreedTime time) {
-    using Keys = std::vector<std::string>;
-    const auto store = storage_->store();
-    if (!store) return;
-    const std::size_t room = query.count_max - keys.size();
-    const auto next = [keys = std::move(keys), count = query.count_max, time](StorePoller& self,
-                                                                              result<Keys> ahead) {
-        if (ahead) ahead->insert(ahead->end(), keys.begin(), keys.end());
-        self.on_keys(std::move(ahead), count, time);
-    };
-    store->take_due(storage_->scope(), query.now, query.retry_at, room,
-                    storage_->metered<Keys>(then<Keys>(next), false));
-}
-
-void StorePoller::on_keys(result<std::vector<std::string>> keys, std::size_t count_max, AgreedTime time) {
-    if (!keys) return on_fetched(keys.error(), false, count_max, time);
-    std::vector<DueRowName> rows;
-    rows.reserve(keys->size());
-    for (std::string& key : *keys) rows.push_back({.key = std::move(key)});
-    on_fetched(std::move(rows), false, count_max, time);
-}
-
-void StorePoller::on_fetched(result<std::vector<DueRowName>> rows, bool has_names, std::size_t count_max,
-                             AgreedTime time) {
+void StorePoller::on_fetched(result<std::vector<DueRowName>> rows, std::size_t count_max, AgreedTime time) {
     const Instant now = clocks().monotonic;
     fetching_until_ = Instant::min();
     if (!rows) {
@@ -242,7 +192,7 @@ void StorePoller::on_fetched(result<std::vector<DueRowName>> rows, bool has_name
              {.has_polled = true, .hears_half = duty_.hears_half(), .generation = generation_->newest()});
     // In a dispute the same keys come again at once.
     has_more_ = rows->size() == count_max && !time.is_disputed();
-    window_->wake(*std::move(rows), has_names, time.is_disputed() ? time.lower : time.upper, now);
+    window_->wake(*std::move(rows), time.is_disputed() ? time.lower : time.upper, now);
     if (has_more_) fetch(WakeWindow::keys_max / 2);
 }
 
@@ -250,8 +200,7 @@ void StorePoller::look_for_stranded_types(Instant now) {
     storage_->alarms().note_polled(group_->options().name, now);
     if (!looked_at_) looked_at_ = now; // the other types of a cluster that starts get their time
     const auto store = storage_->store();
-    if (!store || !storage_->has_queue_calls() || !duty_.is_on_duty() || now < *looked_at_ + stranded_after)
-        return;
+    if (!store || !duty_.is_on_duty() || now < *looked_at_ + stranded_after) return;
     looked_at_ = now;
     using Types = std::vector<OverdueEntityType>;
     const WallTime long_ago{clocks().wall.ms - std::chrono::milliseconds{stranded_after}.count()};

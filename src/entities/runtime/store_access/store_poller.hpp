@@ -35,12 +35,7 @@ private:
     void update_peers();
     void send(std::span<const UniqueAddress> hosts, Pulse pulse) const;
     void fetch(std::size_t room_min);
-    void fetch_rows(EntityStore& store, const DueRowQuery& query, AgreedTime time);
-    void fetch_keys(EntityStore& store, const DueRowQuery& query, AgreedTime time);
-    void fetch_keys_ahead(std::vector<std::string> keys, const DueRowQuery& query, AgreedTime time);
-    void on_keys(result<std::vector<std::string>> keys, std::size_t count_max, AgreedTime time);
-    void on_fetched(result<std::vector<DueRowName>> rows, bool has_names, std::size_t count_max,
-                    AgreedTime time);
+    void on_fetched(result<std::vector<DueRowName>> rows, std::size_t count_max, AgreedTime time);
     void look_for_stranded_types(Instant now);
     void compare_clocks(Now now);
     void advance_majority_clock(Now now);
@@ -56,11 +51,10 @@ private:
     PollDuty duty_;
     StoreHealth health_;
     Instant fetching_until_ = Instant::min();
-    Instant lacks_row_polls_until_ = Instant::min(); ///< the store has refused take_due_rows()
-    std::uint32_t pollers_reconnects_ = 0;           ///< in the last pulse
-    Instant report_clocks_at_ = Instant::max();      ///< while they disagree
-    std::optional<Instant> looked_at_;               ///< for stranded types
-    bool has_more_ = false;                          ///< the last page was full
+    std::uint32_t pollers_reconnects_ = 0;      ///< in the last pulse
+    Instant report_clocks_at_ = Instant::max(); ///< while they disagree
+    std::optional<Instant> looked_at_;          ///< for stranded types
+    bool has_more_ = false;                     ///< the last page was full
     bool was_overruled_ = false;
     bool was_withdrawn_ = false;
     std::optional<Error> failure_; ///< since the last probe that succeeded

@@ -42,7 +42,7 @@ std::size_t WakeWindow::room(Instant now) {
     return of_all;
 }
 
-void WakeWindow::wake(std::vector<DueRowName> rows, bool has_names, WallTime due_by, Instant now) {
+void WakeWindow::wake(std::vector<DueRowName> rows, WallTime due_by, Instant now) {
     due_by_ = due_by;
     std::ranges::stable_sort(rows, {}, &DueRowName::key);
     for (auto first = rows.begin(); first != rows.end();) {
@@ -57,14 +57,13 @@ void WakeWindow::wake(std::vector<DueRowName> rows, bool has_names, WallTime due
             continue;
         }
         const auto [offers, is_new] = window.keys.try_emplace(key);
-        note(offers->second, own, has_names);
+        note(offers->second, own);
         if (is_new) send(host, key, offers->second);
     }
 }
 
-void WakeWindow::note(Offers& offers, std::span<const DueRowName> rows, bool has_names) {
+void WakeWindow::note(Offers& offers, std::span<const DueRowName> rows) {
     offers.has_any = true;
-    offers.has_unnamed = offers.has_unnamed || !has_names;
     for (const DueRowName& row : rows) {
         if (!store::is_send_name(row.name)) continue;
         if (senders_ >= offered_senders_max && !offers.senders.empty())
@@ -80,8 +79,7 @@ void WakeWindow::send(NodeId host, const std::string& key, Offers& offers) {
         senders.push_back(std::move(offers.senders.extract(offers.senders.begin()).value()));
     senders_ -= senders.size();
     offers.has_any = !offers.senders.empty();
-    Wake wake{.now_ms = due_by_.ms};
-    if (!std::exchange(offers.has_unnamed, false)) wake.due_senders = std::move(senders);
+    const Wake wake{.now_ms = due_by_.ms, .due_senders = std::move(senders)};
 
     const std::string payload = encode_record(wake);
     const auto done = [host, key](WakeWindow& self, const result<Answer>& reply) {

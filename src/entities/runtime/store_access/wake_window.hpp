@@ -20,15 +20,13 @@ public:
 
     /// The slowest host decides, but one that has stalled does not hold up the others.
     std::size_t room(Instant now);
-    /// Without names, each key looks at all of its senders.
-    void wake(std::vector<DueRowName> rows, bool has_names, WallTime due_by, Instant now);
+    void wake(std::vector<DueRowName> rows, WallTime due_by, Instant now);
 
 private:
     /// What the store has offered for a key since its last Wake.
     struct Offers {
         std::set<std::string> senders;
         bool has_any = false;
-        bool has_unnamed = false;
     };
     struct HostWindow {
         std::map<std::string, Offers> keys; ///< each has a Wake under way
@@ -37,7 +35,7 @@ private:
     };
 
     NodeId host_of(std::size_t shard) const;
-    void note(Offers& offers, std::span<const DueRowName> rows, bool has_names);
+    void note(Offers& offers, std::span<const DueRowName> rows);
     void send(NodeId host, const std::string& key, Offers& offers);
     void on_reply(NodeId host, const std::string& key, bool is_handled);
 

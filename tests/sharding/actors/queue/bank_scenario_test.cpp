@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// A bank in the simulator, with drawn faults: failing commits, crashes, moves, a database that loses its
-/// last commits, and a store without the queue calls.
+/// A bank in the simulator, with drawn faults: failing commits, crashes, moves, and a database that loses its
+/// last commits.
 #include "entities/store/row_names.hpp"
 #include "journals.hpp"
 #include "sim/world/service/account.hpp"
@@ -21,8 +21,7 @@ using sim::bank::Pay;
 class BankRun {
 public:
     explicit BankRun(std::uint64_t seed)
-        : random_(seed), has_queue_calls_(seed % 4 != 0), loses_commits_(seed % 4 >= 2),
-          credits_fail_(random_.chance(1, 2)),
+        : random_(seed), loses_commits_(seed % 4 >= 2), credits_fail_(random_.chance(1, 2)),
           kit_{{.seed = seed, .nodes = 3}, {.passivates_after_every_turn = random_.chance(1, 5)}} {
         const auto fault = [this](const Store::Call& /*call*/) {
             if (!random_.chance(faults_in_100_, 100)) return Store::Fault::None;
@@ -32,8 +31,7 @@ public:
             kit_.world().after(std::chrono::milliseconds{random_.below(15)}, std::move(step));
         };
         kit_.store().set_hooks({.fault = fault, .schedule = schedule});
-        DurableActorOptions options{.name = "accounts", .count = 6};
-        if (!has_queue_calls_) options.store = std::make_shared<BasicStore>(kit_.store());
+        const DurableActorOptions options{.name = "accounts", .count = 6};
         kit_.start<Account>(options, &credits_fail_);
         kit_.host_of<Account>();
     }
@@ -138,8 +136,7 @@ private:
     std::uint64_t generation() { return row_of(0).fence.generation; }
 
     sim::Random random_;
-    bool has_queue_calls_;
-    bool loses_commits_; ///< only the queue calls keep the bank consistent then
+    bool loses_commits_;
     bool credits_fail_;
     std::uint64_t faults_in_100_ = 0;
     std::vector<Payment> payments_; ///< the open ones

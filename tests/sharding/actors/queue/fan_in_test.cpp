@@ -95,12 +95,5 @@ TEST_F(FanIn, AKeyThatFailsToStartReadsOnePageAndTheSendersThatAreDue) {
     scripts.on_start = {};
 }
 
-TEST_F(FanIn, RecoversOnAStoreThatNamesNoRows) {
-    calls->is_of_release_0_6 = true;
-    block_senders(200);
-    expect_recovery();
-    EXPECT_EQ(total("sharding.reminders.poll_failed"), 0);
-}
-
 } // namespace
 } // namespace muster::test

@@ -69,15 +69,6 @@ TEST_F(FatalKey, BacksOffAsAWholeHoweverManyOfItsRemindersAreDue) {
     EXPECT_EQ(read("bad"), std::string(20, 'r') + std::string(20, 'x'));
 }
 
-TEST_F(FatalKey, BacksOffWithoutTheQueueCalls) {
-    start_without_queue_calls();
-    remind("bad");
-    crash_in_start_of("bad");
-    expect_back_off();
-    repair();
-    EXPECT_EQ(read("bad"), "rx");
-}
-
 TEST_F(FatalKey, BacksOffWhileFurtherSendsArrive) {
     scripts.by_text["e"] = [](Journal& self) { self.remind_every("e", Append{"s"}, 5s); };
     let_send("s", "bad", Append{"."});
@@ -165,15 +156,6 @@ TEST_F(FatalKey, BacksOffAlsoIfItsStartHasOnlyThrownBefore) {
     ASSERT_EQ(total("sharding.key.start_failed"), 1);
     crash_in_start_of("bad");
     expect_back_off();
-}
-
-TEST_F(FatalKey, AStartThatThrowsIsNoCrashWithoutTheQueueCalls) {
-    start_without_queue_calls();
-    remind("a");
-    scripts.on_start = [](Journal&) { throw std::runtime_error{"no rates"}; };
-    kit.advance(70s);
-    EXPECT_THAT(total("sharding.key.start_failed"), testing::AllOf(testing::Ge(18), testing::Le(21)));
-    EXPECT_EQ(total("sharding.reminders.repeated"), 0);
 }
 
 /// It saves by hand.

@@ -90,10 +90,6 @@ protected:
         kit.start<Journal>(options, &scripts);
         kit.host_of<Journal>();
     }
-    void start_without_queue_calls() {
-        options.store = std::make_shared<BasicStore>(kit.store());
-        start();
-    }
 
     result<std::uint64_t> append(std::string_view key, std::string text, std::string request = {}) {
         return kit.ask<Journal>(key, Append{std::move(text)}, {.idempotency_key = std::move(request)});

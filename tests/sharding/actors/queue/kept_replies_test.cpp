@@ -23,7 +23,7 @@ TEST(KeptReplies, TheOldestBeyondTheRecentCountStaysKnownUntilItIsArchived) {
     EXPECT_FALSE(replies.contains(reply_name("new")));
     EXPECT_TRUE(replies.knows(reply_name("new")));
 
-    replies.note_archived({oldest}, true);
+    replies.note_archived({oldest});
     EXPECT_FALSE(replies.knows(oldest));
     EXPECT_FALSE(replies.knows(reply_name("new")));
     EXPECT_TRUE(replies.knows(reply_to(1).name));
@@ -34,14 +34,6 @@ TEST(KeptReplies, AStartOrdersThemByAgeAndOneLargeReplyPushesOutAllOthers) {
         {stored_form_of(row_of(reply_to(1, noon + 1ms))), stored_form_of(row_of(reply_to(2, noon)))}, false};
     EXPECT_THAT(replies.add(reply_to(3, noon, KeptReplies::recent_bytes_max + 1)),
                 testing::ElementsAre(reply_to(2).name, reply_to(1).name));
-}
-
-TEST(KeptReplies, WithoutAnArchiveNoneNeedsALookup) {
-    KeptReplies replies{{}, false};
-    replies.add(reply_to(1, noon, KeptReplies::recent_bytes_max));
-    replies.note_archived(replies.add(reply_to(2)), false);
-    EXPECT_TRUE(replies.knows(reply_to(1).name));
-    EXPECT_EQ(replies.find(reply_to(1).name, noon), nullptr);
 }
 
 /// An entity's KeptReplies beside the rows of its store, with commits that take time.
@@ -61,7 +53,7 @@ public:
     }
     void keep(const KeptReply& reply) {
         open_.rows.push_back(stored_form_of(row_of(reply)));
-        replies_.take_expired(reply.kept_at);
+        replies_.forget_expired(reply.kept_at);
         for (std::string& name : replies_.add(reply)) open_.archived.push_back(std::move(name));
     }
     /// Ends the commit that is under way, and begins the next.
@@ -69,7 +61,7 @@ public:
         for (const StoredReminder& row : writing_.rows) recent_.insert_or_assign(row.name, row);
         for (const std::string& name : writing_.archived)
             if (auto row = recent_.extract(name)) archive_.insert_or_assign(name, std::move(row.mapped()));
-        replies_.note_archived(writing_.archived, true);
+        replies_.note_archived(writing_.archived);
         writing_ = std::exchange(open_, {});
     }
     void restart() {

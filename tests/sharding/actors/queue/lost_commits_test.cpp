@@ -58,7 +58,7 @@ TEST_F(LostCommits, RunAgainWhenTheyAreRetriedAfterAReconnect) {
 }
 
 TEST_F(LostCommits, AreNotConfirmedToARetryAlsoIfTheStoreHasNoticedNothing) {
-    calls->is_of_release_0_6 = true;
+    calls->hides_reconnects = true;
     lose_request();
     EXPECT_FALSE(append("a", "2", "request"));
     EXPECT_EQ(logged("sharding.store.rewound").size(), 1U);

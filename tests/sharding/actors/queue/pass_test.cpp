@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Pass and SendQueue, which read their pages from a MemoryEntityStore.
 #include "entities/runtime/durable_messages/pass.hpp"
-#include "entities/runtime/store_access/queue_calls.hpp"
 #include "send_rows.hpp"
 #include <muster/sharding/memory_entity_store.hpp>
 #include <muster/sim/random.hpp>
@@ -22,10 +21,13 @@ public:
     template <class Message>
     std::string add(const Message& message) {
         std::string name = message.name;
-        TurnChanges changes;
-        changes.reminders.push_back(row_of(message));
-        store_.commit_turns(claim_, ++version_, std::move(changes),
-                            [](const result<void>& committed) { EXPECT_TRUE(committed); });
+        ReminderChange row = row_of(message);
+        row.scope = claim_.scope;
+        row.key = claim_.key;
+        CheckedTurnChanges turn;
+        turn.changes.reminders.push_back(std::move(row));
+        store_.commit_checked_turns(claim_, ++version_, std::move(turn),
+                                    [](const result<CommitVerdict>& committed) { EXPECT_TRUE(committed); });
         return name;
     }
     std::string add_reminder(std::string name, WallTime due) {
@@ -39,7 +41,7 @@ public:
             if (++reads > 100'000) throw std::runtime_error{"the pass makes no progress"};
             if (page_bytes_max) query->bytes_max = page_bytes_max();
             WaitingRowPage page;
-            QueueCalls{store_, has_queue_calls}.read_waiting_rows(
+            store_.read_waiting_rows(
                 claim_, *query, [&page](result<WaitingRowPage> read) { page = std::move(read).value(); });
             rows_read += page.rows.size();
             largest_page = std::max(largest_page, page.rows.size());
@@ -55,11 +57,10 @@ public:
         return names;
     }
     Names drain() {
-        Pass pass{noon, {}, !has_queue_calls};
+        Pass pass{noon, {}};
         return drain(pass);
     }
 
-    bool has_queue_calls = true;
     std::function<std::uint64_t()> page_bytes_max;
     std::size_t reads = 0;
     std::size_t rows_read = 0;
@@ -96,7 +97,7 @@ TEST(Pass, AHeadThatWaitsForItsNextAttemptHoldsBackOnlyItsSender) {
     rows.add(send_from(1, 1, {2}));
     const Names others{rows.add(failed_once(send_from(2, 0, {3}), noon)), rows.add(send_from(2, 1, {4})),
                        rows.add(send_from(3, 0, noon + 1h))};
-    Pass pass{noon, {}, false};
+    Pass pass{noon, {}};
     EXPECT_EQ(rows.drain(pass), others);
     EXPECT_EQ(pass.sends().blocked_senders(), SenderSet{sender_numbered(1)});
     EXPECT_EQ(pass.sends().blocked_sends(), 2U);
@@ -106,7 +107,7 @@ TEST(Pass, DoesNotReadTheBacklogOfABlockedSender) {
     KeyRows rows;
     rows.add(failed_once(send_from(1, 0), noon + 1s));
     for (std::uint64_t index = 1; index < 1000; ++index) rows.add(send_from(1, index));
-    Pass pass{noon, {}, false};
+    Pass pass{noon, {}};
     EXPECT_EQ(rows.drain(pass), Names{});
     EXPECT_LT(rows.rows_read, 100U);
     EXPECT_EQ(pass.sends().blocked_sends(), std::nullopt);
@@ -151,10 +152,10 @@ TEST(Pass, LeavesTheSendersBeyondItsLimitToTheNextPass) {
     KeyRows rows;
     Names sent;
     for (std::uint64_t sender = 0; sender < senders; ++sender) sent.push_back(rows.add(send_from(sender, 0)));
-    Pass first{noon, {}, false};
+    Pass first{noon, {}};
     Names taken = rows.drain(first);
     EXPECT_LT(taken.size(), senders);
-    Pass second{noon, first.sends().last_sender(), false};
+    Pass second{noon, first.sends().last_sender()};
     for (std::string& name : rows.drain(second)) taken.push_back(std::move(name));
     EXPECT_EQ(second.sends().last_sender(), "");
     std::ranges::sort(sent); // the order of sends of one age
@@ -175,7 +176,7 @@ TEST(Pass, LeavesAReminderThatIsDueOnlyByAWakersClockToALaterPass) {
     KeyRows rows;
     rows.add_reminder("due", noon);
     rows.add_reminder("early", noon + 500ms);
-    Pass pass{noon + 1s, {}, false};
+    Pass pass{noon + 1s, {}};
     EXPECT_EQ(rows.drain(pass), Names{"due"});
     EXPECT_EQ(pass.early_reminder(), noon + 500ms);
 }
@@ -184,7 +185,7 @@ TEST(Pass, SkipsTheRemindersThatTheEntityHasChanged) {
     KeyRows rows;
     for (const char* const name : {"a", "b", "c", "d", "e"}) rows.add_reminder(name, noon);
     const std::string send = rows.add(send_from(1, 0));
-    Pass pass{noon, {}, false};
+    Pass pass{noon, {}};
     pass.note_changed("a");
     rows.read_for(pass);
     pass.note_changed("c");
@@ -241,9 +242,8 @@ MergedLanes draw_sends(sim::Random& random, KeyRows& rows, SendQueue& queue) {
 void check_drawn_pass(std::uint64_t seed) {
     sim::Random random{seed};
     KeyRows rows;
-    rows.has_queue_calls = random.chance(4, 5);
     if (random.chance(1, 2)) rows.page_bytes_max = [&random] { return 1 + random.below(3000); };
-    Pass pass{noon, {}, !rows.has_queue_calls};
+    Pass pass{noon, {}};
     MergedLanes sends = draw_sends(random, rows, pass.sends());
     std::deque<std::string> reminders(random.below(40));
     for (std::size_t index = 0; index < reminders.size(); ++index)

@@ -80,16 +80,6 @@ TEST_F(Retries, RepliesExpireWithoutAStartOrAClaimOfTheirEntity) {
     EXPECT_EQ(calls->of("hot").offers, 0);
 }
 
-TEST_F(Retries, WithoutTheQueueCallsRepliesExpireAlsoOnAKeyWhoseRemindersKeepRunning) {
-    options.replies_kept_for = 2s;
-    scripts.by_text["r"] = [](Journal& self) { self.remind_every("r", Append{"t"}, 100ms); };
-    start_without_queue_calls();
-    ASSERT_TRUE(append("a", "r"));
-    for (int request = 0; request < 60; ++request, kit.advance(1s))
-        ASSERT_TRUE(append("a", ".", std::to_string(request)));
-    EXPECT_LE(row("a").reminders.size(), 6U); // the reminder, and the replies of 4 s
-}
-
 TEST_F(Retries, OfAnArchivedReplyAreNotFoundAfterEraseAll) {
     scripts.by_text["!"] = [](Journal& self) { self.entity_context().erase_all(); };
     start();
@@ -99,8 +89,7 @@ TEST_F(Retries, OfAnArchivedReplyAreNotFoundAfterEraseAll) {
     EXPECT_EQ(read("hot"), "");
 }
 
-/// The parameter says whether the store has the queue calls.
-class EraseAll : public Journals, public testing::WithParamInterface<bool> {
+class EraseAll : public Journals {
 protected:
     EraseAll() {
         scripts.by_text["r"] = [](Journal& self) {
@@ -108,15 +97,11 @@ protected:
             self.remind_every("often", Append{"t"}, 10s);
         };
         scripts.by_text["!"] = [](Journal& self) { self.entity_context().erase_all(); };
-        if (GetParam())
-            start();
-        else
-            start_without_queue_calls();
+        start();
     }
 };
-INSTANTIATE_TEST_SUITE_P(, EraseAll, testing::Bool());
 
-TEST_P(EraseAll, RemovesTheRemindersAndTheRepliesButARetryDoesNotRunAgain) {
+TEST_F(EraseAll, RemovesTheRemindersAndTheRepliesButARetryDoesNotRunAgain) {
     ASSERT_TRUE(append("a", "r", "committed"));
     begin_append("a", ".");
     const Outcome together = begin_append("a", "r", "in the same commit");
@@ -132,7 +117,7 @@ TEST_P(EraseAll, RemovesTheRemindersAndTheRepliesButARetryDoesNotRunAgain) {
     EXPECT_EQ(read("a"), "");
 }
 
-TEST_P(EraseAll, KeepsTheSendsThatWait) {
+TEST_F(EraseAll, KeepsTheSendsThatWait) {
     let_fail("x");
     let_send("s", "a", Append{"x"});
     ASSERT_TRUE(append("a", "1") && append("b", "s"));
@@ -143,7 +128,7 @@ TEST_P(EraseAll, KeepsTheSendsThatWait) {
     EXPECT_EQ(read("a"), "x");
 }
 
-TEST_P(EraseAll, IsUndoneWithItsTurn) {
+TEST_F(EraseAll, IsUndoneWithItsTurn) {
     scripts.by_text["?"] = [](Journal& self) {
         self.entity_context().erase_all();
         throw std::runtime_error{"no"};

@@ -11,8 +11,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr bool has_queue_calls = true;
-
 Wake carrying(const std::vector<SentMessage>& sends) {
     Wake wake;
     for (const SentMessage& send : sends) wake.carried.push_back({send.name, row_of(send).message.value()});
@@ -117,7 +115,7 @@ TEST(SendIntake, ASenderThatHasSentDuringThePassWhichUnblocksItNeedsAFurtherPass
 
 TEST(SendIntake, NoCarriedSendRunsWhileItDoesNotKnowAllBlockedSenders) {
     const auto fail = [](SendIntake& intake) { intake.fail_pass(); };
-    const auto end_early = [](SendIntake& intake) { intake.end_pass(SendQueue{{}, false}, false); };
+    const auto end_early = [](SendIntake& intake) { intake.end_pass(SendQueue{""}, false); };
     const auto block_many = [](SendIntake& intake) {
         std::vector<std::uint64_t> senders(2000);
         std::iota(senders.begin(), senders.end(), 2);
@@ -143,7 +141,7 @@ TEST(SendIntake, AHandledSendTakesAllOfItsBytesOffTheLag) {
         intake.take(carrying({send}));
         intake.note_handled(intake.pop_carried());
     }
-    EXPECT_EQ(intake.pause(false, has_queue_calls), 0ms);
+    EXPECT_EQ(intake.pause(false), 0ms);
 }
 
 TEST(SendPressure, ThePauseBeginsAboveWhatOneTurnCanSendAndDoublesUpToALimit) {
@@ -152,14 +150,14 @@ TEST(SendPressure, ThePauseBeginsAboveWhatOneTurnCanSendAndDoublesUpToALimit) {
         std::vector<std::int64_t> pauses_ms;
         for (int turns = 0; turns < 100; ++turns) {
             pressure.note_announced(turn, false);
-            pauses_ms.push_back(pressure.pause(false, has_queue_calls).count());
+            pauses_ms.push_back(pressure.pause(false).count());
         }
         EXPECT_EQ(pauses_ms.back(), 5000);
         pauses_ms.resize(4);
         EXPECT_THAT(pauses_ms, testing::ElementsAre(0, 10, 20, 40));
-        EXPECT_EQ(pressure.pause(true, has_queue_calls), 0ms);
+        EXPECT_EQ(pressure.pause(true), 0ms);
         pressure.note_drained();
-        EXPECT_EQ(pressure.pause(false, has_queue_calls), 0ms);
+        EXPECT_EQ(pressure.pause(false), 0ms);
     }
 }
 
@@ -168,7 +166,7 @@ TEST(SendPressure, ARecipientThatKeepsUpSlowsNobodyHoweverLargeItsBacklog) {
     pressure.set_blocked({5'000'000, 0});
     for (int round = 0; round < 10; ++round) {
         pressure.note_announced({4000, 4000}, false);
-        EXPECT_EQ(pressure.pause(false, has_queue_calls), 0ms);
+        EXPECT_EQ(pressure.pause(false), 0ms);
         for (int send = 0; send < 5000; ++send) pressure.note_handled(1);
     }
 }
@@ -177,19 +175,11 @@ TEST(SendPressure, SendsBehindAFailureSlowTheirSendersOnlyFromAMillionOrTwoGigab
     for (const SendLoad below : {SendLoad{999'999, 0}, SendLoad{1, 1'999'999'999}}) {
         SendPressure pressure;
         pressure.note_announced(below, true);
-        EXPECT_EQ(pressure.pause(true, has_queue_calls), 0ms);
+        EXPECT_EQ(pressure.pause(true), 0ms);
         pressure.note_announced({1, 1}, true);
-        EXPECT_EQ(pressure.pause(true, has_queue_calls), 5s);
-        EXPECT_EQ(pressure.pause(false, has_queue_calls), 0ms);
+        EXPECT_EQ(pressure.pause(true), 5s);
+        EXPECT_EQ(pressure.pause(false), 0ms);
     }
-}
-
-TEST(SendPressure, WithoutTheQueueCallsSendsBehindAFailureCountAsALag) {
-    SendPressure pressure;
-    pressure.note_announced({4096, 0}, true);
-    EXPECT_EQ(pressure.pause(true, !has_queue_calls), 0ms);
-    pressure.note_announced({1, 0}, true);
-    EXPECT_EQ(pressure.pause(true, !has_queue_calls), 10ms);
 }
 
 /// How many of `count` attempts of this message would be counted before their turns.

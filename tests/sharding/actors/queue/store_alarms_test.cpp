@@ -24,32 +24,6 @@ TEST_F(JournalsOnThreeNodes, DueRowsOfATypeWithoutAHostAreReportedButNotThoseTha
     EXPECT_THAT(logged("sharding.stored.stranded"), IsEmpty());
     kit.advance(70s);
     EXPECT_THAT(logged("sharding.stored.stranded"), ElementsAre(HasSubstr("name=renamed")));
-    EXPECT_THAT(logged("sharding.store.basic"), IsEmpty());
-}
-
-TEST_F(Journals, AStoreWithoutTheQueueCallsWorksAndIsReportedOnce) {
-    struct Other : DurableActor<Other, Read> {
-        std::string on(Read /*message*/) const { return state; }
-        std::string state;
-    };
-    let_fail("x");
-    let_send("first", "b", Append{"x"});
-    let_send("more", "b", Append{"."}, 100);
-    start_without_queue_calls();
-    kit.start<Other>({.name = "others", .count = 1, .store = options.store});
-    ASSERT_TRUE(append("a", "first", "request") && append("a", "more") && append("c", "more"));
-    kit.advance(5s);
-    EXPECT_EQ(read("b"), std::string(100, '.'));
-    scripts.by_text.erase("x");
-    ASSERT_TRUE(kit.passivate<Journal>("a"));
-    EXPECT_EQ(append("a", "first", "request").value(), 5U);
-    kit.advance(10s);
-    EXPECT_EQ(read("b"), std::string(100, '.') + 'x' + std::string(100, '.'));
-
-    kit.skip(62min);
-    kit.advance(5s);
-    EXPECT_THAT(row("a").reminders, IsEmpty());
-    EXPECT_THAT(logged("sharding.store.basic"), ElementsAre(HasSubstr("queue calls")));
 }
 
 TEST_F(JournalsOnThreeNodes, ACommitOnALostOneFailsAndLogsOneErrorAndAllEntitiesAreLoadedAgain) {

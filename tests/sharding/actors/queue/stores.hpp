@@ -1,15 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Two stores in front of a MemoryEntityStore: one hides its queue calls, and one counts them.
+/// A store in front of a MemoryEntityStore that counts its calls.
 #include <map>
 #include <muster/sharding/memory_entity_store.hpp>
 
 namespace muster::test {
 
-/// An application's store from before the queue calls.
-class BasicStore : public EntityStore {
+/// For one thread.
+class CountingStore final : public EntityStore {
 public:
-    explicit BasicStore(MemoryEntityStore& store) : store_(store) {}
+    struct Counts {
+        int claims = 0;
+        int commits = 0;
+        int offers = 0; ///< by polls
+        int page_reads = 0;
+        std::size_t rows_read = 0;
+        std::size_t largest_page_bytes = 0;
+        std::size_t recent_replies_read = 0;
+        int archive_lookups = 0;
+    };
+    explicit CountingStore(MemoryEntityStore& store) : store_(store) {}
+    using Rows = std::vector<StoredReminder>;
+
+    const Counts& of(const std::string& key) const { return (*counts_)[key]; }
+    void reset() { counts_->clear(); }
+
+    bool hides_reconnects = false; ///< as a pooler may
+    std::function<WallTime()> clock;
 
     void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override {
         store_.generation(std::move(cluster), std::move(identity), std::move(done));
@@ -29,55 +46,28 @@ public:
     void clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, Done<void> done) override {
         store_.clear_reminder(std::move(claim), std::move(name), sequence, std::move(done));
     }
-    void reminders_of(KeyClaim claim, WallTime due_by, Done<std::vector<StoredReminder>> done) override {
-        store_.reminders_of(std::move(claim), due_by, std::move(done));
+    void release_claim(KeyClaim claim, std::uint64_t shard, Done<void> done) override {
+        store_.release_claim(std::move(claim), shard, std::move(done));
     }
-    void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
-                  std::size_t count_max, Done<std::vector<std::string>> done) override {
-        store_.take_due(std::move(scope), now, retry_at, count_max, std::move(done));
+    void load_unclaimed(KeyClaim claim, Done<StoredState> done) override {
+        store_.load_unclaimed(std::move(claim), std::move(done));
     }
-    bool commits_turns() const noexcept override { return true; }
-    void commit_turns(KeyClaim claim, std::uint64_t version, TurnChanges changes, Done<void> done) override {
-        store_.commit_turns(std::move(claim), version, std::move(changes), std::move(done));
+    void list_stored_keys(std::shared_ptr<const StoreScope> scope, StoredKeyQuery query,
+                          Done<StoredKeyPage> done) override {
+        store_.list_stored_keys(std::move(scope), std::move(query), std::move(done));
     }
-
-protected:
-    MemoryEntityStore& memory() const noexcept { return store_; }
-
-private:
-    MemoryEntityStore& store_;
-};
-
-/// For one thread.
-class CountingStore final : public BasicStore {
-public:
-    struct Counts {
-        int claims = 0;
-        int commits = 0;
-        int offers = 0; ///< by polls
-        int page_reads = 0;
-        std::size_t rows_read = 0;
-        std::size_t largest_page_bytes = 0;
-        std::size_t recent_replies_read = 0;
-        int archive_lookups = 0;
-    };
-    using BasicStore::BasicStore;
-    using Rows = std::vector<StoredReminder>;
-
-    const Counts& of(const std::string& key) const { return (*counts_)[key]; }
-    void reset() { counts_->clear(); }
-
-    bool is_of_release_0_6 = false; ///< it has only the queue calls of that release
-    std::function<WallTime()> clock;
-
+    void count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
+                            Done<StateShapePage> done) override {
+        store_.count_state_shapes(std::move(scope), std::move(from), std::move(done));
+    }
     void load_entity_row(KeyClaim claim, std::uint64_t shard, Done<StoredEntityRow> done) override {
         ++(*counts_)[claim.key].claims;
-        memory().load_entity_row(std::move(claim), shard, std::move(done));
+        store_.load_entity_row(std::move(claim), shard, std::move(done));
     }
     void commit_checked_turns(KeyClaim claim, std::uint64_t version, CheckedTurnChanges changes,
                               Done<CommitVerdict> done) override {
         ++(*counts_)[claim.key].commits;
-        memory().commit_checked_turns(std::move(claim), version, std::move(changes), std::move(done));
+        store_.commit_checked_turns(std::move(claim), version, std::move(changes), std::move(done));
     }
     void read_waiting_rows(KeyClaim claim, WaitingRowQuery query, Done<WaitingRowPage> done) override {
         const auto count = [key = claim.key](ByKey& counts, const WaitingRowPage& page) {
@@ -88,49 +78,41 @@ public:
             own.rows_read += page.rows.size();
             own.largest_page_bytes = std::max(own.largest_page_bytes, bytes);
         };
-        memory().read_waiting_rows(std::move(claim), std::move(query), counting(std::move(done), count));
+        store_.read_waiting_rows(std::move(claim), std::move(query), counting(std::move(done), count));
     }
     void count_waiting_rows(KeyClaim claim, Done<WaitingRowCounts> done) override {
-        memory().count_waiting_rows(std::move(claim), std::move(done));
+        store_.count_waiting_rows(std::move(claim), std::move(done));
     }
     void read_recent_replies(KeyClaim claim, Done<Rows> done) override {
         const auto count = [key = claim.key](ByKey& counts, const Rows& rows) {
             counts[key].recent_replies_read += rows.size();
         };
-        memory().read_recent_replies(std::move(claim), counting(std::move(done), count));
+        store_.read_recent_replies(std::move(claim), counting(std::move(done), count));
     }
     void find_archived_replies(KeyClaim claim, std::vector<std::string> names, Done<Rows> done) override {
         ++(*counts_)[claim.key].archive_lookups;
-        memory().find_archived_replies(std::move(claim), std::move(names), std::move(done));
-    }
-    void take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
-                       std::size_t count_max, Done<std::vector<std::string>> done) override {
-        const auto count = [](ByKey& counts, const std::vector<std::string>& keys) {
-            for (const std::string& key : keys) ++counts[key].offers;
-        };
-        memory().take_due_keys(std::move(scope), now, retry_at, count_max, counting(std::move(done), count));
+        store_.find_archived_replies(std::move(claim), std::move(names), std::move(done));
     }
     void take_due_rows(std::shared_ptr<const StoreScope> scope, DueRowQuery query,
                        Done<std::vector<DueRowName>> done) override {
-        if (is_of_release_0_6) return EntityStore::take_due_rows(std::move(scope), query, std::move(done));
         const auto count = [](ByKey& counts, const std::vector<DueRowName>& rows) {
             for (const DueRowName& row : rows) ++counts[row.key].offers;
         };
-        memory().take_due_rows(std::move(scope), query, counting(std::move(done), count));
+        store_.take_due_rows(std::move(scope), query, counting(std::move(done), count));
     }
     std::shared_ptr<const std::atomic<std::uint32_t>> database_reconnects() const override {
-        return is_of_release_0_6 ? nullptr : memory().database_reconnects();
+        return hides_reconnects ? nullptr : store_.database_reconnects();
     }
     std::optional<WallTime> database_clock() const override {
         return clock ? std::optional{clock()} : std::nullopt;
     }
     void list_upcoming_rows(std::shared_ptr<const StoreScope> scope, UpcomingRowQuery query,
                             Done<UpcomingRowPage> done) override {
-        memory().list_upcoming_rows(std::move(scope), std::move(query), std::move(done));
+        store_.list_upcoming_rows(std::move(scope), std::move(query), std::move(done));
     }
     void list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,
                             Done<std::vector<OverdueEntityType>> done) override {
-        memory().list_overdue_types(std::move(scope), wake_by, std::move(done));
+        store_.list_overdue_types(std::move(scope), wake_by, std::move(done));
     }
 
 private:
@@ -145,6 +127,7 @@ private:
             };
     }
 
+    MemoryEntityStore& store_;
     std::shared_ptr<ByKey> counts_ = std::make_shared<ByKey>();
 };
 

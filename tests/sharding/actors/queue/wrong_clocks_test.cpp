@@ -12,18 +12,16 @@ struct ClockCase {
     std::optional<std::size_t> wrong_host; ///< absent: the database's clock is wrong
     std::chrono::hours error{};
     bool has_database_clock = false;
-    bool is_of_release_0_6 = false;
 };
 
 std::vector<ClockCase> clock_cases() {
     std::vector<ClockCase> cases;
-    for (const std::chrono::hours error : {2h, -2h})
-        for (const bool is_old : {false, true}) {
-            cases.push_back({1, 0, error, true, is_old});
-            cases.push_back({1, std::nullopt, error, true, is_old});
-            cases.push_back({2, 0, error, false, is_old});
-            cases.push_back({2, 1, error, false, is_old});
-        }
+    for (const std::chrono::hours error : {2h, -2h}) {
+        cases.push_back({1, 0, error, true});
+        cases.push_back({1, std::nullopt, error, true});
+        cases.push_back({2, 0, error, false});
+        cases.push_back({2, 1, error, false});
+    }
     return cases;
 }
 
@@ -39,7 +37,6 @@ protected:
                 return began.wall + database_error +
                        std::chrono::floor<std::chrono::milliseconds>(kit.world().now() - world_began);
             };
-        calls->is_of_release_0_6 = GetParam().is_of_release_0_6;
         start();
     }
     void set_error(std::chrono::hours error) {
