@@ -26,8 +26,8 @@ const std::string& shape_of_send() {
 /// not undone. No message interleaves, and no on() takes a ReplyTo.
 ///
 /// A key with nothing stored starts with the state of its constructor. The first non-const on() that succeeds
-/// stores that state, even unchanged. Any other turn writes only if it has changed something, or if its ask
-/// has an idempotency key.
+/// stores that state, even unchanged. A later one for an ask or a tell also commits if it changes nothing,
+/// which checks that the row is still this entity's. Any other turn commits only if it has changed something.
 ///
 /// A plain on() does not wait for the commit of the turn before it. If that commit fails, the asks of all its
 /// turns fail, their tells are lost, and the entity starts again from the store. After a fault, a plain on()

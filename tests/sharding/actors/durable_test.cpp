@@ -200,7 +200,7 @@ TEST_F(DurableNodes, ATurnThatFailsLeavesNoTraceAndWritesNothing) {
     EXPECT_THAT(write("a", "error"), FailsWith(Errc::application, HasSubstr("no")));
     EXPECT_THAT(write("a", "bad key"), FailsWith(Errc::too_large, HasSubstr("1024")));
     EXPECT_THAT(await(begin("a", with<Do>("99"))), FailsWith(Errc::timed_out, HasSubstr("turn_timeout")));
-    EXPECT_EQ(write("a", "").value(), "1");
+    EXPECT_EQ(read("a"), "1");
     EXPECT_EQ(commits, 1);
     EXPECT_EQ(write("a", "2").value(), "12");
     run_for(10s);

@@ -66,6 +66,29 @@ TEST_F(LostCommits, AreNotConfirmedToARetryAlsoIfTheStoreHasNoticedNothing) {
     EXPECT_EQ(stored_journal(), "12");
 }
 
+TEST_F(LostCommits, AWriteThatFindsItsValueInMemoryIsCheckedAgainstTheRow) {
+    calls->hides_reconnects = true;
+    lose_request();
+    EXPECT_FALSE(append("a", ""));
+    EXPECT_EQ(append("a", "").value(), 1U);
+}
+
+TEST_F(LostCommits, AFormerOwnerAcknowledgesNoWriteThatChangesNothing) {
+    start();
+    ASSERT_TRUE(append("a", "1"));
+    calls->reset();
+    EXPECT_EQ(read("a"), "1");
+    EXPECT_EQ(calls->of("a").commits, 0);
+    EXPECT_TRUE(append("a", "") && append("a", "2"));
+    EXPECT_EQ(calls->of("a").commits, 2);
+
+    KeyFence successor = row("a").fence;
+    ++successor.token.counter;
+    kit.store().load({scope, "a", successor}, [](const result<StoredState>& loaded) { EXPECT_TRUE(loaded); });
+    kit.advance(10ms);
+    EXPECT_EQ(append("a", "").error().code, Errc::fenced);
+}
+
 TEST_F(LostCommits, AReconnectWithoutALossCostsOneReadOfEachKeyThatIsUsed) {
     int starts = 0;
     scripts.on_start = [&starts](Journal&) { ++starts; };
