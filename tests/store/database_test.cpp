@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Batches, unknown outcomes and the schema, on SQLite and on PostgreSQL.
-#include "../support/source_path.hpp"
 #include "support.hpp"
 
 #include "base/split_mix64.hpp"
 #include <fmt/format.h>
-#include <fstream>
 #include <muster/sharding/memory_entity_store.hpp>
 
 namespace muster::store::test {
@@ -220,6 +218,18 @@ TEST_P(OnDatabase, AnOutcomeStaysUnknownAfterTwoFurtherOwners) {
                 FailsWith(Errc::timed_out, "unknown"));
 }
 
+TEST_P(OnDatabase, ARepeatedEraseIsNotDeniedAfterItsRowWasPruned) {
+    const auto store = losing(Lost::Reply, [this] { prune_now(*other, unused_rows(*other), 2); });
+    EXPECT_THAT(erase_now(*store, owner(1), 1), FailsWith(Errc::timed_out, "unknown"));
+}
+
+TEST_P(OnDatabase, ARepeatedCheckDoesNotPassAfterTheNextClaim) {
+    const auto store = losing(Lost::Request, [this] { take_over(2); });
+    Later<CommitVerdict> check;
+    store->commit_checked_turns(owner(1), 0, {.base_version = 0}, check.done());
+    EXPECT_THAT(check.get(), IsFenced());
+}
+
 TEST_P(OnDatabase, AFailedRepetitionDoesNotDenyTheFirstAttempt) {
     ASSERT_EQ(state_of(*other, owner(1, "bad")), "0");
     const auto store = losing(Lost::Request, [this] { site->reject_bad_key(); });
@@ -271,29 +281,6 @@ TEST_P(OnDatabase, RowsOfSchemaOneAreReadAndWrittenAsDocumented) {
                   "= ({}, {}, 8, -1, {}, 7, 5)",
                   alice, fence(258), fence(3))),
               "1");
-}
-
-TEST_P(OnDatabase, TheManualsDeleteRemovesTheTombstonesOfOneClusterWhileNoneOfItsSendsWaits) {
-    std::ifstream manual{muster::test::source_path("src/doc/operations/entity-store.md")};
-    std::string statement;
-    for (std::string line; !statement.ends_with(';') && std::getline(manual, line);)
-        if (!statement.empty() || line.starts_with("    DELETE FROM muster_entities")) statement += line;
-    for (std::size_t at = 0; (at = statement.find("'shop'")) != std::string::npos;)
-        statement.replace(at, 6, site->bytes_literal("73686f70"));
-
-    KeyClaim neighbour = owner(1);
-    neighbour.scope = std::make_shared<const StoreScope>(StoreScope{"bank", "eu", "accounts"});
-    for (const KeyClaim& claim : {neighbour, owner(1), owner(1, "tombstone")})
-        load_now(*other, claim).value();
-    ReminderChange foreign_send = send_to("bob", "pay");
-    foreign_send.scope = neighbour.scope;
-    start_commit(*other, owner(1), 1, {"x", false, {send_to("alice", "pay"), foreign_send}}).get().value();
-    site->sql(statement);
-    EXPECT_EQ(site->sql("SELECT count(*) FROM muster_entities"), "3");
-    start_commit(*other, owner(1), 2, {.reminders = {{.name = "pay"}}}).get().value();
-    site->sql(statement);
-    EXPECT_EQ(site->sql("SELECT count(*) FROM muster_entities"), "2");
-    EXPECT_THAT(save_now(*other, neighbour, 1, "x"), Succeeds());
 }
 
 TEST_P(OnDatabase, AListPassesABoundedNumberOfOtherKeys) {

@@ -2,8 +2,8 @@
 # Tests of the entity stores. Both programs run the common tests, each on its own engines.
 store_test_dependencies = [muster_store, source_path, gtest, gmock, threads]
 common_store_tests = static_library('common_store_tests',
-  files('contract_test.cpp', 'database_test.cpp', 'queue_calls.cpp', 'queue_contract_test.cpp', 'queue_model_test.cpp',
-        'support.cpp'),
+  files('contract_test.cpp', 'database_test.cpp', 'pruning_contract_test.cpp', 'queue_calls.cpp',
+        'queue_contract_test.cpp', 'queue_model_test.cpp', 'support.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: store_test_dependencies)
 test('store', executable('muster-store-tests',
     files('batch_limit_test.cpp', 'commit_model_test.cpp',

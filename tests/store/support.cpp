@@ -2,6 +2,7 @@
 #include "support.hpp"
 
 #include "entities/store/row_names.hpp"
+#include <algorithm>
 #include <condition_variable>
 #include <fmt/format.h>
 #include <thread>
@@ -120,6 +121,22 @@ std::vector<std::string> due_keys(EntityStore& store, std::int64_t now, std::int
     keys.reserve(rows.size());
     for (const DueRowName& row : rows) keys.push_back(row.key);
     return keys;
+}
+
+UnusedRowPage unused_rows(EntityStore& store) {
+    Later<UnusedRowPage> later;
+    store.list_unused_rows(accounts(), {}, later.done());
+    UnusedRowPage page = later.get().value();
+    std::ranges::sort(page.rows, {}, &UnusedRow::key);
+    return page;
+}
+
+PruneOutcome prune_now(EntityStore& store, const UnusedRowPage& listed, std::uint64_t nth_owner) {
+    KeyFence floor = owner(nth_owner).fence;
+    ++floor.activation;
+    Later<PruneOutcome> later;
+    store.prune_rows(accounts(), {7, listed.rows, floor, listed.scan.server}, later.done());
+    return later.get().value();
 }
 
 void claim_keys(EntityStore& store, std::uint64_t nth_owner, int count) {

@@ -98,6 +98,10 @@ std::vector<std::string> due_keys(EntityStore& store, std::int64_t now, std::int
                                   std::shared_ptr<const StoreScope> scope = accounts());
 /// "KEY:VERSION:BYTES " for each key, and ">NEXT"; or the error's message.
 std::string key_page(EntityStore& store, StoredKeyQuery query);
+/// The first page of accounts(), sorted by key.
+UnusedRowPage unused_rows(EntityStore& store);
+/// Of shard 7, as its nth owner would.
+PruneOutcome prune_now(EntityStore& store, const UnusedRowPage& listed, std::uint64_t nth_owner = 1);
 /// Claims the keys "0" to "count - 1".
 void claim_keys(EntityStore& store, std::uint64_t nth_owner, int count);
 

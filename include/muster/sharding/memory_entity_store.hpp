@@ -21,9 +21,10 @@ public:
         SetReminder,
         ClearReminder,
         RemindersOf,
-        TakeDue
+        TakeDue,
+        Prune
     };
-    /// `claim` has only a scope for TakeDue, and only the scope's cluster for Generation.
+    /// `claim` has only a scope for TakeDue and Prune, and only the scope's cluster for Generation.
     struct Call {
         CallKind kind{};
         KeyClaim claim;
@@ -65,7 +66,7 @@ public:
     /// For the calls that this client makes from now on.
     void set_hooks(Hooks hooks);
 
-    /// Absent if the key was never claimed, or is released.
+    /// Absent if the key was never claimed, or if its row was released or pruned.
     std::optional<Row> row(const StoreScope& scope, std::string_view key) const;
     /// The calls of all clients that the fence has refused.
     std::uint64_t fenced_calls() const;
@@ -93,7 +94,7 @@ public:
                           Done<StoredKeyPage> done) override;
     void load_unclaimed(KeyClaim claim, Done<StoredState> done) override;
     void load_entity_row(KeyClaim claim, std::uint64_t shard, Done<StoredEntityRow> done) override;
-    /// Hooks see it as a Save.
+    /// Hooks see it as a Save, or as a Load if it only checks the row.
     void commit_checked_turns(KeyClaim claim, std::uint64_t version, CheckedTurnChanges changes,
                               Done<CommitVerdict> done) override;
     // Hooks see these as a RemindersOf.
@@ -112,6 +113,13 @@ public:
                             Done<std::vector<OverdueEntityType>> done) override;
     void count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
                             Done<StateShapePage> done) override;
+    void list_unused_rows(std::shared_ptr<const StoreScope> scope, std::string from,
+                          Done<UnusedRowPage> done) override;
+    void list_waiting_senders(std::shared_ptr<const StoreScope> scope, std::string from,
+                              Done<WaitingSenderPage> done) override;
+    /// Hooks see it as a Prune.
+    void prune_rows(std::shared_ptr<const StoreScope> scope, PruneQuery query,
+                    Done<PruneOutcome> done) override;
 
 private:
     struct Database;

@@ -139,6 +139,18 @@ public:
                             Done<std::vector<OverdueEntityType>> done) override {
         queue_->push(store::list_overdue_types(std::move(scope), wake_by, std::move(done)));
     }
+    void list_unused_rows(std::shared_ptr<const StoreScope> scope, std::string from,
+                          Done<UnusedRowPage> done) override {
+        queue_->push(store::list_unused_rows(std::move(scope), from, std::move(done)));
+    }
+    void list_waiting_senders(std::shared_ptr<const StoreScope> scope, std::string from,
+                              Done<WaitingSenderPage> done) override {
+        queue_->push(store::list_waiting_senders(std::move(scope), from, std::move(done)));
+    }
+    void prune_rows(std::shared_ptr<const StoreScope> scope, PruneQuery query,
+                    Done<PruneOutcome> done) override {
+        queue_->push(store::prune_rows(std::move(scope), std::move(query), std::move(done)));
+    }
 
 private:
     const std::shared_ptr<CallQueue> queue_;

@@ -15,12 +15,14 @@ Reply reply_to_write(const Request& request) {
 Outcome outcome_of_repeated_write(const Request& request, const Row& row) {
     const std::string fence = fence_bytes(request.claim.fence);
     const bool is_reached = row.number >= static_cast<std::int64_t>(request.number);
-    if (row.name == fence && is_reached) return reply_to_write(request);
-    // Versions rise across owners. Sequences begin anew with each.
-    const bool has_version = raises_version(request.kind);
-    if (row.name <= fence || (has_version && !is_reached)) return fenced_error();
+    // A mere check leaves no trace, and the row has reached its version anyway.
+    if (const CommitChecks* checks = request.checks(); checks && checks->base_version == request.number)
+        return fenced_error();
+    if (row.name == fence) return is_reached ? Outcome{reply_to_write(request)} : Outcome{fenced_error()};
+    // The version tells nothing either, because a key whose row was pruned counts from 0 again.
     return Error{Errc::timed_out, "entity store",
-                 "the outcome of the commit is unknown, and the key has changed its owner twice since"};
+                 "the outcome of the commit is unknown, and the key has changed its owner twice or was "
+                 "deleted since"};
 }
 
 Outcome outcome_of_refusal(const Request& request, const Row& row, bool is_repeated) {
@@ -81,9 +83,48 @@ StateShapePage state_shape_page(std::span<Row> rows) {
     return page;
 }
 
+/// The floor that a release has set has no activation.
+KeyFence fence_of_bytes(std::string bytes) {
+    bytes.resize(32);
+    const auto part = [&bytes](std::size_t index) {
+        return read_big_endian<std::uint64_t>(bytes, 8 * index);
+    };
+    return {part(0), {part(1), part(2)}, part(3)};
+}
+
+ScanProgress scan_progress(const Request& request, std::span<Row> rows) {
+    ScanProgress scan;
+    ScanPosition last;
+    for (Row& row : rows) {
+        if (row.number == -2 && as_count(row.time) < last.size())
+            last[as_count(row.time)] = std::move(row.name);
+        if (row.number != -1) continue;
+        scan.rows_read = as_count(row.time);
+        scan.server = std::move(row.name);
+    }
+    if (scan.rows_read >= request.number) scan.next = scan_cursor(last);
+    return scan;
+}
+
+UnusedRowPage unused_row_page(const Request& request, std::span<Row> rows) {
+    UnusedRowPage page{.scan = scan_progress(request, rows)};
+    for (Row& row : rows)
+        if (row.number >= 0)
+            page.rows.push_back(
+                {std::move(row.name), fence_of_bytes(row.value.value_or("")), as_count(row.number)});
+    return page;
+}
+
+WaitingSenderPage waiting_sender_page(const Request& request, std::span<Row> rows) {
+    WaitingSenderPage page{.scan = scan_progress(request, rows)};
+    for (Row& row : rows)
+        if (row.number >= 0) page.senders.push_back(std::move(row.name));
+    return page;
+}
+
 std::size_t rows_min(Kind kind) {
     if (kind == Kind::LoadRow || kind == Kind::CountWaiting) return 2;
-    return kind == Kind::Generation || kind == Kind::Load ? 1 : 0;
+    return kind == Kind::Generation || kind == Kind::Load || kind >= Kind::ListUnused ? 1 : 0;
 }
 
 } // namespace
@@ -124,6 +165,9 @@ Outcome outcome_of(const Request& request, std::span<Row> rows, bool is_repeated
     case Kind::ReadWaiting: return Reply{waiting_page(request, rows)};
     case Kind::List: return Reply{stored_key_page(request, rows)};
     case Kind::CountShapes: return Reply{state_shape_page(rows)};
+    case Kind::ListUnused: return Reply{unused_row_page(request, rows)};
+    case Kind::ListSenders: return Reply{waiting_sender_page(request, rows)};
+    case Kind::Prune: return Reply{PruneOutcome{as_count(rows[0].number), fence_of_bytes(rows[0].name)}};
     case Kind::ListUpcoming: return Reply{upcoming_page(rows)};
     case Kind::ListOverdue: {
         std::vector<OverdueEntityType> types;

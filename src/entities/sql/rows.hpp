@@ -24,6 +24,11 @@ namespace muster::store {
 /// |                |              | sequence                        | due          | name        | message |
 /// |                | next page    | -1                              | wake_at      | name        | key     |
 /// | ListOverdue    | per type     |                                 | wake_at      | type        |         |
+/// | ListUnused     | per row      | version                         |              | key         | fence   |
+/// | ListSenders    | per sender   |                                 |              | sender      |         |
+/// | either scan    | once         | -1                              | rows read    | server      |         |
+/// |                | its last row | -2                              | column       | its bytes   |         |
+/// | Prune          | 1            | deleted rows                    |              | floor       |         |
 /// | a write        | 0            |                                 |              |             |         |
 /// | a refused call | 1            | prior_version or prior_sequence | verdict or 0 | prior_fence |         |
 ///
@@ -42,7 +47,7 @@ struct Row {
 std::string fence_bytes(const KeyFence& fence);
 
 /// The name that statements get: a reminder's, or the key of the shard's row of the type muster.shards. That
-/// row's fence has no activation, so it refuses no claim of its own owner.
+/// row's fence is the shard's floor.
 std::string name_parameter(const Request& request);
 
 /// Moves from `rows`, which are those of this call. `is_repeated`: an earlier attempt may have been

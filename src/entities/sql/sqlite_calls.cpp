@@ -21,6 +21,9 @@ public:
         case Kind::Peek: return peek();
         case Kind::List: return list();
         case Kind::CountShapes: return count_shapes();
+        case Kind::ListUnused:
+        case Kind::ListSenders:
+        case Kind::Prune: return run_sqlite_pruning_call(*this);
         default: return run_sqlite_queue_call(*this);
         }
     }

@@ -64,6 +64,8 @@ private:
 std::vector<Row> run_sqlite_write(const SqliteStatements& statements);
 /// The calls on waiting rows that neither claim nor commit.
 std::vector<Row> run_sqlite_queue_call(const SqliteStatements& statements);
+/// A ListUnused, a ListSenders or a Prune.
+std::vector<Row> run_sqlite_pruning_call(const SqliteStatements& statements);
 /// The second row of a LoadRow.
 Row sqlite_queue_summary(const SqliteStatements& statements);
 

@@ -87,11 +87,23 @@ result<void> check_query(const WaitingRowQuery& query) {
     return {};
 }
 
+result<void> check_prune(const PruneQuery& query) {
+    if (query.rows.size() > pruned_rows_max)
+        return Error{Errc::too_large, fmt::format("entity store: {} rows to prune", query.rows.size()),
+                     fmt::format("use at most {} in one call", pruned_rows_max)};
+    if (std::ranges::any_of(query.rows, [&query](const UnusedRow& row) { return row.fence >= query.floor; }))
+        return invalid_call("the floor must be above the fence of each pruned row");
+    return {};
+}
+
 result<void> check_details(const Request& request) {
     if (const CommitChecks* checks = request.checks()) return check_commit(*checks, request.reminders);
     if (const auto* query = std::get_if<WaitingRowQuery>(&request.details)) return check_query(*query);
     if (const auto* names = std::get_if<std::vector<std::string>>(&request.details))
         return check_reply_names(*names, archive_lookups_max);
+    if (const auto* query = std::get_if<PruneQuery>(&request.details)) return check_prune(*query);
+    if (std::holds_alternative<ScanPosition>(request.details) && request.number == 0)
+        return invalid_call("`from` is not the `next` of a page of this scan");
     if (request.kind == Kind::ListUpcoming && request.number == 0)
         return invalid_call("`from` is not the `next` of a page of upcoming rows");
     return {};
@@ -135,6 +147,21 @@ bool read_cursor(std::string_view cursor, Request& request) {
     return true;
 }
 
+/// Without a number of rows, check_limits() refuses it. No cluster has an empty name, so the empty position
+/// is before all rows.
+Request scan_request(Kind kind, std::shared_ptr<const StoreScope> scope, std::string_view cursor) {
+    Request request{.kind = kind, .claim = {std::move(scope), {}, {}}, .details = ScanPosition{}};
+    if (!cursor.empty())
+        for (std::string& part : std::get<ScanPosition>(request.details)) {
+            std::size_t bytes = 0;
+            if (!take_cursor_number(cursor, bytes) || bytes > cursor.size()) return request;
+            part = cursor.substr(0, bytes);
+            cursor.remove_prefix(bytes);
+        }
+    request.number = scanned_rows_max;
+    return request;
+}
+
 } // namespace
 
 bool removes_send(const ReminderChange& change) noexcept {
@@ -152,6 +179,8 @@ std::size_t detail_bytes(const Request& request) noexcept {
         std::ranges::for_each(query->sends, add, &WaitingRowQuery::Sends::after);
     } else if (const auto* names = std::get_if<std::vector<std::string>>(&request.details)) {
         std::ranges::for_each(*names, add);
+    } else if (const auto* prune = std::get_if<PruneQuery>(&request.details)) {
+        std::ranges::for_each(prune->rows, add, &UnusedRow::key);
     }
     return bytes;
 }
@@ -294,6 +323,30 @@ Call count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string fro
                                        .number = shape_scan_max,
                                        .value = std::string(key_bytes_max + 1, '\xff')},
                                       std::move(done));
+}
+
+Call list_unused_rows(std::shared_ptr<const StoreScope> scope, std::string_view from,
+                      EntityStore::Done<UnusedRowPage> done) {
+    return typed_call<UnusedRowPage>(scan_request(Kind::ListUnused, std::move(scope), from), std::move(done));
+}
+
+Call list_waiting_senders(std::shared_ptr<const StoreScope> scope, std::string_view from,
+                          EntityStore::Done<WaitingSenderPage> done) {
+    return typed_call<WaitingSenderPage>(scan_request(Kind::ListSenders, std::move(scope), from),
+                                         std::move(done));
+}
+
+Call prune_rows(std::shared_ptr<const StoreScope> scope, PruneQuery query,
+                EntityStore::Done<PruneOutcome> done) {
+    Request request{.kind = Kind::Prune, .claim = {std::move(scope), {}, query.floor}, .shard = query.shard};
+    request.details = std::move(query);
+    return typed_call<PruneOutcome>(std::move(request), std::move(done));
+}
+
+std::string scan_cursor(const ScanPosition& last) {
+    std::string cursor;
+    for (const std::string& part : last) cursor.append(std::to_string(part.size())).append(":").append(part);
+    return cursor;
 }
 
 std::string upcoming_cursor(WallTime wake_at, std::string_view key, std::string_view name) {

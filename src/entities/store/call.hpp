@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// A call of an EntityStore as a value, with the limits and errors that all implementations share.
+#include <array>
 #include <muster/sharding/entity_store.hpp>
 #include <string_view>
 #include <variant>
@@ -33,6 +34,9 @@ inline constexpr std::size_t upcoming_bytes_max = std::size_t{4} << 20;
 inline constexpr std::size_t overdue_replies_max = 1000; ///< that list_overdue_types() passes per type
 /// The rows of all types that one count_state_shapes() reads, so that entities wait for it only briefly.
 inline constexpr std::size_t shape_scan_max = 10'000;
+/// The same for one page of list_unused_rows() or list_waiting_senders().
+inline constexpr std::size_t scanned_rows_max = 10'000;
+inline constexpr std::size_t pruned_rows_max = 1000; ///< of one prune_rows()
 
 /// The procedures in PostgreSQL know the kinds by their numbers. A commit of turns is a Save, an Erase or a
 /// Touch with CommitChecks.
@@ -55,23 +59,29 @@ enum class Kind : std::uint8_t {
     ListUpcoming = 18, ///< from the row with its `retry_at` as wake_at, its key and its name
     ListOverdue,
     TakeDueRows,
-    CountShapes = 40, ///< with the arguments of a List. No procedure runs it.
+    // No procedure runs these.
+    CountShapes = 40, ///< with the arguments of a List
+    ListUnused,
+    ListSenders,
+    Prune,
 };
 
 constexpr bool claims_row(Kind kind) noexcept { return kind == Kind::Load || kind == Kind::LoadRow; }
 constexpr bool takes_due(Kind kind) noexcept { return kind == Kind::TakeDueRows; }
-/// Whether it only reads reminders, sends or replies.
-constexpr bool reads_rows(Kind kind) noexcept { return kind > Kind::LoadRow && !takes_due(kind); }
+/// Whether it only reads, and not the state of one key.
+constexpr bool reads_rows(Kind kind) noexcept {
+    return kind > Kind::LoadRow && !takes_due(kind) && kind != Kind::Prune;
+}
 
 constexpr bool raises_version(Kind kind) noexcept {
     return kind == Kind::Save || kind == Kind::Erase || kind == Kind::Touch;
 }
 
 /// What a call returns: the alternative of its EntityStore::Done, or std::monostate for void.
-using Reply =
-    std::variant<std::monostate, std::uint64_t, StoredState, std::vector<StoredReminder>,
-                 std::vector<DueRowName>, StoredKeyPage, StoredEntityRow, CommitVerdict, WaitingRowPage,
-                 WaitingRowCounts, UpcomingRowPage, std::vector<OverdueEntityType>, StateShapePage>;
+using Reply = std::variant<std::monostate, std::uint64_t, StoredState, std::vector<StoredReminder>,
+                           std::vector<DueRowName>, StoredKeyPage, StoredEntityRow, CommitVerdict,
+                           WaitingRowPage, WaitingRowCounts, UpcomingRowPage, std::vector<OverdueEntityType>,
+                           StateShapePage, UnusedRowPage, WaitingSenderPage, PruneOutcome>;
 using Outcome = result<Reply>;
 
 /// What CheckedTurnChanges adds to TurnChanges.
@@ -90,7 +100,11 @@ struct ReplyExpiry {
     WallTime parked_until{}; ///< for the replies that are due only at `now`
 };
 
-/// The arguments of a call. A Generation has its cluster in the scope, and its identity as the key.
+/// A place in the primary key of a table: key, type, data center, cluster, and for a waiting row its name.
+using ScanPosition = std::array<std::string, 5>;
+
+/// The arguments of a call. A Generation has its cluster in the scope, and its identity as the key. A
+/// Prune has its floor as the fence.
 struct Request {
     Kind kind{};
     KeyClaim claim;
@@ -99,10 +113,12 @@ struct Request {
     std::string value{};      ///< a state or a message
     WallTime time{};          ///< a reminder's `due`, or the `now` of TakeDueRows
     WallTime retry_at{};
-    std::optional<std::uint64_t> shard{};    ///< of a Release and a LoadRow
+    std::optional<std::uint64_t> shard{};    ///< of a Release, a LoadRow and a Prune
     std::vector<ReminderChange> reminders{}; ///< changed if, and only if, this call raises the version
-    /// Of a checked commit, a ReadWaiting, a FindArchived, whose names are sorted, or a TakeDueRows.
-    std::variant<std::monostate, CommitChecks, WaitingRowQuery, std::vector<std::string>, ReplyExpiry>
+    /// Of a checked commit, a ReadWaiting, a FindArchived, whose names are sorted, a TakeDueRows, a scan,
+    /// which reads the rows behind that position, or a Prune.
+    std::variant<std::monostate, CommitChecks, WaitingRowQuery, std::vector<std::string>, ReplyExpiry,
+                 ScanPosition, PruneQuery>
         details{};
 
     const CommitChecks* checks() const noexcept { return std::get_if<CommitChecks>(&details); }
@@ -149,7 +165,15 @@ Call list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_b
                         EntityStore::Done<std::vector<OverdueEntityType>> done);
 Call count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
                         EntityStore::Done<StateShapePage> done);
+Call list_unused_rows(std::shared_ptr<const StoreScope> scope, std::string_view from,
+                      EntityStore::Done<UnusedRowPage> done);
+Call list_waiting_senders(std::shared_ptr<const StoreScope> scope, std::string_view from,
+                          EntityStore::Done<WaitingSenderPage> done);
+Call prune_rows(std::shared_ptr<const StoreScope> scope, PruneQuery query,
+                EntityStore::Done<PruneOutcome> done);
 
+/// The ScanProgress::next of a page that ends with this row.
+std::string scan_cursor(const ScanPosition& last);
 /// The UpcomingRowPage::next of a page that ends before this row.
 std::string upcoming_cursor(WallTime wake_at, std::string_view key, std::string_view name);
 /// When a send that take_due_rows() parks at `now` is looked at again.

@@ -203,8 +203,9 @@ void MemoryEntityStore::load_entity_row(KeyClaim claim, std::uint64_t shard, Don
 
 void MemoryEntityStore::commit_checked_turns(KeyClaim claim, std::uint64_t version,
                                              CheckedTurnChanges changes, Done<CommitVerdict> done) {
-    client_->start(CallKind::Save, store::commit_checked_turns(std::move(claim), version, std::move(changes),
-                                                               std::move(done)));
+    const CallKind kind = changes.base_version == version ? CallKind::Load : CallKind::Save;
+    client_->start(
+        kind, store::commit_checked_turns(std::move(claim), version, std::move(changes), std::move(done)));
 }
 
 void MemoryEntityStore::read_waiting_rows(KeyClaim claim, WaitingRowQuery query, Done<WaitingRowPage> done) {
@@ -245,6 +246,21 @@ void MemoryEntityStore::count_state_shapes(std::shared_ptr<const StoreScope> sco
 void MemoryEntityStore::list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,
                                            Done<std::vector<OverdueEntityType>> done) {
     client_->start(std::nullopt, store::list_overdue_types(std::move(scope), wake_by, std::move(done)));
+}
+
+void MemoryEntityStore::list_unused_rows(std::shared_ptr<const StoreScope> scope, std::string from,
+                                         Done<UnusedRowPage> done) {
+    client_->start(std::nullopt, store::list_unused_rows(std::move(scope), from, std::move(done)));
+}
+
+void MemoryEntityStore::list_waiting_senders(std::shared_ptr<const StoreScope> scope, std::string from,
+                                             Done<WaitingSenderPage> done) {
+    client_->start(std::nullopt, store::list_waiting_senders(std::move(scope), from, std::move(done)));
+}
+
+void MemoryEntityStore::prune_rows(std::shared_ptr<const StoreScope> scope, PruneQuery query,
+                                   Done<PruneOutcome> done) {
+    client_->start(CallKind::Prune, store::prune_rows(std::move(scope), std::move(query), std::move(done)));
 }
 
 } // namespace muster

@@ -45,6 +45,9 @@ Outcome MemoryTables::apply(Request request) {
     case Kind::TakeDueRows: return Reply{take_due_rows(request)};
     case Kind::ListUpcoming: return Reply{list_upcoming(request)};
     case Kind::ListOverdue: return Reply{list_overdue(request)};
+    case Kind::ListUnused: return Reply{list_unused(request)};
+    case Kind::ListSenders: return Reply{list_senders(request)};
+    case Kind::Prune: return Reply{prune(request)};
     default: return request.checks() ? commit_checked(std::move(request)) : write(std::move(request));
     }
 }
@@ -52,6 +55,7 @@ Outcome MemoryTables::apply(Request request) {
 void MemoryTables::restore(const MemoryTables& backup) {
     generations_ = backup.generations_;
     scopes_ = backup.scopes_;
+    ++restores_;
 }
 
 const MemoryTables::Entity& MemoryTables::entity_of(const KeyClaim& claim) const {
@@ -76,9 +80,9 @@ std::optional<MemoryEntityStore::Row> MemoryTables::row(const StoreScope& scope,
 Outcome MemoryTables::load(const Request& request) {
     const KeyClaim& claim = request.claim;
     Scope& scope = scopes_[*claim.scope];
+    const KeyFence floor = request.shard ? scope.shard_fences[*request.shard] : KeyFence{};
+    if (entity_of(claim).fence.value_or(floor) > claim.fence) return refuse();
     Entity& entity = scope.entities[claim.key];
-    if (entity.fence.value_or(request.shard ? scope.shard_fences[*request.shard] : KeyFence{}) > claim.fence)
-        return refuse();
     if (entity.fence && *entity.fence != claim.fence)
         entity.follows_same_owner = without_activation(*entity.fence) == without_activation(claim.fence);
     entity.fence = claim.fence;

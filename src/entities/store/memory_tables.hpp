@@ -78,9 +78,17 @@ private:
     UpcomingRowPage list_upcoming(const Request& request);
     std::vector<OverdueEntityType> list_overdue(const Request& request) const;
 
+    // In memory_pruning.cpp.
+    static bool is_unused(const Entity& entity) noexcept;
+    UnusedRowPage list_unused(const Request& request);
+    WaitingSenderPage list_senders(const Request& request) const;
+    PruneOutcome prune(const Request& request);
+    std::string server() const { return std::to_string(restores_); }
+
     std::map<std::string, std::map<std::string, std::uint64_t>> generations_; ///< by cluster and identity
     std::map<StoreScope, Scope> scopes_;
     std::uint64_t fenced_calls_ = 0;
+    std::uint64_t restores_ = 0;
 };
 
 } // namespace muster::store

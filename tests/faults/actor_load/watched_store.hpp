@@ -68,6 +68,20 @@ public:
                   Done<std::vector<std::string>> done) override {
         store_->take_due(std::move(scope), now, retry_at, count_max, std::move(done));
     }
+#else
+    void list_unused_rows(std::shared_ptr<const muster::StoreScope> scope, std::string from,
+                          Done<muster::UnusedRowPage> done) override {
+        store_->list_unused_rows(std::move(scope), std::move(from), std::move(done));
+    }
+    void list_waiting_senders(std::shared_ptr<const muster::StoreScope> scope, std::string from,
+                              Done<muster::WaitingSenderPage> done) override {
+        store_->list_waiting_senders(std::move(scope), std::move(from), std::move(done));
+    }
+    void prune_rows(std::shared_ptr<const muster::StoreScope> scope, muster::PruneQuery query,
+                    Done<muster::PruneOutcome> done) override {
+        if (!fences_) query.rows.clear(); // a floor would fence every claim
+        store_->prune_rows(std::move(scope), std::move(query), std::move(done));
+    }
 #endif
 
     void release_claim(muster::KeyClaim claim, std::uint64_t shard, Done<void> done) override {

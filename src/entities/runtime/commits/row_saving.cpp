@@ -61,6 +61,11 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
     if (!inheritance.has_state || stored.version > inheritance.version || has_lost_commits) {
         start.reason = stored.state ? StartReason::Loaded : without_state;
         start.source = stored.state ? StartingState::Source::Store : StartingState::Source::Constructor;
+    } else if (stored.version > 0 && !may_be_ahead_of_store(inheritance) &&
+               stored.state != inheritance.state) {
+        // Two lives of a key can reach one version, if a failover undoes the deletion of its row.
+        if (!stored.state) start.reason = without_state;
+        start.source = stored.state ? StartingState::Source::Store : StartingState::Source::Constructor;
     }
     start.stored = std::move(stored.state);
     start.stored_shape = loaded.shape;

@@ -31,7 +31,7 @@ public:
     bool has_newer_findings() const noexcept;
     /// Whether this host has a higher generation than the claim.
     bool is_outdated() const noexcept;
-    /// Repeats the claim. False if it is fenced, or if the row is behind. The doubt may remain.
+    /// False if the claim is fenced, or if the row is behind or gone. The doubt may remain.
     boost::asio::awaitable<bool> verify();
 
     /// Without a state it erases.
@@ -51,9 +51,24 @@ public:
     boost::asio::awaitable<std::vector<StoredReminder>> find_archived_replies(std::vector<std::string> names);
 
 private:
+    /// What a verification has found.
+    enum class Standing : std::uint8_t {
+        Current,
+        Overtaken, ///< by an acknowledged commit, whose loss only a further verification can show
+        Behind,    ///< the database has lost acknowledged commits
+        Gone,      ///< the claim is missing, which shows no loss
+    };
+
     template <class T, class Start>
     boost::asio::awaitable<T> call(Start start);
     boost::asio::awaitable<result<StoredEntityRow>> read_state();
+    boost::asio::awaitable<result<Standing>> check_claim();
+    boost::asio::awaitable<result<Standing>> repeat_claim();
+    /// Of a row that has this claim, and at least this version.
+    Standing standing_at(std::uint64_t version) const noexcept;
+    boost::asio::awaitable<bool> is_below_floor();
+    /// Always throws.
+    boost::asio::awaitable<void> fail_behind();
     /// Before the first write of a state on this host. Throws also if the stored states do not fit.
     boost::asio::awaitable<void> record_shape();
     /// The turn's deadline ends a loop of these.

@@ -26,7 +26,7 @@ protected:
         for (int key = 0; key < count; ++key) begin_append(std::to_string(key), ".");
         kit.advance(2s);
     }
-    /// Holds the loads of journals, which `held` gets.
+    /// Holds the loads and checks of journals, which `held` gets.
     void hold_loads(std::vector<UniqueFunction<void()>>& held) {
         const auto schedule = [this, &held](const Store::Call& call, Store::Step step,
                                             UniqueFunction<void()> work) {
@@ -98,8 +98,8 @@ TEST_F(LostCommits, AReconnectWithoutALossCostsOneReadOfEachKeyThatIsUsed) {
     kit.store().reconnect_clients();
     for (int time = 0; time < 3; ++time) EXPECT_EQ(read("a"), "1");
     kit.advance(10s);
-    EXPECT_EQ(calls->of("a").claims, 1);
-    EXPECT_EQ(calls->of("idle").claims, 0);
+    EXPECT_EQ(calls->of("a").checks, 1);
+    EXPECT_EQ(calls->of("a").claims + calls->of("idle").checks, 0);
     EXPECT_EQ(starts, 2);
     EXPECT_THAT(logged("sharding.store.rewound"), testing::IsEmpty());
 }
@@ -136,7 +136,7 @@ TEST_F(LostCommitsOnTwoNodes, AreNotHandedOverAlthoughAMoveVerifiesNoRow) {
     const std::size_t host = kit.host_of<Journal>("a");
     kit.world().leave(host);
     ASSERT_TRUE(kit.world().run_until([&] { return !kit.world()[host].running(); }, 30s));
-    EXPECT_EQ(calls->of("a").claims, 0);
+    EXPECT_EQ(calls->of("a").checks, 0);
     EXPECT_EQ(read("a"), "1");
 }
 

@@ -12,6 +12,7 @@ public:
     struct Counts {
         int claims = 0;
         int commits = 0;
+        int checks = 0; ///< commits that cannot write
         int offers = 0; ///< by polls
         int page_reads = 0;
         std::size_t rows_read = 0;
@@ -60,13 +61,26 @@ public:
                             Done<StateShapePage> done) override {
         store_.count_state_shapes(std::move(scope), std::move(from), std::move(done));
     }
+    void list_unused_rows(std::shared_ptr<const StoreScope> scope, std::string from,
+                          Done<UnusedRowPage> done) override {
+        store_.list_unused_rows(std::move(scope), std::move(from), std::move(done));
+    }
+    void list_waiting_senders(std::shared_ptr<const StoreScope> scope, std::string from,
+                              Done<WaitingSenderPage> done) override {
+        store_.list_waiting_senders(std::move(scope), std::move(from), std::move(done));
+    }
+    void prune_rows(std::shared_ptr<const StoreScope> scope, PruneQuery query,
+                    Done<PruneOutcome> done) override {
+        store_.prune_rows(std::move(scope), std::move(query), std::move(done));
+    }
     void load_entity_row(KeyClaim claim, std::uint64_t shard, Done<StoredEntityRow> done) override {
         ++(*counts_)[claim.key].claims;
         store_.load_entity_row(std::move(claim), shard, std::move(done));
     }
     void commit_checked_turns(KeyClaim claim, std::uint64_t version, CheckedTurnChanges changes,
                               Done<CommitVerdict> done) override {
-        ++(*counts_)[claim.key].commits;
+        Counts& own = (*counts_)[claim.key];
+        ++(changes.base_version == version ? own.checks : own.commits);
         store_.commit_checked_turns(std::move(claim), version, std::move(changes), std::move(done));
     }
     void read_waiting_rows(KeyClaim claim, WaitingRowQuery query, Done<WaitingRowPage> done) override {
