@@ -99,9 +99,12 @@ void ActorHost::receive(Shard shard, std::string_view key, const Delivery& messa
         activate(shard);
     if (message.manifest() == return_manifest) [[unlikely]]
         return borrower_.on_return(find_or_wake(hosted, key), message);
-    if (key.empty() && message.manifest() == detail::list_keys_manifest) [[unlikely]]
-        if (const auto parts = split_chain(message.text()))
-            return list_keys(context(), parts->payload, message.responder());
+    if (key.empty()) [[unlikely]] {
+        if (message.manifest() == prune_manifest) return prune(shard, message);
+        if (message.manifest() == detail::list_keys_manifest)
+            if (const auto parts = split_chain(message.text()))
+                return list_keys(context(), parts->payload, message.responder());
+    }
     EntityTable::Slot* const slot = hosted.table->find(key);
     if (!slot) [[unlikely]] {
         if (message.manifest() == room_manifest)
@@ -126,6 +129,15 @@ void ActorHost::operate(Shard shard, std::string_view key, const Operation& oper
     Cell& cell = known ? *known : add_cell(hosted, key);
     operation(cell, std::move(asker));
     drive(cell);
+}
+
+/// A key that still runs on an earlier host has a fence below any floor of this one.
+void ActorHost::prune(Shard shard, const Delivery& request) {
+    const Hosted& hosted = shards_[shard];
+    const auto is_in_use = [&hosted, has_loans = has_borrowed_keys(shard)](std::string_view key) {
+        return has_loans || hosted.table->find(key) != nullptr;
+    };
+    pruner_.prune(shard, {.token = hosted.token, .activation = activations_ + 1}, is_in_use, request);
 }
 
 void ActorHost::refuse_new_key(std::string_view key, const Delivery& message) {

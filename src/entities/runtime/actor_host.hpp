@@ -8,6 +8,7 @@
 #include "entities/shards/plain_entities/entity_table.hpp"
 #include "late_keys/borrower.hpp"
 #include "late_keys/lender.hpp"
+#include "store_access/row_pruner.hpp"
 
 namespace muster::sharding {
 
@@ -60,6 +61,7 @@ public:
     KeyFence next_fence(Shard shard) override {
         return {.token = shards_.at(shard).token, .activation = ++activations_};
     }
+    KeyFence sent_floor(Shard shard) const override { return pruner_.sent_floor(shard); }
     std::shared_ptr<ActorSender> sender_for(const std::type_info& tag) override;
     std::size_t key_count() const noexcept override { return keys_; }
     bool evict_dormant() override;
@@ -87,6 +89,7 @@ private:
     Cell* find_or_wake(Hosted& hosted, std::string_view key);
     void remove(Hosted& hosted, EntityTable::Slot& slot);
     void add_keys(std::int64_t keys) noexcept;
+    void prune(Shard shard, const Delivery& request);
     void refuse_new_key(std::string_view key, const Delivery& message);
     /// As HostQueue::walk, inside the loop's gate. The walk ends if the shard is discarded.
     void walk(Shard shard, HostQueue::WalkSome some);
@@ -107,6 +110,7 @@ private:
     std::vector<Hosted> shards_;
     Lender lender_;
     Borrower borrower_;
+    RowPruner pruner_{context()};
     std::vector<std::shared_ptr<ActorSender>> senders_; ///< with reference counts that no other loop uses
 
     Alarm sweep_alarm_{[this] { sweep_some(); }};

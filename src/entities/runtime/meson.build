@@ -33,6 +33,8 @@ muster_actors_sources = files(
     'store_access/own_side.cpp',
     'store_access/poll_duty.cpp',
     'store_access/row.cpp',
+    'store_access/row_pruner.cpp',
+    'store_access/row_sweeper.cpp',
     'store_access/shape_record.cpp',
     'store_access/shape_registry.cpp',
     'store_access/shape_table.cpp',

@@ -21,7 +21,16 @@ struct Items {
     using Reply = std::vector<std::uint64_t>;
 };
 
-struct List : muster::Actor<List, Append, Remember, Items> {
+struct Erase {
+    static constexpr auto manifest = "erase";
+};
+/// An Append that leaves no reminder and no record.
+struct Add {
+    static constexpr auto manifest = "add";
+    std::uint64_t item = 0;
+};
+
+struct List : muster::Actor<List, Append, Remember, Items, Erase, Add> {
     List(const Journal& to, bool has_store, bool has_reminders = false)
         : journal(to), saves(has_store), reminds(has_reminders) {}
 
@@ -39,6 +48,11 @@ struct List : muster::Actor<List, Append, Remember, Items> {
     }
     void on(Remember remember) const { journal.add("reminded", key(), remember.item); }
     Items::Reply on(Items) const { return state; }
+    awaitable<void> on(Erase) { co_await erase(); }
+    awaitable<void> on(Add add) {
+        state.push_back(add.item);
+        co_await save();
+    }
 
     inline static std::atomic<unsigned> activations{0};
     const unsigned id = ++activations;

@@ -54,6 +54,8 @@ struct Workload {
     std::shared_ptr<const muster::ShardGroup> group;
     std::function<awaitable<void>(Client)> send;
     std::function<json::value(const std::string& key)> read{};
+    /// Adds the item to a list, or erases the list for 0.
+    std::function<void(const std::string& key, std::uint64_t item)> change{};
 };
 
 template <class Query, class TypeOptions = muster::ActorOptions, class Self, class... Arguments>
@@ -70,6 +72,14 @@ Workload start(muster::ClusterDaemonHandle& node, const Options& options, TypeOp
             const Query query;
             return json::value_from(
                 actors->async_ask(key, query, patience, boost::asio::use_future).get().value());
+        };
+    }
+    if constexpr (std::is_same_v<Self, List>) {
+        workload.change = [actors](const std::string& key, std::uint64_t item) {
+            const auto ask = [&](const auto& message) {
+                actors->async_ask(key, message, patience, boost::asio::use_future).get().value();
+            };
+            item == 0 ? ask(Erase{}) : ask(Add{item});
         };
     }
     return workload;
@@ -136,6 +146,10 @@ private:
             for (const auto& key : json::value_to<std::vector<std::string>>(arguments.at("keys")))
                 values[key] = workload_.read(key);
             reply["values"] = std::move(values);
+        } else if (command == "add" || command == "erase") {
+            const auto item = command == "add" ? json::value_to<std::uint64_t>(arguments.at("item")) : 0;
+            for (const auto& key : json::value_to<std::vector<std::string>>(arguments.at("keys")))
+                workload_.change(key, item);
         } else if (command == "hold" && store_) {
             store_->hold();
         } else if (command == "release" && store_) {

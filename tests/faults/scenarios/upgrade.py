@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clusters with real nodes of the previous release, which run with its recommended defaults."""
 
+import time
+
 import actor_checker as rules
 import released
 from actor_cluster import Postgres, Sqlite
@@ -143,6 +145,46 @@ def the_release_upgrades_and_rolls_back_on_one_sqlite_file(c):
 @scenario("workers")
 def the_release_upgrades_and_rolls_back_on_one_postgres(c):
     upgrade_with_a_store(c, Postgres)
+
+
+def roll_back_after_pruning(c, database):
+    old, new = released.load_program(c.options, folder="actor_load"), c.options.actor_load
+    lists = StoredLists(c, database, entity_type="reminded-lists", program=old)
+    keys = [f"erased-{i}" for i in range(200)]
+
+    def erased_rows():
+        return sum(key.startswith("erased-") for key in lists.database.rows())
+
+    def replace(program, *hosts):
+        lists.program = program
+        for host in hosts:
+            replace_stored(lists, host)
+
+    lists.client.call("add", keys=keys, item=1)
+    lists.client.call("erase", keys=keys)
+    # The old host leaves the poll to a new one, because it restarts last.
+    replace(new, 2, 0, 3)
+    replace(old, 1)
+    time.sleep(7)  # more than the pause between two rounds, since nothing is to happen
+    assert erased_rows() == len(keys), "rows were pruned beside a host of the previous release"
+    replace(new, 1)
+    wait_until("the erased keys are pruned", lambda: erased_rows() == 0, timeout=60, interval=0.5)
+
+    replace(old, 1, 2, 3, 0)
+    for item in 2, 3:
+        lists.client.call("add", keys=keys, item=item)
+    lists.audit()
+    assert lists.read("erased", len(keys)) == dict.fromkeys(keys, [2, 3])
+
+
+@scenario("plain", tls=False)
+def the_release_rolls_back_after_keys_were_pruned_in_sqlite(c):
+    roll_back_after_pruning(c, Sqlite)
+
+
+@scenario(tls=False)
+def the_release_rolls_back_after_keys_were_pruned_in_postgres(c):
+    roll_back_after_pruning(c, Postgres)
 
 
 def replace_in_bank(bank, host):

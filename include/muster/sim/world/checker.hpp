@@ -78,6 +78,7 @@ namespace muster::sim {
 /// - shard-ownerless: a shard of the bank, or a singleton, has no owner for longer than the faults explain
 /// - bank-payment: an acknowledged payment is missing, or was made twice
 /// - bank-books: after the faults, the credits differ from the payments, or the total has changed
+/// - bank-tills: a key that is erased and created again loses, doubles or reorders a write, or keeps its row
 /// - watch-false, watch-missed: a living handler is reported as ended, or an ended one is not
 /// - calls-max, call-order, call-place, call-arguments, call-reply, call-cancelled, call-after-end,
 ///   call-missing, leave-abandons-calls: see muster-sim.md, Coroutine handlers

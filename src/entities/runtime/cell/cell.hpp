@@ -74,6 +74,7 @@ public:
     bool has_exclusive_turn() const noexcept override { return exclusive_ != nullptr; }
     bool is_idle() const noexcept override;
     KeyFence next_fence() override { return host_.next_fence(shard()); }
+    KeyFence sent_floor() const override { return host_.sent_floor(shard()); }
     bool may_release_claim() override;
     void run_task(const TurnPlan& plan, boost::asio::awaitable<void> task,
                   TurnCompletion completion) override;

@@ -25,6 +25,7 @@ public:
     virtual bool has_borrowed_keys(Shard shard) = 0;
     virtual bool has_lost_states(Shard shard) const = 0;
     virtual KeyFence next_fence(Shard shard) = 0;
+    virtual KeyFence sent_floor(Shard shard) const = 0;
     /// Null if this node has not started the type.
     virtual std::shared_ptr<ActorSender> sender_for(const std::type_info& tag) = 0;
 

@@ -36,6 +36,8 @@ void serialize_fields(Archive& archive, Fields&... fields) {
 inline constexpr std::string_view room_manifest = "muster.room";
 inline constexpr std::string_view wake_manifest = "muster.wake";
 inline constexpr std::string_view return_manifest = "muster.return";
+// Routed to a shard, with an empty key.
+inline constexpr std::string_view prune_manifest = "muster.prune";
 // Sent to a node's control path.
 inline constexpr std::string_view busy_manifest = "busy";
 inline constexpr std::string_view relay_manifest = "relay";
@@ -239,18 +241,39 @@ struct WakeReply {
 struct Pulse {
     std::int64_t wall_ms = 0;
     bool is_reply = false;
-    bool has_polled = false;      ///< just now, with success
-    bool hears_half = false;      ///< PollDuty::hears_half()
-    std::uint64_t generation = 0; ///< Generation::newest()
-    std::uint32_t reconnects = 0; ///< Storage::reconnects()
-    // A pulse of 0.11.0 ends here.
+    bool has_polled = false;       ///< just now, with success
+    bool hears_half = false;       ///< PollDuty::hears_half()
+    std::uint64_t generation = 0;  ///< Generation::newest()
+    std::uint32_t reconnects = 0;  ///< Storage::reconnects()
     std::uint64_t clock_round = 0; ///< of MajorityClock, or 0; a reply repeats it
+    bool prunes = false;           ///< its entities stay correct if unused rows are deleted; 0.14.0 omits it
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
-        serialize_fields(archive, wall_ms, is_reply, has_polled, hears_half, generation, reconnects);
-        if (format >= 2) serialize_fields(archive, clock_round);
+        serialize_fields(archive, wall_ms, is_reply, has_polled, hears_half, generation, reconnects,
+                         clock_round);
+        if (format >= 3) serialize_fields(archive, prunes);
     }
+};
+
+/// An UnusedRow.
+struct ListedRow {
+    std::string key;
+    std::uint64_t generation = 0;
+    FencingToken token{};
+    std::uint64_t activation = 0;
+    std::uint64_t version = 0;
+    MUSTER_RECORD_FIELDS(key, generation, token.epoch, token.counter, activation, version)
+};
+/// Unused rows of one shard, from which no send waits.
+struct PruneRequest {
+    std::string server; ///< ScanProgress::server
+    std::vector<ListedRow> rows{};
+    MUSTER_RECORD_FIELDS(server, rows)
+};
+struct PruneReply {
+    std::uint64_t deleted_rows = 0;
+    MUSTER_RECORD_FIELDS(deleted_rows)
 };
 
 /// StoredReminder::message.
@@ -359,4 +382,4 @@ BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)
 // The previous release reads the later fields of these three only if their numbers announce them.
 BOOST_CLASS_VERSION(muster::sharding::Wake, 2)
 BOOST_CLASS_VERSION(muster::sharding::WakeReply, 1)
-BOOST_CLASS_VERSION(muster::sharding::Pulse, 2)
+BOOST_CLASS_VERSION(muster::sharding::Pulse, 3)

@@ -33,6 +33,8 @@ public:
 
     /// Above that of every earlier activation on this host. It lacks the generation.
     virtual KeyFence next_fence() = 0;
+    /// RowPruner::sent_floor() of its shard.
+    virtual KeyFence sent_floor() const = 0;
     /// Whether the shard's fence can take the place of this key's. A lent key of the shard has an earlier
     /// one.
     virtual bool may_release_claim() = 0;

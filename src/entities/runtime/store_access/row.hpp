@@ -62,6 +62,7 @@ private:
     template <class T, class Start>
     boost::asio::awaitable<T> call(Start start);
     boost::asio::awaitable<result<StoredEntityRow>> read_state();
+    bool rise_above_own_floor();
     boost::asio::awaitable<result<Standing>> check_claim();
     boost::asio::awaitable<result<Standing>> repeat_claim();
     /// Of a row that has this claim, and at least this version.

@@ -74,6 +74,7 @@ void StorePoller::tick() {
     check_health(now);
     look_for_stranded_types(now);
     fetch(0);
+    sweeper_->tick(now, duty_.is_on_duty());
 }
 
 void StorePoller::on_exiting(UniqueFunction<void()> done) {
@@ -96,6 +97,7 @@ void StorePoller::update_peers() {
 void StorePoller::send(std::span<const UniqueAddress> hosts, Pulse pulse) const {
     pulse.wall_ms = clocks().wall.ms;
     pulse.reconnects = storage_->reconnects();
+    pulse.prunes = true;
     const std::string payload = encode_record(pulse);
     for (const UniqueAddress& host : hosts)
         group_->node().tell(host.address(), {.target_path = control_path_,
@@ -111,6 +113,7 @@ void StorePoller::on_pulse(const UniqueAddress& from, const Pulse& pulse) {
     if (!takes_part()) return;
     if (peers_.empty()) update_peers();
     duty_.on_pulse(id_of(from), pulse, now);
+    sweeper_->on_pulse(from, pulse);
     // A peer that starts a round doubts its own clock, which is no reason to doubt this host's clock.
     if (pulse.is_reply || pulse.clock_round == 0)
         storage_->majority_clock().on_clock(id_of(from), {pulse.wall_ms}, pulse.clock_round, own);

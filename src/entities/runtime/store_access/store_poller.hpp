@@ -2,9 +2,10 @@
 #pragma once
 /// StorePoller does the periodic work of a host of a stored type. A store notifies nobody, so the poller
 /// fetches the due rows and wakes their keys. The poller also does the I/O of PollDuty, MajorityClock and
-/// StoreHealth, and drives Generation::watch().
+/// StoreHealth, and drives Generation::watch() and the RowSweeper.
 #include "generation.hpp"
 #include "poll_duty.hpp"
+#include "row_sweeper.hpp"
 #include "store_health.hpp"
 #include "wake_window.hpp"
 
@@ -14,7 +15,7 @@ namespace muster::sharding {
 class StorePoller : public std::enable_shared_from_this<StorePoller> {
 public:
     StorePoller(std::shared_ptr<ShardGroup::Impl> group, std::shared_ptr<Storage> storage,
-                std::shared_ptr<Generation> generation, std::string control_path) noexcept
+                std::shared_ptr<Generation> generation, std::string control_path)
         : group_(std::move(group)), storage_(std::move(storage)), generation_(std::move(generation)),
           control_path_(std::move(control_path)) {}
 
@@ -47,6 +48,7 @@ private:
     const std::shared_ptr<Generation> generation_;
     const std::string control_path_;
     std::shared_ptr<WakeWindow> window_;
+    const std::shared_ptr<RowSweeper> sweeper_ = std::make_shared<RowSweeper>(group_, storage_);
     std::vector<UniqueAddress> peers_;
     PollDuty duty_;
     StoreHealth health_;

@@ -4,6 +4,7 @@
 #include "../actors/slow_store.hpp"
 #include "account.hpp"
 #include "shard_owners.hpp"
+#include "tills.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/sim/world/checker.hpp>
@@ -35,6 +36,8 @@ public:
         auto accounts = std::make_shared<Accounts>(
             Accounts::start(world_[node].daemon(), options, &credits_fail_).value());
         hosts_[node] = accounts;
+        const auto state = world_[node].snapshot().state;
+        scope_ = {state->self.address().system, state->self_data_center, options.name};
         return accounts;
     }
 
@@ -53,6 +56,7 @@ public:
             if (world_.now() >= deadline) throw Violation("bank-books", wrong, world_.now());
             world_.run_for(2s);
         }
+        audit_tills();
         is_finished_ = true;
     }
 
@@ -89,6 +93,8 @@ private:
             ++payments_;
         }
         for (auto& [id, payment] : open_) ask_if_due(payment);
+        if (const auto front = world_.elapsed() < s_.fault_time ? draw_front() : nullptr)
+            tills_.use(front->ref());
         world_.after(Duration{random_.between(interval.count() / 2, interval.count())}, [this] { tick(); });
     }
 
@@ -155,6 +161,18 @@ private:
         return wrong.empty() && total != 0 ? fmt::format("the total is {}", total) : wrong;
     }
 
+    void audit_tills() {
+        std::string wrong = "no node takes a request";
+        for (const Instant deadline = world_.now() + recovery_max; world_.now() < deadline;
+             world_.run_for(1s)) {
+            const auto front = draw_front();
+            if (!front) continue;
+            wrong = tills_.audit(front->ref(), store_.database(), scope_);
+            if (wrong.empty()) return;
+        }
+        throw Violation("bank-tills", wrong, world_.now());
+    }
+
     World& world_;
     const Scenario& s_;
     const Scenario::Bank settings_;
@@ -163,6 +181,8 @@ private:
     SlowStore store_;
     const bool credits_fail_;
     ShardOwners owners_;
+    bank::Tills tills_{s_.seed};
+    StoreScope scope_;
     std::map<std::size_t, std::weak_ptr<Accounts>> hosts_; ///< by node
     std::map<std::uint32_t, Payment> open_;                ///< by id
     std::uint32_t payments_ = 0;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A bank in the simulator, with drawn faults: failing commits, crashes, moves, and a database that loses its
-/// last commits.
+/// last commits. Its tills are erased, pruned and created again meanwhile.
 #include "entities/store/row_names.hpp"
 #include "journals.hpp"
-#include "sim/world/service/account.hpp"
+#include "sim/world/service/tills.hpp"
 #include <muster/sim/random.hpp>
 #include <set>
 
@@ -21,7 +21,7 @@ using sim::bank::Pay;
 class BankRun {
 public:
     explicit BankRun(std::uint64_t seed)
-        : random_(seed), loses_commits_(seed % 4 >= 2), credits_fail_(random_.chance(1, 2)),
+        : random_(seed), tills_(seed), loses_commits_(seed % 4 >= 2), credits_fail_(random_.chance(1, 2)),
           kit_{{.seed = seed, .nodes = 3}, {.passivates_after_every_turn = random_.chance(1, 5)}} {
         const auto fault = [this](const Store::Call& /*call*/) {
             if (!random_.chance(faults_in_100_, 100)) return Store::Fault::None;
@@ -44,6 +44,9 @@ public:
             const std::uint32_t to = draw_account();
             payments_.push_back({std::to_string(from), {id, to, random_.between(1, 1000)}});
             ask_for_open_payments();
+            tills_.use(kit_.actors<Account>().ref());
+            // The rows of erased tills are pruned meanwhile, which the failover then undoes.
+            if (id % 100 == 21) kit_.advance(6s);
             kit_.advance(std::chrono::milliseconds{random_.below(random_.chance(1, 50) ? 4000 : 20)});
             if (random_.chance(1, 300)) kit_.crash_host_of<Account>(std::to_string(from));
             if (loses_commits_ && id % 100 == 20) standby = kit_.store().back_up_database();
@@ -51,6 +54,7 @@ public:
                 kit_.store().restore_database(*std::exchange(standby, nullptr));
                 if (id / 100 % 2 == 0) kit_.store().reconnect_clients(); // a pooler may hide a failover
                 first_safe_payment_ = id + 1;
+                tills_.excuse_losses();
                 if (random_.chance(1, 4)) restart_gracefully(random_.below(3)); // it hands lost states over
             }
             if (random_.chance(1, 300)) restart_gracefully(random_.below(3));
@@ -84,6 +88,14 @@ public:
         // The log of a crashed process is gone, but a loss also raises the generation.
         const bool is_noticed = !logged_by(kit_, "sharding.store.rewound").empty() || generation() > 1;
         EXPECT_TRUE(loses_commits_ ? is_noticed || paid.size() == payment_count : !is_noticed);
+    }
+
+    void audit_tills() {
+        const auto audit = [this] {
+            return tills_.audit(kit_.actors<Account>().ref(), kit_.store(), {"sim", "default", "accounts"});
+        };
+        for (int second = 0; second < 120 && !audit().empty(); ++second) kit_.advance(1s);
+        EXPECT_EQ(audit(), "");
     }
 
 private:
@@ -136,6 +148,7 @@ private:
     std::uint64_t generation() { return row_of(0).fence.generation; }
 
     sim::Random random_;
+    sim::bank::Tills tills_;
     bool loses_commits_;
     bool credits_fail_;
     std::uint64_t faults_in_100_ = 0;
@@ -157,6 +170,7 @@ TEST_P(Bank, KeepsItsTotalAndEachSendThatSurvivesArrivesOnceAndInOrder) {
         BankRun run{seed};
         run.make_payments();
         run.audit();
+        run.audit_tills();
     }
 }
 

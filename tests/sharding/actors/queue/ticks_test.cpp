@@ -86,11 +86,12 @@ TEST_F(Ticks, AddUpIfAClockStepsWhileAnotherHostIsPaused) {
     expect_count('!', 0);
 }
 
-TEST(Pulse, OfThePreviousReleaseBelongsToNoRound) {
-    const auto pulse =
-        sharding::decode_record<sharding::Pulse>("\xff\x0f\x01\x08\x01\x01\x01\x02\x03").value();
-    EXPECT_EQ(pulse.reconnects, 3U);
-    EXPECT_EQ(pulse.clock_round, 0U);
+TEST(Pulse, BeginsAsThatOfThePreviousReleaseWhichDoesNotPrune) {
+    auto pulse = sharding::decode_record<sharding::Pulse>("\xff\x11\x02\x08\x01\x01\x01\x02\x03\x05").value();
+    EXPECT_EQ(pulse.clock_round, 5U);
+    EXPECT_FALSE(pulse.prunes);
+    pulse.prunes = true;
+    EXPECT_EQ(sharding::encode_record(pulse), "\xff\x13\x03\x08\x01\x01\x01\x02\x03\x05\x01");
 }
 
 struct SlowTicker : Actor<SlowTicker, Read, Nap> {
