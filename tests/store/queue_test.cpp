@@ -120,7 +120,7 @@ TEST_F(QueueOrder, ASmallCallPassesABurstOfSendsAndItsRoundHasOnlyAPartOfThem) {
         queue.push(
             commit_checked_turns(owner(1, "L"), 1, {.changes = turn}, [](const result<CommitVerdict>&) {}));
     push(Kind::Save, "accounts", "s");
-    EXPECT_EQ(serve(999), "s" + std::string(round_items_max / 100 + 1, 'L'));
+    EXPECT_EQ(serve(999, CommitVerdict::Applied), "s" + std::string(round_items_max / 100 + 1, 'L'));
 }
 
 TEST_F(QueueOrder, ATypeThatFillsTheQueueLeavesBoundedRoomForOthers) {

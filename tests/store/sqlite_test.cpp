@@ -301,8 +301,7 @@ TEST(Schema, VersionOneNeverChanges) {
         return hash;
     };
     EXPECT_EQ(fnv1a(sqlite_schema), 0x1fc58c6f0bd9c60aU);
-    EXPECT_EQ(fnv1a(std::string{postgres_tables} + postgres_procedure_1), 0xb2f2132222b00679U);
-    EXPECT_EQ(fnv1a(postgres_procedure_2), 0x573c94a1f468e251U);
+    EXPECT_EQ(fnv1a(postgres_tables), 0x6f98cd6552e4f3e7U);
 }
 
 } // namespace

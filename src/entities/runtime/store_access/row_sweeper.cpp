@@ -2,7 +2,7 @@
 #include "row_sweeper.hpp"
 
 #include "entities/runtime/common/callback_asker.hpp"
-#include "entities/runtime/durable_messages/stored_row.hpp"
+#include "entities/runtime/common/sender_name.hpp"
 #include "entities/store/call.hpp"
 #include <algorithm>
 

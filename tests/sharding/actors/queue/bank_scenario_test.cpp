@@ -44,7 +44,7 @@ public:
             const std::uint32_t to = draw_account();
             payments_.push_back({std::to_string(from), {id, to, random_.between(1, 1000)}});
             ask_for_open_payments();
-            tills_.use(kit_.actors<Account>().ref());
+            tills_.use(kit_.actors<Account>());
             // The rows of erased tills are pruned meanwhile, which the failover then undoes.
             if (id % 100 == 21) kit_.advance(6s);
             kit_.advance(std::chrono::milliseconds{random_.below(random_.chance(1, 50) ? 4000 : 20)});
@@ -92,7 +92,7 @@ public:
 
     void audit_tills() {
         const auto audit = [this] {
-            return tills_.audit(kit_.actors<Account>().ref(), kit_.store(), {"sim", "default", "accounts"});
+            return tills_.audit(kit_.actors<Account>(), kit_.store(), {"sim", "default", "accounts"});
         };
         for (int second = 0; second < 120 && !audit().empty(); ++second) kit_.advance(1s);
         EXPECT_EQ(audit(), "");

@@ -29,7 +29,7 @@ std::vector<std::string> take_carried(SendIntake& intake) {
 
 /// Ends a pass in which these senders were blocked. True if a further one is needed.
 bool end_pass_with_blocked(SendIntake& intake, const std::vector<std::uint64_t>& senders) {
-    SendQueue queue{{}, false};
+    SendQueue queue{""};
     for (const std::uint64_t sender : senders) queue.block(sender_numbered(sender));
     return intake.end_pass(queue, true);
 }
