@@ -3,8 +3,7 @@
 //
 //     entity_moves mode=rolling rate=100000     five hosts are replaced in turn, while a client sends tells
 //     entity_moves mode=rolling keys=1000000    to that many entities, which all exist before it begins
-//     entity_moves mode=kill                    SIGKILL of the oldest of three hosts, with fast failover
-//     entity_moves mode=freeze                  SIGSTOP of it; stable_after_ms=20000
+//     entity_moves mode=freeze                  SIGSTOP of the oldest of three hosts; stable_after_ms=20000
 //     entity_moves mode=crash                   SIGKILL over TCP; both take hosts=3 and failover_after_ms=0
 //     entity_moves mode=crash calm_ms=7000      that long after the last join; by default right after it
 //     entity_moves mode=shards shards=10000     four hosts start in turn, and the oldest leaves
@@ -155,14 +154,12 @@ int main(int argc, char** argv) {
 
     RemoteAdapterConfig config;
     config.transport.cluster_name = "moves";
-    // Only a Unix socket lets the operating system prove a death.
-    if (mode != "kill") config.transport.same_host = SameHost::Off;
+    config.transport.same_host = SameHost::Off;
     SbrSettings& resolver = config.daemon.sbr.emplace();
-    resolver.fast_failover = mode == "kill";
     resolver.failover_after = 1ms * options.number("failover_after_ms", 0);
     resolver.stable_after = 1ms * options.number("stable_after_ms", resolver.stable_after / 1ms);
 
-    const bool is_failover = mode == "kill" || mode == "crash" || mode == "freeze";
+    const bool is_failover = mode == "crash" || mode == "freeze";
     // Every host needs a shard, and Spread leaves some of 50 without one.
     EntityCluster cluster{program, *backend, config, static_cast<std::size_t>(shards),
                           is_failover ? ShardPlacement::Balanced : ShardPlacement::Spread};
@@ -174,5 +171,5 @@ int main(int argc, char** argv) {
     else if (mode == "shards")
         measure_shards(cluster);
     else
-        bench::fail(program, "mode: use rolling, kill, crash, freeze or shards");
+        bench::fail(program, "mode: use rolling, crash, freeze or shards");
 }

@@ -15,7 +15,7 @@ NAME = "entities"
 TITLE = "Sharded entities: tells, a rolling restart, failover, and the number of shards"
 TARGETS = ("bench/actor_workloads", "bench/entity_tells", "bench/entity_moves", "bench/entity_costs")
 PUBLISHED_TARGETS = TARGETS[2:]
-_PUBLISHED = ("idle", "rolling", "killed", "early-crash-3", "early-freeze-3", "patient-freeze-3",
+_PUBLISHED = ("idle", "rolling", "early-crash-3", "early-freeze-3", "patient-freeze-3",
               "calm-early-freeze-3", "calm-patient-freeze-3")
 _FAILOVER_AFTER_MS = {"early": 1500, "patient": 0}
 _WAITING_ROUNDS = 3  # of the cases that mostly wait for a timeout
@@ -47,7 +47,6 @@ def _commands(method: Method) -> dict[str, list[str]]:
         "suspended": [costs, "mode=suspended", f"count={many // 10}"],
         "rolling": [moves, "mode=rolling", f"rate={1000 if method.quick else 100_000}",
                     f"keys={500 if method.quick else many}"],
-        "killed": [moves, "mode=kill"],
         **{f"{verdict}-{mode}-{hosts}": failover(verdict, mode, hosts)
            for verdict in _FAILOVER_AFTER_MS for mode in SIGNALS for hosts in HOSTS
            if not method.quick or (mode, hosts) == ("freeze", 3)},
@@ -103,8 +102,6 @@ def details(result: Result) -> str:
         row("Rolling restart: longest delay of a message", values("rolling", "delay_ms_max"), "ms"),
         row("The same before the restart begins", values("rolling", "calm_delay_ms_max"), "ms"),
         row("Rolling restart: messages lost", values("rolling", "lost")),
-        row("SIGKILL of one of 3 hosts that share a machine, with `fast-failover`, until all shards answer",
-            values("killed", "failover_s"), "s"),
         *(row(f"{signal} of one of {hosts} hosts with {setting}, right after a join, until all shards answer",
               values(case, "failover_s"), "s")
           for verdict, setting in settings.items() for mode, signal in SIGNALS.items() for hosts in HOSTS

@@ -17,6 +17,10 @@ Value retired_release() {
     static std::string unused;
     return choice(unused, {"0.11", "0.12", "0.13", "0.14", "off"});
 }
+Value retired_blame() {
+    static std::string unused;
+    return choice(unused, {"blamed", "all"});
+}
 
 struct Retired {
     std::string_view name;
@@ -27,6 +31,10 @@ struct Retired {
 
 constexpr std::array retired_table{
     Retired{"defaults", retired_release, "0.14", "muster has one set of defaults"},
+    Retired{"fast-failover", retired_switch, "false",
+            "crash-after and failover-after remove a killed process, by a vote"},
+    Retired{"indirectly-connected", retired_blame, "blamed",
+            "the resolver always downs as few members as explain the broken links"},
     Retired{"fair-queues", retired_switch, "true", "a backlog always delays only its own recipient"},
     Retired{"bounded-backlogs", retired_switch, "true", "a full mailbox always pauses its busiest senders"},
     Retired{"flush-on-leave", retired_switch, "true", "a leave always waits for queued tells"},

@@ -14,6 +14,8 @@ from releases import COMMITS
 RETIRED_SETTINGS = {'defaults', 'fair-queues', 'bounded-backlogs', 'flush-on-leave', 'withdraw-on-broken-link'}
 RETIRED_SCENARIO_KEYS = {'defaults', 'defaults_mixed', 'fair_queues', 'fair_queues_mixed', 'bounded_backlogs',
                          'bounded_backlogs_mixed', 'withdraw_on_broken_link', 'withdraw_on_broken_link_mixed'}
+RETIRED_SETTINGS |= {'fast-failover', 'indirectly-connected'}
+RETIRED_SCENARIO_KEYS |= {'fast_failover'}
 CONFIGURATIONS = 'node.toml', 'with-defaults.toml', 'metadata.toml', 'quota.toml'
 SCENARIOS = 'scenario.json', 'metadata.json', 'topics.json'
 EXIT_USAGE = 2

@@ -329,7 +329,6 @@ TEST(Load, NamesOnlySettingsThatExistWhenTwoContradictEachOther) {
     const std::pair<Items, std::string> cases[] = {
         {{"--crash-after=4s", "--no-death-evidence"}, "no-death-evidence"},
         {{"--crash-after=4s", "--no-eager-gossip"}, "no-eager-gossip"},
-        {{"--fast-failover", "--no-death-evidence"}, "no-death-evidence"},
         {{"--failover-after=2s", "--no-eager-gossip"}, "no-eager-gossip"},
         {{"--failover-after=2s", "--acceptable-pause=3s"}, "--acceptable-pause"},
         {{"--alone-after=1ms"}, "--fast-heartbeat-interval and --acceptable-pause: no member"},

@@ -26,6 +26,8 @@ struct RetiredKey {
 };
 
 const std::vector<RetiredKey> retired_keys{{"defaults", "0.14", {"off", "0.11", "0.12", "0.13"}},
+                                           {"fast-failover", "false", {"true"}},
+                                           {"indirectly-connected", "blamed", {"all"}},
                                            {"fair-queues", "true", {"false"}},
                                            {"bounded-backlogs", "true", {"false"}},
                                            {"flush-on-leave", "true", {"false"}},

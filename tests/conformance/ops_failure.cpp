@@ -420,7 +420,9 @@ class ResolverScript {
 public:
     explicit ResolverScript(const json::object& config)
         : lease_(ScriptedLease::parse(config)), runtime_(parse_node(text_field(config, "self")),
-                                                         own_data_center(config, {}, {}), settings(config)) {}
+                                                         own_data_center(config, {}, {}), settings(config)) {
+        runtime_.spare_nobody(); // the cases are Pekko's
+    }
 
     void run(const json::object& step) {
         now_ms_ = number_field(step, "at");
@@ -438,7 +440,6 @@ private:
         SbrSettings s =
             sbr_settings(text_field(config, "strategy"), inner == nullptr ? no_object() : inner->as_object());
         s.stable_after = milliseconds{number_field(config, "stableAfterMs", s.stable_after.count())};
-        s.indirect = SbrSettings::Indirect::All; // the cases are Pekko's
         if (const auto* unstable = optional_field(config, "downAllWhenUnstableMs"))
             s.down_all_when_unstable = number(*unstable) == 0
                                            ? SbrSettings::Unstable::off()

@@ -14,6 +14,22 @@ namespace {
 
 using std::chrono::milliseconds;
 
+TEST(JoinCheck, SendsTheRetiredSettingsOfTheResolverAsConstants) {
+    const ConfigCompat compat = config_compat(RemoteAdapterConfig{}.daemon, "demo");
+    const ConfigDigests sent = compat.required_digests();
+    for (const auto& [name, value, other] :
+         {std::tuple{"fast-failover", "off", "on"}, std::tuple{"indirectly-connected", "blamed", "all"}}) {
+        const std::string key = std::string{"cluster.split-brain-resolver."} + name;
+        const auto found = std::ranges::find(sent, key, &ConfigDigest::key);
+        ASSERT_NE(found, sent.end()) << key;
+        EXPECT_EQ(found->hash, config_digest(key, value)) << key;
+
+        ConfigDigests theirs = sent;
+        theirs.at(static_cast<std::size_t>(found - sent.begin())).hash = config_digest(key, other);
+        EXPECT_EQ(compat.check(theirs).check, ConfigCheck::Incompatible) << key;
+    }
+}
+
 // --- a strategy of the application's own
 
 /// Keeps the side of the member that carries the role.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Nodes of different wire versions in one cluster: an earlier one, played from its recorded bytes, and a
 /// later one with a message and a field of its own.
+#include "../support/own_majority.hpp"
 #include "../support/source_path.hpp"
 #include "../wire/newer_version.hpp"
 #include "hub_transport.hpp"
@@ -57,8 +58,8 @@ protected:
         config.daemon.join_settings["transport.frame-bytes-max"] =
             std::to_string(config.transport.frame_bytes_max);
         config.daemon.random_seed = 1001;
-        // A recording cannot answer the poll that an electorate begins with. A dry run keeps none.
-        config.daemon.sbr->dry_run = true;
+        // A recording cannot answer the poll that an electorate begins with.
+        muster::test::keep_no_electorate(config.daemon);
         net::RuntimeOptions options;
         options.log_sink = std::make_shared<MemoryLogSink>();
         runtime_ = world_.network.make_runtime(world_.hosts[0], std::move(options));

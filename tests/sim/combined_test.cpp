@@ -208,7 +208,7 @@ TEST(CombinedScenario, CatchesAHealthyMemberThatIsDowned) {
     s.nodes = 8;
     s.fault_time = 80s;
     EXPECT_EQ(run(s).broken, std::nullopt);
-    s.fast_failover = true; // without an electorate, newcomers need not prove themselves
+    s.strategy = "lease-majority"; // without an electorate, newcomers need not prove themselves
     EXPECT_EQ(run(s).broken, "healthy-downed");
 }
 

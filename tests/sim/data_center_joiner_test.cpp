@@ -68,13 +68,5 @@ TEST_F(JoinerOfADataCenter, TakesNoLeaseIfItIsCutOffBeforeTheOutageIsReported) {
     EXPECT_EQ(world_[joiner].log->count("cluster.data_center.waiting"), 2U);
 }
 
-TEST_F(JoinerOfADataCenter, WaitsWithoutBlame) {
-    form({.indirect = SbrSettings::Indirect::All});
-    world_.partition({2, 3, 4});
-    world_.start(joiner);
-    expect_joiner_waits();
-    expect_all_meet();
-}
-
 } // namespace
 } // namespace muster::sim::data_center_joiner_test

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// How soon whole nodes remove a member, and whom they spare: with crash-after (protocol.md §15.13), with a
 /// failover-after below a second, and right after a join.
+#include "../support/own_majority.hpp"
 #include "../support/short_times.hpp"
 #include "base/crash_role.hpp"
 #include <gmock/gmock.h>
@@ -24,6 +25,7 @@ protected:
             config.daemon.cluster.bootstrap_expect = bootstrap_expect;
             config.daemon.sbr = without_settings.contains(node) ? patient : settings;
             config.daemon.sbr->dry_run = node == dry_runner;
+            if (node == without_electorate) muster::test::keep_no_electorate(config.daemon);
         };
         options.application = [](std::size_t, ClusterRemoteAdapter& node) {
             ShardHost host{.begin = [](const ShardStart&) {},
@@ -82,6 +84,7 @@ protected:
     std::size_t bootstrap_expect = 0;
     std::set<std::size_t> without_settings;
     std::optional<std::size_t> dry_runner;
+    std::optional<std::size_t> without_electorate;
     std::unique_ptr<World> world;
 };
 
@@ -380,8 +383,24 @@ TEST_F(CrashAfter, TheMarginEndsNoSoonerThanWithoutIt) {
     EXPECT_TRUE(are_removals_settled(1) && are_removals_settled(late));
 }
 
-TEST_F(CrashAfter, IsNotInEffectBesideAVoterWithoutAnElectorate) {
+TEST_F(CrashAfter, IsInEffectBesideAVoterInADryRun) {
     dry_runner = 3;
+    without_settings = {3};
+    form(5);
+    world->crash(4);
+    EXPECT_TRUE(is_removed_within(4, 5s));
+}
+
+TEST_F(CrashAfter, IsWithheldByALeaderInADryRun) {
+    dry_runner = 0;
+    without_settings = {0};
+    form(5);
+    world->crash(4);
+    EXPECT_FALSE(is_removed_within(4, 15s));
+}
+
+TEST_F(CrashAfter, IsNotInEffectBesideAVoterWithoutAnElectorate) {
+    without_electorate = 3;
     without_settings = {3};
     form(5);
     world->crash(4);
@@ -411,7 +430,6 @@ TEST_F(CrashAfter, RefusesWhatItCannotHonour) {
     EXPECT_THAT(refusal([](auto& sbr, auto&) { sbr.stable_after = 4s; }),
                 HasSubstr("less than stable-after"));
     EXPECT_THAT(refusal([](auto& sbr, auto&) { sbr.strategy = "down-all"; }), HasSubstr("that votes"));
-    EXPECT_THAT(refusal([](auto& sbr, auto&) { sbr.fast_failover = true; }), HasSubstr("fast-failover"));
     EXPECT_THAT(refusal([](auto&, auto& c) { c.eager.death_evidence = false; }), HasSubstr("death-evidence"));
     EXPECT_THAT(refusal([](auto&, auto& c) { c.roles = {"muster:crash-after=1"}; }), HasSubstr("reserved"));
 }

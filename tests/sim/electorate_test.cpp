@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Membership makes progress while members keep dying (protocol.md §15.12). The settings are the defaults.
+#include "../support/own_majority.hpp"
 #include "../support/short_times.hpp"
 #include <algorithm>
 #include <deque>
@@ -87,7 +88,8 @@ protected:
         WorldOptions made{.seed_nodes = 1, .log_level = LogLevel::Info, .keep_events = false};
         made.configure = [this](std::size_t node, RemoteAdapterConfig& config) {
             config.daemon.sbr = resolver_;
-            config.daemon.sbr->dry_run = std::ranges::count(incompatible_, node) != 0;
+            config.daemon.sbr->dry_run = node == dry_runner_;
+            if (std::ranges::count(incompatible_, node) != 0) muster::test::keep_no_electorate(config.daemon);
             config.daemon.cluster.seed_nodes = {world_[seed_].address};
             config.daemon.cluster.voting = node != gateway_;
         };
@@ -97,7 +99,8 @@ protected:
     /// As on a node that nothing restarts. An early verdict would end most of these conditions within
     /// seconds.
     SbrSettings resolver_ = muster::test::without_early_verdicts().daemon.sbr.value();
-    Nodes incompatible_; ///< they keep no electorate, like nodes with dry-run
+    Nodes incompatible_; ///< they keep no electorate
+    std::optional<std::size_t> dry_runner_;
     std::optional<std::size_t> gateway_;
     std::size_t seed_ = 0;
     World world_{options()};
@@ -347,6 +350,35 @@ TEST_F(LastingConditions, RarePausesDoNotAddUpDuringACrashLoop) {
     expect_survivors(nodes_from(0, 5));
 }
 
+TEST_F(LastingConditions, AVoterInADryRunKeepsTheElectorateInForce) {
+    dry_runner_ = 3;
+    form({0, 1, 2});
+    ASSERT_TRUE(comes_up(3, 1s));
+    for (const std::size_t node : {0U, 1U, 2U, 3U})
+        EXPECT_THAT(last_record(node, "cluster.sbr.electorate"), testing::HasSubstr("in force"));
+    world_.crash(2);
+    world_.run_for(4s); // until then it may only be pausing
+    EXPECT_TRUE(comes_up(4, 1s)) << "the quorum of three needs the dry run's vote";
+    expect_survivors({0, 1, 3, 4});
+}
+
+TEST_F(LastingConditions, ALeaderInADryRunAdmitsJoinersAndDownsNobody) {
+    dry_runner_ = 0;
+    form({0, 1, 2, 3});
+    const UniqueAddress dead = *world_[3].identity;
+    world_.crash(3);
+    world_.run_for(4s);
+    EXPECT_TRUE(comes_up(4, 1s));
+    world_.run_for(25s);
+
+    const auto decisions = world_[0].daemon().decisions();
+    ASSERT_FALSE(decisions.empty());
+    EXPECT_TRUE(decisions.back()->dry_run);
+    const auto state = world_[1].snapshot().state;
+    ASSERT_TRUE(state->latest().has_member(dead));
+    EXPECT_EQ(state->latest().find(dead)->status(), MemberStatus::Up);
+}
+
 TEST_F(LastingConditions, TheElectorateIsSuspendedWhileAnIncompatibleVoterIsAMember) {
     incompatible_ = {3};
     form({0, 1, 2});
@@ -367,7 +399,7 @@ TEST_F(LastingConditions, TheElectorateIsSuspendedWhileAnIncompatibleVoterIsAMem
 /// From the start of a fourth node until it is Up.
 Duration join_time(Duration round_trip, bool has_electorate) {
     WorldOptions options{.nodes = 3, .seed_nodes = 1, .links = {.delay = {.min = round_trip / 2}}};
-    options.config.daemon.sbr = SbrSettings{.dry_run = !has_electorate};
+    if (!has_electorate) muster::test::keep_no_electorate(options.config.daemon);
     World world{options};
     world.start_all();
     EXPECT_TRUE(world.run_until_agreed(30s));

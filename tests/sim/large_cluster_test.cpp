@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/metrics.hpp>
+#include <muster/node/in_memory_lease.hpp>
 #include <muster/node/ownership_lease.hpp>
 #include <muster/sharding/shard_group.hpp>
 #include <muster/sim/world.hpp>
@@ -132,7 +133,12 @@ enum class Quorums : std::uint8_t { None, ByStatus, ByElectorate };
 WorldOptions options_with(Quorums quorums, std::size_t nodes) {
     WorldOptions options = options_for(nodes);
     DaemonConfig& daemon = options.config.daemon;
-    if (quorums == Quorums::ByStatus) daemon.sbr->indirect = SbrSettings::Indirect::All;
+    if (quorums == Quorums::ByStatus) {
+        daemon.sbr->strategy = "lease-majority";
+        daemon.sbr->lease_implementation = "memory";
+        const auto store = std::make_shared<InMemoryLeaseStore>([] { return Instant{}; });
+        daemon.lease = std::make_shared<InMemoryLease>(store, "unasked", "all");
+    }
     if (quorums == Quorums::None) daemon.sbr.reset();
     daemon.cluster.down_removal_margin = 1s;
     daemon.cluster.failure_detector = FailureDetectorSettings::wan();

@@ -91,7 +91,7 @@ int percent_with_default_times(const std::function<Scenario(std::uint64_t)>& dra
     int drawn = 0;
     for (std::uint64_t seed = 1; seed <= 400; ++seed) {
         const Scenario s = draw(seed);
-        if (!spares_quorum(s) || s.detection == "classic" || s.fast_failover) continue;
+        if (!spares_quorum(s) || s.detection == "classic") continue;
         EXPECT_EQ(Scenario::from_json(s.to_json()).value(), s) << seed;
         ++allowing;
         if (has_default_times(s)) ++drawn;

@@ -140,7 +140,6 @@ TEST(StallingNodes, ArePatientOnlyIfEveryMinorityStops) {
         s.quorum_size = 3;
     }));
     EXPECT_FALSE(is_patient([](SbrSettings& s) { s.strategy = "keep-oldest"; }));
-    EXPECT_FALSE(is_patient([](SbrSettings& s) { s.indirect = SbrSettings::Indirect::All; }));
     EXPECT_FALSE(is_patient([](SbrSettings& s) { s.down_all_when_unstable = SbrSettings::Unstable::off(); }));
 }
 

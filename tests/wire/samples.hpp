@@ -77,7 +77,6 @@ inline std::vector<ClusterMessage> messages() {
             Beat{node(1), 250, 251, 200, true},
             SilenceCheck{node(1), node(2)},
             SilenceVote{node(1), node(2), true},
-            FailureReport{node(1), node(2), node(3), Finding::Refused},
             VoteRequest{node(1), node(2), VotePhase::Accept, {7, 300}, {node(3), node(4)}},
             VoteReply{node(2), node(1), VotePhase::Prepare, {7, 300}, {7, 300}, {6, 9}, {node(3)}},
             ClusterProbe{node(1), 77, {{1, 2}, true, ClusterId{1'700'000'000'000, 9}, true}},

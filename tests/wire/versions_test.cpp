@@ -29,7 +29,15 @@ boost::json::array recorded_frames(const std::string& file_name, std::string_vie
     std::ifstream file(test::source_path("tests/wire/golden/" + file_name));
     std::stringstream text;
     text << file.rdbuf();
-    return boost::json::parse(text.str()).at(list).as_array();
+    boost::json::array recorded = boost::json::parse(text.str()).at(list).as_array();
+    const auto is_retired = [](const boost::json::value& frame) {
+        const auto* const name = frame.as_object().if_contains("name");
+        return name != nullptr && std::ranges::any_of(retired_frames, [&](const RetiredFrame& retired) {
+                   return std::string_view{name->as_string()} == retired.name;
+               });
+    };
+    recorded.erase(std::remove_if(recorded.begin(), recorded.end(), is_retired), recorded.end());
+    return recorded;
 }
 
 boost::json::array frames_of_version_1() { return recorded_frames("frames_v1.json", "own_frames"); }
@@ -119,7 +127,7 @@ constexpr std::array released_recordings{
 TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
     for (const auto& [file, agreement] : released_recordings) {
         SCOPED_TRACE(file);
-        expect_read_and_written(recorded_frames(file, "own_frames"), 44, agreement);
+        expect_read_and_written(recorded_frames(file, "own_frames"), 43, agreement);
         expect_read_and_written(recorded_frames(file, "votes_with_an_electorate"), 2, agreement);
     }
     for (const Agreement agreement :
@@ -194,7 +202,7 @@ TEST(ReleasedFrames, KeepTheBytesOfTheFieldsOfSides) {
 TEST(ReleasedFrames, AreStillReadFromGossipPackets) {
     const auto recorded = recorded_frames("frames_65e92a14.json", "gossip_packets");
     const auto messages = samples::messages();
-    ASSERT_EQ(recorded.size(), 28U);
+    ASSERT_EQ(recorded.size(), 27U);
     for (std::size_t i = 0; i < recorded.size(); ++i) {
         SCOPED_TRACE(name_of(messages.at(i)));
         const GossipPacket packet =
@@ -205,6 +213,12 @@ TEST(ReleasedFrames, AreStillReadFromGossipPackets) {
 }
 
 // --- the table
+
+TEST(FrameTable, ARetiredFrameIsRefused) {
+    const auto bytes = unhex("000000011e");
+    EXPECT_FALSE(decode_frame(body_in(Slice{bytes})));
+    EXPECT_FALSE(Frames::has(30));
+}
 
 TEST(FrameTable, ANumberIsOfOneFrameAndARetiredOneOfNone) {
     using Twice = detail::FrameTable<detail::FrameRow<3, "A", Heartbeat>, detail::FrameRow<3, "B", SeenAck>>;

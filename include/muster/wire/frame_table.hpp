@@ -53,7 +53,6 @@
     FRAME(27, Beat, Beat, 1, feature_beats)                                                                  \
     FRAME(28, SilenceCheck, SilenceCheck, 1, feature_beats)                                                  \
     FRAME(29, SilenceVote, SilenceVote, 1, feature_beats)                                                    \
-    FRAME(30, FailureReport, FailureReport, 1, feature_fast_failover)                                        \
     FRAME(31, TracedTell, TracedTell, 1, feature_traces)                                                     \
     FRAME(32, VoteRequest, VoteRequest, 1, feature_votes)                                                    \
     FRAME(33, VoteReply, VoteReply, 1, feature_votes)                                                        \
@@ -72,7 +71,7 @@ struct RetiredFrame {
     std::string_view name;
     std::uint16_t version_last = 0;
 };
-inline constexpr std::array<RetiredFrame, 0> retired_frames{};
+inline constexpr std::array retired_frames{RetiredFrame{30, "FailureReport", 1}};
 
 /// The variant index of a body.
 enum class FrameKind : std::uint32_t {
@@ -330,10 +329,6 @@ void fields(Fields& f, Like<SilenceCheck> auto& m) {
 template <class Fields>
 void fields(Fields& f, Like<SilenceVote> auto& m) {
     f("from", m.from)("subject", m.subject)("heard", m.heard);
-}
-template <class Fields>
-void fields(Fields& f, Like<FailureReport> auto& m) {
-    f("from", m.from)("to", m.to)("subject", m.subject)("finding", m.finding);
 }
 template <class Fields>
 void fields(Fields& f, Like<VoteRequest> auto& m) {

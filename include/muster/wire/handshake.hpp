@@ -30,7 +30,7 @@ enum Feature : std::uint64_t {
     feature_both_ways = 1U << 5U,      ///< one connection carries what both nodes of a pair say
     feature_deltas = 1U << 6U,         ///< takes DeltaEnvelope
     feature_beats = 1U << 7U,          ///< takes Beat, SilenceCheck and SilenceVote
-    feature_fast_failover = 1U << 8U,  ///< takes FailureReport
+    feature_fast_failover = 1U << 8U,  ///< is offered, and stands for nothing
     feature_questions = 1U << 9U, ///< takes InternedTell with numbered texts (src/doc/wire.md, Questions)
     feature_traces = 1U << 10U,   ///< takes TracedTell
     feature_sessions = 1U << 11U, ///< acknowledges tells and resumes after a reconnect

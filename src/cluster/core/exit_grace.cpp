@@ -28,8 +28,7 @@ bool ExitGrace::has_stopped(const UniqueAddress& node) const {
     if (core_.gossip().reachability().status(node) == ReachabilityStatus::Terminated) return true;
     const PeerLink* const link = links_.find(node);
     if (link == nullptr) return false;
-    const bool is_closed = link->stopping || (trusts_refusals_ && link->refused_twice);
-    return link->has_ended || link->replaced || (link->open == 0 && is_closed);
+    return link->has_ended || link->replaced || (link->open == 0 && link->stopping);
 }
 
 /// Only the leader of its own data center learns when the member has handed over.

@@ -19,8 +19,6 @@ public:
         : core_(core), links_(links), health_(health) {}
 
     void begin(Duration patience) noexcept { patience_ = patience; }
-    /// With fast-failover, refused connections end the grace.
-    void trust_refusals() noexcept { trusts_refusals_ = true; }
 
     void on_published(std::span<const ClusterEvent> events, Instant now);
     /// Before each leader tick.
@@ -38,7 +36,6 @@ private:
     const PeerLinks& links_;
     const LocalHealth& health_;
     Duration patience_{};
-    bool trusts_refusals_ = false;
     Instant ticked_at_{};
     std::map<UniqueAddress, Instant> unreachable_since_; ///< of members
 };

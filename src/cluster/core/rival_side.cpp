@@ -44,8 +44,7 @@ void RivalSide::on_published(std::span<const ClusterEvent> events, Instant now) 
         promoted += std::holds_alternative<MemberUp>(event) ? 1 : 0;
         if (removed != nullptr || std::holds_alternative<MemberDowned>(event))
             note_loss(member_of(event)->unique_address().address(), now);
-        if (removed == nullptr || removed->previous == MemberStatus::Exiting || removed->process_ended)
-            continue;
+        if (removed == nullptr || removed->previous == MemberStatus::Exiting) continue;
         if (!std::exchange(has_lost, true)) expire(now);
         if (formers_.size() < nodes_max)
             formers_.try_emplace(removed->member.unique_address(), Former{.removed_at = now});

@@ -17,7 +17,7 @@ bool announces_crash_after(const Member& member) {
 /// A member that was seen Exiting has handed over. For any other this node may have missed the Down, which
 /// travels with the removal when the two are close.
 bool may_still_work(const MemberRemoved& removed) {
-    return removed.previous != MemberStatus::Exiting && !removed.process_ended && removed.member.is_voting();
+    return removed.previous != MemberStatus::Exiting && removed.member.is_voting();
 }
 
 } // namespace

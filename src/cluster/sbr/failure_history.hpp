@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Who may be downed, with a strategy that votes and `indirectly-connected = blamed` (protocol.md §15.5). The
+/// Who may be downed, with a strategy that votes (protocol.md §15.5). The
 /// stable timer and the instability guard both follow this rule.
 ///
 /// An unreachable member is *heard* when it answers a poll or has seen the gossip. A reachability record is

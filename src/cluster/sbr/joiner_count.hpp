@@ -17,7 +17,7 @@ Blame blame_counting(SbrJoiners joiners, const SbrModel& model, std::vector<Uniq
                      std::span<const Suspicion> before);
 
 DowningVerdict verdict_counting(SbrJoiners joiners, const DowningStrategy& strategy, const SbrModel& model,
-                                SbrSettings::Indirect indirect, std::span<const Suspicion> withdrawn,
+                                SbrIndirect indirect, std::span<const Suspicion> withdrawn,
                                 std::span<const Suspicion> before);
 
 } // namespace muster

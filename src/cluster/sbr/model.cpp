@@ -436,8 +436,6 @@ NodesToDown nodes_to_down(const DowningStrategy& strategy, const SbrModel& model
         default: break;
         }
     }
-    if (verdict.decision == DowningDecision::DownUnreachable && !verdict.blamed.empty()) // by evidence
-        return {intersection(downable, verdict.blamed), {}, false};
     return nodes_to_down(strategy, model, verdict.decision);
 }
 

@@ -29,13 +29,13 @@ milliseconds SplitBrainResolver::down_removal_margin(milliseconds configured) co
 DowningDecision SplitBrainResolver::decide(const MembershipState& state) const {
     const SbrModel model = SbrModel::from_state(state);
     if (model.unreachable().empty()) return DowningDecision::Stay;
-    return verdict_of(*strategy_, model, settings_.indirect).decision;
+    return verdict_of(*strategy_, model, SbrIndirect::Blamed).decision;
 }
 
 std::vector<UniqueAddress> SplitBrainResolver::nodes_to_down(const MembershipState& state) const {
     const SbrModel model = SbrModel::from_state(state);
     if (model.unreachable().empty()) return {};
-    return muster::nodes_to_down(*strategy_, model, verdict_of(*strategy_, model, settings_.indirect)).nodes;
+    return muster::nodes_to_down(*strategy_, model, verdict_of(*strategy_, model, SbrIndirect::Blamed)).nodes;
 }
 
 } // namespace muster

@@ -110,7 +110,6 @@ std::string_view to_string(SbrTrigger trigger) noexcept {
     case SbrTrigger::LeaseAcquired: return "lease-acquired";
     case SbrTrigger::LeaseDenied: return "lease-denied";
     case SbrTrigger::QuarantinedByRemote: return "quarantined-by-remote";
-    case SbrTrigger::Evidence: return "evidence";
     case SbrTrigger::VoteCompleted: return "vote-completed";
     case SbrTrigger::NoQuorum: return "no-quorum";
     case SbrTrigger::Early: return "early";

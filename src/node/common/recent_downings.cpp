@@ -14,8 +14,7 @@ bool implies_downing(const MemberRemoved& removed, const MembershipState& before
     if (removed.previous == MemberStatus::Leaving || removed.previous == MemberStatus::Exiting ||
         removed.previous == MemberStatus::Down)
         return false;
-    return removed.process_ended ||
-           !before.latest().reachability().is_reachable(removed.member.unique_address());
+    return !before.latest().reachability().is_reachable(removed.member.unique_address());
 }
 
 } // namespace

@@ -16,7 +16,7 @@ namespace muster::ownership {
 struct FormerLease {
     Hash128 node;         ///< UniqueAddress::key(); zero stands for members removed before the sender joined
     Duration remaining{}; ///< at most; 0 if `is_over`
-    bool is_over = false; ///< it released its lease, or its process has ended: one witness is enough
+    bool is_over = false; ///< it released its lease: one witness is enough
     bool operator==(const FormerLease&) const = default;
 };
 

@@ -76,7 +76,6 @@ public:
     /// Converged go with it: that member wakes anyway, and its replies can share a packet.
     void send_votes_ahead_of(const ClusterMessage& message);
     void carry_out(const effect::Down& down);
-    void carry_out(const effect::Evidence& evidence);
     void carry_out(effect::Record& record);
 
     // --- for the application

@@ -126,7 +126,6 @@ private:
         if (kind == Kind::Pause || kind == Kind::Partition) {
             // Both nodes stay members, through an outage on either side of session_timeout.
             s_.strategy = "none";
-            s_.fast_failover = false;
             length = between(1s, 80s);
         }
         s_.fault_time = std::max(s_.fault_time, at + length);

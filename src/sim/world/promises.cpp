@@ -102,7 +102,7 @@ constexpr Duration all_outages_max = 15s;
 
 bool has_default_resolver(const Scenario& s) {
     return s.strategy == SbrSettings{}.strategy && s.stable_after == SbrSettings{}.stable_after &&
-           s.unstable_guard && !s.classic && s.detection == "lan" && s.role.empty() && !s.fast_failover &&
+           s.unstable_guard && !s.classic && s.detection == "lan" && s.role.empty() &&
            (s.failover_after == 0s || s.failover_after == RestartPolicy::default_failover_after) &&
            (s.crash_after == 0s || s.crash_after == RestartPolicy::default_crash_after);
 }
@@ -195,7 +195,7 @@ bool allows_failover_after(const Scenario& s) {
 }
 
 bool allows_crash_after(const Scenario& s) {
-    return votes(s) && !s.classic && s.detection != "classic" && !s.fast_failover && s.crash_after >= 1s &&
+    return votes(s) && !s.classic && s.detection != "classic" && s.crash_after >= 1s &&
            s.crash_after < s.stable_after;
 }
 

@@ -74,7 +74,7 @@ private:
         draw_stuck();
         draw_overload();
         std::ranges::stable_sort(s_.faults, {}, &Fault::at);
-        return draw_failover();
+        return draw_refusals();
     }
 
     template <class T, std::size_t N>
@@ -117,13 +117,12 @@ private:
         return all;
     }
 
-    // --- a killed process removed at once, and what looks like one
+    // --- a killed process, and what looks like one
 
-    Scenario draw_failover() {
+    Scenario draw_refusals() {
         Random own(s_.seed ^ 0x6661696c6f766572ULL);
         const bool may = !s_.classic && (s_.strategy == "keep-majority" || s_.strategy == "static-quorum");
         if (!may || !own.chance(30, 100)) return std::move(s_);
-        s_.fast_failover = true;
         random_ = own;
         if (random_.chance(60, 100)) {
             s_.faults.clear();
@@ -638,7 +637,7 @@ private:
         s_.strategy = "keep-majority";
         s_.detection = "lan";
         s_.distance = Scenario::Distance::Lan;
-        s_.classic = s_.fast_failover = s_.tls = s_.certificates = false;
+        s_.classic = s_.tls = s_.certificates = false;
         s_.association_bytes_max = 0;
         const Duration at = between(seconds(25), seconds(40));
         const Duration length = between(seconds(5), seconds(90));
@@ -660,7 +659,6 @@ private:
         if (s_.nodes < 3 || s_.data_centers != 1 || !own.chance(3, 100)) return;
         random_ = own;
         s_.faults.clear();
-        s_.fast_failover = false;
         if (s_.strategy == "none") s_.strategy = "keep-majority";
         const std::size_t joiner = s_.nodes - 1;
         std::vector<std::size_t> side = everybody();
@@ -681,7 +679,6 @@ private:
         if (s_.classic || s_.nodes < 5 || s_.data_centers != 1 || !own.chance(3, 100)) return;
         random_ = own;
         s_.faults.clear();
-        s_.fast_failover = false;
         if (s_.strategy == "none") s_.strategy = "keep-majority";
         const Duration cut = between(seconds(25), seconds(40));
         const Duration length = between(seconds(80), seconds(95));

@@ -50,6 +50,7 @@ struct RetiredKey {
 constexpr std::array retired_keys{
     RetiredKey{"defaults", json::kind::string, apply_release},
     RetiredKey{"defaults_mixed", json::kind::bool_, apply_mixed_release},
+    RetiredKey{"fast_failover"},
     RetiredKey{"fair_queues"},
     RetiredKey{"fair_queues_mixed"},
     RetiredKey{"bounded_backlogs"},

@@ -210,8 +210,8 @@ constexpr std::size_t outvoted_min = 8;
 /// nobody. Its own rows speak against it, so it goes alone (protocol.md §15.4).
 bool is_one_sick(const Scenario& s) {
     const bool tells_apart = !s.classic && s.distance == Scenario::Distance::Lan && s.detection == "lan" &&
-                             s.strategy == "keep-majority" && !s.fast_failover && s.role.empty() &&
-                             s.data_centers == 1 && s.nodes >= outvoted_min;
+                             s.strategy == "keep-majority" && s.role.empty() && s.data_centers == 1 &&
+                             s.nodes >= outvoted_min;
     const Fault* sick = nullptr;
     for (const Fault& m : s.faults) {
         if (is_harmless(s, m)) continue;
@@ -448,9 +448,7 @@ result<void> Scenario::validate() const {
             "use 100 (wan: 2500) to below stable_after_ms, a strategy that votes, and no classic preset");
     if (crash_after != Duration{} && !allows_crash_after(*this))
         return wrong("crash_after_ms", "use 1000 to below stable_after_ms, a strategy that "
-                                       "votes, and neither fast_failover nor a classic preset");
-    if (fast_failover && (classic || (strategy != "keep-majority" && strategy != "static-quorum")))
-        return wrong("fast_failover", "use keep-majority or static-quorum, and not the classic preset");
+                                       "votes, and no classic preset");
     if (stable_after < Duration::zero() || fault_time < Duration::zero() || quiet < Duration::zero() ||
         idle_timeout < Duration::zero() || exiting_tasks < Duration::zero() || supervisor < Duration::zero())
         return wrong("durations", "use 0 or more milliseconds");

@@ -58,7 +58,6 @@ json::object to_object(const Scenario& s) {
     o["unstable_guard"] = s.unstable_guard;
     o["classic"] = s.classic;
     o["detection"] = s.detection;
-    if (s.fast_failover) o["fast_failover"] = true;
     o["failover_after_ms"] = to_ms(s.failover_after);
     if (s.failover_mixed) o["failover_mixed"] = true;
     o["crash_after_ms"] = to_ms(s.crash_after);
@@ -362,7 +361,6 @@ Scenario scenario_from(const json::value& value) {
     if (value.get_object().contains("faults_ms") || value.get_object().contains("misfortunes"))
         s.detection = "classic";
     fields.text("detection", s.detection);
-    fields.boolean("fast_failover", s.fast_failover);
     fields.duration("failover_after_ms", s.failover_after);
     fields.boolean("failover_mixed", s.failover_mixed);
     fields.duration("crash_after_ms", s.crash_after);

@@ -52,7 +52,7 @@ public:
         s_.faults.clear();
         s_.nodes = std::min<std::size_t>(s_.nodes, 9);
         s_.data_centers = 1;
-        s_.fast_failover = s_.certificates = s_.large_tells = false;
+        s_.certificates = s_.large_tells = false;
         s_.association_bytes_max = 0;
         if (!votes(s_)) s_.strategy = "keep-majority";
         s_.stable_after = random_.chance(1, 4) ? 20s : SbrSettings::recommended_stable_after(s_.nodes);

@@ -39,7 +39,6 @@ struct EventFields {
         add_member(line, e.member);
         line["previous"] = to_string(e.previous);
         if (e.removal_margin.count() > 0) line["removal_margin_ms"] = e.removal_margin.count();
-        if (e.process_ended) line["process_ended"] = true;
     }
     void operator()(const UnreachableDataCenter& e) const { line["dc"] = e.data_center; }
     void operator()(const ReachableDataCenter& e) const { line["dc"] = e.data_center; }

@@ -20,13 +20,13 @@ constexpr std::chrono::hours in_process_quarantine{24};
 /// Waiting tells poll, because a mailbox does not report when it has room again.
 constexpr std::chrono::milliseconds overrun_poll_interval{1};
 
-/// Heartbeats, failure reports and votes overtake queued tells. Gossip does not, so a leaver's tells arrive
-/// before the leaver's removal.
+/// Heartbeats and votes overtake queued tells. Gossip does not, so a leaver's tells arrive before the
+/// leaver's removal.
 bool overtakes_tells(const ClusterMessage& message) noexcept {
     return std::holds_alternative<Beat>(message) || std::holds_alternative<Heartbeat>(message) ||
            std::holds_alternative<HeartbeatReply>(message) || std::holds_alternative<SilenceCheck>(message) ||
-           std::holds_alternative<SilenceVote>(message) || std::holds_alternative<FailureReport>(message) ||
-           std::holds_alternative<VoteRequest>(message) || std::holds_alternative<VoteReply>(message);
+           std::holds_alternative<SilenceVote>(message) || std::holds_alternative<VoteRequest>(message) ||
+           std::holds_alternative<VoteReply>(message);
 }
 
 const char* metric_of_outcome(TellResult outcome) noexcept {

@@ -276,8 +276,6 @@ TEST(ConfigCompat, EverySettingThatDecidesWhoStaysHasAKeyOfItsOwn) {
     };
     const std::string prefix = "cluster.split-brain-resolver.";
     SbrSettings s;
-    s.indirect = SbrSettings::Indirect::All;
-    EXPECT_EQ(differing(s, "down-all"), std::vector{prefix + "indirectly-connected"});
     for (const std::string strategy : {"keep-majority", "static-quorum", "keep-oldest", "lease-majority"}) {
         s = {};
         s.role = "core";

@@ -47,9 +47,7 @@ protected:
 };
 
 TEST_F(Margin, StartsOnlyForAnotherMemberThatMayStillWork) {
-    remove({{plain("self"), MemberStatus::Down},
-            {plain("left"), MemberStatus::Exiting},
-            {plain("ended"), MemberStatus::Down, 0ms, true}});
+    remove({{plain("self"), MemberStatus::Down}, {plain("left"), MemberStatus::Exiting}});
     EXPECT_FALSE(margin.settled_at());
     remove({{plain("missed-down"), MemberStatus::Up}});
     EXPECT_EQ(margin.settled_at(), now + 10s);

@@ -79,7 +79,7 @@ std::string blamed_of(const SbrModel& model, const Rows& also = {}) {
     std::ranges::sort(all);
     return hosts(all);
 }
-std::string downs_of(const SbrModel& model, SbrSettings::Indirect indirect) {
+std::string downs_of(const SbrModel& model, SbrIndirect indirect) {
     const KeepMajorityStrategy strategy;
     return hosts(nodes_to_down(strategy, model, verdict_of(strategy, model, indirect)).nodes);
 }
@@ -88,15 +88,15 @@ const Rows sick_v = {{"v", "a"}, {"v", "b"}, {"v", "c"}, {"d", "v"}, {"e", "v"}}
 
 TEST(Blamed, IsTheSickNodeAloneWherePekkoDownsAllItAccuses) {
     const SbrModel model = model_of("abcdefgv", sick_v);
-    EXPECT_EQ(downs_of(model, SbrSettings::Indirect::All), "abcdev");
-    EXPECT_EQ(downs_of(model, SbrSettings::Indirect::Blamed), "v");
+    EXPECT_EQ(downs_of(model, SbrIndirect::All), "abcdev");
+    EXPECT_EQ(downs_of(model, SbrIndirect::Blamed), "v");
 }
 
 TEST(Blamed, DoesNotTouchACleanSplit) {
     const SbrModel model = split("a", {member("a"), member("b"), member("c")}, {member("d"), member("e")});
-    EXPECT_EQ(downs_of(model, SbrSettings::Indirect::Blamed), "de");
+    EXPECT_EQ(downs_of(model, SbrIndirect::Blamed), "de");
     const SbrModel minority = split("d", {member("d"), member("e")}, {member("a"), member("b"), member("c")});
-    EXPECT_EQ(downs_of(minority, SbrSettings::Indirect::Blamed), "de");
+    EXPECT_EQ(downs_of(minority, SbrIndirect::Blamed), "de");
 }
 
 TEST(Blamed, IsNobodyUnlessTheOthersAreCertainlyAMajority) {
@@ -116,21 +116,19 @@ TEST(Blamed, WhoAccusedAndThenDiedIsAsGoneAsWhomItAccused) {
     // f died, and all others noticed. Then d died, which only a has noticed so far.
     const Rows two_deaths = {{"a", "f"}, {"b", "f"}, {"c", "f"}, {"d", "f"}, {"e", "f"}, {"a", "d"}};
     const SbrModel model = model_of("abcdef", two_deaths, "df");
-    EXPECT_EQ(downs_of(model, SbrSettings::Indirect::Blamed), "df");
-    EXPECT_EQ(downs_of(model, SbrSettings::Indirect::All), "abcdef")
+    EXPECT_EQ(downs_of(model, SbrIndirect::Blamed), "df");
+    EXPECT_EQ(downs_of(model, SbrIndirect::All), "abcdef")
         << "to Pekko d is indirectly connected, twice over";
     // One node of three is left: the strategy decides here, not the rule about blame.
     const KeepOldestStrategy oldest(false);
     const SbrModel last = model_of("abc", {{"a", "c"}, {"b", "c"}, {"a", "b"}}, "bc");
-    EXPECT_EQ(
-        hosts(nodes_to_down(oldest, last, verdict_of(oldest, last, SbrSettings::Indirect::Blamed)).nodes),
-        "bc");
+    EXPECT_EQ(hosts(nodes_to_down(oldest, last, verdict_of(oldest, last, SbrIndirect::Blamed)).nodes), "bc");
 }
 
 TEST(Blamed, FallsBackToEverybodyInvolved) {
     const Rows ring = {{"a", "b"}, {"b", "c"}, {"c", "d"}, {"d", "e"}, {"e", "a"}};
-    EXPECT_EQ(downs_of(model_of("abcde", ring), SbrSettings::Indirect::Blamed),
-              downs_of(model_of("abcde", ring), SbrSettings::Indirect::All));
+    EXPECT_EQ(downs_of(model_of("abcde", ring), SbrIndirect::Blamed),
+              downs_of(model_of("abcde", ring), SbrIndirect::All));
 }
 
 TEST(Blamed, KeepTheOlderHalfAndItsBridge) {
@@ -140,7 +138,7 @@ TEST(Blamed, KeepTheOlderHalfAndItsBridge) {
             halves.emplace_back(one, other);
             halves.emplace_back(other, one);
         }
-    EXPECT_EQ(downs_of(model_of("abcdefg", halves), SbrSettings::Indirect::Blamed), "bdg");
+    EXPECT_EQ(downs_of(model_of("abcdefg", halves), SbrIndirect::Blamed), "bdg");
 }
 
 TEST(Blamed, LeaveTheLargestFullyConnectedMajorityOfSixMembers) {
@@ -166,7 +164,7 @@ TEST(Blamed, LeaveTheLargestFullyConnectedMajorityOfSixMembers) {
             if (is_connected(set)) largest = std::max(largest, std::popcount(set));
         if (largest < 4) continue;
         unsigned kept = (1U << all.size()) - 1;
-        for (const char host : downs_of(model_of(all, accusations), SbrSettings::Indirect::Blamed))
+        for (const char host : downs_of(model_of(all, accusations), SbrIndirect::Blamed))
             kept &= ~(1U << all.find(host));
         ASSERT_TRUE(is_connected(kept)) << broken;
         ASSERT_EQ(std::popcount(kept), largest) << broken;
@@ -213,9 +211,8 @@ TEST(Blamed, IsNobodyFurtherWhenAllRowsHaveADownEnd) {
     SbrModel model = model_of("abcdefgv", {{"v", "a"}, {"v", "b"}});
     model.add(member("v", MemberStatus::Down));
     EXPECT_EQ(blamed_of(model), "");
-    EXPECT_EQ(downs_of(model, SbrSettings::Indirect::Blamed), "")
-        << "its removal is all there is to wait for";
-    EXPECT_EQ(downs_of(model, SbrSettings::Indirect::All), "ab");
+    EXPECT_EQ(downs_of(model, SbrIndirect::Blamed), "") << "its removal is all there is to wait for";
+    EXPECT_EQ(downs_of(model, SbrIndirect::All), "ab");
 }
 
 TEST(Blamed, AnExitingAccuserIsNoExcuseToWait) {
@@ -223,15 +220,14 @@ TEST(Blamed, AnExitingAccuserIsNoExcuseToWait) {
     // itself calls others unreachable.
     SbrModel model = model_of("abcdefgv", {{"v", "a"}, {"v", "b"}});
     model.add(member("v", MemberStatus::Exiting));
-    EXPECT_EQ(downs_of(model, SbrSettings::Indirect::Blamed), "ab");
+    EXPECT_EQ(downs_of(model, SbrIndirect::Blamed), "ab");
 }
 
 TEST(Blamed, BesideASplitAreOnlyThoseOfThisSideAndTheStrategyDecidesAboutTheRest) {
     // r is cut off, and c and d cannot reach each other.
     const SbrModel model = model_of("abcdefr", {{"a", "r"}, {"b", "r"}, {"c", "d"}, {"d", "c"}}, "r");
     const auto downs = [&](const DowningStrategy& strategy) {
-        return hosts(
-            nodes_to_down(strategy, model, verdict_of(strategy, model, SbrSettings::Indirect::Blamed)).nodes);
+        return hosts(nodes_to_down(strategy, model, verdict_of(strategy, model, SbrIndirect::Blamed)).nodes);
     };
     EXPECT_EQ(downs(KeepMajorityStrategy()), "dr");
     EXPECT_EQ(downs(KeepReferee(node("r").address())), "abcdef") << "r stays";
@@ -242,12 +238,11 @@ TEST(Blamed, AreNotTheFewWhoSayThatManyAreDead) {
     const SbrModel model =
         model_of("abcdefxyz",
                  {{"a", "x"}, {"a", "y"}, {"a", "z"}, {"b", "x"}, {"b", "y"}, {"c", "z"}, {"e", "f"}}, "xyz");
-    EXPECT_EQ(downs_of(model, SbrSettings::Indirect::Blamed), "fxyz");
+    EXPECT_EQ(downs_of(model, SbrIndirect::Blamed), "fxyz");
 }
 
 TEST(Blamed, ASickMemberTakesNobodyAlongWhoHasNotHeardOfItYet) {
-    EXPECT_EQ(downs_of(model_of("abcdefgv", {{"v", "a"}, {"v", "b"}}, "b"), SbrSettings::Indirect::Blamed),
-              "v");
+    EXPECT_EQ(downs_of(model_of("abcdefgv", {{"v", "a"}, {"v", "b"}}, "b"), SbrIndirect::Blamed), "v");
 }
 
 TEST(Blamed, IsASickNodeInItsOwnEyesToo) {
@@ -268,7 +263,7 @@ TEST(LoneAccuser, IsANodeWhoseSuspicionsNobodySharesThoughOthersAreThere) {
 TEST(Blamed, ADeniedLeaseTakesTheWholeSide) {
     const LeaseMajorityStrategy strategy;
     const SbrModel model = model_of("abcdefgv", sick_v);
-    DowningVerdict verdict = verdict_of(strategy, model, SbrSettings::Indirect::Blamed);
+    DowningVerdict verdict = verdict_of(strategy, model, SbrIndirect::Blamed);
     EXPECT_EQ(hosts(nodes_to_down(strategy, model, verdict).nodes), "v");
     verdict.decision = reverse_of(verdict.decision);
     EXPECT_EQ(hosts(nodes_to_down(strategy, model, verdict).nodes), "abcdefgv");
@@ -347,7 +342,7 @@ struct BrokenLinks {
 
 /// The nodes of each part that stay after its decision. Parts that end altogether are left out.
 std::vector<std::string> survivors_of(const BrokenLinks& links, const DowningStrategy& strategy,
-                                      SbrSettings::Indirect indirect) {
+                                      SbrIndirect indirect) {
     const auto of = links.parts();
     std::vector<std::string> result;
     for (std::size_t part = 0; part < links.nodes; ++part) {
@@ -374,8 +369,8 @@ TEST(BrokenLinksOfFiveNodes, LeaveOnePartOfWhichAllCanReachEachOther) {
          std::initializer_list<const DowningStrategy*>{&majority, &quorum, &oldest})
         for (std::uint32_t bits = 0; bits < 1U << 10; ++bits) {
             const BrokenLinks links{5, bits};
-            const auto blamed = survivors_of(links, *strategy, SbrSettings::Indirect::Blamed);
-            const auto all = survivors_of(links, *strategy, SbrSettings::Indirect::All);
+            const auto blamed = survivors_of(links, *strategy, SbrIndirect::Blamed);
+            const auto all = survivors_of(links, *strategy, SbrIndirect::All);
             ASSERT_LE(blamed.size(), 1U) << strategy->name() << ", links " << bits;
             const std::string stay = blamed.empty() ? "" : blamed.front();
             for (const char x : stay)
@@ -411,7 +406,7 @@ TEST(ASplitBesideABrokenLink, LeavesOneSide) {
             for (const DowningStrategy* strategy :
                  std::initializer_list<const DowningStrategy*>{&majority, &quorum, &oldest, &referee}) {
                 const BrokenLinks links{n, cut | broken};
-                const auto left = survivors_of(links, *strategy, SbrSettings::Indirect::Blamed);
+                const auto left = survivors_of(links, *strategy, SbrIndirect::Blamed);
                 ASSERT_LE(left.size(), 1U) << strategy->name() << ", links " << links.bits;
                 stay += left.size();
             }
@@ -528,10 +523,9 @@ TEST(BlamingResolver, TakesForLostWhoHasSeenNothingSinceTheLastMemberWasLost) {
     EXPECT_EQ(r.take_downs(), "bc");
 }
 
-SbrSettings unstable_settings(SbrSettings::Indirect indirect, std::string strategy = "keep-majority") {
+SbrSettings unstable_settings(std::string strategy = "keep-majority") {
     SbrSettings settings = settings_of(std::move(strategy), 2000);
     settings.down_all_when_unstable = SbrSettings::Unstable::after(milliseconds{1000});
-    settings.indirect = indirect;
     return settings;
 }
 
@@ -552,7 +546,7 @@ void flicker(Resolver& r) {
 }
 
 TEST(BlamingResolver, EndsAnInstabilityByDowningTheMembersThatExplainIt) {
-    Resolver r = eight_nodes(unstable_settings(SbrSettings::Indirect::Blamed));
+    Resolver r = eight_nodes(unstable_settings());
     flicker(r);
     r.tick(3001);
     EXPECT_TRUE(r.logged(sbr_code::unstable));
@@ -567,7 +561,7 @@ TEST(BlamingResolver, EndsAnInstabilityByDowningTheMembersThatExplainIt) {
 }
 
 TEST(BlamingResolver, DownsTheDeadWhoDiedOneAfterTheOther) {
-    Resolver r = eight_nodes(unstable_settings(SbrSettings::Indirect::Blamed));
+    Resolver r = eight_nodes(unstable_settings());
     r.unreachable(0, "e");
     r.unreachable(1000, "f");
     r.unreachable(2000, "g");
@@ -579,7 +573,7 @@ TEST(BlamingResolver, DownsTheDeadWhoDiedOneAfterTheOther) {
 
 /// v hears little, and calls others unreachable in turn. Those hear of it a moment later.
 TEST(BlamingResolver, TakesNobodyForLostWhoWasCalledSoOnlyJustBeforeTheInstabilityEnds) {
-    Resolver r = eight_nodes(unstable_settings(SbrSettings::Indirect::Blamed));
+    Resolver r = eight_nodes(unstable_settings());
     flicker(r);
     r.unreachable(2990, "f");
     changed(r, 2990, {{"v", "c"}, {"v", "f"}});
@@ -589,7 +583,7 @@ TEST(BlamingResolver, TakesNobodyForLostWhoWasCalledSoOnlyJustBeforeTheInstabili
 }
 
 TEST(BlamingResolver, TakesNobodyForLostDuringAnInstabilityWhomOnlyALostMemberAccuses) {
-    Resolver r = eight_nodes(unstable_settings(SbrSettings::Indirect::Blamed));
+    Resolver r = eight_nodes(unstable_settings());
     r.unreachable(0, "bv");
     changed(r, 0, {{"v", "b"}, {"a", "v"}, {"d", "v"}});
     r.tell(0, SeenChanged{false, nodes("acdefg")});
@@ -661,7 +655,7 @@ TEST(BlamingResolver, WaitsAnewWhenALonePairGetsAFurtherRecord) {
 }
 
 TEST(BlamingResolver, EndsALonePairThatFlickersForEver) {
-    Resolver r = eight_nodes(unstable_settings(SbrSettings::Indirect::Blamed));
+    Resolver r = eight_nodes(unstable_settings());
     r.tell(0, SeenChanged{false, nodes("abcdefgv")});
     for (std::int64_t ms = 0; ms <= 4000; ms += 1000) {
         EXPECT_EQ(r.take_downs(), "") << ms;
@@ -676,7 +670,7 @@ TEST(BlamingResolver, EndsALonePairThatFlickersForEver) {
 }
 
 TEST(BlamingResolver, DownsNobodyForAnInstabilityThatOthersHaveEnded) {
-    Resolver r = eight_nodes(unstable_settings(SbrSettings::Indirect::Blamed));
+    Resolver r = eight_nodes(unstable_settings());
     r.unreachable(0, "bc");
     changed(r, 0, {{"v", "b"}, {"v", "c"}});
     r.tell(2600, MemberDowned{member("v", MemberStatus::Down)});
@@ -686,29 +680,17 @@ TEST(BlamingResolver, DownsNobodyForAnInstabilityThatOthersHaveEnded) {
 }
 
 TEST(BlamingResolver, WaitsNoLongerWhenNobodySharesItsSuspicions) {
-    for (const auto indirect : {SbrSettings::Indirect::Blamed, SbrSettings::Indirect::All}) {
-        SbrSettings settings = settings_of("keep-majority", 2000);
-        settings.indirect = indirect;
-        Resolver r = eight_nodes(settings);
-        r.unreachable(0, "bc");
-        changed(r, 0, {{"a", "b"}, {"a", "c"}});
-        r.tick(2000);
-        EXPECT_EQ(r.take_downs(), "");
-        r.tick(2001);
-        EXPECT_EQ(r.take_downs(), "bc")
-            << "a cluster in which one node watches alone still gets rid of the dead";
-    }
-}
-
-TEST(BlamingResolver, InTheClassicPresetAnInstabilityTakesEverybody) {
-    Resolver r = eight_nodes(unstable_settings(SbrSettings::Indirect::All));
-    flicker(r);
-    r.tick(3001);
-    EXPECT_EQ(r.take_downs(), "bcdefgva");
+    Resolver r = eight_nodes(settings_of("keep-majority", 2000));
+    r.unreachable(0, "bc");
+    changed(r, 0, {{"a", "b"}, {"a", "c"}});
+    r.tick(2000);
+    EXPECT_EQ(r.take_downs(), "");
+    r.tick(2001);
+    EXPECT_EQ(r.take_downs(), "bc") << "a cluster in which one node watches alone still gets rid of the dead";
 }
 
 TEST(BlamingResolver, TheDownAllStrategyDownsAll) {
-    Resolver r = eight_nodes(unstable_settings(SbrSettings::Indirect::Blamed, "down-all"));
+    Resolver r = eight_nodes(unstable_settings("down-all"));
     r.unreachable(0, "v");
     changed(r, 0, {{"b", "v"}});
     r.tick(2500);
@@ -717,7 +699,7 @@ TEST(BlamingResolver, TheDownAllStrategyDownsAll) {
 
 TEST(BlamingResolver, OldChangesThatEndedDoNotExplainNewOnes) {
     // z's reachability changed long ago, and no longer does. The changes that go on are v's.
-    Resolver r("a", unstable_settings(SbrSettings::Indirect::Blamed));
+    Resolver r("a", unstable_settings());
     r.up(0, "abcdefgvz");
     r.leader(0, "a");
     r.unreachable(0, "zb");

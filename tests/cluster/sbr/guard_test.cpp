@@ -89,16 +89,6 @@ TEST(QuorumGuard, DownsTheDeadMemberAtItsDeadlineAndSparesOneThatIsBack) {
     EXPECT_EQ(v.last_trigger('a'), SbrTrigger::Unstable);
 }
 
-TEST(QuorumGuard, IsPekkosIfAllIndirectlyConnectedAreDowned) {
-    SbrSettings settings;
-    settings.indirect = SbrSettings::Indirect::All;
-    Unrest v("abc", settings);
-    crash_then_pause(v);
-    v.run_until(38'000);
-    EXPECT_EQ(v.downed_by('a') + v.downed_by('b'), "ab");
-    EXPECT_EQ(v.count('a', sbr_code::roll_call_requests), 0U);
-}
-
 TEST(QuorumGuard, OnlyRecordsInADryRunAndOncePerPeriod) {
     SbrSettings settings;
     settings.dry_run = true;

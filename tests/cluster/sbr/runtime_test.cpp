@@ -359,7 +359,7 @@ TEST(DownAllWhenUnstable, CountsFromTheFirstChangeAndActsOnEveryNode) {
 
 TEST(DownAllWhenUnstable, DoesNotCountTheTimeInWhichAJoinerGivesNoVerdict) {
     SbrSettings settings = unstable_settings(2000, 1000);
-    settings.indirect = SbrSettings::Indirect::All;
+    settings.strategy = "down-all";
     Resolver r = three_nodes(settings, "b");
     r.runtime.consult_members();
     r.unreachable(0, "ac");
@@ -814,8 +814,8 @@ TEST(LeaseRuntime, NobodyCallsTheSideUnstableWhileItsLeaderWatchesAGrant) {
     SbrSettings settings = lease_settings();
     settings.stable_after = milliseconds{20'000};
     settings.down_all_when_unstable = SbrSettings::Unstable::on();
-    settings.indirect = SbrSettings::Indirect::All;
     Resolver follower("b", settings);
+    follower.runtime.spare_nobody();
     follower.up(0, "abcd");
     follower.leader(0, "a");
     follower.unreachable(0, "c");

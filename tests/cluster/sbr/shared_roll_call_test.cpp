@@ -309,7 +309,7 @@ TEST(ElectorCounts, AgreeWithTheLookupOfEachElectorAndWithTheVerdict) {
 
         if (!is_in_clear_majority(strategy, model)) continue;
         ++clear;
-        const DowningVerdict verdict = verdict_of(strategy, model, SbrSettings::Indirect::Blamed, {}, {});
+        const DowningVerdict verdict = verdict_of(strategy, model, SbrIndirect::Blamed, {}, {});
         ASSERT_EQ(std::ranges::count(nodes_to_down(strategy, model, verdict).nodes, model.self()), 0) << seed;
     }
     EXPECT_GT(clear, 500U);
@@ -337,7 +337,7 @@ TEST(ClearMajority, WithoutAnElectorateImpliesAVerdictThatKeepsThisNode) {
         model.set_electorate(nullptr);
         if (!is_in_clear_majority(strategy, model)) continue;
         ++clear;
-        const DowningVerdict verdict = verdict_of(strategy, model, SbrSettings::Indirect::Blamed, {}, {});
+        const DowningVerdict verdict = verdict_of(strategy, model, SbrIndirect::Blamed, {}, {});
         ASSERT_NE(verdict.decision, DowningDecision::DownReachable) << seed;
         ASSERT_NE(verdict.decision, DowningDecision::DownAll) << seed;
         ASSERT_EQ(std::ranges::count(nodes_to_down(strategy, model, verdict).nodes, model.self()), 0) << seed;
@@ -346,9 +346,8 @@ TEST(ClearMajority, WithoutAnElectorateImpliesAVerdictThatKeepsThisNode) {
 }
 
 TEST(ClearMajority, IsNoQuorumWhereAllIndirectlyConnectedMembersMeanDownAll) {
-    SbrSettings settings = settings_of("keep-majority", 20'000);
-    settings.indirect = SbrSettings::Indirect::All;
-    Resolver resolver{"i", settings};
+    Resolver resolver{"i", settings_of("keep-majority", 20'000)};
+    resolver.runtime.spare_nobody();
     resolver.up(0, "abcdefghi");
     resolver.unreachable(0, "bc");
     resolver.tell(0, ReachabilityChanged{rows({{"a", "b"}, {"b", "c"}})});

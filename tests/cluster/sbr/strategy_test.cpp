@@ -192,6 +192,38 @@ TEST(LeaseMajority, ADeniedLeaseReversesTheDecision) {
     EXPECT_EQ(reverse_of(D::DownAll), D::DownAll);
 }
 
+// --- downed members
+
+SbrModel counting_downed_with(const Member& third) {
+    SbrModel model(node("a"), "default");
+    model.count_downed();
+    for (const Member& one : {member("a"), member("b"), third}) model.add(one);
+    return model;
+}
+
+TEST(DownedMembers, CountAsUnreachableUntilAllKnowOfTheirRemoval) {
+    SbrModel model = counting_downed_with(member("c", MemberStatus::Down));
+    model.add_reachable(member("c", MemberStatus::Down));
+    EXPECT_EQ(model.unreachable_members().size(), 1U) << "whoever reaches it";
+    model.remove(member("c", MemberStatus::Down));
+    EXPECT_EQ(model.all_members().size(), 2U);
+    EXPECT_EQ(model.unreachable_members().size(), 1U);
+    EXPECT_TRUE(model.is_unreachable(node("c")));
+    model.add_new({{member("d", MemberStatus::Joining)}});
+    model.set_seen_by({node("a"), node("b")});
+    model.settle_removals();
+    EXPECT_EQ(model.unreachable_members().size(), 1U) << "a Joining member may not know of it";
+    model.set_seen_by({node("a"), node("b"), node("d")});
+    model.settle_removals();
+    EXPECT_TRUE(model.unreachable_members().empty());
+}
+
+TEST(DownedMembers, DoNotCountWhenTheyLeftInOrder) {
+    SbrModel model = counting_downed_with(member("c", MemberStatus::Exiting));
+    model.remove(member("c", MemberStatus::Exiting));
+    EXPECT_EQ(model.downed(), 0U);
+}
+
 // --- indirectly connected nodes
 
 TEST(IndirectlyConnected, ACleanSplitHasNone) {

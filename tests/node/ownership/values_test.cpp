@@ -79,24 +79,27 @@ protected:
         receive(i, {.kind = Kind::Release, .formers = std::move(records)});
         remove({i});
     }
-    /// In one change. The process of `ended` is proven dead.
+    /// In one change. The lease of `ended` is known to be over, but its records are lost.
     void remove(const std::vector<std::size_t>& removed, std::optional<std::size_t> ended = {}) {
+        if (ended) receive(*ended, {.kind = Kind::Release});
         std::vector<ClusterEvent> events;
         for (const std::size_t i : removed) {
             std::erase(members_, member(i, MemberStatus::Up));
             events.emplace_back(MemberRemoved{member(i, MemberStatus::Removed), MemberStatus::Down,
-                                              i == ended ? 0s : margin, i == ended});
+                                              i == ended ? 0s : margin});
         }
         publish(events);
     }
-    /// The processes of all `removed` have ended.
-    bool loses_majority(const std::vector<std::size_t>& removed) const {
-        std::vector<ClusterEvent> events;
-        events.reserve(removed.size());
-        for (const std::size_t i : removed)
-            events.emplace_back(
-                MemberRemoved{member(i, MemberStatus::Removed), MemberStatus::Down, 0s, true});
-        return protocol.view().loses_majority(protocol.view().state(), events);
+    /// All of `downed` become Down, and member 3 has found the last of them Terminated.
+    bool loses_majority(const std::vector<std::size_t>& downed) const {
+        std::vector<Member> members = members_;
+        for (const std::size_t i : downed)
+            std::ranges::replace(members, member(i, MemberStatus::Up), member(i, MemberStatus::Down));
+        const Reachability records = Reachability{}.terminated(node(3), node(downed.back()));
+        const MembershipState after{
+            node(0), "default",
+            std::make_shared<const Gossip>(Gossip::from_parts(members, {}, records, {}, {}).value())};
+        return protocol.view().loses_majority(after, {});
     }
     /// The messages that `message` causes.
     Outbox receive(std::size_t from, Message message) {
@@ -327,7 +330,7 @@ TEST_F(OwnershipProtocol, AReleaseEndsTheLeaseAndLateGrantsDoNotRenewIt) {
     EXPECT_EQ(protocol.valid_until(), Instant::min());
 }
 
-TEST_F(OwnershipProtocol, WaitsForTheLastGrantUnlessTheDeathIsProven) {
+TEST_F(OwnershipProtocol, WaitsForTheLastGrantUnlessTheLeaseIsReleased) {
     receive(3, {.kind = Kind::Renew});
     receive(4, {.kind = Kind::Renew});
     now += 1s;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The ways to a second cluster in guarantees.md that need an operator, a wrong discovery source or other
 // settings. In each history two clusters run the same shards, and they end as one when they meet.
+#include "../../support/own_majority.hpp"
 #include "player.hpp"
 #include <gtest/gtest.h>
 #include <muster/node/discovery.hpp>
@@ -64,7 +65,7 @@ TEST(SecondCluster, YieldsAlthoughItHasAdmittedAMemberOfTheOlderCluster) {
 
 TEST(SecondCluster, YieldsAlthoughItCanPromoteAMemberOfTheOlderClusterWithoutAnElectorate) {
     const auto without_electorate = [](std::size_t, RemoteAdapterConfig& config) {
-        config.daemon.sbr->indirect = SbrSettings::Indirect::All;
+        muster::test::keep_no_electorate(config.daemon);
     };
     expect_yield_after_delayed_join({.configure = without_electorate});
 }

@@ -35,7 +35,6 @@ std::vector<ClusterMessage> all_made_by(const UniqueAddress& node) {
             Beat{node, 1, 1, 200, false},
             SilenceCheck{node, other},
             SilenceVote{node, other, true},
-            FailureReport{node, other, other, Finding::Refused},
             VoteRequest{node, other, {}, {}, {}},
             VoteReply{node, other, {}, {}, {}, {}, {}},
             ClusterProbe{node, 1, {}},

@@ -29,7 +29,6 @@ enum class CoreTimer : std::uint8_t {
     LeaseDelay,        ///< §15.3 lease-majority
     QuorumLoss,        ///< the resolver's: whether a loss lasts
     Farewell,
-    Failover,     ///< §15.9
     LeaveAgain,   ///< §11.1: a merge undid the own leave
     LeaseRelease, ///< deprecated: never set
     SeedContact,  ///< §5.7
@@ -56,14 +55,6 @@ enum class ShutdownReason : std::uint8_t {
     InternalError,    ///< deprecated: never reported
 };
 std::string_view to_string(ShutdownReason reason) noexcept;
-
-/// What the members know about one that seems to be gone (protocol.md §15.9). The lists are sorted.
-struct FailureEvidence {
-    UniqueAddress subject;
-    std::vector<UniqueAddress> refused;   ///< it refuses new connections to these
-    std::vector<UniqueAddress> connected; ///< these have a connection with it, or it answered them since
-    bool has_ended = false;               ///< its process has, by the word of its operating system
-};
 
 namespace effect {
 struct Send {
@@ -94,7 +85,7 @@ struct Prove {
     UniqueAddress node;
 };
 /// Dial this incarnation once: on_link() reports ReconnectRefused or Answered, and nothing when there is no
-/// answer (protocol.md §12.8, §15.9).
+/// answer (protocol.md §12.8).
 struct Probe {
     UniqueAddress node;
 };
@@ -137,17 +128,13 @@ namespace effect {
 struct Record {
     std::shared_ptr<const SbrDecisionRecord> decision;
 };
-/// For the resolver of a leader: whoever is unreachable and may be gone (protocol.md §15.9).
-struct Evidence {
-    std::vector<FailureEvidence> against;
-};
 } // namespace effect
 
 using Effect =
     std::variant<effect::Send, effect::Publish, effect::SetTimer, effect::CancelTimer, effect::Quarantine,
                  effect::RunExitingTasks, effect::Shutdown, effect::NewIncarnation, effect::Log,
                  effect::Count, effect::Down, effect::LeaseCheck, effect::LeaseAcquire, effect::LeaseRelease,
-                 effect::Record, effect::Prove, effect::Probe, effect::Evidence>;
+                 effect::Record, effect::Prove, effect::Probe>;
 using Effects = std::vector<Effect>;
 
 } // namespace muster

@@ -139,21 +139,6 @@ struct SilenceVote {
     bool heard = false; ///< something came from it since the question
 };
 
-/// What a member knows of another one that seems to be gone (protocol.md §15.9).
-enum class Finding : std::uint8_t {
-    Nothing,   ///< or no longer what it said before
-    Connected, ///< there is a connection between the two, or it has answered
-    Refused,   ///< no connection is open, and new ones are refused
-    Ended,     ///< its operating system says that the process has ended
-};
-/// protocol.md §15.9: what `from` has found out about `subject`.
-struct FailureReport {
-    UniqueAddress from;
-    UniqueAddress to;
-    UniqueAddress subject;
-    Finding finding{};
-};
-
 /// A Paxos ballot of the resolver's vote (protocol.md §15.10). Round 0 means "none".
 struct Ballot {
     std::uint64_t round{};
@@ -249,8 +234,8 @@ struct BootstrapRelease {
 using ClusterMessage =
     std::variant<InitJoin, InitJoinAck, InitJoinNack, Join, Welcome, JoinDeferred, JoinRefused, NotMember,
                  GossipEnvelope, GossipStatus, SeenAck, Converged, Heartbeat, HeartbeatReply,
-                 ExitingConfirmed, DeltaEnvelope, Beat, SilenceCheck, SilenceVote, FailureReport, VoteRequest,
-                 VoteReply, ClusterProbe, ClusterInfo, ClusterYield, BootstrapRequest, BootstrapCommit,
+                 ExitingConfirmed, DeltaEnvelope, Beat, SilenceCheck, SilenceVote, VoteRequest, VoteReply,
+                 ClusterProbe, ClusterInfo, ClusterYield, BootstrapRequest, BootstrapCommit,
                  BootstrapRelease>;
 
 /// The message's name: "GossipEnvelope". For logs and counters.

@@ -6,10 +6,10 @@
 /// most of its packets calls everybody it watches unreachable and is called so by all its watchers. It is an
 /// end of every row, while each other node is an end of one or two.
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <muster/address.hpp>
 #include <muster/cluster/sbr/model.hpp>
-#include <muster/cluster/sbr/settings.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
 #include <muster/cluster/state/reachability.hpp>
 #include <muster/time.hpp>
@@ -98,11 +98,17 @@ bool is_lone_accuser(const SbrModel& model);
 /// know.
 bool is_lone_pair(const SbrModel& model);
 
-/// The strategy's verdict; with Indirect::Blamed an indirect one becomes verdict_on(). `withdrawn`:
+/// Which members are downed when nodes call each other unreachable while information still flows
+/// (protocol.md §15.4), or when reachability keeps changing (§15.5).
+enum class SbrIndirect : std::uint8_t {
+    All,    ///< Pekko's rule, which a downing provider gets: both ends of each suspicion; if unstable, all
+    Blamed, ///< the few members that explain all of it, if the others are certainly a majority
+};
+
+/// The strategy's verdict; with SbrIndirect::Blamed an indirect one becomes verdict_on(). `withdrawn`:
 /// suspicions withdrawn since the unrest began; `before`: earlier ones.
-DowningVerdict verdict_of(const DowningStrategy& strategy, const SbrModel& model,
-                          SbrSettings::Indirect indirect, std::span<const Suspicion> withdrawn = {},
-                          std::span<const Suspicion> before = {});
+DowningVerdict verdict_of(const DowningStrategy& strategy, const SbrModel& model, SbrIndirect indirect,
+                          std::span<const Suspicion> withdrawn = {}, std::span<const Suspicion> before = {});
 
 /// Blame::sick when no member is lost; nullopt if `explain` is empty or no majority would remain.
 [[deprecated("use blame")]] std::optional<std::vector<UniqueAddress>>

@@ -61,9 +61,8 @@ public:
     /// side and may be downed.
     void set_departed(std::vector<UniqueAddress> departed) noexcept { departed_ = std::move(departed); }
     bool is_departed(const UniqueAddress& node) const noexcept;
-    /// With votes or fast-failover (protocol.md §15.9, §15.10): from now on a Down member counts as an
-    /// unreachable one, whoever reaches it, and so does a removed one that did not leave in order, until
-    /// settle_removals().
+    /// For a vote (protocol.md §15.10): from now on a Down member counts as an unreachable one, whoever
+    /// reaches it, and so does a removed one that did not leave in order, until settle_removals().
     void count_downed() noexcept { downed_count_ = true; }
     /// To be called when the data center has converged: removed members count no longer once the Joining ones
     /// know of their removal, too.

@@ -20,7 +20,6 @@ enum class SbrTrigger : std::uint8_t {
     LeaseAcquired,       //
     LeaseDenied,         ///< or failed, or not answered in time
     QuarantinedByRemote, ///< protocol.md §15.6
-    Evidence,            ///< fast-failover (protocol.md §15.9)
     VoteCompleted,       ///< a decision that may have been chosen earlier (protocol.md §15.10)
     NoQuorum,            ///< this node's vote found no quorum in time
     Early,               ///< failover-after (protocol.md §15.11) or crash-after (§15.13)

@@ -40,22 +40,9 @@ struct SbrSettings {
         std::chrono::milliseconds limit_;
     };
 
-    /// Which members are downed when nodes call each other unreachable while information still flows
-    /// (protocol.md §15.4), or when reachability keeps changing (§15.5).
-    enum class Indirect : std::uint8_t {
-        /// As in Pekko and in the classic preset: everybody at either end of such a row; on instability,
-        /// everybody.
-        All,
-        /// The few members that explain all of it (sbr/blame.hpp), if there are such and the others are
-        /// certainly a majority; otherwise as All.
-        Blamed,
-    };
-
     std::string strategy = "keep-majority";         ///< one of sbr_strategy_names()
     std::chrono::milliseconds stable_after{20'000}; ///< >= 0; see recommended_stable_after
     Unstable down_all_when_unstable = Unstable::on();
-    /// split-brain-resolver.indirectly-connected: "all" or "blamed". Must be equal on all nodes.
-    Indirect indirect = Indirect::Blamed;
     /// Only members with this role count (keep-majority, static-quorum, keep-oldest, lease-majority); "":
     /// all.
     std::string role;
@@ -75,16 +62,8 @@ struct SbrSettings {
     std::chrono::milliseconds release_after{40'000};                  ///< >= 0
     /// A lease operation that is not answered within this time has failed; > 0.
     std::chrono::milliseconds lease_operation_timeout{5000};
-    /// Removes a killed process at once, instead of after stable-after (protocol.md §15.9). Nothing can tell
-    /// a killed process from a healthy one behind a proxy or firewall that restarts in front of that one node
-    /// and refuses connections meanwhile: that node is removed as well. So work that must never run twice
-    /// waits for MemberRemoved::removal_margin, which is longer then. Never do two sides survive: it acts
-    /// only when more than half of all members are refused, so not in a cluster of two, unless a node on the
-    /// same host knows from the operating system that the process has ended. Only with keep-majority,
-    /// static-quorum and role-weighted-quorum, and a strategy of the application's own with a
-    /// failover_count(). Must be equal on all nodes.
-    bool fast_failover = false;
-    /// Decide and record, but down nobody and ask for no lease.
+    /// Decide and record, but down nobody and ask for no lease. The node still votes, and completes what a
+    /// quorum has accepted from another member.
     bool dry_run = false;
     /// A majority downs members that have been unreachable and silent for this long, and the ownership lease
     /// shrinks to match (protocol.md §15.11). A longer pause or cut costs that member. It takes effect once
@@ -95,8 +74,7 @@ struct SbrSettings {
     std::optional<std::chrono::milliseconds> failover_after{};
     /// A majority downs this member once its address has refused connections for this long, as after a crash
     /// (protocol.md §15.13). A firewall or a restarting proxy refuses too. Not set: as failover_after, but 4
-    /// s. 0: off. Otherwise from 1 s to below stable_after, with a strategy that votes and Indirect::Blamed,
-    /// and without fast_failover or dry_run.
+    /// s. 0: off. Otherwise from 1 s to below stable_after, with a strategy that votes, and without dry_run.
     std::optional<std::chrono::milliseconds> crash_after{};
 
     bool operator==(const SbrSettings&) const = default;

@@ -62,7 +62,7 @@ struct RoleWeights {
     bool operator==(const RoleWeights&) const = default;
 };
 
-/// How members count when one of them is to be downed at once (protocol.md §15.9).
+/// How members count towards a quorum (protocol.md §15.10).
 struct FailoverCount {
     std::string role; ///< only members with it count; "": all
     RoleWeights weights;
@@ -81,11 +81,10 @@ struct DowningVerdict {
     std::uint64_t weight_reachable = 0;             ///< their weights; without weights their number
     std::uint64_t weight_unreachable = 0;
     std::optional<UniqueAddress> deciding_node; ///< lowest address, oldest or referee, where one decided
-    /// For an indirect decision with SbrSettings::Indirect::Blamed: who goes although information still flows
-    /// to it. For DownUnreachable by evidence (protocol.md §15.9): only these of the unreachable.
+    /// For an indirect decision: who goes although information still flows to it (protocol.md §15.4).
     std::vector<UniqueAddress> blamed;
-    /// With SbrSettings::Indirect::Blamed, where information still flows to some who are called unreachable:
-    /// the others, to whom none does. They are the other side then, in place of all the unreachable.
+    /// Where information still flows to some who are called unreachable: the others, to whom none does. They
+    /// are the other side then, in place of all the unreachable.
     std::optional<std::vector<UniqueAddress>> lost;
 };
 
@@ -105,8 +104,8 @@ public:
         static_cast<void>(model);
         return {};
     }
-    /// How to count for fast-failover, if a majority that downs somebody at once can never survive beside
-    /// another side that this strategy keeps. Nothing: the two do not go together.
+    /// How a built-in strategy counts, if it keeps a majority or a quorum. A strategy of the application's
+    /// own need not override it.
     virtual std::optional<FailoverCount> failover_count() const { return std::nullopt; }
 };
 

@@ -50,8 +50,6 @@ struct MemberRemoved {
     /// the removed member may go on for a while (down-removal-margin, protocol.md §15.7). 0: it left in
     /// order, or no margin is set. The node fills it in; ClusterCore and diff_events leave 0.
     std::chrono::milliseconds removal_margin{0};
-    /// With fast-failover: an operating system said that its process has ended, so there is no margin.
-    bool process_ended = false;
 };
 struct UnreachableMember {
     Member member;

@@ -111,12 +111,10 @@ void NodeSettings::configure_resolver(std::size_t node, RemoteAdapterConfig& con
         return;
     }
     sbr->strategy = s_.strategy;
-    if (s_.classic) sbr->indirect = SbrSettings::Indirect::All;
     sbr->role = s_.role;
     sbr->stable_after = std::chrono::duration_cast<std::chrono::milliseconds>(s_.stable_after);
     sbr->down_all_when_unstable =
         s_.unstable_guard ? SbrSettings::Unstable::on() : SbrSettings::Unstable::off();
-    sbr->fast_failover = s_.fast_failover;
     const auto process = static_cast<std::uint64_t>(world_.elapsed().count()) + node;
     const bool has_failover = !s_.failover_mixed || Random(s_.seed ^ process).chance(4, 5);
     sbr->failover_after =

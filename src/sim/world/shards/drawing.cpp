@@ -91,7 +91,6 @@ public:
         draw_settings();
         s_.strategy =
             one_of({"keep-majority", "keep-majority", "keep-majority", "static-quorum", "keep-oldest"});
-        s_.fast_failover = false;
         s_.entity_state_bytes = 0;
         s_.failover_after = one_of<Duration>({1s, 1500ms, 1500ms});
         s_.failover_mixed = random_.chance(1, 6);
@@ -152,7 +151,8 @@ private:
         s_.strategy = one_of({"keep-majority", "keep-majority", "keep-majority", "keep-majority",
                               "static-quorum", "keep-oldest", "keep-referee", "lease-majority"});
         s_.stable_after = one_of<Duration>({2s, 3s, 3s, 7s});
-        s_.fast_failover = s_.strategy == "keep-majority" && random_.chance(1, 4);
+        // The recorded seeds depend on this draw.
+        if (s_.strategy == "keep-majority") static_cast<void>(random_.chance(1, 4));
         s_.distance = one_of({Distance::Lan, Distance::Lan, Distance::Metro, Distance::Wan});
         s_.tells_per_second = 0;
         s_.quiet = 1s;
@@ -203,10 +203,7 @@ private:
     }
 
     void draw_graceful_changes() {
-        if (random_.chance(1, 6)) {
-            s_.strategy = one_of({"none", "down-all"});
-            s_.fast_failover = false;
-        }
+        if (random_.chance(1, 6)) s_.strategy = one_of({"none", "down-all"});
         for (std::uint64_t left = 1 + random_.below(3); left > 0; --left) {
             add_membership_change(at_);
             if (random_.chance(1, 4)) aim_at_hand_over(add(at_, Kind::Reset, {any_node()}));
@@ -326,7 +323,7 @@ private:
 
     /// A census finds a loan only if the takeover is quicker than the turn.
     void draw_interrupted_loans() {
-        if (s_.strategy == "keep-majority") s_.fast_failover = random_.chance(2, 3);
+        if (s_.strategy == "keep-majority" && random_.chance(2, 3)) s_.failover_after = 1s;
         add_membership_change(at_);
         if (random_.chance(1, 5)) add_leave_of_new_owner();
         for (std::uint64_t i = 0, faults = one_of<std::uint64_t>({1, 1, 2}); i < faults; ++i) {
@@ -343,7 +340,6 @@ private:
     void draw_change_beside_a_failure() {
         s_.strategy = "keep-majority";
         s_.stable_after = 20s;
-        s_.fast_failover = false;
         s_.entity_state_bytes = 0;
         Fault failure{at_,
                       one_of({Kind::Crash, Kind::PowerOff, Kind::Pause, Kind::Partition}),
@@ -385,7 +381,6 @@ private:
     void draw_tolerated_fault() {
         s_.strategy = "keep-majority";
         s_.stable_after = 20s;
-        s_.fast_failover = false;
         s_.faults.push_back(random_.chance(1, 2) ? death(some_nodes(1))
                                                  : Fault{at_, Kind::Pause, some_nodes(1), {}, 2s, 0});
     }

@@ -184,8 +184,7 @@ Mask Rules::downed_by_verdict(View view, std::size_t self, const Topology& topol
     model.set_reachability(records);
     model.set_seen_by(addresses_of(component));
     const DowningStrategy& strategy = *deployment_.strategy;
-    return mask_of(
-        nodes_to_down(strategy, model, verdict_of(strategy, model, SbrSettings::Indirect::Blamed)).nodes);
+    return mask_of(nodes_to_down(strategy, model, verdict_of(strategy, model, SbrIndirect::Blamed)).nodes);
 }
 
 bool Rules::allows_early(View view, Mask wanted) const {
