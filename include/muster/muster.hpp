@@ -18,8 +18,3 @@
 #include <muster/transport/recording_sink.hpp>
 #include <muster/version.hpp>
 #include <muster/wire/codec.hpp>
-
-// A build with -Dadditions=false does not install this header.
-#if __has_include(<muster/node/shards.hpp>)
-#include <muster/node/shards.hpp>
-#endif

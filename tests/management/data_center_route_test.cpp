@@ -4,7 +4,7 @@
 
 #include <boost/json/parse.hpp>
 #include <gmock/gmock.h>
-#include <muster/node/shards.hpp>
+#include <muster/sharding/shard_group.hpp>
 
 namespace muster::test {
 namespace {
@@ -112,24 +112,27 @@ TEST_F(RebuiltSite, NewNodesWaitAndNameTheOldMembersAndTheCommand) {
     EXPECT_EQ(down(east[2]).first, 409) << "a repeated command spares the new members";
 }
 
-TEST_F(RebuiltSite, ShardsWaitForTheCommandAndThenForTheMargin) {
+TEST_F(RebuiltSite, ShardsWaitForTheCommandAndTheRemovalsSettleAfterTheMargin) {
     form(3);
     kill(west);
     const Nodes fresh = add("west", 3);
     std::size_t begun = 0;
-    const auto begin = [&begun](std::size_t, const std::string&) { ++begun; };
+    const auto begin = [&begun](const ShardStart&) { ++begun; };
     const auto end = [](std::size_t) { return std::string{}; };
-    std::vector<Shards> shards;
+    std::vector<ShardGroup> shards;
     shards.reserve(fresh.size());
     for (SimNode* const node : fresh)
-        shards.push_back(Shards::start(*node->node, "lots", 6, {begin, end}).value());
+        shards.push_back(
+            ShardGroup::start(node->daemon(), {.name = "lots", .count = 6}, {.begin = begin, .end = end})
+                .value());
     ASSERT_TRUE(keep_waiting(fresh));
+    EXPECT_EQ(begun, 0U);
 
     ASSERT_EQ(down(fresh[1]).first, 200);
     network.run_for(resolver.stable_after - 1s);
     EXPECT_EQ(fresh[0]->snapshot().self_status(), MemberStatus::Up);
-    EXPECT_EQ(begun, 0U);
-    EXPECT_TRUE(run_until([&] { return begun >= 6; }));
+    EXPECT_FALSE(fresh[0]->daemon().are_removals_settled());
+    EXPECT_TRUE(run_until([&] { return begun >= 6 && fresh[0]->daemon().are_removals_settled(); }));
 }
 
 TEST_F(RebuiltSite, MayHaveMoreMembersThanOtherSitesMonitor) {

@@ -9,7 +9,7 @@ copy_core() { # FOLDER
 
 lacks_additions() { # FILE that lists paths or targets
     grep 'libmuster\.so' "$1" &&
-        ! grep -E 'muster[-_](sim|store|topics|entity_store|sharding|actors)|muster/(sharding|sim|store|testing|node/shards\.hpp)' "$1"
+        ! grep -E 'muster[-_](sim|store|topics|entity_store|sharding|actors)|muster/(sharding|sim|store|testing)' "$1"
 }
 
 names_the_option() { # STATUS COMMAND..: it must end with that status, and say that the additions are left out

@@ -7,8 +7,8 @@
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
 #include <muster/node/as_error_code.hpp>
-#include <muster/node/shards.hpp>
 #include <muster/sharding/actors.hpp>
+#include <muster/sharding/shard_group.hpp>
 #include <muster/sharding/typed.hpp>
 #include <muster/tls/watcher.hpp>
 #include <thread>
@@ -106,7 +106,10 @@ protected:
         Singleton::start(node, {.name = "singleton"},
                          {.begin = [](const ShardStart&) {}, .end = [] { return ""; }})
             .value();
-    const Shards shards = Shards::start(node, "shards", 2, {[](auto...) {}, [](auto) { return ""; }}).value();
+    const ShardGroup shards =
+        ShardGroup::start(node, {.name = "shards", .count = 2},
+                          {.begin = [](const ShardStart&) {}, .end = [](std::size_t) { return ""; }})
+            .value();
     Topics topics = Topics::start(node).value();
     const Registration news = topics.subscribe("news", [](const Delivery&) {}).value();
 };

@@ -10,7 +10,7 @@
 #include <memory>
 #include <muster/net/asio_runtime.hpp>
 #include <muster/node/remote_adapter.hpp>
-#include <muster/node/shards.hpp>
+#include <muster/sharding/shard_group.hpp>
 #include <muster/transport/inprocess.hpp>
 #include <thread>
 
@@ -77,20 +77,22 @@ TEST(NodeThreads, ALargeTellHoldsUpNoOtherThread) {
     EXPECT_EQ(large.get(), TellResult::Queued);
 }
 
-TEST(NodeThreads, ShardsMayComeAndGoOnAnyThread) {
+TEST(NodeThreads, AShardGroupMayComeAndGoOnAnyThread) {
     const auto runtime = quiet_runtime();
     auto node = start_node(*runtime, "threads", "127.0.0.1:0").value();
     runtime->start_thread();
     ASSERT_TRUE(node.async_up(boost::asio::use_future).get());
     for (int round = 0; round < 100; ++round) {
         std::array<bool, 16> here{};
-        const auto begin = [&](std::size_t shard, const std::string&) { here[shard] = true; };
+        const auto begin = [&](const ShardStart& start) { here[start.shard] = true; };
         const auto end = [&](std::size_t shard) {
             here[shard] = false;
             return std::string{};
         };
         {
-            const auto shards = Shards::start(node, "test", here.size(), {begin, end}).value();
+            const auto shards =
+                ShardGroup::start(node, {.name = "test", .count = here.size()}, {.begin = begin, .end = end})
+                    .value();
             while (round % 2 == 0 && !shards.runs(0)) std::this_thread::yield();
         }
         EXPECT_EQ(std::ranges::count(here, true), 0) << "round " << round;

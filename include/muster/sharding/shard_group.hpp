@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// ShardGroup: numbered shards with one owner each, and messages that find the owner. Shards, Entities and
+/// ShardGroup: numbered shards with one owner each, and messages that find the owner. Entities and
 /// Singleton are built on it. The protocol is in internals/sharding.md.
 #include <boost/asio/awaitable.hpp>
 #include <chrono>

@@ -10,17 +10,20 @@
 #include <boost/asio/use_future.hpp>
 #include <iostream>
 #include <muster/muster.hpp>
+#include <muster/sharding/shard_group.hpp>
 
 int main(int argc, char** argv) {
     const auto runtime = muster::make_runtime().value();
     auto node = muster::start_node(*runtime, "shards", argv[1], {argv + 2, argv + argc}).value();
     std::array<int, 100> counts{};
-    const auto begin = [&](std::size_t shard, const std::string& state) {
-        counts[shard] = state.empty() ? 0 : std::stoi(state);
-        std::cout << "begin " << shard << " at " << counts[shard] << std::endl;
+    const auto begin = [&](const muster::ShardStart& start) {
+        counts[start.shard] = start.state.empty() ? 0 : std::stoi(start.state);
+        std::cout << "begin " << start.shard << " at " << counts[start.shard] << std::endl;
     };
     const auto end = [&](std::size_t shard) { return std::to_string(counts[shard]); };
-    const auto shards = muster::Shards::start(node, "counters", counts.size(), {begin, end}).value();
+    const auto shards = muster::ShardGroup::start(node, {.name = "counters", .count = counts.size()},
+                                                  {.begin = begin, .end = end})
+                            .value();
     runtime->start_thread();
     for (std::string line; std::getline(std::cin, line);)
         node.call_after({},

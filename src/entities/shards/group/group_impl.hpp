@@ -42,8 +42,7 @@ class ShardGroup::Impl final : public std::enable_shared_from_this<Impl>, public
 public:
     /// What only the library's own types set.
     struct Extras {
-        std::optional<std::string> placed_as{}; ///< replaces the group's name in the keys of the placement
-        bool watches_keys = false;              ///< for Hosting::may_have_message()
+        bool watches_keys = false; ///< for Hosting::may_have_message()
         /// Any member may reply to this node's asks, and they stay pending when their host leaves gracefully.
         bool asks_follow_keys = false;
         /// Order is promised per key and not per shard, so other keys may pass a large ask that waits.

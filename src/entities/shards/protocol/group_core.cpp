@@ -21,7 +21,7 @@ constexpr bool is_any_of = (std::is_same_v<T, Types> || ...);
 
 GroupCore::GroupCore(GroupSettings settings, std::string role, const UniqueAddress& self, Port& port)
     : settings_(std::move(settings)), role_(std::move(role)), port_(port), roster_(settings_, self, port),
-      placement_(settings_.placed_as.value_or(settings_.name), settings_.count), holdings_(settings_, port),
+      placement_(settings_.name, settings_.count), holdings_(settings_, port),
       standings_(settings_, roster_, holdings_), outages_(settings_, roster_, port),
       directory_(settings_, roster_, port), broadcast_(settings_, roster_, standings_, port),
       search_(roster_, standings_, directory_, port), joins_(settings_, role_, roster_, standings_, port),

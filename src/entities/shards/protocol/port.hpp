@@ -16,7 +16,6 @@ struct GroupSettings {
     std::uint64_t instance = 0;
     Epoch epoch_floor = 0;
     std::size_t state_bytes_max = 0;
-    std::optional<std::string> placed_as{}; ///< replaces the name in the keys of the placement
     std::uint32_t weight = 1;
     /// Absent: the node only sends, until GroupCore::on_prepared().
     std::optional<HostTraits> traits = HostTraits{};
