@@ -80,7 +80,7 @@ struct Service::Impl {
     bool is_blocked_stop_explained = false;
     Instant stop_ends_by{};          ///< set while stopping
     bool has_down_code = false;      ///< run() has returned a Config::down_exit_code that is not the default
-    bool rejoins = false;            ///< under run_service()
+    bool rejoins = false;            ///< under run_service(), with Config::rejoin
     std::function<void()> after_run; ///< the last step of Service::run(); may be empty
 
     std::mutex stop_mutex;

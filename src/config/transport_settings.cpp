@@ -227,6 +227,10 @@ void add_process_settings(Settings& settings, Draft& draft) {
           "Fails /alive when a worker stays in one call, or an I/O loop stalls, for this long.");
     s.add("exit-deadline", duration(config.exit_deadline),
           "The longest graceful stop, most of which a backlog may use; 0 is the sum of the shutdown phases.");
+    s.add("rejoin", boolean(config.rejoin),
+          "Start the node again in this process when the cluster downs it. Without it, the process exits, "
+          "and failover-after and crash-after are off unless they are given.")
+        .basic();
     s.add("down-exit-code", integer(config.down_exit_code),
           "Exit code after an operator has downed this node, so that a supervisor can leave it stopped.");
     s.add("systemd-notify", boolean(config.systemd_notify),

@@ -205,6 +205,17 @@ TEST_F(RunService, HasTheDownExitCodeOnlyAfterAnOperatorsCommand) {
     EXPECT_EQ(run_until_downed(second), downed);
 }
 
+TEST_F(RunService, EndsAtADowningAndRemovesNobodyEarlyWithoutRejoin) {
+    int starts = 0;
+    const auto application = [&](Service& service) {
+        if (++starts > 1) return 0;
+        EXPECT_FALSE(service.config().node.daemon.restarts_when_downed);
+        return run_until_downed(service);
+    };
+    EXPECT_EQ(run_service(joiner({"--rejoin=false"}), application), downed);
+    EXPECT_EQ(starts, 1);
+}
+
 /// The calling thread's number of CPUs, policy and nice value.
 std::array<int, 3> own_scheduling() {
     cpu_set_t cpus{};

@@ -109,6 +109,9 @@ struct Config {
     /// Any other value than the default is the exit code of a node that an operator has downed.
     /// A supervisor can then leave that node stopped. It also replaces ExitCode::Deadline for such a node.
     std::uint8_t down_exit_code = static_cast<std::uint8_t>(ExitCode::Downed);
+    /// Whether run_service() starts the node again after the cluster has downed it. If not, it returns
+    /// ExitCode::Downed. A Service from Service::start() never rejoins.
+    bool rejoin = true;
 };
 
 /// What to print instead of running a node: help, a report, or an error on one line.

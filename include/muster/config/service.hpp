@@ -84,10 +84,11 @@ class Service;
 /// restart and Config::exit_deadline on a final stop, plus a second. The application's own code after run()
 /// has no limit.
 ///
-/// A signal, a leave, a down command and a failed join are final. It sets
-/// DaemonConfig::restarts_when_downed. Every call gets the same Service. Its node and Runtime last for one
-/// call, and its management() until run() returns. The Service is destroyed after the last call, before
-/// run_service() returns, so a thread that outlives `application` must use ServiceOptions::stop_token.
+/// A signal, a leave, a down command and a failed join are final, and without Config::rejoin so is a downing.
+/// With it, this sets DaemonConfig::restarts_when_downed. Every call gets the same Service. Its node and
+/// Runtime last for one call, and its management() until run() returns. The Service is destroyed after the
+/// last call, before run_service() returns, so a thread that outlives `application` must use
+/// ServiceOptions::stop_token.
 MUSTER_SAME_FLAGS
 int run_service(Config config, const std::function<int(Service&)>& application, ServiceOptions options = {});
 
@@ -99,10 +100,6 @@ public:
     /// signals.
     MUSTER_SAME_FLAGS
     static result<Service> start(Config config, ServiceOptions options = {});
-    /// On an error, prints it and calls std::exit() with ExitCode::CannotStart, or with ExitCode::Usage if
-    /// the node lacks TLS or a rule for the bootstrap.
-    MUSTER_SAME_FLAGS
-    static Service start_or_exit(Config config, ServiceOptions options = {});
     /// Not during run(). Does not leave the cluster. In a forked child it does nothing.
     /// After SIGTERM or SIGINT it waits for a stuck worker only for Config::exit_deadline, and then
     /// ends the process as run_service() does.

@@ -48,7 +48,6 @@ void CountingSink::deliver(std::string_view target_path, std::string_view manife
 NodeApp::~NodeApp() {
     console_.stop(); // its thread posts to the Runtime
     events_ = {};
-    own_service_.reset(); // destroys what still runs on the Runtime, the tasks included
 }
 
 void NodeApp::print(const json::object& line) { console_.print(to_text(line)); }
@@ -67,11 +66,6 @@ config::Program NodeApp::program() {
 Exit codes: 0 stopped, 1 internal error, 2 invalid setting, 3 cannot start, 4 downed, 5 could not join,
   6 incompatible configuration, 7 not stopped within --exit-deadline, 8 could not leave in time,
   9 forged gossip exhausted its counters: start it again.)";
-    program.settings.group("Restarts");
-    program.settings.add(
-        "rejoin", config::boolean(rejoins_),
-        "Start the node again in this process when the cluster downs it. Without it, "
-        "the process exits, and failover-after and crash-after are off unless they are given.");
     program.settings.group("Output");
     program.settings
         .add("status-interval", config::duration(status_interval_),
@@ -100,11 +94,8 @@ int NodeApp::run(int argc, const char* const* argv) {
     config::Config settings = config::load_or_exit(argc, argv, program());
     config::ServiceOptions options{.sink = sink_,
                                    .on_reloaded = [this](const std::string&) { schedule_status(); }};
-    if (rejoins_)
-        return config::run_service(std::move(settings), std::bind_front(&NodeApp::serve, this),
-                                   std::move(options));
-    own_service_ = config::Service::start_or_exit(std::move(settings), std::move(options));
-    return serve(*own_service_);
+    return config::run_service(std::move(settings), std::bind_front(&NodeApp::serve, this),
+                               std::move(options));
 }
 
 int NodeApp::serve(config::Service& service) try {
@@ -139,7 +130,7 @@ void NodeApp::post_line(std::string line) {
     const std::scoped_lock lock{runtime_mutex_};
     if (runtime_ != nullptr)
         runtime_->post([this, line = std::move(line)] { on_line(line); });
-    else if (rejoins_)
+    else
         console_.print(R"({"event":"error","message":"the node has stopped; the command is ignored"})");
 }
 

@@ -90,12 +90,10 @@ private:
     std::optional<Address> address_of(std::string_view text);
 
     std::chrono::milliseconds status_interval_{5000}; ///< 0: no periodic status
-    bool rejoins_ = true;
     bool reads_commands_ = false;
     net::TimerId status_timer_ = net::TimerId::None;
     Console console_;
     const std::shared_ptr<CountingSink> sink_ = std::make_shared<CountingSink>(console_);
-    std::optional<config::Service> own_service_; ///< with --rejoin=false
     config::Service* service_ = nullptr;
     std::mutex runtime_mutex_;             ///< for the console's thread
     net::Runtime* runtime_ = nullptr;      ///< of service_; null between two incarnations

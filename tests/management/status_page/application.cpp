@@ -71,7 +71,7 @@ int run_auctions(muster::config::Service& service, const std::string& location) 
 int main(int argc, char** argv) {
     auto config = muster::config::load_or_exit(argc, argv);
     const std::string store = config.entity_store;
-    auto service = muster::config::Service::start_or_exit(std::move(config));
+    auto service = muster::config::Service::start(std::move(config)).value();
     if (!store.empty()) return run_auctions(service, store);
     auto& node = service.node();
     const auto create = [](const muster::EntityStart&) { return std::make_unique<Account>(); };
