@@ -159,7 +159,6 @@ void ManagementServer::Impl::look_at_certificate() {
     const std::chrono::milliseconds left{expires_at->ms - runtime.wall_now().ms};
     const auto days = std::chrono::floor<std::chrono::days>(left);
     if (std::exchange(days_left, days) == days) return;
-    runtime.metrics().gauge("management.tls.certificate.days_left").set(days.count());
     if (days < certificate_warning)
         runtime.log().warning("management.tls.certificate.expires", {},
                               {{"at", to_utc(*expires_at)}, {"days_left", fmt::to_string(days.count())}});

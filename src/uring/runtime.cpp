@@ -170,7 +170,6 @@ void Runtime::start_thread() {
 }
 
 result<std::unique_ptr<net::Runtime>> make_runtime(Options options) {
-    if (options.idle_spin) options.idle = {.spin_max = *options.idle_spin, .spin_always = true};
     net::reserve_descriptor_table();
     return Runtime::create(std::move(options));
 }

@@ -25,7 +25,6 @@ STRUCTS = {
 WITHOUT_FLAG = {
     'monitoring': 'follows from --failure-detection',
     'uid': 'random: two processes must not have one',
-    'lanes': 'deprecated, and always 1',
     'decorate_connection': 'code',
     'downing_strategy': 'code',
     'downing_provider': 'code',

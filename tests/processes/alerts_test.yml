@@ -15,8 +15,8 @@ tests:
         values: '3 3 2 2 2 3 3 3 3 3'
       - series: 'muster_transport_tells_dropped_total{job="m", instance="a", reason="closing"}'
         values: '0x10'
-      - series: 'muster_management_tls_certificate_days_left{job="m", instance="a"}'
-        values: '6x80'
+      - series: 'muster_management_tls_certificate_expiry_timestamp_seconds{job="m", instance="a"}'
+        values: '600000x80'
     alert_rule_test:
       - {eval_time: 50m, alertname: MusterCertificateExpires}
       - eval_time: 61m

@@ -75,7 +75,7 @@ def the_documented_recipes_pass_strict_verification(c: Any) -> None:
                     "-CAfile", "ca.pem", "node.pem")
 
 
-def metrics_pass_promtool_with_tls_but_for_the_deprecated_names(c: Any) -> None:
+def metrics_pass_promtool_with_tls(c: Any) -> None:
     pki = security.make_pki(c)
     (address,) = c.form(1, *security.certificate_flags(pki), *https_flags(pki), "--management-metrics-of-peers")
     code, text, error = management.muster(c, "--ca-file", f"{pki}/ca.pem", "metrics",
@@ -85,8 +85,7 @@ def metrics_pass_promtool_with_tls_but_for_the_deprecated_names(c: Any) -> None:
         assert f"\n{name} " in text, name
     if tool := management.promtool():
         done = subprocess.run([tool, "check", "metrics"], input=text, capture_output=True, text=True, timeout=60)
-        named = {line.split()[0] for line in (done.stdout + done.stderr).splitlines()}
-        assert named == {f"muster_{layer}_tls_certificate_days_left" for layer in ("transport", "management")}, done
+        assert done.returncode == 0, done
 
 
 def sighup_reloads_certificates_and_keeps_the_old_ones_when_the_new_do_not_fit(c: Any) -> None:
@@ -230,7 +229,7 @@ def a_node_that_has_not_joined_says_so(c: Any) -> None:
     assert c.nodes[address].status()["self_status"] == "Removed", "programs rely on the released value"
 
 
-TESTS = [the_documented_recipes_pass_strict_verification, metrics_pass_promtool_with_tls_but_for_the_deprecated_names,
+TESTS = [the_documented_recipes_pass_strict_verification, metrics_pass_promtool_with_tls,
          sighup_reloads_certificates_and_keeps_the_old_ones_when_the_new_do_not_fit,
          sighup_follows_new_file_names, check_config_reports_a_certificate_for_another_host,
          a_removed_token_ends_its_event_stream, a_revoked_https_client_is_closed_and_cannot_resume_its_session,

@@ -49,8 +49,7 @@ test('large-payloads', executable('muster-large-payload-tests', files('copy_coun
 refused = find_program('../wire/refused/run')
 refused_args = ['-std=c++20', '-I' + meson.project_source_root() / 'include']
 test('actors-refused', refused, args: [files('actors/refused.cpp'), cpp.cmd_array(), refused_args], timeout: 300)
-test('actors-refused-with-werror', refused,
-  args: [files('actors/warned.cpp'), cpp.cmd_array(), refused_args, '-Werror=deprecated-declarations'], timeout: 300)
+test('actors-misused', refused, args: [files('actors/misused.cpp'), cpp.cmd_array(), refused_args], timeout: 300)
 gcc_12 = find_program('g++-12', required: false)
 if gcc_12.found()
   test('actors-refused-by-gcc-12', refused, args: [files('actors/refused_by_gcc_12.cpp'), gcc_12.full_path(), refused_args],

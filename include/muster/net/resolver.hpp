@@ -60,13 +60,6 @@ public:
     /// `queue_max`: names waiting for a thread, of each kind: new, known, strangers'. `lookup`: null is
     /// getaddrinfo(), other functions are for tests.
     Resolver(Runtime& runtime, std::size_t queue_max, Lookup lookup = nullptr);
-    /// `lookup` is called with port 0; resolve() sets the port of the results.
-    template <std::invocable<const std::string&, std::uint16_t> LookupWithPort>
-    [[deprecated("use a lookup that takes only the host")]] Resolver(Runtime& runtime, std::size_t queue_max,
-                                                                     LookupWithPort lookup)
-        : Resolver(runtime, queue_max, Lookup{[lookup](const std::string& host) mutable {
-                       return lookup(host, std::uint16_t{0});
-                   }}) {}
     ~Resolver();
     Resolver(const Resolver&) = delete;
     Resolver& operator=(const Resolver&) = delete;

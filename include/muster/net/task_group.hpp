@@ -54,6 +54,4 @@ private:
     std::shared_ptr<State> state_;
 };
 
-using Signal [[deprecated("use Notifier")]] = Notifier;
-
 } // namespace muster::net

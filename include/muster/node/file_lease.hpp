@@ -41,11 +41,6 @@ public:
     FileLease(std::string path, std::string owner, std::function<Instant()> monotonic = system_monotonic(),
               std::chrono::milliseconds time_to_live = std::chrono::seconds{120},
               std::function<WallTime()> wall = system_wall());
-    /// A blocking lease: each operation runs on the calling thread and completes before it returns. `clock`
-    /// measures the time to live, so setting it forward expires a grant early.
-    [[deprecated("use a clock that returns Instant")]] FileLease(
-        std::string path, std::string owner, std::function<WallTime()> clock,
-        std::chrono::milliseconds time_to_live = std::chrono::seconds{120});
     ~FileLease() override;
     FileLease(const FileLease&) = delete;
     FileLease& operator=(const FileLease&) = delete;
@@ -64,7 +59,7 @@ private:
     struct File; // shared with the thread, which may hang in a system call for longer than the lease lives
     std::chrono::milliseconds time_to_live_;
     std::shared_ptr<File> file_;
-    std::unique_ptr<LeaseWorker> worker_; ///< null in a blocking lease
+    std::unique_ptr<LeaseWorker> worker_;
 };
 
 } // namespace muster

@@ -19,8 +19,6 @@ class InMemoryLeaseStore {
 public:
     /// `clock`: monotonic time, because setting a wall clock must not end a grant.
     explicit InMemoryLeaseStore(std::function<Instant()> clock) : clock_(std::move(clock)) {}
-    [[deprecated("use a clock that returns Instant")]] explicit InMemoryLeaseStore(
-        std::function<WallTime()> clock);
 
     bool held_by(const std::string& name, const std::string& owner) const;
     bool acquire(const std::string& name, const std::string& owner, std::chrono::milliseconds time_to_live);

@@ -108,11 +108,7 @@ protected:
     }
     template <class Entity = Self>
         requires detail::LacksState<Entity>
-    [[nodiscard, deprecated("save() fails, because the entity has no public member named `state`")]] boost::
-        asio::awaitable<void>
-        save() {
-        return ActorBase::save();
-    }
+    boost::asio::awaitable<void> save() = delete; // the entity has no public member named `state`
 
     /// Sends `message` to this entity after that time. It replaces a timer of the same name. Timers move with
     /// the entity and end with it. Throws ErrorException for a 65 537th timer, for a time above a year, and

@@ -71,6 +71,4 @@ private:
     std::map<std::pair<HostId, HostId>, Instant> busy_until_;
 };
 
-using Parcel [[deprecated("use Segment")]] = Segment;
-
 } // namespace muster::sim

@@ -56,7 +56,6 @@ struct TraceEvent {
     Segment segment;
     std::uint64_t payload_hash = 0;     ///< of Data segments
     std::span<const std::byte> payload; ///< of Data segments that are Sent, to be looked at during the call
-    Segment parcel = segment;           ///< deprecated: a copy of `segment`
     /// "3600.000100 arrived data 0>1 #3 120 b5f1.."
     std::string to_line() const;
 };
@@ -117,9 +116,6 @@ public:
 
     /// May be kept beyond the Runtime's end.
     virtual std::shared_ptr<const LeakCounter> leak_counter() const = 0;
-    [[deprecated("use leak_counter()")]] std::shared_ptr<const LeakCounter> ledger() const {
-        return leak_counter();
-    }
     /// Runs this process until nothing is ready, as a main() that lets everything end before it destroys the
     /// Runtime. No time passes. False when something is still ready after 100 turns. Not from inside a
     /// handler of the process.
@@ -204,7 +200,5 @@ public:
 private:
     std::unique_ptr<Fabric> fabric_;
 };
-
-using Ledger [[deprecated("use LeakCounter")]] = LeakCounter;
 
 } // namespace muster::sim

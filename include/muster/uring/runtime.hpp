@@ -5,14 +5,11 @@
 #include <memory>
 #include <muster/net/runtime.hpp>
 #include <muster/uring/probe.hpp>
-#include <optional>
 
 namespace muster::uring {
 
 /// Options, with defaults for a node. The second group is for measurements and for tests of older kernels.
 struct Options : net::RuntimeOptions {
-    /// Deprecated: use `idle`. If set, it overrides `idle`: the loop spins this long before every sleep.
-    std::optional<Duration> idle_spin{};
     /// The most unread bytes of one connection; above it the connection is not read until half of them are
     /// taken, and TCP makes the peer wait.
     std::size_t receive_queue_bytes_max = 1024 * 1024;

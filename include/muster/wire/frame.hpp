@@ -161,14 +161,6 @@ struct DecodeOptions {
 /// implementation could act on them and another overlook them.
 result<ClusterFrame> decode_frame(const Slice& body, const DecodeOptions& options = {});
 
-using muster::wire_version_max; // NOLINT(misc-unused-using-decls): a released name
-using muster::wire_version_min; // NOLINT(misc-unused-using-decls): a released name
-[[deprecated("use agree(Offer{}, hello.offer())")]] inline std::optional<std::uint16_t>
-common_version(const Hello& hello) noexcept {
-    const auto agreement = agree(Offer{}, hello.offer());
-    return agreement ? std::optional{agreement->version} : std::nullopt;
-}
-
 } // namespace muster::wire
 
 namespace muster {

@@ -64,33 +64,4 @@ std::vector<ClusterEvent> apply_leader_actions(MembershipState& state, WallTime 
     return diff_events(&before, &state);
 }
 
-void MembershipState::install(Gossip changed, bool exiting_tasks_in_progress) {
-    muster::install(*this, changed, exiting_tasks_in_progress);
-}
-
-void MembershipState::add_or_update(const Member& member) { muster::add_or_update(*this, member); }
-
-void MembershipState::remove(const UniqueAddress& node, WallTime now) { muster::remove(*this, node, now); }
-
-std::optional<ClusterEvent> MembershipState::join(const UniqueAddress& node, std::vector<std::string> roles,
-                                                  AppVersion app_version) {
-    return muster::join(*this, node, std::move(roles), std::move(app_version));
-}
-
-std::vector<ClusterEvent> MembershipState::leave(const Address& node) { return muster::leave(*this, node); }
-
-std::vector<ClusterEvent> MembershipState::down(const Address& node) { return muster::down(*this, node); }
-
-std::vector<ClusterEvent> MembershipState::apply_leader_actions(WallTime now,
-                                                                const LeaderActionInputs& inputs) {
-    const Gossip kept = latest()
-                            .without_tombstones(inputs.expired_tombstones)
-                            .prune_tombstones(now - inputs.prune_tombstones_after);
-    LeaderActionInputs with_expired = inputs;
-    with_expired.expired_tombstones.clear();
-    for (const Tombstone& tombstone : latest().tombstones())
-        if (!kept.is_tombstoned(tombstone.node)) with_expired.expired_tombstones.push_back(tombstone.node);
-    return muster::apply_leader_actions(*this, now, with_expired);
-}
-
 } // namespace muster

@@ -15,7 +15,6 @@ std::string_view to_string(ShutdownReason reason) noexcept {
     case ShutdownReason::LeaveUnfinished: return "leave unfinished";
     case ShutdownReason::CannotStart: return "cannot start";
     case ShutdownReason::IncarnationSpent: return "incarnation spent";
-    case ShutdownReason::InternalError: return "internal error";
     }
     MUSTER_ENSURE(false, "the enumerators above are all there are");
     return {};

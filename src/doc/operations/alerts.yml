@@ -74,7 +74,6 @@ groups:
         expr: >-
           floor((muster_transport_tls_certificate_expiry_timestamp_seconds - time()) / 86400) < 7
           or floor((muster_management_tls_certificate_expiry_timestamp_seconds - time()) / 86400) < 7
-          or muster_transport_tls_certificate_days_left < 7 or muster_management_tls_certificate_days_left < 7
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "a certificate of {{ $labels.instance }} expires in {{ $value }} days"}

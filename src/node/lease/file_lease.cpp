@@ -39,8 +39,6 @@ constexpr std::string_view id_prefix = "id ";
 constexpr std::size_t id_digits = 32;
 /// Others hold the lock for one small read and a synchronous write, which a busy disk can delay.
 constexpr milliseconds lock_patience{1000};
-/// A blocking lease may run on the loop.
-constexpr milliseconds blocking_lock_patience{100};
 
 /// Releases the flock and closes the file. Closing alone would leave it locked while a forked child has a
 /// copy.
@@ -61,8 +59,8 @@ private:
 };
 
 /// A process that hangs with the lock must not block this one.
-bool lock_exclusively(int fd, milliseconds patience) noexcept {
-    for (milliseconds waited{0}; waited < patience; ++waited) {
+bool lock_exclusively(int fd) noexcept {
+    for (milliseconds waited{0}; waited < lock_patience; ++waited) {
         if (::flock(fd, LOCK_EX | LOCK_NB) == 0) return true;
         if (errno != EWOULDBLOCK && errno != EINTR) return false;
         std::this_thread::sleep_for(milliseconds{1});
@@ -246,12 +244,10 @@ struct FileLease::File {
     std::optional<Seen> seen;
     std::optional<Own> own;
     bool mount_is_checked = false;
-    milliseconds patience = lock_patience;
 
-    /// Runs the operation on `worker`, or on the calling thread if that is null.
-    static void submit(const std::shared_ptr<File>& file, LeaseWorker* worker, Operation operation,
+    /// Runs the operation on `worker`.
+    static void submit(const std::shared_ptr<File>& file, LeaseWorker& worker, Operation operation,
                        Done done);
-    std::mutex callers; ///< serialises operations when there is no worker
 
     std::mutex mutex;
     bool ended = false;              ///< mutex; any thread
@@ -271,7 +267,7 @@ LeaseAnswer FileLease::File::run_unlocked(Operation operation) {
     if (!S_ISREG(status.st_mode))
         return LeaseAnswer::failed(
             Error{Errc::malformed, "lease file " + path, "it is not a regular file", {}}, true);
-    if (!lock_exclusively(file.get(), patience)) {
+    if (!lock_exclusively(file.get())) {
         const int error = errno;
         return failed(error, "locking lease file " + path,
                       error == EWOULDBLOCK ? "another process keeps it locked"
@@ -403,15 +399,6 @@ FileLease::FileLease(std::string path, std::string owner, std::function<Instant(
     worker_ = std::make_unique<LeaseWorker>("muster-lease", queue_max);
 }
 
-FileLease::FileLease(std::string path, std::string owner, std::function<WallTime()> clock,
-                     milliseconds time_to_live)
-    : FileLease(
-          std::move(path), std::move(owner), [clock] { return Instant{milliseconds{clock().ms}}; },
-          time_to_live, clock) {
-    worker_.reset();
-    file_->patience = blocking_lock_patience;
-}
-
 FileLease::~FileLease() {
     {
         const std::lock_guard lock(file_->mutex);
@@ -420,31 +407,20 @@ FileLease::~FileLease() {
     worker_.reset();
 }
 
-void FileLease::File::submit(const std::shared_ptr<File>& file, LeaseWorker* worker, Operation operation,
+void FileLease::File::submit(const std::shared_ptr<File>& file, LeaseWorker& worker, Operation operation,
                              Done done) {
-    if (worker != nullptr) {
-        worker->run(
-            "lease file " + file->path, [file, operation] { return file->run(operation); }, std::move(done));
-        return;
-    }
-    std::unique_lock lock(file->callers);
-    LeaseAnswer answer = file->run(operation);
-    lock.unlock();
-    done(std::move(answer));
+    worker.run(
+        "lease file " + file->path, [file, operation] { return file->run(operation); }, std::move(done));
 }
 
-void FileLease::check(Done done) {
-    File::submit(file_, worker_.get(), File::Operation::Check, std::move(done));
-}
+void FileLease::check(Done done) { File::submit(file_, *worker_, File::Operation::Check, std::move(done)); }
 void FileLease::acquire(Done done) {
-    File::submit(file_, worker_.get(), File::Operation::Acquire, std::move(done));
+    File::submit(file_, *worker_, File::Operation::Acquire, std::move(done));
 }
 void FileLease::release(Done done) {
-    File::submit(file_, worker_.get(), File::Operation::Release, std::move(done));
+    File::submit(file_, *worker_, File::Operation::Release, std::move(done));
 }
-void FileLease::renew(Done done) {
-    File::submit(file_, worker_.get(), File::Operation::Renew, std::move(done));
-}
+void FileLease::renew(Done done) { File::submit(file_, *worker_, File::Operation::Renew, std::move(done)); }
 
 LeaseRecordIdentity FileLease::record_identity() const {
     const std::lock_guard lock(file_->mutex);

@@ -6,9 +6,6 @@
 
 namespace muster {
 
-InMemoryLeaseStore::InMemoryLeaseStore(std::function<WallTime()> clock)
-    : clock_([wall = std::move(clock)] { return Instant{std::chrono::milliseconds{wall().ms}}; }) {}
-
 bool InMemoryLeaseStore::held_by(const std::string& name, const std::string& owner) const {
     return owner_of(name) == owner;
 }

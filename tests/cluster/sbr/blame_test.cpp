@@ -634,7 +634,6 @@ Resolver lone_pair_until(std::int64_t end_ms, SbrSettings::Unstable guard) {
 }
 
 TEST(BlamingResolver, DecidesAboutALonePairAfterStableAfter) {
-    static_assert(SbrRuntime::lone_pair_min == milliseconds{20'000}, "released, but no longer a wait");
     for (const auto guard : {SbrSettings::Unstable::off(), SbrSettings::Unstable::on()}) {
         Resolver r = lone_pair_until(2001, guard);
         EXPECT_EQ(r.take_downs(), "");

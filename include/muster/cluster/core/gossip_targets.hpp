@@ -66,8 +66,4 @@ std::vector<UniqueAddress> unseen_gossip_targets(const MembershipState& state);
 std::vector<UniqueAddress> exiting_gossip_targets(const MembershipState& state,
                                                   std::span<const UniqueAddress> exiting);
 
-/// Up to `count` of unseen_gossip_targets(), chosen at random.
-[[deprecated("use unseen_gossip_targets")]] std::vector<UniqueAddress>
-random_unseen_targets(const MembershipState& state, std::size_t count, const RandomSource& random);
-
 } // namespace muster

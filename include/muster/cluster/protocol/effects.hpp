@@ -30,7 +30,6 @@ enum class CoreTimer : std::uint8_t {
     QuorumLoss,        ///< the resolver's: whether a loss lasts
     Farewell,
     LeaveAgain,   ///< §11.1: a merge undid the own leave
-    LeaseRelease, ///< deprecated: never set
     SeedContact,  ///< §5.7
     EarlyVerdict, ///< the resolver's, §15.11
     RecordWindow, ///< §12.4: the end of a monitor's batch of records
@@ -52,7 +51,6 @@ enum class ShutdownReason : std::uint8_t {
     CannotStart,      ///< a setting that only fails in use does not work: the lease (protocol.md §15.3)
     IncarnationSpent, ///< its counters were pushed so far that it must come back as another incarnation
                       ///< (protocol.md §2)
-    InternalError,    ///< deprecated: never reported
 };
 std::string_view to_string(ShutdownReason reason) noexcept;
 

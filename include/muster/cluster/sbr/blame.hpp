@@ -110,8 +110,4 @@ enum class SbrIndirect : std::uint8_t {
 DowningVerdict verdict_of(const DowningStrategy& strategy, const SbrModel& model, SbrIndirect indirect,
                           std::span<const Suspicion> withdrawn = {}, std::span<const Suspicion> before = {});
 
-/// Blame::sick when no member is lost; nullopt if `explain` is empty or no majority would remain.
-[[deprecated("use blame")]] std::optional<std::vector<UniqueAddress>>
-blamed(const SbrModel& model, std::span<const Suspicion> explain, std::span<const Suspicion> also = {});
-
 } // namespace muster

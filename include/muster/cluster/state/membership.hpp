@@ -25,8 +25,6 @@ struct LeaderActionInputs {
     /// Tombstones that this node has known for prune-gossip-tombstones-after, by its own count (§2,
     /// Tombstones); sorted.
     std::vector<UniqueAddress> expired_tombstones;
-    /// Deprecated: use expired_tombstones. Only MembershipState::apply_leader_actions reads it.
-    std::chrono::milliseconds prune_tombstones_after{std::chrono::hours{24}};
 };
 
 /// The actions that the leader of one data center would take now. Both lists are in member order.
@@ -37,7 +35,7 @@ struct LeaderActions {
 };
 
 /// A value over a shared gossip: cheap to copy, safe to read from any thread once published. Every function
-/// that is not deprecated is a pure query; compat/membership.hpp changes a copy.
+/// is a pure query; compat/membership.hpp changes a copy.
 struct MembershipState {
     UniqueAddress self;
     std::string self_data_center = "default";
@@ -116,18 +114,6 @@ struct MembershipState {
     /// Members that are the subject of a negative row, in member order.
     std::vector<UniqueAddress> unreachable_addresses() const;
     std::size_t member_count() const noexcept { return gossip->members().size(); }
-
-    // These forward to the free functions of compat/membership.hpp.
-    [[deprecated("use install(state, ...)")]] void install(Gossip changed,
-                                                           bool exiting_tasks_in_progress = false);
-    [[deprecated("use add_or_update(state, ...)")]] void add_or_update(const Member& member);
-    [[deprecated("use remove(state, ...)")]] void remove(const UniqueAddress& node, WallTime now);
-    [[deprecated("use join(state, ...)")]] std::optional<ClusterEvent>
-    join(const UniqueAddress& node, std::vector<std::string> roles = {}, AppVersion app_version = {});
-    [[deprecated("use leave(state, ...)")]] std::vector<ClusterEvent> leave(const Address& node);
-    [[deprecated("use down(state, ...)")]] std::vector<ClusterEvent> down(const Address& node);
-    [[deprecated("use apply_leader_actions(state, ...)")]] std::vector<ClusterEvent>
-    apply_leader_actions(WallTime now, const LeaderActionInputs& inputs = {});
 };
 
 } // namespace muster

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Mistakes that get a warning. tests/wire/refused/run compiles this once for each `CASE`.
+// Calls of deleted functions. tests/wire/refused/run compiles this once for each `CASE`.
 #include <muster/sharding/actors.hpp>
 
-namespace warned {
+namespace misused {
 
 enum class Case { none, misnamed, sliced, sliced_singleton };
 #ifndef CASE
@@ -33,4 +33,4 @@ void use(muster::ClusterDaemonHandle& node, muster::SingletonRef<Good>& lone, Go
 template void use<Named, Misnamed>(muster::ClusterDaemonHandle&, muster::SingletonRef<Named>&, Named&,
                                    Misnamed&);
 
-} // namespace warned
+} // namespace misused
