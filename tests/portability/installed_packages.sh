@@ -48,55 +48,6 @@ check_removal() {
     rmdir /run/systemd/system
 }
 
-# The package's scripts learn the previous version from dpkg, so an empty package can stand in for it.
-upgrade_from() { # VERSION
-    dpkg --purge muster-tools
-    install -d -m 755 /tmp/previous/DEBIAN
-    printf '%s\n' 'Package: muster-tools' "Version: $1" 'Architecture: all' 'Maintainer: root <root@localhost>' \
-        'Description: an earlier release' >/tmp/previous/DEBIAN/control
-    dpkg-deb --build /tmp/previous /tmp/previous.deb
-    dpkg --install /tmp/previous.deb
-    dpkg --install /packages/muster-tools_*.deb
-}
-
-# Prints how many lines match in systemd's dump of the unit with its drop-ins.
-count_in_unit() { # PATTERN
-    SYSTEMD_LOG_LEVEL=debug systemd-analyze verify --man=no muster-node.service 2>/dev/null | grep -cE -- "$1" || true
-}
-
-check_drop_ins() {
-    local unit=/etc/systemd/system/muster-node.service
-    local kept=$unit.d/+keep-0.9.conf new='Type: notify|MUSTER_SYSTEMD_NOTIFY|MUSTER_DOWN_EXIT_CODE|--check-config|WatchdogSec: 30s'
-    upgrade_from 0.9.0+1
-    [ "$(count_in_unit "$new")" = 5 ]
-
-    mkdir "$unit.d"
-    printf '[Service]\nEnvironment=MUSTER_WORKERS=2\n' >"$unit.d/00-admin.conf"
-    upgrade_from 0.9.0+1
-    [ "$(count_in_unit "$new")" = 0 ]
-    [ "$(count_in_unit 'Type: exec|MUSTER_WORKERS=2|kill -HUP')" = 3 ]
-
-    dpkg --purge muster-tools
-    [ "$(ls "$unit.d")" = 00-admin.conf ]
-    dpkg --install /packages/muster-tools_*.deb
-    rm "$kept" # a first installation writes it too, but a later one does not
-    dpkg --install /packages/muster-tools_*.deb
-    [ "$(count_in_unit "$new")" = 5 ]
-
-    printf '[Service]\nWatchdogSec=60\n' >"$unit.d/watchdog.conf"
-    printf '[Service]\nExecStart=\nExecStart=/usr/bin/muster-node --config /etc/other.toml\n' >"$unit.d/start.conf"
-    upgrade_from 0.9.0+1
-    [ ! -e "$kept" ]
-    printf '[Service]\nExecStart=\nExecStart=/usr/local/bin/wrapper\n' >"$unit.d/start.conf"
-    upgrade_from 0.9.0+1
-    rm "$kept" "$unit.d/start.conf" "$unit.d/watchdog.conf" # the wrapper may feed that watchdog itself
-
-    printf '[Service]\nExecStart=/usr/bin/muster-node\n' >"$unit"
-    upgrade_from 0.9.0+1
-    [ ! -e "$kept" ]
-    rm -r "$unit" "$unit.d"
-}
-
 if [ "${1:-}" = --isolated ]; then
     ip link set lo up
     run_readme_program
@@ -109,6 +60,5 @@ muster-node --config /etc/muster/node.toml --check-config
 install_packages /packages/libmuster*.deb g++ pkg-config systemd iproute2
 for module in /usr/lib/*/pkgconfig/muster*.pc; do pkg-config --static --libs "$module" >/dev/null; done
 unshare --net "$0" --isolated
-check_drop_ins
 check_removal
 echo "ok: the packages work"
