@@ -5,8 +5,7 @@
 #include <cstdio>
 #include <memory>
 #include <muster/log.hpp>
-#include <muster/net/asio_runtime.hpp>
-#include <muster/uring/runtime.hpp>
+#include <muster/runtime.hpp>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -26,14 +25,12 @@ inline std::unique_ptr<net::Runtime> make_runtime(std::string_view program, cons
     const long spin = options.number("spin", -1);
     if (spin >= 0) common.idle = {.spin_max = std::chrono::microseconds{spin}, .spin_always = true};
     if (backend != "epoll") {
-        uring::Options uring_options;
-        static_cast<net::RuntimeOptions&>(uring_options) = common;
-        auto made = uring::make_runtime(std::move(uring_options));
+        auto made = muster::make_runtime(Backend::Uring, common);
         if (made) return std::move(*made);
         if (backend == "uring") fail(program, made.error().message());
         std::fprintf(stderr, "this node uses epoll: %s\n", made.error().message().c_str());
     }
-    auto made = net::make_asio_runtime(std::move(common));
+    auto made = muster::make_runtime(Backend::Epoll, std::move(common));
     if (!made) fail(program, made.error().message());
     return std::move(*made);
 }

@@ -2,11 +2,10 @@
 #include "config_file.hpp"
 
 #include "base/ascii.hpp"
+#include "base/text_file.hpp"
 #include "base/utf8.hpp"
 #include <algorithm>
-#include <cerrno>
 #include <fmt/format.h>
-#include <fstream>
 #include <stdexcept>
 // toml++ 3.3 asserts that a table's name begins as one: a file may have anything there.
 #define TOML_ASSERT(expression)                                                                              \
@@ -143,7 +142,6 @@ const char* advice_for(std::string_view description) {
 } // namespace
 
 result<GivenSettings> parse_config(std::string_view text, std::string_view file, const Settings& known) {
-    if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
     Reader reader(text, file, known);
     try {
         const toml::table parsed = toml::parse(text);
@@ -160,16 +158,9 @@ result<GivenSettings> parse_config(std::string_view text, std::string_view file,
 }
 
 result<GivenSettings> read_config(const std::string& file, const Settings& known) {
-    errno = 0;
-    std::ifstream stream(file, std::ios::binary);
-    std::string text(config_bytes_max + 1, '\0');
-    if (stream) stream.read(text.data(), static_cast<std::streamsize>(text.size()));
-    if (stream.bad() || !stream.is_open() || (stream.gcount() == 0 && errno != 0))
-        return from_errno(errno != 0 ? errno : EIO, file, "name a readable file");
-    text.resize(static_cast<std::size_t>(stream.gcount()));
-    if (text.size() > config_bytes_max)
-        return Error{Errc::too_large, file, fmt::format("use at most {} bytes", config_bytes_max), {}};
-    return parse_config(text, file, known);
+    const auto text = read_text_file({}, file, config_bytes_max, FileKind::Any);
+    if (!text) return text.error();
+    return parse_config(*text, file, known);
 }
 
 } // namespace muster::config

@@ -2,12 +2,13 @@
 #include "host_replies.hpp"
 
 #include "base/ask_verdict.hpp"
+#include "base/byte_encoding.hpp"
 #include "base/json_text.hpp"
 #include "base/utf8.hpp"
 #include "wire/entity_commands.hpp"
+#include <boost/algorithm/hex.hpp>
 #include <boost/json/parse.hpp>
-#include <charconv>
-#include <fmt/format.h>
+#include <iterator>
 #include <muster/wire/serializer.hpp>
 
 namespace muster::management {
@@ -21,15 +22,8 @@ result<sharding::KeyListPage> decode_page(std::string_view bytes) {
 }
 
 std::string key_for_url(std::string_view key) {
-    std::string text;
-    for (const char byte : key) {
-        const bool is_plain =
-            (byte >= '-' && byte <= ':') || byte == '_' || ((byte | 0x20) >= 'a' && (byte | 0x20) <= 'z');
-        // A command line would take a first dash for a flag.
-        text += is_plain && !(text.empty() && byte == '-')
-                    ? std::string{byte}
-                    : fmt::format("%{:02X}", static_cast<unsigned char>(byte));
-    }
+    std::string text = percent_encoded(key, "-./:_");
+    if (text.starts_with('-')) text.replace(0, 1, "%2D"); // a command line would take it for a flag
     return text;
 }
 
@@ -40,11 +34,7 @@ void decode_hex_key(boost::json::object& row, std::string_view from, std::string
     if (!value || !value->is_string() || !is_hex(value->get_string())) return;
     const std::string_view hex = value->get_string();
     std::string key;
-    for (std::size_t at = 0; at < hex.size(); at += 2) {
-        unsigned char byte = 0;
-        std::from_chars(hex.data() + at, hex.data() + at + 2, byte, 16);
-        key += static_cast<char>(byte);
-    }
+    boost::algorithm::unhex(hex, std::back_inserter(key));
     row.erase(from);
     row[text] = to_utf8(key);
     row[encoded] = key_for_url(key);
@@ -115,12 +105,6 @@ Response refusal_response(const Error& why, std::string_view operation) {
 
 bool is_hex(std::string_view text) noexcept {
     return text.size() % 2 == 0 && text.find_first_not_of("0123456789abcdefABCDEF") == std::string_view::npos;
-}
-
-std::string hex_of_bytes(std::string_view bytes) {
-    std::string text;
-    for (const char byte : bytes) text += fmt::format("{:02x}", static_cast<unsigned char>(byte));
-    return text;
 }
 
 } // namespace muster::management

@@ -14,6 +14,5 @@ Response refusal_response(const Error& why, std::string_view operation);
 
 /// An even number of hexadecimal digits, possibly none.
 bool is_hex(std::string_view text) noexcept;
-std::string hex_of_bytes(std::string_view bytes);
 
 } // namespace muster::management

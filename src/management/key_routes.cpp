@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The routes of `muster entity`. Each asks the key's owner past its queues, so they work under overload.
 #include "base/ascii.hpp"
+#include "base/byte_encoding.hpp"
 #include "host_replies.hpp"
 #include "retry_batch.hpp"
 #include "wire/entity_commands.hpp"
@@ -79,7 +80,7 @@ struct KeyRoutes {
             if (force != "true" && force != "false")
                 return answer(message(400, "force must be true or false"));
             const boost::json::object row{
-                {"keyHex", hex_of_bytes(field_or(form, "key"))}, {"id", id}, {"force", force == "true"}};
+                {"keyHex", to_hex(field_or(form, "key"))}, {"id", id}, {"force", force == "true"}};
             return ask(form, manifest, boost::json::serialize(row), std::move(answer));
         }
         answer(message(400, "operation must be stop, erase, retry or discard"));
@@ -90,7 +91,7 @@ struct KeyRoutes {
         if (!ids_by_key) return answer(message(400, ids_by_key.error().advice));
         const auto tally = std::make_shared<RetryTally>(ids_by_key->size(), std::move(answer));
         for (const auto& [key, ids] : *ids_by_key) {
-            const boost::json::object rows{{"keyHex", hex_of_bytes(key)}, {"ids", ids}};
+            const boost::json::object rows{{"keyHex", to_hex(key)}, {"ids", ids}};
             ask({{"type", field_or(form, "type")}, {"key", key}}, sharding::retry_failing_manifest,
                 boost::json::serialize(rows),
                 Responder{[tally, count = ids.size()](const Response& one) { tally->add(count, one); }});

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/net/endpoint.hpp>
 
+#include "base/byte_encoding.hpp"
 #include "sockaddr.hpp"
 #include <algorithm>
 #include <arpa/inet.h>
@@ -37,12 +38,6 @@ bool parse_v6(std::string_view host, Endpoint& out) {
 
 constexpr std::string_view unix_name_front = "muster-";
 
-std::string digits_of(const std::array<std::uint8_t, 16>& number) {
-    std::string digits;
-    for (const std::uint8_t byte : number) digits += fmt::format("{:02x}", byte);
-    return digits;
-}
-
 } // namespace
 
 result<Endpoint> Endpoint::parse(std::string_view host, std::uint16_t port) {
@@ -61,7 +56,7 @@ result<Endpoint> Endpoint::parse(std::string_view host, std::uint16_t port) {
 std::string Endpoint::to_string() const {
     if (family == Family::Unix) {
         if (*this == unix_socket()) return "unix";
-        return "unix:" + digits_of(bytes);
+        return "unix:" + to_hex(bytes);
     }
     char text[INET6_ADDRSTRLEN] = {};
     if (family == Family::V4) {
@@ -105,7 +100,7 @@ SocketAddress::SocketAddress(const Endpoint& endpoint) noexcept {
 }
 
 std::string unix_name(const std::array<std::uint8_t, 16>& number) {
-    return std::string{unix_name_front} + digits_of(number);
+    return std::string{unix_name_front} + to_hex(number);
 }
 
 std::array<std::uint8_t, 16> number_of_unix_name(std::string_view name) noexcept {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Reads files of credentials.
+/// Reads files of credentials into memory for secrets.
 #include "secret_memory.hpp"
 #include <cstddef>
 #include <cstdint>

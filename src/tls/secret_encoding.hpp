@@ -11,7 +11,7 @@ namespace muster::tls {
 inline constexpr std::size_t secret_bytes_min = 32;
 inline constexpr std::size_t secret_bytes_max = 64;
 
-/// Writes the secret to `out`, makes no other copy, and returns its size. A text of hexadecimal digits is
+/// Writes the secret to `out`, leaves no other copy, and returns its size. A text of hexadecimal digits is
 /// never read as base64. Errors: malformed, with advice that shows nothing of the text.
 result<std::size_t> decode_secret(std::string_view text, std::span<std::byte, secret_bytes_max> out);
 

@@ -1,19 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "secret_file.hpp"
 
-#include "file_access.hpp"
+#include "base/text_file.hpp"
 #include <algorithm>
-#include <array>
-#include <cerrno>
-#include <cstdio>
 #include <fmt/format.h>
-#include <memory>
 
 namespace muster::tls {
 namespace {
 
 constexpr std::size_t token_file_bytes_max = 1024 * 1024;
-constexpr std::string_view utf8_mark = "\xef\xbb\xbf";
 
 std::string_view without_blanks(std::string_view line) noexcept {
     constexpr std::string_view blanks = " \t\r";
@@ -27,19 +22,14 @@ std::string at_line(const std::string& subject, std::size_t number) {
     return fmt::format("{}, line {}", subject, number);
 }
 
-struct CloseStream {
-    void operator()(std::FILE* stream) const noexcept { std::fclose(stream); }
-};
-
 } // namespace
 
 result<std::vector<SecretLine>> secret_lines(const std::string& subject, std::string_view text) {
-    if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
-        return Error{Errc::malformed, subject, "the file is UTF-16: save it as ASCII or UTF-8", {}};
+    if (auto ok = check_utf8(subject, text); !ok) return ok.error();
     std::vector<SecretLine> lines;
     for (std::size_t number = 1; !text.empty(); ++number) {
         // On any line, because files are concatenated to rotate a secret.
-        if (text.starts_with(utf8_mark)) text.remove_prefix(utf8_mark.size());
+        text = without_byte_order_mark(text);
         const std::size_t end = std::min(text.find('\n'), text.size());
         const std::string_view line = without_blanks(text.substr(0, end));
         text.remove_prefix(std::min(end + 1, text.size()));
@@ -70,22 +60,9 @@ result<std::vector<std::string>> tokens_of(const std::string& subject, std::stri
 }
 
 result<std::vector<std::string>> read_tokens(const std::string& path) {
-    const auto unreadable = [&path] {
-        if (errno == EACCES) return from_errno(EACCES, path, denied_access_advice(path));
-        return from_errno(errno, path, "name a file with one token per line");
-    };
-    const std::unique_ptr<std::FILE, CloseStream> stream{std::fopen(path.c_str(), "re")};
-    if (!stream) return unreadable();
-    std::string text;
-    std::array<char, 4096> block{};
-    while (std::feof(stream.get()) == 0) {
-        const std::size_t count = std::fread(block.data(), 1, block.size(), stream.get());
-        if (std::ferror(stream.get()) != 0) return unreadable();
-        text.append(block.data(), count);
-        if (text.size() > token_file_bytes_max)
-            return Error{Errc::invalid_argument, path, "the file is too large for a token file", {}};
-    }
-    return tokens_of(path, text);
+    const auto text = read_text_file({}, path, token_file_bytes_max, FileKind::Any);
+    if (!text) return text.error();
+    return tokens_of(path, *text);
 }
 
 } // namespace muster::tls

@@ -22,8 +22,8 @@ result<std::vector<SecretLine>> secret_lines(const std::string& subject, std::st
 /// header. Errors: invalid_argument, with `subject` and the line number.
 result<std::vector<std::string>> tokens_of(const std::string& subject, std::string_view text);
 
-/// tokens_of() a file or a pipe. Blocks while it reads. Errors: those of the file, and invalid_argument; the
-/// subject starts with `path`.
+/// tokens_of() a file or a pipe. Blocks while it reads. Errors: those of read_text_file(), and
+/// invalid_argument; the subject starts with `path`.
 result<std::vector<std::string>> read_tokens(const std::string& path);
 
 } // namespace muster::tls

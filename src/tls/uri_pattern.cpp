@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "uri_pattern.hpp"
 
+#include "base/byte_encoding.hpp"
 #include "certificate_names.hpp"
 #include "credentials_impl.hpp"
 #include <algorithm>
@@ -14,11 +15,6 @@ namespace muster::tls {
 namespace {
 
 constexpr std::size_t pattern_bytes_max = 1000;
-
-constexpr bool is_unreserved(char c) noexcept {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-           c == '.' || c == '_' || c == '~';
-}
 
 /// The placeholder at the front, with its braces; empty when there is none.
 std::string_view placeholder_of(std::string_view text) noexcept {
@@ -77,26 +73,12 @@ result<void> check_pattern(std::string_view setting, std::string_view pattern, s
     return {};
 }
 
-std::string percent_encoded(std::string_view text) {
-    std::string encoded;
-    encoded.reserve(text.size());
-    for (const char c : text) {
-        if (is_unreserved(c))
-            encoded += c;
-        else
-            fmt::format_to(std::back_inserter(encoded), "%{:02X}", static_cast<unsigned char>(c));
-    }
-    return encoded;
-}
-
 std::string hash_of_cluster(std::string_view name) {
     std::array<unsigned char, 32> hash{};
     unsigned int size = 0;
     const bool hashed = EVP_Digest(name.data(), name.size(), hash.data(), &size, EVP_sha256(), nullptr) == 1;
     MUSTER_ENSURE(hashed && size == hash.size(), "OpenSSL has SHA-256");
-    std::string hex;
-    for (const unsigned char byte : hash) hex += fmt::format("{:02x}", byte);
-    return hex;
+    return to_hex(hash);
 }
 
 std::vector<std::string> uris_of(const Credentials& own) {

@@ -27,10 +27,6 @@ std::string filled(std::string_view pattern, std::span<const Placeholder> placeh
 result<void> check_pattern(std::string_view setting, std::string_view pattern, std::string_view needed,
                            std::span<const std::string_view> known);
 
-/// As it stands in a URI: all but letters, digits, "-", ".", "_" and "~" percent-encoded (RFC 3986, 2.1). So
-/// two texts never look the same, and no text has a part of the pattern in it.
-std::string percent_encoded(std::string_view text);
-
 /// The SHA-256 of a cluster's name in hexadecimal: `printf %s NAME | sha256sum`.
 std::string hash_of_cluster(std::string_view name);
 

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/wire/archive.hpp>
 
+#include <boost/nowide/utf/utf.hpp>
 #include <exception>
 #include <fmt/format.h>
+#include <iterator>
 #include <muster/actor_address.hpp>
 
 namespace muster::wire::detail {
@@ -75,37 +77,25 @@ Error error_of_current_exception(Errc otherwise, std::string_view subject) {
     }
 }
 
+namespace utf = boost::nowide::utf;
+
 void CharCodec::save(OArchive& ar, char32_t value) {
     const auto code = static_cast<std::uint32_t>(value);
-    const auto tail = [&ar, code](unsigned shift) {
-        ar.put_byte(static_cast<std::uint8_t>(0x80U | (code >> shift & 0x3fU)));
-    };
-    if (code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
+    if (!utf::is_valid_codepoint(code))
         refuse_save(fmt::format("the character U+{:04X}", code), "use a Unicode scalar value");
-    if (code < 0x80) return ar.put_byte(static_cast<std::uint8_t>(code));
-    if (code < 0x800) {
-        ar.put_byte(static_cast<std::uint8_t>(0xc0U | code >> 6U));
-    } else if (code < 0x10000) {
-        ar.put_byte(static_cast<std::uint8_t>(0xe0U | code >> 12U));
-        tail(6);
-    } else {
-        ar.put_byte(static_cast<std::uint8_t>(0xf0U | code >> 18U));
-        tail(12);
-        tail(6);
-    }
-    tail(0);
+    std::string bytes;
+    utf::utf_traits<char>::encode(code, std::back_inserter(bytes));
+    for (const char byte : bytes) ar.put_byte(static_cast<std::uint8_t>(byte));
 }
 
 void CharCodec::load(IArchive& ar, char32_t& value) {
     const auto at = ar.offset();
-    std::array<char, 4> bytes{static_cast<char>(ar.get_byte())};
-    const auto lead = static_cast<unsigned char>(bytes[0]);
-    const std::size_t length = lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-    for (std::size_t i = 1; i < length; ++i) bytes[i] = static_cast<char>(ar.get_byte());
-    if (!is_utf8({bytes.data(), length})) refuse(at, "this character is not UTF-8");
-    std::uint32_t code = length == 1 ? lead : lead & (0xffU >> (length + 1));
-    for (std::size_t i = 1; i < length; ++i)
-        code = code << 6U | (static_cast<unsigned char>(bytes[i]) & 0x3fU);
+    std::string bytes(1, static_cast<char>(ar.get_byte()));
+    for (int left = utf::utf_traits<char>::trail_length(bytes[0]); left > 0; --left)
+        bytes += static_cast<char>(ar.get_byte());
+    auto next = bytes.cbegin();
+    const utf::code_point code = utf::utf_traits<char>::decode(next, bytes.cend());
+    if (!utf::is_valid_codepoint(code)) refuse(at, "this character is not UTF-8");
     value = static_cast<char32_t>(code);
 }
 

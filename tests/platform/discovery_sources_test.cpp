@@ -96,10 +96,10 @@ TEST_F(DiscoverySource, AMissingMalformedHugeOrEndlessFileIsAShortError) {
              {"a:0", "use HOST:PORT"},
              {"a:1\n$(POD_NAME).x:1", "line 2"},
              {"127.0.0.:1", "line 1"},
-             {"\xFF\xFE#", "UTF-16"},
+             {"\xFF\xFE#", "not UTF-8"},
              {std::string(100'000, '\0') + ":1", "use HOST:PORT"},
              {many, "at most 4096 nodes"},
-             {std::string(2'000'000, '#'), "only 1048576 are allowed"}}) {
+             {std::string(2'000'000, '#'), "at most 1048576 bytes"}}) {
         write(text);
         const std::string message = look_up("file:" + file).error().message();
         EXPECT_THAT(message, AllOf(HasSubstr(file), HasSubstr(cause)));

@@ -33,7 +33,7 @@ public:
     std::string saved(const std::vector<std::string>& lines) {
         std::string text{one_of({"", "\xef\xbb\xbf"})};
         for (const std::string& line : lines) {
-            text += one_of({"", "\n", " \r\n", "# comment\n", "  # caf\xc3\xa9\r\n"});
+            text += one_of({"", "\n", " \r\n", "# comment\n", "  # caf\xc3\xa9\r\n", "# Latin-1: caf\xe9\n"});
             text += one_of({"", " ", "\t"});
             text += line;
             text += one_of({"", " ", "\t ", "   "});
@@ -134,7 +134,7 @@ TEST(SecretFile, ErrorsNameFileAndLineAndShowNoToken) {
         EXPECT_THAT(message, HasSubstr(file + ", line 2"));
         EXPECT_THAT(message, Not(HasSubstr("hidden")));
     }
-    EXPECT_THAT(tls::tokens_of("file", "\xff\xfet\0"sv).error().message(), HasSubstr("UTF-16"));
+    EXPECT_THAT(tls::tokens_of("file", "\xff\xfet\0"sv).error().message(), HasSubstr("not UTF-8"));
     EXPECT_EQ(tls::read_tokens(folder.path("missing")).error(), Errc::not_found);
     EXPECT_THAT(tls::read_tokens(folder.path("")).error().message(), HasSubstr("directory"));
     EXPECT_THAT(tls::read_tokens(folder.write("large", std::string(2'000'000, 'x'))).error().message(),

@@ -40,12 +40,6 @@ TEST(UriPattern, ThatCannotWorkIsRefusedByName) {
     EXPECT_THAT(why_not(std::string(2000, 'x') + "{role}"), HasSubstr("at most 1000"));
 }
 
-TEST(UriPattern, TakesTextsThatAreNoUrisPercentEncoded) {
-    EXPECT_EQ(tls::percent_encoded("web-1.a_b~"), "web-1.a_b~");
-    EXPECT_EQ(tls::percent_encoded("team a/{dc}%"), "team%20a%2F%7Bdc%7D%25");
-    EXPECT_EQ(tls::percent_encoded("\xc3\xb6\x01"), "%C3%B6%01");
-}
-
 TEST(ClusterHash, IsWhatSha256sumSays) {
     EXPECT_EQ(tls::hash_of_cluster("abc"),
               "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sharding/entity_shapes.hpp>
 
+#include "base/text_file.hpp"
 #include "commands/shape_json.hpp"
 #include "common/message_shapes.hpp"
 #include "wire/shape_fit.hpp"
 #include <boost/json/serialize.hpp>
-#include <fstream>
 #include <future>
-#include <sstream>
 
 namespace muster {
 namespace sharding {
@@ -64,11 +63,14 @@ std::string detail::shapes_as_json(const ShapesOfType& type) {
 }
 
 result<void> detail::check_against_file(const ShapesOfType& type, const std::string& path) {
-    const std::ifstream file{path};
-    if (!file) return Error{Errc::io, "saved shapes " + path, "the file cannot be opened"};
-    std::ostringstream text;
-    text << file.rdbuf();
-    const auto saved = sharding::parse_saved_shapes(text.str());
+    constexpr std::size_t bytes_max = std::size_t{16} << 20U;
+    const auto text = read_text_file("saved shapes", path, bytes_max, FileKind::Any);
+    if (!text) {
+        Error error = text.error();
+        if (error != Errc::malformed) error.code = Errc::io;
+        return error;
+    }
+    const auto saved = sharding::parse_saved_shapes(*text);
     if (!saved) return Error{Errc::malformed, "saved shapes " + path, saved.error().advice};
 
     const sharding::ShapeMisfits misfits = sharding::misfits_of_build(type, saved->record);

@@ -2,7 +2,6 @@
 // file:PATH
 #include "per_node.hpp"
 #include "platform/support/file_reader.hpp"
-#include "platform/support/text.hpp"
 #include "sources.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -30,9 +29,6 @@ std::string_view take_discovery_line(std::string_view& text) {
 
 /// The error does not quote the line, because a wrong path may name a file of secrets.
 Discovery::Nodes parse_discovery_file(std::string_view text, const std::string& path) {
-    if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF"))
-        return Error{Errc::malformed, "discovery file " + path, "the file is UTF-16: save it as UTF-8", {}};
-    text = without_byte_order_mark(text);
     std::vector<DiscoveredNode> nodes;
     for (std::size_t number = 1; !text.empty(); ++number) {
         const std::string_view line = without_comment_and_blanks(take_discovery_line(text));

@@ -22,7 +22,4 @@ struct Url {
     std::string to_string() const;
 };
 
-/// Encodes all but the unreserved characters of RFC 3986 as %XX.
-std::string percent_encoded(std::string_view text);
-
 } // namespace muster::platform::http

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "access.hpp"
 
+#include "base/text_file.hpp"
 #include "platform/support/file_reader.hpp"
 #include "platform/support/text.hpp"
 #include <algorithm>
@@ -36,8 +37,8 @@ result<http::Url> api_url_of(const KubernetesOptions& options) {
 result<std::string> namespace_of(const KubernetesOptions& options) {
     std::string name = options.namespace_name;
     if (name.empty()) {
-        const auto content =
-            read_whole_file("Kubernetes namespace file", or_service_account_file({}, "namespace"), 256);
+        const auto content = read_text_file("Kubernetes namespace file",
+                                            or_service_account_file({}, "namespace"), 256, FileKind::Regular);
         if (!content) {
             Error error = content.error();
             error.advice = "outside a pod, set --kubernetes-namespace";
@@ -65,7 +66,8 @@ result<Access> Access::load(const KubernetesOptions& options) {
     if (!name) return name.error();
     Access access{
         {std::move(*url), nullptr}, or_service_account_file(options.token_file, "token"), std::move(*name)};
-    if (const auto token = read_whole_file("Kubernetes token file", access.token_file, token_bytes_max);
+    if (const auto token =
+            read_text_file("Kubernetes token file", access.token_file, token_bytes_max, FileKind::Regular);
         !token)
         return token.error();
     if (access.server.url.tls) {

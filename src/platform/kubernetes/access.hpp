@@ -16,7 +16,7 @@ struct Access {
     std::string namespace_name;
 
     /// Blocks while it reads the CA and namespace files and checks the token file, so call it at
-    /// configuration time. Errors: invalid_argument, and those of read_whole_file().
+    /// configuration time. Errors: invalid_argument, and those of read_text_file().
     static result<Access> load(const KubernetesOptions& options);
 };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api_client.hpp"
 
+#include "base/byte_encoding.hpp"
 #include "platform/support/json.hpp"
 #include "platform/support/text.hpp"
 #include "tls/secret_file.hpp"
@@ -37,7 +38,7 @@ http::Request ApiClient::request_for(std::string method, Resource resource, cons
 }
 
 net::Task<ApiClient::Object> ApiClient::get(Resource resource, std::string name, Instant deadline) {
-    return call("get", resource, request_for("GET", resource, '/' + http::percent_encoded(name)), deadline);
+    return call("get", resource, request_for("GET", resource, '/' + percent_encoded(name)), deadline);
 }
 
 net::Task<ApiClient::Object> ApiClient::create(Resource resource, boost::json::value object,
@@ -49,7 +50,7 @@ net::Task<ApiClient::Object> ApiClient::create(Resource resource, boost::json::v
 
 net::Task<ApiClient::Object> ApiClient::update(Resource resource, boost::json::value object, DryRun dry_run,
                                                Instant deadline) {
-    const std::string name = http::percent_encoded(string_at(object, "/metadata/name"));
+    const std::string name = percent_encoded(string_at(object, "/metadata/name"));
     http::Request request =
         request_for("PUT", resource, fmt::format("/{}{}", name, dry_run == DryRun::Yes ? "?dryRun=All" : ""));
     request.body = boost::json::serialize(object);
@@ -59,7 +60,7 @@ net::Task<ApiClient::Object> ApiClient::update(Resource resource, boost::json::v
 net::Task<result<void>> ApiClient::list(Resource resource, std::string label_selector, OnItem on_item,
                                         Instant deadline) {
     const std::string query =
-        fmt::format("?labelSelector={}&limit={}", http::percent_encoded(label_selector), page_items_max);
+        fmt::format("?labelSelector={}&limit={}", percent_encoded(label_selector), page_items_max);
     std::string continuation;
     for (std::size_t pages = 0; pages < pages_max; ++pages) {
         http::Request request = request_for("GET", resource, query + continuation);
@@ -71,7 +72,7 @@ net::Task<result<void>> ApiClient::list(Resource resource, std::string label_sel
         for (const boost::json::value& item : *items) on_item(item);
         const std::string next = string_at(*page, "/metadata/continue");
         if (next.empty()) co_return result<void>{};
-        continuation = "&continue=" + http::percent_encoded(next);
+        continuation = "&continue=" + percent_encoded(next);
     }
     co_return Error{Errc::too_large,
                     describe("list", resource),

@@ -8,17 +8,14 @@
 
 namespace muster::platform {
 
-/// tls::read_file() as text, which may be empty. Blocks. `what` names the file in errors: "token file".
-/// Errors: not_found, permission_denied, invalid_argument (not a regular file), too_large, io.
-result<std::string> read_whole_file(const std::string& what, const std::string& path, std::size_t bytes_max);
-
-/// Runs read_whole_file() on a short-lived thread, `muster-file`. A file system that hangs occupies one
-/// thread at most, and the destructor does not wait for it. Runtime's thread only; one read() at a time.
+/// Runs read_text_file() for a regular file on a short-lived thread, `muster-file`. A file system that hangs
+/// occupies one thread at most, and the destructor does not wait for it. Runtime's thread only; one read() at
+/// a time.
 class FileReader {
 public:
     FileReader(net::Runtime& runtime, std::string what, std::string path, std::size_t bytes_max);
 
-    /// Errors: those of read_whole_file(), timed_out, cancelled.
+    /// Errors: those of read_text_file(), timed_out, cancelled.
     net::Task<result<std::string>> read(Instant deadline);
     const std::string& path() const noexcept { return path_; }
 

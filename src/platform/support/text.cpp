@@ -23,8 +23,4 @@ std::string_view without_trailing_newlines(std::string_view text) noexcept {
     return text;
 }
 
-std::string_view without_byte_order_mark(std::string_view text) noexcept {
-    return text.starts_with("\xEF\xBB\xBF") ? text.substr(3) : text;
-}
-
 } // namespace muster::platform

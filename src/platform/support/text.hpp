@@ -14,7 +14,5 @@ std::string printable(std::string_view text, std::size_t bytes_max = 300);
 bool is_visible_ascii(std::string_view text) noexcept;
 
 std::string_view without_trailing_newlines(std::string_view text) noexcept;
-/// Editors on Windows put one at the start of a UTF-8 file.
-std::string_view without_byte_order_mark(std::string_view text) noexcept;
 
 } // namespace muster::platform

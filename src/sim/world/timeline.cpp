@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "base/utf8.hpp"
 #include "sim/world/timeline/page.hpp"
 #include <algorithm>
 #include <boost/json.hpp>
@@ -13,34 +14,6 @@ namespace {
 
 namespace json = boost::json;
 using Entry = Recorder::Entry;
-
-/// How many bytes of `text` from `at` on are one well-formed character of UTF-8; 0: none.
-std::size_t character_bytes(std::string_view text, std::size_t at) noexcept {
-    const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-    const unsigned char lead = byte(at);
-    if (lead < 0x80) return 1;
-    const std::size_t bytes = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
-    if (lead < 0xc2 || lead > 0xf4 || at + bytes > text.size()) return 0;
-    for (std::size_t i = 1; i < bytes; ++i)
-        if ((byte(at + i) & 0xc0) != 0x80) return 0;
-    const unsigned char second = byte(at + 1);
-    const bool overlong = (lead == 0xe0 && second < 0xa0) || (lead == 0xf0 && second < 0x90);
-    const bool surrogate = lead == 0xed && second >= 0xa0;
-    const bool too_large = lead == 0xf4 && second >= 0x90;
-    return overlong || surrogate || too_large ? 0 : bytes;
-}
-
-/// The page is UTF-8: other bytes become U+FFFD.
-std::string to_utf8(std::string_view text) {
-    std::string clean;
-    clean.reserve(text.size());
-    for (std::size_t at = 0; at < text.size();) {
-        const std::size_t bytes = character_bytes(text, at);
-        clean += bytes == 0 ? std::string_view("\xef\xbf\xbd") : text.substr(at, bytes);
-        at += std::max<std::size_t>(1, bytes);
-    }
-    return clean;
-}
 
 std::string escape_html(std::string_view text) {
     std::string escaped;

@@ -2,6 +2,7 @@
 #include "bootstrap_command.hpp"
 
 #include "answers.hpp"
+#include "base/byte_encoding.hpp"
 #include "table.hpp"
 #include "views.hpp"
 #include <array>

@@ -17,7 +17,6 @@ class BlockingLoop;
 
 namespace muster::tools {
 
-using platform::http::percent_encoded;
 using platform::http::TrustFiles;
 using platform::http::Url;
 using Trust = std::shared_ptr<const platform::http::Trust>;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "entity_command.hpp"
 
+#include "base/byte_encoding.hpp"
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <map>
@@ -16,11 +17,7 @@ constexpr std::size_t retried_together_max = 256;
 constexpr std::size_t retried_bytes_max = 16'000;
 
 /// Leaves the percent signs as they are.
-std::string fully_encoded(std::string_view text) {
-    std::string all;
-    for (const char byte : text) all += byte == '%' ? "%" : percent_encoded({&byte, 1});
-    return all;
-}
+std::string fully_encoded(std::string_view text) { return percent_encoded(text, "-._~%"); }
 
 std::int64_t count_at(const boost::json::value& object, std::string_view name) {
     const boost::json::value& count = at(object, name);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// muster: shows and changes a cluster from the command line. operations.md describes it.
 #include "answers.hpp"
+#include "base/byte_encoding.hpp"
 #include "base/problem_text.hpp"
 #include "bootstrap_command.hpp"
 #include "entity_command.hpp"

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "shape_command.hpp"
 
+#include "base/byte_encoding.hpp"
 #include "table.hpp"
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>

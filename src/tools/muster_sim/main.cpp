@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// muster-sim: worlds from seeds. `muster-sim --help` and src/doc/muster-sim.md describe it.
+#include "base/text_file.hpp"
 #include "child.hpp"
 #include "options.hpp"
 #include "report.hpp"
@@ -12,7 +13,6 @@
 #include <fstream>
 #include <list>
 #include <poll.h>
-#include <sstream>
 #include <system_error>
 #include <vector>
 #ifdef MUSTER_MUTANTS
@@ -25,6 +25,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::size_t default_nodes = 7;
+constexpr std::size_t scenario_bytes_max = std::size_t{16} << 20U;
 
 /// Reports an external error in one line; exit code CannotRun (or Usage).
 struct Trouble {
@@ -84,11 +85,12 @@ private:
             scenario_of(seeds_.first);
             return;
         }
-        std::ifstream file(options_.scenario);
-        std::ostringstream text;
-        text << file.rdbuf();
-        if (!file) throw Trouble{fmt::format("cannot read {}", options_.scenario)};
-        auto parsed = sim::Scenario::from_json(text.str());
+        const auto text =
+            read_text_file("scenario file", options_.scenario, scenario_bytes_max, FileKind::Any);
+        if (!text)
+            throw Trouble{text.error().message(),
+                          text.error() == Errc::malformed ? ExitCode::Usage : ExitCode::CannotRun};
+        auto parsed = sim::Scenario::from_json(*text);
         if (!parsed)
             throw Trouble{fmt::format("{}: {}", options_.scenario, parsed.error().message()),
                           ExitCode::Usage};

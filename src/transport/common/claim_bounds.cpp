@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "claim_bounds.hpp"
 
+#include "base/byte_encoding.hpp"
 #include "base/crash_role.hpp"
 #include "base/failover_role.hpp"
 #include "tls/uri_pattern.hpp"
@@ -37,8 +38,8 @@ std::string ClaimBounds::uri_for(std::string_view pattern, std::string_view role
                                  std::string_view data_center) const {
     const std::array<tls::Placeholder, 4> places{{{cluster, cluster_name_},
                                                   {cluster_hash, cluster_hash_},
-                                                  {role_place, tls::percent_encoded(role)},
-                                                  {data_center_place, tls::percent_encoded(data_center)}}};
+                                                  {role_place, percent_encoded(role)},
+                                                  {data_center_place, percent_encoded(data_center)}}};
     return tls::filled(pattern, places);
 }
 

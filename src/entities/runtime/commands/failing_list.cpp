@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "failing_list.hpp"
 
+#include "base/byte_encoding.hpp"
 #include "entities/runtime/common/back_off.hpp"
 #include "entities/runtime/store_access/storage.hpp"
 #include "row_json.hpp"

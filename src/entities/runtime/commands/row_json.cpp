@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "row_json.hpp"
 
+#include "base/byte_encoding.hpp"
 #include "base/utf8.hpp"
 #include "entities/store/row_names.hpp"
 #include <boost/algorithm/hex.hpp>
@@ -15,12 +16,6 @@ const StoredMessage* message_in(const StoredRow& row) noexcept {
 }
 
 } // namespace
-
-std::string to_hex(std::string_view bytes) {
-    std::string text;
-    boost::algorithm::hex_lower(bytes, std::back_inserter(text));
-    return text;
-}
 
 bool is_failing(const StoredRow& row) noexcept {
     const StoredMessage* const message = message_in(row);

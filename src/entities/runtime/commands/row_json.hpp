@@ -20,6 +20,5 @@ struct ResolutionRequest {
 result<ResolutionRequest> parse_resolution(Resolution::Action action, std::string_view json);
 /// The bytes that a member of that JSON object has in hexadecimal, or none. Error: malformed.
 result<std::string> parse_hex_member(std::string_view json, std::string_view member);
-std::string to_hex(std::string_view bytes);
 
 } // namespace muster::sharding

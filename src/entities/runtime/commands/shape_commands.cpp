@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "shape_commands.hpp"
 
+#include "base/byte_encoding.hpp"
 #include "entities/runtime/store_access/shape_registry.hpp"
 #include "row_json.hpp"
 #include "shape_json.hpp"

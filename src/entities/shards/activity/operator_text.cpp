@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operator_text.hpp"
 
+#include "base/byte_encoding.hpp"
 #include "entities/shards/group/message_subject.hpp"
 #include <charconv>
 
@@ -20,7 +21,7 @@ std::string key_as_arguments(std::string_view key) {
         if (is_plain && byte != '%')
             encoded += rest.substr(0, size);
         else
-            encoded += fmt::format("%{:02X}", static_cast<unsigned char>(byte));
+            encoded += percent_encoded({&byte, 1}, {});
         rest.remove_prefix(is_plain ? size : 1);
     }
     return needs_encoding ? fmt::format("--encoded \"{}\"", encoded) : fmt::format("\"{}\"", key);

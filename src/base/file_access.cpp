@@ -8,7 +8,7 @@
 #include <unistd.h>
 #include <vector>
 
-namespace muster::tls {
+namespace muster {
 namespace {
 
 /// `path` as one operand of a shell command.
@@ -112,4 +112,4 @@ std::string denied_access_advice(const std::string& path) {
     return fmt::format("{}: {}", ownership, file_cure(path, file));
 }
 
-} // namespace muster::tls
+} // namespace muster

@@ -6,7 +6,7 @@
 #include <string>
 #include <sys/stat.h>
 
-namespace muster::tls {
+namespace muster {
 
 /// Refuses a file that others could have read or written (PostgreSQL's rule). Errors: invalid_argument.
 result<void> check_private(const std::string& subject, const std::string& path, const struct stat& file);
@@ -14,4 +14,4 @@ result<void> check_private(const std::string& subject, const std::string& path, 
 /// The advice for a `path` whose opening has failed with EACCES. Blocks.
 std::string denied_access_advice(const std::string& path);
 
-} // namespace muster::tls
+} // namespace muster
