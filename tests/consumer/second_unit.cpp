@@ -3,7 +3,6 @@
 
 #include <muster/address.hpp>
 #include <muster/buffer.hpp>
-#include <muster/ensure.hpp>
 #include <muster/error.hpp>
 #include <muster/hash.hpp>
 #include <muster/log.hpp>

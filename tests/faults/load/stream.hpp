@@ -8,10 +8,10 @@
 #include <boost/json.hpp>
 #include <cstring>
 #include <map>
-#include <muster/ensure.hpp>
 #include <muster/muster.hpp>
 #include <mutex>
 #include <random>
+#include <stdexcept>
 #include <thread>
 
 namespace load {
@@ -85,7 +85,7 @@ private:
     bool send_next(const muster::ClusterDaemonHandle& node, std::string& bytes) {
         const Header header{options_.id, queued_};
         const std::string_view payload{bytes.data(), options_.sizes[header.number % options_.sizes.size()]};
-        MUSTER_ENSURE(payload.size() >= sizeof header, "a payload has room for its header");
+        if (payload.size() < sizeof header) throw std::length_error{"a payload has no room for its header"};
         std::memcpy(bytes.data(), &header, sizeof header);
         // The manifest keeps changing, so that faults also hit the definitions of interned texts.
         if (header.number % 1024 == 0) manifest_ = "type" + std::to_string(header.number);
