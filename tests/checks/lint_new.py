@@ -30,6 +30,7 @@ LAST_LINTED = 'a9fc5dbd'
 UNIT_FILES_MAX = 100
 INCLUDE_BLOCK = re.compile(rb'(?m)(?:^#include .*\n)+')
 INCLUDED_FOLDERS = re.compile(rb'(?<=#include ")[^"\n]*/')
+INSTALLED_INCLUDE = re.compile(rb'(?<=#include )<(muster/[^>\n]*)>')
 TSC = ('tsc --allowJs --checkJs --noEmit --strict --noUnusedLocals --noUnusedParameters --noImplicitReturns '
        '--allowUnreachableCode false --skipLibCheck --target es2022').split()
 
@@ -55,6 +56,7 @@ def differing_files(root, commit, *filters):
 
 def without_included_folders(text):
     """Also sorts adjacent includes, because the formatter orders them by their paths."""
+    text = INSTALLED_INCLUDE.sub(rb'"\1"', text)
     return INCLUDE_BLOCK.sub(lambda block: b''.join(sorted(INCLUDED_FOLDERS.sub(b'', block[0]).splitlines(True))), text)
 
 
