@@ -37,6 +37,7 @@ constexpr std::array retired_table{
             "the resolver always downs as few members as explain the broken links"},
     Retired{"fair-queues", retired_switch, "true", "a backlog always delays only its own recipient"},
     Retired{"bounded-backlogs", retired_switch, "true", "a full mailbox always pauses its busiest senders"},
+    Retired{"pace-bursts", retired_switch, "false", "a stream always leaves room for other recipients"},
     Retired{"flush-on-leave", retired_switch, "true", "a leave always waits for queued tells"},
     Retired{"withdraw-on-broken-link", retired_switch, "true",
             "with failover-after, a host behind a broken link always hands its shards over"},

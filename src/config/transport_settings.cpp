@@ -120,8 +120,6 @@ void add_limits(Settings& s, Config& config) {
           "Maximum memory for partly received frames and tells; 0 is 16 frames.");
     s.add("association-bytes-max", size(t.association_bytes_max, 1),
           "Maximum bytes of unacknowledged tells per peer.");
-    s.add("pace-bursts", boolean(t.pace_bursts),
-          "Keeps streams of async_tell and async_publish at the pace of the link.");
     s.add("priority-bytes-max", size(t.priority_bytes_max, 1),
           "Maximum bytes of unacknowledged priority tells per peer. Shard groups may queue as much again.");
     s.add("tell-window-bytes", size(t.tell_window_bytes, 64 * 1024, 1024 * 1024 * 1024),

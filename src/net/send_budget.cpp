@@ -9,7 +9,6 @@ namespace muster::net {
 
 SendBudget::Iteration::Iteration(const LoopContext& loop) noexcept
     : budget_(of_this_thread()), outer_(std::exchange(budget_.loop_, &loop)) {
-    budget_.has_run_loop_ = true;
     budget_.iteration_start_.reset();
     budget_.begin();
 }

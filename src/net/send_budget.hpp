@@ -49,8 +49,6 @@ public:
     bool ends_iteration() const noexcept { return ends_iteration_; }
     /// The loop that this thread is running, or null.
     const LoopContext* loop() const noexcept { return loop_; }
-    /// Whether this thread has ever run a loop.
-    bool has_run_loop() const noexcept { return has_run_loop_; }
     /// Differs between any two iterations on this thread.
     std::uint64_t number() const noexcept { return number_; }
     /// The loop passes on the time that it has read for its timers, which saves another reading.
@@ -75,7 +73,6 @@ private:
     bool is_used_up_ = false;
     bool has_yielded_ = false; ///< since it was used up
     bool ends_iteration_ = false;
-    bool has_run_loop_ = false;
 };
 
 } // namespace muster::net

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// A call of Topics::async_publish that is under way.
-#include "node/paced_send.hpp"
 #include <muster/node/completion.hpp>
 #include <mutex>
 
@@ -30,11 +29,6 @@ public:
     }
     /// For the owner of a part that is not settled.
     bool is_cancelled() const noexcept { return caller_.is_over(); }
-    /// As detail::pace. For the owner of a part that is not settled.
-    void pace(detail::PacedTarget& target, std::string_view recipient, const Tell& message) {
-        const std::scoped_lock lock{mutex_};
-        detail::pace(complete_.pending, target, recipient, message);
-    }
     void settle(result<void> outcome) {
         const std::scoped_lock lock{mutex_};
         if (outcome_) outcome_ = std::move(outcome);

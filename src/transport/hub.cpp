@@ -78,7 +78,6 @@ std::shared_ptr<wire::ExcessBudget> HubControl::excess_budget() const { return h
 TellResult HubControl::tell_from_loop(const ActorAddress& to, const Tell& tell) {
     return or_no_route(hub_.table().tell_from_loop(to, tell), hub_.counters);
 }
-bool HubControl::paces_bursts() const noexcept { return hub_.options.pace_bursts; }
 void HubControl::set_own_side(const OwnSide& side) { hub_.budgets->side.set(side); }
 void HubControl::mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) {
     hub_.mark_tells(report, lane);
@@ -132,7 +131,6 @@ void Hub::serve(ReportTarget& node, std::shared_ptr<RemoteMessageSink> s) {
     reporter.start(node);
     sink = std::move(s);
     started = true;
-    runtime.post([line = lifeline] { line->note_running(); });
     neighbours_ = LoopNeighbours::of(runtime);
     neighbours_->push_back(this);
     acceptor_.start();

@@ -62,7 +62,6 @@ public:
     std::optional<Errc> shortage() override;
     std::shared_ptr<wire::ExcessBudget> excess_budget() const override;
     TellResult tell_from_loop(const ActorAddress& to, const Tell& tell) override;
-    bool paces_bursts() const noexcept override;
     std::span<net::Runtime* const> loops() const noexcept override { return {}; }
     bool owes_reply(std::size_t /*loop*/) const override { return false; }
     void when_settled(UniqueFunction<void()> action) override { action(); }

@@ -53,8 +53,6 @@ public:
 
     /// As ClusterTransport::tell_actor(), for a tell without priority. It needs fewer atomic operations.
     virtual TellResult tell_from_loop(const ActorAddress& to, const Tell& tell) = 0;
-    /// TcpTransportOptions::pace_bursts.
-    virtual bool paces_bursts() const noexcept = 0;
 
     /// For the first round of a leave: pauses these recipients at all peers, in place of the last call's.
     virtual void pause_senders(const wire::PauseRules& rules) = 0;

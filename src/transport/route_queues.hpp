@@ -9,12 +9,9 @@ namespace muster::transport {
 /// A tell with a larger frame is fragmented, and takes no room from smaller ones.
 inline constexpr std::size_t unfragmented_bytes_max = 256 * 1024;
 
-/// Whether a backlog on this route delays only its own recipient. That holds for every route of a
-/// TcpClusterTransport, also for the one to the node itself.
-bool has_fair_queues(const TellRoute& route) noexcept;
-
-/// Whether the transport's tell() keeps a watch's notice behind all tells that are queued or wait for room.
-bool orders_watch_messages(const TellRoute& route) noexcept;
+/// True for every route of a TcpClusterTransport, also for the one to the node itself. A backlog then delays
+/// only its own recipient, and a watch's notice stays behind all tells that are queued or wait for room.
+bool has_lane_queues(const TellRoute& route) noexcept;
 /// Whether it has accepted messages about watches that still wait behind a full queue or fragmented tells.
 bool has_waiting_watch_messages(const TellRoute& route) noexcept;
 /// Whether the peer has paused the recipient of `tell`.

@@ -5,7 +5,6 @@
     bench_links_test.py [BUILD]
 
 No bound here is a speed: a busy host can only make a link slower than it was asked to be."""
-import dataclasses
 import json
 import pathlib
 import shutil
@@ -147,7 +146,7 @@ class Tables(unittest.TestCase):
         self.assertEqual(page.count('Ask beside'), 1)
 
     def test_each_table_needs_all_its_situations(self):
-        for situations in (TO_OTHER_RECIPIENTS[1:], [*TO_OTHER_RECIPIENTS, 'paced']):
+        for situations in (TO_OTHER_RECIPIENTS[1:], [*TO_OTHER_RECIPIENTS, 'rival']):
             self.assertIn('all situations and round trips', self.publish(result(situations=situations)))
 
     def test_a_part_of_the_table_is_not_published(self):
@@ -198,18 +197,6 @@ class Programs(unittest.TestCase):
             receiver.call('handlers')
             sender.call('stream', 'handlers', workloads.MESSAGE_BYTES)
             receiver.await_status('two tells each', lambda status: status['bytes'] > 2000 * workloads.MESSAGE_BYTES)
-
-    def test_the_nodes_get_only_the_setting_of_their_situation(self):
-        def settings(ends):
-            variables = pathlib.Path(f'/proc/{ends.pair().sender.process.pid}/environ').read_text().split('\0')
-            return {'settings': [one for one in variables if one.startswith('MUSTER_')]}
-
-        probes = {name: dataclasses.replace(SITUATIONS[name], workload=settings)
-                  for name in ('beside', 'paced')}
-        with mock.patch.dict(SITUATIONS, probes):
-            found = driver.measure(BUILD, driver.Plan(list(probes), [2], [100], 1, quick=True), lambda _: None, None)
-        self.assertEqual([found['runs'][f'{name}, 2 ms'][MUSTER][0]['settings'] for name in probes],
-                         [[], ['MUSTER_PACE_BURSTS=true']])
 
     def test_a_connection_counts_only_for_the_program_that_has_it(self):
         with open_network(BUILD, Link(2, 100)) as network:

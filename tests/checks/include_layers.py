@@ -161,13 +161,13 @@ def layer_of(path):
                 'entity_store.hpp': 'entity_store', 'memory_entity_store.hpp': 'entity_store'}.get(rest[1], 'sharding')
     if parts[:2] == ('src', 'transport'):
         # Its interfaces to the node.
-        if rest[1] in ('flush_report.hpp', 'node_interface.hpp', 'loop_receiver.hpp', 'paced_target.hpp',
+        if rest[1] in ('flush_report.hpp', 'node_interface.hpp', 'loop_receiver.hpp',
                        'route_queues.hpp', 'open_port.hpp'):
             return 'transport'
         return 'transport/wiring' if len(rest) == 2 or rest[1] == 'loops' else f'transport/{rest[1]}'
     if parts[:2] == ('src', 'node'):
         # Higher layers use them too.
-        if rest[1] in ('group_reporter.hpp', 'leave_steps.hpp', 'own_stalls.hpp', 'paced_send.hpp'):
+        if rest[1] in ('group_reporter.hpp', 'leave_steps.hpp', 'own_stalls.hpp'):
             return 'node'
         return 'node/daemon' if len(rest) == 2 else f'node/{rest[1]}'
     return rest[0] if rest[0] in ALLOWED else None

@@ -11,8 +11,10 @@ from harness import free_address, require_checks
 from releases import COMMITS
 
 # These select nothing. A saved file may name them, and every other key must keep its value.
-RETIRED_SETTINGS = {'defaults', 'fair-queues', 'bounded-backlogs', 'flush-on-leave', 'withdraw-on-broken-link'}
-RETIRED_SCENARIO_KEYS = {'defaults', 'defaults_mixed', 'fair_queues', 'fair_queues_mixed', 'bounded_backlogs',
+RETIRED_SETTINGS = {'defaults', 'pace-bursts',
+                    'fair-queues', 'bounded-backlogs', 'flush-on-leave', 'withdraw-on-broken-link'}
+RETIRED_SCENARIO_KEYS = {'defaults', 'pace_bursts', 'previous_release_permille',
+                         'defaults_mixed', 'fair_queues', 'fair_queues_mixed', 'bounded_backlogs',
                          'bounded_backlogs_mixed', 'withdraw_on_broken_link', 'withdraw_on_broken_link_mixed'}
 RETIRED_SETTINGS |= {'fast-failover', 'indirectly-connected'}
 RETIRED_SCENARIO_KEYS |= {'fast_failover'}

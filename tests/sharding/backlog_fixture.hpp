@@ -23,7 +23,6 @@ protected:
         sim::WorldOptions options{.nodes = 2};
         options.config.daemon.workers = 1;
         options.config.transport.association_bytes_max = association_bytes_max;
-        options.config.transport.pace_bursts = paces_bursts;
         options.links.delay.min = options.links.delay.max = 5ms;
         options.links.bytes_per_second = queue_bytes;
         options.network.hash_payloads = false;
@@ -97,7 +96,6 @@ protected:
     }
 
     std::size_t association_bytes_max = queue_bytes;
-    bool paces_bursts = false;
     bool waits_for_cluster = true;
     bool is_streaming = true;
     std::size_t next_sink = 0;

@@ -209,16 +209,6 @@ TEST_F(FairQueues, TheStreamItselfStillGetsFull) {
     EXPECT_GT(all_sent * 1100, queue_bytes);
 }
 
-TEST_F(FairQueues, PacingWorksBesideThem) {
-    paces_bursts = true;
-    start();
-    await_stream(16'384);
-    world->run_for(3s);
-    expect_prompt(ask());
-    EXPECT_LT((all_sent - all_arrived) * 16'384, queue_bytes / 4);
-    expect_no_loss();
-}
-
 TEST_F(FairQueues, ActOnTellsThatPrecedeTheHandshake) {
     waits_for_cluster = false;
     start();

@@ -62,20 +62,7 @@ TEST(SimActors, HealthyAsksSucceedBesideEachKindOfSlowParty) {
         scenario.fault_time = 1s;
         scenario.quiet = 1s;
         EXPECT_EQ(run(scenario).detail, "") << seed;
-        scenario.pace_bursts = true;
-        EXPECT_EQ(run(scenario).detail, "") << seed << ", paced";
     }
-}
-
-TEST(SimActors, PacingIsDrawnAndSavedButOffInAnOlderFile) {
-    std::set<bool> drawn;
-    for (std::uint64_t seed = 1; seed <= 60; ++seed) {
-        const Scenario scenario = drawn_actors(seed);
-        drawn.insert(scenario.pace_bursts);
-        EXPECT_EQ(Scenario::from_json(scenario.to_json()).value().pace_bursts, scenario.pace_bursts) << seed;
-    }
-    EXPECT_EQ(drawn.size(), 2U);
-    EXPECT_FALSE(Scenario::from_json(R"({"seed": 1})").value().pace_bursts);
 }
 
 TEST(SimActors, ANodeThatStopsDuringACensusLeavesNoCoroutine) {

@@ -32,14 +32,13 @@ constexpr std::size_t worker_count = 2;
 }
 
 struct RelayedNode {
-    RelayedNode(Backend backend, bool paces_bursts) : runtime(silent_runtime(backend)) {
+    explicit RelayedNode(Backend backend) : runtime(silent_runtime(backend)) {
         RemoteAdapterConfig config;
         config.transport.cluster_name = "relayed";
         config.transport.listen_host = ResettingRelay::node_host;
         config.transport.advertised_host = ResettingRelay::public_host;
         config.transport.listen_port = relay.port();
         config.transport.same_host = SameHost::Off;
-        config.transport.pace_bursts = paces_bursts;
         config.daemon.workers = worker_count;
         node.emplace(Node::start(*runtime, std::move(config)).value());
         runtime->start_thread();
@@ -66,7 +65,7 @@ class RelayedNodes : public testing::TestWithParam<Backend> {
 protected:
     void SetUp() override {
         for (std::size_t i = 0; i < node_count; ++i) {
-            nodes.emplace_back(GetParam(), i % 2 == 0);
+            nodes.emplace_back(GetParam());
             node(i).join(node(0).address());
             ASSERT_TRUE(node(i).async_up(use_future).get());
         }

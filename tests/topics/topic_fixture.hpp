@@ -12,14 +12,12 @@ class TopicFlow : public testing::Test {
 protected:
     using Outcome = std::shared_ptr<std::optional<result<void>>>;
 
-    virtual bool paces_bursts() const { return false; }
     virtual bool has_early_verdicts() const { return true; }
     void SetUp() override {
         for (std::size_t i = 0; i < 3; ++i) world.add_host();
         for (std::size_t i = 0; i < 3; ++i) {
             auto config = has_early_verdicts() ? world.config(i) : without_early_verdicts(world.config(i));
             config.daemon.workers = 1;
-            config.transport.pace_bursts = paces_bursts();
             world.start(i, config);
         }
         ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));

@@ -159,16 +159,5 @@ TEST_F(TopicFlow, APublisherThatIsAccusedDoesNotSkipItsOwnSubscribers) {
     EXPECT_TRUE(world.run_until([&] { return heard == sent; }));
 }
 
-class PacedTopicsBesideAFrozenMember : public TopicsBesideAFrozenMember {
-protected:
-    bool paces_bursts() const override { return true; }
-};
-
-TEST_F(PacedTopicsBesideAFrozenMember, HoldNoCallForItOnceItIsUnreachable) {
-    run_until_unreachable();
-    for (int i = 0; i < 20; ++i) EXPECT_EQ(soon(publish(skip)), "succeeded") << "call " << i;
-    EXPECT_EQ(heard, sent);
-}
-
 } // namespace
 } // namespace muster::test

@@ -99,8 +99,7 @@ def measure(build: Path, plan: Plan, say: Callable[[str], None], baseline: Optio
     def run(job: Job, number: int) -> Run:
         situation, began = SITUATIONS[job.situation], time.monotonic()
         with open_network(build, situation.link(job.round_trip_ms, emulated["mbit"])) as network:
-            ends = Ends(network, build, sides[job.side], number, _QUICK_TIME_SCALE if plan.quick else 1,
-                        situation.setting)
+            ends = Ends(network, build, sides[job.side], number, _QUICK_TIME_SCALE if plan.quick else 1)
             return {**situation.workload(ends), "line": network.line.call("status"),
                     "seconds": time.monotonic() - began}
 

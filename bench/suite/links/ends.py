@@ -32,7 +32,6 @@ class Ends:
     libraries: Optional[Libraries] = None  # None: plain TCP
     seed: int = 0  # of the packet loss
     time_scale: float = 1  # shortens a --quick run
-    setting: str = ""  # a boolean one that the nodes turn on
 
     def seconds(self, fixed: float, round_trips: int = 0) -> float:
         return self.time_scale * fixed + round_trips * self.network.link.round_trip_ms / 1000
@@ -78,8 +77,6 @@ class Ends:
     def _node(self, host: str, port: int, seed_host: str, *flags: str) -> Program:
         assert self.libraries
         name, build = ("sender", self.libraries.sender) if host == NEAR else ("receiver", self.libraries.receiver)
-        # Not a flag, which a baseline without that setting would refuse.
-        settings = ["env", f"MUSTER_{self.setting.upper().replace('-', '_')}=true"] if self.setting else []
         return self.network.start(host, f"the {name}", [
-            *settings, str(build / MUSTER_END), f"--listen={host}:{port}", f"--seed={seed_host}:{_NODE_PORT}",
+            str(build / MUSTER_END), f"--listen={host}:{port}", f"--seed={seed_host}:{_NODE_PORT}",
             "--bootstrap-expect=0", *flags])

@@ -16,7 +16,7 @@ _PARTS = {NAME: OF_MAIN_TABLES, RECIPIENTS_PART: TO_OTHER_RECIPIENTS, BESIDE_PAR
 _LATE = "†"
 _TROUBLES = {"failed_asks": "Failed asks", "lost_states": "Lost states", "false_alarms": "False alarms"}
 _BETTER = {RATE: "more is better", TIME: "less is better"}
-_CHARTED = ("stream", "beside", "paced", "leave")
+_CHARTED = ("stream", "beside", "leave")
 
 
 def values(result: Result, name: str, round_trip_ms: float, side: str) -> list[float]:

@@ -25,7 +25,6 @@ class Situation:
     loss_percent: float = 0
     skips_slow_start: bool = False
     tcp_as_in: str = ""  # the situation in which plain TCP does the same
-    setting: str = ""  # a boolean one that the nodes turn on
 
     def link(self, round_trip_ms: float, mbit_max: int) -> Link:
         return Link(round_trip_ms, min(self.mbit or mbit_max, mbit_max), self.queue_ms_min, self.loss_percent,
@@ -35,7 +34,6 @@ class Situation:
 _STREAM = Situation("Stream to a handler", RATE, workloads.stream, 1, skips_slow_start=True, tcp_as_in="stream")
 _BESIDE = Situation("Ask beside a stream to a handler", TIME, workloads.asks_beside_stream, 0.2, mbit=100,
                     skips_slow_start=True, tcp_as_in="beside")
-_PACED = replace(_BESIDE, title="Ask beside a paced stream to a handler", setting="pace-bursts")
 
 SITUATIONS = {
     "stream": _STREAM,
@@ -46,11 +44,6 @@ SITUATIONS = {
                        loss_percent=1),
     "leave": Situation("Handover of 50 MB in a leave", RATE, workloads.leave, 1),
     "beside": _BESIDE,
-    "paced": _PACED,
-    "paced-entities": replace(_PACED, title="Ask beside a paced stream to entities",
-                              workload=partial(workloads.asks_beside_stream, to="entities")),
-    "paced-topic": replace(_PACED, title="Ask beside a paced stream to a topic",
-                           workload=partial(workloads.asks_beside_stream, to="topic")),
     "rival": Situation("Ask beside another program's upload", TIME, workloads.asks_beside_upload, 0.06, mbit=10,
                        queue_ms_min=150),
     "pause": Situation("Ask of 100 KiB after small ones", TIME, partial(workloads.ask_after_pause, size=100 * KIB),

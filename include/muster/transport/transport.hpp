@@ -29,8 +29,8 @@ namespace muster {
 
 class ActorLife; // node/actor_life.hpp
 namespace detail {
-class PacedTarget;
 struct Backlog;
+struct RouteAccess;
 } // namespace detail
 
 /// Sends membership messages: best effort, never blocks, never throws. Used on the Runtime's thread.
@@ -171,7 +171,7 @@ public:
     explicit operator bool() const noexcept { return target_ != nullptr; }
 
 private:
-    friend class detail::PacedTarget;
+    friend struct detail::RouteAccess;
     /// False if it is empty, and in a forked child that lacks the node's threads.
     bool has_usable_target() const noexcept;
 

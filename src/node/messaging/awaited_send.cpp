@@ -30,12 +30,7 @@ bool AwaitedSend::is_over() const noexcept {
 void AwaitedSend::forward_to(SendCaller waiter) {
     waiter_ = std::move(waiter);
     const unsigned state = state_.fetch_or(is_forwarded, std::memory_order_acq_rel);
-    if ((state & is_queued) != 0) waiter_->note_queued();
     if ((state & is_stored) != 0) waiter_->complete(take_outcome());
-}
-
-void AwaitedSend::note_queued() noexcept {
-    if ((state_.fetch_or(is_queued, std::memory_order_acq_rel) & is_forwarded) != 0) waiter_->note_queued();
 }
 
 struct TellCopy::Large {

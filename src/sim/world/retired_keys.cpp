@@ -42,7 +42,7 @@ result<void> apply_mixed_release(const json::value& is_mixed, const json::object
 struct RetiredKey {
     std::string_view name;
     json::kind kind = json::kind::bool_;
-    /// Null: the key chose a behaviour that every node has.
+    /// Null: the key has no effect.
     result<void> (*apply)(const json::value& value, const json::object& file, Scenario& s) = nullptr;
 };
 
@@ -53,6 +53,7 @@ constexpr std::array retired_keys{
     RetiredKey{"fast_failover"},
     RetiredKey{"fair_queues"},
     RetiredKey{"fair_queues_mixed"},
+    RetiredKey{"pace_bursts"},
     RetiredKey{"bounded_backlogs"},
     RetiredKey{"bounded_backlogs_mixed"},
     RetiredKey{"withdraw_on_broken_link"},

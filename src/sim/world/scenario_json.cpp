@@ -126,7 +126,6 @@ json::object to_object(const Scenario& s) {
     if (s.pods) o["pods"] = true;
     if (s.bootstrap_expect_all) o["bootstrap_expect_all"] = true;
     if (s.forced_bootstrap) o["forced_bootstrap"] = true;
-    if (s.pace_bursts) o["pace_bursts"] = true;
     if (s.slow_recipients) o["slow_recipients"] = true;
     if (s.cycles) o["cycles"] = true;
     if (s.coroutine_handlers) o["coroutine_handlers"] = true;
@@ -401,7 +400,6 @@ Scenario scenario_from(const json::value& value) {
     fields.boolean("pods", s.pods);
     fields.boolean("bootstrap_expect_all", s.bootstrap_expect_all);
     fields.boolean("forced_bootstrap", s.forced_bootstrap);
-    fields.boolean("pace_bursts", s.pace_bursts);
     fields.boolean("slow_recipients", s.slow_recipients);
     fields.boolean("cycles", s.cycles);
     fields.boolean("coroutine_handlers", s.coroutine_handlers);

@@ -134,7 +134,6 @@ private:
             for (Fault& fault : s.faults) fault.io_loop.reset();
         });
         with([](Scenario& s) { s.large_tells = false; });
-        with([](Scenario& s) { s.pace_bursts = false; });
         with([](Scenario& s) { s.slow_recipients = false; });
         with([](Scenario& s) { s.cycles = false; });
         with([](Scenario& s) { s.certificates = false; });

@@ -35,16 +35,12 @@ public:
     }
     /// Also valid after cut().
     net::LoopLoan& loan() const noexcept { return *loan_; }
-    /// Whether the loop has run since the transport started.
-    bool has_run() const noexcept { return has_run_.load(std::memory_order_relaxed); }
-    void note_running() noexcept { has_run_.store(true, std::memory_order_relaxed); }
     void cut() { gate_.close(); }
 
 private:
     RuntimeGate gate_;
     net::Runtime& node_;
     const bool is_node_loop_;
-    std::atomic<bool> has_run_{false};
     Counters& counters_;
     const std::shared_ptr<net::LoopLoan> loan_;
 };

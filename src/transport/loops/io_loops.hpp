@@ -68,7 +68,6 @@ public:
     TellResult tell_from_loop(const ActorAddress& to, const Tell& tell) override {
         return or_no_route(this->tell(to, tell), home_.counters);
     }
-    bool paces_bursts() const noexcept override { return home_.options.pace_bursts; }
     void set_own_side(const OwnSide& side) override { home_.budgets->side.set(side); }
     std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }
     bool owes_reply(std::size_t loop) const override { return probes_.at(loop).is_pending(); }

@@ -89,7 +89,6 @@ private:
     Violation resumed(const wire::Resumed& reply);
     Violation take_rule(const wire::SessionFrame& frame);
     void release(wire::Lane lane, std::uint64_t consumed);
-    void pace(const wire::SessionFrame& frame);
     void settle(wire::Lane lane);
     void reset_account();
     void note_dropped(std::uint64_t of_application);

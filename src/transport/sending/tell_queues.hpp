@@ -12,7 +12,7 @@
 namespace muster::transport {
 
 /// A lane takes no memory until its first tell. Threads: as LaneQueue.
-class TellQueues final : public muster::detail::PacedTarget {
+class TellQueues final : public TellRoute::Target {
 public:
     /// `frame_bytes_max`: of a tell that is not fragmented.
     TellQueues(QueueOwner& owner, Context& context, std::size_t frame_bytes_max);
@@ -40,21 +40,6 @@ public:
         if (may_be_paused(tell)) return paused_->tell_when_room(tell, std::move(done));
         queue_for(tell).tell_when_room(tell, std::move(done), wait_limit_of(tell));
     }
-    bool may_hold() const noexcept override {
-        if (!is_paced_) return false;
-        const LaneQueue* const queue = find(wire::Lane::Ordinary);
-        return queue != nullptr && queue->may_hold();
-    }
-    void hold(HeldCall call, std::string_view recipient, std::size_t payload_bytes,
-              Duration timeout) override {
-        if (!wire::is_ask_path(recipient))
-            get(wire::Lane::Ordinary).hold(std::move(call), recipient, payload_bytes, timeout);
-    }
-    void end_holds() override {
-        if (may_hold()) get(wire::Lane::Ordinary).end_holds();
-    }
-    bool is_paced() const noexcept { return is_paced_; }
-    bool is_fair() const noexcept { return is_fair_; }
     wire::Lane lane_for(const Tell& tell) const noexcept {
         if (tell.priority) [[unlikely]]
             return wire::Lane::Priority;
@@ -123,7 +108,6 @@ public:
     std::size_t begin(const wire::Agreement& agreement);
     /// In place of begin(), before the first tell, if the queues lead to this node itself.
     void begin_locally() {
-        is_paced_ = false;
         is_fair_ = false;
         begin(wire::agreed_by_all);
     }
@@ -173,7 +157,6 @@ private:
 
     // These come first, because they fill the last word of the base class.
     std::atomic<std::uint8_t> restrictions_{0}; ///< only the Runtime's thread writes it
-    bool is_paced_;                             ///< with pace_bursts, if the queues lead to a link
     bool is_fair_ = true; ///< all lanes but the priority lane, unless the queues lead to this node
 
     QueueOwner& owner_;

@@ -102,7 +102,6 @@ private:
         NodeId node{}; ///< set with `route`
         ActorAddress target;
         TellRoute route; ///< resolved before a shard is routed here; a proxy never needs it
-        detail::PacedTarget* paced = nullptr;  ///< of `route`, if it has one
         std::atomic<bool> is_congested{false}; ///< buffered messages wait for room, and get it first
         std::atomic<bool> is_held{false};      ///< see Router::hold()
         /// A tell has waited for the congested lane in vain, and no buffer has been flushed to it since.

@@ -41,7 +41,7 @@ Router::Buffer::Items Router::LargeAsks::take(Buffer::Position position) {
 
 bool Router::is_large_ask(const Path& path, const Outgoing& out) noexcept {
     return out.asker && !out.is_urgent && bytes_of(out.key, out.tell) > AskReserve::ask_bytes_max &&
-           path.owner && transport::has_fair_queues(path.owner->route);
+           path.owner && transport::has_lane_queues(path.owner->route);
 }
 
 bool Router::may_pass_buffer(const Traffic& traffic, std::string_view key) noexcept {

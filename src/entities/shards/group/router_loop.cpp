@@ -4,7 +4,6 @@
 
 #include "base/invariants.hpp"
 #include "net/loop_check.hpp"
-#include "transport/paced_target.hpp"
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -68,7 +67,6 @@ Router::HostRoute* Router::resolve(NodeId node) {
     if (!peer.route) {
         peer.node = node;
         peer.route = node_.route(peer.target.node());
-        peer.paced = detail::PacedTarget::of(peer.route);
         peer.unfragmented_ask_bytes = std::make_shared<std::atomic<std::size_t>>(0);
     }
     return peer.route ? &peer : nullptr;

@@ -4,7 +4,6 @@
 #include "base/invariants.hpp"
 #include "base/setting_limits.hpp"
 #include "message_subject.hpp"
-#include "node/paced_send.hpp"
 #include "router.hpp"
 #include <algorithm>
 #include <muster/net/runtime.hpp>
@@ -42,8 +41,6 @@ void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell&
         const Sending sending{*this, number};
         if (is_closed_) return Placed{TellResult::NoRoute};
         Path& path = used_path(number);
-        if (path.owner && path.owner->paced && path.owner->paced->may_hold())
-            detail::pace(caller, *path.owner->paced, path.owner->target.path(), message, limit);
         if (path.traffic->tells.empty() && !waits_for_lane(path, out, limit)) [[likely]] {
             if (const Placed placed = place(number, path, out); placed.told != TellResult::Full)
                 return placed;

@@ -47,7 +47,6 @@ void NodeSettings::configure(std::size_t node, RemoteAdapterConfig& config) {
     cluster.failure_detector = FailureDetectorSettings::preset(s_.detection).value();
     config.daemon.workers = s_.workers;
     config.transport.io_loops = s_.io_loops;
-    config.transport.pace_bursts = s_.pace_bursts;
     if (s_.balanced_shards && random_.chance(1, 3)) cluster.app_version = AppVersion::parse("2.0.0").value();
     cluster.bootstrap = bootstrap_expect_.has_value();
     cluster.bootstrap_expect = bootstrap_expect_.value_or(0);

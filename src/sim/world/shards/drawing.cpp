@@ -84,7 +84,6 @@ public:
         finish();
         if (random_.chance(1, 3)) add_workers(s_);
         s_.actors->has_drills = random_.chance(1, 3);
-        s_.pace_bursts = s_.actors->has_drills && random_.chance(1, 2); // only the drills call async_tell
     }
 
     void draw_rolling_failover() {
