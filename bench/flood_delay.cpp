@@ -224,6 +224,7 @@ int flood(const Options& options, Shared& shared) {
     to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     if (::connect(socket, reinterpret_cast<const sockaddr*>(&to), sizeof to) != 0) fail(std::strerror(errno));
     wire::Hello hello;
+    hello.features = wire::features_required;
     hello.cluster_name = cluster;
     hello.from = self;
     hello.to = address_of(shared.port);

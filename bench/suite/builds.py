@@ -16,10 +16,8 @@ def configure(source: Path, build: Path) -> None:
     """Sets up a release build with the benchmarks, unless `build` already is a build directory."""
     if not (build / "build.ninja").is_file():
         options = ["-Dbuildtype=release", "-Dbench=true", "-Ddefault_library=static", "-Dwhole_layers=true"]
-        # The units of src/tools/toolchain.sh. A baseline gets them too, because units decide what can be inlined,
-        # and because 0.11.0 does not compile with its default units. Releases before 0.9.0 lack the option.
-        if "option('unit_sources'" in (source / "meson_options.txt").read_text(encoding="utf-8"):
-            options.append("-Dunit_sources=256")
+        # The units of src/tools/toolchain.sh. A baseline gets them too, because units decide what can be inlined.
+        options.append("-Dunit_sources=256")
         subprocess.run(["meson", "setup", str(build), str(source), *options], check=True, stdout=sys.stderr)
 
 

@@ -52,8 +52,8 @@ public:
     static result<ActorAddress> of(const Address& node, std::string_view path);
     /// The actor at `path` of exactly this incarnation. After a restart of the node, tells to it are dead
     /// letters there, asks fail with Errc::reset, and a watch ends as NodeRemoved. The uid is part of path()
-    /// and text(), so the address can travel as text or as a sender, also through older nodes. Handlers and
-    /// sinks see `path`. The incarnation itself must run 0.4.0 or later; an earlier one finds no handler.
+    /// and text(), so the address can travel as text or as a sender. Handlers and
+    /// sinks see `path`.
     ///
     /// Errors: those of check_path(), for which the uid counts with up to 34 bytes; invalid_argument for a
     /// path below "/temp/ask/".

@@ -11,7 +11,7 @@ namespace muster::detail {
 struct DroppedAsks {
     enum class Reason : std::uint8_t {
         NoConnection,    ///< within association_idle_timeout
-        Refused,         ///< in the handshake, or the peer's release is too old for tells
+        Refused,         ///< in the handshake
         TooLarge,        ///< for the limit that the peer has announced since
         SessionTimedOut, ///< before the peer confirmed them
     };

@@ -12,7 +12,7 @@ namespace {
 
 using ActivityRows = std::vector<boost::json::object>;
 
-/// In a member's report of a queue: 1 if its name has no users' data. Release 0.11.0 reads it as a number.
+/// In a member's report of a queue: 1 if its name has no users' data.
 constexpr std::string_view public_name_field = "publicName";
 
 double figure_of(const boost::json::value* value) {

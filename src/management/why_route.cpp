@@ -45,7 +45,7 @@ public:
             const auto self = weak.lock();
             if (!self) return;
             if (reply) RecentDownings::of(self->daemon_).merge(reply->payload.text());
-            self->has_asked_ = reply || reply.error() == Errc::not_found; // 0.11.0 keeps no list
+            self->has_asked_ = reply.has_value();
             self->report(std::move(waiting));
         };
         daemon_.async_ask(witness->address(), {.target_path = downings_path, .priority = true}, reply_timeout,

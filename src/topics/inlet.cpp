@@ -134,16 +134,15 @@ void Inlet::on_flow(const Delivery& message) {
         services_.count("sharding.topics.dropped.malformed");
         return message.fail("the message is no mark of a topic");
     }
-    const bool is_long = message.text().starts_with(long_receipt_request);
-    if (deferred_->is_empty()) return send_receipt(*message.from(), message.sender(), is_long);
-    deferred_->put_token(mail::make_token(
-        [weak = weak_from_this(), publisher = *message.from(), asker = message.sender(), is_long] {
-            if (const auto self = weak.lock()) self->send_receipt(publisher, asker, is_long);
+    if (deferred_->is_empty()) return send_receipt(*message.from(), message.sender());
+    deferred_->put_token(
+        mail::make_token([weak = weak_from_this(), publisher = *message.from(), asker = message.sender()] {
+            if (const auto self = weak.lock()) self->send_receipt(publisher, asker);
         }));
 }
 
 /// A publisher repeats a mark whose receipt is lost.
-void Inlet::send_receipt(const UniqueAddress& publisher, const ActorAddress& asker, bool is_long) const {
+void Inlet::send_receipt(const UniqueAddress& publisher, const ActorAddress& asker) const {
     if (asker.is_nobody()) return;
     const auto send = [&](const HeldTopics& receipt) {
         const std::string bytes = receipt.encode();
@@ -154,7 +153,7 @@ void Inlet::send_receipt(const UniqueAddress& publisher, const ActorAddress& ask
     };
     const std::shared_ptr<const HeldTopics> receipt = holds_->receipt_for(publisher);
     // With small limits, the transport may refuse a long list every time.
-    if (!is_long || send(*receipt) != TellResult::Queued) static_cast<void>(send(receipt->short_form()));
+    if (send(*receipt) != TellResult::Queued) static_cast<void>(send(receipt->short_form()));
 }
 
 void Inlet::send_resumes() const {

@@ -34,7 +34,7 @@ private:
     void on_addressed(const Delivery& message);
     void on_flow(const Delivery& message);
     bool is_for_this_process(std::string_view uid, const UniqueAddress* from);
-    void send_receipt(const UniqueAddress& publisher, const ActorAddress& asker, bool is_long) const;
+    void send_receipt(const UniqueAddress& publisher, const ActorAddress& asker) const;
     void send_resumes() const;
 
     const NodeServices services_;

@@ -18,7 +18,7 @@ inline bool is_set_of_remote_addresses(const std::vector<Address>& addresses) {
 template <class Fields>
 void fields(Fields& f, Like<ClusterProbeQuery> auto& query) {
     f("voters_digest", query.voters_digest);
-    f.if_set({.features = feature_release_0_12}, "wants_side", query.wants_side);
+    f.if_set("wants_side", query.wants_side);
 }
 
 template <class Fields>
@@ -26,7 +26,7 @@ void fields(Fields& f, Like<ClusterInfoDetail> auto& detail) {
     f("voters", detail.voters)("standing", detail.standing);
     f.check(detail.standing <= JoinStanding::InCluster, "this is no standing of a node");
     f.check(is_set_of_remote_addresses(detail.voters), "the voters must have host and port, and be in order");
-    f.if_set({.features = feature_release_0_12}, "side", detail.side);
+    f.if_set("side", detail.side);
 }
 
 template <class Fields>

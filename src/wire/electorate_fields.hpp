@@ -52,7 +52,7 @@ void fields(Fields& f, Like<SbrElectorateInfo> auto& info) {
         f("answer_ages", info.answer_ages);
     else
         f.if_present("answer_ages", info.answer_ages);
-    f.if_set({.features = feature_release_0_12}, "unknown_to_silent", info.unknown_to_silent);
+    f.if_set("unknown_to_silent", info.unknown_to_silent);
 }
 
 } // namespace muster::wire::detail

@@ -65,10 +65,10 @@ public:
     void if_present(const char* /*name*/, const std::vector<T>& elements) {
         if (!elements.empty()) put(elements);
     }
-    /// A last field that takes no byte if it has its default value, or if the peer lacks `needs`.
+    /// A last field that takes no byte if it has its default value.
     template <class T>
-    void if_set(const Needs& needs, const char* name, const T& value) {
-        if (value != T{}) when(needs, name, value);
+    void if_set(const char* name, const T& value) {
+        if (value != T{}) (*this)(name, value);
     }
     /// Whether every peer gets these bytes.
     bool same_for_all() const noexcept { return same_for_all_; }
@@ -186,8 +186,8 @@ public:
         if (in_.remaining() != 0) (*this)(name, elements);
     }
     template <class T>
-    void if_set(const Needs& needs, const char* name, T& value) {
-        if (in_.remaining() != 0) when(needs, name, value);
+    void if_set(const char* name, T& value) {
+        if (in_.remaining() != 0) (*this)(name, value);
     }
     template <class T>
     void archived(const char* name, T& value) {

@@ -2,6 +2,7 @@
 #include <muster/wire/gossip_packet.hpp>
 
 #include "frame_codec.hpp"
+#include "old_release.hpp"
 #include <cstdint>
 #include <fmt/format.h>
 #include <optional>
@@ -81,6 +82,8 @@ result<GossipPacket> decode_gossip_packet(std::span<const std::byte> bytes) {
                                  fmt::format("its sender has wire versions {} to {}, and this node {} to {}",
                                              head.offer.version_min, head.offer.version_max, own.version_min,
                                              own.version_max));
+    if (wire::is_old_release(head.offer.features))
+        return bad_gossip_packet(Errc::mismatch, wire::old_release_advice("its sender"));
     auto frame = wire::decode_frame(
         *body, {.peer_is_newer = wire::is_newer(head.offer, own), .agreement = *agreement});
     if (!frame) return std::move(frame).error();

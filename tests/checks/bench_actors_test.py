@@ -307,13 +307,13 @@ class Suite(unittest.TestCase):
 
     def test_a_baseline_is_compared_within_each_round_and_is_not_published(self):
         result = self.measure_round_trips()
-        result['baseline'] = {'version': '0.5.0', 'commit': 'abc1234'}
+        result['baseline'] = {'version': '5.0.0', 'commit': 'abc1234'}
         result['runs']['tls']['Erlang'] = result['runs']['tls']['muster']
         result['runs']['tls']['muster, baseline'] = [{'ops_per_s': rate} for rate in (400, 800, 800, 400)]
         self.assertIn('| 0.750 (0.500 to 1.00) |', round_trips.details(result))
         self.json.write_text(json.dumps(result))
         self.assertEqual(self.publish().returncode, 0)
-        self.assertNotIn('0.5.0', self.pages(self.root)[1])
+        self.assertNotIn('5.0.0', self.pages(self.root)[1])
 
     def measure_floods(self, own, other, pairs, names=('ask-1k',)):
         """`own` and `other` set $rate. $pair counts from 1."""
@@ -321,14 +321,14 @@ class Suite(unittest.TestCase):
             for file in floods.targets(names):
                 self.program(f'{side}/{file}', f'cd {self.root}; echo {side} >>order; pair=$(grep -c {side} order)\n'
                              f'{script}\n' + (REPORT.replace('msgs_', 'ops_') if 'patterns' in file else REPORT))
-        baseline = baselines.Baseline(self.root / 'old', {'version': '0.6.0'})
+        baseline = baselines.Baseline(self.root / 'old', {'version': '6.0.0'})
         result = floods.measure(self.root / 'new', actors.Method(pairs, 30), lambda _: None, baseline, names)
-        return {**result, 'build': {'version': '0.7.0'}}
+        return {**result, 'build': {'version': '7.0.0'}}
 
     def test_alternating_pairs_show_a_loss_that_is_smaller_than_the_drift_of_the_machine(self):
         result = self.measure_floods('rate=$((pair == 1 ? 5000 : 90 * pair))', 'rate=$((100 * pair))', 9)
         self.assertEqual((self.root / 'order').read_text().split()[:6], ['new', 'old', 'old', 'new', 'new', 'old'])
-        self.assertIn('| Flood | 0.7.0 | 0.6.0 |', floods.details(result))
+        self.assertIn('| Flood | 7.0.0 | 6.0.0 |', floods.details(result))
         self.assertIn('| ask-1k | 540/s | 500/s | 0.900 | 0.900 to 0.900 | 1 of 9 | slower |', floods.details(result))
 
     def test_both_builds_run_every_flood_with_the_same_arguments(self):
@@ -480,18 +480,12 @@ class Suite(unittest.TestCase):
 
 
 class Builds(unittest.TestCase):
-    def options_for(self, declared):
-        with tempfile.TemporaryDirectory() as scratch, unittest.mock.patch('subprocess.run') as run:
-            source = pathlib.Path(scratch)
-            (source / 'meson_options.txt').write_text(declared)
-            builds.configure(source, source / 'build')
-        return set(run.call_args.args[0])
-
-    def test_a_benchmark_has_the_units_of_the_tests_unless_its_release_lacks_the_option(self):
+    def test_a_benchmark_has_the_units_of_the_tests(self):
         script = 'source src/tools/toolchain.sh; echo "${whole_layers[@]}"'
         units = set(subprocess.check_output(['bash', '-c', script], cwd=baselines.ROOT, text=True).split())
-        self.assertLessEqual(units, self.options_for((baselines.ROOT / 'meson_options.txt').read_text()))
-        self.assertEqual(units - self.options_for(''), {'-Dunit_sources=256'})
+        with tempfile.TemporaryDirectory() as scratch, unittest.mock.patch('subprocess.run') as run:
+            builds.configure(baselines.ROOT, pathlib.Path(scratch) / 'build')
+        self.assertLessEqual(units, set(run.call_args.args[0]))
 
 
 class Spread(unittest.TestCase):

@@ -31,6 +31,7 @@ const std::vector<RetiredKey> retired_keys{{"defaults", "0.14", {"off", "0.11", 
                                            {"fair-queues", "true", {"false"}},
                                            {"bounded-backlogs", "true", {"false"}},
                                            {"flush-on-leave", "true", {"false"}},
+                                           {"pace-bursts", "false", {"true"}},
                                            {"withdraw-on-broken-link", "true", {"false"}}};
 
 Config config_from(Program program, Items arguments = {}, Items environment = {}) {

@@ -52,7 +52,7 @@ bool writes(Enum value, Bytes bytes) {
     return std::ranges::equal(std::span{written.data(), written.size()}, view_of(bytes));
 }
 
-/// What nodes of 0.12.0 write and read, where it depends on the compiler.
+/// The stored form, where it depends on the compiler.
 template <class Enum>
 bool writes_one_as_released(Enum one) {
 #if !defined(__clang__)

@@ -97,8 +97,10 @@ int main(int argc, char** argv) {
         write(out / "fuzz_core", scripts);
 
         // Each side of a connection: a handshake, and what a peer may say behind it.
-        const auto hello = samples::hello();
+        auto hello = samples::hello();
+        hello.features = features_required;
         HelloReply reply;
+        reply.answer = HelloAccepted{muster::wire_version_max, features_required};
         reply.cluster_name = hello.cluster_name;
         reply.from = hello.from;
         std::vector<Bytes> links;

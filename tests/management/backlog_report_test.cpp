@@ -86,7 +86,7 @@ TEST_F(BacklogReport, NamesOnlyShardsLanesAndDeadlocksWithoutAToken) {
 TEST_F(BacklogReport, ShowsANameWithoutATokenOnlyIfItsNodeCallsItPublic) {
     const auto report = [](const Delivery& ask) {
         ask.reply(text(R"({"problems":[
-            {"cause":"Full mailbox","name":"/of/0.10.0","text":"a","waitingBytes":1},
+            {"cause":"Full mailbox","name":"/user/bob","text":"a","waitingBytes":1},
             {"cause":"Full lane","name":"/user/alice","text":"b","waitingBytes":1,"publicName":0},
             {"cause":"New cause","name":"network","text":"c","waitingBytes":1,"publicName":1}]})"));
     };
@@ -94,7 +94,7 @@ TEST_F(BacklogReport, ShowsANameWithoutATokenOnlyIfItsNodeCallsItPublic) {
     EXPECT_EQ(problems(false), "Full mailbox: (its name needs a token) a\n"
                                "Full lane: (its name needs a token) b\n"
                                "New cause: network c\n");
-    EXPECT_EQ(problems(), "Full mailbox: /of/0.10.0 a\nFull lane: /user/alice b\nNew cause: network c\n");
+    EXPECT_EQ(problems(), "Full mailbox: /user/bob a\nFull lane: /user/alice b\nNew cause: network c\n");
 }
 
 TEST_F(BacklogReport, SumsUpWhatItDoesNotNameAndHasMetricsForAll) {

@@ -197,9 +197,9 @@ TEST_F(StuckMessage, IsToldFromATypeThatIsNoActorAndFromAHostThatNeedsAnUpgrade)
     world.network.run_for(5s);
     EXPECT_THAT(put("type=plain&operation=retry&id=ff"), testing::Pair(404, testing::HasSubstr("no Actor")));
 
-    const auto as_release_0_5 = [](const Delivery& ask) { ask.fail("this is no message of Actors"); };
+    const auto lacks_command = [](const Delivery& ask) { ask.fail("this is no message of Actors"); };
     const auto control =
-        world[1].daemon().receive(std::string{service_path_front} + "actors/plain", as_release_0_5).value();
+        world[1].daemon().receive(std::string{service_path_front} + "actors/plain", lacks_command).value();
     for (const auto& answer :
          {put("type=plain&operation=retry&id=ff"), look("/cluster/entity-failures?type=plain")})
         EXPECT_THAT(answer, testing::Pair(400, testing::HasSubstr("upgrade the hosts")));

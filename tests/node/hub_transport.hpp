@@ -12,12 +12,15 @@ namespace muster::test {
 /// A transport around a given Hub.
 class HubTransport final : public ClusterTransport {
 public:
-    explicit HubTransport(std::shared_ptr<transport::Hub> hub) : hub_(std::move(hub)) {}
+    /// It never offers the features in `lacks`, not even those of the services of its node.
+    HubTransport(std::shared_ptr<transport::Hub> hub, std::uint64_t lacks)
+        : hub_(std::move(hub)), lacks_(lacks) {}
     ~HubTransport() override { hub_->abandon(); }
 
     UniqueAddress self() const override { return hub_->identity.self(); }
     void start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) override {
         hub_->start(handler, std::move(sink));
+        hub_->identity.set_offer({.features = hub_->identity.offer().features & ~lacks_});
     }
     void send(const Destination& to, const ClusterMessage& message) noexcept override {
         hub_->routes().send(to, message);
@@ -45,6 +48,7 @@ public:
 
 private:
     const std::shared_ptr<transport::Hub> hub_;
+    const std::uint64_t lacks_;
 };
 
 } // namespace muster::test

@@ -100,7 +100,7 @@ TEST_F(Successor, GetsOnlyTheNoticesOfItsOwnWatches) {
     EXPECT_EQ(notices, 1);
 }
 
-TEST_F(Successor, IgnoresTheNoticeThatANodeOfTheLastReleaseSendsForItsPredecessor) {
+TEST_F(Successor, IgnoresANoticeForItsPredecessor) {
     const Registration handler = watched_handler("/user/living");
     const std::string notice = WatchMessage{WatchMessage::Kind::Ended, 1}.encode();
     ASSERT_EQ(node(2).tell(world[1].node->actor(watch_path), text(notice)), TellResult::Queued);

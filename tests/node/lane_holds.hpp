@@ -43,7 +43,6 @@ public:
         const net::Endpoint endpoint = world.network().address(world.host(machine), *self.address().port);
         const auto hub = std::make_shared<transport::Hub>(*runtime_, config.transport, nullptr,
                                                           runtime_->listen(endpoint, {}).value(), self);
-        hub->identity.set_offer({.features = wire::features_offered & ~lacks});
 
         DaemonConfig& daemon = config.daemon;
         daemon.restarts_when_downed = true;
@@ -52,7 +51,7 @@ public:
         daemon.cluster.seed_nodes = {world[0].address};
         daemon.cluster.gossip_bytes_max = config.transport.frame_bytes_max / 4;
         daemon.join_settings["transport.frame-bytes-max"] = std::to_string(config.transport.frame_bytes_max);
-        node = spawn_daemon(*runtime_, std::make_shared<HubTransport>(hub), daemon).value();
+        node = spawn_daemon(*runtime_, std::make_shared<HubTransport>(hub, lacks), daemon).value();
         world.run_for(std::chrono::seconds{5});
         EXPECT_EQ(node.snapshot().self_status(), MemberStatus::Up);
     }

@@ -98,7 +98,7 @@ TEST_F(LeaseNode, BothSidesWarnOfAJoinerWhoseRecordHasAnotherId) {
 
 class LeaseRecords : public LeaseNode, public testing::WithParamInterface<std::pair<bool, bool>> {};
 
-/// A node of an older release sends nothing, like one that does not know its record.
+/// A node that does not know its record sends nothing.
 TEST_P(LeaseRecords, AreNotComparedUnlessBothSidesKnowThem) {
     const auto record = [](bool is_known) {
         return is_known ? LeaseRecordIdentity{"lease", "1"} : LeaseRecordIdentity{};

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/node/metadata.hpp>
 
-#include "node/common/previous_release.hpp"
 #include "node/metadata/service.hpp"
 #include "world.hpp"
 #include <deque>
@@ -227,12 +226,10 @@ class MetadataInALargerCluster : public testing::Test {
 protected:
     static constexpr std::size_t size = 24;
 
-    /// `previous`: these nodes exchange metadata as release 0.6.0 does.
-    void start(const std::set<std::size_t>& previous = {}) {
+    void start() {
         for (std::size_t node = 0; node < size; ++node) world.add_host();
         for (std::size_t node = 0; node < size; ++node) {
             ClusterDaemonHandle& daemon = world.start(node).daemon();
-            if (previous.contains(node)) disable_metadata_gossip(daemon);
             observers.push_back(daemon.on_metadata([this, node](const MetadataChanged& event) {
                 if (!event.metadata.empty()) heard[{node, event.member}].push_back(event.metadata.at("n"));
             }));
@@ -299,18 +296,8 @@ TEST_F(MetadataInALargerCluster, AFrozenRootDelaysUpdatesOnlyUntilItIsUnreachabl
     EXPECT_THAT(lacking(size - 1, 2), ElementsAre(0));
 }
 
-TEST_F(MetadataInALargerCluster, MembersOfThePreviousReleaseSendAndReceive) {
-    start({0, 1, 5, 6, 7, 20});
-    for (std::size_t node = 0; node < size; ++node) update(node, 1);
-    world.network.run_for(2s);
-    for (std::size_t node = 0; node < size; ++node) EXPECT_THAT(lacking(node, 1), IsEmpty()) << node;
-    EXPECT_EQ(total("transport.frames.malformed"), 0);
-    // Its update and its acknowledgement for each other member.
-    EXPECT_GE(world[5].runtime->metrics().value("node.metadata.messages.direct"), 2 * std::int64_t{size - 1});
-}
-
 TEST_F(MetadataInALargerCluster, TheLastUpdateBeforeALeaveArrives) {
-    start({3});
+    start();
     update(size - 1, 1);
     world.network.run_for(2ms);
     update(size - 1, 2);

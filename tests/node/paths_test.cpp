@@ -44,14 +44,6 @@ std::string draw_any_path(SplitMix64& random) {
     return path;
 }
 
-/// The check of sender paths in 0.12.0, which drops the other tells of `peer`.
-bool is_sender_for_0_12(std::string_view sender, const Address& peer) {
-    const auto scheme_end = sender.find("://");
-    if (scheme_end == std::string_view::npos) return true;
-    const auto address = Address::parse(sender.substr(0, sender.find('/', scheme_end + 3)));
-    return address && (address->is_local() || *address == peer);
-}
-
 /// Each of three members serves all paths, and does what the payload says.
 struct AnyPath : NodePair {
     using Calls = std::vector<std::string>;
@@ -134,14 +126,12 @@ TEST_F(AnyPath, StaysTheSenderOfAForwardedTell) {
     }
 }
 
-TEST_F(AnyPath, IsTheSenderOfAReplyInAFormThatThePreviousReleaseAccepts) {
+TEST_F(AnyPath, IsTheSenderOfAReply) {
     for (const std::string& name : paths) {
         const ActorAddress to = at(1, name);
         for (const char* const order : {"reply", "async_reply"}) {
             send(to, order, path);
             ASSERT_EQ(take_calls(2), (Calls{call(to, worker(0)), call(worker(0), to)}));
-            ASSERT_TRUE(is_sender_for_0_12(reply_sender, to.node())) << reply_sender;
-            if (name.find("://") != std::string::npos) continue;
             ASSERT_EQ(reply_sender, name);
         }
     }

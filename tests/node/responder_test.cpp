@@ -36,8 +36,7 @@ TEST(AskFailures, CutALongTextBetweenCharacters) {
               euros.substr(0, 4095));
 }
 
-/// 0.2.0 and 0.3.0 take a cause byte above 4 for `closed`, and show the bytes after it.
-TEST(AskFailures, AreTextWithAnUnknownCauseToAnOlderAsker) {
+TEST(AskFailures, KeepTheBytesOfAnApplicationError) {
     EXPECT_EQ(ask_failure_payload(application_error(-42, "no funds")), "\5error -42: no funds");
     EXPECT_EQ(ask_failure_payload(Error{Errc::timed_out, {}, "too slow"}), "\x45too slow");
     EXPECT_EQ(ask_failure_payload(Error{Errc::fenced, {}, "by 7"}), "\x57" + std::string{"by 7"});

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Bad input in the frames that a transport passes to its node undecoded.
+#include "lane_holds.hpp"
 #include "transport/common/guard.hpp"
 #include "transport/hub.hpp"
 #include "wire/shortage_fields.hpp"
 #include "world.hpp"
 #include <array>
+#include <muster/node/ownership_lease.hpp>
 #include <muster/sim/random.hpp>
 
 namespace muster::test {
@@ -89,6 +91,30 @@ TEST_F(ServiceFrames, AMalformedShortageNoticeIsCountedAndTheConnectionStays) {
     send_junk(wire::shortage_notice_frame.number, wire::features_known);
     EXPECT_EQ(metric("cluster.shortage.notices.ignored"), 1);
     EXPECT_TRUE(is_connected());
+}
+
+/// So does a member with a transport of the application.
+TEST(MemberWithoutServiceFrames, ExchangesMetadataAndGrantsAsTells) {
+    const sim::WorldOptions options{.nodes = 1, .check = false};
+    sim::World world{options};
+    world.start_all();
+    ASSERT_TRUE(world.run_until_agreed(60s));
+    OlderPeer peer{world, options.config, wire::feature_metadata_gossip | wire::feature_lease_grants};
+    ClusterDaemonHandle& member = world[0].daemon();
+
+    const MemberMetadata of_member{{"n", "1"}};
+    const MemberMetadata of_peer{{"n", "2"}};
+    ASSERT_TRUE(member.set_metadata(of_member));
+    ASSERT_TRUE(peer.node.set_metadata(of_peer));
+    const OwnershipLease lease_of_member{member};
+    const OwnershipLease lease_of_peer{peer.node};
+    world.run_for(10s);
+
+    EXPECT_EQ(peer.node.metadata_of(member.unique_address()), of_member);
+    EXPECT_EQ(member.metadata_of(peer.node.unique_address()), of_peer);
+    EXPECT_GT(world[0].runtime->metrics().value("node.metadata.messages.direct"), 0);
+    EXPECT_TRUE(lease_of_member.is_valid());
+    EXPECT_TRUE(lease_of_peer.is_valid());
 }
 
 TEST(ShortageFields, ComeBackWholeOrNotAtAll) {

@@ -244,7 +244,7 @@ def with_expect_all_a_cluster_forms_and_returns_once_every_listed_node_runs(c):
 
 @test
 def a_rollout_changes_no_bootstrap_to_expect_all_with_another_source_and_back(c):
-    """As from the bank's manifest of 0.8.0 and back: each new node joins before an old one leaves."""
+    """Each new node joins before an old one leaves."""
     addresses = free_addresses(7)
     earlier = {"node": c.options.earlier_node}
 

@@ -7,6 +7,7 @@ import struct
 PROTOCOL = "akka.tcp"
 HELLO, HELLO_REPLY, GOODBYE, INIT_JOIN, JOIN = 2, 3, 4, 5, 8
 QUARANTINED = 2  # GoodbyeReason
+FEATURES_REQUIRED = sum(1 << bit for bit in (3, 10, 11, 16, 32))  # wire::features_required
 
 
 def varint(n):
@@ -40,7 +41,8 @@ def frame(variant, body):
 
 
 def hello(cluster, own, uid, to, extensions=b""):
-    return frame(HELLO, b"MSTR" + varint(1) + varint(1) + varint(0) + text(cluster) + node(cluster, own, uid) +
+    offer = varint(1) + varint(1) + varint(FEATURES_REQUIRED)
+    return frame(HELLO, b"MSTR" + offer + text(cluster) + node(cluster, own, uid) +
                  address(cluster, to) + varint(0) + varint(len(extensions)) + extensions)
 
 

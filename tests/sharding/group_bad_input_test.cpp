@@ -257,28 +257,28 @@ TEST_F(GroupBadInput, MalformedTellsToItsPathsAreCountedAndDropped) {
     EXPECT_TRUE(ask(0, 0));
 }
 
-/// The greeting of a host of 0.4.0 with the fixture's count.
-constexpr std::string_view outdated_profile{"\x01\x0c\x00\x01\x01\x00\x00", 7};
+/// A greeting with the fixture's count, which ends too early.
+constexpr std::string_view truncated_profile{"\x01\x0c\x00\x01\x01\x00\x00", 7};
 
-TEST_F(GroupBadInput, AGreetingFromOutsideTheUpgradeWindowFailsAndMovesNothing) {
+TEST_F(GroupBadInput, ATruncatedGreetingFailsAndMovesNothing) {
     form(2, 1);
     std::optional<result<Answer>> answer;
     world[1].daemon().async_ask(world[0].address(),
                                 {.target_path = "/temp/ask/muster/shards/test",
                                  .manifest = "greeting",
-                                 .payload = payload_of(outdated_profile)},
+                                 .payload = payload_of(truncated_profile)},
                                 1s, [&](result<Answer> a) { answer = std::move(a); });
     ASSERT_TRUE(settle());
-    EXPECT_THAT(answer.value().error().message(), HasSubstr("0.5.0"));
+    EXPECT_THAT(answer.value().error().message(), HasSubstr("no greeting"));
     EXPECT_NE(answer.value().error(), Errc::not_found) << "that would count as a reply";
     EXPECT_EQ(shards_on(0).size(), count);
 }
 
-TEST_F(GroupBadInput, AHostStaysOutWhileAMemberOutsideTheUpgradeWindowRunsTheGroup) {
+TEST_F(GroupBadInput, AHostStaysOutWhileAMemberRepliesWithATruncatedGreeting) {
     form(3, 1);
     for (std::size_t shard = 0; shard < count; ++shard) state(shard) = "kept";
-    const auto outdated = world[2].daemon().receive("/temp/ask/muster/shards/test", [&](const Delivery& d) {
-        if (d.is_question()) d.reply("greeting", payload_of(outdated_profile));
+    const auto faulty = world[2].daemon().receive("/temp/ask/muster/shards/test", [&](const Delivery& d) {
+        if (d.is_question()) d.reply("greeting", payload_of(truncated_profile));
     });
     start(1);
     for (std::size_t shard = 0; shard < count; ++shard) groups.at(1).tell(shard, "", text("!"));

@@ -78,21 +78,6 @@ TEST_F(LargeGroup, OtherHostsForwardTheAdvisorsRoutes) {
     for (const auto& node : world.nodes) EXPECT_LT(node->sent_bytes, bytes_of_all_routes_to_all / 3);
 }
 
-TEST_F(LargeGroup, AHostOfThePreviousReleaseGetsRoutesButForwardsNone) {
-    for (std::size_t node = 1; node < hosts - 2; ++node) world.nodes[node]->lacks_forwarding = true;
-    ASSERT_NO_FATAL_FAILURE(start());
-    EXPECT_EQ(count_wrong_routes(world), 0U);
-    for (std::size_t node = 1; node < hosts; ++node)
-        EXPECT_EQ(world.nodes[node]->sent_bytes > shards * route_bytes_min, node >= hosts - 2) << node;
-}
-
-TEST_F(LargeGroup, TheAdvisorTellsEverybodyIfNoHostCanForward) {
-    for (const auto& node : world.nodes) node->lacks_forwarding = true;
-    ASSERT_NO_FATAL_FAILURE(start());
-    EXPECT_EQ(count_wrong_routes(world), 0U);
-    EXPECT_GT(world.nodes[0]->sent_bytes, bytes_of_all_routes_to_all * 9 / 10);
-}
-
 TEST_F(LargeGroup, TheRecipientsOfASilentForwarderAskForTheirRoutes) {
     world.run_for(500ms);
     for (std::size_t node = 1; node < hosts; ++node) world.nodes[1]->hold(node);

@@ -4,14 +4,12 @@
 #include "entities/shards/protocol/link_withdrawal.hpp"
 #include "protocol_world.hpp"
 #include "tally_cluster.hpp"
-#include "wire/service_path.hpp"
 #include <gmock/gmock.h>
 #include <muster/sim/random.hpp>
 
 namespace muster::test::link_withdrawal_test {
 namespace {
 
-using sharding::OtherHosts;
 using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
@@ -25,7 +23,7 @@ protected:
         const Instant end = now + time;
         while (rule.next_due() <= end) {
             now = std::max(now, rule.next_due());
-            rule.check(hosts, stalled_at, now);
+            rule.check(has_taker, stalled_at, now);
         }
         now = end;
         return rule.is_withdrawn();
@@ -33,7 +31,7 @@ protected:
 
     const UniqueAddress peer{Address::remote("akka.tcp", "t", "peer", 1), Uid{1}};
     sharding::LinkWithdrawal rule;
-    OtherHosts hosts = OtherHosts::AllCurrent;
+    bool has_taker = true;
     Instant stalled_at = Instant::min();
     Instant now = Instant{} + 1h;
 };
@@ -78,18 +76,14 @@ TEST_F(LinkWithdrawalRule, ReturnsAfterTwentySecondsWithoutAnAccusation) {
     EXPECT_EQ(rule.next_due(), Instant::max());
 }
 
-TEST_F(LinkWithdrawalRule, WithdrawsOnlyWhileAllOtherHostsAreKnownToBeCurrent) {
+TEST_F(LinkWithdrawalRule, WithdrawsOnlyIfAnotherHostCanTakeItsShards) {
     accuse();
-    for (const OtherHosts obstacle : {OtherHosts::None, OtherHosts::Unknown, OtherHosts::SomeOlder}) {
-        hosts = obstacle;
-        EXPECT_FALSE(is_withdrawn_after(5s));
-    }
-    hosts = OtherHosts::AllCurrent;
+    has_taker = false;
+    EXPECT_FALSE(is_withdrawn_after(5s));
+    has_taker = true;
     EXPECT_TRUE(is_withdrawn_after(100ms));
-    hosts = OtherHosts::Unknown; // a newcomer must not move the shards back and forth
+    has_taker = false; // a further broken link must not move the shards back and forth
     EXPECT_TRUE(is_withdrawn_after(5s));
-    hosts = OtherHosts::SomeOlder;
-    EXPECT_FALSE(is_withdrawn_after(100ms));
 }
 
 TEST(ShardSuggestions, AreDeclinedIfTheOwnerKnowsThatTheTargetShunsTheShard) {
@@ -116,7 +110,6 @@ protected:
     BrokenLinkOfAHost() {
         configure = [this](RemoteAdapterConfig& config) { config.transport.io_loops = io_loops; };
     }
-    void TearDown() override { version_handler.end(); }
 
     void break_links(std::size_t node, const std::vector<std::size_t>& peers) {
         world->partition_one_way({node}, peers);
@@ -134,16 +127,8 @@ protected:
         EXPECT_THAT(withdrawn(), IsEmpty());
         EXPECT_EQ(begins.size(), 0U);
     }
-    /// Node 2 answers the asks for its release with `handler`.
-    void form_with_version(Dispatcher::Handler handler) {
-        prepare = [this, handler = std::move(handler)](std::size_t node, ClusterDaemonHandle& daemon) {
-            if (node == 2) version_handler = daemon.receive(std::string{version_path}, handler).value();
-        };
-        form(3);
-    }
 
     std::size_t io_loops = 0;
-    Registration version_handler;
 };
 
 TEST_F(BrokenLinkOfAHost, TheYoungerEndHandsEachShardOverOnceWithItsStateBeforeItIsDowned) {
@@ -254,36 +239,6 @@ TEST_F(BrokenLinkOfAHost, MovesNothingWithoutFailoverAfter) {
     failover_after = 0s;
     form(3);
     expect_no_move_beside_a_broken_link();
-}
-
-TEST_F(BrokenLinkOfAHost, MovesNothingWhileAHostRunsAnOlderRelease) {
-    form_with_version([](const Delivery& ask) { ask.reply(text("0.13.0")); });
-    expect_no_move_beside_a_broken_link();
-}
-
-TEST_F(BrokenLinkOfAHost, AProxyMayRunAnOlderRelease) {
-    roles[2].is_proxy = true;
-    form_with_version([](const Delivery& ask) { ask.reply(text("0.13.0")); });
-    join();
-    world->run_for(10s);
-    break_links(1, {0});
-    world->run_for(10s);
-    EXPECT_THAT(shards_on(1), IsEmpty());
-}
-
-TEST_F(BrokenLinkOfAHost, AHostIsAskedForItsReleaseUntilItHasReplied) {
-    std::size_t replies = 0;
-    bool is_replying = false;
-    form_with_version([&](const Delivery& ask) {
-        if (!is_replying) return ask.fail("not yet");
-        ++replies;
-        ask.reply(text("1.0.0"));
-    });
-    expect_no_move_beside_a_broken_link();
-    is_replying = true;
-    world->run_for(5s);
-    EXPECT_THAT(shards_on(1), IsEmpty());
-    EXPECT_EQ(replies, 2U);
 }
 
 /// The longest pause that failover-after tolerates, of whole processes or of their I/O loops.

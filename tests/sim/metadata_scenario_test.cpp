@@ -7,14 +7,12 @@
 namespace muster::sim {
 namespace {
 
-TEST(MetadataScenario, DrawsLossPartitionsChurnAndMixedReleasesAndComesBackFromJson) {
+TEST(MetadataScenario, DrawsLossPartitionsAndChurnAndComesBackFromJson) {
     std::set<Fault::Kind> kinds;
-    std::set<bool> mixed;
     std::set<bool> large;
     for (std::uint64_t seed = 1; seed <= 60; ++seed) {
         const Scenario drawn = Scenario::named("metadata", 30, seed).value();
         for (const Fault& fault : drawn.faults) kinds.insert(fault.kind);
-        mixed.insert(drawn.metadata_updates.value().previous_release_permille != 0);
         large.insert(drawn.nodes > 10);
         const auto read = Scenario::from_json(drawn.to_json());
         ASSERT_TRUE(read.has_value()) << read.error().message();
@@ -23,7 +21,6 @@ TEST(MetadataScenario, DrawsLossPartitionsChurnAndMixedReleasesAndComesBackFromJ
     using enum Fault::Kind;
     for (const Fault::Kind kind : {Lossy, Partition, Crash, Leave, Pause})
         EXPECT_TRUE(kinds.contains(kind)) << to_string(kind);
-    EXPECT_EQ(mixed.size(), 2U);
     EXPECT_EQ(large.size(), 2U);
 }
 

@@ -162,22 +162,13 @@ TEST_F(TopicShares, ASharedMailboxRefusesBadInputAndOutlivesItsTopics) {
     EXPECT_EQ(bars.subscribe("news", note_path()).error(), Errc::closed);
 }
 
-/// A publisher of 0.6.0 sends a mark without a payload, and reads only the short form.
-TEST_F(TopicShares, APublisherOfTheLastReleaseGetsAReceiptThatItReads) {
-    const auto receipt = [this] {
-        std::optional<std::string> bytes;
-        const Tell mark{.target_path = "/temp/ask/muster/topic-flow", .manifest = "muster.topics.mark"};
-        world[2].daemon().async_ask(world[1].address(), mark, 1s, [&](const result<Answer>& answer) {
-            bytes = answer ? std::string{answer->payload.text()} : answer.error().message();
-        });
-        world.run_until([&] { return bytes.has_value(); });
-        return bytes.value_or("no answer");
-    };
-    EXPECT_EQ(receipt(), std::string(1, '\0'));
-    stall();
-    EXPECT_EQ(receipt(), topics::HeldTopics{.held = {topics::key_of("slow")}}.encode());
-    hang_in_own_mailboxes(600);
-    EXPECT_EQ(receipt(), "\1");
+TEST(TopicReceipt, TheShortFormListsFewTopicsAndStandsForAllBeyondThat) {
+    topics::HeldTopics receipt;
+    for (std::uint32_t key = 0; key < topics::HeldTopics::held_max; ++key)
+        receipt.held.push_back(topics::TopicKey{key});
+    EXPECT_EQ(receipt.short_form().held, receipt.held);
+    receipt.held.push_back(topics::TopicKey{topics::HeldTopics::held_max});
+    EXPECT_EQ(receipt.short_form().encode(), "\1");
 }
 
 TEST(TopicWaitingCopies, ManyHeldTopicsLeaveRoomForFirstCopiesAndForTopicsThatAreNotHeld) {

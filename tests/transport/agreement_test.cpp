@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 class Agreement : public TransportTest {
 protected:
-    static constexpr std::uint64_t of_0_13_0 = wire::features_offered & (wire::feature_release_0_14 - 1);
+    static constexpr std::uint64_t of_old_release = wire::features_offered & (wire::feature_release_0_14 - 1);
     static constexpr std::uint64_t of_0_14_0 = wire::features_offered & (wire::feature_release_0_15 - 1);
 
     void SetUp() override {
@@ -69,11 +69,12 @@ INSTANTIATE_TEST_SUITE_P(On, Agreement, testing::ValuesIn(backends()), backend_n
 TEST_P(Agreement, TheReplyPutsInForceWhatBothSidesOffer) {
     using wire::Offer;
     EXPECT_EQ(in_force_with(Offer{}), (wire::Agreement{wire_version_max, wire::features_offered}));
-    EXPECT_EQ(in_force_with(Offer{1, 1, 0}), (wire::Agreement{1, 0})) << "a node of wire version 1";
+    EXPECT_EQ(in_force_with(Offer{1, 1, of_0_14_0}), (wire::Agreement{1, of_0_14_0}));
     EXPECT_EQ(in_force_with(Offer{1, 9, ~std::uint64_t{0}}),
               (wire::Agreement{wire_version_max, wire::features_offered}))
         << "a newer one";
-    EXPECT_EQ(in_force_with(Offer{1, 1, std::uint64_t{1} << 40U}), (wire::Agreement{1, 0}))
+    EXPECT_EQ(in_force_with(Offer{1, 1, of_0_14_0 | std::uint64_t{1} << 40U}),
+              (wire::Agreement{1, of_0_14_0}))
         << "what this build does not offer is not in force";
     const auto none = reply_to(Offer{wire_version_max + 1, 9, 0});
     EXPECT_EQ(std::get<wire::HelloRefused>(none.answer).reason, wire::RefusalReason::WrongVersion);
@@ -86,71 +87,37 @@ TEST_P(Agreement, TheHelloSaysWhatThisBuildOffers) {
     EXPECT_EQ(raw.first<wire::Hello>()->offer(), wire::Offer{});
     EXPECT_NE(wire::features_offered & wire::feature_release_0_15, 0U);
     EXPECT_TRUE(run_until([&] { return raw.has_received(Told{}.text); }));
-    EXPECT_TRUE(node_->handler.older.empty());
 }
 
-TEST_P(Agreement, AnOlderPeerIsReportedOnlyIfItAnswersAtItsAddress) {
-    reply_to({.features = of_0_13_0});
-    EXPECT_TRUE(node_->handler.older.empty());
-    RawPeer raw{*runtime_};
-    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, of_0_13_0});
-    EXPECT_TRUE(run_until([&] { return node_->handler.older.contains(peer); }));
-}
-
-TEST_P(Agreement, APeerOfThePreviousReleaseIsNotReported) {
+TEST_P(Agreement, APeerOfThePreviousReleaseGetsTells) {
     RawPeer raw{*runtime_};
     raw.accept_sessions();
     dialled_by_node(raw, wire::HelloAccepted{1, of_0_14_0});
     EXPECT_TRUE(run_until([&] { return raw.has_received(Told{}.text); }));
-    EXPECT_TRUE(node_->handler.older.empty());
 }
 
-TEST_P(Agreement, WithoutSessionsALinkCarriesMembershipMessagesAndNoTells) {
-    RawPeer raw{*runtime_};
-    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, 0});
-    ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 1; }));
-    EXPECT_TRUE(logged_about("transport.tell.outside_window", "to 0.14.0 first"));
-    node_->transport->tell(peer.address(), Told{}.tell());
-    ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 2; }));
-
-    node_->transport->send(peer, Heartbeat{node_->address(), 1, 0});
-    raw.send(wire::RemoteTell{"/user/a"});
-    raw.send(ClusterMessage{Heartbeat{peer.address(), 1, 0}});
-    ASSERT_TRUE(run_until([&] { return raw.first<ClusterMessage>() && !node_->handler.messages.empty(); }));
-    EXPECT_EQ(metric("transport.frames.skipped.foreign"), 1);
-    EXPECT_TRUE(node_->sink->empty());
-    EXPECT_FALSE(raw.has_received(Told{}.text));
+TEST_P(Agreement, ADiallerOfAnOldReleaseIsRefusedWithTheUpgradeStep) {
+    const auto refusal = std::get<wire::HelloRefused>(reply_to({.features = of_old_release}).answer);
+    EXPECT_EQ(refusal.reason, wire::RefusalReason::WrongVersion);
+    EXPECT_NE(refusal.detail.find("10.9.8.7:1234 runs a release before 0.14.0"), std::string::npos);
+    EXPECT_TRUE(run_until([&] { return logged_about("transport.handshake.refused", "to 0.14.0 first"); }));
+    EXPECT_FALSE(node_->handler.saw(raw_self_, LinkEvent::Accepted));
 }
 
-TEST_P(Agreement, ATellThatWaitsForRoomAtARefusingPeerIsUnreachable) {
+TEST_P(Agreement, AnAcceptorOfAnOldReleaseIsLeft) {
     RawPeer raw{*runtime_};
-    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, 0});
-    ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 1; }));
-    const Told told{.text = std::string(10'000, 'x')};
-    TellResult last = TellResult::Queued;
-    for (int i = 0; i < 10'000 && last == TellResult::Queued; ++i)
-        last = node_->transport->tell(peer.address(), told.tell());
-    ASSERT_EQ(last, TellResult::Full);
-    const auto waited = std::make_shared<TellResult>(TellResult::Full);
-    node_->transport->tell_when_room(peer.address(), told.tell(), [waited](TellResult r) { *waited = r; });
-    ASSERT_TRUE(run_until([&] { return *waited != TellResult::Full; }));
-    EXPECT_EQ(*waited, TellResult::Unreachable);
+    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, of_old_release});
+    ASSERT_TRUE(run_until([&] { return raw.first<wire::Goodbye>().has_value(); }));
+    EXPECT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 1; }));
+    EXPECT_TRUE(logged_about("transport.handshake.refused", "to 0.14.0 first"));
+    EXPECT_FALSE(node_->handler.saw(peer, LinkEvent::Established));
+    raw.close(net::Close::Graceful);
 }
 
-TEST_P(Agreement, APeerOutsideTheWindowGetsNoSessionAndKeepsItsLink) {
-    RawPeer raw{*runtime_};
-    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, of_0_13_0});
-    ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 1; }));
-    EXPECT_TRUE(logged_about("transport.tell.outside_window", "to 0.14.0 first"));
-
-    raw.send(wire::Resume{{}, 1, 1});
-    raw.send(ClusterMessage{Heartbeat{peer.address(), 1, 0}});
-    ASSERT_TRUE(run_until([&] { return !node_->handler.messages.empty(); }));
-    node_->transport->send(peer, Heartbeat{node_->address(), 1, 0});
-    ASSERT_TRUE(run_until([&] { return raw.first<ClusterMessage>().has_value(); }));
-    EXPECT_TRUE(raw.session_frames().empty());
-    EXPECT_EQ(metric("transport.frames.skipped.foreign"), 1);
-    EXPECT_EQ(metric("transport.frames.malformed"), 0);
+TEST(OfferedFeatures, IncludeEveryBitThatThePreviousReleaseReads) {
+    // All bits up to 32, without the unused 15, that of a deleted frame and the four of service frames.
+    constexpr std::uint64_t read = 0x1'fa9f'7eff;
+    EXPECT_EQ(wire::features_offered & read, read);
 }
 
 TEST(AgreementOfAReply, HasNoFeatureThatWasNotOffered) {
@@ -171,7 +138,7 @@ TEST_P(Agreement, ARefusalForAnUnknownReasonMeansNotNow) {
 
 TEST_P(Agreement, AGoodbyeForAnUnknownReasonEndsTheLinkAndSaysNothingOfTheNode) {
     RawPeer raw{*runtime_};
-    const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, 0});
+    const UniqueAddress peer = dialled_by_node(raw, accepts_required);
     ASSERT_TRUE(run_until([&] { return node_->handler.saw(peer, LinkEvent::Established); }));
     raw.send(wire::Goodbye{static_cast<wire::GoodbyeReason>(300), "maintenance"});
     ASSERT_TRUE(run_until([&] { return node_->handler.saw(peer, LinkEvent::GoodbyeLink); }));

@@ -437,7 +437,8 @@ TEST_P(Association, ANewIncarnationThatConnectsEndsTheLinkToTheFormerOne) {
 
     RawPeer restarted{*runtime_};
     restarted.dial(*a->address().port);
-    restarted.send(wire::Hello{.cluster_name = "test", .from = present, .to = a->address()});
+    restarted.send(wire::Hello{
+        .features = wire::features_required, .cluster_name = "test", .from = present, .to = a->address()});
     peer.start_reading();
     peer.accept_sessions();
     ASSERT_TRUE(run_until([&] { return peer.accepted() == 2; }))
@@ -665,7 +666,7 @@ TEST_P(Association, ResetsALinkOnWhichNothingMoves) {
     const Address there = Address::remote("akka.tcp", "test", "127.0.0.1", stuck.listen());
     stuck.stop_reading();
     const UniqueAddress claimed{there, Uid{7}};
-    stuck.send(wire::HelloReply{.cluster_name = "test", .from = claimed, .answer = wire::HelloAccepted{}});
+    stuck.send(wire::HelloReply{.cluster_name = "test", .from = claimed, .answer = accepts_required});
     a->handler.acquainted.insert(there);
     // The peer cannot answer while this thread builds large messages, so an I/O loop would give up its dial.
     a->transport->send(claimed, large_message(a->self(), 1));

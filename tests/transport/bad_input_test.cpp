@@ -316,7 +316,7 @@ TEST_P(BadInput, BothSidesOfARefusalLogItWithTheOthersAddress) {
 TEST_P(BadInput, AnAcceptorThatIsSomebodyElseIsLeft) {
     RawPeer raw{*runtime_};
     const Address dialled = Address::remote("akka.tcp", "test", "127.0.0.1", raw.listen());
-    raw.send(wire::HelloReply{.cluster_name = "test", .from = raw_self_, .answer = wire::HelloAccepted{}});
+    raw.send(wire::HelloReply{.cluster_name = "test", .from = raw_self_, .answer = accepts_required});
     victim_->transport->tell(dialled, Told{}.tell());
     ASSERT_TRUE(run_until([&] { return raw.first<wire::Goodbye>().has_value(); }));
     EXPECT_TRUE(logged_about("transport.handshake.refused", dialled.to_string()));
@@ -337,7 +337,7 @@ TEST_P(BadInput, AnAcceptorThatSendsAHelloIsLeft) {
     RawPeer raw{*runtime_};
     const Address dialled = Address::remote("akka.tcp", "test", "127.0.0.1", raw.listen());
     const UniqueAddress peer{dialled, Uid{3}};
-    raw.send(wire::HelloReply{.cluster_name = "test", .from = peer, .answer = wire::HelloAccepted{}});
+    raw.send(wire::HelloReply{.cluster_name = "test", .from = peer, .answer = accepts_required});
     raw.send(hello());
     victim_->transport->tell(dialled, Told{}.tell());
     ASSERT_TRUE(run_until([&] { return logged("transport.link.malformed") == 1; }));

@@ -171,7 +171,10 @@ TEST_P(BothWaysInVirtualTime, WhatComesBehindTheOwnGoodbyeWaitsForMemoryAndIsWho
         a->handler.acquainted.insert(member);
         RawPeer& raw = *members.emplace_back(std::make_unique<RawPeer>(*runtime_));
         raw.dial(*a->address().port);
-        raw.send(wire::Hello{.cluster_name = "test", .from = {member, Uid{port}}, .to = a->address()});
+        raw.send(wire::Hello{.features = wire::features_required,
+                             .cluster_name = "test",
+                             .from = {member, Uid{port}},
+                             .to = a->address()});
         std::array<std::byte, wire::frame_header_bytes> begun{};
         wire::put_frame_length(begun.data(), with.frame_bytes_max);
         raw.send(std::string{Slice{begun}.text()});

@@ -79,6 +79,7 @@ TEST_P(AddressCheck, TellsWhoConnectedFromAnAddressThatDoesNotAnswer) {
     RawPeer raw{*runtime_};
     raw.dial(*asker_->address().port);
     wire::Hello hello;
+    hello.features = wire::features_required;
     hello.cluster_name = "test";
     hello.from = unreachable;
     hello.to = asker_->address();
@@ -96,7 +97,10 @@ TEST_P(AddressCheck, AsksNobodyAtAnAddressWithoutAHost) {
     for (const std::int64_t uid : {1, 2}) { // the second claims the first one's address
         RawPeer& raw = *twins.emplace_back(std::make_unique<RawPeer>(*runtime_));
         raw.dial(*asker_->address().port);
-        raw.send(wire::Hello{.cluster_name = "test", .from = {nowhere, Uid{uid}}, .to = asker_->address()});
+        raw.send(wire::Hello{.features = wire::features_required,
+                             .cluster_name = "test",
+                             .from = {nowhere, Uid{uid}},
+                             .to = asker_->address()});
         ASSERT_TRUE(run_until([&] { return raw.first<wire::HelloReply>().has_value(); }));
         EXPECT_TRUE(std::holds_alternative<wire::HelloRefused>(raw.first<wire::HelloReply>()->answer));
     }
@@ -126,6 +130,7 @@ protected:
     }
     wire::Hello claim() const {
         wire::Hello hello;
+        hello.features = wire::features_required;
         hello.cluster_name = "test";
         hello.from = claimant_;
         hello.to = asker_->address();

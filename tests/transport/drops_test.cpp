@@ -30,6 +30,7 @@ protected:
     void connect_as(RawPeer& raw, const UniqueAddress& node, const UniqueAddress& to) {
         raw.dial(*to.address().port);
         wire::Hello hello;
+        hello.features = wire::features_required;
         hello.cluster_name = "test";
         hello.from = node;
         hello.to = to.address();

@@ -22,6 +22,7 @@ protected:
     void greet(RawPeer& raw) {
         raw.dial(*victim_->address().port);
         wire::Hello hello;
+        hello.features = wire::features_required;
         hello.cluster_name = "test";
         hello.from = raw_self_;
         hello.to = victim_->address();
@@ -149,7 +150,7 @@ TEST_P(Flood, AnAcceptorThatNeverEndsItsFramesDoesNotHoldTheLoop) {
     reply.version_max = wire_version_max + 1;
     reply.cluster_name = "test";
     reply.from = UniqueAddress{there, Uid{7}};
-    reply.answer = wire::HelloAccepted{};
+    reply.answer = accepts_required;
     acceptor.send(reply);
     ASSERT_TRUE(run_until([&] { return victim_->handler.saw(reply.from, LinkEvent::Established); }));
     const std::string unknown{"\0\0\0\x04\x7fxyz", 8};

@@ -55,7 +55,6 @@ struct RecordingHandler final : TransportHandler, transport::NodeHooks {
         handshakes_refused.push_back(peer);
     }
     void on_quarantined_by(const UniqueAddress& peer) override { quarantined_by.push_back(peer); }
-    void on_features_missing(const UniqueAddress& peer, std::uint64_t) override { older.insert(peer); }
     void on_session_ended(const SessionEnd& end) override { sessions_ended.push_back(end); }
     bool is_acquainted(const Address& address) const override { return acquainted.contains(address); }
 
@@ -79,7 +78,6 @@ struct RecordingHandler final : TransportHandler, transport::NodeHooks {
     std::function<void()> also;   ///< called with every message
     std::set<Address> acquainted; ///< members and seeds
     std::set<UniqueAddress> members;
-    std::set<UniqueAddress> older;
     unsigned lateness = 1; ///< for patience()
     std::set<DialPriority> affordable{DialPriority::High, DialPriority::Low};
     std::function<void(transport::TransportControl&)> on_attach;

@@ -121,7 +121,7 @@ TEST_P(AcceptingProxyInVirtualTime, ThatResetsALinkAndStallsAfterwardsGivesNoSec
         auto a = node();
         const Address there = Address::remote("akka.tcp", "test", "127.0.0.1", proxy.listen());
         const UniqueAddress behind{there, Uid{7}};
-        proxy.send(wire::HelloReply{.cluster_name = "test", .from = behind, .answer = wire::HelloAccepted{}});
+        proxy.send(wire::HelloReply{.cluster_name = "test", .from = behind, .answer = accepts_required});
         a->transport->tell(there, Told{}.tell());
         ASSERT_TRUE(run_until([&] { return a->handler.saw(behind, LinkEvent::Established); }));
         if (how == Proxy::HangsUp) proxy.hang_up();

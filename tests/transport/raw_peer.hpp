@@ -16,6 +16,8 @@
 namespace muster::test {
 
 inline constexpr wire::HelloAccepted accepts_all{wire_version_max, wire::features_known};
+/// The least that a transport accepts. Such a peer gets no Credit, Proof or interned tell.
+inline constexpr wire::HelloAccepted accepts_required{wire_version_max, wire::features_required};
 
 /// A peer without a transport: dials or accepts one connection at a time, and collects the bytes it gets.
 class RawPeer {

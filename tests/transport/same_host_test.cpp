@@ -52,7 +52,8 @@ protected:
     wire::SameHostOffer offer_of(const Node& node) {
         RawPeer visitor{*runtime_};
         visitor.dial(*node.address().port);
-        visitor.send(wire::Hello{.cluster_name = "test",
+        visitor.send(wire::Hello{.features = wire::features_required,
+                                 .cluster_name = "test",
                                  .from = {Address::remote("akka.tcp", "test", "127.0.0.1", 1), Uid{1}},
                                  .to = node.address()});
         EXPECT_TRUE(run_until([&] { return visitor.first<wire::HelloReply>().has_value(); }));
@@ -226,7 +227,8 @@ TEST_P(SameHostLinks, StayOnTcpWithAPeerWhoseSocketNeverAccepts) {
 TEST_P(SameHostLinks, StayOnTcpWithAPeerThatGivesUpWhenItIsAnswered) {
     auto a = node();
     RawPeer peer{*runtime_};
-    wire::Hello hello{.cluster_name = "test",
+    wire::Hello hello{.features = wire::features_required,
+                      .cluster_name = "test",
                       .from = {Address::remote("akka.tcp", "test", "127.0.0.1", 1), Uid{1}},
                       .to = a->address()};
     peer.dial(*a->address().port);

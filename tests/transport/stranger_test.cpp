@@ -30,6 +30,7 @@ protected:
     bool greet(RawPeer& raw, const UniqueAddress& self) {
         raw.dial(port());
         wire::Hello hello;
+        hello.features = wire::features_required;
         hello.cluster_name = "test";
         hello.from = self;
         hello.to = victim_->address();

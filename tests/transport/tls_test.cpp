@@ -73,6 +73,7 @@ struct Insider {
 
 wire::Hello hello_of(const UniqueAddress& from, const Address& to) {
     wire::Hello hello;
+    hello.features = wire::features_required;
     hello.cluster_name = "test";
     hello.from = from;
     hello.to = to;

@@ -16,9 +16,12 @@ result<GossipPacket> decode_packet_text(std::string_view text) {
     return decode_gossip_packet(std::as_bytes(std::span{text}));
 }
 
-/// To a://s@h:1, without a uid and a sender. `offer` is the lowest version, the highest and the features.
-std::string packet_by_hand(const std::string& offer, const std::string& body) {
-    return "MSGP" + offer + "\1a\1s\1\1h\1\1\0\0"s + body;
+/// To a://s@h:1, without a uid and a sender. `versions` is the lowest wire version and the highest.
+std::string packet_by_hand(const std::string& versions, const std::string& body,
+                           std::uint64_t features = features_known) {
+    std::string packet = "MSGP" + versions + "\xfd"; // the marker of eight bytes
+    for (unsigned shift = 0; shift < 64; shift += 8) packet += static_cast<char>(features >> shift);
+    return packet + "\1a\1s\1\1h\1\1\0\0"s + body;
 }
 
 /// An InitJoinNack from a://s@h:2.
@@ -46,25 +49,32 @@ TEST(GossipPackets, ABeatKeepsItsSender) {
 }
 
 TEST(GossipPackets, TheLayoutOfTheFirstVersionIsRead) {
-    const GossipPacket packet = decode_packet_text(packet_by_hand("\1\1\0"s, nack_body)).value();
+    const GossipPacket packet = decode_packet_text(packet_by_hand("\1\1", nack_body)).value();
     EXPECT_EQ(packet.to.address.to_string(), "a://s@h:1");
     EXPECT_EQ(std::get<InitJoinNack>(packet.message).from.to_string(), "a://s@h:2");
 }
 
+TEST(GossipPackets, OfAReleaseThatIsTooOldAreRefused) {
+    const std::uint64_t features = features_known & ~std::uint64_t{feature_release_0_14};
+    const Error refusal = decode_packet_text(packet_by_hand("\1\1", nack_body, features)).error();
+    EXPECT_EQ(refusal.code, Errc::mismatch);
+    EXPECT_NE(refusal.advice.find("to 0.14.0 first"), std::string::npos);
+}
+
 TEST(GossipPackets, OnlyALaterReleaseMayAppendFieldsAndMessages) {
-    const std::string first = "\1\1\0"s;
-    const std::string later = "\1\x70\0"s;
+    const std::string first = "\1\1";
+    const std::string later = "\1\x70";
     EXPECT_TRUE(decode_packet_text(packet_by_hand(later, nack_body + "more"s)));
     EXPECT_EQ(decode_packet_text(packet_by_hand(first, nack_body + "more"s)).error().code, Errc::malformed);
     EXPECT_EQ(decode_packet_text(packet_by_hand(later, "\xf0")).error().code, Errc::not_supported);
     EXPECT_EQ(decode_packet_text(packet_by_hand(first, "\xf0")).error().code, Errc::malformed);
-    EXPECT_EQ(decode_packet_text(packet_by_hand("\x70\x70\0"s, nack_body)).error().code, Errc::mismatch);
+    EXPECT_EQ(decode_packet_text(packet_by_hand("\x70\x70", nack_body)).error().code, Errc::mismatch);
 }
 
 TEST(GossipPackets, OtherFramesAndABeatWithoutItsSenderAreMalformed) {
     for (const ClusterFrame& frame : {ClusterFrame{Goodbye{}}, ClusterFrame{ClusterMessage{Beat{}}}}) {
         const std::string body{encode_frame(frame)->text().substr(frame_header_bytes)};
-        EXPECT_EQ(decode_packet_text(packet_by_hand("\1\1\x80", body)).error().code, Errc::malformed);
+        EXPECT_EQ(decode_packet_text(packet_by_hand("\1\1", body)).error().code, Errc::malformed);
         EXPECT_EQ(decode_packet_text(body).error().code, Errc::malformed);
     }
     EXPECT_EQ(decode_gossip_packet({}).error().code, Errc::malformed);

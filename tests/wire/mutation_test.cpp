@@ -200,7 +200,7 @@ TEST(Mutation, ASideReportComesBackWholeFromAHelloReply) {
     EXPECT_FALSE(side_report(extensions));
 }
 
-TEST(Mutation, ASideReportAndItsRequestGoOnlyToPeersThatReadThem) {
+TEST(Mutation, ASideReportAndItsRequestComeBackAndSurviveDamage) {
     const auto probe_with = [](bool wants_side) {
         const auto query = std::make_shared<const ClusterProbeQuery>(ClusterProbeQuery{{}, wants_side});
         return ClusterMessage{ClusterProbe{samples::node(1), 77, {}, query}};
@@ -210,15 +210,8 @@ TEST(Mutation, ASideReportAndItsRequestGoOnlyToPeersThatReadThem) {
             std::make_shared<const ClusterInfoDetail>(ClusterInfoDetail{{}, {}, std::move(side)});
         return ClusterMessage{ClusterInfo{samples::node(1), samples::node(2), 77, {}, detail}};
     };
-    const auto body_for = [](const Agreement& peer, const ClusterMessage& message) {
-        return body_of(encode_frame(message, frame_bytes_max_default, peer)->bytes());
-    };
-    const Agreement older{.features = features_known & ~std::uint64_t{feature_release_0_12}};
-    EXPECT_EQ(body_for(older, probe_with(true)), body_for({}, probe_with(false)));
-    EXPECT_EQ(body_for(older, reply_with(sample_side())), body_for({}, reply_with(std::nullopt)));
-
-    const Bytes probe = body_for({}, probe_with(true));
-    const Bytes reply = body_for({}, reply_with(sample_side()));
+    const Bytes probe = body_of(encode_frame(probe_with(true))->bytes());
+    const Bytes reply = body_of(encode_frame(reply_with(sample_side()))->bytes());
     const auto decoded = [](const Bytes& body) {
         return std::get<ClusterMessage>(decode_frame(Slice::copy_of(body)).value());
     };

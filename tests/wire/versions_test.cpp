@@ -99,57 +99,40 @@ TEST(FramesOfVersion1, KeepTheirReasons) {
 
 // --- releases
 
-constexpr Agreement with_0_8_0{1, features_known&(feature_release_0_9 - 1)};
-constexpr Agreement with_0_9_0{1, features_known&(feature_release_0_10 - 1)};
-constexpr Agreement with_0_10_0{1, features_known&(feature_release_0_11 - 1)};
-constexpr Agreement with_0_11_0{1, features_known&(feature_release_0_12 - 1)};
-constexpr Agreement with_0_12_0{1, features_known&(feature_release_0_13 - 1)};
-constexpr Agreement with_0_13_0{1, features_known&(feature_release_0_14 - 1)};
 constexpr Agreement with_0_14_0{1, features_known&(feature_release_0_15 - 1)};
 
-void expect_read_and_written(const boost::json::array& recorded, std::size_t count, Agreement agreement) {
+boost::json::array released_frames(std::string_view list) {
+    return recorded_frames("frames_2377c620.json", list);
+}
+
+void expect_read_and_written(const boost::json::array& recorded, std::size_t count) {
     EXPECT_EQ(recorded.size(), count);
     for (const auto& golden : recorded) {
         const auto bytes = unhex(golden.at("frame_hex").as_string());
-        const auto decoded = decode_frame(body_in(Slice{bytes}), {.agreement = agreement});
+        const auto decoded = decode_frame(body_in(Slice{bytes}), {.agreement = with_0_14_0});
         ASSERT_TRUE(decoded) << golden.at("name") << ": " << decoded.error().message();
-        const Slice again = encode_frame(*decoded, frame_bytes_max_default, agreement).value();
+        const Slice again = encode_frame(*decoded, frame_bytes_max_default, with_0_14_0).value();
         EXPECT_EQ(hex(again.bytes()), golden.at("frame_hex").as_string()) << golden.at("name");
     }
 }
 
-constexpr std::array released_recordings{
-    std::pair{"frames_3718619b.json", with_0_8_0},  std::pair{"frames_ad02fc0d.json", with_0_9_0},
-    std::pair{"frames_ad02fc0d.json", with_0_10_0}, std::pair{"frames_ad02fc0d.json", with_0_11_0},
-    std::pair{"frames_ad02fc0d.json", with_0_12_0}, std::pair{"frames_ad02fc0d.json", with_0_13_0},
-    std::pair{"frames_ad02fc0d.json", with_0_14_0}};
-
 TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
-    for (const auto& [file, agreement] : released_recordings) {
-        SCOPED_TRACE(file);
-        expect_read_and_written(recorded_frames(file, "own_frames"), 43, agreement);
-        expect_read_and_written(recorded_frames(file, "votes_with_an_electorate"), 2, agreement);
-    }
-    for (const Agreement agreement :
-         {with_0_9_0, with_0_10_0, with_0_11_0, with_0_12_0, with_0_13_0, with_0_14_0})
-        expect_read_and_written(recorded_frames("frames_ad02fc0d.json", "bootstrap_with_last_fields"), 11,
-                                agreement);
+    expect_read_and_written(released_frames("own_frames"), 43);
+    expect_read_and_written(released_frames("votes_with_an_electorate"), 2);
+    expect_read_and_written(released_frames("bootstrap_with_last_fields"), 11);
 }
 
 /// The recorded values stay in samples.hpp unchanged. A later frame or field gets a further value.
 TEST(ReleasedFrames, AreWhatTheSameValuesAreEncodedToToday) {
-    for (const auto& [file, agreement] : released_recordings) {
-        SCOPED_TRACE(file);
-        std::set<std::string> today;
-        for (const ClusterFrame& sample : samples::frames())
-            if (const auto frame = encode_frame(sample, frame_bytes_max_default, agreement))
-                today.insert(hex(frame->bytes()));
-        for (const auto& golden : recorded_frames(file, "own_frames"))
-            EXPECT_TRUE(today.contains(std::string{golden.at("frame_hex").as_string()})) << golden.at("name");
-    }
+    std::set<std::string> today;
+    for (const ClusterFrame& sample : samples::frames())
+        if (const auto frame = encode_frame(sample, frame_bytes_max_default, with_0_14_0))
+            today.insert(hex(frame->bytes()));
+    for (const auto& golden : released_frames("own_frames"))
+        EXPECT_TRUE(today.contains(std::string{golden.at("frame_hex").as_string()})) << golden.at("name");
 }
 
-/// The values of "with_fields_of_sides" in frames_65e92a14.json.
+/// The values of "with_fields_of_sides" in frames_2377c620.json.
 std::vector<ClusterFrame> frames_with_fields_of_sides() {
     using samples::node;
     const SideReport serving{.cluster = ClusterId{5, 9},
@@ -187,20 +170,18 @@ std::vector<ClusterFrame> frames_with_fields_of_sides() {
 }
 
 TEST(ReleasedFrames, KeepTheBytesOfTheFieldsOfSides) {
-    const auto recorded = recorded_frames("frames_65e92a14.json", "with_fields_of_sides");
+    const auto recorded = released_frames("with_fields_of_sides");
     const auto frames = frames_with_fields_of_sides();
-    for (const Agreement agreement : {with_0_12_0, with_0_13_0, with_0_14_0}) {
-        expect_read_and_written(recorded, frames.size(), agreement);
-        for (std::size_t i = 0; i < frames.size(); ++i)
-            EXPECT_EQ(hex(encode_frame(frames[i], frame_bytes_max_default, agreement).value().bytes()),
-                      recorded.at(i).at("frame_hex").as_string())
-                << i;
-    }
+    expect_read_and_written(recorded, frames.size());
+    for (std::size_t i = 0; i < frames.size(); ++i)
+        EXPECT_EQ(hex(encode_frame(frames[i], frame_bytes_max_default, with_0_14_0).value().bytes()),
+                  recorded.at(i).at("frame_hex").as_string())
+            << i;
 }
 
 /// A packet names its sender's features, so a later release writes other bytes.
 TEST(ReleasedFrames, AreStillReadFromGossipPackets) {
-    const auto recorded = recorded_frames("frames_65e92a14.json", "gossip_packets");
+    const auto recorded = released_frames("gossip_packets");
     const auto messages = samples::messages();
     ASSERT_EQ(recorded.size(), 27U);
     for (std::size_t i = 0; i < recorded.size(); ++i) {

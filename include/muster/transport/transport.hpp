@@ -255,12 +255,6 @@ public:
         static_cast<void>(peer);
         return false;
     }
-    /// A message for `peer` was dropped, because the peer's release lacks these bits of wire::Feature. Must
-    /// not use the transport.
-    virtual void on_features_missing(const UniqueAddress& peer, std::uint64_t features) {
-        static_cast<void>(peer);
-        static_cast<void>(features);
-    }
     /// Also called during shutdown(), before it completes. May use the transport.
     virtual void on_session_ended(const SessionEnd& end) { static_cast<void>(end); }
     /// Tells for `peer` have waited for seconds without a connection, handshake or acknowledgement

@@ -23,7 +23,8 @@ struct GossipPacket {
 result<Slice> encode_gossip_packet(const Destination& to, const ClusterMessage& message);
 
 /// Reads exactly one packet. Any bytes are safe, and the result does not refer to them. Errors: malformed,
-/// too_large, mismatch (no common wire version), not_supported (a message that only a later release knows).
+/// too_large, mismatch (no common wire version, or too old a release), not_supported (a message that only a
+/// later release knows).
 result<GossipPacket> decode_gossip_packet(std::span<const std::byte> bytes);
 
 } // namespace muster

@@ -39,32 +39,28 @@ enum Feature : std::uint64_t {
     feature_bootstrap = 1U << 14U,        ///< takes BootstrapRequest, BootstrapCommit and BootstrapRelease
     feature_compact_tells = 1U << 16U,    ///< takes CompactTell in sessions, and text credit in Ack
     feature_non_voting = 1U << 17U,       ///< does not count members with NON_VOTING_ROLE
-    feature_release_0_5 = 1U << 18U,      ///< runs 0.5.0 or later
-    feature_release_0_6 = 1U << 19U,      ///< runs 0.6.0 or later
-    feature_release_0_7 = 1U << 20U,      ///< runs 0.7.0 or later
     feature_metadata_gossip = 1U << 21U,  ///< takes MetadataGossip, and forwards its entries
     feature_lease_grants = 1U << 22U,     ///< takes LeaseGrant
-    feature_release_0_8 = 1U << 23U,      ///< runs 0.8.0 or later
     feature_down_notices = 1U << 24U,     ///< takes DownNotice
-    feature_release_0_9 = 1U << 25U,      ///< runs 0.9.0 or later
     feature_shortage_notices = 1U << 26U, ///< takes ShortageNotice
-    feature_release_0_10 = 1U << 27U,     ///< runs 0.10.0 or later
-    feature_release_0_11 = 1U << 28U,     ///< runs 0.11.0 or later
     feature_fair_queues = 1U << 29U,      ///< obeys a PauseRule
-    feature_release_0_12 = 1U << 30U,     ///< runs 0.12.0 or later
-    feature_release_0_13 = 1U << 31U,     ///< runs 0.13.0 or later
-    feature_release_0_14 = 1ULL << 32U,   ///< runs 0.14.0 or later, which the upgrade window checks
+    feature_release_0_14 = 1ULL << 32U,   ///< runs 0.14.0 or later
     feature_release_0_15 = 1ULL << 33U,   ///< runs 0.15.0 or later
 };
+/// Bits 18 to 20, 23, 25, 27, 28, 30 and 31, each of which says that a node has at least a certain release.
+/// Nothing here reads them, but 0.14.0 does.
+inline constexpr std::uint64_t features_of_earlier_releases = 0xda9c'0000;
 inline constexpr std::uint64_t features_known =
     feature_tell_parts | feature_interned_tells | feature_open_reasons | feature_tell_all | feature_credit |
     feature_both_ways | feature_deltas | feature_beats | feature_fast_failover | feature_questions |
     feature_traces | feature_sessions | feature_votes | feature_cluster_identity | feature_bootstrap |
-    feature_compact_tells | feature_non_voting | feature_release_0_5 | feature_release_0_6 |
-    feature_release_0_7 | feature_metadata_gossip | feature_lease_grants | feature_release_0_8 |
-    feature_down_notices | feature_release_0_9 | feature_shortage_notices | feature_release_0_10 |
-    feature_release_0_11 | feature_fair_queues | feature_release_0_12 | feature_release_0_13 |
+    feature_compact_tells | feature_non_voting | feature_metadata_gossip | feature_lease_grants |
+    feature_down_notices | feature_shortage_notices | feature_fair_queues | features_of_earlier_releases |
     feature_release_0_14 | feature_release_0_15;
+/// A peer that lacks one of these is refused (protocol.md §5.9). feature_interned_tells is not among them,
+/// because a node withdraws it while it is short of memory for texts.
+inline constexpr std::uint64_t features_required =
+    feature_tell_all | feature_traces | feature_sessions | feature_compact_tells | feature_release_0_14;
 /// The features of every transport of this build. One that serves a node adds four more.
 inline constexpr std::uint64_t features_offered =
     features_known & ~std::uint64_t{feature_metadata_gossip | feature_lease_grants | feature_down_notices |

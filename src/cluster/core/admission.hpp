@@ -86,7 +86,7 @@ private:
     Verdict answer_known(const Join& m, Effects& out);
     void hold_until_proven(const Join& m, const Now& now, Effects& out);
     void refuse(const Join& m, std::string reason, Effects& out) const;
-    /// Checks its release (§5.9) and who can lead it (§24.1). False: the joiner was refused or deferred.
+    /// Checks who can lead it (§24.1). False: the joiner was deferred.
     bool fits_other_members(const Join& m, Effects& out) const;
 
     /// False: each Join is a change of its own.

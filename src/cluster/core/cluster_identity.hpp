@@ -14,7 +14,7 @@ namespace muster {
 /// "formed-at-ms/number", for logs.
 std::string to_string(const ClusterId& id);
 
-/// The identity is not part of the gossip, because members of older releases would drop it.
+/// The identity is not part of the gossip, whose format has no place for it.
 class ClusterIdentity {
 public:
     /// `seeds` must live as long as this.

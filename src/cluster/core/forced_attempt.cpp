@@ -84,7 +84,7 @@ void ForcedAttempt::update_nodes() {
 }
 
 void ForcedAttempt::on_info(const ClusterInfo& m, Effects& out) {
-    if (!unanimity_.on_info(m) || !m.detail || !options_.takes_voters) return;
+    if (!unanimity_.on_info(m) || !options_.takes_voters) return;
     std::vector<Address> named = union_of_addresses(named_, m.detail->voters);
     if (named.size() == named_.size()) return;
     if (named.size() > Rejoin::voters_max) return count(out, "cluster.rejoin.replies_dropped");

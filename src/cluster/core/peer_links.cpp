@@ -92,8 +92,6 @@ void PeerLinks::forget_refusals() {
 
 void PeerLinks::mark_replaced(const UniqueAddress& node) { replace(link_of(node)); }
 
-void PeerLinks::mark_older(const UniqueAddress& node) { link_of(node).is_older = true; }
-
 void PeerLinks::on_answered(const UniqueAddress& fresh) {
     const UniqueAddress first(fresh.address(), Uid{std::numeric_limits<std::int64_t>::min()});
     for (auto at = links_.lower_bound(first); at != links_.end() && at->first.address() == fresh.address();
@@ -108,8 +106,7 @@ void PeerLinks::on_removed(const UniqueAddress& node) {
 
 void PeerLinks::on_new_incarnation() {
     std::erase_if(links_, [](const auto& e) { return e.second.open == 0; });
-    for (auto& [node, link] : links_)
-        link = PeerLink{.open = link.open, .was_open = true, .is_older = link.is_older};
+    for (auto& [node, link] : links_) link = PeerLink{.open = link.open, .was_open = true};
 }
 
 const PeerLink* PeerLinks::find(const UniqueAddress& node) const noexcept {
@@ -125,18 +122,6 @@ bool PeerLinks::is_over(const UniqueAddress& node) const noexcept {
 bool PeerLinks::is_proven(const UniqueAddress& node) const noexcept {
     const PeerLink* link = find(node);
     return link != nullptr && link->proven;
-}
-
-bool PeerLinks::is_older(const UniqueAddress& node) const noexcept {
-    const PeerLink* link = find(node);
-    return link != nullptr && link->is_older;
-}
-
-bool PeerLinks::is_older_at(const Address& address) const {
-    const UniqueAddress first(address, Uid{std::numeric_limits<std::int64_t>::min()});
-    for (auto at = links_.lower_bound(first); at != links_.end() && at->first.address() == address; ++at)
-        if (at->second.is_older && at->second.open != 0 && !at->second.replaced) return true;
-    return false;
 }
 
 bool PeerLinks::is_linked(const UniqueAddress& node) const noexcept {

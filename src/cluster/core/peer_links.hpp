@@ -27,7 +27,6 @@ struct PeerLink {
     bool replaced = false;  ///< another uid answers at its address
     bool has_ended = false; ///< ProcessEnded
     bool proven = false;    ///< it has answered at its address, and nobody else since
-    bool is_older = false;  ///< its release is outside the upgrade window; known once `proven`
 };
 
 /// The links of all incarnations, strangers included. Nothing is kept of a removed one without a connection,
@@ -45,7 +44,6 @@ public:
     void forget_refusals();
     /// Another process answers at this member's address.
     void mark_replaced(const UniqueAddress& node);
-    void mark_older(const UniqueAddress& node);
     /// `fresh` answers, so every other incarnation of its address is replaced, whether a member or not.
     void on_answered(const UniqueAddress& fresh);
     void on_removed(const UniqueAddress& node);
@@ -59,9 +57,6 @@ public:
     /// No connection with this incarnation is left, or another one answers at its address (§5.6 rule 3).
     bool is_over(const UniqueAddress& node) const noexcept;
     bool is_proven(const UniqueAddress& node) const noexcept;
-    bool is_older(const UniqueAddress& node) const noexcept;
-    /// Whether the process that is connected at `address` runs an older release.
-    bool is_older_at(const Address& address) const;
     /// This node can send to it without a new connection: one is open, and it has proven where it lives.
     bool is_linked(const UniqueAddress& node) const noexcept;
     /// Of whom that is true, in member order.

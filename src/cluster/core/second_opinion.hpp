@@ -7,8 +7,7 @@
 /// dial it too, and their records put the blame on it.
 ///
 /// No member believes a joiner's record (§4.6), so a dead member needs another. Its monitors write none if
-/// they are all joiners, or run a release that relies on the records of two joiners. Then other members test
-/// it.
+/// they are all joiners. Then other members test it.
 #include "core_state.hpp"
 #include "peer_links.hpp"
 #include <map>

@@ -12,7 +12,7 @@ inline ClusterProbe side_probe(const CoreState& core, const ClusterIdentity& ide
     return {core.self(), nonce, identity.claim(), std::make_shared<const ClusterProbeQuery>(query)};
 }
 
-/// Null if the sender was not asked for a side report, or runs 0.11.0.
+/// Null if the sender was not asked for a side report.
 inline const SideReport* side_report_in(const ClusterInfo& m) noexcept {
     if (!m.detail) return nullptr;
     const std::optional<SideReport>& side = m.detail->side;

@@ -78,13 +78,8 @@ void Unanimity::on_commit(const UniqueAddress& node) {
 
 bool Unanimity::on_info(const ClusterInfo& m) {
     Node* const node = find(m.from.address());
-    if (node == nullptr || m.nonce != nonce_) return false;
+    if (node == nullptr || m.nonce != nonce_ || !m.detail) return false;
 
-    if (!m.detail) {
-        // A node outside the upgrade window does not say whether a Welcome is on its way to it.
-        note(*node, m.claim.is_member || m.claim.cluster ? Answer::InCluster : Answer::OlderRelease);
-        return true;
-    }
     node->replier = m.from.uid();
     node->is_voter = m.detail->standing != JoinStanding::NonVoting;
     switch (m.detail->standing) {
@@ -203,7 +198,6 @@ const char* Unanimity::describe(Answer answer) noexcept {
     case Answer::InCluster: return "it is in a cluster";
     case Answer::SentJoin: return "it is joining a cluster";
     case Answer::JoinsOnly: return "it is in no cluster, but has no-bootstrap";
-    case Answer::OlderRelease: return "it is in no cluster, but runs an older release and does not commit";
     case Answer::Uncommitted: return "it is in no cluster, but waits for a node or supports another attempt";
     }
     return "it does not reply";

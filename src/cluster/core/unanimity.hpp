@@ -22,16 +22,7 @@ namespace muster {
 class Unanimity {
 public:
     /// What came from a node in place of a confirmation.
-    enum class Answer : std::uint8_t {
-        None,
-        Closed,
-        Handshake,
-        InCluster,
-        SentJoin,
-        JoinsOnly,
-        OlderRelease,
-        Uncommitted
-    };
+    enum class Answer : std::uint8_t { None, Closed, Handshake, InCluster, SentJoin, JoinsOnly, Uncommitted };
 
     /// For the attempt that `quorum` runs. `has_discovery`: whether there is a lookup to wait for.
     Unanimity(const CoreState& core, BootstrapQuorum& quorum, bool has_discovery);

@@ -16,7 +16,7 @@ spec:
     metadata:
       labels: {app: muster}
       annotations:
-        # No bootstrap waits for a pod that has never started. Only with --bootstrap-expect=all and muster 0.10.0 or later.
+        # No bootstrap waits for a pod that has never started. Only with --bootstrap-expect=all.
         muster/unlisted-until-started: "true"
     spec:
       serviceAccountName: muster

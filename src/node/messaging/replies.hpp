@@ -94,8 +94,6 @@ private:
 
     static Lane lane_of(const Tell& reply) noexcept;
     static Drop drop_of(TellResult result) noexcept;
-    TellResult send_as_it_is(const Address& to, const Tell& reply, const Wait& wait,
-                             const UniqueAddress* peer);
     TellResult tell(ClusterTransport& transport, const UniqueAddress& peer, const Tell& reply);
     /// Inside node_.pass(), and without mutex_.
     bool is_fair(const PeerLane& lane) const;
@@ -113,8 +111,6 @@ private:
     void end_flush();
 
     const NodeAccess node_;
-    const Address self_;
-    const bool is_on_tcp_; ///< no other transport checks the sender of a tell
     const Duration timeout_;
     const std::size_t bytes_max_;
     // Metrics are valid inside node_.pass().

@@ -57,7 +57,6 @@ public:
     void tick();
     void on_timer(TimerKey key);
     void on_message(const ClusterMessage& message);
-    void note_without_votes(const UniqueAddress& member);
     void on_quarantined_by(const UniqueAddress& peer);
     void on_lease(std::uint64_t generation, const LeaseAnswer& answer);
     /// Call this after each input of the core. Passes the core's OwnSide to the transport if that value has

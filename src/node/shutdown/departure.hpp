@@ -45,8 +45,6 @@ public:
     static std::optional<StoppingCall> call_of_this_thread(const Delivery::Port& port);
     void add_stopping_call(StoppingCall call);
     void on_published(const MembershipState& state);
-    /// As GracefulLeave::on_refused().
-    void on_refused() noexcept { membership_->on_refused(); }
 
     /// Begins the shutdown. A later call only reports that the node was downed meanwhile.
     void begin(ShutdownReason reason);

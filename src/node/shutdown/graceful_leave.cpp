@@ -125,7 +125,6 @@ void GracefulLeave::at_leave_deadline(Instant deadline, void (*action)(GracefulL
 }
 
 ShutdownReason GracefulLeave::end_reason(ShutdownReason begun_for) const {
-    if (is_refused_) return ShutdownReason::JoinUnsuccessful;
     if (core_.has_given_up_leaving()) return ShutdownReason::LeaveUnfinished;
     const bool was_to_leave = begun_for == ShutdownReason::Requested || begun_for == ShutdownReason::Leaving;
     // A leave may be held back until the resolver downs this side.

@@ -36,8 +36,6 @@ public:
     void on_published(const MembershipState& state);
     /// A leaver that was downed can hand nothing over, so cluster-exiting does not wait for the leave's time.
     void on_downed(ShutdownRunner& shutdown);
-    /// The node leaves because it cannot stay in this cluster.
-    void on_refused() noexcept { is_refused_ = true; }
     /// Why the node has ended, if its shutdown began for this reason.
     ShutdownReason end_reason(ShutdownReason begun_for) const;
     void stop();
@@ -68,7 +66,6 @@ private:
     std::optional<Instant> leave_deadline_; ///< of a leave that was asked for
     net::TimerSlot leave_timer_;
     bool leave_is_late_ = false;
-    bool is_refused_ = false;
     bool was_downed_ = false; ///< has seen itself Down
     std::vector<StatusWaiter> status_waiters_;
 };

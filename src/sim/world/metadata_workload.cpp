@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metadata_workload.hpp"
 
-#include "node/common/previous_release.hpp"
 #include <charconv>
 #include <fmt/format.h>
 #include <muster/sim/world/checker.hpp>
@@ -12,7 +11,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::uint64_t metadata_workload_salt = 0x75706461746573ULL;
-/// From the agreement on the membership. An update for a member of 0.6.0 is repeated up to 10 s apart.
+/// From the agreement on the membership.
 constexpr Duration metadata_complete_within = 30s;
 
 /// Besides its number, an update sets, keeps or removes three keys. An empty value removes its key.
@@ -47,10 +46,6 @@ std::shared_ptr<void> MetadataWorkload::start(std::size_t node) {
     const std::size_t process = latest_process_[node] = processes_.size();
     processes_.push_back({.node = node});
     ClusterDaemonHandle& daemon = world_[node].daemon();
-    if (random_.chance(updates_.previous_release_permille, 1000)) {
-        disable_metadata_gossip(daemon);
-        disable_grant_frames(daemon);
-    }
 
     // Some processes have metadata before they join, and some get their first much later.
     const Duration first = random_.chance(1, 2) ? 0ms : 1ms * random_.between(0, 20'000);
@@ -146,8 +141,6 @@ result<void> validate_metadata_updates(const Scenario& s) {
         return wrong("metadata_updates.per_second", "use 1 to 1000");
     if (updates.burst_max < 1 || updates.burst_max > 100)
         return wrong("metadata_updates.burst_max", "use 1 to 100");
-    if (updates.previous_release_permille > 1000)
-        return wrong("metadata_updates.previous_release_permille", "use 0 to 1000");
     return {};
 }
 

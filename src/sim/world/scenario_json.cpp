@@ -105,10 +105,8 @@ json::object to_object(const Scenario& s) {
                                   {"cores", s.fleet->cores},
                                   {"segment_cost_us", s.fleet->segment_cost / std::chrono::microseconds(1)}};
     if (s.metadata_updates)
-        o["metadata_updates"] =
-            json::object{{"per_second", s.metadata_updates->per_second},
-                         {"burst_max", s.metadata_updates->burst_max},
-                         {"previous_release_permille", s.metadata_updates->previous_release_permille}};
+        o["metadata_updates"] = json::object{{"per_second", s.metadata_updates->per_second},
+                                             {"burst_max", s.metadata_updates->burst_max}};
     if (s.topics)
         o["topics"] = json::object{{"hung_topics", s.topics->hung_topics},
                                    {"shares_mailbox", s.topics->shares_mailbox}};
@@ -316,7 +314,7 @@ Scenario::MetadataUpdates metadata_updates_from(const json::value& value) {
     Fields fields(value, "metadata_updates");
     fields.integer("per_second", updates.per_second);
     fields.integer("burst_max", updates.burst_max);
-    fields.integer("previous_release_permille", updates.previous_release_permille);
+    fields.take("previous_release_permille"); // retired
     fields.done();
     return updates;
 }

@@ -52,7 +52,7 @@ result<Answer> request_bootstrap(Client& client, const MusterOptions& options, c
 }
 
 std::string bootstrap_advice(const Answer& refusal, std::vector<std::string> off) {
-    if (refusal.status == 404) return "Check the URL. Releases before 0.9.0 lack this command.\n";
+    if (refusal.status == 404) return "Check the URL.\n";
     if (refusal.status == 401)
         return "Repeat the command with --token-file and the node's management-write-token-file.\n";
     if (refusal.status == 405)

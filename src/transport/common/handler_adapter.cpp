@@ -36,7 +36,6 @@ struct CallHandler {
     void operator()(event::FeaturesMissing& e) const {
         for (const auto& [frame, service] : services.entries())
             if ((e.features & frame.feature) != 0) service->on_link(e.peer, false);
-        handler.on_features_missing(e.peer, e.features);
     }
     void operator()(event::Stalled& e) const { handler.on_stalled(e.peer); }
     void operator()(event::LaneBacklog& e) const { handler.on_lane_backlog(e.sample); }

@@ -3,13 +3,9 @@
 
 #include <fmt/format.h>
 
-#include <muster/wire/handshake.hpp>
-
 namespace muster::transport {
 
 void Reporter::features(const UniqueAddress& peer, std::uint64_t agreed) {
-    const std::uint64_t missing = (wire::feature_sessions | wire::feature_release_0_14) & ~agreed;
-    if (missing != 0) report(event::FeaturesMissing{peer, missing});
     report(event::FeaturesAgreed{peer, agreed});
 }
 

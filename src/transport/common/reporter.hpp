@@ -33,8 +33,8 @@ public:
     void report(Event&& event) {
         if (target_) target_->report(std::move(event));
     }
-    /// Reports the result of a handshake. The peer must have answered at its address: one outside the upgrade
-    /// window loses its membership, and anybody can send a Hello in a member's name.
+    /// Reports the result of a handshake. The peer must have answered at its address, because anybody can
+    /// send a Hello in a member's name.
     void features(const UniqueAddress& peer, std::uint64_t agreed);
     /// The lane `direction` ("to" or "from") `peer` is full, and has refused so many tells since the last
     /// call.

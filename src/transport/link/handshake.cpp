@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "handshake.hpp"
 
+#include "wire/old_release.hpp"
 #include <fmt/format.h>
 #include <utility>
 
@@ -87,12 +88,24 @@ wire::HelloReply answer_hello(const Identity& mine, const wire::Hello& hello, bo
         return refuse(mine, RefusalReason::WrongAddress,
                       fmt::format("{} is this node's own address: advertise another one",
                                   hello.from.address().to_string()));
+    if (wire::is_old_release(hello.features))
+        return refuse(mine, RefusalReason::WrongVersion,
+                      wire::old_release_advice(hello.from.address().host_port()));
     if (quarantined)
         return refuse(mine, RefusalReason::Quarantined,
                       fmt::format("{} is quarantined: restart it to rejoin", hello.from.to_string()));
     wire::HelloReply reply = reply_of(mine);
     reply.answer = wire::HelloAccepted{agreement->version, agreement->features};
     return reply;
+}
+
+std::optional<Error> check_release(const wire::HelloReply& reply) {
+    const auto* accepted = std::get_if<wire::HelloAccepted>(&reply.answer);
+    if (accepted == nullptr || !wire::is_old_release(accepted->features)) return std::nullopt;
+    return Error{Errc::mismatch,
+                 wire::to_string(RefusalReason::WrongVersion),
+                 wire::old_release_advice(reply.from.address().host_port()),
+                 {}};
 }
 
 std::optional<Error> check_reply(const Identity& mine, const Address& dialled,
@@ -115,7 +128,7 @@ std::optional<Error> check_reply(const Identity& mine, const Address& dialled,
                      fmt::format("wire version {}", accepted->version),
                      fmt::format("{} to {} were offered", offer.version_min, offer.version_max),
                      {}};
-    return std::nullopt;
+    return check_release(reply);
 }
 
 wire::Agreement agreement_of(const Identity& mine, const wire::HelloAccepted& accepted) noexcept {

@@ -37,6 +37,8 @@ result<wire::HelloReply> read_reply(const Slice& body);
 /// What the dialler makes of the reply: nothing wrong, or Errc::mismatch naming what differs. A refusal by
 /// the peer is none of its business: look at reply.answer first.
 std::optional<Error> check_reply(const Identity& mine, const Address& dialled, const wire::HelloReply& reply);
+/// The last part of check_reply(): an error if the acceptor runs too old a release (protocol.md §5.9).
+std::optional<Error> check_release(const wire::HelloReply& reply);
 /// What an accepting reply puts in force. Features that were not offered are not.
 wire::Agreement agreement_of(const Identity& mine, const wire::HelloAccepted& accepted) noexcept;
 

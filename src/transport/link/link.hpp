@@ -209,14 +209,8 @@ public:
     // --- queries
     Phase phase() const noexcept { return phase_; }
     bool is_open() const noexcept { return phase_ == Phase::Open; }
-    /// False for a side channel, and for a peer that is outside the upgrade window. Such a link carries
-    /// no tells (protocol.md §5.9).
-    bool has_sessions() const noexcept {
-        constexpr std::uint64_t used = wire::feature_sessions | wire::feature_compact_tells |
-                                       wire::feature_tell_all | wire::feature_traces |
-                                       wire::feature_release_0_14;
-        return is_main() && about_.agreement.meets({.features = used});
-    }
+    /// False for a side channel, which carries no tells.
+    bool has_sessions() const noexcept { return is_main(); }
     const TellOrigin& origin() const noexcept { return origin_; }
     /// Whether what the peer says is acted on.
     bool takes_frames() const noexcept {
@@ -258,7 +252,7 @@ private:
     void judge_reply(const FrameReader::Frame& frame, Instant now, LinkActions& out);
     void refused(const wire::HelloReply& reply, const wire::HelloRefused& refused, LinkActions& out);
     void leave(action::Shaken::Outcome outcome, wire::GoodbyeReason reason, std::string_view detail,
-               const UniqueAddress& peer, LinkActions& out);
+               const UniqueAddress& peer, LinkActions& out, std::optional<Error> refusal = {});
     void handshake_failed(const Error& error, LinkActions& out);
 
     bool asks_too_often(const FrameReader::Frame& frame, LinkActions& out);
@@ -267,9 +261,6 @@ private:
     void refuse_join(std::string why, LinkActions& out);
     bool on_goodbye(const wire::Goodbye& goodbye, Instant now, LinkActions& out);
     bool on_proof(const wire::Proof& proof, LinkActions& out);
-    bool on_bare_tell(Instant now, LinkActions& out);
-    bool opens_unserved_session(std::span<const std::byte> body) const noexcept;
-    bool skip_tells(LinkActions& out);
     void announce_limits(LinkActions& out) const;
 
     void malformed(const std::string& detail, Instant now, LinkActions& out);
@@ -286,7 +277,6 @@ private:
     bool timed_out_ = false; ///< the handshake
     bool refuses_ = false;   ///< the acceptor's reply is a refusal
     bool succeeded_ = false;
-    bool has_skipped_tell_ = false;
     bool served_ = false;    ///< accepted, and this node sends on it
     bool elsewhere_ = false; ///< the acceptor's reply says so
     bool peer_is_newer_ = false;

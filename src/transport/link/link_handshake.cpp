@@ -256,7 +256,9 @@ void Link::judge_reply(const FrameReader::Frame& frame, Instant now, LinkActions
             action::Log{LogLevel::Warning,
                         "transport.handshake.refused",
                         {{"reason", wrong->message()}, {"by", "this node"}, {"side", "dialler"}}});
-        return leave(Outcome::RefusedForGood, GoodbyeReason::Protocol, wrong->message(), reply->from, out);
+        // An old node may be a member, so this node must not take its address for an empty one.
+        return leave(Outcome::RefusedForGood, GoodbyeReason::Protocol, wrong->message(), reply->from, out,
+                     check_release(*reply));
     }
     if (self_ != mine.self) // renewed meanwhile: that Hello was of another incarnation
         return leave(Outcome::Renewed, GoodbyeReason::Incarnation, {}, reply->from, out);
@@ -331,11 +333,11 @@ void Link::report_side(const wire::HelloReply& reply, LinkActions& out) {
 
 /// Nothing in an untrusted reply takes effect.
 void Link::leave(Outcome outcome, GoodbyeReason reason, std::string_view detail, const UniqueAddress& peer,
-                 LinkActions& out) {
+                 LinkActions& out, std::optional<Error> refusal) {
     phase_ = Phase::Ended;
     out.emplace_back(action::Leave{goodbye_frame(reason, detail, wire::agreed_by_all)});
-    out.emplace_back(
-        action::Shaken{.outcome = outcome, .peer = peer, .refusal = {}, .cause = std::string{detail}});
+    out.emplace_back(action::Shaken{
+        .outcome = outcome, .peer = peer, .refusal = std::move(refusal), .cause = std::string{detail}});
 }
 
 void Link::give_up_greeting(const Error& why, LinkActions& out) {

@@ -92,7 +92,7 @@ TEST(SideMeeting, ANodeWithAnOldViewDoesNotPassForALargeSide) {
     EXPECT_EQ(meet(sleeper, healthy), "neither");
 }
 
-TEST(SideMeeting, AVoterOfThePreviousReleaseOnEitherSideOnlyRaisesTheAlarm) {
+TEST(SideMeeting, AVoterWithoutAReportOnEitherSideOnlyRaisesTheAlarm) {
     for (const int members : {2, 4}) {
         SideLeader mixed{"a", members};
         SideLeader upgraded{"b", 3};

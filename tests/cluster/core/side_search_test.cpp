@@ -155,7 +155,7 @@ TEST(SideSearch, OfTwoProposersThatAskEachOtherExactlyOneStops) {
         }
 }
 
-TEST(SideSearch, ANodeOfThePreviousReleaseOnlyRaisesTheAlarm) {
+TEST(SideSearch, ANodeWithoutAReportOnlyRaisesTheAlarm) {
     Searcher answered;
     answered.hears(std::nullopt);
     EXPECT_EQ(answered.outcome(), "alarm");

@@ -29,7 +29,6 @@ struct SideNode {
         side = {core.membership(), std::make_shared<const SbrElectorate>(electors), identity_of_sides};
     }
 
-    /// Without a report, it is the reply of a node of 0.11.0.
     ClusterInfo reply_of(const UniqueAddress& from, std::uint64_t nonce,
                          std::optional<SideReport> report) const {
         const ClusterInfoDetail detail{{}, JoinStanding::InCluster, std::move(report)};

@@ -25,7 +25,6 @@ struct UnanimityTest : ::testing::Test {
         if (quorum.on_commit({from, a, to_attempt}, now, out)) rounds->on_commit(from);
         rounds->advance({}, now, out);
     }
-    /// Without a standing, as a node outside the upgrade window does.
     void reply(std::optional<JoinStanding> standing, std::uint64_t to_nonce) {
         ClusterInfo info{b, a, to_nonce, {}};
         if (standing)
@@ -99,15 +98,11 @@ TEST_F(UnanimityTest, AForcedAttemptCountsACommitOnlyAfterTheReplyThatNamesVoter
     EXPECT_TRUE(rounds->awaits_lookup());
 }
 
-TEST_F(UnanimityTest, AReplyWithoutAStandingHoldsAForcedAttemptBack) {
+TEST_F(UnanimityTest, AReplyWithoutAStandingConfirmsNothing) {
     begin(BootstrapRule::Forced);
-    rounds->excuse(std::vector{b.address()}, now + seconds{3});
     reply(std::nullopt, nonce());
     commit(b, attempt());
-    rounds->advance({}, now + seconds{3}, out);
-    EXPECT_FALSE(rounds->awaits_lookup());
-    ASSERT_EQ(rounds->missing().size(), 1U);
-    EXPECT_NE(rounds->missing().front().reason.find("older release"), std::string::npos);
+    EXPECT_EQ(rounds->missing().size(), 1U);
 }
 
 } // namespace

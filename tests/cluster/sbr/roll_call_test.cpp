@@ -21,8 +21,8 @@ public:
         call.observe(model, false, ms(0));
     }
 
-    /// Ticks once a second, and returns whether the node has to stop at the last tick. `answering` reply as
-    /// release 0.6.0 does, and `deputy` for a.
+    /// Ticks once a second, and returns whether the node has to stop at the last tick. `answering` reply
+    /// only for themselves, and `deputy` for a.
     bool run_until(std::int64_t end_s, const std::string& answering, const RollCall* deputy = nullptr) {
         bool must_stop = false;
         while (now_s < end_s) {

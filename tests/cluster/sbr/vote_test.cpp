@@ -251,7 +251,6 @@ TEST(ResolverVote, CountsNoSilentMemberAsAccepting) {
     Voters v("abc");
     v.split("a");
     v.lose("ab", "c");
-    v['a'].runtime.note_without_votes(node("b"));
     v.run_until(3000);
     EXPECT_EQ(v.downed_by('a'), "");
 }

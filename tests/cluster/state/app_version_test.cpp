@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// The order of app versions, against models of SemVer and of release 0.7.0 (protocol.md §1.7).
+/// The order of app versions, against models of SemVer and of the wire format (protocol.md §1.7).
 #include <muster/cluster/state/app_version.hpp>
 
 #include <algorithm>
@@ -14,7 +14,7 @@ namespace {
 
 AppVersion parsed(std::string_view text) { return AppVersion::parse(text).value(); }
 
-/// Sorts as 0.7.0 does.
+/// Sorts as the texts of the wire format do.
 struct ReleasedKey {
     std::array<long, 3> numbers{};
     long distance = 0;
@@ -23,7 +23,7 @@ struct ReleasedKey {
     auto operator<=>(const ReleasedKey&) const = default;
 };
 
-/// Nothing if 0.7.0 refuses the text.
+/// Nothing if the wire format cannot express the text.
 std::optional<ReleasedKey> released_key(const std::string& text) {
     static const std::regex form{R"((\d+)(?:\.(\d+)(?:\.(\d+))?(?:[-+](?:(\d+)-)?([^.]*))?)?)"};
     std::smatch match;
@@ -113,7 +113,7 @@ TEST_P(AppVersionOrder, FollowsSemVerForPreReleasesThatBeginWithAWord) {
             ASSERT_EQ(a <=> b, key_of_a <=> key_of_b) << a.text() << ' ' << b.text();
 }
 
-TEST_P(AppVersionOrder, TheWireTextReadsBackAndGivesTheLastReleaseItsThreeNumbers) {
+TEST_P(AppVersionOrder, TheWireTextReadsBackAndBeginsWithThreeNumbers) {
     std::vector<AppVersion> versions = any_versions();
     std::ranges::sort(versions);
     std::array<long, 3> previous{};

@@ -103,7 +103,7 @@ TEST_F(Credibility, OnlyBelievedRecordsAreEnough) {
     EXPECT_TRUE(state().is_unreachable_for_enough(b));
 }
 
-/// The monitor c behaves as in 0.9.0: it leaves out its record, because two joiners have one.
+/// The monitor c leaves out its record, because two joiners have one.
 TEST_F(Credibility, TwoJoinersHideNoDeadMemberWhoseMonitorsRelyOnThem) {
     records = records_after_second_opinion();
     EXPECT_FALSE(is_available(b));

@@ -14,7 +14,7 @@ namespace muster::test {
 class MetadataModel {
 public:
     struct Traits {
-        bool is_direct = false; ///< as release 0.6.0
+        bool is_direct = false; ///< its transport has no frame for metadata
         bool is_voting = true;
         std::string data_center = "default";
     };

@@ -92,7 +92,7 @@ TEST(MetadataTree, IsThatOfThePreviousRelease) {
                     hash = hash * 31 + node * size + other;
             }
         }
-    EXPECT_EQ(hash, 8826492482799333223U); // computed with release 0.8.0
+    EXPECT_EQ(hash, 8826492482799333223U); // as in 0.14.0
 }
 
 TEST(MetadataTree, ALostDataCenterSeparatesNoOthers) {
@@ -447,9 +447,9 @@ TEST(MetadataGossip, KeepsItsInvariantsAndItsOwnEntryWhateverAMemberSends) {
     }
 }
 
-// --- members of 0.6.0
+// --- direct members
 
-TEST(MetadataGossip, ServesMembersOfThePreviousReleaseAndNeedsNoneAsAForwarder) {
+TEST(MetadataGossip, ServesDirectMembersAndNeedsNoneAsAForwarder) {
     for (const std::size_t new_every : {1U, 2U, 10U}) {
         MetadataModel model{new_every};
         for (std::size_t i = 0; i < 40; ++i) model.add({.is_direct = i == 0 || i % new_every != 0});
@@ -462,7 +462,7 @@ TEST(MetadataGossip, ServesMembersOfThePreviousReleaseAndNeedsNoneAsAForwarder) 
     }
 }
 
-TEST(MetadataGossip, FindsManyMembersOfThePreviousReleaseInFewRoundTrips) {
+TEST(MetadataGossip, FindsManyDirectMembersInFewRoundTrips) {
     MetadataModel model{1};
     model.network.delay = 25ms;
     for (std::size_t i = 0; i < 100; ++i) model.add({.is_direct = i != 99});
@@ -611,7 +611,7 @@ private:
     const std::uint64_t data_centers_;
 };
 
-TEST(MetadataGossip, ConvergesDespiteLossReorderingPartitionsChurnAndMixedReleases) {
+TEST(MetadataGossip, ConvergesDespiteLossReorderingPartitionsChurnAndDirectMembers) {
     for (std::uint64_t seed = 0; seed < 20 && !HasFailure(); ++seed) {
         SCOPED_TRACE(seed);
         MetadataChaos chaos{seed};

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The ownership lease on whole nodes, in virtual time.
 #include "../../support/short_times.hpp"
-#include "node/common/previous_release.hpp"
 #include <algorithm>
 #include <cstdlib>
 #include <gtest/gtest.h>
@@ -162,22 +161,6 @@ TEST(OwnershipLease, ARenewalTakesTwoSendsWithItsGrantAndAcknowledgement) {
     const std::int64_t renewals = cluster.tells_delivered() - before;
     EXPECT_GT(renewals, 500);
     EXPECT_LT(added, renewals * 21 / 10);
-}
-
-TEST(OwnershipLease, IsGrantedToAndByNodesThatTakeGrantsOnlyAsTells) {
-    LeaseCluster cluster{2};
-    for (int i = 0; i < 3; ++i) {
-        const std::size_t node = cluster.world.add_node();
-        cluster.world.start(node);
-        disable_grant_frames(cluster.world[node].daemon());
-    }
-    ASSERT_TRUE(cluster.world.run_until_agreed(60s)) << cluster.world.disagreement();
-    cluster.hold_all();
-    const std::int64_t before = cluster.tells_delivered();
-    EXPECT_TRUE(cluster.stay_valid(cluster.world.running(), 10s));
-    // Per round, the relays ask four members each, and all ask the relays. Most grants are tells, too.
-    EXPECT_GT(cluster.tells_delivered() - before, 20 * (16 + 8));
-    EXPECT_EQ(cluster.total("transport.messages.dropped.unknown_to_peer"), 0);
 }
 
 TEST(OwnershipLease, SurvivesAStallOfTwoSecondsOfAnyNodeOrAll) {

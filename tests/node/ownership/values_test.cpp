@@ -74,7 +74,7 @@ protected:
         std::ranges::sort(members_, {}, &Member::unique_address);
         publish({MemberUp{successor}});
     }
-    /// `records` are those of its Release; 0.6.0 sends none.
+    /// `records` are those of its Release.
     void leave(std::size_t i, std::vector<FormerLease> records) {
         receive(i, {.kind = Kind::Release, .formers = std::move(records)});
         remove({i});
@@ -441,7 +441,7 @@ TEST_F(OwnershipProtocol, InheritsNoRecordBeyondTheLongestGrant) {
     EXPECT_EQ(wait(), 0s);
 }
 
-TEST_F(OwnershipProtocol, WaitsForTheLongestGrantAfterLeavesOfTheLastRelease) {
+TEST_F(OwnershipProtocol, WaitsForTheLongestGrantAfterLeavesWithoutRecords) {
     leave(4, {});
     leave(3, {});
     now += 1s;
@@ -651,7 +651,7 @@ TEST(OwnershipMessage, IsReadBackAndRefusedIfTruncatedOrOutOfRange) {
     const Message failing{.kind = Kind::Renew, .is_failing = true};
     EXPECT_EQ(decode(failing.encode()), failing);
     EXPECT_TRUE(failing.encode().starts_with(Message{.kind = Kind::Renew}.encode()))
-        << "0.5.0 reads that much";
+        << "the flag is appended";
     const Message records{.kind = Kind::Records, .members = 7, .formers = {{{}, grant_length}}};
     EXPECT_EQ(decode(records.encode()), records);
     EXPECT_FALSE(decode(Message{}.encode()));

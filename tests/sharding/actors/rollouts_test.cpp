@@ -181,7 +181,7 @@ TEST_F(Rollouts, IfThatFailsTheStateStillMovesAndIsChecked) {
 }
 
 TEST_F(Rollouts, NamingTheShapeOfUntaggedRowsPutsItFirstAndAdmitsTheHost) {
-    record({shape_of<Swapped>()}); // by a canary of 0.6.0
+    record({shape_of<Swapped>()}); // by a canary
     store_untagged("a", First{.cents = 500});
     const auto first = add_canary<Account<First>>();
     EXPECT_THAT(obstacle_of(first), HasSubstr("only assumed"));

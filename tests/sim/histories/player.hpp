@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Player plays a history on simulated nodes with the README's settings: the defaults "0.13", the first
+/// Player plays a history on simulated nodes with the README's settings: the defaults, the first
 /// members as seeds, and their number as bootstrap-expect. The same history always gives the same run.
 ///
 /// Most tests only call play(). A test that acts on a node between two events drives a Player itself.

@@ -24,7 +24,7 @@ TEST_F(GrantingCredit, BeginsWithAWindowAndSaysHowLargeATellMayBe) {
 
 TEST_F(GrantingCredit, IsNotSaidToAPeerWithoutTheFeature) {
     auto old = hello();
-    old.features = 0;
+    old.features = wire::features_required;
     link.frame(old);
     EXPECT_FALSE(credit_in(link.written()).has_value());
 }

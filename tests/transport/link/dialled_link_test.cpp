@@ -54,6 +54,17 @@ TEST_F(DialledHandshake, BeginsWithHelloAndEndsWithTheReply) {
     EXPECT_FALSE(link.link.deadline());
 }
 
+TEST_F(DialledHandshake, WithAnOldReleaseCountsAsARefusalByAPossibleMember) {
+    dial();
+    link.written();
+    HelloReply old = reply(peer);
+    std::get<wire::HelloAccepted>(old.answer).features &= ~std::uint64_t{wire::feature_release_0_14};
+    const auto made = link.frame(old);
+    EXPECT_EQ(made.outcome(), Outcome::RefusedForGood);
+    EXPECT_TRUE(made.every<action::Shaken>().front().refusal.has_value());
+    EXPECT_FALSE(link.link.is_open());
+}
+
 TEST_F(DialledHandshake, ThatIsNotAnsweredInTimeFails) {
     dial();
     link.written();

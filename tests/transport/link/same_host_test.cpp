@@ -172,11 +172,11 @@ TEST_F(SameHostOffered, GoesOnWithWhatTheSecondHandshakeAgreedUpon) {
     answered_with(wire::extensions_with(offer_of(3)));
     const Identity theirs{"test", peer, {}};
     HelloReply again = answer_hello(theirs, make_hello(node.me, peer.address()), false);
-    std::get<wire::HelloAccepted>(again.answer).features = 0;
+    std::get<wire::HelloAccepted>(again.answer).features = wire::features_required;
     const auto agreement = agreement_with(node.me, peer, again);
     ASSERT_TRUE(agreement);
     link.link.moved(*agreement);
-    EXPECT_EQ(link.link.about().agreement.features, 0U);
+    EXPECT_EQ(link.link.about().agreement.features, wire::features_required);
     EXPECT_EQ(link.link.about().via, Link::Via::SameHost);
 
     EXPECT_FALSE(agreement_with(node.me, node_of(2, 8), again)) << "another incarnation";

@@ -172,6 +172,7 @@ protected:
     }
     wire::Hello hello_from(const UniqueAddress& from) const {
         wire::Hello hello;
+        hello.features = wire::features_required;
         hello.cluster_name = from.address().system;
         hello.from = from;
         hello.to = centre.address;

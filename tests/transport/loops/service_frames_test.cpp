@@ -96,7 +96,7 @@ TEST_P(NewServiceFrames, ThatMayNotDialReturnToTheirSender) {
 TEST_P(NewServiceFrames, AreNotSentToAPeerWithoutTheService) {
     const NumberingNode& peer = add_member();
     of_centre.send(rumour_frame, peer, "dropped");
-    ASSERT_TRUE(run_until([&] { return centre.handler.older.contains(peer.self()); }));
+    ASSERT_TRUE(run_until([&] { return of_centre.rumours.links.size() >= 2; }));
     EXPECT_EQ(of_centre.rumours.links, (std::vector{false, false})) << "the handshake, and the dropped frame";
     EXPECT_EQ(of_centre.nudges.links, std::vector{false});
 

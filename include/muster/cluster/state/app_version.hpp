@@ -18,7 +18,7 @@ public:
     /// Errors: Errc::invalid_argument for any other text.
     static result<AppVersion> parse(std::string_view text);
     const std::string& text() const noexcept { return text_; }
-    /// What nodes exchange and hash. It differs from text() only where a node of 0.7.0 would refuse that.
+    /// What nodes exchange and hash. It differs from text() only where the wire format cannot express that.
     const std::string& wire_text() const noexcept { return wrapped_.empty() ? text_ : wrapped_; }
 
     friend std::strong_ordering operator<=>(const AppVersion& a, const AppVersion& b) noexcept;

@@ -66,7 +66,7 @@ private:
         if (tag == registry_->own_tag())
             return done(shape_command_refusal("the host that has answered runs this shape"));
 
-        // Otherwise untagged rows would count as the second shape, also on hosts of 0.6.0.
+        // Otherwise untagged rows would count as the second shape.
         std::vector<std::uint64_t> tags{tag};
         if (shape == untagged_shape(record)) tags.push_back(0);
         auto on_searched = [tag, record = std::move(record),

@@ -10,7 +10,7 @@ namespace muster::sharding {
 
 class KeptReplies {
 public:
-    /// A node of 0.5.0 reads all recent ones at once, and keeps no more than this.
+    /// A key reads all recent ones at once, and keeps no more than this.
     static constexpr std::size_t recent_count_max = 4096;
     static constexpr std::size_t recent_bytes_max = std::size_t{4} << 20;
     /// Of one EntityStore::find_archived_replies().

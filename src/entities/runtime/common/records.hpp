@@ -107,7 +107,7 @@ struct Inheritance {
     std::vector<TimerRecord> timers{};
     bool is_passivated = false;  ///< the state is only kept because its save has failed
     bool is_stateless = false;   ///< the program that left it has no `state`
-    std::uint64_t shape_tag = 0; ///< of `state`; 0 from a host of 0.5.0
+    std::uint64_t shape_tag = 0; ///< of `state`; 0 if it has no tag
     std::string shape{};         ///< its text, for a type without a store
 
     template <class Archive>

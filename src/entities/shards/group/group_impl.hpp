@@ -26,8 +26,6 @@ class OwnStalls;
 
 namespace sharding {
 
-class PeerReleases;
-
 /// When shards end for good, the groups of a higher rank go first, so that they can still call the others.
 struct StopRank {
     bool reaches_hook = false; ///< it has a stop hook, or calls a type that has
@@ -169,7 +167,6 @@ private:
 
     // group_withdrawal.cpp: the withdrawal behind a broken link
     void watch_links(const ClusterDaemonHandle& node);
-    void learn_release_of(const UniqueAddress& peer);
     void review_links(const MembershipState& state, Instant now);
     Instant tend_withdrawal(Instant now);
     void log_withdrawal() const;
@@ -226,8 +223,7 @@ private:
     std::optional<sharding::Router> router_;
     std::optional<sharding::ReceiptExchange> receipts_;
     std::unique_ptr<sharding::Hosting> hosting_;
-    std::shared_ptr<sharding::PeerReleases> peer_releases_; ///< of a host
-    std::shared_ptr<const detail::OwnStalls> own_stalls_;   ///< likewise
+    std::shared_ptr<const detail::OwnStalls> own_stalls_; ///< of a host
 
     // Only start() and stop() use these.
     std::shared_ptr<sharding::GroupRegistry> registry_;

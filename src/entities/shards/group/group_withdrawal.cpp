@@ -1,26 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /// How a shard group feeds its LinkWithdrawal, and what it does when that changes.
-#include "base/failover_role.hpp"
 #include "group_impl.hpp"
 #include "node/own_stalls.hpp"
-#include "peer_releases.hpp"
 #include <algorithm>
 
 namespace muster {
 
 void ShardGroup::Impl::watch_links(const ClusterDaemonHandle& node) {
-    if (!is_host()) return;
-    own_stalls_ = detail::OwnStalls::of(node);
-    peer_releases_ = sharding::PeerReleases::of(node_);
-}
-
-void ShardGroup::Impl::learn_release_of(const UniqueAddress& peer) {
-    if (!peer_releases_) return;
-    const Member* const self = membership_->latest().find(membership_->self);
-    const Member* const member = membership_->latest().find(peer);
-    // Without failover-after this node never withdraws, and a non-voting member hosts nothing.
-    if (self != nullptr && self->has_role(detail::failover_role) && member != nullptr && member->is_voting())
-        peer_releases_->add(peer);
+    if (is_host()) own_stalls_ = detail::OwnStalls::of(node);
 }
 
 void ShardGroup::Impl::review_links(const MembershipState& state, Instant now) {
@@ -36,16 +23,14 @@ Instant ShardGroup::Impl::tend_withdrawal(Instant now) {
 
     std::vector<UniqueAddress> hosts = core_->hosts();
     std::erase(hosts, membership_->self);
-    sharding::OtherHosts others = peer_releases_->of_hosts(hosts);
     // Without a host that it reaches, its shards would move only after the link has healed.
     const auto is_cut_off = [this](const UniqueAddress& host) {
         return std::ranges::binary_search(link_withdrawal_.accusers(), host);
     };
-    if (others == sharding::OtherHosts::AllCurrent && std::ranges::all_of(hosts, is_cut_off))
-        others = sharding::OtherHosts::None;
+    const bool has_taker = !std::ranges::all_of(hosts, is_cut_off);
 
     const bool was_withdrawn = link_withdrawal_.is_withdrawn();
-    link_withdrawal_.check(others, own_stalls_->latest(now), now);
+    link_withdrawal_.check(has_taker, own_stalls_->latest(now), now);
     if (link_withdrawal_.is_withdrawn() != was_withdrawn) {
         log_withdrawal();
         set_withdrawn(is_withdrawn_);

@@ -64,19 +64,18 @@ void LinkWithdrawal::on_accusers(std::vector<UniqueAddress> accusers, Instant no
     accusers_ = std::move(accusers);
 }
 
-void LinkWithdrawal::check(OtherHosts hosts, Instant stalled_at, Instant now) {
+void LinkWithdrawal::check(bool has_taker, Instant stalled_at, Instant now) {
     if (now >= checked_at_ + check_interval + check_lateness_max) late_at_ = now;
     checked_at_ = now;
 
     if (is_withdrawn()) {
         if (is_accused()) peers_ = accusers_;
-        const bool is_calm = !is_accused() && now >= changed_at_ + return_after;
-        if (is_calm || hosts == OtherHosts::SomeOlder) peers_.clear();
+        if (!is_accused() && now >= changed_at_ + return_after) peers_.clear();
         return;
     }
     const Instant due =
         std::max(changed_at_ + withdraw_after, std::max(stalled_at, late_at_) + withdraw_after_stall);
-    if (is_accused() && now >= due && hosts == OtherHosts::AllCurrent) peers_ = accusers_;
+    if (is_accused() && now >= due && has_taker) peers_ = accusers_;
 }
 
 Instant LinkWithdrawal::next_due() const noexcept {

@@ -8,7 +8,6 @@
 /// moves and never safety.
 #include <algorithm>
 #include <chrono>
-#include <cstdint>
 #include <map>
 #include <muster/cluster/state/membership.hpp>
 #include <muster/time.hpp>
@@ -48,15 +47,6 @@ private:
 std::vector<UniqueAddress> accusers_across_links(const MembershipState& state, const RecentFaults& faults,
                                                  Instant now);
 
-/// What is known about the releases of a group's other hosts. One before 0.14.0 follows a suggestion to move
-/// a shard to a withdrawn host, which passes it back, for as long as the link is broken.
-enum class OtherHosts : std::uint8_t {
-    None,      ///< no other host could take its shards
-    Unknown,   ///< none is known to be older, but one has not named its release yet
-    SomeOlder, ///< one runs a release before 0.14.0
-    AllCurrent,
-};
-
 class LinkWithdrawal {
 public:
     /// The records from a pause or a healed cut are withdrawn within this time.
@@ -73,8 +63,9 @@ public:
 
     /// Takes accusers_across_links() of each new membership state.
     void on_accusers(std::vector<UniqueAddress> accusers, Instant now);
-    /// `stalled_at`: the end of this node's latest stall.
-    void check(OtherHosts hosts, Instant stalled_at, Instant now);
+    /// `has_taker`: this host reaches another one that could take its shards. `stalled_at`: the end of this
+    /// node's latest stall.
+    void check(bool has_taker, Instant stalled_at, Instant now);
     Instant next_due() const noexcept;
 
     bool is_withdrawn() const noexcept { return !peers_.empty(); }

@@ -16,7 +16,7 @@ auto fields_of(Value& v) {
     using T = std::remove_const_t<Value>;
     if constexpr (std::is_same_v<T, Profile>)
         return std::tie(v.instance, v.count, v.placement, v.is_host, v.promised, v.has_existed, v.is_early,
-                        v.is_ready, v.traits);
+                        v.is_ready, v.traits, v.takes_hints, v.awaited, v.sees_crash_loop, v.forwards_hints);
     else if constexpr (std::is_same_v<T, HostTraits>)
         return std::tie(v.kind, v.database, v.lacks_callees);
     else if constexpr (std::is_same_v<T, Segment>)
@@ -29,9 +29,9 @@ auto fields_of(Value& v) {
         return std::tie(v.number);
     else if constexpr (std::is_same_v<T, Standing>)
         return std::tie(v.hail, v.is_ready, v.is_leaving, v.is_failing, v.weight, v.shunned, v.pinned,
-                        v.epoch);
+                        v.epoch, v.is_sending, v.misfit);
     else if constexpr (std::is_same_v<T, Offer>)
-        return std::tie(v.shard, v.tenure, v.since, v.origin, v.marks, v.state_bytes, v.bytes);
+        return std::tie(v.shard, v.tenure, v.since, v.origin, v.marks, v.state_bytes, v.bytes, v.is_unlent);
     else if constexpr (std::is_same_v<T, OfferPart>)
         return std::tie(v.shard, v.tenure, v.bytes);
     else if constexpr (std::is_same_v<T, OfferReply>)
@@ -56,7 +56,7 @@ auto fields_of(Value& v) {
     else if constexpr (std::is_same_v<T, Sighting>)
         return std::tie(v.shard, v.tenure, v.host);
     else if constexpr (std::is_same_v<T, SurveyReply>)
-        return std::tie(v.epoch, v.has_existed, v.sightings);
+        return std::tie(v.epoch, v.has_existed, v.sightings, v.is_unlent);
     else if constexpr (std::is_same_v<T, SurveyRefusal>)
         return std::tie(v.promised, v.reserved);
     else if constexpr (std::is_same_v<T, Hint>)
@@ -146,30 +146,10 @@ struct FieldReader {
     std::string_view in;
 };
 
-/// The fields that may be absent at the end of a whole message, and are then at their defaults.
-template <class Value>
-auto optional_fields_of(Value& v) {
-    using T = std::remove_const_t<Value>;
-    if constexpr (std::is_same_v<T, Profile>)
-        return std::tie(v.takes_hints, v.awaited, v.sees_crash_loop, v.forwards_hints);
-    else if constexpr (std::is_same_v<T, Standing>)
-        return std::tie(v.is_sending, v.misfit);
-    else if constexpr (std::is_same_v<T, Offer> || std::is_same_v<T, SurveyReply>)
-        return std::tie(v.is_unlent);
-    else
-        return std::tuple{};
-}
-
-template <class T>
-void write_fields(FieldWriter& writer, const T& value) {
-    writer.put(value);
-    std::apply([&](const auto&... field) { (writer.put(field), ...); }, optional_fields_of(value));
-}
-
 template <class T>
 std::string write_fields(const T& value) {
     FieldWriter writer;
-    write_fields(writer, value);
+    writer.put(value);
     return std::move(writer.out);
 }
 
@@ -177,10 +157,7 @@ template <class T>
 std::optional<T> read_fields(std::string_view bytes) {
     T value;
     FieldReader reader{bytes};
-    const auto get_present = [&](auto&... field) {
-        return ((reader.in.empty() || reader.get(field)) && ...);
-    };
-    if (!reader.get(value) || !std::apply(get_present, optional_fields_of(value))) return std::nullopt;
+    if (!reader.get(value)) return std::nullopt;
     return value;
 }
 
@@ -233,7 +210,7 @@ std::string encode(const Segment& segment) { return write_fields(segment); }
 std::string encode(const Message& message) {
     FieldWriter writer;
     writer.put(message_number_min + message.index());
-    std::visit([&](const auto& one) { write_fields(writer, one); }, message);
+    std::visit([&](const auto& one) { writer.put(one); }, message);
     return std::move(writer.out);
 }
 

@@ -31,13 +31,13 @@ struct Profile {
     bool is_early = false;    ///< it has not been Up yet, or is not prepared, so it only sends
     bool is_ready = false;
     HostTraits traits{};
-    /// Sent as true, and never read. It keeps its place on the wire.
+    /// Sent as true. Only 0.14.0 may read it.
     bool takes_hints = false;
     /// In a greeting: the incarnation without whose reply the sender does not become ready, if any.
     NodeId awaited{};
     /// The processes at the recipient's address keep crashing.
     bool sees_crash_loop = false;
-    bool forwards_hints = false; ///< it handles ForwardHints; false from a node of 0.11.0
+    bool forwards_hints = false; ///< as `takes_hints`
 };
 
 struct Ping {};
@@ -70,7 +70,7 @@ struct Offer {
     std::vector<Mark> marks{}; ///< the last handled message of each sender
     std::uint64_t state_bytes = 0;
     std::string bytes{};    ///< the first part of the state
-    bool is_unlent = false; ///< as Holdings::Held::is_unlent; false from a node of 0.5.0
+    bool is_unlent = false; ///< as Holdings::Held::is_unlent
 };
 struct OfferPart {
     Shard shard = 0;
@@ -135,7 +135,7 @@ struct SurveyReply {
     Epoch epoch = 0;
     bool has_existed = false;
     std::vector<Sighting> sightings{};
-    bool is_unlent = false; ///< the host runs no lent key; false from a node of 0.5.0
+    bool is_unlent = false; ///< the host runs no lent key
 };
 struct SurveyRefusal {
     Epoch promised = 0;
@@ -178,7 +178,7 @@ struct Demand {};
 using Message = std::variant<Ping, Hail, Standing, Offer, OfferPart, OfferReply, Commit, Abort, Whereabouts,
                              Receipts, Suggest, Decline, Survey, SurveyReply, SurveyRefusal, Hints,
                              MarkRequest, Locate, Demand, ForwardHints>;
-/// Releases before 0.6.0 have used the lower numbers.
+/// The lower numbers are retired.
 inline constexpr std::size_t message_number_min = 13;
 
 /// A piece of the byte stream between two instances.
@@ -195,7 +195,6 @@ std::string encode(const Profile& profile);
 std::string encode(const Message& message);
 std::string encode(const Segment& segment);
 // Nothing for malformed bytes. Bytes after the last known field are ignored.
-/// The profile of a node of 0.4.0 or earlier is too short.
 std::optional<Profile> decode_profile(std::string_view bytes);
 /// Also refuses shards that are not below `count`.
 std::optional<Message> decode_message(std::string_view bytes, std::uint32_t count);

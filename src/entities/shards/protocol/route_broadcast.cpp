@@ -114,8 +114,7 @@ RouteBroadcast::Forwarding RouteBroadcast::plan_forwarding(std::size_t participa
 }
 
 bool RouteBroadcast::can_forward(NodeId node) const {
-    return standings_.can_receive(node) && !standings_.accused().contains(node) &&
-           roster_.participant(node)->profile->forwards_hints;
+    return standings_.can_receive(node) && !standings_.accused().contains(node);
 }
 
 void RouteBroadcast::repeat_for_failed_forwarders(Instant now) {

@@ -34,10 +34,10 @@ struct Machine {
     ClusterSettings settings;
     bool is_listed = false;
     bool is_terminating = false;
-    bool has_never_started = false;      ///< as in DiscoveredNode
-    bool is_unlisted_for_itself = false; ///< its own lookups set that field in any case
-    bool lists_unstarted = false;        ///< its lookups ignore that field, as those of 0.9.0 do
-    bool refuses = true;                 ///< without a process; otherwise it is silent
+    bool has_never_started = false;                       ///< as in DiscoveredNode
+    bool is_unlisted_for_itself = false;                  ///< its own lookups set that field in any case
+    bool lists_unstarted = false;                         ///< its lookups ignore that field
+    bool refuses = true;                                  ///< without a process; otherwise it is silent
     std::optional<std::vector<std::size_t>> stale_list{}; ///< what its lookups return in place of the list
     std::unique_ptr<Process> process{};
     std::uint64_t life = 0; ///< counts processes

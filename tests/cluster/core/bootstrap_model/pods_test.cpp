@@ -18,7 +18,7 @@ using platform::PodStatus;
 
 struct PodFamily {
     OmissionRule rule = platform::has_never_started;
-    bool is_upgrading = false; ///< some pods lack the annotation, and some of those run 0.9.0
+    bool is_upgrading = false; ///< some pods lack the annotation, and some of those ignore the rule
     bool loses_states = true;
 };
 
@@ -146,7 +146,7 @@ TEST(PendingPod, DoesNotJoinBecauseARemovedSidecarWouldUnlistIt) {
     EXPECT_FALSE(model.has_two_clusters);
 }
 
-/// A pod of 0.9.0 joins as soon as its status has an address.
+/// A pod that ignores the rule joins as soon as its status has an address.
 TEST(LeavingOutPods, WithoutTheAnnotationWouldFormASecondClusterDuringAnUpgrade) {
     const auto rule = [](const PodStatus& pod) {
         return platform::has_never_started({true, pod.is_pending, pod.containers});

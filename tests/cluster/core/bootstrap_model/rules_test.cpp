@@ -216,7 +216,7 @@ TEST_F(ExpectAll, AListedVoterWithNoBootstrapHoldsIt) {
     EXPECT_TRUE(becomes_whole());
 }
 
-TEST_F(ExpectAll, AReplyFromOutsideTheUpgradeWindowConfirmsNothing) {
+TEST_F(ExpectAll, AReplyWithoutAStandingConfirmsNothing) {
     model.filter = [](std::size_t from, std::size_t, ClusterMessage& message) {
         if (auto* info = std::get_if<ClusterInfo>(&message); info != nullptr && from == 2)
             info->detail = nullptr;

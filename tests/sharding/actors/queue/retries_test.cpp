@@ -34,7 +34,7 @@ protected:
 TEST_F(RetriesOnTwoNodes, OnAHotKeyRunOnceAlsoAfterAPassivationAndAMove) {
     start();
     ASSERT_EQ(wrong_replies(1), 0);
-    EXPECT_EQ(row("hot").reminders.size(), 4096U); // all that 0.5.0 reads
+    EXPECT_EQ(row("hot").reminders.size(), 4096U); // KeptReplies::recent_count_max
     EXPECT_EQ(wrong_replies(50), 0);
 
     ASSERT_TRUE(kit.passivate<Journal>("hot"));

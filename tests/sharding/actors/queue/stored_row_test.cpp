@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// The rows of sends, reminders and kept replies, which nodes of 0.5.0 read and write too.
+/// The rows of sends, reminders and kept replies, also in the stored format of 0.5.0.
 #include "entities/runtime/common/encoded.hpp"
 #include "entities/runtime/common/records.hpp"
 #include "send_rows.hpp"
