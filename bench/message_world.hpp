@@ -200,8 +200,8 @@ private:
         nodes_[index] =
             std::make_unique<Node>(fresh_identity(index), ClusterSettings{}, SplitMix64(random_()), sbr_);
         ++running_;
-        for (const CoreTick core_tick : {&ClusterCore::tick_gossip, &ClusterCore::tick_leader_actions,
-                                         &ClusterCore::tick_reaper, &ClusterCore::tick_heartbeat})
+        for (const CoreTick core_tick :
+             {&ClusterCore::tick_gossip, &ClusterCore::tick_leader_actions, &ClusterCore::tick_reaper})
             tick_later(index, core_tick,
                        seconds{1} + Duration(static_cast<Duration::rep>(random_() % 1'000'000'000)));
         tick_later(index, &ClusterCore::tick_join, join_tick);

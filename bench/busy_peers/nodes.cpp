@@ -29,7 +29,7 @@ RemoteAdapterConfig config_for(const Load& load) {
     config.transport.handshake_timeout = config.transport.connect_timeout = 60s;
     // The usual heartbeats of all members would take much of the one CPU.
     auto& detector = config.daemon.cluster.failure_detector;
-    detector.monitoring = Monitoring::Ring;
+    detector.fast_heartbeat_interval = detector.heartbeat_interval;
     detector.monitored_by_nr_of_members = detector.fast_monitors = 1;
     detector.acceptable_heartbeat_pause = 60s;
     return config;

@@ -32,12 +32,10 @@ struct Draft {
     std::chrono::milliseconds lease_time_to_live = platform::LeaseOptions{}.time_to_live;
     platform::KubernetesOptions kubernetes;
     platform::EtcdOptions etcd;
-    std::string failure_detection; ///< empty: follows from `classic`
+    std::string failure_detection; ///< empty: lan
     std::string tls_mode;          ///< empty: require with credentials, otherwise off
     std::string idle_spin = "auto";
     bool io_loops_follow_workers = false; ///< --io-loops auto
-    bool classic = false;
-    bool no_eager_gossip = false;
     bool no_death_evidence = false;
     bool no_join = false;
 };

@@ -93,8 +93,7 @@ std::string presets_table() {
         for (const std::string_view preset : presets) {
             draft.config.node.daemon.cluster.failure_detector =
                 FailureDetectorSettings::preset(preset).value();
-            const bool counts = !setting.requirement.holds || setting.requirement.holds();
-            values.push_back(counts ? readable_value(setting) : "unused");
+            values.push_back(readable_value(setting));
         }
         if (std::ranges::count(values, values.front()) != std::ssize(values))
             table += fmt::format("| `{}` | {} |\n", setting.name, joined(values, " | "));

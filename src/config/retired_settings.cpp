@@ -25,8 +25,8 @@ Value retired_blame() {
 struct Retired {
     std::string_view name;
     Value (*syntax)();          ///< null: the setting remains, and only `value` is retired
-    std::string_view value;     ///< the one that describes what muster does
-    std::string_view behaviour; ///< for the warning about any other value
+    std::string_view value;     ///< with a syntax: the one that describes what muster does
+    std::string_view behaviour; ///< for the warning about a value that is gone; empty: no warning
 };
 
 constexpr std::array retired_table{
@@ -41,6 +41,14 @@ constexpr std::array retired_table{
     Retired{"flush-on-leave", retired_switch, "true", "a leave always waits for queued tells"},
     Retired{"withdraw-on-broken-link", retired_switch, "true",
             "with failover-after, a host behind a broken link always hands its shards over"},
+    Retired{"classic", retired_switch, "false", "muster has one membership protocol"},
+    Retired{"no-eager-gossip", retired_switch, "false", "a change is always sent at once"},
+    Retired{"eager-deltas", retired_switch, "true", "gossip always sends changes where it can"},
+    Retired{"patient-leave", retired_switch, "true",
+            "a leaving node always stays a full member until it may go"},
+    Retired{"failure-detection", nullptr, "classic",
+            "members always monitor each other; lan applies, and wan is as slow as classic was"},
+    Retired{"seed-ask-again-after", nullptr, "off", "a seed that is not ready is always asked again"},
     Retired{"asks-expire", nullptr, "auto", {}},
 };
 
@@ -60,18 +68,22 @@ result<void> skip_retired(GivenSettings& given, const Settings& own, std::vector
         if (entry == given.end() || own.find(retired.name) != nullptr) continue;
         const GivenSetting& setting = entry->second;
         if (setting.values.size() > 1) return refusal(retired.name, "it takes one value, not a list");
+        const auto warn_of = [&](std::string_view value) {
+            warnings.push_back(fmt::format("{}--{}: '{}' is ignored, because {}",
+                                           setting.from == "flag" ? "" : setting.from + ": ", retired.name,
+                                           value, retired.behaviour));
+        };
         if (retired.syntax == nullptr) {
-            if (is_keyword(setting.values.front(), retired.value)) given.erase(entry);
+            if (!is_keyword(setting.values.front(), retired.value)) continue;
+            if (!retired.behaviour.empty()) warn_of(retired.value);
+            given.erase(entry);
             continue;
         }
         const result<Parsed> parsed = retired.syntax().parse(setting.values);
         if (!parsed)
             return refusal(retired.name, fmt::format("{}; delete it, because {}", parsed.error().subject,
                                                      retired.behaviour));
-        if (parsed->text.front() != retired.value)
-            warnings.push_back(fmt::format("{}--{}: '{}' is ignored, because {}",
-                                           setting.from == "flag" ? "" : setting.from + ": ", retired.name,
-                                           parsed->text.front(), retired.behaviour));
+        if (parsed->text.front() != retired.value) warn_of(parsed->text.front());
         given.erase(entry);
     }
     return {};

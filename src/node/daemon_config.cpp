@@ -35,7 +35,7 @@ result<void> validate_phases(const DaemonConfig& config) {
         if (!settings.enabled && std::ranges::find(membership_phases, phase) != membership_phases.end())
             return bad("enabled", "leave it enabled: the node ends its membership in this phase");
         const bool leaves = phase == ShutdownPhase::ClusterLeave;
-        if (leaves && config.cluster.patient_leave && settings.timeout != defaults[i].timeout)
+        if (leaves && settings.timeout != defaults[i].timeout)
             return bad("timeout", "set leave-timeout instead: it determines this phase's timeout");
         if (phase == ShutdownPhase::ActorSystemTerminate &&
             settings.timeout < config.transport_shutdown_timeout)
@@ -78,7 +78,7 @@ result<void> DaemonConfig::validate() const {
                      {}};
     if (leave_timeout && *leave_timeout > setting_duration_max)
         return Error{Errc::invalid_argument, "setting leave-timeout", "use at most 8760 hours", {}};
-    if (leave_timeout && cluster.patient_leave && *leave_timeout < leave_timeout_min())
+    if (leave_timeout && *leave_timeout < leave_timeout_min())
         return Error{
             Errc::invalid_argument,
             "setting leave-timeout",

@@ -23,7 +23,6 @@ STRUCTS = {
 }
 # What no flag can say, or should.
 WITHOUT_FLAG = {
-    'monitoring': 'follows from --failure-detection',
     'uid': 'random: two processes must not have one',
     'decorate_connection': 'code',
     'downing_strategy': 'code',

@@ -42,19 +42,11 @@ inline Gossip gossip_of(const std::vector<Member>& members, const std::vector<Un
     return g->increment(members.front().unique_address());
 }
 
-/// The heartbeats of a ring (protocol.md §12.1 to §12.5), beside everything else of muster's own.
-inline ClusterSettings with_ring() {
-    ClusterSettings settings;
-    settings.failure_detector = FailureDetectorSettings::classic();
-    return settings;
-}
-
 inline RandomSource random_source() {
     return [random = std::make_shared<Random>(42)] { return random->next(); };
 }
 
-inline ClusterCore core_with(const UniqueAddress& self, Gossip gossip,
-                             ClusterSettings settings = ClusterSettings::classic(),
+inline ClusterCore core_with(const UniqueAddress& self, Gossip gossip, ClusterSettings settings = {},
                              ClusterCore::Restored restored = {}) {
     restored.gossip = std::make_shared<const Gossip>(std::move(gossip));
     return ClusterCore::with_state(self, std::move(settings), random_source(), std::move(restored), at());

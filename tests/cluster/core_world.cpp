@@ -9,6 +9,15 @@ namespace muster::testing {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
+namespace {
+
+bool is_gossip(const ClusterMessage& message) {
+    return std::holds_alternative<GossipEnvelope>(message) || std::holds_alternative<GossipStatus>(message) ||
+           std::holds_alternative<SeenAck>(message) || std::holds_alternative<Converged>(message);
+}
+
+} // namespace
+
 int merge_priority(MemberStatus status) noexcept {
     constexpr std::array order{
         MemberStatus::Joining, MemberStatus::WeaklyUp, MemberStatus::Up,   MemberStatus::PreparingForShutdown,
@@ -53,7 +62,7 @@ CoreWorld::Node& CoreWorld::start(std::size_t index) {
         schedule_tick(node, Tick::Resolver, random.between(milliseconds{1}, seconds{1}));
     }
     if (ticks) {
-        for (const Tick t : {Tick::Gossip, Tick::Leader, Tick::Reaper, Tick::Heartbeat})
+        for (const Tick t : {Tick::Gossip, Tick::Leader, Tick::Reaper, Tick::CrossDcHeartbeat})
             schedule_tick(node, t, random.between(milliseconds{1}, seconds{1}));
     }
     schedule_tick(node, Tick::Join, milliseconds{100});
@@ -197,7 +206,9 @@ void CoreWorld::tick(Node& node, Tick t) {
     if (node.core->is_stopped()) return;
     switch (t) {
     case Tick::Gossip:
+        round_ = Round{i, std::nullopt};
         input(i, [](ClusterCore& c, const Now& n, Effects& out) { c.tick_gossip(n, out); });
+        round_.reset();
         break;
     case Tick::Leader:
         if (node.core->state()->self_status() == MemberStatus::Down && ++node.leader_ticks_as_down > 5)
@@ -207,9 +218,8 @@ void CoreWorld::tick(Node& node, Tick t) {
     case Tick::Reaper:
         input(i, [](ClusterCore& c, const Now& n, Effects& out) { c.tick_reaper(n, out); });
         break;
-    case Tick::Heartbeat:
+    case Tick::CrossDcHeartbeat:
         input(i, [](ClusterCore& c, const Now& n, Effects& out) {
-            c.tick_heartbeat(n, out);
             if (n.monotonic.time_since_epoch() / seconds{1} % 3 == 0) c.tick_cross_dc_heartbeat(n, out);
         });
         break;
@@ -303,12 +313,14 @@ void CoreWorld::carry_out(Node& node, Effects& effects) {
                     const auto pending = n.timers.find(key);
                     if (pending == n.timers.end() || pending->second != number) return;
                     n.timers.erase(pending);
+                    if (key.timer == CoreTimer::GossipSpeedUp) round_ = Round{index, std::nullopt};
                     input(index, [&](ClusterCore& c, const Now& t, Effects& out) {
                         if (removal::Resolver::owns(key.timer))
                             n.resolver->on_timer(key, t, out);
                         else
                             c.on_timer(key, t, out);
                     });
+                    round_.reset();
                 });
             });
         } else if (const auto* cancel = std::get_if<effect::CancelTimer>(&e)) {
@@ -350,15 +362,22 @@ void CoreWorld::send(Node& from, const effect::Send& s) {
         answer_heartbeat(from, *to, *heartbeat);
         return;
     }
+    const bool is_of_round = is_gossip(s.message) && continues_round(from.index, *to);
+    if (only_rounds_gossip && is_gossip(s.message) && !is_of_round) return;
     if (filter && !filter(from.index, *to, s.message)) return;
     if (random.chance(network.loss)) return;
     Duration delay = random.between(network.delay_min, network.delay_max);
     if (random.chance(network.straggler)) delay = random.between(network.delay_min, network.straggler_max);
     Instant& last = last_delivery_[{from.index, *to}];
     last = std::max(last + Duration{1}, now_ + delay); // one link keeps its order
-    schedule(last, [this, from_index = from.index, sender = from.core->self(), to_index = *to, s] {
-        deliver(from_index, sender, to_index, s);
-    });
+    schedule(last, [this, from_index = from.index, sender = from.core->self(), to_index = *to, s,
+                    is_of_round] { deliver(from_index, sender, to_index, s, is_of_round); });
+}
+
+bool CoreWorld::continues_round(std::size_t from, std::size_t to) {
+    if (!round_ || round_->node != from) return false;
+    if (!round_->partner) round_->partner = to;
+    return round_->partner == to;
 }
 
 /// Most deltas and brief statuses go as such, as between two nodes that both know them; some as the whole
@@ -381,20 +400,21 @@ void CoreWorld::answer_heartbeat(Node& from, std::size_t to, const Heartbeat& he
           [&](ClusterCore& c, const Now& n, Effects& out) { c.on_message(reply, n.monotonic, n, out); });
 }
 
-void CoreWorld::deliver(std::size_t from, const UniqueAddress& sender, std::size_t to,
-                        const effect::Send& s) {
+void CoreWorld::deliver(std::size_t from, const UniqueAddress& sender, std::size_t to, const effect::Send& s,
+                        bool is_of_round) {
     Node& node = nodes_.at(to);
     if (!node.alive || node.core->is_stopped() || !is_connected(from, to)) return;
     const bool wrong_uid = s.to.uid && *s.to.uid != node.core->self().uid();
     // A Beat names no incarnation: it belongs to its connection, which is with one.
     if (wrong_uid && (std::holds_alternative<Beat>(s.message) || !random.chance(misdelivery))) return;
-    for_life(to, node.life, [this, from, sender, to, s, wrong_uid](Node& receiver) {
+    for_life(to, node.life, [this, from, sender, to, s, wrong_uid, is_of_round](Node& receiver) {
         if (receiver.core->is_stopped()) return;
         const bool sender_lives = is_living(from) && nodes_[from].core->self() == sender;
         if (sender_lives && !wrong_uid) connect(nodes_[from], receiver);
         const ClusterMessage message = as_it_travels(s.message);
         ++delivered[std::string(name_of(message))];
         const auto before = receiver.core->state();
+        if (is_of_round) round_ = Round{to, from};
         // A process that was paused reads the waiting messages only now, so they count as received now.
         input(to, [&](ClusterCore& c, const Now& n, Effects& out) {
             if (receiver.resolver && removal::Resolver::owns(message))
@@ -402,6 +422,7 @@ void CoreWorld::deliver(std::size_t from, const UniqueAddress& sender, std::size
             else
                 c.on_message(message, n.monotonic, n, out);
         });
+        round_.reset();
         if (wrong_uid && receiver.core->state() != before)
             broken(receiver,
                    "acted on " + std::string(name_of(s.message)) + " for another uid (protocol.md §19, 6)");

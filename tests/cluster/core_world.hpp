@@ -119,6 +119,9 @@ public:
     std::size_t data_centers = 1;
     /// Periodic work of the nodes; off for tests of eager gossip alone.
     bool ticks = true;
+    /// Drops all gossip but what a periodic round sends, and the replies between its two nodes. The rounds
+    /// must repair whatever eager gossip has lost.
+    bool only_rounds_gossip = false;
     /// Exiting tasks take this long.
     Duration exiting_tasks_min = std::chrono::milliseconds{50};
     Duration exiting_tasks_max = std::chrono::milliseconds{500};
@@ -139,7 +142,13 @@ private:
         std::function<void()> action;
         bool operator<(const Event& o) const { return time != o.time ? time > o.time : order > o.order; }
     };
-    enum class Tick : std::uint8_t { Gossip, Leader, Reaper, Heartbeat, Join, Resolver };
+    enum class Tick : std::uint8_t { Gossip, Leader, Reaper, CrossDcHeartbeat, Join, Resolver };
+
+    /// The input in progress belongs to a periodic round: it begins one, or receives a message of one.
+    struct Round {
+        std::size_t node = 0;
+        std::optional<std::size_t> partner; ///< absent until the round has sent its first message
+    };
 
     void schedule(Instant time, std::function<void()> action);
     void schedule_tick(Node& node, Tick tick, Duration delay);
@@ -152,7 +161,10 @@ private:
     void pass_to_resolver(Node& node, Effect& effect);
     bool follow_electorate(Node& node);
     void send(Node& from, const effect::Send& send);
-    void deliver(std::size_t from, const UniqueAddress& sender, std::size_t to, const effect::Send& send);
+    void deliver(std::size_t from, const UniqueAddress& sender, std::size_t to, const effect::Send& send,
+                 bool is_of_round);
+    /// Whether gossip from `from` to `to` continues the round in progress.
+    bool continues_round(std::size_t from, std::size_t to);
     ClusterMessage as_it_travels(const ClusterMessage& message) const;
     /// Heartbeat and reply as one step: whoever runs and can be reached answers at once.
     void answer_heartbeat(Node& from, std::size_t to, const Heartbeat& heartbeat);
@@ -175,6 +187,7 @@ private:
     std::priority_queue<Event> events_;
     Instant now_{};
     std::uint64_t order_ = 0;
+    std::optional<Round> round_;
     std::map<std::pair<std::size_t, std::size_t>, Instant> last_delivery_;
     /// Incarnations with an open connection to each other.
     std::set<std::pair<UniqueAddress, UniqueAddress>> connections_;

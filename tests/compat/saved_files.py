@@ -11,13 +11,13 @@ from harness import free_address, require_checks
 from releases import COMMITS
 
 # These select nothing. A saved file may name them, and every other key must keep its value.
-RETIRED_SETTINGS = {'defaults', 'pace-bursts',
+RETIRED_SETTINGS = {'defaults', 'pace-bursts', 'classic', 'no-eager-gossip', 'eager-deltas', 'patient-leave',
                     'fair-queues', 'bounded-backlogs', 'flush-on-leave', 'withdraw-on-broken-link'}
 RETIRED_SCENARIO_KEYS = {'defaults', 'pace_bursts', 'previous_release_permille',
                          'defaults_mixed', 'fair_queues', 'fair_queues_mixed', 'bounded_backlogs',
                          'bounded_backlogs_mixed', 'withdraw_on_broken_link', 'withdraw_on_broken_link_mixed'}
 RETIRED_SETTINGS |= {'fast-failover', 'indirectly-connected'}
-RETIRED_SCENARIO_KEYS |= {'fast_failover'}
+RETIRED_SCENARIO_KEYS |= {'classic', 'fast_failover'}
 CONFIGURATIONS = 'node.toml', 'with-defaults.toml', 'metadata.toml', 'quota.toml'
 SCENARIOS = 'scenario.json', 'metadata.json', 'topics.json'
 EXIT_USAGE = 2
@@ -76,6 +76,8 @@ def load_scenario(muster, file):
     # 0.1.0 had other names for some keys, and 0.2.0 saved the same scenario.
     renamed = file.parent.name == COMMITS['0.1.0']
     saved = json.loads((muster.out / COMMITS['0.2.0'] / file.name if renamed else file).read_text())
+    if saved.get('detection') == 'classic':
+        saved['detection'] = 'wan'  # the retired preset is read as the slow one
     lost = list(lost_values(saved, json.loads(muster.run(muster.reader, 'scenario', file))))
     assert not lost, lost
     muster.run('muster-sim', '--scenario', file, '--shrink', '0', folder=file.parent)

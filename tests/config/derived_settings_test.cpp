@@ -98,8 +98,8 @@ TEST_F(DerivedTimes, AreStillDerivedFromAPrintedConfiguration) {
 }
 
 TEST_F(DerivedTimes, AreOffWithALoggedCauseIfAnotherSettingRulesThemOut) {
-    for (const auto& [flag, cause] : {std::pair{"--stable-after=3s", "stable-after"},
-                                      std::pair{"--classic", "classic"}, std::pair{"--dry-run", "dry-run"}}) {
+    for (const auto& [flag, cause] :
+         {std::pair{"--stable-after=3s", "stable-after"}, std::pair{"--dry-run", "dry-run"}}) {
         EXPECT_EQ(under_run_service(config_of({flag})), Times(0, 0)) << flag;
         EXPECT_THAT(why_failover_is_off(), HasSubstr(cause));
     }

@@ -310,8 +310,6 @@ TEST(Load, TakesTextsOfAFileAsWritten) {
 
 TEST(Load, WarnsOfASettingWithoutEffect) {
     const Items cases[] = {{"--stable-after=5s", "--strategy=off"},
-                           {"--eager-fanout=5", "--classic"},
-                           {"--fast-monitors=2", "--failure-detection=classic"},
                            {"--evidence-window=2s", "--no-death-evidence"},
                            {"--tls-any-name"},
                            {"--same-host-directory=/x", "--same-host=off"},
@@ -328,8 +326,6 @@ TEST(Load, WarnsOfASettingWithoutEffect) {
 TEST(Load, NamesOnlySettingsThatExistWhenTwoContradictEachOther) {
     const std::pair<Items, std::string> cases[] = {
         {{"--crash-after=4s", "--no-death-evidence"}, "no-death-evidence"},
-        {{"--crash-after=4s", "--no-eager-gossip"}, "no-eager-gossip"},
-        {{"--failover-after=2s", "--no-eager-gossip"}, "no-eager-gossip"},
         {{"--failover-after=2s", "--acceptable-pause=3s"}, "--acceptable-pause"},
         {{"--alone-after=1ms"}, "--fast-heartbeat-interval and --acceptable-pause: no member"},
         {{"--fast-heartbeat-interval=1h"}, "--heartbeat-interval"},
@@ -420,7 +416,7 @@ TEST(Load, RefusesAMalformedCommandLine) {
     const std::pair<Items, const char*> cases[] = {{{"--stabel-after=1s"}, "did you mean --stable-after?"},
                                                    {{"extra"}, "unexpected argument 'extra'"},
                                                    {{"--dc"}, "--dc: it needs a value"},
-                                                   {{"--dc", "--classic"}, "--dc: it needs a value"},
+                                                   {{"--dc", "--insecure"}, "--dc: it needs a value"},
                                                    {{"--dc=a", "--dc=b"}, "--dc: it is given twice"},
                                                    {{"--seed="}, "--seed: its value is empty"},
                                                    {{"--insecure", "perhaps"}, "neither true nor false"},

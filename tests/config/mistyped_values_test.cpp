@@ -71,7 +71,7 @@ TEST(MistypedValue, IsAnErrorThatSaysWhatToWrite) {
              {"--phase-timeout=service-stop=7", "has no unit"},
              {"--workers=010", "leading zero"},
              {"--role-min-members=api=02", "leading zero"},
-             {"--classic=t", "neither true nor false"},
+             {"--dry-run=t", "neither true nor false"},
              {"MUSTER_INSECURE=-5", "neither true nor false"},
              {"MUSTER_INSECURE=2", "neither true nor false"},
              {"--tls-records-per-key=0", "out of range"},

@@ -28,6 +28,10 @@ struct RetiredKey {
 const std::vector<RetiredKey> retired_keys{{"defaults", "0.14", {"off", "0.11", "0.12", "0.13"}},
                                            {"fast-failover", "false", {"true"}},
                                            {"indirectly-connected", "blamed", {"all"}},
+                                           {"classic", "false", {"true"}},
+                                           {"no-eager-gossip", "false", {"true"}},
+                                           {"eager-deltas", "true", {"false"}},
+                                           {"patient-leave", "true", {"false"}},
                                            {"fair-queues", "true", {"false"}},
                                            {"bounded-backlogs", "true", {"false"}},
                                            {"flush-on-leave", "true", {"false"}},
@@ -143,6 +147,14 @@ TEST_F(RetiredSettings, IncludeTheValueAutoOfAsksExpire) {
         EXPECT_THAT(warnings_of(source), IsEmpty()) << source.place;
     EXPECT_TRUE(config_from({}).node.daemon.asks_expire);
     EXPECT_FALSE(config_from({}, {"--asks-expire", "off"}).node.daemon.asks_expire);
+}
+
+TEST_F(RetiredSettings, IncludeTwoValuesOfTheClassicPresetWithAWarning) {
+    for (const auto& [name, value] :
+         {std::pair{"failure-detection", "classic"}, std::pair{"seed-ask-again-after", "off"}})
+        for (const Source& source : sources_of(name, value))
+            EXPECT_THAT(warnings_of(source), ElementsAre(StartsWith(source.place + "--" + name + ": '" +
+                                                                    value + "' is ignored, because ")));
 }
 
 TEST_F(RetiredSettings, LeaveAProgramItsOwnSettingOfThatName) {

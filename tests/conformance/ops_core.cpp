@@ -8,6 +8,7 @@
 #include <muster/cluster/compat/multi_dc.hpp>
 #include <muster/cluster/core/core.hpp>
 #include <muster/cluster/core/join_process.hpp>
+#include <ranges>
 #include <set>
 
 namespace muster::conformance {
@@ -41,7 +42,7 @@ void apply_config(const json::object& config, ClusterSettings& settings) {
 }
 
 ClusterSettings settings_of(const json::object& given) {
-    ClusterSettings settings = ClusterSettings::classic();
+    ClusterSettings settings;
     if (const auto* dc = optional_field(given, "selfDc")) settings.multi_dc.self_data_center = text(*dc);
     settings.multi_dc.cross_dc_connections =
         static_cast<std::size_t>(number_field(given, "crossDcConnections", 5));
@@ -64,9 +65,24 @@ struct Subject {
     ClusterCore core;
     GossipPtr before;
     Effects effects;
+    GossipPtr step = nullptr; ///< see stop_at_first_step()
 
     UniqueAddress self() const { return core.self(); }
-    const Gossip& gossip() const { return core.state()->latest(); }
+    const Gossip& gossip() const { return step ? *step : core.state()->latest(); }
+    /// A case describes one step, but a leader that sees convergence takes the next ones in the same input
+    /// (protocol.md §6.6). So gossip() is from now on the first state that the input has published.
+    void stop_at_first_step() {
+        step = before;
+        for (const Effect& e : effects | std::views::reverse)
+            if (const auto* published = std::get_if<effect::Publish>(&e);
+                published && !published->state->members().empty())
+                step = published->state->gossip;
+    }
+    /// A restored core spreads its state with its first input, which would pass for a reply.
+    void spread_restored_state() {
+        Effects unobserved;
+        core.tick_join(at(), unobserved);
+    }
     bool is_bumped() const { return !(gossip().version() == before->version()); }
     bool runs_coordinated_shutdown() const {
         return std::ranges::any_of(effects, [](const Effect& e) {
@@ -93,11 +109,13 @@ Subject subject_of(const json::object& given) {
 }
 
 /// What a node sent to `to`: the schema's name of the message, "none" when nothing counts.
-std::string reply_to(const Effects& effects, std::size_t from_index, const Address& to) {
+std::string reply_to(const Effects& effects, std::size_t from_index, const Destination& to) {
     std::string reply = "none";
     for (std::size_t i = from_index; i < effects.size(); ++i) {
         const auto* send = std::get_if<effect::Send>(&effects[i]);
-        if (send == nullptr || send->to.address != to) continue;
+        if (send == nullptr || send->to.address != to.address) continue;
+        if (to.uid && send->to.uid && to.uid != send->to.uid) continue;
+        if (std::holds_alternative<SeenAck>(send->message) && reply == "none") reply = "ack";
         if (std::holds_alternative<GossipEnvelope>(send->message)) reply = "gossip";
         if (std::holds_alternative<GossipStatus>(send->message)) reply = "status";
         if (std::holds_alternative<Welcome>(send->message)) reply = "welcome";
@@ -140,6 +158,8 @@ json::object state_of(const Subject& subject, const json::object& given) {
 
 // --- gossip exchange
 
+const Now a_second_later = at(milliseconds{1000});
+
 std::string outcome_of(const Effects& effects) {
     for (const Effect& e : effects) {
         const auto* counted = std::get_if<effect::Count>(&e);
@@ -166,7 +186,9 @@ const Operation receive_gossip{
 
         const UniqueAddress from = parse_node(text_field(given, "from"));
         const GossipEnvelope envelope{from, parse_node(text_field(given, "to")), remote};
-        subject.core.on_message(envelope, at().monotonic, at(), subject.effects);
+        subject.spread_restored_state();
+        subject.core.on_message(envelope, a_second_later.monotonic, a_second_later, subject.effects);
+        subject.stop_at_first_step();
 
         json::array reset;
         for (const auto& [node, last] : heard)
@@ -195,7 +217,8 @@ const Operation receive_status{
         const std::string digest = text_field(given, "seenDigest");
         if (digest != "absent") status.seen_digest = subject.gossip().seen_digest();
         if (digest == "different") *status.seen_digest += Hash128{0, 1};
-        subject.core.on_message(status, at().monotonic, at(), subject.effects);
+        subject.spread_restored_state();
+        subject.core.on_message(status, a_second_later.monotonic, a_second_later, subject.effects);
         json::object result = state_of(subject, given);
         result["type"] = outcome_of(subject.effects);
         result["reply"] = reply_to(subject.effects, 0, from.address());
@@ -295,6 +318,7 @@ const Operation reap_unreachable{
                 restored.last_heartbeats.emplace(m.unique_address(), at().monotonic - std::chrono::hours{1});
         Subject subject = subject_of(given, std::move(restored), settings_of(given));
         subject.core.tick_reaper(at(), subject.effects);
+        subject.stop_at_first_step();
         json::object result = state_of(subject, given);
         json::object aggregate;
         for (const Member& m : subject.gossip().members())
@@ -306,8 +330,7 @@ const Operation reap_unreachable{
 
 // --- joining, the members' side
 
-/// A connection to `peer` has shaken hands with exactly this incarnation: what a Join's sender must have
-/// proved, and a Welcome's has.
+/// A connection to `peer` has shaken hands with exactly this incarnation: as the sender of a Welcome has.
 void report_proven(ClusterCore& core, const UniqueAddress& peer, Effects& effects) {
     core.on_link(peer, LinkEvent::Established, at(), effects);
 }
@@ -321,10 +344,10 @@ const Operation join_request{
         const auto* dc = optional_field(given, "joiningDc");
         join.roles.push_back(
             dc_role(dc != nullptr ? text(*dc) : subject.core.settings().multi_dc.self_data_center));
-        report_proven(subject.core, join.node, subject.effects);
         subject.core.on_message(join, at().monotonic, at(), subject.effects);
+        subject.stop_at_first_step();
         json::object result = state_of(subject, given);
-        result["reply"] = reply_to(subject.effects, 0, join.node.address());
+        result["reply"] = reply_to(subject.effects, 0, join.node);
         return result;
     }};
 
@@ -333,7 +356,7 @@ const Operation init_join_reply{
         const UniqueAddress self = parse_node("a:1#1");
         const Address joiner = parse_address("c:1");
         const std::string state = text_field(given, "selfState");
-        ClusterCore core(self, ClusterSettings::classic(), random_of(1));
+        ClusterCore core(self, ClusterSettings{}, random_of(1));
         Effects effects;
         if (const auto status = parse_member_status(state)) {
             const std::vector<Member> members{Member(self, *status, {}, 1),
@@ -343,8 +366,7 @@ const Operation init_join_reply{
             if (!gossip) throw BadCase(gossip.error().message());
             ClusterCore::Restored restored;
             restored.gossip = std::make_shared<const Gossip>(*std::move(gossip));
-            core = ClusterCore::with_state(self, ClusterSettings::classic(), random_of(1),
-                                           std::move(restored), at());
+            core = ClusterCore::with_state(self, ClusterSettings{}, random_of(1), std::move(restored), at());
         } else if (state != "uninitialized") {
             core.join(parse_address("b:1"), at(), effects); // trying to join
         }
@@ -371,7 +393,7 @@ const Operation join_validation{
         const UniqueAddress other(
             Address::remote(name("otherProtocol", "akka.tcp"), name("otherSystem", case_system), "b", 1),
             Uid{2});
-        ClusterCore core(self, ClusterSettings::classic(), random_of(1));
+        ClusterCore core(self, ClusterSettings{}, random_of(1));
         Effects effects;
         core.join(self.address(), at(), effects);
         core.on_message(Join{other, {}, {}}, at().monotonic, at(), effects);
@@ -418,7 +440,7 @@ const Operation seed_choice{"seed_choice", [](const json::object& given) -> Outc
 /// Whether a core that asked these seeds ends its joining at an Ack that calls its configuration
 /// incompatible.
 bool ends_joining(const json::object& given, const Address& from) {
-    ClusterSettings settings = ClusterSettings::classic();
+    ClusterSettings settings;
     settings.enforce_config_on_join = bool_field(given, "enforce", settings.enforce_config_on_join);
     ClusterCore core({parse_address(text_field(given, "self")), Uid{1}}, settings, random_of(1));
     Effects effects;
@@ -435,7 +457,6 @@ json::object play_seed_process(const json::object& given, SeedChoice kind) {
     const Address self = parse_address(text_field(given, "self"));
     SeedProcess::Options options;
     options.seed_node_timeout = millis_field(given, "seedNodeTimeoutMs");
-    options.ask_again_after.reset(); // muster's own, off in the classic preset
     if (optional_field(given, "retryMs") != nullptr) options.retry_interval = millis_field(given, "retryMs");
     SeedProcess process(kind, self, parse_addresses(field(given, "seeds")), options);
 
@@ -500,7 +521,7 @@ const Operation other_seed{"other_seed", [](const json::object& given) -> Outcom
 
 const Operation join_retry{"join_retry", [](const json::object& given) -> Outcome {
                                const std::vector<Address> seeds = parse_addresses(field(given, "seeds"));
-                               ClusterSettings settings = ClusterSettings::classic();
+                               ClusterSettings settings;
                                if (const auto* after = optional_field(given, "retryUnsuccessfulJoinAfterMs"))
                                    settings.retry_unsuccessful_join_after = milliseconds{number(*after)};
                                if (const auto* retry = optional_field(given, "retry")) {
@@ -546,42 +567,39 @@ ConfigCompat config_of(const json::object& side) {
     return config;
 }
 
-const Operation config_check{"config_check", [](const json::object& given) -> Outcome {
-                                 // A member with one configuration, a joiner with the other: the whole
-                                 // conversation.
-                                 const UniqueAddress member = parse_node("a:1#1");
-                                 const UniqueAddress joiner = parse_node("b:1#2");
-                                 ClusterCore here(member, ClusterSettings::classic(), random_of(1),
-                                                  config_of(object_field(given, "a")));
-                                 ClusterCore there(joiner, ClusterSettings::classic(), random_of(2),
-                                                   config_of(object_field(given, "b")));
-                                 Effects mine;
-                                 Effects theirs;
-                                 here.join(member.address(), at(), mine);
-                                 there.join_seed_nodes({member.address()}, at(), theirs);
-                                 const auto deliver = [](const Effects& from, const UniqueAddress& to,
-                                                         ClusterCore& core, Effects& out) {
-                                     for (const Effect& e : from) {
-                                         const auto* send = std::get_if<effect::Send>(&e);
-                                         if (send != nullptr && send->to.address == to.address())
-                                             core.on_message(send->message, at().monotonic, at(), out);
-                                     }
-                                 };
-                                 mine.clear();
-                                 deliver(theirs, member, here, mine);
-                                 theirs.clear();
-                                 deliver(mine, joiner, there, theirs);
-                                 for (const Effect& e : theirs) {
-                                     const auto* shutdown = std::get_if<effect::Shutdown>(&e);
-                                     if (shutdown != nullptr &&
-                                         shutdown->reason == ShutdownReason::IncompatibleConfiguration)
-                                         return "incompatible";
-                                     const auto* send = std::get_if<effect::Send>(&e);
-                                     if (send != nullptr && std::holds_alternative<Join>(send->message))
-                                         return "compatible";
-                                 }
-                                 return "none";
-                             }};
+const Operation config_check{
+    "config_check", [](const json::object& given) -> Outcome {
+        // A member with one configuration, a joiner with the other: the whole
+        // conversation.
+        const UniqueAddress member = parse_node("a:1#1");
+        const UniqueAddress joiner = parse_node("b:1#2");
+        ClusterCore here(member, ClusterSettings{}, random_of(1), config_of(object_field(given, "a")));
+        ClusterCore there(joiner, ClusterSettings{}, random_of(2), config_of(object_field(given, "b")));
+        Effects mine;
+        Effects theirs;
+        here.join(member.address(), at(), mine);
+        there.join_seed_nodes({member.address()}, at(), theirs);
+        const auto deliver = [](const Effects& from, const UniqueAddress& to, ClusterCore& core,
+                                Effects& out) {
+            for (const Effect& e : from) {
+                const auto* send = std::get_if<effect::Send>(&e);
+                if (send != nullptr && send->to.address == to.address())
+                    core.on_message(send->message, at().monotonic, at(), out);
+            }
+        };
+        mine.clear();
+        deliver(theirs, member, here, mine);
+        theirs.clear();
+        deliver(mine, joiner, there, theirs);
+        for (const Effect& e : theirs) {
+            const auto* shutdown = std::get_if<effect::Shutdown>(&e);
+            if (shutdown != nullptr && shutdown->reason == ShutdownReason::IncompatibleConfiguration)
+                return "incompatible";
+            const auto* send = std::get_if<effect::Send>(&e);
+            if (send != nullptr && std::holds_alternative<Join>(send->message)) return "compatible";
+        }
+        return "none";
+    }};
 
 } // namespace
 } // namespace muster::conformance

@@ -6,8 +6,6 @@
 #include <array>
 #include <map>
 #include <muster/cluster/failure/cross_dc_heartbeats.hpp>
-#include <muster/cluster/failure/heartbeat_receivers.hpp>
-#include <muster/cluster/failure/heartbeat_ring.hpp>
 #include <muster/cluster/sbr/runtime.hpp>
 #include <set>
 
@@ -48,8 +46,8 @@ const Operation history{"history", [](const json::object& given) -> Outcome {
                                                 {"size", samples.size()}};
                         }};
 
-FailureDetectorSettings detector_settings(const json::object& params) {
-    FailureDetectorSettings settings;
+PhiAccrualSettings detector_settings(const json::object& params) {
+    PhiAccrualSettings settings;
     if (const auto* v = optional_field(params, "threshold")) settings.threshold = real(*v);
     settings.max_sample_size = static_cast<std::size_t>(
         number_field(params, "maxSampleSize", static_cast<std::int64_t>(settings.max_sample_size)));
@@ -144,100 +142,6 @@ const Operation deadline_script{"deadline_script", [](const json::object& given)
                                 }};
 
 // --- heartbeats
-
-const Operation ring_receivers{
-    "ring_receivers",
-    [](const json::object& given) -> Outcome {
-        const auto sender = parse_node(text_field(given, "sender"));
-        HeartbeatRing ring(sender, static_cast<std::size_t>(number_field(given, "monitoredByNrOfMembers")));
-        for (const auto& node : parse_nodes(field(given, "nodes"))) ring.add(node);
-        for (const auto& node : parse_nodes(field(given, "unreachable"))) ring.set_unreachable(node);
-        return ids_of(std::span<const UniqueAddress>(ring.receivers(sender)));
-    },
-    {.list_is_set = true}};
-
-/// A script's node: one incarnation, or every known one of an address.
-std::vector<UniqueAddress> nodes_named(const std::set<UniqueAddress>& known, const json::value& name) {
-    const auto id = text(name);
-    if (id.find('#') != std::string::npos) return {parse_node(id)};
-    std::vector<UniqueAddress> nodes;
-    const Address address = parse_address(id);
-    for (const auto& node : known)
-        if (node.address() == address) nodes.push_back(node);
-    return nodes;
-}
-
-class HeartbeatScript {
-public:
-    explicit HeartbeatScript(const json::object& given)
-        : receivers_(parse_node(text_field(given, "self")), settings(given)) {}
-
-    void run(const json::array& step) {
-        const auto what = text(step.at(0));
-        for (std::size_t i = 1; i < step.size(); ++i) {
-            if (step[i].is_array()) {
-                for (const auto& name : step[i].get_array()) apply(what, name);
-                // The second list of an init: those of the members that are unreachable.
-                if (what == "init" && i == 2)
-                    for (const auto& name : step[i].get_array()) apply("unreachable", name);
-            } else {
-                apply(what, step[i]);
-            }
-        }
-    }
-
-    json::object result() const {
-        std::vector<UniqueAddress> monitoring;
-        for (const auto& node : receivers_.detectors().nodes())
-            if (receivers_.detectors().is_monitoring(node)) monitoring.push_back(node);
-        return {{"active", ids_of(std::span<const UniqueAddress>(receivers_.active()))},
-                {"oldReceiversNowUnreachable",
-                 ids_of(std::span<const UniqueAddress>(receivers_.old_receivers_now_unreachable()))},
-                {"receivers", ids_of(std::span<const UniqueAddress>(receivers_.ring_receivers()))},
-                {"monitoring", ids_of(std::span<const UniqueAddress>(monitoring))}};
-    }
-
-private:
-    static FailureDetectorSettings settings(const json::object& given) {
-        FailureDetectorSettings s;
-        s.monitored_by_nr_of_members = static_cast<std::size_t>(number_field(
-            given, "monitoredByNrOfMembers", static_cast<std::int64_t>(s.monitored_by_nr_of_members)));
-        return s;
-    }
-
-    void apply(const std::string& what, const json::value& name) {
-        for (const auto& node : nodes_named(known_, name)) {
-            known_.insert(node);
-            if (what == "add" || what == "init")
-                receivers_.add_member(node, now_);
-            else if (what == "remove")
-                receivers_.remove_member(node, now_);
-            else if (what == "unreachable")
-                receivers_.unreachable_member(node, now_);
-            else if (what == "reachable")
-                receivers_.reachable_member(node, now_);
-            else if (what == "rsp" || what == "heartbeat")
-                receivers_.on_reply(node, now_);
-            else if (what == "fd_unavailable")
-                receivers_.detectors().mark_dead(node);
-            else if (what == "fd_available")
-                receivers_.detectors().revive(node, now_);
-            else
-                throw BadCase("unknown step \"" + what + "\"");
-        }
-    }
-
-    Instant now_ = at_ms(1000);
-    HeartbeatReceivers receivers_;
-    std::set<UniqueAddress> known_;
-};
-
-const Operation heartbeat_state_script{"heartbeat_state_script", [](const json::object& given) -> Outcome {
-                                           HeartbeatScript script(given);
-                                           for (const auto& step : array_field(given, "steps"))
-                                               script.run(step.as_array());
-                                           return script.result();
-                                       }};
 
 const Operation cross_dc_state{
     "cross_dc_state", [](const json::object& given) -> Outcome {

@@ -367,7 +367,7 @@ RandomSource case_random() {
 const Operation gossip_candidates_op{
     "gossip_candidates", [](const json::object& given) -> Outcome {
         const auto state = parse_state(given);
-        auto settings = ClusterSettings::classic();
+        ClusterSettings settings;
         settings.multi_dc.cross_dc_gossip_probability = real_field(given, "crossDcProbability");
         auto rolls = roll_gossip(state, settings, case_random());
         rolls.local = bool_field(given, "localRoll", rolls.local);

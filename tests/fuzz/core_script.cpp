@@ -238,7 +238,7 @@ private:
             case 0: return c.tick_gossip(t, out);
             case 1: return c.tick_leader_actions(t, out);
             case 2: return c.tick_reaper(t, out);
-            case 3: return c.tick_heartbeat(t, out);
+            case 3: return c.on_timer({CoreTimer::Beat, 0}, t, out);
             case 4: return c.tick_cross_dc_heartbeat(t, out);
             default: return c.tick_join(t, out);
             }

@@ -8,7 +8,7 @@
 namespace muster::test {
 namespace {
 
-class BrokenLink : public testing::TestWithParam<Monitoring> {
+class BrokenLink : public testing::Test {
 protected:
     /// Six nodes with two monitors each.
     void form() {
@@ -16,7 +16,6 @@ protected:
         for (std::size_t i = 0; i < 6; ++i) {
             RemoteAdapterConfig config = world.config(i);
             FailureDetectorSettings& detector = config.daemon.cluster.failure_detector;
-            if (GetParam() == Monitoring::Ring) detector = FailureDetectorSettings::classic();
             detector.monitored_by_nr_of_members = 2;
             detector.fast_monitors = 2;
             world.start(i, std::move(config));
@@ -52,10 +51,7 @@ protected:
     std::size_t younger = 0; ///< neither monitors node 0 nor is monitored by it
 };
 
-INSTANTIATE_TEST_SUITE_P(Detectors, BrokenLink, testing::Values(Monitoring::Mutual, Monitoring::Ring),
-                         [](const auto& one) { return one.param == Monitoring::Ring ? "Ring" : "Mutual"; });
-
-TEST_P(BrokenLink, CostsTheYoungerEndIfTheOlderOneGetsNoAcknowledgement) {
+TEST_F(BrokenLink, CostsTheYoungerEndIfTheOlderOneGetsNoAcknowledgement) {
     ASSERT_NO_FATAL_FAILURE(form());
     tell(0, younger);
     run_for(1s);
@@ -65,7 +61,7 @@ TEST_P(BrokenLink, CostsTheYoungerEndIfTheOlderOneGetsNoAcknowledgement) {
     EXPECT_EQ(metric(0, "cluster.monitor.on_demand"), 1);
 }
 
-TEST_P(BrokenLink, CostsTheYoungerEndIfThatGetsNoConnection) {
+TEST_F(BrokenLink, CostsTheYoungerEndIfThatGetsNoConnection) {
     ASSERT_NO_FATAL_FAILURE(form());
     cut();
     world.network.reset_connections(world.hosts[0], world.hosts[younger]);
@@ -73,7 +69,7 @@ TEST_P(BrokenLink, CostsTheYoungerEndIfThatGetsNoConnection) {
     expect_only_younger_end_downed();
 }
 
-TEST_P(BrokenLink, CostsNobodyWithoutTells) {
+TEST_F(BrokenLink, CostsNobodyWithoutTells) {
     ASSERT_NO_FATAL_FAILURE(form());
     cut();
     run_for(40s);
@@ -81,7 +77,7 @@ TEST_P(BrokenLink, CostsNobodyWithoutTells) {
     EXPECT_EQ(metric(0, "cluster.monitor.on_demand") + metric(younger, "cluster.monitor.on_demand"), 0);
 }
 
-TEST_P(BrokenLink, StaysAccusedUntilItHeals) {
+TEST_F(BrokenLink, StaysAccusedUntilItHeals) {
     ASSERT_NO_FATAL_FAILURE(form());
     cut();
     tell(0, younger);
@@ -98,7 +94,7 @@ TEST_P(BrokenLink, StaysAccusedUntilItHeals) {
     EXPECT_EQ(world[younger].sink->count(), 1U);
 }
 
-TEST_P(BrokenLink, IsNotSuspectedOfAPeerThatWithholdsCreditAndNeverReplies) {
+TEST_F(BrokenLink, IsNotSuspectedOfAPeerThatWithholdsCreditAndNeverReplies) {
     ASSERT_NO_FATAL_FAILURE(form());
     const MailboxOptions stuck{.executor = never_runs.get_executor(), .executor_timeout = 1h};
     const Registration mailbox = world[younger]

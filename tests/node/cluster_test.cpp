@@ -28,17 +28,6 @@ TEST(Cluster, FiveNodesAgreeWithinHalfASecondOfTheFirstSeedFoundingIt) {
     EXPECT_EQ(numbers, (std::set<std::int32_t>{1, 2, 3, 4, 5}));
 }
 
-TEST(Cluster, AgreesByPeriodicGossipAloneWithoutEagerGossip) {
-    World world;
-    for (std::size_t i = 0; i < 5; ++i) world.add_host();
-    for (std::size_t i = 0; i < 5; ++i) {
-        auto config = world.config(i);
-        config.daemon.cluster.eager = ClusterSettings::classic().eager;
-        world.start(i, std::move(config));
-    }
-    EXPECT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
-}
-
 TEST(Cluster, SetsGaugesOfItsSizeAtEveryChangeOrEverySoOften) {
     for (const auto interval : {0ms, 200ms}) {
         World world;

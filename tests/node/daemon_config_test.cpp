@@ -148,12 +148,8 @@ TEST(ShutdownPhases, AFailureWithoutRecoverEndsTheNodeAtOnceWithoutLeaving) {
 }
 
 TEST(ShutdownPhases, ASettingThatCannotWorkIsRefusedByName) {
-    const auto refusal = [](ShutdownPhase phase, const std::function<void(ShutdownPhaseSettings&)>& change,
-                            bool patient = true) {
-        return refused([&](DaemonConfig& c) {
-            c.cluster.patient_leave = patient;
-            change(c.shutdown_phase(phase));
-        });
+    const auto refusal = [](ShutdownPhase phase, const std::function<void(ShutdownPhaseSettings&)>& change) {
+        return refused([&](DaemonConfig& c) { change(c.shutdown_phase(phase)); });
     };
     EXPECT_THAT(refusal(ShutdownPhase::ServiceStop, [](auto& p) { p.timeout = 0ms; }),
                 HasSubstr("coordinated-shutdown.phases.service-stop.timeout"));
@@ -165,9 +161,7 @@ TEST(ShutdownPhases, ASettingThatCannotWorkIsRefusedByName) {
                 HasSubstr("actor-system-terminate.enabled"));
     EXPECT_THAT(refusal(ShutdownPhase::ClusterLeave, [](auto& p) { p.timeout = 1min; }),
                 HasSubstr("leave-timeout"));
-    EXPECT_EQ(refusal(
-                  ShutdownPhase::ClusterExiting, [](auto& p) { p.timeout = 1min; }, false),
-              "");
+    EXPECT_EQ(refusal(ShutdownPhase::ClusterExiting, [](auto& p) { p.timeout = 1min; }), "");
     EXPECT_THAT(refusal(ShutdownPhase::ActorSystemTerminate, [](auto& p) { p.timeout = 1s; }),
                 HasSubstr("transport-shutdown-timeout"));
     EXPECT_EQ(refusal(ShutdownPhase::ServiceStop, [](auto& p) { p.timeout = 30s; }), "");

@@ -745,7 +745,6 @@ TEST(SpawnDaemon, TickDoesARoundOfPeriodicWorkAtOnce) {
     std::shared_ptr<ClusterTransport> transport =
         InProcessClusterTransport::create(InProcessRegistry::create(), *runtime, self).value();
     DaemonConfig config;
-    config.cluster = ClusterSettings::classic();
     config.cluster.leader_actions_interval = 1h;
     config.cluster.min_nr_of_members = 1;
     auto daemon = spawn_daemon(*runtime, transport, config).value();
@@ -753,13 +752,13 @@ TEST(SpawnDaemon, TickDoesARoundOfPeriodicWorkAtOnce) {
     network.run_for(1s);
     EXPECT_EQ(daemon.snapshot().self_status(), MemberStatus::Up)
         << "a self-join acts at once (protocol.md 5.6)";
-    daemon.leave();
+    daemon.down(self.address());
     network.run_for(1s);
-    EXPECT_EQ(daemon.snapshot().self_status(), MemberStatus::Leaving)
-        << "the next leader tick is an hour away";
+    EXPECT_EQ(daemon.snapshot().self_status(), MemberStatus::Down) << "the next leader tick is an hour away";
+    EXPECT_FALSE(daemon.snapshot().stopped);
     daemon.tick();
-    network.run_for(100ms);
-    EXPECT_NE(daemon.snapshot().self_status(), MemberStatus::Leaving);
+    network.run_for(5s);
+    EXPECT_TRUE(daemon.snapshot().stopped);
 }
 
 TEST(SpawnDaemon, GossipFromAStrangerChangesNothing) {

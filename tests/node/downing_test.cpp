@@ -297,6 +297,22 @@ TEST_F(OwnProvider, SaysHowLongARemovalTakesToSettle) {
     EXPECT_EQ(std::get<MemberRemoved>(event).removal_margin, provider->margin);
 }
 
+/// Release 0.14.0 refuses a peer without this key, and omits it only on its one-way ring.
+TEST(JoinCheck, SendsMutualMonitoringAndRefusesAPeerWithoutIt) {
+    const std::string key = "cluster.failure-detector.monitoring";
+    const ConfigCompat own = config_compat(DaemonConfig{}, "sys");
+    ConfigDigests sent = own.required_digests();
+    ConfigCompat released;
+    released.set(key, "mutual");
+    released.require(key, KeyPresence::SenderHas);
+    EXPECT_EQ(std::ranges::count(sent, key, &ConfigDigest::key), 1);
+    EXPECT_THAT(released.check(sent).conflicts, ::testing::IsEmpty());
+    EXPECT_THAT(own.check(sent).conflicts, ::testing::IsEmpty());
+
+    std::erase_if(sent, [&](const ConfigDigest& digest) { return digest.key == key; });
+    EXPECT_EQ(own.check(sent).conflicts, std::vector{key});
+}
+
 TEST(DowningProvider, ACombinationThatCannotWorkIsRefusedByName) {
     const auto refusal = [](const std::function<void(DaemonConfig&, Caretaker&)>& change,
                             std::string_view name = "caretaker") {

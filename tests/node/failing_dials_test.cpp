@@ -187,17 +187,6 @@ TEST_P(FailingDials, MarkNobodyUnreachableAndAreReportedUntilTheyEnd) {
     EXPECT_EQ(problems_of(world[5]), R"({"problems":[]})");
 }
 
-TEST_P(FailingDials, MarkNobodyUnreachableOnARing) {
-    ASSERT_NO_FATAL_FAILURE(form([](std::size_t, RemoteAdapterConfig& config) {
-        config.daemon.cluster.failure_detector = FailureDetectorSettings::classic();
-        config.daemon.cluster.failure_detector.monitored_by_nr_of_members = 3;
-    }));
-    block_dials();
-    chatter(60s);
-    EXPECT_GT(total("cluster.dials.failing"), 0);
-    EXPECT_EQ(total("cluster.reaper.unreachable"), 0);
-}
-
 TEST_P(FailingDials, ThatAreRefusedFailNoAskOnAnOpenConnection) {
     ASSERT_NO_FATAL_FAILURE(form());
     const Address neighbour = world[5].daemon().monitored().front().address();

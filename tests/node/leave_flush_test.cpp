@@ -267,7 +267,6 @@ TEST_P(FlushOnLeave, FailsIfTellsToShardsOutlastTheirDrainTimeout) {
 }
 
 TEST_P(FlushOnLeave, OutlastsTheTimeoutOfItsPhaseWhichLimitsOnlyTasks) {
-    options.config.daemon.cluster.patient_leave = false;
     options.config.daemon.shutdown_phase(ShutdownPhase::ClusterExiting) = {.timeout = 2s, .recover = false};
     start();
     send(2000);

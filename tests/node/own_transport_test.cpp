@@ -139,7 +139,7 @@ TEST(OwnTransport, FailoverAfterRemovesADeadNodeInAboutThatTime) {
 }
 
 TEST(OwnTransport, ANodeThatWasRemovedWhileCutOffStopsWhenTheCutHeals) {
-    for (const char* const detector : {"lan", "classic"}) {
+    for (const char* const detector : {"lan", "wan"}) {
         CarriedCluster cluster;
         cluster.config.cluster.failure_detector = FailureDetectorSettings::preset(detector).value();
         cluster.config.sbr.reset();

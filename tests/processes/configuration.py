@@ -13,7 +13,7 @@ import security
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COMMAND_LINES = [
-    "", "--classic", "--failure-detection wan --acceptable-pause 9s", "--strategy off --no-join --no-eager-gossip",
+    "", "--failure-detection wan --acceptable-pause 9s", "--strategy off --no-join --no-death-evidence",
     "--seed a:1 --seed akka.tcp://muster@[::1]:3 --bootstrap-expect 3 --role x --role y --advertise h",
     "--strategy static-quorum --quorum-size 3 --weight web=2 --role-min-members web=2",
     "--strategy lease-majority --lease-file lease --listen 127.0.0.1:2551",

@@ -233,7 +233,6 @@ TEST_F(FailoverAfter, RefusesWhatItCannotHonour) {
     expect_refused("down-all holds none", [](auto& c) { c.sbr->strategy = "down-all"; });
     expect_refused("dry-run", [](auto& c) { c.sbr->dry_run = true; });
     expect_refused("2500ms", [](auto& c) { c.cluster.failure_detector = FailureDetectorSettings::wan(); });
-    expect_refused("mutual", [](auto& c) { c.cluster = ClusterSettings::classic(); });
     expect_refused("reserved", [](auto& c) { c.cluster.roles = {"muster:failover"}; });
 }
 

@@ -352,11 +352,11 @@ protected:
         EXPECT_TRUE(world->run_until_agreed(30s)) << world->disagreement();
         world->run_for(5s);
     }
-    /// On a ring, where it is exactly so many.
     static FailureDetectorSettings watched_by(std::size_t members) {
-        FailureDetectorSettings ring = FailureDetectorSettings::classic();
-        ring.monitored_by_nr_of_members = members;
-        return ring;
+        FailureDetectorSettings detector;
+        detector.monitored_by_nr_of_members = members;
+        detector.fast_monitors = 2;
+        return detector;
     }
     /// Makes the checker believe that a node was started with this setting.
     void promise(std::size_t node, std::size_t monitored_by) {
@@ -376,7 +376,7 @@ TEST_F(MonitoredByTwo, EachIsWatchedByTwoAndThatIsEnough) {
 }
 
 TEST_F(MonitoredByTwo, WhoIsWatchedByFewerThanPromisedIsUnwatched) {
-    for (std::size_t node = 0; node < 6; ++node) promise(node, 3);
+    for (std::size_t node = 0; node < 6; ++node) promise(node, 5);
     EXPECT_EQ(broken_at_rest(), "unwatched");
 }
 
@@ -475,16 +475,18 @@ TEST_F(CheckedDecisions, WhatDoesNotWaitIsNotJudged) {
 
 // ---- deaths
 
-/// The invariant that breaks within a minute after a power loss. `pause`: acceptable-heartbeat-pause.
+/// The invariant that breaks within a minute after a power loss. `pause`: acceptable-heartbeat-pause, while
+/// the checker expects the default.
 std::string broken_by_a_death(std::chrono::milliseconds pause, bool regular) {
     WorldOptions options{.seed = 3, .nodes = 3};
     options.config.daemon.sbr.reset();
-    options.config.daemon.cluster.failure_detector = FailureDetectorSettings::classic();
+    RemoteAdapterConfig promised = options.config;
     options.config.daemon.cluster.failure_detector.acceptable_heartbeat_pause = pause;
     World world(std::move(options));
     world.checker().regular_heartbeats(regular);
     world.start_all();
     EXPECT_TRUE(world.run_until_agreed(30s));
+    for (std::size_t node = 0; node < 3; ++node) world.checker().configure(node, promised);
     world.run_for(20s);
     world.power_off(2);
     return broken_by([&] { world.run_for(60s); });

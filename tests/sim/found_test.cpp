@@ -20,7 +20,7 @@ void expect_holds(std::string_view json) {
 TEST(Found, WhoStartsWhereNobodyListenedIsAnsweredAtOnce) {
     expect_holds(
         R"({"seed": 1000001806, "nodes": 12, "seed_nodes": 1, "data_centers": 1, "strategy": )"
-        R"("keep-referee", "stable_after_ms": 1000, "unstable_guard": false, "classic": true, "distance": )"
+        R"("keep-referee", "stable_after_ms": 1000, "unstable_guard": false, "distance": )"
         R"("lan", "tells_per_second": 1, "fault_time_ms": 51593, "quiet_ms": 15000, "faults": [{"at_ms": )"
         R"(41675, "kind": "leave", "nodes": [2, 6, 7, 8, 11], "length_ms": 9918}]})");
 }
@@ -28,7 +28,7 @@ TEST(Found, WhoStartsWhereNobodyListenedIsAnsweredAtOnce) {
 TEST(Found, NothingArrivesBehindABreakOfItsConnection) {
     expect_holds(
         R"({"seed": 1000004697, "nodes": 10, "seed_nodes": 1, "data_centers": 2, "strategy": "none", )"
-        R"("stable_after_ms": 3000, "unstable_guard": false, "classic": false, "distance": "lan", )"
+        R"("stable_after_ms": 3000, "unstable_guard": false, "distance": "lan", )"
         R"("tells_per_second": 3, "fault_time_ms": 56005, "quiet_ms": 15000, "faults": [{"at_ms": 32203, )"
         R"("kind": "down", "nodes": [1, 2]}, {"at_ms": 38234, "kind": "slow", "nodes": [0, 1, 2], )"
         R"("length_ms": 13552, "amount": 2492000000}, {"at_ms": 38348, "kind": "pause", "nodes": [3, 4, )"
@@ -38,8 +38,8 @@ TEST(Found, NothingArrivesBehindABreakOfItsConnection) {
 
 TEST(Found, WhatIsLeftOnALostConnectionIsNotTaken) {
     expect_holds(R"({"seed": 3000011754, "nodes": 5, "seed_nodes": 2, "data_centers": 1, "strategy)"
-                 R"(": "keep-oldest", "stable_after_ms": 3000, "unstable_guard": false, "classic":)"
-                 R"( false, "detection": "lan", "distance": "lan", "tells_per_second": 10, "fault_)"
+                 R"(": "keep-oldest", "stable_after_ms": 3000, "unstable_guard": false,)"
+                 R"( "detection": "lan", "distance": "lan", "tells_per_second": 10, "fault_)"
                  R"(time_ms": 85100, "quiet_ms": 15000, "faults": [{"at_ms": 82197, "kind": "slow")"
                  R"(, "nodes": [1, 2, 3, 4], "length_ms": 2903, "amount": 3057000000}]})");
 }
@@ -71,8 +71,8 @@ TEST(Found, ASplitRightAfterAJoinLeavesOneSide) {
 /// A monitor whose neighbours are lost gets new ones. The smaller side once decided before it missed those.
 TEST(Found, WhoIsMissedLateStaysWithNeitherSide) {
     expect_holds(R"({"seed": 3011000749, "nodes": 12, "seed_nodes": 2, "data_centers": 1, "strategy)"
-                 R"(": "keep-majority", "stable_after_ms": 1000, "unstable_guard": false, "classic":)"
-                 R"( false, "detection": "lan", "distance": "wan", "tells_per_second": 1, "fault_)"
+                 R"(": "keep-majority", "stable_after_ms": 1000, "unstable_guard": false,)"
+                 R"( "detection": "lan", "distance": "wan", "tells_per_second": 1, "fault_)"
                  R"(time_ms": 75000, "quiet_ms": 15000, "faults": [{"at_ms": 28315, "kind": "start")"
                  R"(, "nodes": [11]}, {"at_ms": 31735, "kind": "partition", "nodes": [1, 2, 3, 4, 5, )"
                  R"(6, 9, 10, 11], "length_ms": 42000}]})");
@@ -82,8 +82,8 @@ TEST(Found, WhoIsMissedLateStaysWithNeitherSide) {
 /// and lived on beside the referee.
 TEST(Found, ASplitBesideABrokenLinkLeavesOneSide) {
     expect_holds(R"({"seed": 1, "nodes": 7, "seed_nodes": 2, "data_centers": 1, "strategy": )"
-                 R"("keep-referee", "stable_after_ms": 3000, "unstable_guard": false, "classic": )"
-                 R"(false, "detection": "lan", "distance": "lan", "tells_per_second": 1, )"
+                 R"("keep-referee", "stable_after_ms": 3000, "unstable_guard": false,)"
+                 R"( "detection": "lan", "distance": "lan", "tells_per_second": 1, )"
                  R"("fault_time_ms": 110000, "quiet_ms": 15000, "faults": [{"at_ms": 30000, "kind": )"
                  R"("partition", "nodes": [0], "length_ms": 70000}, {"at_ms": 30500, "kind": )"
                  R"("partition", "nodes": [2], "others": [3], "length_ms": 70000}]})");
@@ -92,7 +92,7 @@ TEST(Found, ASplitBesideABrokenLinkLeavesOneSide) {
 TEST(Found, NodesThatResumeInTurnAfterAFreezeAllStay) {
     expect_holds(
         R"({"seed": 6100149, "nodes": 3, "seed_nodes": 2, "data_centers": 1, "strategy": "keep-oldest",)"
-        R"( "stable_after_ms": 7000, "unstable_guard": false, "classic": false, "detection": "lan", )"
+        R"( "stable_after_ms": 7000, "unstable_guard": false, "detection": "lan", )"
         R"("distance": "lan", "tells_per_second": 0, "fault_time_ms": 45790, "quiet_ms": 30000, )"
         R"("faults": [{"at_ms": 34319, "kind": "freeze", "nodes": [1, 2, 0], "others": [0, 1, 2], )"
         R"("length_ms": 11471, "amount": 804000000}]})");
@@ -101,7 +101,7 @@ TEST(Found, NodesThatResumeInTurnAfterAFreezeAllStay) {
 TEST(Found, ABootstrapRequestWaitsForTheOtherSeedsNacks) {
     expect_holds(
         R"({"seed": 6101155, "nodes": 9, "seed_nodes": 9, "data_centers": 1, "strategy": "keep-)"
-        R"(majority", "stable_after_ms": 10000, "unstable_guard": false, "classic": true, "detection": )"
+        R"(majority", "stable_after_ms": 10000, "unstable_guard": false, "detection": )"
         R"("lan", "distance": "heavy-tail", "tells_per_second": 1, "idle_timeout_ms": 500, )"
         R"("supervisor_ms": 3245, "bootstrap_expect": 5, "fault_time_ms": 43906, "quiet_ms": 60000, )"
         R"("faults": [{"at_ms": 6550, "kind": "start", "nodes": [2]}, {"at_ms": 6575, "kind": "start", )"
@@ -113,7 +113,7 @@ TEST(Found, ABootstrapRequestWaitsForTheOtherSeedsNacks) {
 TEST(Found, ACorruptHelloEndsNoSession) {
     expect_holds(
         R"({"seed": 7000141, "nodes": 2, "seed_nodes": 2, "data_centers": 2, "strategy": "keep-)"
-        R"(majority", "stable_after_ms": 3000, "unstable_guard": false, "classic": false, "detection": )"
+        R"(majority", "stable_after_ms": 3000, "unstable_guard": false, "detection": )"
         R"("lan", "distance": "metro", "tells_per_second": 3, "idle_timeout_ms": 646, "fault_time_ms": )"
         R"(120000, "quiet_ms": 30000, "faults": [{"at_ms": 35002, "kind": "stuck", "nodes": [1, 0]}]})");
 }
@@ -121,7 +121,7 @@ TEST(Found, ACorruptHelloEndsNoSession) {
 TEST(Found, ANodeThatIsPausedWhileItsTransportClosesLeavesNoTimer) {
     expect_holds(
         R"({"seed": 1175, "nodes": 5, "seed_nodes": 3, "data_centers": 1, "strategy": "static-quorum", )"
-        R"("stable_after_ms": 5000, "unstable_guard": false, "classic": false, "detection": "lan", )"
+        R"("stable_after_ms": 5000, "unstable_guard": false, "detection": "lan", )"
         R"("failover_mixed": true, "distance": "wan", "tells_per_second": 3, "fault_time_ms": 150000, )"
         R"("quiet_ms": 60000, "faults": [{"at_ms": 113873, "kind": "one-way", "nodes": [3], "length_ms": )"
         R"(27943}, {"at_ms": 120513, "kind": "pause", "nodes": [3, 4], "length_ms": 19925}]})");
@@ -130,7 +130,7 @@ TEST(Found, ANodeThatIsPausedWhileItsTransportClosesLeavesNoTimer) {
 TEST(Found, ALateJoinerThatOutlivesAllOthersIsOfTheirCluster) {
     expect_holds(
         R"({"seed": 1, "nodes": 3, "seed_nodes": 2, "data_centers": 1, "strategy": "keep-oldest", )"
-        R"("stable_after_ms": 3000, "unstable_guard": false, "classic": false, "detection": "lan", )"
+        R"("stable_after_ms": 3000, "unstable_guard": false, "detection": "lan", )"
         R"("distance": "lan", "tells_per_second": 0, "shards": 1, "actors": {"turn_max_ms": 3000, )"
         R"("turn_timeout_ms": 30000, "drills": true, "restarts": false, "idle_timeout_ms": 1000, "store":)"
         R"( true, "store_delay_max_ms": 20, "store_failed_permille": 0, "save_interval_ms": 0}, )"
@@ -141,7 +141,7 @@ TEST(Found, ALateJoinerThatOutlivesAllOthersIsOfTheirCluster) {
 TEST(Found, APausedNonVotingMemberMayOutliveTheRemovalMargin) {
     expect_holds(
         R"({"seed": 512160, "nodes": 6, "seed_nodes": 3, "non_voting": 3, "data_centers": 1, "strategy": )"
-        R"("keep-oldest", "stable_after_ms": 7000, "unstable_guard": true, "classic": false, "detection":)"
+        R"("keep-oldest", "stable_after_ms": 7000, "unstable_guard": true, "detection":)"
         R"( "lan", "failover_after_ms": 3600, "distance": "lan", "tells_per_second": 1, "supervisor_ms": )"
         R"(2733, "bootstrap_expect": 2, "fault_time_ms": 112714, "quiet_ms": 60000, "faults": [{"at_ms": )"
         R"(34535, "kind": "partition", "nodes": [0], "others": [1, 2], "length_ms": 58179}, {"at_ms": )"

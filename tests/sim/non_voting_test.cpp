@@ -98,8 +98,6 @@ struct HostsAndGateways {
     World world;
 };
 
-void use_ring(DaemonConfig& config) { config.cluster.failure_detector = FailureDetectorSettings::classic(); }
-
 void lose_and_regain_gateways(HostsAndGateways& c) {
     for (const std::size_t node : c.gateways) c.world.crash(node);
     c.run_asking(c.hosts, 2 * stable_after);
@@ -125,11 +123,6 @@ void lose_and_regain_gateways(HostsAndGateways& c) {
 
 TEST(Gateways, ThreeHostsLoseAndRegainTwentyWithoutAFailedAsk) {
     HostsAndGateways c{3, 20};
-    lose_and_regain_gateways(c);
-}
-
-TEST(Gateways, AreLostAndRegainedOnTheRingToo) {
-    HostsAndGateways c{3, 20, use_ring};
     lose_and_regain_gateways(c);
 }
 

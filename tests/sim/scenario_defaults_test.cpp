@@ -39,8 +39,7 @@ TEST(ScenarioDefaults, YieldToEveryKeyThatIsGivenAlsoAfterARoundTrip) {
 }
 
 TEST(ScenarioDefaults, LeaveOffTheTimesThatOtherSettingsForbid) {
-    for (const char* more :
-         {R"(, "strategy": "lease-majority")", R"(, "stable_after_ms": 3000)", R"(, "classic": true)"}) {
+    for (const char* more : {R"(, "strategy": "lease-majority")", R"(, "stable_after_ms": 3000)"}) {
         const Scenario s = with_defaults(more);
         EXPECT_EQ(s.failover_after + s.crash_after, 0s) << more;
     }
@@ -91,7 +90,7 @@ int percent_with_default_times(const std::function<Scenario(std::uint64_t)>& dra
     int drawn = 0;
     for (std::uint64_t seed = 1; seed <= 400; ++seed) {
         const Scenario s = draw(seed);
-        if (!spares_quorum(s) || s.detection == "classic") continue;
+        if (!votes(s)) continue;
         EXPECT_EQ(Scenario::from_json(s.to_json()).value(), s) << seed;
         ++allowing;
         if (has_default_times(s)) ++drawn;

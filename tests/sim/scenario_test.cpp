@@ -219,11 +219,9 @@ TEST(Expectation, WithoutAResolverNobodyIsDownedWhateverHappens) {
     EXPECT_EQ(s.protected_nodes(), (std::vector<std::size_t>{0}));
 }
 
-TEST(Expectation, APartitionThatEndsWhileTheResolversDecidePromisesNothingInClassicClusters) {
-    Scenario s = with({{.at = 30s, .kind = Kind::Partition, .nodes = {4}, .others = {}, .length = 9s}});
+TEST(Expectation, APartitionThatEndsWhileTheResolversDecideSparesTheMajority) {
+    const Scenario s = with({{.at = 30s, .kind = Kind::Partition, .nodes = {4}, .others = {}, .length = 9s}});
     EXPECT_EQ(s.protected_nodes(), (std::vector<std::size_t>{0, 1, 2, 3}));
-    s.classic = true;
-    EXPECT_TRUE(s.protected_nodes().empty());
     EXPECT_FALSE(with({{.at = 30s, .kind = Kind::Partition, .nodes = {4}, .others = {}, .length = 60s}})
                      .protected_nodes()
                      .empty());
@@ -232,17 +230,10 @@ TEST(Expectation, APartitionThatEndsWhileTheResolversDecidePromisesNothingInClas
                      .empty());
 }
 
-TEST(Expectation, ASecondDeathBeforeTheFirstIsSettledPromisesNothingInClassicClusters) {
-    const auto deaths = [](Duration apart, bool classic = true) {
-        auto s = with({{.at = 30s, .kind = Kind::PowerOff, .nodes = {3}, .others = {}},
-                       {.at = 30s + apart, .kind = Kind::Crash, .nodes = {4}, .others = {}}});
-        s.classic = classic;
-        return s;
-    };
-    EXPECT_FALSE(deaths(2s).protected_nodes().empty()) << "the second had not noticed the first";
-    EXPECT_TRUE(deaths(6s).protected_nodes().empty()) << "its row stays behind";
-    EXPECT_FALSE(deaths(40s).protected_nodes().empty()) << "the first was removed before";
-    EXPECT_FALSE(deaths(6s, false).protected_nodes().empty()) << "who is gone has not seen the gossip";
+TEST(Expectation, ASecondDeathBeforeTheFirstIsSettledSparesTheMajority) {
+    const auto s = with({{.at = 30s, .kind = Kind::PowerOff, .nodes = {3}, .others = {}},
+                         {.at = 36s, .kind = Kind::Crash, .nodes = {4}, .others = {}}});
+    EXPECT_FALSE(s.protected_nodes().empty());
 }
 
 TEST(Expectation, OneSickMemberGoesAloneWhereEnoughOthersHearEachOther) {
@@ -343,13 +334,19 @@ TEST(ScenarioJson, SaysWhichFieldIsWrong) {
     EXPECT_EQ(subject(R"({"nodes": 4, "faults": [{"kind": "crash", "nodes": [3], "at_ms": 5}]})"), "none");
 }
 
+TEST(ScenarioJson, ReadsTheRetiredPresetAsTheSlowDetector) {
+    const auto s = Scenario::from_json(R"({"classic": true, "detection": "classic"})");
+    ASSERT_TRUE(s.has_value()) << s.error().message();
+    EXPECT_EQ(*s, Scenario::from_json(R"({"detection": "wan"})").value());
+}
+
 TEST(ScenarioJson, NamesTheLineOfASyntaxError) {
     for (const auto& [text, place] : std::initializer_list<std::pair<std::string_view, std::string_view>>{
              {"{\n \"nodes\": 3\n \"seed\": 1\n}\n", "line 3, column 2"},
              {"{\r\n \"nodes\": 3,\r\n}\r\n", "line 3, column 1"},
              {"{\n \"strategy\": \"down-all,\n \"seed\": 1}", "line 2, column 24"},
              {"{\n\n // three\n \"nodes\": 3}", "line 3, column 2"},
-             {"{\n \"classic\": False,\n \"seed\": 1}", "line 2, column 13"},
+             {"{\n \"tls\": False,\n \"seed\": 1}", "line 2, column 9"},
              {"{\n \"faults\": [\n\n", "line 2, column 13"},
              {"{}\n}\n", "line 2, column 1"},
              {"\n", "line 1, column 1"},

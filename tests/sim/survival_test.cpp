@@ -100,7 +100,7 @@ TEST(DrawnGuard, IsMostlyOnWhereItSparesAQuorum) {
     int on = 0;
     int off = 0;
     for (std::uint64_t seed = 1; seed <= 500; ++seed)
-        if (const Scenario s = Scenario::draw(seed); spares_quorum(s)) ++(s.unstable_guard ? on : off);
+        if (const Scenario s = Scenario::draw(seed); votes(s)) ++(s.unstable_guard ? on : off);
     EXPECT_GT(on, 8 * off);
     EXPECT_GT(off, 0);
 }

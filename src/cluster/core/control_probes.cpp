@@ -17,11 +17,7 @@ bool ControlProbes::on_link(const UniqueAddress& peer, LinkEvent event) {
 }
 
 bool ControlProbes::may_lack_connection(const UniqueAddress& node) const {
-    if (!heartbeats_.is_watched(node)) return false;
-    // The receivers of a ring are judged as in Pekko.
-    const MutualHeartbeats* const mutual = heartbeats_.mutual();
-    if (mutual != nullptr ? mutual->was_heard(node) : std::ranges::count(heartbeats_.receivers(), node) != 0)
-        return false;
+    if (!heartbeats_.is_watched(node) || heartbeats_.mutual().was_heard(node)) return false;
     const PeerLink* const link = links_.find(node);
     return link == nullptr || (!link->stopping && !link->replaced && !link->has_ended);
 }

@@ -11,7 +11,7 @@
 namespace muster {
 namespace {
 
-/// The heartbeats of a ring count from 1.
+/// The heartbeats between data centers count from 1.
 constexpr std::int64_t greeting_sequence_nr = 0;
 constexpr Duration unheard_warning_after = std::chrono::seconds{3};
 constexpr Duration unheard_warning_interval = std::chrono::seconds{10};

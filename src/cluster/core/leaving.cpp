@@ -32,8 +32,8 @@ bool Leaving::is_anybody_unreachable() const {
 }
 
 Leaving::Hold Leaving::hold(const Address& node) {
-    if (!core_.settings().patient_leave || node != core_.self().address() ||
-        !core_.gossip().has_member(core_.self()) || !is_anybody_unreachable())
+    if (node != core_.self().address() || !core_.gossip().has_member(core_.self()) ||
+        !is_anybody_unreachable())
         return Hold::No;
     // A Leaving member counts as gone on one side of a split and as there on the other: it would take the
     // others along.
@@ -118,13 +118,12 @@ void Leaving::end_farewell(std::string_view why, Effects& out) {
 }
 
 void Leaving::answer_farewell(const UniqueAddress& to, Effects& out) const {
-    if (core_.settings().patient_leave && to != core_.self())
-        send(out, to, SeenAck{core_.self(), to, farewell_answer});
+    if (to != core_.self()) send(out, to, SeenAck{core_.self(), to, farewell_answer});
 }
 
 // --- Down
 
-void Leaving::on_down_alone() noexcept { is_down_alone_ = core_.settings().eager.eager_gossip; }
+void Leaving::on_down_alone() noexcept { is_down_alone_ = true; }
 
 bool Leaving::is_down_known() {
     if (core_.is_stopped() || core_.membership()->self_status() != MemberStatus::Down ||
@@ -147,7 +146,7 @@ bool Leaving::is_down_known() {
 // --- the departed
 
 bool Leaving::is_departed(const UniqueAddress& node, const PeerLink& link) const noexcept {
-    if (!core_.settings().patient_leave || !link.stopping || link.open != 0) return false;
+    if (!link.stopping || link.open != 0) return false;
     const Member* m = core_.gossip().find(node);
     return m != nullptr && leaves.contains(m->status());
 }

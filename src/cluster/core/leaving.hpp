@@ -61,7 +61,7 @@ public:
 
     /// For a Down node: whether the other Down members know that they are, or had time enough (§11.2).
     bool is_down_known();
-    /// This node downs itself and nobody else. With eager gossip it then waits for no other Down member: they
+    /// This node downs itself and nobody else. It then waits for no other Down member: they
     /// were told of their own Downs, and the wait could outlast the removal margin (§15.5).
     void on_down_alone() noexcept;
     /// Leaving and Exiting members that said Goodbye{stopping} and have no connection with this node any

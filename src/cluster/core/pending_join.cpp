@@ -47,7 +47,7 @@ void PendingJoin::on_deferred(const JoinDeferred& m, Instant now) {
     is_outside_ = false;
     deferred_because_ = m.reason;
     // Advice only: without it the retry timer asks again, some seconds later.
-    if (const auto after = core_.settings().seed_ask_again_after) repeat_at_ = now + *after;
+    repeat_at_ = now + core_.settings().seed_ask_again_after;
 }
 
 void PendingJoin::on_info(const ClusterInfo& m, Effects& out) {

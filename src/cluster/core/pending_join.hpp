@@ -41,7 +41,7 @@ public:
     const std::string& deferred_because() const noexcept { return deferred_because_; }
 
 private:
-    bool watches_target() const noexcept { return retry_at_ && core_.settings().seed_ask_again_after; }
+    bool watches_target() const noexcept { return retry_at_.has_value(); }
 
     const CoreState& core_;
     Address target_;

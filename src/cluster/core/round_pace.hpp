@@ -18,8 +18,7 @@ public:
     /// Nodes with different `phase` have their rounds at different ticks.
     RoundPace(const ClusterSettings& settings, std::uint32_t phase)
         // A non-voting member stops unless it learns of an accusation within three intervals (§24.3).
-        : applies_(settings.eager.eager_gossip && settings.voting &&
-                   settings.gossip_interval == ClusterSettings{}.gossip_interval),
+        : applies_(settings.voting && settings.gossip_interval == ClusterSettings{}.gossip_interval),
           ticks_(phase) {}
 
     /// To be called every gossip-interval, with the size of this node's data center and LocalHealth::lag().

@@ -57,7 +57,7 @@ void Settling::answer_converged(const Converged& m, Effects& out) const {
 }
 
 bool Settling::answer(const UniqueAddress& to, const Hash128& their_seen, Effects& out) const {
-    if (!core_.settings().eager.eager_gossip || settled_ != gossip().version_id()) return false;
+    if (settled_ != gossip().version_id()) return false;
     if (their_seen != gossip().seen_digest() && sender_.is_valid_target(to)) send_converged(to, out);
     return true;
 }

@@ -23,7 +23,7 @@ GossipExchange::Reach ClusterCore::Impl::reach_of_rounds(const Now& now) const {
 }
 
 void ClusterCore::Impl::finish_eager(const Now& now, Effects& out) {
-    if (!settings.eager.eager_gossip || !is_member(self)) return;
+    if (!is_member(self)) return;
     if (eager.is_work_left()) look_and_forward(now, out);
     remember_settled();
 }

@@ -38,31 +38,26 @@ void ClusterCore::Impl::on_envelope(const GossipEnvelope& m, Instant received, c
         return;
     }
     if (m.to == self && reunite(m.from, m.gossip, now, out)) return;
-    if (settings.eager.eager_gossip && m.to == self && is_from_replacement(m, gossip()) &&
-        admission.is_proven(m.from)) {
+    if (m.to == self && is_from_replacement(m, gossip()) && admission.is_proven(m.from)) {
         if (exchange.is_possible(m.from, *m.gossip, out)) take(m.from, m.gossip, now, out);
         return;
     }
     if (!is_sender_valid(m.from, m.to, ignored, now, out)) return;
     if (!m.gossip->has_member(self)) {
         const bool is_credible = !settings.voting || !is_non_voting(gossip(), m.from);
-        if (settings.patient_leave && is_credible && m.gossip->is_tombstoned(self))
-            return stop_as_removed(m.from, now, out);
+        if (is_credible && m.gossip->is_tombstoned(self)) return stop_as_removed(m.from, now, out);
         count(out, ignored);
         return;
     }
     if (!exchange.is_possible(m.from, *m.gossip, out)) return;
-    if (settings.eager.eager_gossip) {
-        eager.leader() == m.from ? versions.remember_leaders(m.gossip) : versions.remember(m.gossip);
-        books.note_held(m.from, m.gossip->version_id());
-    }
+    eager.leader() == m.from ? versions.remember_leaders(m.gossip) : versions.remember(m.gossip);
+    books.note_held(m.from, m.gossip->version_id());
     if (!may_take(m.from, *m.gossip, now, out)) return;
     // The joiners of one batch know each other, whatever the cluster knows.
     if (!is_joiner(*gossip().find(m.from))) repeated_join.on_known();
     const Hash128 before = gossip().version_id();
     take(m.from, m.gossip, now, out);
-    if (settings.eager.eager_gossip && gossip().version_id() != before && eager.leader() == m.from)
-        eager.on_news_from_leader(now.monotonic);
+    if (gossip().version_id() != before && eager.leader() == m.from) eager.on_news_from_leader(now.monotonic);
 }
 
 void ClusterCore::Impl::on_delta(const DeltaEnvelope& m, Instant received, const Now& now, Effects& out) {
@@ -139,10 +134,8 @@ void ClusterCore::Impl::forget_newcomers(const Gossip& before) {
 void ClusterCore::Impl::on(const GossipStatus& m, const Now& now, Effects& out) {
     if (!is_initialized() || !is_sender_valid(m.from, m.to, "cluster.gossip_status.ignored", now, out))
         return;
-    if (settings.eager.eager_gossip) {
-        books.note_held(m.from, m.version_id);
-        if (m.version.size() == 0 && m.version_id != gossip().version_id()) return answer_unlike(m, out);
-    }
+    books.note_held(m.from, m.version_id);
+    if (m.version.size() == 0 && m.version_id != gossip().version_id()) return answer_unlike(m, out);
     switch (exchange.judge(m)) {
     case GossipExchange::Answer::None: return;
     case GossipExchange::Answer::Status: return sender.send_status(m.from, out);
@@ -155,7 +148,7 @@ void ClusterCore::Impl::on(const GossipStatus& m, const Now& now, Effects& out) 
 }
 
 void ClusterCore::Impl::answer_unlike(const GossipStatus& m, Effects& out) {
-    const bool is_known = !settings.eager.eager_gossip || versions.find(m.version_id) != nullptr;
+    const bool is_known = versions.find(m.version_id) != nullptr;
     if (m.version_id != gossip().version_id() && books.was_sent(m.from, gossip().version_id())) {
         // It lacked what a delta began from, or could not apply it, or has yet to get it. What it cannot take
         // must not be sent to it for ever.

@@ -17,7 +17,7 @@ constexpr std::size_t bystander_monitors_min = 9;
 /// Within stable-after, so that a minority without a leader learns in time how many members it has lost.
 constexpr int bystander_gossip_rounds_min = 15;
 
-/// `monitors`: of each member, with mutual monitoring. Takes O(members).
+/// `monitors`: of each member. Takes O(members).
 bool is_bystander(const DowningStrategy& strategy, const SbrModel& model, std::size_t monitors);
 
 } // namespace muster

@@ -39,10 +39,9 @@ public:
 
     /// The delay after a node that has not joined has stopped, so that the next one takes another address. If
     /// it has met peers, it may have committed to a bootstrap, which must not count this process twice.
-    std::chrono::milliseconds on_moved(Duration lifetime, const ClusterSettings& settings,
-                                       bool has_met_peers) {
+    std::chrono::milliseconds on_moved(Duration lifetime, bool has_met_peers) {
         return next_delay(lifetime) +
-               (has_met_peers ? BootstrapQuorum::silence_max(settings) : std::chrono::milliseconds{});
+               (has_met_peers ? BootstrapQuorum::silence_max : std::chrono::milliseconds{});
     }
 
     /// A new incarnation cannot start, `failing_for` after the first attempt. Returns the time until the next

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <bit>
 #include <map>
-#include <muster/cluster/failure/heartbeat_ring.hpp>
 #include <muster/ensure.hpp>
 #include <numeric>
 #include <utility>
@@ -15,6 +14,12 @@ namespace {
 
 /// A hash, and the index of its voter.
 using RingPlace = std::pair<std::uint64_t, std::size_t>;
+
+/// Where all voters monitor each other, they are ordered by the two halves of their uid, folded into one.
+std::uint64_t place_on_one_ring(const UniqueAddress& node) noexcept {
+    const auto uid = static_cast<std::uint64_t>(node.uid().value);
+    return (uid ^ (uid >> 32U)) << 32U;
+}
 
 /// Hashes are uniform, so a bucket sort by their leading bits takes linear time.
 std::vector<RingPlace> ring_order(std::span<const std::uint64_t> hashes) {
@@ -38,7 +43,7 @@ public:
         : counts_(voters.size()) {
         if (voters.empty()) return;
         const std::size_t monitors = detector.monitored_by_nr_of_members;
-        const bool is_one_ring = detector.monitoring == Monitoring::Ring || voters.size() <= monitors + 1;
+        const bool is_one_ring = voters.size() <= monitors + 1;
         const std::size_t rings = is_one_ring ? 1 : (monitors + 1) / 2;
         const std::size_t successors = is_one_ring ? std::min(monitors, voters.size() - 1) : 1;
         degree_ = 2 * rings * successors;
@@ -48,8 +53,7 @@ public:
         for (std::size_t ring = 0; ring < rings; ++ring) {
             for (std::size_t i = 0; i < voters.size(); ++i) {
                 const UniqueAddress& node = voters[i]->unique_address();
-                hashes[i] = is_one_ring ? std::uint64_t{static_cast<std::uint32_t>(ring_hash(node))} << 32U
-                                        : place_on(ring, node);
+                hashes[i] = is_one_ring ? place_on_one_ring(node) : place_on(ring, node);
             }
             add_ring(ring_order(hashes), successors);
         }

@@ -7,15 +7,13 @@
 namespace muster {
 
 std::chrono::milliseconds exiting_time_min(const DaemonConfig& config) {
-    const auto phases = config.cluster.patient_leave ? config.shutdown_phases : default_shutdown_phases();
-    return phases[static_cast<std::size_t>(ShutdownPhase::ClusterExiting)].timeout;
+    return config.shutdown_phases[static_cast<std::size_t>(ShutdownPhase::ClusterExiting)].timeout;
 }
 
 /// Leave and exit are bounded by their own deadline (leave_then); these longer timeouts only catch a stuck
 /// phase.
 CoordinatedShutdown::Phases phases_of(const DaemonConfig& config) {
     CoordinatedShutdown::Phases phases = config.shutdown_phases;
-    if (!config.cluster.patient_leave) return phases;
     const auto timeout = config.leave_timeout.value_or(config.leave_timeout_min());
     const auto at = [&](ShutdownPhase phase) -> auto& {
         return phases[static_cast<std::size_t>(phase)].timeout;
@@ -28,9 +26,8 @@ CoordinatedShutdown::Phases phases_of(const DaemonConfig& config) {
 std::chrono::milliseconds DaemonConfig::shutdown_time_max() const {
     CoordinatedShutdown::Phases phases = phases_of(*this);
     // Beyond this, cluster-exiting gets only the time that cluster-leave has left (exiting_deadline).
-    if (cluster.patient_leave)
-        phases[static_cast<std::size_t>(ShutdownPhase::ClusterExiting)].timeout =
-            exiting_time_min(*this) + leave_phase_slack;
+    phases[static_cast<std::size_t>(ShutdownPhase::ClusterExiting)].timeout =
+        exiting_time_min(*this) + leave_phase_slack;
     std::chrono::milliseconds total{0};
     for (const ShutdownPhaseSettings& phase : phases)
         if (phase.enabled) total += phase.timeout;
@@ -85,7 +82,7 @@ void GracefulLeave::exit_then(UniqueFunction<void()> done) {
 void GracefulLeave::confirm_exit_then(UniqueFunction<void()> done) {
     const bool is_member = !core_.is_stopped() && core_.is_joined();
     const MemberStatus status = core_.state()->self_status();
-    const bool gives_up = config_.cluster.patient_leave && !core_.exiting_tasks_in_progress();
+    const bool gives_up = !core_.exiting_tasks_in_progress();
     if (is_member && status != MemberStatus::Down)
         feed_([&](const Now& now, Effects& out) {
             gives_up ? core_.give_up_leaving(now, out) : core_.exiting_completed(now, out);
@@ -96,7 +93,7 @@ void GracefulLeave::confirm_exit_then(UniqueFunction<void()> done) {
 }
 
 std::optional<Instant> GracefulLeave::exiting_deadline() const {
-    if (!leave_deadline_ || !config_.cluster.patient_leave) return std::nullopt;
+    if (!leave_deadline_) return std::nullopt;
     // By then a crash is noticed, decided on and removed; a leave that has not ended now never will.
     return std::max(*leave_deadline_, runtime_.monotonic_now()) + exiting_time_min(config_);
 }
@@ -113,7 +110,7 @@ void GracefulLeave::on_published(const MembershipState& state) {
 
 void GracefulLeave::on_downed(ShutdownRunner& shutdown) {
     const Instant now = runtime_.monotonic_now();
-    if (!config_.cluster.patient_leave || (leave_deadline_ && *leave_deadline_ <= now)) return;
+    if (leave_deadline_ && *leave_deadline_ <= now) return;
     leave_deadline_ = std::optional{now};
     shutdown.restart_timeout(ShutdownPhase::ClusterExiting);
 }

@@ -23,7 +23,7 @@ void make_broken_link(Scenario& s) {
     Random random(s.seed ^ (hiccup_salt + 1));
     const std::size_t from = random.below(s.nodes);
     const std::size_t to = other_node(random, s, from);
-    s.detection = random.chance(1, 4) ? "classic" : "lan";
+    static_cast<void>(random.chance(1, 4)); // the recorded seeds depend on this draw
     s.tells_per_second = random.chance(1, 2) ? 0 : 1;
     s.unstable_guard = random.chance(1, 2);
     s.stable_after = 10s;

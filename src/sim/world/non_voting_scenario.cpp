@@ -24,8 +24,9 @@ public:
         s_.non_voting = s_.nodes - std::min<std::size_t>(3, s_.nodes - 1);
         s_.stable_after = random_.chance(1, 2) ? 20s : 5s;
         s_.unstable_guard = true;
-        static_cast<void>(random_.chance(1, 4)); // the recorded seeds depend on this draw
-        s_.detection = random_.chance(1, 5) ? "classic" : "lan";
+        // The recorded seeds depend on these two draws.
+        static_cast<void>(random_.chance(1, 4));
+        static_cast<void>(random_.chance(1, 5));
         s_.shards = 8;
         s_.fault_time = 90s;
         s_.quiet = 5s;

@@ -43,7 +43,7 @@ bool ends_before_all_cuts(const Scenario& s, const Fault& pause) {
 /// With the guard, a removed node stops in time whatever the links do. It must notice a failure within a
 /// quarter of stable-after, which the default allows for, and its process must run.
 bool guard_stops_losers_in_time(const Scenario& s) {
-    if (!spares_quorum(s) || !s.unstable_guard || s.stable_after < SbrSettings{}.stable_after) return false;
+    if (!votes(s) || !s.unstable_guard || s.stable_after < SbrSettings{}.stable_after) return false;
     return std::ranges::all_of(s.faults, [&](const Fault& fault) {
         switch (fault.kind) {
         case Kind::Start:
@@ -102,7 +102,7 @@ constexpr Duration all_outages_max = 15s;
 
 bool has_default_resolver(const Scenario& s) {
     return s.strategy == SbrSettings{}.strategy && s.stable_after == SbrSettings{}.stable_after &&
-           s.unstable_guard && !s.classic && s.detection == "lan" && s.role.empty() &&
+           s.unstable_guard && s.detection == "lan" && s.role.empty() &&
            (s.failover_after == 0s || s.failover_after == RestartPolicy::default_failover_after) &&
            (s.crash_after == 0s || s.crash_after == RestartPolicy::default_crash_after);
 }
@@ -126,9 +126,7 @@ bool votes(const Scenario& s) {
     return s.strategy != "none" && s.strategy != "down-all" && s.strategy != "lease-majority";
 }
 
-bool spares_quorum(const Scenario& s) { return votes(s) && !s.classic; }
-
-bool has_down_all_guard(const Scenario& s) { return s.unstable_guard && !spares_quorum(s); }
+bool has_down_all_guard(const Scenario& s) { return s.unstable_guard && !votes(s); }
 
 bool is_brief_outage(const Fault& fault) {
     return (fault.kind == Kind::Pause || fault.kind == Kind::Partition) && fault.nodes.size() == 1 &&
@@ -190,13 +188,12 @@ bool remembers_its_cluster(const Scenario& s) {
 }
 
 bool allows_failover_after(const Scenario& s) {
-    return votes(s) && !s.classic && s.detection != "classic" && s.failover_after < s.stable_after &&
+    return votes(s) && s.failover_after < s.stable_after &&
            s.failover_after >= (s.detection == "wan" ? 2500ms : 100ms);
 }
 
 bool allows_crash_after(const Scenario& s) {
-    return votes(s) && !s.classic && s.detection != "classic" && s.crash_after >= 1s &&
-           s.crash_after < s.stable_after;
+    return votes(s) && s.crash_after >= 1s && s.crash_after < s.stable_after;
 }
 
 Duration crash_after_of(const Scenario& s, std::size_t replica) {
@@ -210,7 +207,7 @@ Duration spared_by_early_verdicts(const Scenario& s) {
 }
 
 const Fault* the_broken_link(const Scenario& s) {
-    if (s.faults.size() != 2 || s.nodes < 3 || s.classic || s.data_centers != 1 || !s.role.empty() ||
+    if (s.faults.size() != 2 || s.nodes < 3 || s.data_centers != 1 || !s.role.empty() ||
         s.strategy != "keep-majority" || s.distance != Scenario::Distance::Lan)
         return nullptr;
     const Fault& tells = s.faults[0];

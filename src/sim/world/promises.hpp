@@ -14,8 +14,6 @@ inline constexpr Duration outage_headroom = std::chrono::seconds(2);
 
 /// Whether the resolver's decisions need a quorum's vote.
 bool votes(const Scenario& scenario);
-/// Whether the resolver downs only members that have failed for stable-after, and its guard spares a quorum.
-bool spares_quorum(const Scenario& scenario);
 /// Whether Pekko's instability guard is on, which downs all members.
 bool has_down_all_guard(const Scenario& scenario);
 /// Whether one node is paused or cut off, for at most brief_outage_max.

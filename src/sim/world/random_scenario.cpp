@@ -121,7 +121,7 @@ private:
 
     Scenario draw_refusals() {
         Random own(s_.seed ^ 0x6661696c6f766572ULL);
-        const bool may = !s_.classic && (s_.strategy == "keep-majority" || s_.strategy == "static-quorum");
+        const bool may = s_.strategy == "keep-majority" || s_.strategy == "static-quorum";
         if (!may || !own.chance(30, 100)) return std::move(s_);
         random_ = own;
         if (random_.chance(60, 100)) {
@@ -180,7 +180,7 @@ private:
             s_.strategy != "none" && s_.strategy != "down-all" && s_.strategy != "keep-referee";
         if (has_role && s_.nodes >= 2 * s_.data_centers && random_.chance(15, 100)) s_.role = "core";
         s_.unstable_guard = random_.chance(15, 100);
-        s_.classic = random_.chance(20, 100);
+        static_cast<void>(random_.chance(20, 100)); // the recorded seeds depend on this draw
         static constexpr std::array stable = {Weighted<int>{70, 3}, Weighted<int>{20, 5},
                                               Weighted<int>{10, 1}};
         s_.stable_after = seconds(pick(stable));
@@ -208,9 +208,8 @@ private:
         Random own(s_.seed ^ 0x6265617473ULL);
         const bool is_far =
             s_.distance == Scenario::Distance::Wan || s_.distance == Scenario::Distance::HeavyTail;
-        if (s_.classic || own.chance(20, 100))
-            s_.detection = "classic";
-        else if (is_far && own.chance(50, 100))
+        static_cast<void>(own.chance(20, 100)); // the recorded seeds depend on this draw
+        if (is_far && own.chance(50, 100))
             s_.detection = "wan";
         else if (s_.distance == Scenario::Distance::Lan && own.chance(10, 100))
             s_.detection = "local";
@@ -429,8 +428,7 @@ private:
     void removed_from_afar() {
         s_.data_centers = 2;
         s_.nodes = 9 + static_cast<std::size_t>(random_.below(6));
-        s_.seed_nodes = 4;
-        s_.classic = true; // eager gossip tells everybody at once
+        s_.seed_nodes = 2; // so only that leader admits them
         s_.strategy = "keep-majority";
         std::array<std::vector<std::size_t>, 2> centers;
         for (const std::size_t node : everybody()) centers[node % 2].push_back(node);
@@ -481,8 +479,7 @@ private:
     /// until the transport gives it up.
     void draw_stuck() {
         Random own(s_.seed ^ 0x737475636bULL);
-        const bool may =
-            !s_.classic && s_.detection != "classic" && s_.nodes >= 2 && s_.nodes <= 10 && !s_.tls;
+        const bool may = s_.nodes >= 2 && s_.nodes <= 10 && !s_.tls;
         if (!may || !own.chance(15, 100)) return;
         random_ = own;
         for (auto count = 1 + random_.below(4); count > 0; --count) {
@@ -637,7 +634,7 @@ private:
         s_.strategy = "keep-majority";
         s_.detection = "lan";
         s_.distance = Scenario::Distance::Lan;
-        s_.classic = s_.tls = s_.certificates = false;
+        s_.tls = s_.certificates = false;
         s_.association_bytes_max = 0;
         const Duration at = between(seconds(25), seconds(40));
         const Duration length = between(seconds(5), seconds(90));
@@ -676,7 +673,7 @@ private:
 
     void draw_cut_beside_broken_link() {
         Random own(s_.seed ^ 0x6c696e6bULL);
-        if (s_.classic || s_.nodes < 5 || s_.data_centers != 1 || !own.chance(3, 100)) return;
+        if (s_.nodes < 5 || s_.data_centers != 1 || !own.chance(3, 100)) return;
         random_ = own;
         s_.faults.clear();
         if (s_.strategy == "none") s_.strategy = "keep-majority";

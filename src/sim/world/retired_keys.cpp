@@ -51,6 +51,7 @@ constexpr std::array retired_keys{
     RetiredKey{"defaults", json::kind::string, apply_release},
     RetiredKey{"defaults_mixed", json::kind::bool_, apply_mixed_release},
     RetiredKey{"fast_failover"},
+    RetiredKey{"classic"},
     RetiredKey{"fair_queues"},
     RetiredKey{"fair_queues_mixed"},
     RetiredKey{"pace_bursts"},
@@ -67,6 +68,8 @@ bool is_retired_key(std::string_view key) {
 }
 
 result<void> apply_retired_keys(const json::object& file, Scenario& scenario) {
+    // This preset tolerates as long a silence as the retired one.
+    if (scenario.detection == "classic") scenario.detection = "wan";
     for (const RetiredKey& key : retired_keys) {
         const json::value* const value = file.if_contains(key.name);
         if (value == nullptr) continue;

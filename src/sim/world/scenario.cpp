@@ -69,12 +69,11 @@ constexpr std::array kind_names = {
     std::pair{Kind::Starve, std::string_view("starve")},
 };
 
-/// No silence shorter than this leads to a decision. The classic detectors accept three seconds. The others
-/// notice it, and take back what they said before a resolver acts, unless that is quick or counts changes.
+/// No silence shorter than this leads to a decision. The detectors notice it, and withdraw their records
+/// before a resolver acts, unless that is quick or counts changes.
 Duration harmless_max(const Scenario& s) {
-    const bool is_noticed = s.detection != "classic";
     const bool is_quick = s.stable_after < seconds(3) || has_down_all_guard(s);
-    const milliseconds patient{!is_noticed || !is_quick ? 1500 : s.detection == "local" ? 50 : 300};
+    const milliseconds patient{!is_quick ? 1500 : s.detection == "local" ? 50 : 300};
     return std::min<Duration>(patient, spared_by_early_verdicts(s));
 }
 
@@ -82,13 +81,12 @@ Duration harmless_max(const Scenario& s) {
 /// nothing and a second their mean is at most 1 s, their deviation at most 0.5 s, and phi reaches 8 after
 /// mean + 3 s + 5.6 deviations (protocol.md §12.5).
 constexpr Duration outage_min = seconds(10);
-/// Up to this many, all nodes monitor each other (protocol.md §12.2).
+/// Up to this many, all nodes monitor each other (protocol.md §12.8).
 constexpr std::size_t all_monitored_max = 10;
 
 /// After a longer outage everything that follows from it is over before the absent nodes return: detection by
-/// silence (6 s at most), evidence, the resolver's stable time, its tick, the removal, in classic clusters by
-/// gossip rounds.
-Duration settled_min(const Scenario& s) { return s.stable_after + seconds(s.classic ? 30 : 22); }
+/// silence (6 s at most), evidence, the resolver's stable time, its tick, the removal.
+Duration settled_min(const Scenario& s) { return s.stable_after + seconds(22); }
 
 /// A century, in hours.
 constexpr std::int64_t clock_off_max = 876'000;
@@ -115,7 +113,7 @@ bool is_harmless(const Scenario& s, const Fault& m) {
     case Kind::ForgedReset:
         return Duration(m.amount) >= resets_apart_min && !m.others.empty() && 2 * m.others.size() < s.nodes;
     case Kind::Stuck: // dialled anew before anybody but its ends notices (protocol.md §12.8)
-        return s.detection != "classic" && s.stable_after >= seconds(3) && !has_down_all_guard(s);
+        return s.stable_after >= seconds(3) && !has_down_all_guard(s);
     case Kind::ClockDrift: return std::abs(m.amount) <= 1'000'000;
     case Kind::CompetingFlow:
     case Kind::Slow: return m.amount <= 300'000'000;
@@ -164,31 +162,7 @@ bool is_partial_cut(const Fault& m) {
 bool costs_only_its_nodes(const Scenario& s, const Fault& m) {
     const bool is_outage = m.kind == Kind::Pause || m.kind == Kind::Partition || m.kind == Kind::Reject ||
                            m.kind == Kind::Blackout || m.kind == Kind::Foreign;
-    return is_clean(s, m) || (spares_quorum(s) && (is_outage || is_partial_cut(m)));
-}
-
-/// The earliest time at which a silent death is noticed: the detectors accept three seconds, and a heartbeat
-/// may just have been answered.
-constexpr Duration noticed_min = seconds(3);
-
-/// Whether a lost node may have noticed another loss that the resolvers have not settled. It leaves its own
-/// row behind, so it observes and is observed like an indirectly connected node, for which no strategy
-/// promises a side (protocol.md §15.4) unless the resolver also checks the seen set, which classic ones do
-/// not.
-bool loses_witnesses(const Scenario& s) {
-    const auto is_loss = [](const Fault& m) {
-        return m.kind == Kind::Crash || m.kind == Kind::PowerOff || m.kind == Kind::Pause ||
-               m.kind == Kind::Partition || m.kind == Kind::Reject || m.kind == Kind::ProxyRestart ||
-               m.kind == Kind::ProxyStall || m.kind == Kind::Foreign;
-    };
-    for (const Fault& first : s.faults)
-        for (const Fault& second : s.faults) {
-            const Duration apart = second.at - first.at;
-            if (is_harmless(s, first) || is_harmless(s, second) || !is_loss(first) || !is_loss(second))
-                continue;
-            if (apart >= noticed_min && apart < settled_min(s)) return true;
-        }
-    return false;
+    return is_clean(s, m) || (votes(s) && (is_outage || is_partial_cut(m)));
 }
 
 /// At most one death, and otherwise only nodes that leave for good: nothing that Pekko's guard could
@@ -209,7 +183,7 @@ constexpr std::size_t outvoted_min = 8;
 /// Whether all that is wrong is one member's connection to the network: it hears little, or is heard by
 /// nobody. Its own rows speak against it, so it goes alone (protocol.md §15.4).
 bool is_one_sick(const Scenario& s) {
-    const bool tells_apart = !s.classic && s.distance == Scenario::Distance::Lan && s.detection == "lan" &&
+    const bool tells_apart = s.distance == Scenario::Distance::Lan && s.detection == "lan" &&
                              s.strategy == "keep-majority" && s.role.empty() && s.data_centers == 1 &&
                              s.nodes >= outvoted_min;
     const Fault* sick = nullptr;
@@ -359,7 +333,6 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
     if (is_early) clean = false;
     // With discovery any node may be the oldest, and early faults of it delay the cluster without a bound.
     if (discovery && (strategy == "keep-oldest" || discovery->from < complete)) clean = false;
-    if (classic && loses_witnesses(*this)) clean = false;
 
     // Without a resolver nodes are downed only by command and by a new process at their address.
     const bool promised =
@@ -425,8 +398,7 @@ result<void> Scenario::validate() const {
     const auto known = sbr_strategy_names();
     if (strategy != "none" && std::ranges::find(known, strategy) == known.end())
         return wrong("strategy", fmt::format("unknown strategy '{}'", strategy));
-    if (!FailureDetectorSettings::preset(detection))
-        return wrong("detection", "use local, lan, wan or classic");
+    if (!FailureDetectorSettings::preset(detection)) return wrong("detection", "use local, lan or wan");
     if (socket_buffer_bytes != 0 && socket_buffer_bytes < 4096)
         return wrong("socket_buffer_bytes", "use at least 4096, or 0 for the default");
     if (workers > 16) return wrong("workers", "use 0 to 16");
@@ -443,12 +415,10 @@ result<void> Scenario::validate() const {
         return wrong("discovery", "use probabilities of 0 to 1000 and times of at most one hour");
     if (certificates && !tls) return wrong("certificates", "certificates require tls");
     if (failover_after != Duration{} && !allows_failover_after(*this))
-        return wrong(
-            "failover_after_ms",
-            "use 100 (wan: 2500) to below stable_after_ms, a strategy that votes, and no classic preset");
+        return wrong("failover_after_ms",
+                     "use 100 (wan: 2500) to below stable_after_ms, and a strategy that votes");
     if (crash_after != Duration{} && !allows_crash_after(*this))
-        return wrong("crash_after_ms", "use 1000 to below stable_after_ms, a strategy that "
-                                       "votes, and no classic preset");
+        return wrong("crash_after_ms", "use 1000 to below stable_after_ms, and a strategy that votes");
     if (stable_after < Duration::zero() || fault_time < Duration::zero() || quiet < Duration::zero() ||
         idle_timeout < Duration::zero() || exiting_tasks < Duration::zero() || supervisor < Duration::zero())
         return wrong("durations", "use 0 or more milliseconds");

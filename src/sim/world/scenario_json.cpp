@@ -56,7 +56,6 @@ json::object to_object(const Scenario& s) {
     if (!s.role.empty()) o["role"] = s.role;
     o["stable_after_ms"] = to_ms(s.stable_after);
     o["unstable_guard"] = s.unstable_guard;
-    o["classic"] = s.classic;
     o["detection"] = s.detection;
     o["failover_after_ms"] = to_ms(s.failover_after);
     if (s.failover_mixed) o["failover_mixed"] = true;
@@ -353,10 +352,9 @@ Scenario scenario_from(const json::value& value) {
     fields.text("role", s.role);
     fields.duration("stable_after_ms", s.stable_after);
     fields.boolean("unstable_guard", s.unstable_guard);
-    fields.boolean("classic", s.classic);
-    // The release that wrote these keys had only the classic failure detector.
+    // The release that wrote these keys had only a slow failure detector.
     if (value.get_object().contains("faults_ms") || value.get_object().contains("misfortunes"))
-        s.detection = "classic";
+        s.detection = "wan";
     fields.text("detection", s.detection);
     fields.duration("failover_after_ms", s.failover_after);
     fields.boolean("failover_mixed", s.failover_mixed);

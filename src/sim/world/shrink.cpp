@@ -144,7 +144,6 @@ private:
         with([](Scenario& s) { s.exiting_tasks = {}; });
         with([](Scenario& s) { s.data_centers = 1; });
         with([](Scenario& s) { s.role.clear(); });
-        with([](Scenario& s) { s.classic = false; });
         with([](Scenario& s) { s.detection = "lan"; });
         with([](Scenario& s) { s.unstable_guard = false; });
         return any;

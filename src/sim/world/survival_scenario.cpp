@@ -155,7 +155,7 @@ void draw_survival(Scenario& scenario) { GuardDrawing(scenario).draw_survival();
 void draw_flapping_minority(Scenario& scenario) { GuardDrawing(scenario).draw_flapping_minority(); }
 
 void draw_default_guard(Scenario& s) {
-    if (Random random(s.seed ^ (survival_salt + 1)); spares_quorum(s) && random.chance(9, 10))
+    if (Random random(s.seed ^ (survival_salt + 1)); votes(s) && random.chance(9, 10))
         s.unstable_guard = true;
 }
 

@@ -201,7 +201,7 @@ TEST(ReferenceNames, ALeaderHandoverIsToldOnce) {
 // --- cluster/failure/heartbeat_state.hpp, heartbeat_sender.hpp, phi_accrual.hpp
 
 TEST(ReferenceNames, HeartbeatStateHasADetectorForEachPeerWithTheDocumentedDefaults) {
-    const FailureDetectorSettings defaults;
+    const PhiAccrualSettings defaults;
     EXPECT_EQ(defaults.threshold, 8.0);
     EXPECT_EQ(defaults.max_sample_size, 1000U);
     EXPECT_EQ(defaults.min_std_deviation, 100ms);

@@ -52,15 +52,6 @@ TEST_F(AdmissionTest, TheQuestionsOfNoMoreThanSoManyAreRemembered) {
     EXPECT_EQ(targets<InitJoinAck>(out).size(), 1024U);
 }
 
-TEST_F(AdmissionTest, InTheClassicPresetWhoAskedTooEarlyAsksAgain) {
-    CoreState fresh{a, ClusterSettings::classic(), random_source()};
-    Admission early{fresh, links, sender, config};
-    early.on_init_join({c.address(), {}}, at().monotonic, out);
-    fresh.enter(CorePhase::Initialized);
-    early.answer_early_askers(at().monotonic, out);
-    EXPECT_TRUE(targets<InitJoinAck>(out).empty());
-}
-
 TEST_F(AdmissionTest, AStrangerMayComeInAMemberIsWelcomedAgain) {
     EXPECT_EQ(judge(c), Verdict::Admit);
     EXPECT_EQ(judge(b), Verdict::Answered);

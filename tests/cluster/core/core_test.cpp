@@ -15,7 +15,7 @@ namespace {
 // --- joining
 
 TEST(Joining, ANodeThatJoinsItselfIsUpAtOnceWithNumberOne) {
-    ClusterCore core(a, ClusterSettings::classic(), random_source());
+    ClusterCore core(a, ClusterSettings{}, random_source());
     Effects out;
     core.join(a.address(), at(), out);
     ASSERT_TRUE(core.is_joined());
@@ -25,7 +25,7 @@ TEST(Joining, ANodeThatJoinsItselfIsUpAtOnceWithNumberOne) {
 }
 
 TEST(Joining, AnswersInitJoinWithNackUntilItHasJoined) {
-    ClusterCore core(a, ClusterSettings::classic(), random_source());
+    ClusterCore core(a, ClusterSettings{}, random_source());
     EXPECT_EQ(sent<InitJoinNack>(tell(core, InitJoin{b.address(), {}})).size(), 1U);
     Effects out;
     core.join(a.address(), at(), out);
@@ -45,7 +45,7 @@ TEST(Joining, AMemberThatIsExitingOrDownAnswersInitJoinWithNackAndAnyOtherWithAc
 }
 
 TEST(Joining, AFirstSeedThatHasSentAJoinTakesANewIncarnationBeforeItFoundsACluster) {
-    ClusterCore core(a, ClusterSettings::classic(), random_source());
+    ClusterCore core(a, ClusterSettings{}, random_source());
     Effects out;
     core.join_seed_nodes({a.address(), b.address()}, at(), out);
     out = tell(core, InitJoinAck{b.address(), ConfigCheck::Unchecked, {}});
@@ -65,7 +65,7 @@ TEST(Joining, AFirstSeedThatHasSentAJoinTakesANewIncarnationBeforeItFoundsAClust
 }
 
 TEST(Joining, AFirstSeedThatNeverSentAJoinKeepsItsUid) {
-    ClusterCore core(a, ClusterSettings::classic(), random_source());
+    ClusterCore core(a, ClusterSettings{}, random_source());
     Effects out;
     core.join_seed_nodes({a.address(), b.address()}, at(), out);
     out = tell(core, InitJoinNack{b.address()});
@@ -74,7 +74,7 @@ TEST(Joining, AFirstSeedThatNeverSentAJoinKeepsItsUid) {
 }
 
 TEST(Joining, AManualJoinStopsTheSeedProcess) {
-    ClusterCore core(b, ClusterSettings::classic(), random_source());
+    ClusterCore core(b, ClusterSettings{}, random_source());
     Effects out;
     core.join_seed_nodes({a.address()}, at(), out);
     core.join(c.address(), at(), out);
@@ -83,7 +83,7 @@ TEST(Joining, AManualJoinStopsTheSeedProcess) {
 }
 
 TEST(Joining, OnlyTheFirstAckIsFollowed) {
-    ClusterCore core(c, ClusterSettings::classic(), random_source());
+    ClusterCore core(c, ClusterSettings{}, random_source());
     Effects out;
     core.join_seed_nodes({a.address(), b.address()}, at(), out);
     EXPECT_EQ(targets<Join>(tell(core, InitJoinAck{b.address(), ConfigCheck::Unchecked, {}})),
@@ -92,18 +92,18 @@ TEST(Joining, OnlyTheFirstAckIsFollowed) {
 }
 
 TEST(Joining, WithoutSeedsTheSameNodeIsAskedAgain) {
-    ClusterCore core(b, ClusterSettings::classic(), random_source());
+    ClusterCore core(b, ClusterSettings{}, random_source());
     Effects out;
     core.join(a.address(), at(), out);
     out.clear();
     core.tick_join(at(seconds{9}), out);
-    EXPECT_TRUE(out.empty());
+    EXPECT_TRUE(sent<Join>(out).empty());
     core.tick_join(at(milliseconds{10'001}), out);
     EXPECT_EQ(targets<Join>(out), std::vector{a.address()});
 }
 
 TEST(Joining, EndsWithJoinUnsuccessfulAtTheOverallDeadline) {
-    ClusterSettings settings = ClusterSettings::classic();
+    ClusterSettings settings;
     settings.shutdown_after_unsuccessful_join_seed_nodes = seconds{20};
     ClusterCore core(b, settings, random_source());
     Effects out;
@@ -118,7 +118,7 @@ TEST(Joining, EndsWithJoinUnsuccessfulAtTheOverallDeadline) {
 }
 
 TEST(Joining, WaitsForItsAppVersion) {
-    ClusterCore core(b, ClusterSettings::classic(), random_source());
+    ClusterCore core(b, ClusterSettings{}, random_source());
     core.expect_app_version();
     Effects out;
     core.join(a.address(), at(), out);
@@ -129,7 +129,7 @@ TEST(Joining, WaitsForItsAppVersion) {
 }
 
 TEST(Joining, ADifferentClusterNameIsNotJoined) {
-    ClusterCore core(b, ClusterSettings::classic(), random_source());
+    ClusterCore core(b, ClusterSettings{}, random_source());
     Effects out;
     core.join(Address::remote("akka.tcp", "other", "a", 2551), at(), out);
     EXPECT_TRUE(sent<Join>(out).empty());
@@ -141,7 +141,7 @@ TEST(Welcome, IsAdoptedOnlyFromTheNodeThatWasAskedAndWithSelfInIt) {
         std::make_shared<const Gossip>(gossip_of({up(a, 1), member(b, MemberStatus::Joining)}, {a}));
     const auto other_uid = std::make_shared<const Gossip>(
         gossip_of({up(a, 1), member(node("b", 9), MemberStatus::Joining)}, {a}));
-    ClusterCore core(b, ClusterSettings::classic(), random_source());
+    ClusterCore core(b, ClusterSettings{}, random_source());
     tell(core, Welcome{a, b, with_self});
     EXPECT_FALSE(core.is_joined()) << "nobody was asked";
     Effects out;
@@ -155,11 +155,11 @@ TEST(Welcome, IsAdoptedOnlyFromTheNodeThatWasAskedAndWithSelfInIt) {
     out = tell(core, Welcome{a, b, with_self});
     EXPECT_TRUE(core.is_joined());
     EXPECT_TRUE(core.state()->latest().seen_by(b));
-    EXPECT_EQ(targets<GossipEnvelope>(out), std::vector{a.address()});
+    EXPECT_EQ(targets<SeenAck>(out), std::vector{a.address()});
 }
 
 TEST(Welcome, ThatShowsSelfExitingStartsItsExit) {
-    ClusterCore core(b, ClusterSettings::classic(), random_source());
+    ClusterCore core(b, ClusterSettings{}, random_source());
     Effects out;
     core.join(a.address(), at(), out);
     out = tell(core, Welcome{a, b,
@@ -170,7 +170,7 @@ TEST(Welcome, ThatShowsSelfExitingStartsItsExit) {
 }
 
 TEST(JoinRequest, OfANewIncarnationDownsTheOldOneAndSaysWhyItWaits) {
-    ClusterCore core = core_with(a, gossip_of({up(a, 1), up(b, 2)}, {a, b}));
+    ClusterCore core = core_with(a, gossip_of({up(a, 1), up(b, 2), up(c, 3)}, {a, b, c}));
     const UniqueAddress fresh = node("b", 9);
     const Effects out = tell(core, Join{fresh, {}, {}});
     EXPECT_EQ(status_in(core, b), MemberStatus::Down);
@@ -178,6 +178,7 @@ TEST(JoinRequest, OfANewIncarnationDownsTheOldOneAndSaysWhyItWaits) {
     EXPECT_TRUE(sent<Welcome>(out).empty());
     EXPECT_EQ(sent<JoinDeferred>(out).size(), 1U);
     // The old incarnation is Down and terminated. The leader removes it, and then the new one is admitted.
+    tell(core, SeenAck{c, a, core.state()->latest().version_id()});
     Effects tick;
     core.tick_leader_actions(at(seconds{1}), tick);
     EXPECT_TRUE(core.is_tombstoned(b));
@@ -227,7 +228,7 @@ TEST(JoinRequest, OfAnIncarnationThatWasReplacedIsDropped) {
 }
 
 TEST(JoinRefused, RenewsTheJoinerBecauseARemovedIncarnationNeverComesBack) {
-    ClusterCore core(b, ClusterSettings::classic(), random_source());
+    ClusterCore core(b, ClusterSettings{}, random_source());
     Effects out;
     core.join(a.address(), at(), out);
     EXPECT_TRUE(tell(core, JoinRefused{c, b, "removed"}).empty()) << "not from the node that was asked";
@@ -293,7 +294,7 @@ TEST(NotMember, MakesANodeJoinAgainOnlyIfTheSenderIsInItsCluster) {
 
 TEST(ConfigCheck, WithoutEnforcementWarnsAndJoins) {
     for (const bool enforce : {true, false}) {
-        ClusterSettings settings = ClusterSettings::classic();
+        ClusterSettings settings;
         settings.enforce_config_on_join = enforce;
         ClusterCore joiner(b, settings, random_source(), ConfigCompat::cluster("sbr", "keep-majority"));
         Effects out;
@@ -307,8 +308,7 @@ TEST(ConfigCheck, WithoutEnforcementWarnsAndJoins) {
 
 TEST(ConfigCheck, ComparesWhatTheMemberSentAsWell) {
     // The member found nothing wrong, but its own value differs: both directions are checked.
-    ClusterCore joiner(b, ClusterSettings::classic(), random_source(),
-                       ConfigCompat::cluster("sbr", "keep-majority"));
+    ClusterCore joiner(b, ClusterSettings{}, random_source(), ConfigCompat::cluster("sbr", "keep-majority"));
     Effects out;
     joiner.join_seed_nodes({a.address()}, at(), out);
     const ConfigDigests theirs{
@@ -324,12 +324,10 @@ TEST(ConfigCheck, TheRefusedJoinerNamesTheKeysAsTheMemberDoes) {
                 if (line.code == code && field.name == "keys") return std::string(field.value);
         return {};
     };
-    ClusterCore member(a, ClusterSettings::classic(), random_source(),
-                       ConfigCompat::cluster("sbr", "down-all"));
+    ClusterCore member(a, ClusterSettings{}, random_source(), ConfigCompat::cluster("sbr", "down-all"));
     Effects out;
     member.join(a.address(), at(), out);
-    ClusterCore joiner(b, ClusterSettings::classic(), random_source(),
-                       ConfigCompat::cluster("sbr", "keep-majority"));
+    ClusterCore joiner(b, ClusterSettings{}, random_source(), ConfigCompat::cluster("sbr", "keep-majority"));
     out.clear();
     joiner.join_seed_nodes({a.address()}, at(), out);
     const Effects asked = tell(member, sent<InitJoin>(out).at(0));
@@ -396,7 +394,7 @@ TEST(GossipReception, AnEnvelopeOlderThanItsTimeToLiveIsIgnored) {
 }
 
 TEST(GossipReception, EqualClocksWithDifferentContentAreMerged) {
-    const Gossip local = gossip_of({up(a, 1), up(b, 2)}, {a});
+    const Gossip local = gossip_of({up(a, 1), up(b, 2), up(c, 3)}, {a});
     const std::vector<Member> changed{*up(b, 2).copy_with_status(MemberStatus::Leaving)};
     const Gossip remote = local.update(changed).only_seen(b); // the same clock
     ClusterCore core = core_with(a, local);
@@ -455,30 +453,34 @@ TEST(GossipReception, ADetectorOfANewcomerIsForgotten) {
     ClusterCore::Restored restored;
     restored.last_heartbeats.emplace(node("c", 5), at().monotonic);
     ClusterCore core =
-        core_with(a, gossip_of({up(a, 1), up(b, 2)}, {a}), ClusterSettings::classic(), std::move(restored));
+        core_with(a, gossip_of({up(a, 1), up(b, 2)}, {a}), ClusterSettings{}, std::move(restored));
     ASSERT_TRUE(core.is_monitored(node("c", 5)));
     const std::vector<Member> newcomer{member(c, MemberStatus::Joining)};
     tell(core, envelope(b, a, core.state()->latest().update(newcomer).increment(b).only_seen(b)));
     EXPECT_FALSE(core.is_monitored(node("c", 5))) << "every incarnation of its address";
 }
 
-TEST(GossipRound, IsFollowedByTwoMoreWhileFewHaveSeen) {
-    const std::vector<Member> members{up(a, 1), up(b, 2), up(c, 3), up(d, 4)};
-    ClusterCore core = core_with(a, gossip_of(members, {a}));
+TEST(GossipRound, IsFollowedByTwoMoreWhileAMemberIsDown) {
+    const auto gossips = [](const Effects& out) {
+        return sent<GossipEnvelope>(out).size() + sent<GossipStatus>(out).size();
+    };
+    ClusterCore core = core_with(a, gossip_of({up(a, 1), up(b, 2), member(c, MemberStatus::Down, 3)}, {a}));
     Effects out;
     core.tick_gossip(at(), out);
-    const auto timers = of_type<effect::SetTimer>(out);
+    auto timers = of_type<effect::SetTimer>(out);
+    std::erase_if(timers,
+                  [](const effect::SetTimer& set) { return set.key.timer != CoreTimer::GossipSpeedUp; });
     ASSERT_EQ(timers.size(), 2U);
     EXPECT_EQ(timers[0].delay, Duration(seconds{1}) / 3);
     EXPECT_EQ(timers[1].delay, Duration(seconds{1}) * 2 / 3);
     out.clear();
     core.on_timer(timers[0].key, at(milliseconds{333}), out);
-    EXPECT_EQ(sent<GossipEnvelope>(out).size(), 1U);
-    // The timer checks whether extra rounds are still needed: not once half of the members have seen.
-    ClusterCore half = core_with(a, gossip_of(members, {a, b}));
+    EXPECT_EQ(gossips(out), 1U);
+    // The timer checks whether extra rounds are still needed.
+    ClusterCore settled = core_with(a, gossip_of({up(a, 1), up(b, 2)}, {a, b}));
     out.clear();
-    half.on_timer(timers[0].key, at(milliseconds{333}), out);
-    EXPECT_TRUE(out.empty());
+    settled.on_timer(timers[0].key, at(milliseconds{333}), out);
+    EXPECT_EQ(gossips(out), 0U);
 }
 
 TEST(GossipStatus, NeverChangesSeen) {
@@ -497,7 +499,7 @@ TEST(GossipStatus, OfEqualClocksButOtherContentIsAnsweredWithTheState) {
 }
 
 TEST(GossipStatus, OfANewerVersionIsAnsweredWithTheOwnStatus) {
-    const Gossip g = gossip_of({up(a, 1), up(b, 2)}, {a});
+    const Gossip g = gossip_of({up(a, 1), up(b, 2)}, {a, b});
     ClusterCore core = core_with(a, g);
     const Gossip newer = g.increment(b);
     const Effects out = tell(core, GossipStatus{b, a, newer.version(), newer.version_id(), {}});
@@ -508,7 +510,7 @@ TEST(GossipStatus, OfANewerVersionIsAnsweredWithTheOwnStatus) {
 // --- the leader
 
 TEST(Leader, NumbersFromTheHighestOfItsOwnDataCenter) {
-    ClusterSettings settings = ClusterSettings::classic();
+    ClusterSettings settings;
     settings.multi_dc.self_data_center = "one";
     const std::vector<Member> members{Member(a, MemberStatus::Up, {"dc-one"}, 2),
                                       Member(b, MemberStatus::Joining, {"dc-one"}),
@@ -535,7 +537,7 @@ TEST(Leader, ForgetsConfirmationsOfWhoIsNoMember) {
     ClusterCore::Restored restored;
     restored.exiting_confirmed = {c};
     ClusterCore core =
-        core_with(a, gossip_of({up(a, 1), up(b, 2)}, {a}), ClusterSettings::classic(), std::move(restored));
+        core_with(a, gossip_of({up(a, 1), up(b, 2)}, {a}), ClusterSettings{}, std::move(restored));
     Effects out;
     core.tick_leader_actions(at(), out);
     // If the confirmation had been kept, c would be excused when it becomes Exiting again.
@@ -555,13 +557,14 @@ TEST(Leader, RemovesAnExitingMemberThatConfirmed) {
     EXPECT_FALSE(core.state()->latest().has_member(b));
 }
 
-TEST(Leader, GossipsExitingToTheOldest) {
+TEST(Leader, GossipsExitingToTheOldestFirst) {
     ClusterCore core =
         core_with(a, gossip_of({up(a, 1), up(b, 2), member(c, MemberStatus::Leaving, 3)}, {a, b, c}));
     Effects out;
     core.tick_leader_actions(at(), out);
     EXPECT_EQ(status_in(core, c), MemberStatus::Exiting);
-    EXPECT_EQ(targets<GossipEnvelope>(out), std::vector{b.address()}) << "the two oldest are self and b";
+    EXPECT_EQ(targets<GossipEnvelope>(out), (std::vector{b.address(), c.address()}))
+        << "the two oldest are self and b";
 }
 
 // --- commands
@@ -606,7 +609,7 @@ TEST(Down, OfOneIncarnationLeavesTheOtherAlone) {
     Effects out;
     core.down(b, at(), out);
     EXPECT_EQ(status_in(core, b), MemberStatus::Down);
-    EXPECT_EQ(status_in(core, fresh), MemberStatus::Joining);
+    EXPECT_EQ(status_in(core, fresh), MemberStatus::Up) << "nothing holds up the leader any more";
 }
 
 TEST(Quarantined, OfAnotherIncarnationIsIgnored) {
@@ -661,12 +664,14 @@ TEST(Exit, RunsTheTasksOnceAndTellsTwoPossibleLeaders) {
     out.clear();
     core.exiting_completed(at(seconds{1}), out);
     EXPECT_EQ(targets<ExitingConfirmed>(out), (std::vector{a.address(), b.address()}));
+    EXPECT_FALSE(core.is_stopped()) << "until one of them has answered";
+    tell(core, SeenAck{a, c, Hash128{}}, seconds{1});
     EXPECT_TRUE(core.is_stopped());
     EXPECT_TRUE(core.state()->latest().seen_by(c));
 }
 
 TEST(Exit, BeforeJoiningJustStops) {
-    ClusterCore core(a, ClusterSettings::classic(), random_source());
+    ClusterCore core(a, ClusterSettings{}, random_source());
     Effects out;
     core.exiting_completed(at(), out);
     EXPECT_TRUE(core.is_stopped());
@@ -687,22 +692,21 @@ TEST(SelfDown, StopsAtTheFifthCheckEvenIfOthersDoNotKnowYet) {
     EXPECT_EQ(shutdown_of(out), ShutdownReason::Downed);
 }
 
-TEST(SelfDown, WaitsForOthersOnlyIfItHasDownedThemTooOrGossipIsNotEager) {
-    const auto stops_in_time = [](const ClusterSettings& settings, const std::vector<UniqueAddress>& downed) {
+TEST(SelfDown, WaitsForOthersOnlyIfItHasDownedThemToo) {
+    const auto stops_in_time = [](const std::vector<UniqueAddress>& downed) {
         ClusterCore core =
-            core_with(a, gossip_of({up(a, 1), up(b, 2), member(c, MemberStatus::Down, 3)}, {a, b}), settings);
+            core_with(a, gossip_of({up(a, 1), up(b, 2), member(c, MemberStatus::Down, 3)}, {a, b}));
         Effects out;
         core.down(downed, at(), out);
         core.tick_leader_actions(at(seconds{1}), out);
         return core.is_stopped();
     };
-    EXPECT_TRUE(stops_in_time({}, {a}));
-    EXPECT_FALSE(stops_in_time({}, {b, a}));
-    EXPECT_FALSE(stops_in_time(ClusterSettings::classic(), {a}));
+    EXPECT_TRUE(stops_in_time({a}));
+    EXPECT_FALSE(stops_in_time({b, a}));
 }
 
 TEST(SelfDown, DoesNotRunCoordinatedShutdownWhenThatIsOff) {
-    ClusterSettings settings = ClusterSettings::classic();
+    ClusterSettings settings;
     settings.run_coordinated_shutdown_when_down = false;
     ClusterCore core = core_with(a, gossip_of({member(a, MemberStatus::Down, 1), up(b, 2)}, {a}), settings);
     Effects out;
@@ -735,7 +739,6 @@ TEST(Stop, EveryLaterInputIsANoOp) {
     core.down(b.address(), at(), out);
     core.tick_gossip(at(), out);
     core.tick_leader_actions(at(), out);
-    core.tick_heartbeat(at(), out);
     core.on_message(Heartbeat{b.address(), 1, 1}, at().monotonic, at(), out);
     core.exiting_completed(at(), out);
     core.stop(at(), out);
@@ -780,7 +783,7 @@ TEST(Quarantine, OfALeaverIsAtOnceWhenItsAddressJoinsAgain) {
 }
 
 TEST(Heartbeats, AreAnsweredBeforeJoiningToo) {
-    ClusterCore core(a, ClusterSettings::classic(), random_source());
+    ClusterCore core(a, ClusterSettings{}, random_source());
     const auto replies = sent<HeartbeatReply>(tell(core, Heartbeat{b.address(), 7, 123}));
     ASSERT_EQ(replies.size(), 1U);
     EXPECT_EQ(replies.front().from, a);
@@ -800,8 +803,8 @@ TEST(Reaper, HealsAnUnreachableRowButNeverATerminatedOne) {
 TEST(Reaper, WritesAllItFindsAsOneChange) {
     ClusterCore::Restored restored;
     restored.last_heartbeats = {{b, at().monotonic - seconds{60}}, {c, at().monotonic - seconds{60}}};
-    ClusterCore core = core_with(a, gossip_of({up(a, 1), up(b, 2), up(c, 3)}, {a}),
-                                 ClusterSettings::classic(), std::move(restored));
+    ClusterCore core =
+        core_with(a, gossip_of({up(a, 1), up(b, 2), up(c, 3)}, {a}), ClusterSettings{}, std::move(restored));
     const std::uint64_t before = core.state()->latest().version().get(a.key());
     Effects out;
     core.tick_reaper(at(), out);
@@ -809,10 +812,11 @@ TEST(Reaper, WritesAllItFindsAsOneChange) {
     EXPECT_EQ(core.state()->latest().reachability().records().size(), 2U);
 }
 
-// --- the classic preset
+// --- without eager gossip or evidence
 
-TEST(Classic, SendsNothingOfEagerGossipAndWritesNoEvidence) {
-    ClusterSettings settings = ClusterSettings::classic();
+TEST(WithoutDeathEvidence, OnlySilenceMakesAMemberUnreachable) {
+    ClusterSettings settings;
+    settings.eager.death_evidence = false;
     CoreWorld world(3, settings);
     for (std::size_t i = 0; i < 4; ++i) world.start(i);
     world.join(0, 0);
@@ -821,20 +825,20 @@ TEST(Classic, SendsNothingOfEagerGossipAndWritesNoEvidence) {
         world.run_until([&] { return world.living_members().size() == 4 && world.is_agreed(); }, seconds{30}))
         << world.describe();
     const UniqueAddress dead = world.node(3).core->self();
+    world.run_for(seconds{3}); // every pair has exchanged heartbeats
     world.crash(3);
-    world.run_for(seconds{2});
+    world.run_for(milliseconds{300});
     EXPECT_TRUE(world.gossip(0).reachability().is_reachable(dead)) << "only silence counts";
     world.run_for(seconds{8});
     EXPECT_FALSE(world.gossip(0).reachability().is_reachable(dead));
-    EXPECT_EQ(world.delivered["SeenAck"], 0U);
-    EXPECT_EQ(world.delivered["Converged"], 0U);
 }
 
-TEST(Classic, EverybodyHasSeenAChangeAfterLogarithmicallyManyRounds) {
+TEST(RoundsAlone, EverybodyHasSeenAChangeAfterLogarithmicallyManyRounds) {
     // protocol.md §19, 3: gossip alone, without a loss. An epidemic of random pushes takes about log2 N + ln
     // N rounds.
     for (const std::size_t n : {4U, 12U, 28U}) {
-        CoreWorld world(n, ClusterSettings::classic());
+        CoreWorld world(n, {});
+        world.only_rounds_gossip = true;
         for (std::size_t i = 0; i < n; ++i) world.start(i);
         for (std::size_t i = 0; i < n; ++i) world.join(i, 0);
         const auto is_formed = [&] { return world.living_members().size() == n && world.is_agreed(); };
@@ -853,11 +857,11 @@ TEST(Classic, EverybodyHasSeenAChangeAfterLogarithmicallyManyRounds) {
     }
 }
 
-TEST(Classic, ALostWelcomerIsSurvived) {
+TEST(RoundsAlone, ALostWelcomerIsSurvived) {
     // b welcomes c and dies before it tells any other node. a answers c's gossip with NotMember, and c joins
     // again.
-    ClusterSettings settings = ClusterSettings::classic();
-    CoreWorld world(5, settings);
+    CoreWorld world(5, {});
+    world.only_rounds_gossip = true;
     for (std::size_t i = 0; i < 3; ++i) world.start(i);
     world.join(0, 0);
     world.join(1, 0);
@@ -898,7 +902,7 @@ TEST(Report, SaysWhoHasNotSeenWhoIsUnreachableAndWhatTheLeaderWaitsFor) {
 }
 
 TEST(Report, NamesTheMinimumThatKeepsJoinersOut) {
-    ClusterSettings settings = ClusterSettings::classic();
+    ClusterSettings settings;
     settings.min_nr_of_members = 3;
     ClusterCore core = core_with(
         a, gossip_of({member(a, MemberStatus::Joining), member(b, MemberStatus::Joining)}, {a, b}), settings);

@@ -10,13 +10,6 @@
 namespace muster::testing {
 namespace {
 
-ClusterSettings eager_settings() {
-    ClusterSettings s;
-    s.eager.eager_gossip = true;
-    s.eager.death_evidence = true;
-    return s;
-}
-
 /// `n` nodes that are all Up, without a single tick.
 void form(CoreWorld& world, std::size_t n) {
     for (std::size_t i = 0; i < n; ++i) world.start(i);
@@ -30,7 +23,7 @@ void form(CoreWorld& world, std::size_t n) {
 class Sizes : public ::testing::TestWithParam<std::size_t> {};
 
 TEST_P(Sizes, AJoinReachesAgreementWithoutATick) {
-    CoreWorld world(GetParam(), eager_settings());
+    CoreWorld world(GetParam(), ClusterSettings{});
     world.ticks = false;
     const std::size_t n = GetParam();
     form(world, n);
@@ -45,7 +38,7 @@ TEST_P(Sizes, AJoinReachesAgreementWithoutATick) {
 }
 
 TEST_P(Sizes, ALeaveEndsInRemovalWithoutATick) {
-    CoreWorld world(GetParam() + 100, eager_settings());
+    CoreWorld world(GetParam() + 100, ClusterSettings{});
     world.ticks = false;
     world.exiting_tasks_min = world.exiting_tasks_max = milliseconds{1};
     const std::size_t n = GetParam();
@@ -66,7 +59,7 @@ TEST_P(Sizes, ALeaveEndsInRemovalWithoutATick) {
 }
 
 TEST_P(Sizes, ADownedNodeIsRemovedOnceItHasStopped) {
-    CoreWorld world(GetParam() + 200, eager_settings());
+    CoreWorld world(GetParam() + 200, ClusterSettings{});
     world.ticks = false;
     const std::size_t n = GetParam();
     form(world, n);
@@ -82,14 +75,11 @@ TEST_P(Sizes, ADownedNodeIsRemovedOnceItHasStopped) {
 }
 
 TEST_P(Sizes, ACrashIsAgreedOnWithinMillisecondsOfItsEvidence) {
-    CoreWorld world(GetParam() + 300, eager_settings());
+    CoreWorld world(GetParam() + 300, ClusterSettings{});
     world.ticks = false;
     const std::size_t n = GetParam();
     form(world, n);
-    // Everybody talks to everybody once, as heartbeats would.
-    for (std::size_t i = 0; i < n; ++i)
-        world.input(i, [](ClusterCore& c, const Now& t, Effects& out) { c.tick_heartbeat(t, out); });
-    world.run_for(milliseconds{100});
+    world.run_for(seconds{3}); // the first heartbeats connect the neighbours
     const Duration before = world.elapsed();
     const UniqueAddress dead = world.node(n - 1).core->self();
     world.crash(n - 1);
@@ -116,7 +106,7 @@ TEST_P(Sizes, ACrashIsAgreedOnWithinMillisecondsOfItsEvidence) {
 INSTANTIATE_TEST_SUITE_P(Nodes, Sizes, ::testing::Values(2U, 3U, 5U, 9U, 20U));
 
 TEST(EagerGossip, AJoinStormIsUpAfterAFewVersions) {
-    CoreWorld world(7, eager_settings());
+    CoreWorld world(7, ClusterSettings{});
     world.ticks = false;
     form(world, 40);
     EXPECT_LT(world.elapsed(), milliseconds{150}) << world.describe();
@@ -124,7 +114,7 @@ TEST(EagerGossip, AJoinStormIsUpAfterAFewVersions) {
 
 TEST(EagerGossip, EachOfAJoinStormIsSentAtMostThreeWholeStates) {
     constexpr std::size_t n = 60;
-    CoreWorld world(8, eager_settings());
+    CoreWorld world(8, ClusterSettings{});
     world.ticks = false;
     std::vector<int> whole(n);
     world.filter = [&](std::size_t, std::size_t to, const ClusterMessage& m) {
@@ -143,7 +133,7 @@ TEST(EagerGossip, ALostMessageIsRepairedWithoutATick) {
     // has to help; almost every change gets to everybody without it. (Join and Welcome have their own retry.)
     int known = 0;
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {
-        CoreWorld world(seed, eager_settings());
+        CoreWorld world(seed, ClusterSettings{});
         world.ticks = false;
         form(world, 6);
         world.run_for(seconds{1});
@@ -164,7 +154,7 @@ TEST(EagerGossip, ALostMessageIsRepairedWithoutATick) {
 }
 
 TEST(EagerGossip, SettledNodesExchangeOnlyStatuses) {
-    CoreWorld world(11, eager_settings());
+    CoreWorld world(11, ClusterSettings{});
     form(world, 6);
     world.run_for(seconds{3});
     world.delivered.clear();
@@ -177,7 +167,7 @@ TEST(EagerGossip, SettledNodesExchangeOnlyStatuses) {
 
 TEST(EagerGossip, WhileAMemberIsUnreachableTheOthersFallSilentAllTheSame) {
     constexpr std::size_t n = 40; // rounds alone would talk for longer
-    CoreWorld world(12, eager_settings());
+    CoreWorld world(12, ClusterSettings{});
     form(world, n);
     world.run_for(seconds{3});
     world.pause(n - 1, seconds{60});
@@ -192,7 +182,7 @@ TEST(EagerGossip, WhileAMemberIsUnreachableTheOthersFallSilentAllTheSame) {
 }
 
 TEST(EagerGossip, AHungLeaderDelaysNewsButDoesNotHideIt) {
-    CoreWorld world(13, eager_settings());
+    CoreWorld world(13, ClusterSettings{});
     world.ticks = false;
     form(world, 8);
     world.run_for(seconds{1});
@@ -215,7 +205,7 @@ TEST(EagerGossip, AHungLeaderDelaysNewsButDoesNotHideIt) {
 }
 
 TEST(EagerGossip, ConcurrentChangesMergeToOneVersion) {
-    CoreWorld world(17, eager_settings());
+    CoreWorld world(17, ClusterSettings{});
     world.ticks = false;
     form(world, 7);
     world.run_for(seconds{1});
@@ -244,7 +234,7 @@ TEST(EagerGossip, AnAckThatOvertakesItsStateIsRememberedForIt) {
     restored.gossip = std::make_shared<const Gossip>(*Gossip::from_parts(members, all, {}, {}, {}));
     Random random(1);
     ClusterCore core =
-        ClusterCore::with_state(a, eager_settings(), [&] { return random.next(); }, restored, {});
+        ClusterCore::with_state(a, ClusterSettings{}, [&] { return random.next(); }, restored, {});
     const std::vector<Member> leaving{*members[1].copy_with_status(MemberStatus::Leaving)};
     const auto newer =
         std::make_shared<const Gossip>(restored.gossip->update(leaving).increment(b).only_seen(b));
@@ -265,7 +255,7 @@ TEST(EagerGossip, AnAckMayEvenOvertakeTheStateThatMakesItsSenderAMember) {
     ClusterCore::Restored restored;
     restored.gossip = std::make_shared<const Gossip>(*Gossip::from_parts(members, all, {}, {}, {}));
     Random random(1);
-    ClusterSettings settings = eager_settings();
+    ClusterSettings settings = ClusterSettings{};
     settings.min_nr_of_members = 9; // nobody becomes Up, so the version stays the same
     ClusterCore core = ClusterCore::with_state(a, settings, [&] { return random.next(); }, restored, {});
     const std::vector<Member> joining{Member(c, MemberStatus::Joining)};
@@ -282,12 +272,10 @@ TEST(EagerGossip, AnAckMayEvenOvertakeTheStateThatMakesItsSenderAMember) {
 }
 
 TEST(Evidence, ARestartAtTheSameAddressReplacesTheOldIncarnationWithoutATick) {
-    CoreWorld world(19, eager_settings());
+    CoreWorld world(19, ClusterSettings{});
     world.ticks = false;
     form(world, 4);
-    for (std::size_t i = 0; i < 4; ++i)
-        world.input(i, [](ClusterCore& c, const Now& t, Effects& out) { c.tick_heartbeat(t, out); });
-    world.run_for(milliseconds{100});
+    world.run_for(seconds{3}); // the first heartbeats connect the neighbours
     world.crash(3);
     const UniqueAddress old = world.node(3).core->self();
     world.start(3);
@@ -311,7 +299,7 @@ TEST(Evidence, AGoodbyeThatCameBeforeTheNewsOfTheExitCountsOnceTheNewsIsThere) {
     restored.gossip = std::make_shared<const Gossip>(*Gossip::from_parts(members, all, {}, {}, {}));
     Random random(1);
     ClusterCore core =
-        ClusterCore::with_state(c, eager_settings(), [&] { return random.next(); }, restored, {});
+        ClusterCore::with_state(c, ClusterSettings{}, [&] { return random.next(); }, restored, {});
     Effects out;
     core.on_link(b, LinkEvent::Established, {}, out);
     core.on_link(b, LinkEvent::GoodbyeStopping, {}, out);
@@ -328,7 +316,7 @@ TEST(Evidence, AGoodbyeThatCameBeforeTheNewsOfTheExitCountsOnceTheNewsIsThere) {
 
 TEST(Evidence, OnlyAMonitorWritesARow) {
     // Refusals are no evidence unless a connection broke before them.
-    CoreWorld world(23, eager_settings());
+    CoreWorld world(23, ClusterSettings{});
     world.ticks = false;
     form(world, 3);
     const UniqueAddress stranger(Address::remote("akka.tcp", "world", "z", 1), Uid{9});
@@ -342,7 +330,7 @@ TEST(Evidence, OnlyAMonitorWritesARow) {
 }
 
 TEST(Evidence, AnOrderlyCloseOfALinkIsNone) {
-    CoreWorld world(29, eager_settings());
+    CoreWorld world(29, ClusterSettings{});
     world.ticks = false;
     form(world, 3);
     const UniqueAddress peer = world.node(1).core->self();
@@ -361,7 +349,7 @@ TEST(Evidence, AnOrderlyCloseOfALinkIsNone) {
 }
 
 TEST(Evidence, AHandshakeTakesTheAccusationBack) {
-    CoreWorld world(31, eager_settings());
+    CoreWorld world(31, ClusterSettings{});
     form(world, 3);
     world.run_for(seconds{3});
     const UniqueAddress peer = world.node(2).core->self();
@@ -406,7 +394,7 @@ Gossip with(const Gossip& gossip, char name, MemberStatus status, char by, const
     for (const char one : seen) next = next.seen(host(one));
     return next;
 }
-ClusterCore core_in(char self, const Gossip& gossip, ClusterSettings settings = eager_settings()) {
+ClusterCore core_in(char self, const Gossip& gossip, ClusterSettings settings = ClusterSettings{}) {
     return core_with(host(self), gossip, std::move(settings));
 }
 /// The hosts to which an M was sent, sorted.
@@ -506,7 +494,7 @@ TEST(EagerRules, AConvergedThatOvertookItsStateIsKeptForIt) {
 }
 
 TEST(EagerRules, JoinsThatComeTogetherAreOneChange) {
-    ClusterSettings settings = eager_settings();
+    ClusterSettings settings = ClusterSettings{};
     settings.min_nr_of_members = 9; // nobody becomes Up: that would be a change, too
     ClusterCore core = core_in('a', cluster_of("a", "a"), settings);
     tell(core, Join{host('b'), {}, {}});
@@ -536,7 +524,7 @@ TEST(EagerRules, WhoComesWhileThousandsWaitIsToldToAskAgain) {
 }
 
 TEST(EagerRules, ADataCenterInBootstrapGetsTheAcksOfAll) {
-    ClusterSettings settings = eager_settings();
+    ClusterSettings settings = ClusterSettings{};
     settings.multi_dc.self_data_center = "one";
     const std::vector<Member> members{Member(host('a'), MemberStatus::Up, {"dc-one"}, 1),
                                       Member(host('b'), MemberStatus::Up, {"dc-one"}, 2),

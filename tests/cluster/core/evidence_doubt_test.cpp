@@ -103,7 +103,7 @@ struct Watcher {
         for (const UniqueAddress& n : nodes(names)) members.push_back(up(n, number++));
         std::vector<UniqueAddress> seen = nodes(names);
         seen.insert(seen.begin(), a);
-        core = core_with(a, gossip_of(members, seen), with_ring());
+        core = core_with(a, gossip_of(members, seen));
         for (const UniqueAddress& n : nodes(names)) link(n, LinkEvent::Established, {});
     }
     void link(const UniqueAddress& n, LinkEvent event, Duration elapsed) {
@@ -218,11 +218,10 @@ TEST(EvidenceDoubt, AnotherIncarnationIsNoBrokenConnection) {
 
 TEST(EvidenceDoubt, HeartbeatsDecideWhileItHolds) {
     Watcher w("bcd");
-    for (const UniqueAddress& n : nodes("bcd")) {
-        w.core->on_message(HeartbeatReply{n, 1, 0}, at({}).monotonic, at({}), w.out);
-        w.link(n, LinkEvent::EndedWithoutGoodbye, milliseconds{1});
-    }
-    w.core->tick_reaper(at(seconds{60}), w.out);
+    for (const UniqueAddress& n : nodes("bcd")) w.link(n, LinkEvent::EndedWithoutGoodbye, milliseconds{1});
+    for (Duration elapsed = milliseconds{10}; elapsed < seconds{10}; elapsed += milliseconds{10})
+        w.core->on_timer({CoreTimer::Beat, 0}, at(elapsed), w.out);
+    EXPECT_TRUE(logged(w.out, "cluster.evidence.doubted"));
     EXPECT_EQ(w.accused(), "bcd");
 }
 

@@ -86,7 +86,7 @@ TEST_F(EvidenceTest, AGoodbyeThatCameBeforeTheNewsOfTheExitCountsOnceTheNewsIsTh
     EXPECT_FALSE(evidence.is_due(b));
     const auto before = core.membership();
     change(core.gossip().update(std::vector{member(b, MemberStatus::Exiting, 2)}));
-    evidence.on_published(diff_events(before.get(), core.membership().get()), heartbeats.own().active(), at(),
+    evidence.on_published(diff_events(before.get(), core.membership().get()), heartbeats.watched(), at(),
                           out);
     EXPECT_TRUE(evidence.is_due(b));
 }

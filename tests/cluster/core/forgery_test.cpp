@@ -97,9 +97,12 @@ TEST(ForgedStatus, OneThatLagsLosesAlthoughItsClockIsAhead) {
 }
 
 TEST(ForgedStatus, TheLegalStepDownFromReadyForShutdownIsNoForgery) {
-    ClusterCore core = core_with(a, gossip_of({up(a, 1), member(b, MemberStatus::ReadyForShutdown, 2)}, {a}));
+    ClusterCore core =
+        core_with(a, gossip_of({up(a, 1), member(b, MemberStatus::ReadyForShutdown, 2), up(c, 3)}, {a}));
     const Effects out = tell(
-        core, envelope(b, a, gossip_of({up(a, 1), member(b, MemberStatus::Leaving, 2)}, {b}).increment(b)));
+        core,
+        envelope(b, a,
+                 gossip_of({up(a, 1), member(b, MemberStatus::Leaving, 2), up(c, 3)}, {b}).increment(b)));
     EXPECT_EQ(status_in(core, b), MemberStatus::Leaving);
     EXPECT_EQ(counted(out, "cluster.gossip.contradicts"), 0U);
 }
@@ -161,7 +164,7 @@ Effects welcome(ClusterCore& core, std::vector<VectorClock::Entry> clock, Reacha
 }
 
 TEST(ForgedWelcome, CountersOfOthersUpToTheLimitAreTakenAndWhatIsSentAfterwardsIsAccepted) {
-    ClusterCore core(b, ClusterSettings::classic(), random_source());
+    ClusterCore core(b, ClusterSettings{}, random_source());
     welcome(core, {{a.key(), gossip_counter_max}},
             Reachability{{}, {{a, static_cast<std::int64_t>(gossip_counter_max)}}});
     ASSERT_TRUE(core.is_joined());
@@ -172,7 +175,7 @@ TEST(ForgedWelcome, CountersOfOthersUpToTheLimitAreTakenAndWhatIsSentAfterwardsI
 }
 
 TEST(ForgedWelcome, OwnWordsBeforeTheFirstAreSteppedOver) {
-    ClusterCore core(b, ClusterSettings::classic(), random_source());
+    ClusterCore core(b, ClusterSettings{}, random_source());
     const Effects out =
         welcome(core, {{a.key(), 1}, {b.key(), 41}}, Reachability{{{b, a, Status::Terminated, 3}}, {{b, 3}}});
     ASSERT_TRUE(core.is_joined());
@@ -184,7 +187,7 @@ TEST(ForgedWelcome, OwnWordsBeforeTheFirstAreSteppedOver) {
 
 TEST(ForgedWelcome, OwnWordsThatNoStepCouldPassAreRefused) {
     for (const std::uint64_t own : {gossip_counter_jump_max + 1, gossip_counter_max}) {
-        ClusterCore core(b, ClusterSettings::classic(), random_source());
+        ClusterCore core(b, ClusterSettings{}, random_source());
         const Effects out = welcome(core, {{a.key(), 1}, {b.key(), own}});
         EXPECT_FALSE(core.is_joined()) << own;
         EXPECT_EQ(counted(out, "cluster.gossip.impossible"), 1U) << own;

@@ -12,8 +12,6 @@ namespace muster::testing {
 namespace {
 
 struct GossipExchangeTest : ::testing::Test {
-    explicit GossipExchangeTest(const ClusterSettings& settings = {})
-        : core(core_of(a, all_up({a, b, c}), settings)) {}
     GossipExchange::Verdict judge(Gossip remote) {
         return exchange.judge(b, std::make_shared<const Gossip>(std::move(remote)), out);
     }
@@ -22,17 +20,13 @@ struct GossipExchangeTest : ::testing::Test {
     }
     void TearDown() override { exchange.check(); }
 
-    CoreState core;
+    CoreState core = core_of(a, all_up({a, b, c}));
     PeerBooks books;
     KnownVersions versions;
     GossipSender sender{core, books, versions};
     PeerLinks links{core};
     GossipExchange exchange{core, links, sender};
     Effects out;
-};
-
-struct ClassicGossipExchange : GossipExchangeTest {
-    ClassicGossipExchange() : GossipExchangeTest(ClusterSettings::classic()) {}
 };
 
 TEST_F(GossipExchangeTest, ANewerGossipIsInstalledSeenAndAnotherNodes) {
@@ -89,11 +83,14 @@ TEST_F(GossipExchangeTest, AStatusIsAnsweredByWhatTheOtherLacks) {
     EXPECT_EQ(exchange.judge(ahead), Answer::Status);
 }
 
-TEST_F(ClassicGossipExchange, ARoundSendsTheStateToWhoHasNotSeenItAndADigestToWhoHas) {
+TEST_F(GossipExchangeTest, ARoundSendsTheStateOnlyToWhoHasNotSeenItAndIsKnownToHoldAnother) {
     exchange.round(out);
     EXPECT_EQ(sent<GossipStatus>(out).size(), 1U);
     out.clear();
     core.held().install(core.gossip().clear_seen().seen(a));
+    exchange.tick(out);
+    EXPECT_EQ(sent<GossipStatus>(out).size(), 1U) << "a broadcast has most likely reached it";
+    for (const UniqueAddress& peer : {b, c}) books.note_held(peer, Hash128{1, 1});
     exchange.tick(out);
     EXPECT_EQ(sent<GossipEnvelope>(out).size(), 1U);
 }
@@ -143,9 +140,11 @@ TEST(GossipRounds, TheOtherOneOpensALinkWithTheLeaderAndTheNextInLineFirst) {
     EXPECT_EQ(met, (std::vector{a, b}));
 }
 
-TEST_F(ClassicGossipExchange, WhileLessThanHalfHaveSeenThereAreExtraRounds) {
+TEST_F(GossipExchangeTest, WhileLessThanHalfHaveSeenAMassFailureThereAreExtraRounds) {
     EXPECT_FALSE(exchange.is_speedup_needed());
     core.held().install(core.gossip().clear_seen());
+    EXPECT_FALSE(exchange.is_speedup_needed()) << "the leader may only be late";
+    core.held().install(core.gossip().with_reachability(Reachability{}.unreachable(a, b).unreachable(a, c)));
     EXPECT_TRUE(exchange.is_speedup_needed());
     core.held().install(core.gossip().seen(a));
     EXPECT_FALSE(exchange.is_speedup_needed());

@@ -46,13 +46,6 @@ TEST_F(GossipSenderTest, ABookSaysWhichVersionItsPeerWasSentInFull) {
     EXPECT_FALSE(books.was_sent(d, core.gossip().version_id()));
 }
 
-TEST_F(GossipSenderTest, WithoutEagerGossipThereAreNoBooks) {
-    const CoreState classic = core_of(a, all_up({a, b}), ClusterSettings::classic());
-    GossipSender(classic, books, versions).send_gossip(b, out);
-    EXPECT_EQ(sent<GossipEnvelope>(out).size(), 1U);
-    EXPECT_FALSE(books.was_sent(b, classic.gossip().version_id()));
-}
-
 TEST_F(GossipSenderTest, ABurstGoesToFiveDifferentMembersOrToAllOfFewer) {
     EXPECT_EQ(sender.burst(out), 3U);
     out.clear();
@@ -159,15 +152,6 @@ TEST_F(GossipSenderTest, AfterManyChangesAMemberIsTakenToHoldWhatItWasSentOrTheL
     EXPECT_EQ(base_for(c), leaders);
     books.note_lack(c);
     EXPECT_EQ(base_for(c), settled) << "it says that it does not";
-}
-
-TEST_F(GossipSenderTest, WithoutTheSettingEverybodyIsToldAll) {
-    ClusterSettings settings;
-    settings.eager.deltas = false;
-    const CoreState whole = core_of(a, all_up({a, b}), settings);
-    versions.settle(whole.membership()->gossip);
-    GossipSender(whole, books, versions).send_gossip(b, out);
-    EXPECT_EQ(deltas(out).at(b), nullptr);
 }
 
 } // namespace

@@ -136,7 +136,7 @@ TEST(GossipTargets, AJoinerGossipsAcrossIfTheOldestAreUnreachable) {
 
 TEST(GossipTargets, ALoneNodeOfItsDataCenterGossipsAcrossEvenWithProbabilityZero) {
     const auto s = state("i", gossip({in_dc("i", "dc4"), in_dc("e", "dc2")}), "dc4");
-    auto settings = ClusterSettings::classic();
+    ClusterSettings settings;
     settings.multi_dc.cross_dc_gossip_probability = 0.0;
     for (std::uint64_t seed = 0; seed < 50; ++seed)
         EXPECT_EQ(select_gossip_target(s, settings, seeded(seed)), node("e"));
@@ -149,7 +149,7 @@ TEST(GossipTargets, ARoundPicksTheOneOfTheCandidatesThatItsRollsSay) {
         gossip({member("a"), member("b"), member("c"), member("d")}, {"a", "b", "c", "d"});
     const Gossip mixed =
         gossip({in_dc("a", "dc1"), in_dc("b", "dc2"), in_dc("c", "dc1"), in_dc("d", "dc1")}, {"a", "d"});
-    const auto settings = ClusterSettings::classic();
+    const ClusterSettings settings;
     for (const auto& s : {state("c", some_seen), state("a", some_seen), state("z", some_seen),
                           state("b", all_seen), state("c", mixed, "dc1")}) {
         for (std::uint64_t seed = 0; seed < 100; ++seed) {
@@ -167,7 +167,7 @@ TEST(GossipTargets, ARoundPicksTheOneOfTheCandidatesThatItsRollsSay) {
 
 TEST(GossipTargets, ARoundPicksUniformlyAndSkipsWithoutCandidates) {
     const auto s = state("a", gossip({member("a"), member("b"), member("c")}));
-    const auto settings = ClusterSettings::classic();
+    const ClusterSettings settings;
     const auto random = seeded(3);
     std::map<std::string, int> counts;
     for (int i = 0; i < 2000; ++i) ++counts[*select_gossip_target(s, settings, random)->address().host];

@@ -174,10 +174,6 @@ TEST(OtherSeedProcess, AsksTheFirstSeedAloneAndTheOthersWhenItDoesNotLetItIn) {
     absent.start(start);
     EXPECT_EQ(absent.on_refused(a, start + milliseconds{1}).init_join_to, std::vector{b}) << "at once";
     EXPECT_TRUE(absent.on_refused(a, start + milliseconds{2}).init_join_to.empty());
-    SeedProcess::Options classic;
-    classic.ask_again_after.reset();
-    SeedProcess all{SeedChoice::OtherSeed, c, std::vector{a, b}, classic};
-    EXPECT_EQ(all.start(start).init_join_to, (std::vector{a, b}));
 }
 
 TEST(OtherSeedProcess, GivesTheFirstSeedLongerWhereConnectionsTakeLong) {

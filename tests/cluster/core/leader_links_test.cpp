@@ -42,8 +42,10 @@ TEST_F(LeaderLinksTest, AreMissedUntilTheyAreThere) {
     EXPECT_EQ(leaders.missing(), std::nullopt);
 }
 
-TEST(ClassicLinks, AreKeptWithNobody) {
-    const CoreState core = core_of(d, all_up({a, b, c, d}), ClusterSettings::classic());
+TEST(LeaderLinksOff, AreKeptWithNobody) {
+    ClusterSettings settings;
+    settings.gossip_open_link_probability = 0;
+    const CoreState core = core_of(d, all_up({a, b, c, d}), settings);
     const PeerLinks links{core};
     EXPECT_FALSE(LeaderLinks(core, links).keeps(a));
 }

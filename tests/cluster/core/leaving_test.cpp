@@ -7,12 +7,6 @@
 namespace muster::testing {
 namespace {
 
-ClusterSettings patient() {
-    ClusterSettings settings = ClusterSettings::classic();
-    settings.patient_leave = true;
-    return settings;
-}
-
 Gossip three(MemberStatus last, Reachability reachability = {}) {
     return gossip_of({up(a, 1), up(b, 2), member(c, last, 3)}, {a, b, c}, std::move(reachability));
 }
@@ -29,8 +23,8 @@ SeenAck answer(const UniqueAddress& from, const UniqueAddress& to) { return {fro
 ClusterCore exiting_and_done(Effects& out, Reachability reachability = {}) {
     ClusterCore::Restored restored;
     restored.exiting_tasks_in_progress = true;
-    ClusterCore core =
-        core_with(c, three(MemberStatus::Exiting, std::move(reachability)), patient(), std::move(restored));
+    ClusterCore core = core_with(c, three(MemberStatus::Exiting, std::move(reachability)), ClusterSettings{},
+                                 std::move(restored));
     core.exiting_completed(at(), out);
     return core;
 }
@@ -46,7 +40,7 @@ void says_that_it_stops(ClusterCore& core, const UniqueAddress& peer, Effects& o
 // --- (e) a leave is held back while somebody is unreachable
 
 TEST(Leave, IsHeldBackWhileAMemberIsUnreachableAndGoesOnWhenNobodyIs) {
-    ClusterCore core = core_with(c, three(MemberStatus::Up, Reachability().unreachable(a, b)), patient());
+    ClusterCore core = core_with(c, three(MemberStatus::Up, Reachability().unreachable(a, b)));
     Effects out;
     core.leave(c.address(), at(), out);
     EXPECT_TRUE(core.is_leave_held());
@@ -64,7 +58,7 @@ TEST(Leave, IsHeldBackWhileAMemberIsUnreachableAndGoesOnWhenNobodyIs) {
 }
 
 TEST(Leave, ThatIsHeldGoesOnWhenItsTimeIsOver) {
-    ClusterCore core = core_with(c, three(MemberStatus::Up, Reachability().unreachable(a, b)), patient());
+    ClusterCore core = core_with(c, three(MemberStatus::Up, Reachability().unreachable(a, b)));
     Effects out;
     core.leave(c.address(), at(), out);
     core.leave_now(at(std::chrono::seconds{48}), out);
@@ -72,14 +66,11 @@ TEST(Leave, ThatIsHeldGoesOnWhenItsTimeIsOver) {
     EXPECT_FALSE(core.is_leave_held());
 }
 
-TEST(Leave, OfAnotherMemberAndInTheClassicPresetIsNotHeldBack) {
-    ClusterCore other = core_with(c, three(MemberStatus::Up, Reachability().unreachable(a, b)), patient());
+TEST(Leave, OfAnotherMemberIsNotHeldBack) {
+    ClusterCore other = core_with(c, three(MemberStatus::Up, Reachability().unreachable(a, b)));
     Effects out;
     other.leave(a.address(), at(), out);
     EXPECT_EQ(status_in(other, a), MemberStatus::Leaving);
-    ClusterCore classic = core_with(c, three(MemberStatus::Up, Reachability().unreachable(a, b)));
-    classic.leave(c.address(), at(), out);
-    EXPECT_EQ(status_in(classic, c), MemberStatus::Leaving);
 }
 
 // --- (f) a leave that a merge undid is repeated
@@ -89,7 +80,7 @@ TEST(LeaveAgain, FollowsALeaveThatAMergeUndid) {
                             member(b, MemberStatus::ReadyForShutdown, 2)};
     const std::vector<Member> b_leaves{member(b, MemberStatus::Leaving, 2)};
     const Gossip both = gossip_of(ready, {a, b});
-    ClusterCore core = core_with(a, both, patient());
+    ClusterCore core = core_with(a, both);
     Effects out;
     core.leave(a.address(), at(), out);
     ASSERT_EQ(status_in(core, a), MemberStatus::Leaving);
@@ -171,7 +162,7 @@ TEST(ExitConfirmation, EndsWhenNobodyAnswersOrNobodyIsLeft) {
 }
 
 TEST(ExitConfirmation, IsAnsweredByWhoGetsItAndAgainAfterTheRemoval) {
-    ClusterCore core = core_with(a, three(MemberStatus::Exiting), patient());
+    ClusterCore core = core_with(a, three(MemberStatus::Exiting));
     const auto answers = sent<SeenAck>(tell(core, ExitingConfirmed{c, a}));
     ASSERT_EQ(answers.size(), 1U);
     EXPECT_EQ(answers.front().to, c);
@@ -186,8 +177,7 @@ TEST(ExitConfirmation, IsAnsweredByWhoGetsItAndAgainAfterTheRemoval) {
 // --- (c) a node that cannot leave in time says so
 
 TEST(GivingUpALeave, MarksSelfDownAndTellsItUntilSomebodyAnswers) {
-    ClusterCore core =
-        core_with(c, three(MemberStatus::Leaving, Reachability().unreachable(a, b)), patient());
+    ClusterCore core = core_with(c, three(MemberStatus::Leaving, Reachability().unreachable(a, b)));
     Effects out;
     core.give_up_leaving(at(), out);
     EXPECT_EQ(status_in(core, c), MemberStatus::Down);
@@ -203,7 +193,7 @@ TEST(GivingUpALeave, MarksSelfDownAndTellsItUntilSomebodyAnswers) {
 }
 
 TEST(GivingUpALeave, IsAnsweredByWhoInstalledTheDown) {
-    ClusterCore core = core_with(a, three(MemberStatus::Leaving), patient());
+    ClusterCore core = core_with(a, three(MemberStatus::Leaving));
     const Gossip down =
         core.state()->latest().mark_down(std::vector<UniqueAddress>{c}).increment(c).only_seen(c);
     const auto answers = sent<SeenAck>(tell(core, envelope(c, a, down)));
@@ -216,7 +206,7 @@ TEST(GivingUpALeave, IsAnsweredByWhoInstalledTheDown) {
 
 TEST(GivingUpALeave, DoesNothingToWhoIsExitingOrDown) {
     for (const MemberStatus status : {MemberStatus::Exiting, MemberStatus::Down}) {
-        ClusterCore core = core_with(c, three(status), patient());
+        ClusterCore core = core_with(c, three(status));
         Effects out;
         core.give_up_leaving(at(), out);
         EXPECT_EQ(status_in(core, c), status);
@@ -229,7 +219,7 @@ TEST(GivingUpALeave, DoesNothingToWhoIsExitingOrDown) {
 TEST(Departed, IsALeavingOrExitingMemberThatSaidThatItStopsWithNoConnectionLeft) {
     for (const MemberStatus status :
          {MemberStatus::Leaving, MemberStatus::Exiting, MemberStatus::Up, MemberStatus::Down}) {
-        ClusterCore core = core_with(a, three(status), patient());
+        ClusterCore core = core_with(a, three(status));
         Effects out;
         core.on_link(c, LinkEvent::Established, at(), out);
         says_that_it_stops(core, c, out);
@@ -243,10 +233,8 @@ TEST(Departed, IsALeavingOrExitingMemberThatSaidThatItStopsWithNoConnectionLeft)
 }
 
 TEST(Departed, IsNotWaitedForByConvergence) {
-    ClusterCore core = core_with(a,
-                                 gossip_of({up(a, 1), up(b, 2), member(c, MemberStatus::Leaving, 3)}, {a, b},
-                                           Reachability().unreachable(b, c)),
-                                 patient());
+    ClusterCore core = core_with(a, gossip_of({up(a, 1), up(b, 2), member(c, MemberStatus::Leaving, 3)},
+                                              {a, b}, Reachability().unreachable(b, c)));
     Effects out;
     core.tick_leader_actions(at(), out);
     EXPECT_EQ(status_in(core, c), MemberStatus::Leaving) << "it has not seen, and it is unreachable";
@@ -260,7 +248,8 @@ TEST(Departed, IsNotWaitedForByConvergence) {
 TEST(ExitingTasks, EndInAFarewellAlsoWhenAMergeUndidTheExit) {
     ClusterCore::Restored restored;
     restored.exiting_tasks_in_progress = true;
-    ClusterCore core = core_with(c, three(MemberStatus::ReadyForShutdown), patient(), std::move(restored));
+    ClusterCore core =
+        core_with(c, three(MemberStatus::ReadyForShutdown), ClusterSettings{}, std::move(restored));
     Effects out;
     core.exiting_completed(at(), out);
     EXPECT_EQ(status_in(core, c), MemberStatus::Leaving);
@@ -271,8 +260,7 @@ TEST(ExitingTasks, EndInAFarewellAlsoWhenAMergeUndidTheExit) {
 }
 
 TEST(ExitingTasks, StartBehindTheStateInWhichTheLeaderItselfIsExiting) {
-    ClusterCore core =
-        core_with(a, gossip_of({member(a, MemberStatus::Leaving, 1), up(b, 2)}, {a, b}), patient());
+    ClusterCore core = core_with(a, gossip_of({member(a, MemberStatus::Leaving, 1), up(b, 2)}, {a, b}));
     Effects out;
     core.tick_leader_actions(at(), out);
     std::optional<std::size_t> published;

@@ -16,7 +16,7 @@ Member gateway(const UniqueAddress& n, std::int32_t number) {
 }
 
 ClusterSettings non_voting_settings() {
-    ClusterSettings settings = ClusterSettings::classic();
+    ClusterSettings settings;
     settings.voting = false;
     return settings;
 }
@@ -82,9 +82,9 @@ TEST(NonVotingSetting, TheRoleIsReservedAndCountsTowardsTheLimit) {
 
 TEST(NonVotingGossip, CarriesItsOwnLeaveToAVoter) {
     const Gossip common = gateway_and_two_hosts();
-    ClusterCore core = core_with(b, common);
+    ClusterCore core = core_with(c, common);
     const Member leaving = gateway(a, 1).copy_with_status(MemberStatus::Leaving).value();
-    tell(core, envelope(a, b, common.update(std::span{&leaving, 1}).increment(a)));
+    tell(core, envelope(a, c, common.update(std::span{&leaving, 1}).increment(a)));
     EXPECT_EQ(status_in(core, a), MemberStatus::Leaving);
 }
 
@@ -143,14 +143,15 @@ TEST(NonVotingJoin, WaitsForAVoterInItsDataCenter) {
 }
 
 TEST(NonVotingJoin, LeavesRoomForVoters) {
-    ClusterSettings settings = ClusterSettings::classic();
+    ClusterSettings settings;
     settings.gossip_bytes_max = 4096;
     ClusterCore core = core_with(b, gossip_of({up(b, 1)}, {b}), settings);
     int joined = 0;
-    while (!logged(tell(core, Join{node("g" + std::to_string(joined)), gateway_roles, {}}),
+    while (!logged(tell(core, Join{node("g" + std::to_string(joined)), gateway_roles, {}}, seconds{joined}),
                    "cluster.join.no_room"))
         ASSERT_LT(++joined, 1000);
-    tell(core, Join{node("a-host-with-a-name-that-takes-more-room-than-a-gateway"), {}, {}});
+    tell(core, Join{node("a-host-with-a-name-that-takes-more-room-than-a-gateway"), {}, {}},
+         seconds{joined + 1});
     EXPECT_EQ(core.state()->member_count(), static_cast<std::size_t>(joined) + 2);
 }
 

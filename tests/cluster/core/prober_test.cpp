@@ -9,7 +9,7 @@
 namespace muster::testing {
 namespace {
 
-/// A whole core with ring monitoring on node a, which accuses `accused` from time 0 on. It gets only the
+/// A whole core on node a, which accuses `accused` from time 0 on. It gets only the
 /// prober's timer.
 struct Accuser {
     explicit Accuser(const std::vector<UniqueAddress>& accused) : core(restored(accused)) {
@@ -26,7 +26,7 @@ struct Accuser {
             state.last_heartbeats[n] = at().monotonic - seconds{60};
         }
         state.gossip = std::make_shared<const Gossip>(all_up(nodes).with_reachability(records));
-        return ClusterCore::with_state(a, with_ring(), random_source(), std::move(state), at());
+        return ClusterCore::with_state(a, {}, random_source(), std::move(state), at());
     }
     void take_effects() {
         for (const auto& probe : of_type<effect::Probe>(out)) probes.emplace_back(now, probe.node);

@@ -11,14 +11,14 @@ using std::chrono::minutes;
 
 struct ReaperTest : ::testing::Test {
     void last_heard(const UniqueAddress& peer, Duration ago) {
-        heartbeats.restore(peer, false, at().monotonic - ago);
+        heartbeats.restore(peer, false, at().monotonic - ago, at().monotonic);
     }
     void hold(const std::vector<Member>& members, Reachability rows = {}) {
         core.held().install(gossip_of(members, {a}, std::move(rows)));
     }
     std::optional<Reachability> reap() { return muster::reap(core, heartbeats, at(), out); }
 
-    CoreState core = core_of(a, all_up({a, b, c, d}), with_ring());
+    CoreState core = core_of(a, all_up({a, b, c, d}));
     HeartbeatMonitor heartbeats{a, core.settings()};
     Effects out;
 };
@@ -48,21 +48,20 @@ TEST_F(ReaperTest, SkipsTheRoundAfterAStallButNotEveryRound) {
     EXPECT_EQ(counted(out, "node.reaper.skipped_late"), 4U);
 }
 
-TEST_F(ReaperTest, WithMutualMonitoringWhatTwoOthersSayNeedsNoThirdRow) {
+TEST_F(ReaperTest, WhatTwoOthersSayNeedsNoThirdRow) {
     const UniqueAddress e = node("e");
     const Gossip gossip = all_up({a, b, c, d, e});
-    const auto accused = [&](const ClusterSettings& settings, const Reachability& rows) {
-        const CoreState holder = core_of(a, gossip.with_reachability(rows), settings);
-        HeartbeatMonitor monitor{a, settings};
+    const auto accused = [&](const Reachability& rows) {
+        const CoreState holder = core_of(a, gossip.with_reachability(rows));
+        HeartbeatMonitor monitor{a, holder.settings()};
         monitor.on_published(*holder.membership(), diff_events(nullptr, holder.membership().get()), at());
         monitor.mark_dead(d);
         const auto table = muster::reap(holder, monitor, at(), out);
         return table && !table->is_reachable(a, d);
     };
     const Reachability one = Reachability{}.unreachable(b, d);
-    EXPECT_TRUE(accused(ClusterSettings{}, one));
-    EXPECT_FALSE(accused(ClusterSettings{}, one.unreachable(c, d)));
-    EXPECT_TRUE(accused(with_ring(), one.unreachable(c, d))) << "the reference's monitors all say it";
+    EXPECT_TRUE(accused(one));
+    EXPECT_FALSE(accused(one.unreachable(c, d)));
 }
 
 TEST_F(ReaperTest, WhereNothingChangedThereIsNoTable) {

@@ -63,8 +63,7 @@ TEST(RoundPace, GivesALateNodeAQuarterOfThat) {
     EXPECT_EQ(sent<GossipStatus>(out).size(), 10U);
 }
 
-TEST(RoundPace, NeedsEagerGossipAndTheDefaultInterval) {
-    EXPECT_EQ(rounds_in_100_ticks(250, ClusterSettings::classic()), 100U);
+TEST(RoundPace, NeedsTheDefaultInterval) {
     ClusterSettings settings;
     settings.gossip_interval = milliseconds{900};
     EXPECT_EQ(rounds_in_100_ticks(250, settings), 100U);

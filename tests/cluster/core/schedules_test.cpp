@@ -21,10 +21,8 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 ClusterSettings settings_for(Random& random) {
-    const bool eager = random.chance(0.5);
-    ClusterSettings s = eager ? ClusterSettings{} : ClusterSettings::classic();
-    s.eager.eager_gossip = eager;
-    s.eager.death_evidence = eager;
+    ClusterSettings s;
+    s.eager.death_evidence = random.chance(0.5);
     s.retry_unsuccessful_join_after = seconds{2};
     return s;
 }
@@ -49,6 +47,7 @@ private:
         world_.network.loss = random_.chance(0.5) ? 0.0 : random_.chance(0.5) ? 0.02 : 0.2;
         world_.network.straggler = random_.chance(0.5) ? 0.0 : 0.1;
         world_.misdelivery = 0.5;
+        world_.only_rounds_gossip = random_.chance(0.5);
         world_.data_centers = random_.chance(0.2) ? 2 : 1;
         for (std::size_t i = 0; i < size_; ++i) world_.start(i);
         world_.join(0, 0);

@@ -13,11 +13,6 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 struct Silence : ::testing::TestWithParam<std::size_t> {
-    static ClusterSettings settings() {
-        ClusterSettings s;
-        s.failure_detector = FailureDetectorSettings::lan();
-        return s;
-    }
     void form(std::size_t n) {
         for (std::size_t i = 0; i < n; ++i) world.start(i);
         world.join(0, 0);
@@ -47,7 +42,7 @@ struct Silence : ::testing::TestWithParam<std::size_t> {
         return world.elapsed() - began;
     }
 
-    CoreWorld world{GetParam(), settings()};
+    CoreWorld world{GetParam(), ClusterSettings{}};
 };
 
 TEST_P(Silence, OfAStoppedMemberIsKnownToAllWithinASecondAndOverAsSoonAsItGoesOn) {
@@ -86,7 +81,7 @@ TEST_P(Silence, IsNotAssumedByAMemberThatStoodStillItself) {
 INSTANTIATE_TEST_SUITE_P(Nodes, Silence, ::testing::Values(2U, 3U, 5U, 10U, 30U));
 
 TEST(SilenceWhereLinksHaveToBeMade, OfOneOfAFewJoinersIsSaidWithoutTheGraceOfAMassJoin) {
-    CoreWorld world{7, Silence::settings()};
+    CoreWorld world{7, ClusterSettings{}};
     world.filter = [](std::size_t from, std::size_t to, const ClusterMessage&) {
         return std::min(from, to) == 0 || std::max(from, to) != 3; // only 0, who lets it in, is linked with 3
     };

@@ -222,7 +222,7 @@ TEST(DataCenterWatch, ALostOneIsBackWithItsFirstReachableMemberThatIsMonitored) 
 // --- the leader
 
 ClusterSettings near_site_pruning_after(milliseconds age) {
-    ClusterSettings settings = ClusterSettings::classic();
+    ClusterSettings settings;
     settings.prune_gossip_tombstones_after = age;
     settings.multi_dc.self_data_center = "near";
     return settings;

@@ -13,18 +13,11 @@ using test::at;
 using test::hosts;
 using test::node;
 
-ClusterSettings with_ring() {
-    ClusterSettings settings;
-    settings.failure_detector = FailureDetectorSettings::classic();
-    return settings;
-}
-
-/// A monitor of node a in data center "default", which is on a ring, fed with diffs of gossips like a core
+/// A monitor of node a in data center "default", fed with diffs of gossips like a core
 /// feeds it.
 class Monitored {
 public:
-    explicit Monitored(ClusterSettings s = with_ring())
-        : settings(std::move(s)), monitor(node("a"), settings) {}
+    explicit Monitored(ClusterSettings s = {}) : settings(std::move(s)), monitor(node("a"), settings) {}
 
     void publish(const std::vector<Member>& members, std::int64_t ms = 0, const Reachability& rows = {}) {
         auto gossip = Gossip::from_parts(members, {}, rows, VectorClock(), {});
@@ -33,11 +26,6 @@ public:
             node("a"), "default", std::make_shared<const Gossip>(*std::move(gossip)));
         monitor.on_published(*next, diff_events(state.get(), next.get()), at(ms));
         state = next;
-    }
-    std::string tick(std::int64_t ms) {
-        effects.clear();
-        monitor.tick(at(ms), effects);
-        return sent();
     }
     std::string tick_cross_dc(std::int64_t ms) {
         effects.clear();
@@ -80,18 +68,20 @@ Member up(const std::string& host, std::int64_t uid = 1, const std::string& dc =
     return Member(node(host, uid), MemberStatus::Up, {"dc-" + dc}, number);
 }
 
+Member remote(const std::string& host, std::int64_t uid = 1) { return up(host, uid, "other"); }
+
 TEST(HeartbeatMonitor, SendsNothingBeforeTheFirstStateIsPublished) {
     Monitored m;
-    EXPECT_EQ(m.tick(0), "");
-    m.publish({up("a"), up("b")});
-    EXPECT_EQ(m.tick(1000), "b");
+    EXPECT_EQ(m.tick_cross_dc(0), "");
+    m.publish({up("a"), remote("b")});
+    EXPECT_EQ(m.tick_cross_dc(1000), "b");
 }
 
 TEST(HeartbeatMonitor, OneSequenceNumberPerTickForAllReceivers) {
     Monitored m;
-    m.publish({up("a"), up("b"), up("c")});
+    m.publish({up("a"), remote("b"), remote("c")});
     for (std::int64_t tick = 1; tick <= 3; ++tick) {
-        EXPECT_EQ(m.tick(tick * 1000), "bc");
+        EXPECT_EQ(m.tick_cross_dc(tick * 1000), "bc");
         for (const Effect& effect : m.effects) {
             const auto* send = std::get_if<effect::Send>(&effect);
             if (send == nullptr) continue;
@@ -105,58 +95,47 @@ TEST(HeartbeatMonitor, OneSequenceNumberPerTickForAllReceivers) {
 
 TEST(HeartbeatMonitor, APeerThatNeverAnswersBecomesSuspected) {
     Monitored m;
-    m.publish({up("a"), up("b")});
-    m.tick(0);
+    m.publish({up("a"), remote("b")});
+    m.tick_cross_dc(0);
     const auto timers = m.timers();
     ASSERT_EQ(timers.size(), 1U);
-    EXPECT_EQ(timers[0].key.timer, CoreTimer::ExpectFirstHeartbeat);
+    EXPECT_EQ(timers[0].key.timer, CoreTimer::ExpectFirstCrossDcHeartbeat);
     EXPECT_EQ(timers[0].delay, Duration(milliseconds{1000}));
     EXPECT_FALSE(m.monitor.is_monitoring(node("b")));
     m.monitor.on_timer(timers[0].key, at(1000));
     EXPECT_TRUE(m.monitor.is_monitoring(node("b")));
-    EXPECT_TRUE(m.monitor.is_available(up("b"), at(2000).monotonic));
-    EXPECT_FALSE(m.monitor.is_available(up("b"), at(8000).monotonic));
-    EXPECT_EQ(m.monitor.unavailable(at(8000).monotonic), std::vector{node("b")});
+    EXPECT_TRUE(m.monitor.is_available(remote("b"), at(13'999).monotonic));
+    EXPECT_FALSE(m.monitor.is_available(remote("b"), at(14'000).monotonic));
+    EXPECT_EQ(m.monitor.unavailable(at(14'000).monotonic), std::vector{node("b")});
 }
 
 TEST(HeartbeatMonitor, TheMadeUpFirstHeartbeatIsOnlyForPeersStillUnmonitoredAndActive) {
     Monitored m;
-    m.publish({up("a"), up("b"), up("c")});
-    m.tick(0);
+    m.publish({up("a"), remote("b"), remote("c")});
+    m.tick_cross_dc(0);
     const auto timers = m.timers();
     ASSERT_EQ(timers.size(), 2U);
     m.reply(node("b"), 1, 0, 10);
-    const auto heard = m.monitor.own().detectors().find(node("b"))->last_heartbeat();
-    m.publish({up("a"), up("b")}, 20); // c is gone
+    const auto heard = m.monitor.cross_dc().detectors().find(node("b"))->last_heartbeat();
+    m.publish({up("a"), remote("b")}, 20); // c is gone
     for (const auto& timer : timers) m.monitor.on_timer(timer.key, at(1000));
-    EXPECT_EQ(m.monitor.own().detectors().find(node("b"))->last_heartbeat(), heard);
+    EXPECT_EQ(m.monitor.cross_dc().detectors().find(node("b"))->last_heartbeat(), heard);
     EXPECT_FALSE(m.monitor.is_monitoring(node("c")));
 }
 
 TEST(HeartbeatMonitor, AnExpectationUnderWayIsNotSetAgain) {
     Monitored m;
-    m.publish({up("a"), up("b")});
-    m.tick(0);
+    m.publish({up("a"), remote("b")});
+    m.tick_cross_dc(0);
     EXPECT_EQ(m.timers().size(), 1U);
-    m.tick(500);
+    m.tick_cross_dc(500);
     EXPECT_EQ(m.timers().size(), 0U);
-}
-
-TEST(HeartbeatMonitor, ATickTwoIntervalsAfterTheLastWarnsOfStarvation) {
-    Monitored m;
-    m.publish({up("a"), up("b")});
-    m.tick(0);
-    m.tick(1999);
-    EXPECT_FALSE(m.has_log(heartbeat_code::starved));
-    EXPECT_EQ(m.monitor.last_tick_lateness(), Duration(milliseconds{999}));
-    m.tick(1999 + 2000);
-    EXPECT_TRUE(m.has_log(heartbeat_code::starved));
 }
 
 TEST(HeartbeatMonitor, ResponsesGiveTheRoundTrip) {
     Monitored m;
-    m.publish({up("a"), up("b")});
-    m.tick(1000);
+    m.publish({up("a"), remote("b")});
+    m.tick_cross_dc(1000);
     m.reply(node("b"), 1, 1000, 1007);
     ASSERT_EQ(m.monitor.peers(at(1010).monotonic).size(), 1U);
     const auto health = m.monitor.peers(at(1010).monotonic)[0];
@@ -167,8 +146,8 @@ TEST(HeartbeatMonitor, ResponsesGiveTheRoundTrip) {
 
 TEST(HeartbeatMonitor, AReplyMeantForAnEarlierIncarnationProvesLifeButNotTime) {
     Monitored m;
-    m.publish({up("a"), up("b")});
-    m.tick(1000);
+    m.publish({up("a"), remote("b")});
+    m.tick_cross_dc(1000);
     m.reply(node("b"), 77, 500, 1007);
     EXPECT_TRUE(m.monitor.is_monitoring(node("b")));
     EXPECT_FALSE(m.monitor.peers(at(1010).monotonic)[0].round_trip.has_value());
@@ -176,8 +155,8 @@ TEST(HeartbeatMonitor, AReplyMeantForAnEarlierIncarnationProvesLifeButNotTime) {
 
 TEST(HeartbeatMonitor, RepliesOfStrangersAreCountedAndIgnored) {
     Monitored m;
-    m.publish({up("a"), up("b")});
-    m.tick(1000);
+    m.publish({up("a"), remote("b")});
+    m.tick_cross_dc(1000);
     m.effects.clear();
     m.reply(node("b", 99), 1, 1000, 1007);
     ASSERT_EQ(m.effects.size(), 1U);
@@ -187,55 +166,16 @@ TEST(HeartbeatMonitor, RepliesOfStrangersAreCountedAndIgnored) {
 
 TEST(HeartbeatMonitor, GrowingIntervalsAreWarnedOf) {
     Monitored m;
-    m.publish({up("a"), up("b")});
-    m.tick(0);
-    m.reply(node("b"), 1, 0, 1);
-    m.reply(node("b"), 1, 0, 2100);
-    EXPECT_TRUE(m.has_log(heartbeat_code::interval_growing));
-}
-
-TEST(HeartbeatMonitor, ForgettingAnAddressForgetsEveryIncarnationInBothRegistries) {
-    Monitored m;
-    m.publish({up("a"), up("b", 1), up("b", 2), up("x", 1, "other")});
-    m.tick(0);
-    m.reply(node("b", 1), 1, 0, 1);
-    m.reply(node("b", 2), 1, 0, 1);
+    m.publish({up("a"), remote("b")});
     m.tick_cross_dc(0);
-    m.reply(node("x"), 1, 0, 1);
-    m.monitor.forget(node("b").address());
-    EXPECT_FALSE(m.monitor.is_monitoring(node("b", 1)));
-    EXPECT_FALSE(m.monitor.is_monitoring(node("b", 2)));
-    EXPECT_TRUE(m.monitor.is_monitoring(node("x")));
-    m.monitor.forget(node("x").address());
-    EXPECT_FALSE(m.monitor.is_monitoring(node("x")));
-}
-
-TEST(HeartbeatMonitor, EachDataCenterHasItsOwnRegistryAndTick) {
-    Monitored m;
-    m.publish({up("a"), up("b"), up("x", 1, "other")});
-    EXPECT_EQ(m.tick(0), "b");
-    EXPECT_EQ(m.tick_cross_dc(0), "x");
-    const auto timers = m.timers();
-    ASSERT_EQ(timers.size(), 1U);
-    EXPECT_EQ(timers[0].key.timer, CoreTimer::ExpectFirstCrossDcHeartbeat);
-    m.reply(node("b"), 1, 0, 0);
-    m.reply(node("x"), 1, 0, 0);
-    const Instant later = at(12'000).monotonic;
-    EXPECT_FALSE(m.monitor.is_available(up("b"), later));
-    EXPECT_TRUE(m.monitor.is_available(up("x", 1, "other"), later));
-    EXPECT_FALSE(m.monitor.is_available(up("x", 1, "other"), at(13'000).monotonic));
-}
-
-TEST(HeartbeatMonitor, MembersOfOtherDataCentersAreNotOnTheRing) {
-    Monitored m;
-    m.publish({up("a"), up("x", 1, "other"), up("y", 1, "other", 2)});
-    EXPECT_EQ(m.tick(0), "");
-    EXPECT_EQ(m.monitor.own().ring().size(), 1U);
+    m.reply(node("b"), 1, 0, 1);
+    m.reply(node("b"), 1, 0, 7000);
+    EXPECT_TRUE(m.has_log(heartbeat_code::interval_growing));
 }
 
 TEST(HeartbeatMonitor, EvidenceOfDeathCountsForMonitoredNodesOnly) {
     Monitored m;
-    m.publish({up("a"), up("b")});
+    m.publish({up("a"), remote("b")});
     m.monitor.mark_dead(node("b"));
     m.monitor.mark_dead(node("c"));
     EXPECT_EQ(m.monitor.unavailable(at(0).monotonic), std::vector{node("b")});
@@ -243,36 +183,57 @@ TEST(HeartbeatMonitor, EvidenceOfDeathCountsForMonitoredNodesOnly) {
     EXPECT_TRUE(m.monitor.unavailable(at(10).monotonic).empty());
 }
 
-TEST(HeartbeatMonitor, ADeadNodeStaysActiveWhenTheRingMovesSoThatItCanHeal) {
-    ClusterSettings settings = with_ring();
-    settings.failure_detector.monitored_by_nr_of_members = 1;
-    Monitored m(settings);
-    m.publish({up("a", 1), up("d", 4), up("e", 5)});
-    EXPECT_EQ(m.tick(0), "d");
-    m.monitor.mark_dead(node("d", 4));
-    m.publish({up("a", 1), up("b", 2), up("d", 4), up("e", 5)}, 10);
-    EXPECT_EQ(m.tick(1000), "bd");
-    m.reply(node("d", 4), 2, 1000, 1001);
-    EXPECT_EQ(m.tick(2000), "b");
-}
-
 TEST(HeartbeatMonitor, ARestoredDetectorJudgesFromThen) {
     Monitored m;
+    m.publish({up("a"), remote("b")});
+    m.monitor.restore(node("b"), true, at(0).monotonic, at(0).monotonic);
+    EXPECT_FALSE(m.monitor.is_available(remote("b"), at(13'000).monotonic));
+}
+
+TEST(HeartbeatMonitor, ForgettingAnAddressForgetsEveryIncarnation) {
+    Monitored m;
+    m.publish({up("a"), remote("b", 1), remote("b", 2), remote("x")});
+    m.tick_cross_dc(0);
+    for (const UniqueAddress& peer : {node("b", 1), node("b", 2), node("x")}) m.reply(peer, 1, 0, 1);
+    ASSERT_TRUE(m.monitor.is_monitoring(node("b", 2)));
+    m.monitor.forget(node("b").address());
+    EXPECT_FALSE(m.monitor.is_monitoring(node("b", 1)));
+    EXPECT_FALSE(m.monitor.is_monitoring(node("b", 2)));
+    EXPECT_TRUE(m.monitor.is_monitoring(node("x")));
+}
+
+TEST(HeartbeatMonitor, LeavesTheOwnDataCenterToMutualMonitoring) {
+    Monitored m;
+    m.publish({up("a"), up("b"), remote("x")});
+    EXPECT_EQ(m.tick_cross_dc(0), "x");
+    EXPECT_EQ(m.monitor.watched(), std::vector{node("b")});
+    m.monitor.mark_dead(node("b"));
+    m.reply(node("b"), 1, 0, 1);
+    EXPECT_FALSE(m.monitor.is_available(up("b"), at(1).monotonic)) << "only a Beat is a sign of life";
+    EXPECT_TRUE(m.monitor.is_available(remote("x"), at(1).monotonic));
+}
+
+TEST(MutualHeartbeats, WarnOfStarvationWhenTheirTimerIsFarTooLate) {
+    Monitored m;
     m.publish({up("a"), up("b")});
-    m.monitor.restore(node("b"), false, at(0).monotonic);
-    EXPECT_FALSE(m.monitor.is_available(up("b"), at(10'000).monotonic));
+    m.monitor.mutual().arm(at(0), m.effects);
+    const std::int64_t due_ms = m.timers().back().delay / milliseconds{1};
+    m.monitor.mutual().on_timer(at(due_ms), m.effects);
+    EXPECT_FALSE(m.has_log(heartbeat_code::starved));
+    m.monitor.mutual().on_timer(at(due_ms + 5000), m.effects);
+    EXPECT_TRUE(m.has_log(heartbeat_code::starved));
 }
 
 /// c calls b unreachable, of whom nothing has come by 10 s.
 void let_c_accuse_b(Monitored& m) {
     m.publish({up("a"), up("b"), up("c")});
     m.publish({up("a"), up("b"), up("c")}, 100, Reachability{}.unreachable(node("c"), node("b")));
-    m.monitor.mutual()->on_beat(Beat{node("c"), 1, 0, 0, false}, at(9'900), m.effects);
+    m.monitor.mutual().on_beat(Beat{node("c"), 1, 0, 0, false}, at(9'900), m.effects);
 }
 
 TEST(MutualHeartbeats, AskAnewAboutASilentMemberThatOthersHaveHeard) {
-    Monitored m{ClusterSettings{}};
-    MutualHeartbeats& heartbeats = *m.monitor.mutual();
+    Monitored m;
+    MutualHeartbeats& heartbeats = m.monitor.mutual();
     let_c_accuse_b(m);
     heartbeats.on_timer(at(10'000), m.effects);
     heartbeats.on_timer(at(10'100), m.effects);
@@ -289,8 +250,8 @@ TEST(MutualHeartbeats, AskAnewAboutASilentMemberThatOthersHaveHeard) {
 
 /// The row may be a sick member's, which accuses everybody, while b is only late.
 TEST(MutualHeartbeats, AskTheMemberEvenWhereAnotherHasAccusedIt) {
-    Monitored m{ClusterSettings{}};
-    MutualHeartbeats& heartbeats = *m.monitor.mutual();
+    Monitored m;
+    MutualHeartbeats& heartbeats = m.monitor.mutual();
     let_c_accuse_b(m);
     m.effects.clear();
     heartbeats.on_timer(at(10'000), m.effects);
@@ -315,7 +276,7 @@ Silence silence_of_b(Monitored& m, std::int64_t from_ms, std::int64_t to_ms) {
     Silence silence;
     for (std::int64_t ms = from_ms; ms < to_ms; ms += 50) {
         m.effects.clear();
-        m.monitor.mutual()->on_timer(at(ms), m.effects);
+        m.monitor.mutual().on_timer(at(ms), m.effects);
         for (const Effect& effect : m.effects) {
             if (const auto* probe = std::get_if<effect::Probe>(&effect); probe && probe->node == node("b"))
                 silence.dialled_ms.push_back(ms);
@@ -329,9 +290,9 @@ Silence silence_of_b(Monitored& m, std::int64_t from_ms, std::int64_t to_ms) {
 
 /// Once it is silent, the core's Prober takes over.
 TEST(MutualHeartbeats, DialANeighbourBesidesItsConnectionEverySecondOfAnInquiry) {
-    Monitored m{ClusterSettings{}};
+    Monitored m;
     m.publish({up("a"), up("b"), up("c")});
-    m.monitor.mutual()->on_beat(Beat{node("b"), 1, 0, 200, false}, at(0), m.effects);
+    m.monitor.mutual().on_beat(Beat{node("b"), 1, 0, 200, false}, at(0), m.effects);
     const std::vector<std::int64_t> dialled = silence_of_b(m, 0, 50'000).dialled_ms;
     ASSERT_GE(dialled.size(), 2U);
     for (std::size_t i = 1; i < dialled.size(); ++i)
@@ -340,8 +301,8 @@ TEST(MutualHeartbeats, DialANeighbourBesidesItsConnectionEverySecondOfAnInquiry)
 }
 
 TEST(MutualHeartbeats, WithoutDialBudgetKeepBeatingAndAskOnlyLinkedWitnesses) {
-    Monitored m{ClusterSettings{}};
-    MutualHeartbeats& heartbeats = *m.monitor.mutual();
+    Monitored m;
+    MutualHeartbeats& heartbeats = m.monitor.mutual();
     heartbeats.expect_links({}, [](const UniqueAddress& peer) { return peer == node("c"); });
     heartbeats.limit_dials([](Instant, Effects&) { return false; });
     m.publish({up("a"), up("b"), up("c"), up("d")});
@@ -370,21 +331,21 @@ TEST(MutualHeartbeats, WithoutDialBudgetKeepBeatingAndAskOnlyLinkedWitnesses) {
 
 /// A connection may get stuck again and again.
 TEST(MutualHeartbeats, DialANeighbourThatFallsSilentAnewHoweverOften) {
-    Monitored m{ClusterSettings{}};
+    Monitored m;
     m.publish({up("a"), up("b"), up("c")});
     std::int64_t ms = 0;
     for (std::uint8_t times = 1; times <= 5; ++times, ms += 5000) {
         const Silence silence = silence_of_b(m, ms, ms + 5000);
         ASSERT_FALSE(silence.dialled_ms.empty()) << "silence " << int{times};
-        m.monitor.mutual()->on_beat(Beat{node("b"), times, silence.last_beat, 200, false}, at(ms + 5000),
-                                    m.effects);
-        ASSERT_TRUE(m.monitor.mutual()->is_available(node("b")));
+        m.monitor.mutual().on_beat(Beat{node("b"), times, silence.last_beat, 200, false}, at(ms + 5000),
+                                   m.effects);
+        ASSERT_TRUE(m.monitor.mutual().is_available(node("b")));
     }
 }
 
 /// When `who`, of whom nothing comes from `from_ms` on, is found silent.
 std::int64_t silent_at(Monitored& m, const UniqueAddress& who, std::int64_t from_ms) {
-    MutualHeartbeats& heartbeats = *m.monitor.mutual();
+    MutualHeartbeats& heartbeats = m.monitor.mutual();
     std::int64_t ms = from_ms;
     for (; heartbeats.is_available(who) && ms < from_ms + 60'000; ms += 50)
         heartbeats.on_timer(at(ms), m.effects);
@@ -400,21 +361,21 @@ struct Echoed {
     void timer_after(std::int64_t delay_ms) {
         ms += delay_ms;
         Effects effects;
-        m.monitor.mutual()->on_timer(at(ms), effects);
+        m.monitor.mutual().on_timer(at(ms), effects);
         for (const Effect& effect : effects) {
             const auto* const send = std::get_if<effect::Send>(&effect);
             if (send == nullptr) continue;
             const auto& beat = std::get<Beat>(send->message);
             promised_ms = beat.next_ms;
-            m.monitor.mutual()->on_beat(Beat{node("b"), beat.number, beat.number, beat.next_ms, false},
-                                        at(ms), m.effects);
+            m.monitor.mutual().on_beat(Beat{node("b"), beat.number, beat.number, beat.next_ms, false}, at(ms),
+                                       m.effects);
         }
     }
     void run_for(std::int64_t length_ms) {
         for (const std::int64_t end = ms + length_ms; ms < end;) timer_after(50);
     }
 
-    Monitored m{ClusterSettings{}};
+    Monitored m;
     std::int64_t ms = 0;
     std::uint32_t promised_ms = 0; ///< by the last heartbeat to b
 };
@@ -534,7 +495,7 @@ TEST(MutualHeartbeats, WithTheWorstHealthAskAboutNobodyBeforeAloneAfter) {
     Echoed a;
     for (int i = 0; i < 8; ++i) a.timer_after(1200);
     EXPECT_TRUE(silence_of_b(a.m, a.ms, a.ms + 3000).dialled_ms.empty());
-    EXPECT_TRUE(a.m.monitor.mutual()->is_available(node("b")));
+    EXPECT_TRUE(a.m.monitor.mutual().is_available(node("b")));
     EXPECT_LE(silent_at(a.m, node("b"), a.ms + 3000) - 50,
               a.ms + a.m.settings.failure_detector.detection_max().count())
         << "the dead are still found";
@@ -629,20 +590,20 @@ TEST(MutualHeartbeats, LearnFromASingleRetransmissionOnlyOnceHealthHasSuffered) 
 
 /// The neighbour takes the reply to its first heartbeat for the promise of a next one.
 TEST(MutualHeartbeats, EndTheirInitialDelayWhenANeighbourBegins) {
-    Monitored m{ClusterSettings{}};
+    Monitored m;
     m.publish({up("a"), up("b")});
-    m.monitor.mutual()->on_beat(Beat{node("b"), 1, 0, 200, true}, at(200), m.effects);
+    m.monitor.mutual().on_beat(Beat{node("b"), 1, 0, 200, true}, at(200), m.effects);
     EXPECT_NE(silence_of_b(m, 250, 450).last_beat, 0);
 }
 
 TEST(MutualHeartbeats, WithoutAWitnessGiveTheMemberTimeToReply) {
-    Monitored m{ClusterSettings{}};
+    Monitored m;
     m.publish({up("a"), up("b")});
-    m.monitor.mutual()->on_beat(Beat{node("b"), 1, 0, 200, false}, at(0), m.effects);
+    m.monitor.mutual().on_beat(Beat{node("b"), 1, 0, 200, false}, at(0), m.effects);
     ASSERT_EQ(silence_of_b(m, 0, 850).dialled_ms, std::vector<std::int64_t>{750});
-    EXPECT_TRUE(m.monitor.mutual()->is_available(node("b")));
-    m.monitor.mutual()->on_timer(at(850), m.effects);
-    EXPECT_FALSE(m.monitor.mutual()->is_available(node("b")));
+    EXPECT_TRUE(m.monitor.mutual().is_available(node("b")));
+    m.monitor.mutual().on_timer(at(850), m.effects);
+    EXPECT_FALSE(m.monitor.mutual().is_available(node("b")));
 }
 
 constexpr auto not_linked = [](const UniqueAddress&) { return false; };
@@ -657,8 +618,8 @@ void publish_in_a_mass_join(Monitored& m, const std::vector<Member>& members) {
 
 TEST(MutualHeartbeats, GiveASingleJoinerNoMoreTimeThanAnyMember) {
     for (const bool is_linked : {false, true}) {
-        Monitored m{ClusterSettings{}};
-        m.monitor.mutual()->expect_links(std::chrono::seconds{10}, [=](const auto&) { return is_linked; });
+        Monitored m;
+        m.monitor.mutual().expect_links(std::chrono::seconds{10}, [=](const auto&) { return is_linked; });
         m.publish({up("a")});
         m.publish({up("a"), up("b")}, 5'000);
         EXPECT_LT(silent_at(m, node("b"), 5'000), 5'900) << is_linked;
@@ -669,7 +630,7 @@ TEST(MutualHeartbeats, GiveASingleJoinerTheResponseTimeThatWasRaised) {
     ClusterSettings settings;
     settings.failure_detector.expected_response_after = std::chrono::seconds{5};
     Monitored m{settings};
-    m.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
+    m.monitor.mutual().expect_links(std::chrono::seconds{10}, not_linked);
     m.publish({up("a"), up("b")});
     EXPECT_GT(silent_at(m, node("b"), 0), 5'000);
 }
@@ -678,23 +639,22 @@ TEST(MutualHeartbeats, GiveTheFirstOfManyJoinersTheirTimeToo) {
     ClusterSettings settings;
     settings.failure_detector.monitored_by_nr_of_members = 200; // b stays a neighbour
     Monitored m{settings};
-    m.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
+    m.monitor.mutual().expect_links(std::chrono::seconds{10}, not_linked);
     m.publish({up("a"), up("b")});
     publish_in_a_mass_join(m, {up("a"), up("b")});
     EXPECT_GT(silent_at(m, node("b"), 0), 10'000);
 }
 
 TEST(MutualHeartbeats, GiveALinkThatHasToBeMadeItsTimeWhileManyJoin) {
-    Monitored m{ClusterSettings{}};
-    m.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
+    Monitored m;
+    m.monitor.mutual().expect_links(std::chrono::seconds{10}, not_linked);
     publish_in_a_mass_join(m, {up("a"), up("b")});
     const std::int64_t silent = silent_at(m, node("b"), 0);
     EXPECT_GT(silent, 10'000);
     EXPECT_LT(silent, 14'000) << "but not for ever";
 
-    Monitored linked{ClusterSettings{}};
-    linked.monitor.mutual()->expect_links(std::chrono::seconds{10},
-                                          [](const UniqueAddress&) { return true; });
+    Monitored linked;
+    linked.monitor.mutual().expect_links(std::chrono::seconds{10}, [](const UniqueAddress&) { return true; });
     publish_in_a_mass_join(linked, {up("a"), up("b")});
     EXPECT_LT(silent_at(linked, node("b"), 0), 4'000);
 }
@@ -702,7 +662,7 @@ TEST(MutualHeartbeats, GiveALinkThatHasToBeMadeItsTimeWhileManyJoin) {
 /// Node a has no link with b, which has failover-after. Node c is a member too.
 struct AwaitedLink {
     explicit AwaitedLink(ClusterSettings settings = {}) : m(std::move(settings)) {
-        m.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
+        m.monitor.mutual().expect_links(std::chrono::seconds{10}, not_linked);
         publish_in_a_mass_join(m, members);
     }
     void accuse(std::int64_t ms) { m.publish(members, ms, Reachability{}.unreachable(node("c"), node("b"))); }
@@ -735,19 +695,19 @@ TEST(MutualHeartbeats, GiveALinkItsTimeUnlessAnEarlyVerdictNeedsASecondAccuser) 
     few_monitors.failure_detector.fast_monitors = 1;
     AwaitedLink large{few_monitors};
     large.accuse(500);
-    ASSERT_TRUE(large.m.monitor.mutual()->is_active(node("b")));
+    ASSERT_TRUE(large.m.monitor.mutual().is_active(node("b")));
     EXPECT_GT(silent_at(large.m, node("b"), 500), 10'000);
 
-    Monitored plain{ClusterSettings{}};
-    plain.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
+    Monitored plain;
+    plain.monitor.mutual().expect_links(std::chrono::seconds{10}, not_linked);
     publish_in_a_mass_join(plain, {up("a"), up("b"), up("c")});
     plain.publish({up("a"), up("b"), up("c")}, 0, Reachability{}.unreachable(node("c"), node("b")));
     EXPECT_GT(silent_at(plain, node("b"), 0), 10'000) << "without failover-after";
 }
 
 TEST(MutualHeartbeats, CountFromTheHandshakeOn) {
-    Monitored m{ClusterSettings{}};
-    m.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
+    Monitored m;
+    m.monitor.mutual().expect_links(std::chrono::seconds{10}, not_linked);
     m.publish({up("a"), up("b")});
     m.monitor.on_handshake(node("b"), at(3'000).monotonic);
     const std::int64_t silent = silent_at(m, node("b"), 3'000);
@@ -763,7 +723,7 @@ TEST(MutualHeartbeats, GoOnWithANeighbourWhenAnotherIncarnationComesToItsAddress
     int apart = 0;
     for (std::int64_t uid = 2; uid < 12; ++uid) {
         Monitored m{settings};
-        MutualHeartbeats& heartbeats = *m.monitor.mutual();
+        MutualHeartbeats& heartbeats = m.monitor.mutual();
         std::vector<Member> members{up("a")};
         for (const char* host : {"b", "c", "d", "e", "f", "g"}) members.push_back(up(host));
         m.publish(members);
@@ -784,7 +744,7 @@ TEST(MutualHeartbeats, GiveLinksNoTimeWhenNobodyJoins) {
     settings.failure_detector.monitored_by_nr_of_members = 1;
     settings.failure_detector.fast_monitors = 1;
     Monitored m{settings};
-    MutualHeartbeats& heartbeats = *m.monitor.mutual();
+    MutualHeartbeats& heartbeats = m.monitor.mutual();
     heartbeats.expect_links(std::chrono::seconds{10}, not_linked);
     std::vector<Member> members{up("a")};
     for (const char* host : {"b", "c", "d", "e", "f", "g"}) members.push_back(up(host));

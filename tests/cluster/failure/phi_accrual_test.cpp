@@ -12,8 +12,8 @@ using namespace muster;
 using std::chrono::milliseconds;
 using test::ms;
 
-FailureDetectorSettings without_pause() {
-    FailureDetectorSettings settings;
+PhiAccrualSettings without_pause() {
+    PhiAccrualSettings settings;
     settings.acceptable_heartbeat_pause = milliseconds{0};
     return settings;
 }
@@ -143,9 +143,9 @@ TEST(PhiAccrual, ATimeThatStandsStillIsNotAnError) {
 }
 
 TEST(PhiAccrualDeathTest, SettingsOutOfRangeAreOurOwnBug) {
-    FailureDetectorSettings settings;
+    PhiAccrualSettings settings;
     settings.min_std_deviation = milliseconds{0};
-    EXPECT_DEATH(PhiAccrualFailureDetector{settings}, "min-std-deviation");
+    EXPECT_DEATH(PhiAccrualFailureDetector{settings}, "min_std_deviation");
 }
 
 TEST(DeadlineDetector, IsAvailableStrictlyBeforeIntervalPlusPause) {

@@ -24,14 +24,12 @@ std::string refused(Change change) {
     return valid.error().subject;
 }
 
-TEST(ClusterSettings, TheDefaultsAndTheClassicPresetAreValid) {
+TEST(ClusterSettings, TheDefaultsAndEveryPresetAreValid) {
     EXPECT_TRUE(ClusterSettings{}.validate());
-    const auto classic = ClusterSettings::classic();
-    EXPECT_TRUE(classic.validate());
-    EXPECT_FALSE(classic.eager.eager_gossip);
-    EXPECT_FALSE(classic.eager.death_evidence);
-    EXPECT_FALSE(classic.seed_refused_is_nack);
-    EXPECT_EQ(classic.gossip_open_link_probability, 0);
+    for (const std::string_view name : FailureDetectorSettings::preset_names())
+        EXPECT_EQ(
+            refused([&](auto& s) { s.failure_detector = FailureDetectorSettings::preset(name).value(); }),
+            "");
 }
 
 TEST(ClusterSettings, NameTheFirstSettingOutsideItsRange) {
@@ -65,6 +63,7 @@ TEST(ClusterSettings, EveryDurationHasAnUpperBoundThatSumsOfThemSurvive) {
     using Optional = std::optional<std::chrono::milliseconds>& (*)(ClusterSettings&);
     const std::vector<Field> durations{
         [](auto& s) -> auto& { return s.seed_node_timeout; },
+        [](auto& s) -> auto& { return s.seed_ask_again_after; },
         [](auto& s) -> auto& { return s.down_removal_margin; },
         [](auto& s) -> auto& { return s.quarantine_removed_node_after; },
         [](auto& s) -> auto& { return s.periodic_tasks_initial_delay; },
@@ -75,8 +74,8 @@ TEST(ClusterSettings, EveryDurationHasAnUpperBoundThatSumsOfThemSurvive) {
         [](auto& s) -> auto& { return s.prune_gossip_tombstones_after; },
         [](auto& s) -> auto& { return s.failure_detector.heartbeat_interval; },
         [](auto& s) -> auto& { return s.failure_detector.min_std_deviation; },
-        [](auto& s) -> auto& { return s.failure_detector.acceptable_heartbeat_pause; },
         [](auto& s) -> auto& { return s.failure_detector.expected_response_after; },
+        [](auto& s) -> auto& { return s.failure_detector.alone_after; }, // which bounds the acceptable pause
         [](auto& s) -> auto& { return s.multi_dc.heartbeat_interval; },
         [](auto& s) -> auto& { return s.multi_dc.acceptable_heartbeat_pause; },
         [](auto& s) -> auto& { return s.multi_dc.expected_response_after; },
@@ -89,25 +88,16 @@ TEST(ClusterSettings, EveryDurationHasAnUpperBoundThatSumsOfThemSurvive) {
         [](auto& s) -> auto& { return s.eager.evidence_window; },
     };
     const std::vector<Optional> optional{
-        [](auto& s) -> auto& { return s.seed_ask_again_after; },
         [](auto& s) -> auto& { return s.retry_unsuccessful_join_after; },
         [](auto& s) -> auto& { return s.shutdown_after_unsuccessful_join_seed_nodes; },
         [](auto& s) -> auto& { return s.allow_weakly_up_members; },
         [](auto& s) -> auto& { return s.publish_stats_interval; },
     };
-    // Mutual monitoring has bounds of its own for some of them.
-    const auto refused_on_ring = [](auto change) {
-        return refused([&](auto& s) {
-            s.failure_detector = FailureDetectorSettings::classic();
-            change(s);
-        });
-    };
     const auto check = [&](auto field, std::chrono::milliseconds most) {
-        EXPECT_EQ(refused_on_ring([&](auto& s) { field(s) = most; }), "");
-        EXPECT_NE(refused_on_ring([&](auto& s) { field(s) = most + 1ms; }), "");
-        EXPECT_NE(refused_on_ring([&](auto& s) { field(s) = std::chrono::milliseconds::max(); }), "");
-        EXPECT_NE(refused_on_ring([&](auto& s) { field(s) = std::chrono::milliseconds(9'223'372'036'855); }),
-                  "")
+        EXPECT_EQ(refused([&](auto& s) { field(s) = most; }), "");
+        EXPECT_NE(refused([&](auto& s) { field(s) = most + 1ms; }), "");
+        EXPECT_NE(refused([&](auto& s) { field(s) = std::chrono::milliseconds::max(); }), "");
+        EXPECT_NE(refused([&](auto& s) { field(s) = std::chrono::milliseconds(9'223'372'036'855); }), "")
             << "just above what nanoseconds hold";
     };
     for (std::size_t i = 0; i < durations.size(); ++i) {
@@ -151,8 +141,6 @@ TEST(ClusterSettings, OffIsALegalValueWhereTheSpecificationSaysSo) {
                   s.retry_unsuccessful_join_after = std::nullopt;
                   s.allow_weakly_up_members = std::nullopt;
                   s.publish_stats_interval = 0ms;
-                  s.failure_detector = FailureDetectorSettings::classic();
-                  s.failure_detector.acceptable_heartbeat_pause = 0ms;
                   s.down_removal_margin = 0ms;
               }),
               "");

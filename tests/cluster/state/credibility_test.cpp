@@ -45,7 +45,7 @@ protected:
         Effects out;
         for (milliseconds time{}; time < seconds{10}; time += milliseconds{10}) {
             if (time.count() % 1000 == 0) opinion.look(at(time).monotonic, out);
-            heartbeats.mutual()->on_timer(at(time), out);
+            heartbeats.mutual().on_timer(at(time), out);
         }
         return reap(core, heartbeats, at(seconds{10}), out).value_or(records);
     }

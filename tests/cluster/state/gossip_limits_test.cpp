@@ -123,7 +123,7 @@ TEST(GossipLimits, MoreTombstonesThanAGossipMayBringMakeItImpossible) {
 // --- at Join
 
 ClusterSettings small_gossip(std::size_t bytes) {
-    ClusterSettings settings = ClusterSettings::classic();
+    ClusterSettings settings;
     settings.gossip_bytes_max = bytes;
     return settings;
 }
@@ -156,8 +156,8 @@ TEST(JoinRoom, AJoinThatWouldOutgrowTheGossipIsPutOffAndSaysSo) {
     Effects last;
     for (int i = 0; i < 60; ++i) {
         const UniqueAddress joiner = node("n" + std::to_string(i));
-        last = tell(core, Join{joiner, {"dc-default"}, {}});
-        admitted += status_in(core, joiner) == MemberStatus::Joining ? 1 : 0;
+        last = tell(core, Join{joiner, {"dc-default"}, {}}, seconds{i}); // each in a batch of its own
+        admitted += core.state()->latest().has_member(joiner) ? 1 : 0;
     }
     EXPECT_GT(admitted, 5U);
     EXPECT_LT(admitted, 50U);
@@ -166,7 +166,7 @@ TEST(JoinRoom, AJoinThatWouldOutgrowTheGossipIsPutOffAndSaysSo) {
     ASSERT_EQ(sent<JoinDeferred>(last).size(), 1U);
     EXPECT_NE(sent<JoinDeferred>(last)[0].reason.find("gossip-bytes-max"), std::string::npos);
     // A joiner that is a member already is answered all the same.
-    EXPECT_EQ(sent<Welcome>(tell(core, Join{node("n0"), {"dc-default"}, {}})).size(), 1U);
+    EXPECT_EQ(sent<Welcome>(tell(core, Join{node("n0"), {"dc-default"}, {}}, seconds{60})).size(), 1U);
 }
 
 TEST(JoinRoom, HonestNodesAtTheLimitStillConvergeWithoutThoseWhoFindNoRoom) {

@@ -3,7 +3,6 @@
 
 #include <gtest/gtest.h>
 #include <muster/cluster/failure/cross_dc_heartbeats.hpp>
-#include <muster/cluster/failure/heartbeat_ring.hpp>
 #include <muster/cluster/failure/monitor_graph.hpp>
 
 namespace muster::test {
@@ -54,18 +53,10 @@ std::vector<UniqueAddress> MetadataModel::monitored_by(const Node& node) const {
     if (!node.view->has_member(node.address)) return monitored;
 
     const auto unreachable = state.dc_reach_no_outside().all_unreachable_or_terminated();
-    if (detector_.monitoring == Monitoring::Ring) {
-        HeartbeatRing ring{node.address, detector_.monitored_by_nr_of_members};
-        for (const Member& member : members)
-            if (state.is_own_dc(member)) ring.add(member.unique_address());
-        ring.set_unreachable(unreachable);
-        monitored = ring.receivers(node.address);
-    } else {
-        const MonitorGraph graph{detector_.monitored_by_nr_of_members, detector_.fast_monitors};
-        for (const Neighbour& one :
-             graph.around(node.address, {members, node.traits.data_center, unreachable}).nodes)
-            monitored.push_back(one.node);
-    }
+    const MonitorGraph graph{detector_.monitored_by_nr_of_members, detector_.fast_monitors};
+    for (const Neighbour& one :
+         graph.around(node.address, {members, node.traits.data_center, unreachable}).nodes)
+        monitored.push_back(one.node);
 
     CrossDcHeartbeats across{node.address, {.self_data_center = node.traits.data_center}};
     across.update(members);

@@ -56,43 +56,39 @@ void expect_last_update_everywhere(const MetadataModel& model, std::size_t leave
 // --- the tree
 
 TEST(MetadataTree, SpansAllMembersOnMonitorLinks) {
-    for (const auto& detector : {FailureDetectorSettings::lan(), FailureDetectorSettings::classic()})
-        for (const std::size_t size : {2U, 10U, 11U, 12U, 60U}) {
-            MetadataModel model{size, detector};
-            model.add_many(size);
-            for (std::size_t i = 0; i < 8; ++i) model.add({.data_center = i % 2 == 0 ? "east" : "west"});
-            if (detector.monitoring == Monitoring::Mutual)
-                for (std::size_t i = 0; i < 6; ++i) model.add({.is_voting = false});
-            settle(model);
+    for (const std::size_t size : {2U, 10U, 11U, 12U, 60U}) {
+        MetadataModel model{size};
+        model.add_many(size);
+        for (std::size_t i = 0; i < 8; ++i) model.add({.data_center = i % 2 == 0 ? "east" : "west"});
+        for (std::size_t i = 0; i < 6; ++i) model.add({.is_voting = false});
+        settle(model);
 
-            std::size_t ends = 0;
-            for (std::size_t node = 0; node < model.nodes.size(); ++node)
-                for (const std::size_t other : model.tree_neighbours(node)) {
-                    EXPECT_EQ(std::ranges::count(model.tree_neighbours(other), node), 1);
-                    ++ends;
-                }
-            EXPECT_EQ(ends, 2 * (model.nodes.size() - 1));
-            EXPECT_TRUE(model.traffic.unmonitored_links.empty()) << size;
-        }
+        std::size_t ends = 0;
+        for (std::size_t node = 0; node < model.nodes.size(); ++node)
+            for (const std::size_t other : model.tree_neighbours(node)) {
+                EXPECT_EQ(std::ranges::count(model.tree_neighbours(other), node), 1);
+                ++ends;
+            }
+        EXPECT_EQ(ends, 2 * (model.nodes.size() - 1));
+        EXPECT_TRUE(model.traffic.unmonitored_links.empty()) << size;
+    }
 }
 
 /// Otherwise a mixed cluster would push every update along two trees.
 TEST(MetadataTree, IsThatOfThePreviousRelease) {
     std::uint64_t hash = 0;
-    for (const auto& detector : {FailureDetectorSettings::lan(), FailureDetectorSettings::classic()})
-        for (const std::size_t size : {2U, 3U, 12U, 16U, 80U}) {
-            MetadataModel model{size, detector};
-            for (std::size_t i = 0; i < size; ++i)
-                model.add({.is_direct = i % 7 == 6, .is_voting = i % 5 != 4});
-            if (size > 12) model.accuse(1, 2);
-            model.publish();
-            for (std::size_t node = 0; node < size; ++node) {
-                if (node == 2 || model.nodes[node].traits.is_direct) continue; // outside the tree
-                for (const std::size_t other : model.tree_neighbours(node))
-                    hash = hash * 31 + node * size + other;
-            }
+    for (const std::size_t size : {2U, 3U, 12U, 16U, 80U}) {
+        MetadataModel model{size};
+        for (std::size_t i = 0; i < size; ++i) model.add({.is_direct = i % 7 == 6, .is_voting = i % 5 != 4});
+        if (size > 12) model.accuse(1, 2);
+        model.publish();
+        for (std::size_t node = 0; node < size; ++node) {
+            if (node == 2 || model.nodes[node].traits.is_direct) continue; // outside the tree
+            for (const std::size_t other : model.tree_neighbours(node))
+                hash = hash * 31 + node * size + other;
         }
-    EXPECT_EQ(hash, 8826492482799333223U); // as in 0.14.0
+    }
+    EXPECT_EQ(hash, 6750730368599038565U); // as in 0.14.0
 }
 
 TEST(MetadataTree, ALostDataCenterSeparatesNoOthers) {

@@ -174,7 +174,7 @@ TEST(OwnershipLease, SurvivesAStallOfTwoSecondsOfAnyNodeOrAll) {
 
 TEST(OwnershipLease, SurvivesTheDeathOfBothRelaysBeforeItIsDetected) {
     LeaseCluster cluster{5, [](std::size_t, RemoteAdapterConfig& config) {
-                             config.daemon.cluster.failure_detector = FailureDetectorSettings::classic();
+                             config.daemon.cluster.failure_detector = FailureDetectorSettings::wan();
                              config.daemon.cluster.failure_detector.acceptable_heartbeat_pause = 10s;
                          }};
     cluster.hold_all();

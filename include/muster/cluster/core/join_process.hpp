@@ -34,8 +34,7 @@ public:
         std::optional<Duration> refusals_apart = std::chrono::milliseconds{100};
         /// Other seed: a seed that answered Nack, or where nobody listens yet, is asked again after this; the
         /// first of the list is asked alone, and the others when it has not let this node in by then.
-        /// nullopt: all at once, and again only with the next attempt, after seed_node_timeout.
-        std::optional<Duration> ask_again_after = std::chrono::milliseconds{250};
+        Duration ask_again_after = std::chrono::milliseconds{250};
         /// Other seed: the others are asked so late while the first has not answered; nullopt: after
         /// ask_again_after.
         std::optional<Duration> ask_others_after;

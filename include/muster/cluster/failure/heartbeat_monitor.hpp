@@ -7,8 +7,6 @@
 #include <memory>
 #include <muster/cluster/failure/cross_dc_heartbeats.hpp>
 #include <muster/cluster/failure/heartbeat_codes.hpp>
-#include <muster/cluster/failure/heartbeat_receivers.hpp>
-#include <muster/cluster/failure/heartbeat_sender.hpp>
 #include <muster/cluster/failure/mutual_heartbeats.hpp>
 #include <muster/cluster/failure/peer_health.hpp>
 #include <muster/cluster/protocol/effects.hpp>
@@ -24,30 +22,23 @@ namespace muster {
 
 /// All of a node's heartbeating, owned by its core. Wiring:
 /// - every published diff goes into on_published(), from Welcome (or self-join) on;
-/// - tick_heartbeat / tick_cross_dc_heartbeat call tick / tick_cross_dc; before the first on_published() they
-/// do
-///   nothing, as heartbeating must not start before Welcome;
-/// - timers ExpectFirstHeartbeat and ExpectFirstCrossDcHeartbeat go into on_timer();
+/// - tick_cross_dc_heartbeat calls tick_cross_dc(), and the timer ExpectFirstCrossDcHeartbeat on_timer();
 /// - HeartbeatReply goes into on_reply(); a Heartbeat is answered by the core itself, whatever its state;
 /// - a new member or a Join calls forget() with its address;
 /// - the reaper asks is_available() (or unavailable(), which costs what is monitored).
-/// Inside the own data center it monitors in the way of FailureDetectorSettings::monitoring: with Mutual its
-/// part is a MutualHeartbeats, which the core tells of its messages and timer, and own() has no receivers.
+/// The own data center is left to mutual(), which the core tells of its messages and its timer.
 /// One thread, like the core.
 class HeartbeatMonitor {
 public:
     using PeerHealth = muster::PeerHealth;
 
     /// `health` is the node's, which this feeds and follows. Null: it has one of its own.
-    HeartbeatMonitor(UniqueAddress self, const ClusterSettings& settings, RingHash hash = ring_hash,
+    HeartbeatMonitor(UniqueAddress self, const ClusterSettings& settings,
                      std::shared_ptr<LocalHealth> health = nullptr);
 
     /// Takes what was just published: `events` is the diff that led to `state`.
     void on_published(const MembershipState& state, std::span<const ClusterEvent> events, const Now& now);
-    /// Sends one heartbeat to every active receiver of the own data center, all with one sequence number.
-    /// Does nothing with mutual monitoring, which has a timer.
-    void tick(const Now& now, Effects& out);
-    /// The same for receivers in other data centers.
+    /// Sends one heartbeat to every receiver in other data centers, all with one sequence number.
     void tick_cross_dc(const Now& now, Effects& out);
     void on_reply(const HeartbeatReply& reply, const Now& now, Effects& out);
     /// Ignores other timers' keys.
@@ -55,7 +46,7 @@ public:
 
     /// Sets up a detector that heard `node` at `last`, in the registry of its data center (a restored core,
     /// tests).
-    void restore(const UniqueAddress& node, bool cross_dc, Instant last);
+    void restore(const UniqueAddress& node, bool cross_dc, Instant last, Instant now);
 
     /// Forgets the detectors of every incarnation of an address, in both registries.
     void forget(const Address& address);
@@ -68,9 +59,9 @@ public:
 
     /// Monitors a member of the own data center until it responds, is removed or released (protocol.md
     /// §12.11). False if it is monitored already.
-    bool watch(const UniqueAddress& node, Instant now);
-    /// Ends watch(), unless `node` has become a neighbour or ring receiver. False if nothing changed.
-    bool release(const UniqueAddress& node, Instant now);
+    bool watch(const UniqueAddress& node, Instant now) { return mutual_.watch(node, now); }
+    /// Ends watch(), unless `node` has become a neighbour. False if nothing changed.
+    bool release(const UniqueAddress& node) { return mutual_.release(node); }
 
     /// Sends any member an extra heartbeat, to which it replies at once.
     void ping(const UniqueAddress& node, const Now& now, Effects& out);
@@ -86,61 +77,33 @@ public:
     void on_handshake(const UniqueAddress& node, Instant now);
     bool is_active(const UniqueAddress& node) const noexcept;
     /// Whom this node monitors in its own data center, in UniqueAddress order.
-    const std::vector<UniqueAddress>& watched() const noexcept {
-        return mutual_ ? mutual_->active() : own_.active();
-    }
-    bool is_watched(const UniqueAddress& node) const noexcept {
-        return mutual_ ? mutual_->is_active(node) : own_.is_active(node);
-    }
-    /// The same; of a ring without those that it only waits for, because they fell silent and are others' to
-    /// monitor now.
-    const std::vector<UniqueAddress>& receivers() const noexcept {
-        return mutual_ ? mutual_->active() : own_.ring_receivers();
-    }
+    const std::vector<UniqueAddress>& watched() const noexcept { return mutual_.active(); }
+    bool is_watched(const UniqueAddress& node) const noexcept { return mutual_.is_active(node); }
     /// Who monitors a member of the own data center, in UniqueAddress order.
     std::vector<UniqueAddress> monitors(const UniqueAddress& subject) const {
-        return mutual_ ? mutual_->monitors(subject) : own_.ring().monitors(subject);
+        return mutual_.monitors(subject);
     }
 
     /// Every active receiver, in UniqueAddress order (own data center first).
     std::vector<PeerHealth> peers(Instant now) const;
-    std::int64_t sequence_nr() const noexcept { return sequence_nr_; }
-    /// How late the last tick was, beyond its interval; 0 when on time.
-    Duration last_tick_lateness() const noexcept { return mutual_ ? mutual_->lateness() : lateness_; }
+    /// How late the timer of mutual() last fired; 0 when on time.
+    Duration last_tick_lateness() const noexcept { return mutual_.lateness(); }
 
-    const HeartbeatReceivers& own() const noexcept { return own_; }
     const CrossDcHeartbeats& cross_dc() const noexcept { return cross_; }
-    /// The receivers of tick() and tick_cross_dc(). Peers under mutual monitoring are not listed.
-    [[deprecated("use peers()")]] const HeartbeatSender& sender() const noexcept { return sender_; }
-    /// nullptr: monitoring is not mutual.
-    MutualHeartbeats* mutual() noexcept { return mutual_ ? &*mutual_ : nullptr; }
-    const MutualHeartbeats* mutual() const noexcept { return mutual_ ? &*mutual_ : nullptr; }
+    MutualHeartbeats& mutual() noexcept { return mutual_; }
+    const MutualHeartbeats& mutual() const noexcept { return mutual_; }
 
 private:
-    enum class Change : std::uint8_t { Present, Removed, Unreachable, Reachable };
-    static Change change_of(const ClusterEvent& event) noexcept;
-    void apply(Change change, std::vector<UniqueAddress>& nodes, Instant now);
-    void send_all(std::span<const UniqueAddress> receivers, bool cross_dc, const Now& now, Effects& out);
-    /// Forgets the data of peers that are no longer active.
-    void follow_active(Instant now);
-
     UniqueAddress self_;
-    std::string self_data_center_;
-    FailureDetectorSettings settings_;
     MultiDcSettings multi_dc_;
-    HeartbeatReceivers own_;
-    CrossDcHeartbeats cross_;
-    HeartbeatSender sender_;
-    std::shared_ptr<LocalHealth> health_;
-    std::optional<MutualHeartbeats> mutual_;
+    MutualHeartbeats mutual_;
     std::vector<UniqueAddress> undialable_;
-    bool started_ = false;
+
+    // --- between data centers
+    CrossDcHeartbeats cross_;
     std::int64_t sequence_nr_ = 0;
-    std::int64_t cross_sequence_nr_ = 0;
-    std::optional<Instant> tick_due_;
-    Duration lateness_{};
     std::map<std::uint64_t, UniqueAddress> expecting_; // first heartbeats, by timer number
-    std::map<UniqueAddress, Duration> round_trips_;    // of active receivers
+    std::map<UniqueAddress, Duration> round_trips_;    // of receivers
 };
 
 } // namespace muster

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The detectors of a data center's members (protocol.md §12.5).
+/// The detectors of an application's own heartbeats (protocol.md §12.5).
 #include <muster/cluster/failure/failure_detector_registry.hpp>
 #include <muster/cluster/failure/phi_accrual.hpp>
 
@@ -10,7 +10,7 @@ namespace muster {
 /// standard deviation 100 ms, acceptable pause 3 s, first estimate 1 s.
 class HeartbeatState : public FailureDetectorRegistry<PhiAccrualFailureDetector> {
 public:
-    explicit HeartbeatState(const FailureDetectorSettings& settings = {})
+    explicit HeartbeatState(const PhiAccrualSettings& settings = {})
         : FailureDetectorRegistry(PhiAccrualFailureDetector(settings)) {}
 
     /// 0 for a node it does not know.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Who monitors whom where monitoring is mutual (protocol.md §12.8).
+/// Who monitors whom inside a data center (protocol.md §12.8).
 #include <cstddef>
 #include <cstdint>
 #include <muster/address.hpp>

@@ -93,7 +93,8 @@ public:
     /// follows.
     void forget(const Address& address);
     /// As if `node` had been heard at `last` (a restored core, tests).
-    void restore(const UniqueAddress& node, Instant last);
+    /// A member that was last heard alone-after ago, or earlier, is silent at once.
+    void restore(const UniqueAddress& node, Instant last, Instant now);
 
     /// How late the timer was last, 0 when on time.
     Duration lateness() const noexcept { return lateness_; }

@@ -52,13 +52,21 @@ struct HeartbeatRecorded {
     bool growing = false; ///< recorded, and at least 2/3 of the acceptable pause: worth a warning
 };
 
-/// Judges silence by the statistics of a peer's heartbeat intervals (protocol.md §12.5).
+/// The settings of a PhiAccrualFailureDetector, with Pekko's defaults.
+struct PhiAccrualSettings {
+    std::chrono::milliseconds heartbeat_interval{1000};         ///< > 0; the first estimate
+    double threshold = 8.0;                                     ///< phi, > 0
+    std::size_t max_sample_size = 1000;                         ///< 1 to heartbeat_samples_max
+    std::chrono::milliseconds min_std_deviation{100};           ///< > 0
+    std::chrono::milliseconds acceptable_heartbeat_pause{3000}; ///< >= 0
+};
+
+/// Judges silence by the statistics of a peer's heartbeat intervals (protocol.md §12.5). For heartbeats that
+/// an application sends itself: a node judges its members by their lateness (§12.8).
 class PhiAccrualFailureDetector {
 public:
-    /// Uses threshold, max_sample_size, min_std_deviation, acceptable_heartbeat_pause and, as first estimate,
-    /// heartbeat_interval. ENSUREs the ranges stated there (ClusterSettings::validate reports them as
-    /// errors).
-    explicit PhiAccrualFailureDetector(const FailureDetectorSettings& settings = {});
+    /// ENSUREs the ranges of the settings.
+    explicit PhiAccrualFailureDetector(const PhiAccrualSettings& settings = {});
 
     /// The first heartbeat brings two bootstrap samples. The interval that ends an outage is not recorded:
     /// one long gap would inflate the deviation for the next thousand heartbeats.

@@ -17,10 +17,9 @@ namespace muster {
 /// One-shot timers of the core, named by purpose and, where there are many of one, by a number that the core
 /// chose.
 enum class CoreTimer : std::uint8_t {
-    GossipSpeedUp,        ///< the extra rounds at 1/3 and 2/3 (protocol.md §6.5)
-    ExpectFirstHeartbeat, ///< §12.3
-    ExpectFirstCrossDcHeartbeat,
-    EagerForward, ///< §6.6
+    GossipSpeedUp,               ///< the extra rounds at 1/3 and 2/3 (protocol.md §6.5)
+    ExpectFirstCrossDcHeartbeat, ///< §13
+    EagerForward,                ///< §6.6
     EagerRepair,
     JoinBatch,
     Evidence,          ///< §12.7, rank delay

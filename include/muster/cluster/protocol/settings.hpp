@@ -18,26 +18,17 @@ namespace muster {
 /// The most samples of one failure detector: with more their sum of squares could overflow.
 inline constexpr std::size_t heartbeat_samples_max = 100'000;
 
-/// Who monitors whom inside a data center. All members have to agree on it (protocol.md §5.5).
-enum class Monitoring : std::uint8_t {
-    Ring,   ///< the successors on a ring, which answer each heartbeat (protocol.md §12.2)
-    Mutual, ///< neighbours on several rings, which send heartbeats to each other (protocol.md §12.8)
-};
-std::string_view to_string(Monitoring monitoring) noexcept;
-
 /// Settings of failure detection inside a data center (protocol.md §12). The initial values are those of
-/// classic(); split-brain.md says what each of them costs, and when to change it.
+/// lan(); split-brain.md says what each of them costs, and when to change it.
 struct FailureDetectorSettings {
-    Monitoring monitoring = Monitoring::Ring;
-    std::chrono::milliseconds heartbeat_interval{1000};         ///< > 0; also the first heartbeat estimate
-    double threshold = 8.0;                                     ///< phi; 12 suggested for noisy clouds
-    std::size_t max_sample_size = 1000;                         ///< 1 to heartbeat_samples_max
-    std::chrono::milliseconds min_std_deviation{100};           ///< > 0
-    std::chrono::milliseconds acceptable_heartbeat_pause{3000}; ///< >= 0
-    std::size_t monitored_by_nr_of_members = 9;                 ///< > 0
-    std::chrono::milliseconds expected_response_after{1000};    ///< > 0
+    std::chrono::milliseconds heartbeat_interval{1000};        ///< > 0
+    double threshold = 8.0;                                    ///< phi; 12 suggested for noisy clouds
+    std::size_t max_sample_size = 200;                         ///< 1 to heartbeat_samples_max
+    std::chrono::milliseconds min_std_deviation{35};           ///< > 0
+    std::chrono::milliseconds acceptable_heartbeat_pause{350}; ///< at least fast_heartbeat_interval
+    std::size_t monitored_by_nr_of_members = 9;                ///< > 0
+    std::chrono::milliseconds expected_response_after{1000};   ///< > 0
 
-    // --- of mutual monitoring only
     /// Between heartbeats of fast neighbours. > 0, at most heartbeat_interval.
     std::chrono::milliseconds fast_heartbeat_interval{200};
     std::size_t fast_monitors = 3; ///< 1 to monitored_by_nr_of_members
@@ -53,10 +44,8 @@ struct FailureDetectorSettings {
     static FailureDetectorSettings lan();
     /// Nodes that are far from each other, or on machines that stand still at times: within some 4 seconds.
     static FailureDetectorSettings wan();
-    /// As the reference does it: within some 5 seconds.
-    static FailureDetectorSettings classic() { return {}; }
 
-    /// "local", "lan", "wan" and "classic": the names of the four above.
+    /// "local", "lan" and "wan": the names of the three above.
     static std::span<const std::string_view> preset_names() noexcept;
     /// nullopt: there is no such name.
     static std::optional<FailureDetectorSettings> preset(std::string_view name);
@@ -75,12 +64,9 @@ struct MultiDcSettings {
     std::chrono::milliseconds expected_response_after{1000};
 };
 
-/// muster's own: eager gossip and evidence (protocol.md §6.6, §12.7). The classic preset has both off.
+/// muster's own: eager gossip and evidence (protocol.md §6.6, §12.7).
 struct EagerSettings {
-    bool eager_gossip = true;
     bool death_evidence = true;
-    /// Whether changes are sent in place of whole gossips to who can read them (protocol.md §6.6, Deltas).
-    bool deltas = true;
     std::size_t fanout = 3; ///< >= 1
     std::chrono::milliseconds repair_after{10};
     std::chrono::milliseconds interval_min{5};
@@ -112,10 +98,8 @@ struct ClusterSettings {
     /// When two clusters of one deployment meet, the younger one downs itself if all its members have this
     /// on. Otherwise both only raise an alarm (protocol.md §5.7).
     bool yield_to_older_cluster = true;
-    /// The delay before asking again after a seed's Nack, a refused connection or JoinDeferred (muster's own;
-    /// absent in the classic preset, where only seed_node_timeout and retry_unsuccessful_join_after repeat).
-    /// > 0.
-    std::optional<std::chrono::milliseconds> seed_ask_again_after{std::chrono::milliseconds{250}};
+    /// The delay before asking again after a seed's Nack, a refused connection or JoinDeferred. > 0.
+    std::chrono::milliseconds seed_ask_again_after{250};
     std::optional<std::chrono::milliseconds> retry_unsuccessful_join_after{std::chrono::seconds{10}};
     std::optional<std::chrono::milliseconds> shutdown_after_unsuccessful_join_seed_nodes;
     /// How long a node that discovery lists as terminating, and that does not reply, holds back a bootstrap
@@ -130,10 +114,6 @@ struct ClusterSettings {
     std::vector<std::string> roles;
     AppVersion app_version;
     bool run_coordinated_shutdown_when_down = true;
-    /// Whether a leaving node stays a full member until it may go (muster's own, protocol.md §11.1: a crash
-    /// delays a leave, ExitingConfirmed is repeated until it is answered, and nobody waits for a member that
-    /// sent Goodbye{stopping}). Off in the classic preset.
-    bool patient_leave = true;
     std::size_t min_nr_of_members = 1; ///< > 0
     std::map<std::string, std::size_t> role_min_nr_of_members;
     std::chrono::milliseconds periodic_tasks_initial_delay{1000};
@@ -145,14 +125,14 @@ struct ClusterSettings {
     double gossip_different_view_probability = 0.8;             ///< [0, 1]
     std::size_t reduce_gossip_different_view_probability = 400; ///< nodes
     /// [0, 1]. The part of the rounds that prefers members to whom a connection is open (muster's own, §7).
-    /// 0, as in the classic preset: none, and no connection is kept for the leader's sake.
+    /// 0: none, and no connection is kept for the leader's sake.
     double gossip_open_link_probability = 0.9;
     /// A join that would bring the encoded gossip above this many bytes is deferred (JoinDeferred,
     /// protocol.md §5.6 Room); the joiner asks again. At least 1024. Absent: a quarter of the transport's
     /// largest frame, which is also the most that ClusterRemoteAdapter takes.
     std::optional<std::size_t> gossip_bytes_max;
     std::chrono::milliseconds prune_gossip_tombstones_after{std::chrono::hours{24}};
-    FailureDetectorSettings failure_detector = FailureDetectorSettings::lan();
+    FailureDetectorSettings failure_detector;
     MultiDcSettings multi_dc;
     EagerSettings eager;
     bool enforce_config_on_join = true;
@@ -162,9 +142,6 @@ struct ClusterSettings {
     /// Discovery::node_coverage() is not Partial.
     bool bootstrap_expect_all = false;
 
-    /// The classic preset: exactly protocol.md without §6.6 and §12.7, which is what the conformance cases
-    /// run.
-    static ClusterSettings classic();
     /// The first setting outside its range: Errc::invalid_argument with subject "setting <name>" and the
     /// range as advice.
     result<void> validate() const;

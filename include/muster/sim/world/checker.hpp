@@ -23,7 +23,7 @@ namespace muster::sim {
 ///   [4]
 /// - terminated-undone: an observer's Terminated row says something else again (§4.2)
 /// - death-unnoticed: a member whose process is gone still counts as reachable, beyond the detectors'
-///   time: 12 s if heartbeats are regular, else 20 s and 5 s for every nine nodes (§12.2, §12.5)
+///   time: detection_max() and 3 s if heartbeats are regular, else 20 s and 5 s for every nine nodes (§12.8)
 /// - decided-too-early: a resolver acted although its input had changed within stable-after (§15.1), or as
 ///   soon as its process had stood still (§15.5)
 /// - stranger-admitted: a member never ran at the address it advertises (§5.6)
@@ -88,7 +88,7 @@ namespace muster::sim {
 /// - limit-exceeded: a queue, the number of connections, or how often a peer asks for answers is above its
 ///   limit
 /// - no-agreement: at rest, the running nodes do not agree [3, 13]
-/// - unwatched: at rest, fewer nodes of its data center heartbeat a member than the ring promises [9]
+/// - unwatched: at rest, fewer nodes of its data center heartbeat a member than the settings promise [9]
 /// - not-at-rest: the nodes agree, and yet versions keep changing [13]
 /// - tell-lost-at-rest: a tell between two members did not arrive although nothing is wrong
 /// - no-stop: told to stop, a node did not end

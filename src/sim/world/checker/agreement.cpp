@@ -38,7 +38,7 @@ void CheckerState::check_agreement() {
     }
 }
 
-/// Each member is monitored by as many nodes of its data center as the ring promises (protocol.md §19, 9).
+/// Each member is monitored by as many nodes of its data center as its settings promise (protocol.md §19, 9).
 void CheckerState::check_watched() {
     struct Center {
         std::size_t members = 0;
@@ -51,10 +51,7 @@ void CheckerState::check_watched() {
         Center& center = centers[viewer(node).data_center];
         ++center.members;
         const FailureDetectorSettings& detector = settings[node].daemon.cluster.failure_detector;
-        // In a cluster that is a little larger than the number of monitors two rings may give the same one.
-        const std::size_t promised =
-            detector.monitoring == Monitoring::Mutual ? 2 : detector.monitored_by_nr_of_members;
-        center.monitored_by = std::min(center.monitored_by, promised);
+        center.monitored_by = std::min(center.monitored_by, detector.monitored_by_nr_of_members);
         for (const UniqueAddress& watched : world[node].daemon().monitored()) {
             const Incarnation* known = incarnation(watched);
             if (known && viewer(known->node).data_center == viewer(node).data_center) ++watchers[watched];
@@ -62,7 +59,10 @@ void CheckerState::check_watched() {
     }
     for (const std::size_t node : world.running()) {
         const Center& center = centers[viewer(node).data_center];
-        const std::size_t wanted = is_voting(node) ? std::min(center.monitored_by, center.members - 1)
+        // In a small cluster all are neighbours. In a larger one, several rings may give the same two.
+        const bool is_small = world[node].snapshot().members().size() - 1 <= center.monitored_by;
+        const std::size_t promised = is_small ? center.monitored_by : 2;
+        const std::size_t wanted = is_voting(node) ? std::min(promised, center.members - 1)
                                                    : std::min<std::size_t>(3, center.members);
         if (const std::size_t found_ones = watchers[viewer(node).self]; found_ones < wanted)
             note("unwatched",

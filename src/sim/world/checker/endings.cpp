@@ -19,11 +19,8 @@ constexpr unsigned downed_seconds_max = 12;
 /// Silence is judged by intervals that may have been irregular, and told to the others by gossip.
 constexpr Duration death_noticed_max = 20s;
 /// When most nodes are gone, a survivor monitors nine at a time, and the next ones when those are found
-/// unreachable (protocol.md §12.2).
+/// unreachable (protocol.md §12.8).
 constexpr Duration ring_step_max = 5s;
-/// After regular intervals (outage_min in scenario.cpp): 6.5 s of silence, plus messages in flight and the
-/// reaper's interval.
-constexpr Duration regular_death_noticed_max = 12s;
 
 } // namespace
 
@@ -66,9 +63,7 @@ void CheckerState::check_deaths(std::size_t node) {
     const auto steps =
         static_cast<std::int64_t>(world.size() / FailureDetectorSettings{}.monitored_by_nr_of_members);
     const FailureDetectorSettings& detector = settings[node].daemon.cluster.failure_detector;
-    const Duration regular_max = detector.monitoring == Monitoring::Mutual
-                                     ? Duration(detector.detection_max()) + 3s
-                                     : regular_death_noticed_max;
+    const Duration regular_max = Duration(detector.detection_max()) + 3s;
     const Duration limit = is_regular ? regular_max : death_noticed_max + ring_step_max * steps;
     const bool healthy = network_touched + (is_regular ? Duration::zero() : death_noticed_max) < world.now();
     if (!v.last || !healthy) {

@@ -132,7 +132,7 @@ const Fault* NetworkFaults::the_split() const {
     for (const Fault* m : active_) {
         if (m->kind != Kind::Partition && m->kind != Kind::Reject) return nullptr;
         const bool is_one_link = m->nodes.size() == 1 && m->others.size() == 1;
-        if (is_one_link && !s_.classic) continue;
+        if (is_one_link) continue;
         if (!m->others.empty() || split != nullptr) return nullptr;
         split = m;
     }

@@ -26,11 +26,11 @@ public:
 private:
     void apply_firewalls();
     /// Until one side is gone: the stable time, silence, evidence, a tick, the removal, the patience with a
-    /// lease. A node that is alone finds that out by asking nine others at a time (protocol.md §12.2), and
+    /// lease. A node that is alone finds that out by asking nine others at a time (protocol.md §12.8), and
     /// then waits twice as long.
     Duration split_max() const;
     /// The fault that cuts the network in two, if nothing else is wrong with it but links between two nodes:
-    /// these cost their ends, and no side more (protocol.md §15.4). In the classic preset they may.
+    /// these cost their ends, and no side more (protocol.md §15.4).
     const Fault* the_split() const;
     void flip(const Fault& m, Instant until, bool on);
     std::vector<HostId> hosts(const std::vector<std::size_t>& nodes) const;

@@ -36,14 +36,6 @@ NodeSettings::NodeSettings(World& world, const Scenario& scenario, const Replica
 
 void NodeSettings::configure(std::size_t node, RemoteAdapterConfig& config) {
     auto& cluster = config.daemon.cluster;
-    if (s_.classic) {
-        const auto classic = ClusterSettings::classic();
-        cluster.eager = classic.eager;
-        cluster.seed_refused_is_nack = classic.seed_refused_is_nack;
-        cluster.seed_ask_again_after = classic.seed_ask_again_after;
-        // Rounds are all there is here: in half of the worlds they prefer open links.
-        if (s_.seed % 2 == 0) cluster.gossip_open_link_probability = classic.gossip_open_link_probability;
-    }
     cluster.failure_detector = FailureDetectorSettings::preset(s_.detection).value();
     config.daemon.workers = s_.workers;
     config.transport.io_loops = s_.io_loops;

@@ -11,11 +11,9 @@ namespace {
 using namespace std::chrono_literals;
 using Kind = Fault::Kind;
 
-/// This long after any other fault a proxy alone is to blame; and for this long its silence cannot count as
-/// death.
+/// This long after any other fault a proxy alone is to blame.
 constexpr Duration undisturbed_min = 20s;
 constexpr Duration refused_for = 1s;
-constexpr Duration silent_for = 2500ms;
 
 } // namespace
 
@@ -35,7 +33,7 @@ void ProxyFaults::break_proxies(const Fault& m, Duration since_disturbed) {
                        proxies_.empty() && world_.agreed();
     for (const std::size_t n : m.nodes) proxies_[n].push_back(&m);
     for (const std::size_t n : m.nodes) set_proxy(n);
-    if (alone && !s_.classic && !s_.corrupts()) expect_no_blame(m);
+    if (alone && !s_.corrupts()) expect_no_blame(m);
     world_.after(m.length, [this, &m] {
         disturbed_at_ = world_.now();
         for (const std::size_t n : m.nodes) {
@@ -57,17 +55,12 @@ void ProxyFaults::set_proxy(std::size_t node) {
 }
 
 void ProxyFaults::expect_no_blame(const Fault& m) {
-    // Silence proves no death, but mutual monitoring notices it sooner.
-    const bool stalls = m.kind == Kind::ProxyStall && s_.detection == "classic";
     const FailureDetectorSettings detector = *FailureDetectorSettings::preset(s_.detection);
     // Mutual monitoring counts from a neighbour's last word, which may be an interval old by then.
-    const Duration noticed_after = detector.monitoring == Monitoring::Mutual
-                                       ? (detector.alone_after - detector.heartbeat_interval) * 3 / 4
-                                       : silent_for;
-    world_.after(std::min({m.length, stalls ? silent_for : refused_for, noticed_after}), [this, &m, stalls,
-                                                                                          begun = begun_] {
+    const Duration noticed_after = (detector.alone_after - detector.heartbeat_interval) * 3 / 4;
+    world_.after(std::min({m.length, refused_for, noticed_after}), [this, &m, begun = begun_] {
         if (begun != begun_ || is_calm_) return; // another fault happened
-        for (const std::size_t n : stalls ? world_.running() : m.nodes) {
+        for (const std::size_t n : m.nodes) {
             if (!world_[n].running()) continue;
             const auto snapshot = world_[n].snapshot();
             const Gossip& gossip = snapshot.state->latest();
@@ -75,7 +68,7 @@ void ProxyFaults::expect_no_blame(const Fault& m) {
                 return other.is_voting() && other.data_center() == snapshot.state->self_data_center;
             };
             // It takes two other voters to tell whose fault it is (protocol.md §24.1).
-            if (!stalls && std::ranges::count_if(snapshot.members(), votes_here) < 3) continue;
+            if (std::ranges::count_if(snapshot.members(), votes_here) < 3) continue;
             const auto blamed = gossip.reachability().all_unreachable_from(snapshot.self());
             if (!blamed.empty())
                 world_.checker().report("blamed-for-own-fault", fmt::format("node {} marks {} unreachable", n,

@@ -24,8 +24,8 @@ constexpr Duration patient_failover_min = 3s;
 bool is_tolerated_shortage(const Scenario& s, const Fault& fault) {
     const bool hits_all = fault.nodes.size() == s.nodes;
     if (s.failover_after != 0s && (!hits_all || s.failover_after < patient_failover_min)) return false;
-    return Duration{fault.amount} <= harmless_stall && s.strategy == "keep-majority" && !s.classic &&
-           s.role.empty() && s.stable_after >= SbrSettings{}.stable_after;
+    return Duration{fault.amount} <= harmless_stall && s.strategy == "keep-majority" && s.role.empty() &&
+           s.stable_after >= SbrSettings{}.stable_after;
 }
 
 } // namespace
@@ -144,7 +144,7 @@ void Excuses::meet_outage(const Fault& fault) {
 
 void Excuses::lose(const std::vector<std::size_t>& nodes, Duration fault_length) {
     extend(absent_, nodes, fault_length);
-    const bool majority_wins = s_.strategy == "keep-majority" && !s_.classic && s_.role.empty();
+    const bool majority_wins = s_.strategy == "keep-majority" && s_.role.empty();
     for (std::size_t center = 0; center < s_.data_centers; ++center) {
         std::size_t present = 0;
         std::size_t absent = 0;

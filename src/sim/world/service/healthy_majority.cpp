@@ -13,7 +13,7 @@ namespace {
 constexpr Duration return_headroom = std::chrono::seconds(5);
 
 bool counts_by_electorate(const Scenario& s) {
-    return s.strategy == "keep-majority" && !s.classic && s.role.empty() && s.unstable_guard;
+    return s.strategy == "keep-majority" && s.role.empty() && s.unstable_guard;
 }
 
 bool is_tolerated_stall(const Scenario& s, const Fault& fault) {

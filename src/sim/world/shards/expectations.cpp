@@ -36,7 +36,7 @@ bool has_one_failure_at_most(const Scenario& s) {
 
 bool has_quick_hand_overs(const Scenario& s) {
     return s.shard_hooks <= 300ms && s.failing_begins_permille == 0 && s.entity_state_bytes <= 20'000 &&
-           s.shards <= 16 && s.shard_proxies <= 1 && s.detection == "lan" && !s.classic &&
+           s.shards <= 16 && s.shard_proxies <= 1 && s.detection == "lan" &&
            s.distance != Scenario::Distance::HeavyTail;
 }
 
