@@ -5,8 +5,10 @@ whole takes depends on the machine.
 
     run_tests.py --record FILE --label NAME --build DIR [--timeout S]         every test() of a meson build directory
     run_tests.py --record FILE --label NAME [--timeout S] -- COMMAND ARG...   one program
+    run_tests.py --for-meson DIR -- COMMAND ARG...                            one program of `meson test`
 
 Appends to FILE one line per outcome: "passed N", "failed NAME: why" or "not-run CAUSE NAME (cause and cure)".
+Meson gets an exit status instead, which marks a program as skipped if any of its cases was not run.
 
 A GoogleTest program is counted by its test cases; any other by its "N passed, N failed" line; else it is one case, judged by
 its exit status. A case that finds the machine unable to run it reports a cause of not_run.py and returns; it
@@ -34,6 +36,7 @@ WAITING_SHARDS_PER_CORE = 6
 # The same on every host, so that the same cases share a process. No more than these run at a time, because the io_uring
 # rings of all shards count against one user's limit of locked memory.
 WAITING_SHARDS = 12
+MESON_SKIP = 77
 # Ways to give a command its own network. The second needs no root, and takes the namespace's capabilities away again.
 NAMESPACE_WRAPPERS = (
     ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', '_'],
@@ -227,7 +230,13 @@ def suites_of(build):
     return json.loads(listed.stdout)
 
 
+def is_in(suite, test):
+    return any(name.endswith(f':{suite}') for name in test.get('suite', ()))
+
+
 def is_selected(test, options):
+    if options.quick and is_in('long', test):
+        return False
     if options.layers and not any(re.search(f'/tests/({options.layers})/', word) for word in test['cmd']):
         return False
     return re.fullmatch(options.only or '.*', test['name']) and not re.fullmatch(options.skip, test['name'])
@@ -273,9 +282,11 @@ def run_programs(programs, timeout, required):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument('--record', required=True)
-    parser.add_argument('--label', required=True)
+    parser.add_argument('--record', default=os.devnull)
+    parser.add_argument('--label', default='test')
     parser.add_argument('--build')
+    parser.add_argument('--for-meson', metavar='DIR')
+    parser.add_argument('--quick', action='store_true', help='leave out the suite "long", as `meson test` does')
     parser.add_argument('--only', help='regular expression of suite names')
     parser.add_argument('--skip', default='', help='regular expression of suite names to leave out')
     parser.add_argument('--layers', help='regular expression of folders of tests/ whose suites run')
@@ -291,12 +302,14 @@ def main():
     if options.build:
         # What takes longest begins first, so that no core is idle at the end.
         work = [(f"{options.label}/{test['name']}", test['cmd'], test.get('workdir'), test.get('env') or {},
-                 any(suite.endswith(':waits') for suite in test.get('suite', ())))
+                 is_in('waits', test))
                 for test in sorted(suites_of(options.build), key=lambda test: -test.get('priority', 0))
                 if is_selected(test, options)]
     else:
-        work = [(options.label, options.command, None, {}, False)]
-    all_passed = True
+        waits = bool(options.for_meson) and any(is_in('waits', test) and test['cmd'][0] == options.command[0]
+                                                for test in suites_of(options.for_meson))
+        work = [(options.label, options.command, None, {}, waits)]
+    all_passed, all_ran = True, True
     with open(options.record, 'a', encoding='utf-8') as record:
         if not work:
             print(f'{options.label}: FAILED: there is no test to run')
@@ -326,12 +339,15 @@ def main():
             for cause, text in tally.not_run:
                 print(f'  not run: {text}')
                 record.write(f'not-run {cause} {name}: {text}\n')
+                all_ran = False
             record.write(f'passed {tally.passed}\n')
             for shard, output, _ in shards:
                 if shard.failed and not options.echo:
                     show_failure(shard, output)
             sys.stdout.flush()
-    return 0 if all_passed else 1
+    if not all_passed:
+        return 1
+    return MESON_SKIP if options.for_meson and not all_ran else 0
 
 
 if __name__ == '__main__':

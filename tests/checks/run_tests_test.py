@@ -95,6 +95,15 @@ class NotRun(unittest.TestCase):
         self.assertEqual((status, lines),
                          (0, ['not-run uring it: Suite.Two/3 (uring: denied by seccomp; allow it)', 'passed 1']))
 
+    def test_meson_is_told_to_skip_unless_a_case_fails(self):
+        def status(script):
+            with tempfile.TemporaryDirectory() as build:
+                return subprocess.run([HERE / 'run_tests.py', '--for-meson', build, '--', 'bash', '-c', script],
+                                      capture_output=True, env={'PATH': '/usr/bin:/bin'}).returncode
+        self.assertEqual(status(gtest_two()), 0)
+        self.assertEqual(status(gtest_two(self.LINE, '  SKIPPED ')), 77)
+        self.assertEqual(status(gtest_two(self.LINE, '  FAILED  ', 1)), 1)
+
     def test_another_cause_is_a_failure(self):
         status, lines, _ = outcome(gtest_two('not run: Suite.Two/3 (Monday: io_uring rests; wait)'))
         self.assertEqual(status, 1)

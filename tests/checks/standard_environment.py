@@ -13,7 +13,8 @@ import sys
 # Variables that tests read. Any other MUSTER_ variable would configure their nodes. Begin a new name with MUSTER_TEST_.
 OF_TESTS = re.compile(r'MUSTER_(TEST_\w+|RELEASED_PREFIX_\w+|PROMTOOL|BANK_ROUNDS|BOOTSTRAP_(SEED|SCHEDULES)'
                       r'|ENUMERATION_FULL|SCHEDULES|SCHEDULE_(SEED|FIRST)|(OWNERSHIP|SHARD)_SEEDS)')
-REMOVED = re.compile(r'(MUSTER_|PG|KUBERNETES_|ETCD_|LC_).*|LANG|LANGUAGE|LOCALDOMAIN|RES_OPTIONS|PYTHONOPTIMIZE')
+REMOVED = re.compile(r'(MUSTER_|PG|KUBERNETES_|ETCD_|LC_).*|LANG|LANGUAGE|LOCALDOMAIN|RES_OPTIONS|PYTHONOPTIMIZE'
+                     r'|MALLOC_PERTURB_')
 PROXY = re.compile(r'[a-z]+_proxy', re.IGNORECASE)
 SAVED = 'FOR_DOWNLOADS_'  # the prefix under which the caller's proxy variables are kept
 

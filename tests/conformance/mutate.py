@@ -220,6 +220,7 @@ class Tree:
         if not self.build.exists():
             linker = ["-Dcpp_link_args=-fuse-ld=mold"] if shutil.which("mold") else []
             must(run("meson", "setup", str(self.build), str(self.source), "-Dtests=true", "-Ddefault_library=static",
+                     "-Dwhole_layers=false",
                      "-Doptimization=0", "-Ddebug=false", *linker), "meson")
         must(run("ninja", "-j1", "-C", str(self.build), "tests/conformance/muster-conformance", "tests/cluster/muster-cluster-tests"),
              "the build")

@@ -22,10 +22,11 @@ public:
     static NotRun seccomp() { return {"seccomp", "run outside a container, on a kernel with seccomp"}; }
     static NotRun uring() { return {"uring", "use a recent kernel that allows io_uring"}; }
 
-    /// Reports the running test, which should then return.
+    /// Marks the running test as skipped. It should then return.
     void report(std::string_view detail) const {
         const auto* const running = ::testing::UnitTest::GetInstance()->current_test_info();
         report_for(std::string{running->test_suite_name()} + "." + running->name(), detail);
+        GTEST_SKIP();
     }
 
     /// Reports tests that are not instantiated on this host.
