@@ -2,7 +2,6 @@
 /// What a node that is in no cluster offers its operator: the cause, and a forced bootstrap (protocol.md
 /// §5.13).
 #include "daemon_impl.hpp"
-#include <muster/node/discovery.hpp>
 #include <utility>
 
 namespace muster {
@@ -26,30 +25,18 @@ void Daemon::update_join_wait() {
     next_join_wait_ = now + join_wait_interval;
 
     std::optional<JoinWait> wait = core_.join_wait(now);
-    if (wait) advise_on_terminating(wait->nodes);
+    if (wait) discoverer_.advise_on_terminating(wait->nodes);
     if (wait && wait->cause == JoinWaitCause::Nodes)
-        if (std::string advice = advice_of_discovery(wait->nodes); !advice.empty())
+        if (std::string advice = discoverer_.advice_on(wait->nodes); !advice.empty())
             wait->advice = std::move(advice);
     if (wait) advise_on_ordered_start(*wait);
     const std::lock_guard lock(snapshot_mutex_);
     join_wait_.swap(wait);
 }
 
-void Daemon::advise_on_terminating(std::vector<BootstrapHold>& holds) const {
-    for (BootstrapHold& hold : holds)
-        if (hold.is_terminating)
-            hold.advice = config_.discovery->advice_on_terminating(hold.node) +
-                          (hold.advice.empty() ? "" : "; ") + hold.advice;
-}
-
-std::string Daemon::advice_of_discovery(const std::vector<BootstrapHold>& awaited) const {
-    if (!config_.discovery || !core_.settings().bootstrap_expect_all || awaited.empty()) return {};
-    return config_.discovery->advice_on_awaited_nodes(awaited);
-}
-
 void Daemon::force_bootstrap(ForcedBootstrapOptions options,
                              UniqueFunction<void(result<ForcedBootstrap>)> done) {
-    if (ended_ || departure_.reason())
+    if (life_.is_stopping_or_ended())
         return done(Error{Errc::closed, core_.self().to_string(), "the node has stopped or is stopping", {}});
     finish_forced_bootstrap(); // an earlier attempt may have ended since the last tick
     join_backoff_.reset();
@@ -65,7 +52,7 @@ void Daemon::force_bootstrap(ForcedBootstrapOptions options,
 void Daemon::finish_forced_bootstrap() {
     if (!on_forced_bootstrap_) return;
     std::optional<result<ForcedBootstrap>> outcome = core_.take_forced_bootstrap();
-    if (!outcome && ended_)
+    if (!outcome && life_.has_ended())
         outcome.emplace(Error{Errc::closed, core_.self().to_string(), "the node has stopped", {}});
     if (!outcome) return;
     auto done = std::exchange(on_forced_bootstrap_, {});

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/// Polls DaemonConfig::discovery and passes its answers to the core (protocol.md §5.8).
+#include "discoverer.hpp"
+
 #include "base/setting_limits.hpp"
 #include "base/sorted_vector.hpp"
 #include "base/what_of.hpp"
-#include "daemon_impl.hpp"
 #include <algorithm>
+#include <muster/net/runtime.hpp>
 #include <muster/node/discovery.hpp>
 
 namespace muster {
-
-using Daemon = ClusterDaemonHandle::Daemon;
 
 namespace {
 
@@ -61,14 +60,6 @@ net::Task<Discovery::Nodes> look_up_nodes(Discovery& source, net::Runtime& runti
     }
 }
 
-/// The core logs these holds too, but only the source knows what the nodes are called.
-void log_terminating(const ConvergenceReport& report, Logger& log) {
-    for (const BootstrapHold& hold : report.bootstrap_holds)
-        if (hold.is_terminating)
-            log.warning("node.discovery.terminating", hold.node.to_string(),
-                        {{"reason", "it holds back the bootstrap"}, {"advice", hold.advice}});
-}
-
 } // namespace
 
 result<void> validate_discovery(const DaemonConfig& config) {
@@ -97,13 +88,15 @@ result<void> validate_discovery(const DaemonConfig& config) {
     return {};
 }
 
-void Daemon::start_discovery() {
+void Discoverer::start() {
+    if (!config_.discovery) return;
     core_.set_discovery_coverage(config_.discovery->node_coverage());
-    feed([&](const Now& now, Effects& out) { core_.join_by_discovery(config_.discovery->name(), now, out); });
-    tasks_.spawn(discovery_ticks());
+    feed_(
+        [&](const Now& now, Effects& out) { core_.join_by_discovery(config_.discovery->name(), now, out); });
+    tasks_.spawn(poll());
 }
 
-net::Task<void> Daemon::discovery_ticks() {
+net::Task<void> Discoverer::poll() {
     const std::string name = config_.discovery->name();
     Metrics& metrics = runtime_.metrics();
     Counter& lookups = metrics.counter("node.discovery.lookups");
@@ -131,18 +124,13 @@ net::Task<void> Daemon::discovery_ticks() {
             const std::string reason = found.error().message();
             if (std::exchange(failure, reason) != reason)
                 runtime_.log().warning("node.discovery.failed", {}, {{"source", name}, {"reason", reason}});
-            feed([&](const Now& now, Effects& out) { core_.on_discovery_failed(now, out); });
+            feed_([&](const Now& now, Effects& out) { core_.on_discovery_failed(now, out); });
         }
         if (!core_.is_joined() && runtime_.monotonic_now() >= next_report) {
             next_report = runtime_.monotonic_now() + config_.cluster.seed_node_timeout;
-            const ConvergenceReport waiting = report();
-            log_terminating(waiting, runtime_.log());
-            if (const std::string advice = advice_of_discovery(waiting.bootstrap_holds); !advice.empty())
-                runtime_.log().warning(
-                    "node.discovery.awaited", {},
-                    {{"reason", "listed nodes hold back the bootstrap"}, {"advice", advice}});
+            log_bootstrap_holds();
         }
-        const Instant next_lookup = runtime_.monotonic_now() + discovery_pause();
+        const Instant next_lookup = runtime_.monotonic_now() + lookup_pause();
         do {
             // A member needs a lookup soon only when it has lost others (protocol.md §5.14).
             const bool is_calm =
@@ -156,14 +144,41 @@ net::Task<void> Daemon::discovery_ticks() {
     }
 }
 
-void Daemon::on_discovered(const std::vector<Address>& nodes, const std::vector<Address>& terminating) {
+void Discoverer::on_discovered(const std::vector<Address>& nodes, const std::vector<Address>& terminating) {
     if (nodes != discovered_)
         runtime_.log().info("node.discovery.changed", {}, {{"nodes", std::to_string(nodes.size())}});
     discovered_ = nodes;
-    feed([&](const Now& now, Effects& out) { core_.on_discovered(nodes, terminating, now, out); });
+    feed_([&](const Now& now, Effects& out) { core_.on_discovered(nodes, terminating, now, out); });
 }
 
-Duration Daemon::discovery_pause() const {
+bool Discoverer::lists(const Address& node) const { return std::ranges::binary_search(discovered_, node); }
+
+void Discoverer::advise_on_terminating(std::vector<BootstrapHold>& holds) const {
+    for (BootstrapHold& hold : holds)
+        if (hold.is_terminating)
+            hold.advice = config_.discovery->advice_on_terminating(hold.node) +
+                          (hold.advice.empty() ? "" : "; ") + hold.advice;
+}
+
+std::string Discoverer::advice_on(const std::vector<BootstrapHold>& awaited) const {
+    if (!config_.discovery || !core_.settings().bootstrap_expect_all || awaited.empty()) return {};
+    return config_.discovery->advice_on_awaited_nodes(awaited);
+}
+
+/// The core logs these holds too, but only the source knows what the nodes are called.
+void Discoverer::log_bootstrap_holds() const {
+    std::vector<BootstrapHold> holds = core_.not_converged_report().bootstrap_holds;
+    advise_on_terminating(holds);
+    for (const BootstrapHold& hold : holds)
+        if (hold.is_terminating)
+            runtime_.log().warning("node.discovery.terminating", hold.node.to_string(),
+                                   {{"reason", "it holds back the bootstrap"}, {"advice", hold.advice}});
+    if (const std::string advice = advice_on(holds); !advice.empty())
+        runtime_.log().warning("node.discovery.awaited", {},
+                               {{"reason", "listed nodes hold back the bootstrap"}, {"advice", advice}});
+}
+
+Duration Discoverer::lookup_pause() const {
     const auto nodes = std::ssize(discovered_);
     if (core_.is_joined())
         return std::max<Duration>(config_.discovery_interval, nodes * member_pause_per_node);
