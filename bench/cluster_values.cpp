@@ -11,7 +11,6 @@
 #include <memory>
 #include <muster/cluster/core/core.hpp>
 #include <muster/cluster/core/gossip_targets.hpp>
-#include <muster/cluster/sbr/runtime.hpp>
 #include <muster/cluster/state/events.hpp>
 #include <muster/cluster/state/membership.hpp>
 #include <string>
@@ -19,6 +18,7 @@
 #include <vector>
 
 #include "checked_rows.hpp"
+#include "cluster/sbr/voting_decider.hpp"
 #include "settled_cluster.hpp"
 
 namespace {
@@ -271,12 +271,11 @@ void resolver_half_removed(benchmark::State& run) {
             MemberRemoved{down.copy_with_status(MemberStatus::Removed).value(), MemberStatus::Down});
     }
     repeat(run, [&] {
-        SbrRuntime resolver(node(0), "default", SbrSettings{});
-        resolver.consult_members();
-        require(resolver.keep_electorate());
+        VotingDecider resolver({node(0), "default", std::make_shared<KeepMajorityStrategy>()},
+                               VotingDecider::Quorums::ByElectorate);
         Effects out;
         for (const auto* events : {&up, &gone, &downed, &removed}) resolver.on_events(*events, at(), out);
-        return resolver.model().all_members().size() == all.size() / 2;
+        return resolver.view().model().all_members().size() == all.size() / 2;
     });
 }
 BENCHMARK(resolver_half_removed)->Apply(by_size);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 // Short ways to write members, splits and resolver scripts in tests.
+#include "cluster/sbr/lone_decider.hpp"
 #include <algorithm>
 #include <functional>
 #include <muster/cluster/sbr/runtime.hpp>
@@ -70,13 +71,20 @@ inline std::string downs(const DowningStrategy& strategy, const SbrModel& model)
 
 inline Now at(std::int64_t ms) { return {Instant{std::chrono::milliseconds{ms}}, WallTime{1'000'000 + ms}}; }
 
-/// Drives an SbrRuntime and remembers what it asked for.
-class Resolver {
-public:
-    explicit Resolver(const std::string& self, SbrSettings settings)
-        : runtime(node(self), "default", settings) {}
+inline DeciderSetup setup_of(const std::string& self, const SbrSettings& settings) {
+    return {node(self), "default", settings.make_strategy().value(), settings};
+}
 
-    void tell(std::int64_t ms, const ClusterEvent& event) { runtime.on_event(event, at(ms), effects); }
+/// Drives a decider and remembers what it asked for.
+template <class Decider>
+class Driven {
+public:
+    Driven(const std::string& self, const SbrSettings& settings) : runtime(setup_of(self, settings)) {}
+    explicit Driven(Decider decider) : runtime(std::move(decider)) {}
+
+    void tell(std::int64_t ms, const ClusterEvent& event) {
+        runtime.on_events(std::span(&event, 1), at(ms), effects);
+    }
     void up(std::int64_t ms, const std::string& all) {
         for (const char host : all) tell(ms, MemberUp{member(std::string(1, host))});
     }
@@ -115,9 +123,19 @@ public:
         return std::any_of(logs.begin(), logs.end(), [&](const auto& log) { return log.code == code; });
     }
 
-    SbrRuntime runtime;
+    Decider runtime;
     Effects effects;
 };
+
+/// It decides alone, as an SbrRuntime does.
+using Resolver = Driven<LoneDecider>;
+
+/// With Pekko's rule for indirectly connected members.
+inline Resolver sparing_nobody(const std::string& self, const SbrSettings& settings) {
+    DeciderSetup setup = setup_of(self, settings);
+    setup.indirect = SbrIndirect::All;
+    return Resolver{LoneDecider{setup}};
+}
 
 inline SbrSettings settings_of(std::string strategy, std::int64_t stable_after_ms = 0) {
     SbrSettings settings;

@@ -147,7 +147,8 @@ MUTATIONS = [
      "        if (sorted_contains(next, node) == MUTATED) detectors_.remove(node);"),
     ("14.1", "only who was Unreachable, not Terminated, becomes Reachable", "state/events.cpp", ": old_reach.all_unreachable()) {",
      ": MUTATED ? old_reach.all_unreachable_or_terminated() : old_reach.all_unreachable()) {"),
-    ("15.1", "a reachability change restarts the stable timer", "sbr/runtime.cpp", "MUSTER_MUTANT(stable_timer_not_restarted)", "MUTATED"),
+    ("15.1", "a reachability change restarts the stable timer", "sbr/stable_view.cpp",
+     "MUSTER_MUTANT(stable_timer_not_restarted)", "MUTATED"),
     ("15.3", "keep-majority looks a second time, pessimistically", "sbr/strategy.cpp",
      "sides_of(model, electorate, {.not_possibly_exiting = true}, {.possibly_up = true});",
      "sides_of(model, electorate, {.not_possibly_exiting = !MUTATED}, {.possibly_up = !MUTATED});"),
@@ -160,8 +161,8 @@ MUTATIONS = [
     ("15.4", "who is marked unreachable and yet has seen is indirectly connected", "sbr/model.cpp",
      "        if (!is_informed(row.subject)) continue;\n",
      "        if (MUTATED || !is_informed(row.subject)) continue;\n"),
-    ("15.5", "instability ends everybody, on every node", "sbr/runtime_guard.cpp", "    if (now.monotonic - changes_.first <= *time)",
-     "    if ((MUTATED && !is_responsible()) || now.monotonic - changes_.first <= *time)"),
+    ("15.5", "instability ends everybody, on every node", "sbr/down_all_guard.cpp", "    if (now - view.changes().first <= *time)",
+     "    if ((MUTATED && !view.is_responsible()) || now - view.changes().first <= *time)"),
     ("16", "a removed Down member is quarantined at once", "core/quarantine.cpp", "    if (previous == MemberStatus::Down) {", "    if (!MUTATED && previous == MemberStatus::Down) {"),
 ]
 

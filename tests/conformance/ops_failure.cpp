@@ -2,11 +2,11 @@
 // Operations on failure detection, heartbeats and the split-brain resolver.
 #include "registry.hpp"
 
+#include "cluster/sbr/lone_decider.hpp"
 #include <algorithm>
 #include <array>
 #include <map>
 #include <muster/cluster/failure/cross_dc_heartbeats.hpp>
-#include <muster/cluster/sbr/runtime.hpp>
 #include <set>
 
 namespace muster::conformance {
@@ -319,14 +319,11 @@ struct ScriptedLease {
     }
 };
 
-/// Drives an SbrRuntime through a script in virtual time.
+/// Drives the decider of an SbrRuntime through a script in virtual time.
 class ResolverScript {
 public:
     explicit ResolverScript(const json::object& config)
-        : lease_(ScriptedLease::parse(config)), runtime_(parse_node(text_field(config, "self")),
-                                                         own_data_center(config, {}, {}), settings(config)) {
-        runtime_.spare_nobody(); // the cases are Pekko's
-    }
+        : lease_(ScriptedLease::parse(config)), runtime_(setup(config)) {}
 
     void run(const json::object& step) {
         now_ms_ = number_field(step, "at");
@@ -351,8 +348,17 @@ private:
         return s;
     }
 
+    static DeciderSetup setup(const json::object& config) {
+        const SbrSettings s = settings(config);
+        return {.self = parse_node(text_field(config, "self")),
+                .data_center = own_data_center(config, {}, {}),
+                .strategy = s.make_strategy().value(),
+                .settings = s,
+                .indirect = SbrIndirect::All}; // the cases are Pekko's
+    }
+
     Now now() const { return {at_ms(now_ms_), WallTime{now_ms_}}; }
-    void tell(ClusterEvent event) { runtime_.on_event(event, now(), effects_); }
+    void tell(const ClusterEvent& event) { runtime_.on_events(std::span(&event, 1), now(), effects_); }
 
     template <class Event>
     void tell_each(const json::object& step) {
@@ -476,7 +482,7 @@ private:
     }
 
     ScriptedLease lease_;
-    SbrRuntime runtime_;
+    LoneDecider runtime_;
     std::int64_t now_ms_ = 0;
     std::map<UniqueAddress, Member> members_;
     std::set<UniqueAddress> unreachable_;

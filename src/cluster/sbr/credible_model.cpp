@@ -2,8 +2,8 @@
 #include "credible_model.hpp"
 
 #include "base/sorted_vector.hpp"
+#include "blame.hpp"
 #include "cluster/state/credibility.hpp"
-#include <muster/cluster/sbr/blame.hpp>
 
 namespace muster {
 namespace {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The decrees by which the electorate follows the membership (protocol.md §15.12). Pure functions.
+#include "blame.hpp"
 #include "cluster/protocol/electorate.hpp"
-#include <muster/cluster/sbr/blame.hpp>
 #include <muster/cluster/sbr/settings.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
 #include <muster/cluster/state/membership.hpp>

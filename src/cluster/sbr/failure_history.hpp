@@ -7,10 +7,10 @@
 /// *lasting* once it has stood for stable-after in total, since all members were last reachable. A *witness*
 /// is an observer that is not Down, and is reachable or heard. The records of other observers may be stale,
 /// and cost no member that answers.
+#include "blame.hpp"
 #include <cstdint>
 #include <deque>
 #include <map>
-#include <muster/cluster/sbr/blame.hpp>
 #include <optional>
 #include <utility>
 #include <vector>

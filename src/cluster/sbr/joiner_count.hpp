@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// blame() and verdict_of() with a choice of how joiners count. The installed functions count them against.
+#include "blame.hpp"
 #include <cstdint>
-#include <muster/cluster/sbr/blame.hpp>
 
 namespace muster {
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/sbr/provider.hpp>
 
-#include <muster/cluster/sbr/blame.hpp>
+#include "blame.hpp"
 #include <muster/cluster/sbr/model.hpp>
 #include <muster/cluster/sbr/settings.hpp>
 #include <muster/cluster/sbr/strategy.hpp>

@@ -2,10 +2,10 @@
 /// Whom the rows of a reachability table speak against, and what the resolver makes of it.
 #include "../sbr_support.hpp"
 
+#include "cluster/sbr/blame.hpp"
 #include <array>
 #include <bit>
 #include <gtest/gtest.h>
-#include <muster/cluster/sbr/blame.hpp>
 
 namespace muster::test {
 namespace {

@@ -51,7 +51,7 @@ public:
 private:
     void show_to(char host, const std::string& side, const Reachability& table) {
         Resolver& r = (*this)[host];
-        const SbrModel& model = r.runtime.model();
+        const SbrModel& model = r.runtime.view().model();
         std::vector<ClusterEvent> events;
         std::optional<UniqueAddress> leader;
         for (const Member& other : model.all_members()) {

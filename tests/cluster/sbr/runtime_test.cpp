@@ -15,6 +15,8 @@ using test::nodes;
 using test::Resolver;
 using test::rows;
 using test::settings_of;
+using test::setup_of;
+using test::sparing_nobody;
 using S = MemberStatus;
 using std::chrono::milliseconds;
 
@@ -56,6 +58,37 @@ TEST(SbrRuntime, MembersThatArePublishedTogetherAreKnownAsWhenTheyComeOneByOne) 
     for (const ClusterEvent& event : events) one_by_one.on_event(event, at(0), effects);
     EXPECT_EQ(told(together.model()), "a:Up b:Up c:Joining d:Up! e:Down! ");
     EXPECT_EQ(told(together.model()), told(one_by_one.model()));
+}
+
+TEST(SbrRuntime, ACopyDecidesByItself) {
+    Effects effects;
+    SbrRuntime original(node("a"), "default", settings_of("keep-majority", 1000));
+    for (const char* const host : {"a", "b", "c"}) original.on_event(MemberUp{member(host)}, at(0), effects);
+    original.on_event(LeaderChanged{{}, node("a")}, at(0), effects);
+
+    SbrRuntime copy = original;
+    copy.on_event(UnreachableMember{member("c")}, at(0), effects);
+    EXPECT_TRUE(std::holds_alternative<sbr_action::None>(original.tick(at(7000), effects)));
+    original = copy;
+    EXPECT_TRUE(std::holds_alternative<sbr_action::DownUnreachable>(copy.tick(at(7000), effects)));
+    EXPECT_TRUE(std::holds_alternative<sbr_action::DownUnreachable>(original.tick(at(7000), effects)));
+}
+
+TEST(SbrRuntime, CarriesADecisionOutOnceItHasTheLease) {
+    SbrSettings settings = settings_of("lease-majority", 1000);
+    settings.lease_implementation = "memory";
+    Effects effects;
+    SbrRuntime runtime(node("a"), "default", settings);
+    for (const char* const host : {"a", "b", "c"}) runtime.on_event(MemberUp{member(host)}, at(0), effects);
+    runtime.on_event(LeaderChanged{{}, node("a")}, at(0), effects);
+    runtime.on_event(UnreachableMember{member("c")}, at(0), effects);
+    runtime.tick(at(7000), effects);
+    ASSERT_TRUE(runtime.is_waiting_for_lease());
+
+    const std::uint64_t generation = std::get<effect::LeaseCheck>(effects.back()).generation;
+    const SbrAction action = runtime.on_lease(generation, LeaseOutcome::Held, at(7001), effects);
+    EXPECT_EQ(hosts(std::get<sbr_action::DownUnreachable>(action).nodes), "c");
+    EXPECT_FALSE(runtime.is_waiting_for_lease());
 }
 
 // --- when
@@ -138,7 +171,9 @@ TEST(SbrRuntime, JoiningLeavingRemovedSeenAndLeaderChangesDoNotRestartIt) {
 
 /// Of five nodes c is unreachable, which only a and b have heard.
 Resolver nothing_heard_of_d_and_e() {
-    Resolver r("a", settings_of("keep-majority", 1000));
+    DeciderSetup setup = setup_of("a", settings_of("keep-majority", 1000));
+    setup.detection_max = milliseconds{6000};
+    Resolver r{LoneDecider{setup}};
     r.up(0, "abcde");
     r.leader(0, "a");
     r.unreachable(0, "c");
@@ -157,7 +192,6 @@ TEST(SbrRuntime, WhoHasNotSeenTheGossipMayBeOnTheOtherSideAndIsWaitedFor) {
 
 TEST(SbrRuntime, WhoHasNotSeenTheGossipIsNotWaitedForForEver) {
     Resolver r = nothing_heard_of_d_and_e();
-    r.runtime.set_detection_max(milliseconds{6000});
     r.tick(7000);
     EXPECT_EQ(r.take_downs(), "");
     r.tick(7001);
@@ -186,7 +220,7 @@ TEST(SbrRuntime, SelfIsNeverUnreachableInItsOwnEyes) {
     Resolver r = three_nodes(settings_of("keep-majority"));
     r.unreachable(0, "a");
     r.tell(0, MemberDowned{member("a", S::Down)});
-    EXPECT_TRUE(r.runtime.model().unreachable().empty());
+    EXPECT_TRUE(r.runtime.view().model().unreachable().empty());
 }
 
 TEST(SbrRuntime, OtherDataCentersDoNotMatter) {
@@ -330,7 +364,7 @@ TEST(SbrRuntime, StopsWhenSelfIsRemoved) {
     Resolver r = three_nodes(settings_of("keep-majority"));
     r.unreachable(0, "c");
     r.removed(5, "a");
-    EXPECT_TRUE(r.runtime.is_stopped());
+    EXPECT_TRUE(r.runtime.view().is_stopped());
     r.tick(10);
     EXPECT_EQ(r.take_downs(), "");
 }
@@ -359,11 +393,9 @@ TEST(DownAllWhenUnstable, CountsFromTheFirstChangeAndActsOnEveryNode) {
 
 TEST(DownAllWhenUnstable, DoesNotCountTheTimeInWhichAJoinerGivesNoVerdict) {
     SbrSettings settings = unstable_settings(2000, 1000);
-    settings.strategy = "down-all";
     Resolver r = three_nodes(settings, "b");
-    r.runtime.consult_members();
     r.unreachable(0, "ac");
-    r.runtime.tick_electorate(at(10'000), r.effects);
+    r.runtime.tick_without_verdict(at(10'000));
     r.reachable(10'500, "a");
     EXPECT_EQ(r.runtime.explain(at(11'000)).since_first_change, milliseconds{500});
 }
@@ -431,7 +463,7 @@ TEST(OversleptResolver, DecidesAllTheSameWhenItIsAlwaysLate) {
     r.leader(0, "a");
     r.unreachable(1000, "c");
     std::int64_t ms = 22'000;
-    for (unsigned i = 0; i < SbrRuntime::oversleeps_excused; ++i, ms += 2000) {
+    for (unsigned i = 0; i < StableView::oversleeps_excused; ++i, ms += 2000) {
         r.runtime.overslept(at(ms));
         r.tick(ms);
     }
@@ -563,12 +595,12 @@ std::uint64_t ask_for_lease(Resolver& r) {
 TEST(LeaseRuntime, ActsWhenTheLeaseIsAcquired) {
     Resolver r = three_nodes(lease_settings());
     const auto acquire = ask_for_lease(r);
-    EXPECT_TRUE(r.runtime.is_waiting_for_lease());
+    EXPECT_TRUE(r.runtime.lease().is_waiting());
     EXPECT_TRUE(
         std::holds_alternative<sbr_action::DownUnreachable>(r.lease(12, acquire, LeaseOutcome::Held)));
     EXPECT_EQ(r.all<effect::Record>().at(0).decision->trigger, SbrTrigger::LeaseAcquired);
     EXPECT_EQ(r.take_downs(), "c");
-    EXPECT_FALSE(r.runtime.is_waiting_for_lease());
+    EXPECT_FALSE(r.runtime.lease().is_waiting());
 }
 
 TEST(LeaseRuntime, ActsAtOnceWhenTheLeaseIsHeldAlready) {
@@ -630,11 +662,11 @@ TEST(LeaseRuntime, EventsAreKeptWhileWaitingAndTicksDecideNothing) {
     r.unreachable(12, "b");
     r.tick(13);
     EXPECT_EQ(r.take_downs(), "");
-    EXPECT_EQ(hosts(r.runtime.model().unreachable()), "c");
+    EXPECT_EQ(hosts(r.runtime.view().model().unreachable()), "c");
     r.lease(14, acquire, LeaseOutcome::Held);
     // The decision was about c alone, since b became unreachable only afterwards.
     EXPECT_EQ(r.take_downs(), "c");
-    EXPECT_EQ(hosts(r.runtime.model().unreachable()), "bc");
+    EXPECT_EQ(hosts(r.runtime.view().model().unreachable()), "bc");
 }
 
 TEST(LeaseRuntime, AQuarantineWhileWaitingIsObeyedAfterwards) {
@@ -672,7 +704,7 @@ TEST(LeaseRuntime, IsLeftToAnotherMemberOfThisSideThatHasIt) {
     answer.watch = LeaseAnswer::Watch{lease_owner(node("b").address().host_port()), milliseconds{10},
                                       milliseconds{30'000}, milliseconds{1}};
     EXPECT_TRUE(std::holds_alternative<sbr_action::None>(r.lease(12, ask_for_lease(r), answer)));
-    EXPECT_FALSE(r.runtime.is_waiting_for_lease());
+    EXPECT_FALSE(r.runtime.lease().is_waiting());
     EXPECT_EQ(r.take_downs(), "");
     r.unreachable(20, "b");
     r.tick(30);
@@ -724,7 +756,7 @@ TEST(LeaseRuntime, AGrantThatNobodyKnowsToBeAliveIsAskedAboutUntilItEnds) {
     auto acquire = ask_for_lease(r);
     for (std::int64_t ms = 100; ms < 20'000; ms += 2000) {
         r.lease(ms, acquire, watching(10'000 + ms - 100));
-        EXPECT_TRUE(r.runtime.is_waiting_for_lease());
+        EXPECT_TRUE(r.runtime.lease().is_waiting());
         EXPECT_EQ(r.all<effect::SetTimer>().at(0).delay, Duration(milliseconds{2000}));
         EXPECT_TRUE(std::holds_alternative<sbr_action::None>(r.tick(ms + 1000)))
             << "longer than one operation may take";
@@ -776,10 +808,11 @@ TEST(LeaseRuntime, WhileItWatchesOneOperationStillHasItsOwnTimeOut) {
 
 TEST(LeaseRuntime, SaysWhoseGrantItWatchesAndForHowLong) {
     Resolver r = three_nodes(lease_settings());
-    EXPECT_EQ(r.runtime.lease_wait(at(0)), "");
+    EXPECT_EQ(r.runtime.lease().describe_wait(at(0).monotonic), "");
     r.lease(100, ask_for_lease(r), watching(10'000));
-    EXPECT_EQ(r.runtime.lease_wait(at(5100)), "the resolver waits for its lease: x:1 holds it, and no "
-                                              "renewal was seen for 15 s of the 30 s after which it expires");
+    EXPECT_EQ(r.runtime.lease().describe_wait(at(5100).monotonic),
+              "the resolver waits for its lease: x:1 holds it, and no "
+              "renewal was seen for 15 s of the 30 s after which it expires");
 }
 
 TEST(LeaseRuntime, ARemovedNodeAsksNoMoreAboutAGrantThatItWatched) {
@@ -814,8 +847,7 @@ TEST(LeaseRuntime, NobodyCallsTheSideUnstableWhileItsLeaderWatchesAGrant) {
     SbrSettings settings = lease_settings();
     settings.stable_after = milliseconds{20'000};
     settings.down_all_when_unstable = SbrSettings::Unstable::on();
-    Resolver follower("b", settings);
-    follower.runtime.spare_nobody();
+    Resolver follower = sparing_nobody("b", settings);
     follower.up(0, "abcd");
     follower.leader(0, "a");
     follower.unreachable(0, "c");
@@ -904,8 +936,8 @@ TEST(LeaseRuntime, OnlyTheLatestWholeTableEventIsKeptWhileWaiting) {
     Resolver r = three_nodes(lease_settings());
     const auto acquire = ask_for_lease(r);
     const ClusterEvent seen = SeenChanged{false, nodes("ab")};
-    for (std::size_t i = 0; i <= SbrRuntime::stash_max; ++i) r.tell(12, seen);
-    EXPECT_TRUE(r.runtime.is_waiting_for_lease());
+    for (std::size_t i = 0; i <= LeaseGate::stash_max; ++i) r.tell(12, seen);
+    EXPECT_TRUE(r.runtime.lease().is_waiting());
     r.lease(13, acquire, LeaseOutcome::Held);
     EXPECT_EQ(r.take_downs(), "c");
 }
@@ -914,8 +946,8 @@ TEST(LeaseRuntime, TooManyEventsWhileWaitingEndTheWaitOnTheSafeSide) {
     Resolver r = three_nodes(lease_settings());
     ask_for_lease(r);
     const ClusterEvent event = Convergence{true};
-    for (std::size_t i = 0; i <= SbrRuntime::stash_max; ++i) r.tell(12, event);
-    EXPECT_FALSE(r.runtime.is_waiting_for_lease());
+    for (std::size_t i = 0; i <= LeaseGate::stash_max; ++i) r.tell(12, event);
+    EXPECT_FALSE(r.runtime.lease().is_waiting());
     EXPECT_TRUE(r.logged(sbr_code::stash_full));
     EXPECT_EQ(r.take_downs(), "ba");
 }
@@ -935,10 +967,10 @@ TEST(QuorumObserver, IsToldTheEdgesOnly) {
     EXPECT_EQ(observer->calls, "");
     r.unreachable(0, "c");
     EXPECT_EQ(observer->calls, "");
-    EXPECT_TRUE(r.runtime.has_quorum());
+    EXPECT_TRUE(r.runtime.view().has_quorum());
     r.unreachable(1, "b");
     EXPECT_EQ(observer->calls, "L");
-    EXPECT_FALSE(r.runtime.has_quorum());
+    EXPECT_FALSE(r.runtime.view().has_quorum());
     r.reachable(2, "b");
     EXPECT_EQ(observer->calls, "LR");
     r.reachable(3, "c");
@@ -952,7 +984,7 @@ TEST(QuorumObserver, IsToldOfALossThatNobodyElseHasSeenWhenItLasts) {
     Resolver r = three_nodes(settings_of("keep-majority", 20'000));
     const auto observer = std::make_shared<Observer>();
     r.runtime.add_quorum_observer(observer);
-    r.runtime.on_event(SeenChanged{false, {r.runtime.model().self()}}, at(0), r.effects);
+    r.tell(0, SeenChanged{false, {r.runtime.view().self()}});
     r.unreachable(0, "bc"); // a node that comes back still says so
     r.reachable(5, "bc");
     EXPECT_EQ(observer->calls, "");

@@ -43,13 +43,13 @@ protected:
         history.observe(model(), 20s, Instant{});
     }
 
-    const SbrModel& model() const { return leader.runtime.model(); }
+    const SbrModel& model() const { return leader.runtime.view().model(); }
 
     /// Fires the timer, and delivers the replies. Returns how many members were asked.
     std::size_t poll() {
         Effects out;
         now += 200ms;
-        early.on_timer({leader.runtime, history, Instant{}, 5s, now}, {}, out);
+        early.on_timer({leader.runtime.view(), history, Instant{}, 5s, now}, {}, out);
         std::size_t asked = 0;
         for (const Effect& effect : out) {
             const auto* const send = std::get_if<effect::Send>(&effect);

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // The roll call of a large cluster, whose members share their answers (protocol.md §15.5).
 #include "../sbr_support.hpp"
+#include "cluster/sbr/blame.hpp"
 #include "cluster/sbr/bystander.hpp"
 #include "cluster/sbr/electorate.hpp"
 #include "cluster/sbr/roll_call.hpp"
 #include <array>
 #include <gtest/gtest.h>
 #include <map>
-#include <muster/cluster/sbr/blame.hpp>
 #include <random>
 
 namespace muster::test::shared_roll_calls {
@@ -346,13 +346,12 @@ TEST(ClearMajority, WithoutAnElectorateImpliesAVerdictThatKeepsThisNode) {
 }
 
 TEST(ClearMajority, IsNoQuorumWhereAllIndirectlyConnectedMembersMeanDownAll) {
-    Resolver resolver{"i", settings_of("keep-majority", 20'000)};
-    resolver.runtime.spare_nobody();
+    Resolver resolver = sparing_nobody("i", settings_of("keep-majority", 20'000));
     resolver.up(0, "abcdefghi");
     resolver.unreachable(0, "bc");
     resolver.tell(0, ReachabilityChanged{rows({{"a", "b"}, {"b", "c"}})});
-    ASSERT_EQ(downs(KeepMajorityStrategy{}, resolver.runtime.model()), "abcdefghi");
-    EXPECT_FALSE(resolver.runtime.has_quorum());
+    ASSERT_EQ(downs(KeepMajorityStrategy{}, resolver.runtime.view().model()), "abcdefghi");
+    EXPECT_FALSE(resolver.runtime.view().has_quorum());
 }
 
 TEST(ElectorCounts, ThoseWhoAnswerAreAQuorumExactlyIfTheStrategyKeepsThem) {

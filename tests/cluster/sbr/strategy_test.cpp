@@ -305,10 +305,10 @@ TEST(SbrModel, FromAStateIsWhatItsEventsWouldHaveBuilt) {
 
     test::Resolver resolver("a", test::settings_of("keep-majority"));
     for (const ClusterEvent& event : diff_events(nullptr, &state)) resolver.tell(0, event);
-    EXPECT_EQ(resolver.runtime.model().unreachable(), model.unreachable());
-    EXPECT_EQ(resolver.runtime.model().seen_by(), model.seen_by());
-    EXPECT_EQ(resolver.runtime.model().downable(), model.downable());
-    EXPECT_TRUE(resolver.runtime.model().reachability() == model.reachability());
+    EXPECT_EQ(resolver.runtime.view().model().unreachable(), model.unreachable());
+    EXPECT_EQ(resolver.runtime.view().model().seen_by(), model.seen_by());
+    EXPECT_EQ(resolver.runtime.view().model().downable(), model.downable());
+    EXPECT_TRUE(resolver.runtime.view().model().reachability() == model.reachability());
 }
 
 TEST(SplitBrainResolver, DecidesOnAStateAndStaysWhileEverybodyIsReachable) {

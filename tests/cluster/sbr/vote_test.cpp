@@ -121,7 +121,7 @@ TEST(ResolverVote, LeavesTheWaitForRivalsOutOfItsTimeoutOnlyWhereTheRollCallStop
 
 TEST(ResolverVote, GivesAProposerItsWholeTimeAgainWhenAnotherDecreeHasBeenChosen) {
     Voters v("abcde");
-    const SbrRuntime& view = v['a'].runtime;
+    const StableView& view = v['a'].runtime.view();
     const UniqueAddress self = member_at('a').unique_address();
     const UniqueAddress rival = member_at('b').unique_address();
     Consultation consultation(self);
@@ -318,7 +318,7 @@ TEST(ResolverPoll, WaitsForAnAccusersFailedProbe) {
 TEST(ResolverPoll, HoldsBackTheInstabilityGuardUntilAProbeHasFailed) {
     SbrSettings settings = settings_of("down-all", 2000);
     settings.down_all_when_unstable = SbrSettings::Unstable::on();
-    Voters v("abc", settings);
+    Pollers v("abc", settings);
     v.split("b");
     v.lose("b", "c");
     v['b'].leader(0, "a");

@@ -2,6 +2,8 @@
 #pragma once
 // Resolvers that poll and vote over a network that the test controls. Gossip is up to the test as well.
 #include "../sbr_support.hpp"
+#include "cluster/sbr/polling_decider.hpp"
+#include "cluster/sbr/voting_decider.hpp"
 #include <deque>
 #include <functional>
 #include <map>
@@ -16,14 +18,17 @@ inline Member member_at(char host) {
     return member(name_of_host(host), MemberStatus::Up, {"muster:failover"});
 }
 
-class Voters {
+template <class Decider>
+class Consulting {
 public:
+    using Resolver = Driven<Decider>;
+
     /// All of `hosts` are Up, and stable-after is 2 s.
-    explicit Voters(const std::string& hosts,
-                    const SbrSettings& settings = settings_of("keep-majority", 2000)) {
+    explicit Consulting(const std::string& hosts,
+                        const SbrSettings& settings = settings_of("keep-majority", 2000)) {
         for (const char host : hosts) {
-            Resolver& r = resolvers_.try_emplace(host, name_of_host(host), settings).first->second;
-            r.runtime.consult_members();
+            Resolver& r =
+                resolvers_.try_emplace(host, make(setup_of(name_of_host(host), settings))).first->second;
             for (const char up : hosts) r.tell(0, MemberUp{member_at(up)});
             r.leader(0, hosts.substr(0, 1));
         }
@@ -92,6 +97,13 @@ public:
     };
 
 private:
+    static Decider make(const DeciderSetup& setup) {
+        if constexpr (std::is_same_v<Decider, VotingDecider>)
+            return VotingDecider{setup, VotingDecider::Quorums::ByStatuses};
+        else
+            return Decider{setup};
+    }
+
     void collect(char host) {
         Resolver& r = (*this)[host];
         for (const Effect& effect : std::exchange(r.effects, {})) {
@@ -132,5 +144,8 @@ private:
     std::map<std::pair<char, std::string_view>, std::uint64_t> counts_;
     std::int64_t now_ = 0;
 };
+
+using Voters = Consulting<VotingDecider>;
+using Pollers = Consulting<PollingDecider>;
 
 } // namespace muster::test::voting

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "rules.hpp"
 
+#include "cluster/sbr/blame.hpp"
 #include "cluster/sbr/electorate.hpp"
 #include "cluster/sbr/paxos.hpp"
 #include "cluster/state/voters.hpp"
 #include <algorithm>
 #include <bit>
-#include <muster/cluster/sbr/blame.hpp>
 #include <utility>
 
 namespace muster::vote_model {
