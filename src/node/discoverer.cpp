@@ -90,9 +90,9 @@ result<void> validate_discovery(const DaemonConfig& config) {
 
 void Discoverer::start() {
     if (!config_.discovery) return;
-    core_.set_discovery_coverage(config_.discovery->node_coverage());
-    feed_(
-        [&](const Now& now, Effects& out) { core_.join_by_discovery(config_.discovery->name(), now, out); });
+    feed_([&](const Now& now, Effects& out) {
+        core_.join_by_discovery(config_.discovery->name(), config_.discovery->node_coverage(), now, out);
+    });
     tasks_.spawn(poll());
 }
 

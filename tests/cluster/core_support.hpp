@@ -47,9 +47,10 @@ inline RandomSource random_source() {
 }
 
 inline ClusterCore core_with(const UniqueAddress& self, Gossip gossip, ClusterSettings settings = {},
-                             ClusterCore::Restored restored = {}) {
+                             ClusterCore::Restored restored = {}, CoreOptions options = {}) {
     restored.gossip = std::make_shared<const Gossip>(std::move(gossip));
-    return ClusterCore::with_state(self, std::move(settings), random_source(), std::move(restored), at());
+    return ClusterCore::with_state(self, std::move(settings), random_source(), std::move(restored), at(),
+                                   std::move(options));
 }
 
 template <class M>

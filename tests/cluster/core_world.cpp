@@ -55,7 +55,8 @@ CoreWorld::Node& CoreWorld::start(std::size_t index) {
     node.alive = true;
     ClusterSettings own = settings;
     if (data_centers > 1) own.multi_dc.self_data_center = "dc" + std::to_string(index % data_centers);
-    node.core = std::make_unique<ClusterCore>(UniqueAddress(address, next_uid()), own, random_source());
+    node.core =
+        std::make_unique<ClusterCore>(UniqueAddress(address, next_uid()), own, random_source(), options);
     node.core->check_invariants(true);
     if (resolver) {
         node.resolver = std::make_unique<removal::Resolver>(*node.core, *resolver);

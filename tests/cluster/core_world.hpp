@@ -74,7 +74,7 @@ public:
     };
 
     // --- what happens to nodes
-    /// Starts a new process at the index-th address, with the world's present `settings`.
+    /// Starts a new process at the index-th address, with the world's present `settings` and `options`.
     Node& start(std::size_t index);
     void join(std::size_t index, std::size_t to);
     void join_seeds(std::size_t index, const std::vector<std::size_t>& seeds);
@@ -113,6 +113,7 @@ public:
     Network network;
     Random random;
     ClusterSettings settings;
+    CoreOptions options;
     /// If set, each new node has a resolver beside its core.
     std::optional<removal::Resolver::Options> resolver;
     /// Nodes alternate between this many data centers.

@@ -567,39 +567,42 @@ ConfigCompat config_of(const json::object& side) {
     return config;
 }
 
-const Operation config_check{
-    "config_check", [](const json::object& given) -> Outcome {
-        // A member with one configuration, a joiner with the other: the whole
-        // conversation.
-        const UniqueAddress member = parse_node("a:1#1");
-        const UniqueAddress joiner = parse_node("b:1#2");
-        ClusterCore here(member, ClusterSettings{}, random_of(1), config_of(object_field(given, "a")));
-        ClusterCore there(joiner, ClusterSettings{}, random_of(2), config_of(object_field(given, "b")));
-        Effects mine;
-        Effects theirs;
-        here.join(member.address(), at(), mine);
-        there.join_seed_nodes({member.address()}, at(), theirs);
-        const auto deliver = [](const Effects& from, const UniqueAddress& to, ClusterCore& core,
-                                Effects& out) {
-            for (const Effect& e : from) {
-                const auto* send = std::get_if<effect::Send>(&e);
-                if (send != nullptr && send->to.address == to.address())
-                    core.on_message(send->message, at().monotonic, at(), out);
-            }
-        };
-        mine.clear();
-        deliver(theirs, member, here, mine);
-        theirs.clear();
-        deliver(mine, joiner, there, theirs);
-        for (const Effect& e : theirs) {
-            const auto* shutdown = std::get_if<effect::Shutdown>(&e);
-            if (shutdown != nullptr && shutdown->reason == ShutdownReason::IncompatibleConfiguration)
-                return "incompatible";
-            const auto* send = std::get_if<effect::Send>(&e);
-            if (send != nullptr && std::holds_alternative<Join>(send->message)) return "compatible";
-        }
-        return "none";
-    }};
+const Operation config_check{"config_check", [](const json::object& given) -> Outcome {
+                                 // A member with one configuration, a joiner with the other: the whole
+                                 // conversation.
+                                 const UniqueAddress member = parse_node("a:1#1");
+                                 const UniqueAddress joiner = parse_node("b:1#2");
+                                 ClusterCore here(member, ClusterSettings{}, random_of(1),
+                                                  {.config = config_of(object_field(given, "a"))});
+                                 ClusterCore there(joiner, ClusterSettings{}, random_of(2),
+                                                   {.config = config_of(object_field(given, "b"))});
+                                 Effects mine;
+                                 Effects theirs;
+                                 here.join(member.address(), at(), mine);
+                                 there.join_seed_nodes({member.address()}, at(), theirs);
+                                 const auto deliver = [](const Effects& from, const UniqueAddress& to,
+                                                         ClusterCore& core, Effects& out) {
+                                     for (const Effect& e : from) {
+                                         const auto* send = std::get_if<effect::Send>(&e);
+                                         if (send != nullptr && send->to.address == to.address())
+                                             core.on_message(send->message, at().monotonic, at(), out);
+                                     }
+                                 };
+                                 mine.clear();
+                                 deliver(theirs, member, here, mine);
+                                 theirs.clear();
+                                 deliver(mine, joiner, there, theirs);
+                                 for (const Effect& e : theirs) {
+                                     const auto* shutdown = std::get_if<effect::Shutdown>(&e);
+                                     if (shutdown != nullptr &&
+                                         shutdown->reason == ShutdownReason::IncompatibleConfiguration)
+                                         return "incompatible";
+                                     const auto* send = std::get_if<effect::Send>(&e);
+                                     if (send != nullptr && std::holds_alternative<Join>(send->message))
+                                         return "compatible";
+                                 }
+                                 return "none";
+                             }};
 
 } // namespace
 } // namespace muster::conformance

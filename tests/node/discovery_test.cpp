@@ -423,7 +423,7 @@ TEST_F(Discovered, ASupporterThatManyNodesAskDoesNotFloodItsProposer) {
     ClusterCore core({world.address_of(1), Uid{2}}, settings, [] { return std::uint64_t{1}; });
     const Now now{world.network.now(), world.network.wall_now()};
     Effects out;
-    core.join_by_discovery("scripted", now, out);
+    core.join_by_discovery("scripted", DiscoveryCoverage::Partial, now, out);
     core.on_discovered({proposer.address(), core.self().address()}, {}, now, out);
     core.on_message(BootstrapRequest{proposer, 1}, now.monotonic, now, out);
     for (int i = 0; i < 100; ++i) core.on_message(InitJoin{world.address_of(2), {}}, now.monotonic, now, out);

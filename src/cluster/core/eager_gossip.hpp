@@ -82,9 +82,7 @@ public:
     void on_forward_timer(Instant now, Effects& out) {
         if (const auto due = std::exchange(forward_at_, std::nullopt)) health_.on_timer(*due, now, out);
     }
-    enum class Due : std::uint8_t { Acks, UnknownAcks, Repair };
-    /// EagerRepair. The acks that came are installed first, whatever is due.
-    Due on_repair_timer(std::uint64_t number) noexcept;
+    void on_apply_acks_timer() noexcept { acks_timer_ = false; }
     void repair(Instant now, Effects& out);
     /// The senders of acks of versions not held here, with the version. Forgets strangers.
     std::vector<std::pair<UniqueAddress, Hash128>> take_unknown_acks();

@@ -26,8 +26,6 @@ public:
     /// always late, or a member that accepts connections but sends no heartbeat, would block every decision.
     static constexpr unsigned stalls_max = 5;
     static constexpr unsigned replies_max = 10;
-    /// The number of its CoreTimer::Evidence.
-    static constexpr std::uint64_t timer_number = 1;
 
     Prober(const CoreState& core, const PeerLinks& links, const HeartbeatMonitor& heartbeats,
            LocalHealth& health, DialBudget& dials) noexcept

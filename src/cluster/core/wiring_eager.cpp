@@ -57,22 +57,22 @@ void ClusterCore::Impl::apply_acks(const Now& now, Effects& out) {
     publish(now, out);
 }
 
-void ClusterCore::Impl::on_repair_timer(std::uint64_t number, const Now& now, Effects& out) {
+void ClusterCore::Impl::on_eager_timer(CoreTimer timer, const Now& now, Effects& out) {
     if (!is_initialized()) return;
-    const EagerGossip::Due due = eager.on_repair_timer(number);
+    if (timer == CoreTimer::ApplyAcks) eager.on_apply_acks_timer();
+    if (timer == CoreTimer::Announce) eager.look_again();
     apply_acks(now, out); // who is to be repaired, too, depends on it
-    switch (due) {
-    case EagerGossip::Due::Acks: break;
-    case EagerGossip::Due::UnknownAcks:
-        for (const auto& [node, version] : eager.take_unknown_acks()) {
-            if (!is_member(node)) {
-                admission.answer_not_member(node, now, out);
-            } else if (version != gossip().version_id() && !eager.tells(node)) {
-                sender.send_status(node, out);
-            }
+    if (timer == CoreTimer::UnknownAcks) answer_unknown_acks(now, out);
+    if (timer == CoreTimer::EagerRepair) eager.repair(now.monotonic, out);
+}
+
+void ClusterCore::Impl::answer_unknown_acks(const Now& now, Effects& out) {
+    for (const auto& [node, version] : eager.take_unknown_acks()) {
+        if (!is_member(node)) {
+            admission.answer_not_member(node, now, out);
+        } else if (version != gossip().version_id() && !eager.tells(node)) {
+            sender.send_status(node, out);
         }
-        break;
-    case EagerGossip::Due::Repair: eager.repair(now.monotonic, out); break;
     }
 }
 

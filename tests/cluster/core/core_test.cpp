@@ -118,8 +118,7 @@ TEST(Joining, EndsWithJoinUnsuccessfulAtTheOverallDeadline) {
 }
 
 TEST(Joining, WaitsForItsAppVersion) {
-    ClusterCore core(b, ClusterSettings{}, random_source());
-    core.expect_app_version();
+    ClusterCore core(b, ClusterSettings{}, random_source(), {.awaits_app_version = true});
     Effects out;
     core.join(a.address(), at(), out);
     EXPECT_TRUE(sent<Join>(out).empty());
@@ -204,8 +203,7 @@ TEST(JoinRequest, IsIgnoredByWhoIsExitingOrDownOrHasNoAppVersion) {
         ClusterCore core = core_with(a, gossip_of({member(a, s, 1), up(b, 2)}, {a}));
         EXPECT_TRUE(sent<Welcome>(tell(core, Join{c, {}, {}})).empty());
     }
-    ClusterCore core = core_with(a, gossip_of({up(a, 1)}, {a}));
-    core.expect_app_version();
+    ClusterCore core = core_with(a, gossip_of({up(a, 1)}, {a}), {}, {}, {.awaits_app_version = true});
     EXPECT_EQ(counted(tell(core, Join{c, {}, {}}), "cluster.join.ignored.app_version"), 1U);
 }
 
@@ -279,8 +277,8 @@ TEST(NotMember, MakesANodeWhoseWelcomerDiedJoinAgain) {
 TEST(NotMember, MakesANodeJoinAgainOnlyIfTheSenderIsInItsCluster) {
     const ClusterId own{7, 1};
     for (const ClusterId& theirs : {own, ClusterId{8, 1}}) {
-        ClusterCore core = core_with(b, gossip_of({up(a, 1), member(b, MemberStatus::Joining)}, {b}));
-        core.watch_for_other_clusters();
+        ClusterCore core = core_with(b, gossip_of({up(a, 1), member(b, MemberStatus::Joining)}, {b}), {}, {},
+                                     {.watches_for_other_clusters = true});
         tell(core, ClusterInfo{a, b, 0, {.is_member = true, .cluster = own}});
 
         const Effects asked = tell(core, NotMember{a, b});
@@ -296,7 +294,8 @@ TEST(ConfigCheck, WithoutEnforcementWarnsAndJoins) {
     for (const bool enforce : {true, false}) {
         ClusterSettings settings;
         settings.enforce_config_on_join = enforce;
-        ClusterCore joiner(b, settings, random_source(), ConfigCompat::cluster("sbr", "keep-majority"));
+        ClusterCore joiner(b, settings, random_source(),
+                           {.config = ConfigCompat::cluster("sbr", "keep-majority")});
         Effects out;
         joiner.join_seed_nodes({a.address()}, at(), out);
         out = tell(joiner, InitJoinAck{a.address(), ConfigCheck::Incompatible, {}});
@@ -308,7 +307,8 @@ TEST(ConfigCheck, WithoutEnforcementWarnsAndJoins) {
 
 TEST(ConfigCheck, ComparesWhatTheMemberSentAsWell) {
     // The member found nothing wrong, but its own value differs: both directions are checked.
-    ClusterCore joiner(b, ClusterSettings{}, random_source(), ConfigCompat::cluster("sbr", "keep-majority"));
+    ClusterCore joiner(b, ClusterSettings{}, random_source(),
+                       {.config = ConfigCompat::cluster("sbr", "keep-majority")});
     Effects out;
     joiner.join_seed_nodes({a.address()}, at(), out);
     const ConfigDigests theirs{
@@ -324,10 +324,12 @@ TEST(ConfigCheck, TheRefusedJoinerNamesTheKeysAsTheMemberDoes) {
                 if (line.code == code && field.name == "keys") return std::string(field.value);
         return {};
     };
-    ClusterCore member(a, ClusterSettings{}, random_source(), ConfigCompat::cluster("sbr", "down-all"));
+    ClusterCore member(a, ClusterSettings{}, random_source(),
+                       {.config = ConfigCompat::cluster("sbr", "down-all")});
     Effects out;
     member.join(a.address(), at(), out);
-    ClusterCore joiner(b, ClusterSettings{}, random_source(), ConfigCompat::cluster("sbr", "keep-majority"));
+    ClusterCore joiner(b, ClusterSettings{}, random_source(),
+                       {.config = ConfigCompat::cluster("sbr", "keep-majority")});
     out.clear();
     joiner.join_seed_nodes({a.address()}, at(), out);
     const Effects asked = tell(member, sent<InitJoin>(out).at(0));

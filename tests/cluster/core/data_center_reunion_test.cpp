@@ -59,12 +59,11 @@ TEST_F(ReunionTest, RefusesASenderThatHasRemovedThisNode) {
 }
 
 TEST_F(ReunionTest, TheCoreMergesTheGossipOfANodeThatItsProbeHasVerified) {
-    ClusterCore whole{a, ClusterSettings{}, random_source()};
+    ClusterCore whole{a, ClusterSettings{}, random_source(), {.watches_for_other_clusters = true}};
     Effects out;
     const auto receive = [&](const ClusterMessage& message) {
         whole.on_message(message, at().monotonic, at(), out);
     };
-    whole.watch_for_other_clusters();
     whole.join(a.address(), at(), out);
     receive(Join{c, {dc_role("west")}, {}});
 

@@ -94,8 +94,8 @@ TEST(EagerGossipSubject, AnAckOfWhatNeverCameIsHandedOutAndStrangersForgotten) {
     const UniqueAddress stranger = muster::testing::node("x");
     node.eager.on_ack(node.ack(stranger, Hash128{1, 1}), at().monotonic, node.out);
     node.eager.on_ack(node.ack(b, Hash128{1, 1}), at().monotonic, node.out);
-    EXPECT_EQ(of_type<effect::SetTimer>(node.out).size(), 1U); // for both
-    EXPECT_EQ(node.eager.on_repair_timer(1), EagerGossip::Due::UnknownAcks);
+    ASSERT_EQ(of_type<effect::SetTimer>(node.out).size(), 1U); // for both
+    EXPECT_EQ(of_type<effect::SetTimer>(node.out)[0].key.timer, CoreTimer::UnknownAcks);
     EXPECT_EQ(node.eager.take_unknown_acks().size(), 2U);
     EXPECT_FALSE(node.books.has_acked(stranger));
     EXPECT_TRUE(node.books.has_acked(b));
@@ -543,9 +543,8 @@ TEST(EagerGossipSubject, ConvergedWaitsOneHoldLimitInAllHoweverManyVersionsFollo
     const effect::SetTimer timer = of_type<effect::SetTimer>(leader.out).back();
     EXPECT_EQ(timer.delay, milliseconds{100});
 
-    const auto& [kind, number] = timer.key;
-    EXPECT_EQ(kind, CoreTimer::EagerRepair);
-    EXPECT_EQ(leader.eager.on_repair_timer(number), EagerGossip::Due::Acks);
+    EXPECT_EQ(timer.key.timer, CoreTimer::Announce);
+    leader.eager.look_again();
     EXPECT_TRUE(leader.looks_and_announces(milliseconds{1600}));
     EXPECT_FALSE(leader.announces(leader.with_joiner("z"), milliseconds{1700})) << "a new wait begins";
 }

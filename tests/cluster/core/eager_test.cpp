@@ -460,7 +460,7 @@ TEST(EagerRules, WhatComesTooSoonIsSentTogetherALittleLater) {
 TEST(EagerRules, AnAckOfAVersionThatNeverCameIsAnsweredByAStatusAfterAWhile) {
     ClusterCore core = core_in('a', cluster_of("abc", "abc"));
     EXPECT_EQ(told<GossipStatus>(tell(core, SeenAck{host('b'), host('a'), Hash128{1, 2}})), "");
-    EXPECT_EQ(told<GossipStatus>(fire(core, {CoreTimer::EagerRepair, 1}, milliseconds{10})), "b");
+    EXPECT_EQ(told<GossipStatus>(fire(core, {CoreTimer::UnknownAcks, 0}, milliseconds{10})), "b");
 }
 
 TEST(EagerRules, TalkBackIsAnAckOnceAndThenTheFullGossip) {

@@ -86,7 +86,6 @@ bool counted(const Effects& effects, std::string_view id) {
 class ProvenJoin : public ::testing::Test {
 protected:
     ProvenJoin() {
-        core.expect_proofs();
         core.join(self.address(), at(), out);
         out.clear();
     }
@@ -94,7 +93,7 @@ protected:
     void receive(const ClusterMessage& m, Duration d = {}) { core.on_message(m, start + d, at(d), out); }
     void link(const UniqueAddress& n, LinkEvent e, Duration d = {}) { core.on_link(n, e, at(d), out); }
 
-    ClusterCore core{self, ClusterSettings{}, [] { return 0U; }};
+    ClusterCore core{self, ClusterSettings{}, [] { return 0U; }, {.link_cost = LinkCost::Plain}};
     Effects out;
 };
 

@@ -12,11 +12,12 @@ namespace {
 /// A whole core on node a, which accuses `accused` from time 0 on. It gets only the
 /// prober's timer.
 struct Accuser {
-    explicit Accuser(const std::vector<UniqueAddress>& accused) : core(restored(accused)) {
+    explicit Accuser(const std::vector<UniqueAddress>& accused, CoreOptions options = {})
+        : core(restored(accused, std::move(options))) {
         core.tick_leader_actions(at(), out);
         take_effects();
     }
-    static ClusterCore restored(const std::vector<UniqueAddress>& accused) {
+    static ClusterCore restored(const std::vector<UniqueAddress>& accused, CoreOptions options) {
         ClusterCore::Restored state;
         Reachability records;
         std::vector<UniqueAddress> nodes{a};
@@ -26,7 +27,7 @@ struct Accuser {
             state.last_heartbeats[n] = at().monotonic - seconds{60};
         }
         state.gossip = std::make_shared<const Gossip>(all_up(nodes).with_reachability(records));
-        return ClusterCore::with_state(a, {}, random_source(), std::move(state), at());
+        return ClusterCore::with_state(a, {}, random_source(), std::move(state), at(), std::move(options));
     }
     void take_effects() {
         for (const auto& probe : of_type<effect::Probe>(out)) probes.emplace_back(now, probe.node);
@@ -49,7 +50,7 @@ struct Accuser {
     }
     bool confirms_b() const { return core.confirmed_unreachable(at(now).monotonic) == std::vector{b}; }
 
-    static constexpr TimerKey timer{CoreTimer::Evidence, Prober::timer_number};
+    static constexpr TimerKey timer{CoreTimer::Probe, 0};
     ClusterCore core;
     Effects out;
     Duration now{};
@@ -113,8 +114,7 @@ TEST(Probes, ConfirmAnAccusationAfterTheirTimeout) {
 }
 
 TEST(Probes, TimeOutSoonerWithAShortRemovalMargin) {
-    Accuser node({b});
-    node.core.expect_removal_margin(milliseconds{400});
+    Accuser node({b}, {.removal_margin = milliseconds{400}});
     node.run_for(milliseconds{100});
     EXPECT_TRUE(node.confirms_b());
 }

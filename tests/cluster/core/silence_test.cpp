@@ -82,12 +82,12 @@ INSTANTIATE_TEST_SUITE_P(Nodes, Silence, ::testing::Values(2U, 3U, 5U, 10U, 30U)
 
 TEST(SilenceWhereLinksHaveToBeMade, OfOneOfAFewJoinersIsSaidWithoutTheGraceOfAMassJoin) {
     CoreWorld world{7, ClusterSettings{}};
+    world.options = {.link_cost = LinkCost::Plain, .first_link_time = seconds{10}};
     world.filter = [](std::size_t from, std::size_t to, const ClusterMessage&) {
         return std::min(from, to) == 0 || std::max(from, to) != 3; // only 0, who lets it in, is linked with 3
     };
     for (std::size_t i = 0; i < 4; ++i) {
         world.start(i);
-        world.node(i).core->expect_links(LinkCost::Plain, seconds{10});
         world.join(i, 0);
     }
     world.run_for(seconds{2});

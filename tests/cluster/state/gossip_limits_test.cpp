@@ -143,8 +143,7 @@ TEST(JoinLimits, ThreeJoinsOfSixMegabytesAdmitNobodyAndTheirSendersHearWhy) {
 
 TEST(JoinLimits, AJoinerWithAnUnprovenAddressGetsNoAnswer) {
     // Anybody can forge this Join. A refusal would make the owner of the address stop.
-    ClusterCore core = core_with(a, gossip_of({up(a, 1)}, {a}));
-    core.expect_proofs();
+    ClusterCore core = core_with(a, gossip_of({up(a, 1)}, {a}), {}, {}, {.link_cost = LinkCost::Plain});
     const Effects out = tell(core, Join{b, {std::string(1000, 'x')}, {}});
     EXPECT_EQ(counted(out, "cluster.join.ignored.limits"), 1U);
     EXPECT_TRUE(sent<JoinRefused>(out).empty());

@@ -14,15 +14,19 @@
 
 namespace muster {
 
-/// One-shot timers of the core, named by purpose and, where there are many of one, by a number that the core
-/// chose.
+/// One-shot timers of the core, named by purpose and, where one purpose has several at a time, by a
+/// number that the core chose.
 enum class CoreTimer : std::uint8_t {
     GossipSpeedUp,               ///< the extra rounds at 1/3 and 2/3 (protocol.md §6.5)
     ExpectFirstCrossDcHeartbeat, ///< §13
     EagerForward,                ///< §6.6
-    EagerRepair,
+    EagerRepair,                 ///< resends a change to the members that have not acknowledged it
+    UnknownAcks,                 ///< answers the acks of versions that have not arrived here
+    ApplyAcks,                   ///< the leader installs the acks that it has gathered
+    Announce,                    ///< the end of the time for which the leader withholds a change
     JoinBatch,
     Evidence,          ///< §12.7, rank delay
+    Probe,             ///< §12.10
     Beat,              ///< §12.8: whatever mutual monitoring has to do next
     QuarantineRemoved, ///< §16
     LeaseDelay,        ///< §15.3 lease-majority
@@ -30,6 +34,7 @@ enum class CoreTimer : std::uint8_t {
     Farewell,
     LeaveAgain,   ///< §11.1: a merge undid the own leave
     SeedContact,  ///< §5.7
+    Sides,        ///< §5.14: drives SideSearch and SideMeeting
     EarlyVerdict, ///< the resolver's, §15.11
     RecordWindow, ///< §12.4: the end of a monitor's batch of records
 };

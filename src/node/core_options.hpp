@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// What a node's configuration and transport mean for its protocol core.
+#include <muster/cluster/core/core.hpp>
+#include <muster/node/daemon.hpp>
+#include <muster/transport/transport.hpp>
+
+namespace muster {
+
+/// `config` is valid, and its dependent settings are resolved.
+CoreOptions core_options(const DaemonConfig& config, const ClusterTransport& transport);
+
+} // namespace muster
