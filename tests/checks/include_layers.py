@@ -98,8 +98,6 @@ ALLOWED = {
     'testing': {'base'},
     'runtime': {'base', 'net', 'uring', 'net/asio'},
     'umbrella': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'runtime'},
-    # Headers at their old paths, kept for programs outside.
-    'moved': CLUSTER | {'node'},
 }
 # The other tools, examples, benchmarks and tests are users: they may include everything.
 USERS = {'user'}
@@ -118,7 +116,6 @@ RULES = {
     'private': 'an installed header includes no private header of src/',
     'pure': 'cluster, transport/link and sim read no clock and use no distribution of the standard library',
     'once': 'every header says #pragma once',
-    'moved': 'nothing here includes a header by its old path',
     'room': 'every file of cluster is in a room',
     'actors': 'a folder of entities/runtime includes only those below it',
 }
@@ -132,7 +129,7 @@ def layer_of(path):
     if parts[:2] == ('include', 'muster'):
         rest = parts[2:]
         if len(rest) == 1:
-            return {'runtime.hpp': 'runtime', 'muster.hpp': 'umbrella', 'wire.hpp': 'umbrella',
+            return {'runtime.hpp': 'runtime', 'muster.hpp': 'umbrella',
                     'atomr_cluster.hpp': 'umbrella'}.get(rest[0], 'base')
     elif parts[0] == 'src':
         rest = parts[1:]
@@ -148,8 +145,6 @@ def layer_of(path):
         # Files named world* (or in a folder of that name) drive whole nodes; the rest is the simulated Runtime.
         return 'sim/world' if rest[1].startswith('world') else 'sim/runtime'
     if rest[0] == 'cluster':
-        if len(rest) == 2:
-            return 'moved' if parts[0] == 'include' else None
         return f'cluster/{rest[1]}' if rest[1] in {room.split('/')[1] for room in ROOMS} else None
     if parts[:3] == ('src', 'entities', 'shards'):
         return {'protocol': 'sharding/protocol', 'limits.hpp': 'sharding/values'}.get(rest[2], 'sharding')
@@ -236,9 +231,6 @@ def breaches_of(root, path):
         if level is not None and (actor_level_of(target) or 0) > level:
             yield 'actors', f'{at(match)}: includes {target}'
         other = layer_of(target)
-        if other == 'moved' and layer != 'moved':
-            yield 'moved', f'{at(match)}: includes {target}'
-            continue
         if layer is None or layer in USERS or other is None or other == layer:
             continue
         if other not in ALLOWED[layer]:
@@ -327,8 +319,6 @@ SELF_TEST = [
     ('src/cluster/sbr/model.cpp', '#include <muster/cluster/core/core.hpp>', 'layers'),
     ('src/cluster/compat/leader.cpp', '#include <muster/cluster/core/core.hpp>', None),
     ('src/cluster/new.cpp', 'int x();', 'room'),
-    ('include/muster/cluster/member.hpp', '#include <muster/cluster/core/core.hpp>', None),
-    ('src/cluster/core/join.cpp', '#include <muster/cluster/old.hpp>', 'moved'),
     ('src/entities/runtime/late_keys/lender.cpp', '#include "entities/runtime/cell/cell.hpp"', None),
     ('src/entities/runtime/cell/cell.cpp', '#include "cell.hpp"', None),
     ('src/entities/shards/group/router.cpp', '#include "entities/runtime/cell/cell.hpp"', 'layers'),
@@ -342,7 +332,7 @@ SELF_TEST = [
     ('src/entities/runtime/unlisted/new.cpp', 'int x();', 'actors'),
     ('src/entities/runtime/cell/cell.cpp', '#include "node/messaging/asks.hpp"', 'layers'),
 ]
-SELF_TEST_TREE = ['include/muster/time.hpp', 'include/muster/management/server.hpp', 'include/muster/cluster/core/core.hpp', 'include/muster/cluster/old.hpp', 'include/muster/runtime.hpp', 'include/muster/wire/frame.hpp',
+SELF_TEST_TREE = ['include/muster/time.hpp', 'include/muster/management/server.hpp', 'include/muster/cluster/core/core.hpp', 'include/muster/runtime.hpp', 'include/muster/wire/frame.hpp',
                   'include/muster/net/runtime.hpp', 'src/uring/ring.hpp', 'src/net/secret.hpp', 'src/node/messaging/asks.hpp',
                   'include/muster/sharding/shard_group.hpp', 'src/entities/runtime/cell/cell.hpp', 'src/entities/runtime/actor_host.hpp',
                   'src/entities/store/call.hpp']

@@ -26,7 +26,6 @@ INSTALLS = f'{FORMATTER} is missing: src/tools/setup installs it (Debian 12: apt
 COLUMNS = 110
 CPP = {'.cpp', '.hpp', '.ipp'}
 TESTS_AND_BENCHES = ('tests', 'bench')
-FORWARDING = 'Moved: this path keeps working in every release'
 PRECOMPILED = 'pch'  # the folders whose headers the compiler's command line includes
 SPDX = 'SPDX-License-Identifier: Apache-2.0'
 
@@ -173,7 +172,7 @@ def unincluded(tree):
         return not (own and header.parts[0] == 'include')
 
     for path in tree.cpp:
-        if path.suffix == '.cpp' or FORWARDING in tree.texts[path] or path.parent.name == PRECOMPILED:
+        if path.suffix == '.cpp' or path.parent.name == PRECOMPILED:
             continue
         if not any(counts(user, path) for user in users[path]):
             yield f'{path}: {"only its own source includes it" if users[path] else "nobody includes it"}'
@@ -293,7 +292,6 @@ SELF_TEST = [
     ('src/a/dead.hpp', S, 'unincluded'),
     ('src/a/own.hpp', S, 'unincluded'),
     ('include/muster/a.hpp', S, 'unincluded'),
-    ('include/muster/c.hpp', S + '/// Moved: this path keeps working in every release.\n', None),
     ('src/a/notes.txt', 'x\n', 'unnamed'),
     ('tests/run', '#!/bin/sh\n' + P + '# tests/run: notes.txt\n', None),
     ('tests/run', '#!/bin/sh\n# tests/run\n', 'licence'),

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/wire.hpp>
+#include <muster/wire/archive.hpp>
+#include <muster/wire/codec.hpp>
+#include <muster/wire/serializer.hpp>
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/sharding/actor_base.hpp>
+#include <muster/sharding/actor/base.hpp>
+#include <muster/sharding/shard_group.hpp>
 
 #include "base/setting_limits.hpp"
 #include "cell/cell.hpp"

@@ -5,10 +5,10 @@
 
 #include <gtest/gtest.h>
 #include <muster/cluster/compat/gossip_pdu.hpp>
-#include <muster/cluster/compat/heartbeat_sender.hpp>
 #include <muster/cluster/compat/leader.hpp>
 #include <muster/cluster/compat/membership.hpp>
 #include <muster/cluster/compat/multi_dc.hpp>
+#include <muster/cluster/failure/heartbeat_sender.hpp>
 #include <muster/cluster/failure/heartbeat_state.hpp>
 #include <muster/cluster/failure/phi_accrual.hpp>
 #include <muster/cluster/protocol/gossip_pdu.hpp>

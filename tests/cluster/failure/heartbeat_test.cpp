@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/cluster/compat/heartbeat_sender.hpp>
 #include <muster/cluster/failure/cross_dc_heartbeats.hpp>
+#include <muster/cluster/failure/heartbeat_sender.hpp>
 
 #include "../sbr_support.hpp"
 #include <gtest/gtest.h>

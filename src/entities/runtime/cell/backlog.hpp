@@ -8,7 +8,8 @@
 #include <boost/container/small_vector.hpp>
 #include <functional>
 #include <list>
-#include <muster/sharding/actor_base.hpp>
+#include <muster/sharding/actor/base.hpp>
+#include <muster/sharding/shard_group.hpp>
 #include <span>
 
 namespace muster::sharding {

@@ -10,7 +10,8 @@
 #include "wire/archive_losses.hpp"
 #include <atomic>
 #include <map>
-#include <muster/sharding/actor_base.hpp>
+#include <muster/sharding/actor/base.hpp>
+#include <muster/sharding/shard_group.hpp>
 #include <mutex>
 
 namespace muster::sharding {

@@ -2,7 +2,8 @@
 #pragma once
 /// Encoded: the bytes of a value, in the calling thread's PayloadSink.
 #include <muster/node/typed.hpp>
-#include <muster/sharding/actor_base.hpp>
+#include <muster/sharding/actor/base.hpp>
+#include <muster/sharding/shard_group.hpp>
 
 namespace muster::sharding {
 

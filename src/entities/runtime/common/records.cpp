@@ -2,7 +2,9 @@
 #include "records.hpp"
 
 #include "encoded.hpp"
-#include <muster/sharding/actor_ref.hpp>
+#include <muster/sharding/actor/base.hpp>
+#include <muster/sharding/actor/ref.hpp>
+#include <muster/sharding/shard_group.hpp>
 
 namespace muster::sharding {
 

@@ -5,7 +5,8 @@
 #include "entities/runtime/common/records.hpp"
 #include "entities/shards/group/group_impl.hpp"
 #include <map>
-#include <muster/sharding/actor_base.hpp>
+#include <muster/sharding/actor/base.hpp>
+#include <muster/sharding/shard_group.hpp>
 #include <mutex>
 
 namespace muster::sharding {

@@ -8,7 +8,8 @@
 /// fit.
 #include "shape_table.hpp"
 #include "wire/shape.hpp"
-#include <muster/sharding/actor_base.hpp>
+#include <muster/sharding/actor/base.hpp>
+#include <muster/sharding/shard_group.hpp>
 
 namespace muster::sharding {
 

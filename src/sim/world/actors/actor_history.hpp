@@ -5,7 +5,8 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <muster/sharding/actor_base.hpp>
+#include <muster/sharding/actor/base.hpp>
+#include <muster/sharding/shard_group.hpp>
 #include <muster/time.hpp>
 #include <optional>
 #include <set>

@@ -3,7 +3,9 @@
 #include "entities/runtime/common/encoded.hpp"
 #include "entities/runtime/common/records.hpp"
 #include "send_rows.hpp"
-#include <muster/sharding/actor_ref.hpp>
+#include <muster/sharding/actor/base.hpp>
+#include <muster/sharding/actor/ref.hpp>
+#include <muster/sharding/shard_group.hpp>
 #include <muster/sim/random.hpp>
 
 namespace release_0_5 {

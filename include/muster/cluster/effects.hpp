@@ -1,4 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-#pragma once
-/// Moved: this path keeps working in every release.
-#include <muster/cluster/protocol/effects.hpp> // IWYU pragma: export
