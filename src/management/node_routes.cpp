@@ -4,13 +4,13 @@
 #include "callbacks.hpp"
 #include "cluster_json.hpp"
 #include "metrics_text.hpp"
+#include "node/node_internals.hpp"
 #include "routes.hpp"
 #include "status_page/status_page.hpp"
 #include <boost/json/array.hpp>
 #include <boost/json/parse.hpp>
 #include <chrono>
 #include <fmt/format.h>
-#include <muster/node/services.hpp>
 #include <optional>
 
 namespace muster::management {
@@ -49,7 +49,7 @@ Response set_log_level(Logger& log, const Request& request) {
 
 /// The series of the types and stores, then those of the recipients whose asks fail. The paths of recipients
 /// are users' data. Without `shows_paths`, a number stands for each.
-std::vector<sharding::LabelledMetric> labelled_metrics(const NodeServices& node, Instant now,
+std::vector<sharding::LabelledMetric> labelled_metrics(const NodeInternals& node, Instant now,
                                                        bool shows_paths) {
     std::vector<sharding::LabelledMetric> all;
     if (const auto groups = sharding::GroupReporter::find(node)) all = groups->metrics();
@@ -90,7 +90,7 @@ private:
     static constexpr std::chrono::milliseconds fresh_for{50};
 
     net::Runtime& runtime_;
-    const NodeServices node_;
+    const NodeInternals node_;
     const MetricsFormat format_;
     std::string text_;
     std::optional<Instant> made_at_;

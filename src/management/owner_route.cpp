@@ -2,11 +2,11 @@
 /// GET /cluster/owner: the shard of a key, and the member that runs it.
 #include "base/utf8.hpp"
 #include "cluster/state/credibility.hpp"
+#include "node/node_internals.hpp"
 #include "routes.hpp"
 #include "wire/entity_commands.hpp"
 #include "wire/shard_report.hpp"
 #include <fmt/format.h>
-#include <muster/node/services.hpp>
 
 namespace muster::management {
 namespace {
@@ -19,7 +19,7 @@ public:
                 Responder responder, std::function<void(boost::json::object, Responder)> then)
         : daemon_(daemon), route_(std::move(route)), type_(std::move(type)), key_(std::move(key)),
           responder_(std::move(responder)), then_(std::move(then)) {
-        const NodeServices node{daemon};
+        const NodeInternals node{daemon};
         const auto state = daemon.snapshot().state;
         for (const Member& member : state->members()) {
             const UniqueAddress& its = member.unique_address();

@@ -102,7 +102,7 @@ std::vector<std::string> Probes::not_ready() const {
     // The node's protocol pauses meanwhile, so it would not notice a partition or its own removal.
     for (const auto& loop : daemon_.loop_statuses())
         if (loop.stalled_for.count() != 0) failing.push_back(stall_text(loop));
-    if (const auto groups = sharding::GroupReporter::find(NodeServices{daemon_}))
+    if (const auto groups = sharding::GroupReporter::find(NodeInternals{daemon_}))
         for (const Error& why : groups->obstacles()) failing.push_back(why.message());
     return failing;
 }

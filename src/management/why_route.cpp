@@ -57,7 +57,7 @@ private:
 
     void report(Responder responder) {
         boost::json::array recent = downings_json(RecentDownings::of(daemon_).list(), runtime_.now().wall);
-        const auto groups = sharding::GroupReporter::find(NodeServices{daemon_});
+        const auto groups = sharding::GroupReporter::find(NodeInternals{daemon_});
         daemon_.not_converged_report(
             [waiting = std::move(responder), state = daemon_.snapshot().state, wait = daemon_.join_wait(),
              withdrawal = groups ? groups->withdrawal() : sharding::WithdrawalReport{},

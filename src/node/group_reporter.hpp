@@ -3,11 +3,11 @@
 /// GroupReporter: what the shard groups of a node show to its management. The first group registers one with
 /// the node, so management needs none of their code.
 #include "base/recent.hpp"
+#include "node_internals.hpp"
 #include <cstdint>
 #include <memory>
 #include <muster/error.hpp>
 #include <muster/metrics.hpp>
-#include <muster/node/services.hpp>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -34,11 +34,11 @@ struct WithdrawalReport {
 /// For the Runtime's thread.
 class GroupReporter {
 public:
-    /// Its name in NodeServices::shared().
+    /// Its name in NodeInternals::shared().
     static constexpr std::string_view service_name = "shard groups";
 
     /// Null while the node has no shard group.
-    static std::shared_ptr<GroupReporter> find(const NodeServices& node) {
+    static std::shared_ptr<GroupReporter> find(const NodeInternals& node) {
         return node.find<GroupReporter>(service_name);
     }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// ServiceState is what a node keeps for the optional services that are built on NodeServices, such as
+/// ServiceState is what a node keeps for the optional services that are built on NodeInternals, such as
 /// sharding: their shared objects, their exit reports, and the errors that fail a leave.
 #include <cstddef>
 #include <cstdint>
@@ -31,7 +31,7 @@ struct ServiceState {
         const std::scoped_lock lock{mutex};
         losses = std::move(errors);
     }
-    /// See NodeServices::announce_exit().
+    /// See NodeInternals::announce_exit().
     void announce_exit() {
         std::unique_lock lock{mutex};
         auto reports = std::exchange(exit_reports, {});

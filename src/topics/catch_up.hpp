@@ -26,7 +26,7 @@ public:
         Topics::Published awaited{}; ///< for the other nodes
     };
 
-    CatchUp(NodeServices services, Directory& directory, Publisher& publisher, Instant now) noexcept
+    CatchUp(NodeInternals services, Directory& directory, Publisher& publisher, Instant now) noexcept
         : services_(std::move(services)), directory_(directory), publisher_(publisher), started_(now) {}
 
     bool is_over() const noexcept { return is_over_; }
@@ -60,7 +60,7 @@ private:
     void release_waiting(const result<void>& outcome);
     void finish(const result<void>& outcome);
 
-    const NodeServices services_;
+    const NodeInternals services_;
     Directory& directory_;
     Publisher& publisher_;
     const Instant started_;

@@ -6,7 +6,7 @@
 
 namespace muster::topics {
 
-Confirmations::Confirmations(NodeServices services, FindUnaware find_unaware)
+Confirmations::Confirmations(NodeInternals services, FindUnaware find_unaware)
     : services_(std::move(services)), find_unaware_(std::move(find_unaware)) {}
 
 void Confirmations::add(Request request, std::chrono::milliseconds timeout, Caller caller) {

@@ -4,8 +4,8 @@
 /// know of the subscription. Each call waits for one member at a time, so that a member's reply checks only
 /// the calls that wait for that member.
 #include "confirmed_prefix.hpp"
+#include "node/node_internals.hpp"
 #include <map>
-#include <muster/node/services.hpp>
 #include <set>
 #include <string>
 
@@ -23,7 +23,7 @@ public:
     /// know. An error ends the call. Runs on the Runtime's thread.
     using FindUnaware = std::function<result<std::optional<UniqueAddress>>(const Request&, ConfirmedPrefix&)>;
 
-    Confirmations(NodeServices services, FindUnaware find_unaware);
+    Confirmations(NodeInternals services, FindUnaware find_unaware);
 
     // Any thread.
     void add(Request request, std::chrono::milliseconds timeout, Caller caller);
@@ -54,7 +54,7 @@ private:
     void check_all();
     void check_periodically(std::shared_ptr<Calls> calls);
 
-    const NodeServices services_;
+    const NodeInternals services_;
     const FindUnaware find_unaware_;
     std::weak_ptr<Calls> calls_; ///< the periodic check owns them, so that they fail when the node ends
     std::uint64_t last_id_ = 0;

@@ -21,7 +21,7 @@ constexpr mail::Limits topic_backlog_limits{.bytes_max = std::size_t{256} << 20,
 /// again, so that they reach the subscribers' mailboxes on the same way as those that did not wait.
 class Inlet::DeferredMessages final : public mail::Mailbox {
 public:
-    explicit DeferredMessages(const NodeServices::Messenger& node)
+    explicit DeferredMessages(const NodeInternals::Messenger& node)
         : Mailbox("topics", node.inbox(0), topic_backlog_limits), node_(node) {}
     /// Whether the Dispatcher's current tell comes from here.
     bool is_dispatching() const noexcept { return is_dispatching_; }
@@ -44,17 +44,17 @@ private:
         node_.with_runtime([name](net::Runtime& runtime) { runtime.metrics().counter(name).add(); });
     }
 
-    const NodeServices::Messenger node_;
+    const NodeInternals::Messenger node_;
     bool is_dispatching_ = false;
 };
 
-Inlet::Inlet(NodeServices services, Listener listener)
+Inlet::Inlet(NodeInternals services, Listener listener)
     : services_(std::move(services)), listener_(std::move(listener)),
       uid_(text_of(services_.snapshot().self().uid())) {}
 
 result<std::shared_ptr<Inlet>> Inlet::start(ClusterDaemonHandle& node,
                                             const std::optional<MailboxOptions>& mailbox, Listener listener) {
-    auto inlet = std::make_shared<Inlet>(NodeServices{node}, std::move(listener));
+    auto inlet = std::make_shared<Inlet>(NodeInternals{node}, std::move(listener));
     if (auto ok = inlet->open(node.dispatcher(), mailbox); !ok) return std::move(ok).error();
     return inlet;
 }

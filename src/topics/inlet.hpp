@@ -19,7 +19,7 @@ public:
     /// Errors: those of Topics::start.
     static result<std::shared_ptr<Inlet>>
     start(ClusterDaemonHandle& node, const std::optional<MailboxOptions>& mailbox, Listener listener);
-    Inlet(NodeServices services, Listener listener);
+    Inlet(NodeInternals services, Listener listener);
 
     // Any thread.
     Subscribers& subscribers() const noexcept { return *subscribers_; }
@@ -37,8 +37,8 @@ private:
     void send_receipt(const UniqueAddress& publisher, const ActorAddress& asker) const;
     void send_resumes() const;
 
-    const NodeServices services_;
-    const NodeServices::Messenger messenger_ = services_.messenger();
+    const NodeInternals services_;
+    const NodeInternals::Messenger messenger_ = services_.messenger();
     const Listener listener_;
     std::shared_ptr<Holds> holds_;
     std::shared_ptr<Subscribers> subscribers_;

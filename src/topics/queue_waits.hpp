@@ -32,7 +32,7 @@ public:
 
     /// Fails `wait` when `node` is unreachable, which may be now.
     void add(const UniqueAddress& node, const std::shared_ptr<Wait>& wait);
-    /// `silent` is NodeServices::silent_members().
+    /// `silent` is NodeInternals::silent_members().
     void on_reachability(const Reachability& reachability, std::vector<UniqueAddress> silent,
                          const UniqueAddress& self);
 

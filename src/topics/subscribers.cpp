@@ -68,7 +68,7 @@ struct Subscribers::Subscriber final : Registration::Entry {
     List::iterator place; ///< under the table's lock
 };
 
-Subscribers::Subscribers(NodeServices services, std::shared_ptr<Holds> holds, OnChange on_change)
+Subscribers::Subscribers(NodeInternals services, std::shared_ptr<Holds> holds, OnChange on_change)
     : services_(std::move(services)), holds_(std::move(holds)), on_change_(std::move(on_change)) {}
 
 result<std::shared_ptr<Consumer>> Subscribers::make_consumer(Dispatcher& dispatcher, std::string name,

@@ -8,7 +8,7 @@
 
 namespace muster::topics {
 
-SubscriptionQueue::SubscriptionQueue(NodeServices services, std::string_view topic, std::size_t messages_max,
+SubscriptionQueue::SubscriptionQueue(NodeInternals services, std::string_view topic, std::size_t messages_max,
                                      std::shared_ptr<OnceAMinute> gap_warning)
     : services_(std::move(services)), subject_("subscription to " + std::string{topic}),
       messages_max_(messages_max), gap_warning_(std::move(gap_warning)) {}

@@ -7,8 +7,8 @@
 /// next take() reports them.
 #include "base/backlog.hpp"
 #include "base/once_a_minute.hpp"
+#include "node/node_internals.hpp"
 #include <deque>
-#include <muster/node/services.hpp>
 #include <muster/sharding/topic_subscription.hpp>
 #include <mutex>
 
@@ -22,7 +22,7 @@ public:
     static constexpr std::size_t bytes_max = std::size_t{8} << 20;
 
     /// `gap_warning` is shared by the queues of a node.
-    SubscriptionQueue(NodeServices services, std::string_view topic, std::size_t messages_max,
+    SubscriptionQueue(NodeInternals services, std::string_view topic, std::size_t messages_max,
                       std::shared_ptr<OnceAMinute> gap_warning);
 
     void put(std::span<const std::byte> payload);
@@ -47,7 +47,7 @@ private:
     /// As BacklogMonitor::Probe.
     std::optional<detail::Backlog> sample_backlog();
 
-    const NodeServices services_;
+    const NodeInternals services_;
     const std::string subject_;
     const std::size_t messages_max_;
     const std::shared_ptr<OnceAMinute> gap_warning_;

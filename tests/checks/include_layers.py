@@ -84,7 +84,7 @@ ALLOWED = {
     'sharding/values': {'base'},
     'entity_store': {'base', 'sharding/values'},
     'store': {'base', 'entity_store'},
-    # These reach a node only through its installed headers, of which NodeServices is made for them.
+    # These reach a node through its installed headers, and through NodeInternals, which is made for them.
     'topics': BELOW_TRANSPORT | {'transport', 'node', 'mailbox'},
     'sharding': BELOW_TRANSPORT | SHARDING | {'transport', 'node', 'mailbox', 'sharding/protocol'},
     # The service layers know nothing of SHARDING, so a program without entities and topics links none of their code.
@@ -162,7 +162,8 @@ def layer_of(path):
         return 'transport/wiring' if len(rest) == 2 or rest[1] == 'loops' else f'transport/{rest[1]}'
     if parts[:2] == ('src', 'node'):
         # Higher layers use them too.
-        if rest[1] in ('group_reporter.hpp', 'leave_steps.hpp', 'own_stalls.hpp'):
+        if rest[1] in ('node_internals.hpp',
+                       'group_reporter.hpp', 'leave_steps.hpp', 'own_stalls.hpp'):
             return 'node'
         return 'node/daemon' if len(rest) == 2 else f'node/{rest[1]}'
     return rest[0] if rest[0] in ALLOWED else None

@@ -3,11 +3,11 @@
 #include <muster/config/service.hpp>
 
 #include "base/ascii.hpp"
+#include "node/node_internals.hpp"
 #include "scratch_file.hpp"
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <muster/cluster/sbr/provider.hpp>
-#include <muster/node/services.hpp>
 
 namespace muster::config::derived_settings_test {
 namespace {
@@ -34,7 +34,7 @@ protected:
         return config;
     }
     static Times times_of(Service& service) {
-        const SbrSettings used = NodeServices{service.node()}.config().sbr.value();
+        const SbrSettings used = NodeInternals{service.node()}.config().sbr.value();
         return {used.failover_after.value().count(), used.crash_after.value().count()};
     }
     static Times under_run_service(Config config) {
@@ -137,7 +137,7 @@ TEST_F(DefaultResolver, IsReplacedByAProvider) {
     config.node.daemon.downing_provider = std::make_shared<OwnProvider>();
     std::optional<bool> has_resolver;
     run_service(std::move(config), [&has_resolver](Service& service) {
-        has_resolver = NodeServices{service.node()}.config().sbr.has_value();
+        has_resolver = NodeInternals{service.node()}.config().sbr.has_value();
         return 0;
     });
     EXPECT_EQ(has_resolver, false);

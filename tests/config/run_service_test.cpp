@@ -6,6 +6,7 @@
 #include "../support/not_run.hpp"
 #include "../tls/pki.hpp"
 #include "node/common/restart_policy.hpp"
+#include "node/node_internals.hpp"
 #include "notify_socket.hpp"
 #include "scratch_file.hpp"
 #include <atomic>
@@ -22,7 +23,6 @@
 #include <gtest/gtest.h>
 #include <latch>
 #include <muster/net/spawn_blocking.hpp>
-#include <muster/node/services.hpp>
 #include <muster/sharding/actors.hpp>
 #include <set>
 #include <stop_token>
@@ -807,7 +807,7 @@ TEST_F(RunService, SetsCrashAfterWithRoleCertificatesToo) {
                                      "--tls-key=" + files.key, "--tls-role-uri=muster-role:{role}"});
     std::optional<std::chrono::milliseconds> crash_after;
     run_service(config, [&crash_after](Service& service) {
-        crash_after = NodeServices{service.node()}.config().sbr.value().crash_after;
+        crash_after = NodeInternals{service.node()}.config().sbr.value().crash_after;
         return 0;
     });
     EXPECT_EQ(crash_after, 4s);

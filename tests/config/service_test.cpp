@@ -4,12 +4,12 @@
 
 #include "../support/forked.hpp"
 #include "../support/source_path.hpp"
+#include "node/node_internals.hpp"
 #include "scratch_file.hpp"
 #include <algorithm>
 #include <csignal>
 #include <fstream>
 #include <gtest/gtest.h>
-#include <muster/node/services.hpp>
 #include <thread>
 
 namespace muster::config {
@@ -38,7 +38,7 @@ TEST(Service, LeavesOnSigtermAndRestoresTheHandler) {
 TEST(Service, ExitsWithAnErrorIfItsLeaveLostState) {
     Service service = Service::start(quiet_config()).value();
     service.node().on_member_up([&] {
-        NodeServices{service.node()}.fail_leave({Errc::timed_out, "hand-over", {}});
+        NodeInternals{service.node()}.fail_leave({Errc::timed_out, "hand-over", {}});
         service.stop();
     });
     EXPECT_EQ(service.run(), static_cast<int>(ExitCode::LeaveUnfinished));

@@ -78,11 +78,11 @@ struct Activity : testing::Test {
     }
 
     std::shared_ptr<sharding::TypeMeter> meter() {
-        return sharding::TypeMeter::of(NodeServices{world[0].daemon()}, "mills");
+        return sharding::TypeMeter::of(NodeInternals{world[0].daemon()}, "mills");
     }
     /// The simulator times every turn, so this adds what a busy loop records: one turn that stands for many.
     void add_sample(const std::string& key, Duration took, int turns) {
-        const Instant now = sharding::time_of(NodeServices{world[0].daemon()});
+        const Instant now = sharding::time_of(NodeInternals{world[0].daemon()});
         sharding::LoopActivity& loop = meter()->loop(0);
         const std::scoped_lock lock{loop.mutex};
         loop.recent.at(now)[0].add_sample(
@@ -252,7 +252,7 @@ TEST_F(Activity, NamesTheLargestOversizedStatesForTenMinutes) {
     for (std::size_t kib = 2000; kib > 1000; --kib)
         meter()->note_oversized_state(std::to_string(kib), kib << 10U);
     meter()->note_oversized_state("1999", std::size_t{3000} << 10U);
-    EXPECT_EQ(meter()->read(sharding::time_of(NodeServices{world[0].daemon()})).notices.size(), 17U);
+    EXPECT_EQ(meter()->read(sharding::time_of(NodeInternals{world[0].daemon()})).notices.size(), 17U);
     pass(590s);
     EXPECT_THAT(problems(),
                 testing::MatchesRegex("Stranded messages: [^\n]* 70 s overdue\n"

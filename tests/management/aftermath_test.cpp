@@ -3,9 +3,9 @@
 #include "http_client.hpp"
 
 #include "management/cluster_json.hpp"
+#include "node/node_internals.hpp"
 #include <boost/json/parse.hpp>
 #include <gmock/gmock.h>
-#include <muster/node/services.hpp>
 #include <muster/sharding/shard_group.hpp>
 
 namespace muster::test::aftermath_test {
@@ -102,7 +102,7 @@ TEST_F(Aftermath, EveryNodeShowsADowningAndTheReturn) {
     heal();
 
     RemoteAdapterConfig settings = config(0);
-    settings.daemon.former_cluster = NodeServices{*victim.node}.former_cluster();
+    settings.daemon.former_cluster = NodeInternals{*victim.node}.former_cluster();
     victim.kill();
     start(0, std::move(settings));
     ASSERT_TRUE(run_until([&] { return agree(all_but(victim)); }));

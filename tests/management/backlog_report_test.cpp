@@ -3,11 +3,11 @@
 #include "http_client.hpp"
 
 #include "mailbox/backlog_monitor.hpp"
+#include "node/node_internals.hpp"
 #include "wire/service_path.hpp"
 #include <boost/asio/io_context.hpp>
 #include <boost/json/parse.hpp>
 #include <gmock/gmock.h>
-#include <muster/node/services.hpp>
 #include <muster/sharding/entities.hpp>
 #include <muster/sharding/topics.hpp>
 
@@ -65,7 +65,7 @@ TEST_F(BacklogReport, NamesAMailboxOfAMemberWithoutEntitiesOnlyWithAToken) {
 
 TEST_F(BacklogReport, NamesOnlyShardsLanesAndDeadlocksWithoutAToken) {
     using Kind = muster::detail::Backlog::Kind;
-    const NodeServices services{node(1)};
+    const NodeInternals services{node(1)};
     for (int second = 0; second < 7; ++second) {
         for (const Kind kind :
              {Kind::Deadlock, Kind::Mailbox, Kind::Topic, Kind::Shard, Kind::Lane, Kind::Recipient})

@@ -2,11 +2,11 @@
 /// The routes of `muster entity`, on a node that does not run the type.
 #include "http_client.hpp"
 
+#include "node/node_internals.hpp"
 #include <boost/asio/co_spawn.hpp>
 #include <boost/describe/class.hpp>
 #include <boost/json.hpp>
 #include <gmock/gmock.h>
-#include <muster/node/services.hpp>
 #include <muster/sharding/actors.hpp>
 #include <muster/sharding/memory_entity_store.hpp>
 
@@ -89,7 +89,7 @@ protected:
     template <class T>
     T await(boost::asio::awaitable<T> work) {
         std::optional<T> outcome;
-        boost::asio::co_spawn(NodeServices{world[1].daemon()}.executor(), std::move(work),
+        boost::asio::co_spawn(NodeInternals{world[1].daemon()}.executor(), std::move(work),
                               [&](const std::exception_ptr&, T value) { outcome = std::move(value); });
         world.run_until([&] { return outcome.has_value(); });
         return outcome.value();

@@ -3,13 +3,13 @@
 /// else.
 #include "../../bench/allocations.hpp"
 
+#include "node/node_internals.hpp"
 #include <algorithm>
 #include <array>
 #include <gtest/gtest.h>
 #include <limits>
 #include <muster/log.hpp>
 #include <muster/node/remote_adapter.hpp>
-#include <muster/node/services.hpp>
 #include <muster/runtime.hpp>
 #include <string>
 
@@ -57,7 +57,7 @@ protected:
 };
 
 TEST_F(AskAllocations, AreNoneForTheResponderOfATell) {
-    const NodeServices node{there->daemon()};
+    const NodeInternals node{there->daemon()};
     const UniqueAddress from = here->daemon().unique_address();
     const ReceivedTell tell{.sender_path = "/user/a/sender/whose/path/is/long", .from = &from};
     const std::uint64_t before = bench::allocations();

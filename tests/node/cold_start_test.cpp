@@ -2,8 +2,8 @@
 // How whole nodes form a cluster again, by themselves or for an operator (protocol.md §5.3, §5.12, §5.13).
 #include "bootstrap_support.hpp"
 
+#include "node/node_internals.hpp"
 #include <muster/node/discovery.hpp>
-#include <muster/node/services.hpp>
 #include <optional>
 
 namespace muster::test {
@@ -111,7 +111,7 @@ TEST_F(ColdStart, AnOutageDuringAJoinStopsTheJoinerTooSoThatAllReturn) {
 
     for (std::size_t host = 0; host < nodes.size(); ++host) {
         ASSERT_TRUE(world.run_until([&] { return nodes[host]->stopped.has_value(); }, 30s)) << host;
-        const auto former = NodeServices{*nodes[host]->node}.former_cluster();
+        const auto former = NodeInternals{*nodes[host]->node}.former_cluster();
         nodes[host]->kill();
         nodes[host] =
             &start_pod(host, [&](RemoteAdapterConfig& config) { config.daemon.former_cluster = former; });

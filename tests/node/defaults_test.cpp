@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /// What each way to start a node in code gives it without a setting. The nodes run without a sim::World,
 /// which would count as restarting them and would choose a rule for the bootstrap.
+#include "node/node_internals.hpp"
 #include <gmock/gmock.h>
 #include <muster/atomr_cluster.hpp>
 #include <muster/node/remote_adapter.hpp>
-#include <muster/node/services.hpp>
 #include <muster/sim/runtime.hpp>
 #include <string>
 #include <vector>
@@ -54,7 +54,7 @@ protected:
         return network.now() - began;
     }
     static std::optional<SbrSettings> resolver_of(const ClusterDaemonHandle& node) {
-        return NodeServices{node}.config().sbr;
+        return NodeInternals{node}.config().sbr;
     }
 
     sim::Network network;

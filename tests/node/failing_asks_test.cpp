@@ -3,6 +3,7 @@
 #include "../support/short_times.hpp"
 #include "base/failed_asks.hpp"
 #include "lane_holds.hpp"
+#include "node/node_internals.hpp"
 #include "transport/sending/asks_in_frames.hpp"
 #include "wire/compact_tell.hpp"
 #include "world.hpp"
@@ -11,7 +12,6 @@
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/io_context.hpp>
 #include <gmock/gmock.h>
-#include <muster/node/services.hpp>
 #include <muster/node/typed.hpp>
 #include <muster/wire/frame.hpp>
 
@@ -90,7 +90,7 @@ struct UnreachableNodes : testing::Test {
         return world[0].runtime->metrics().value("node.asks.failed." + cause);
     }
     auto recipients() {
-        return NodeServices{world[0].daemon()}.messenger().failed_asks().read(
+        return NodeInternals{world[0].daemon()}.messenger().failed_asks().read(
             world[0].runtime->monotonic_now());
     }
 

@@ -2,8 +2,8 @@
 /// For which calls an Inbox holds a guard on the gate of their recipients.
 #include "mailbox/inbox.hpp"
 #include "mailbox/mailbox.hpp"
+#include "node/node_internals.hpp"
 #include "world.hpp"
-#include <muster/node/services.hpp>
 
 namespace muster::test {
 namespace {
@@ -38,7 +38,7 @@ TEST(InboxGuards, AreHeldForTheRecipientsOfAGateAndNeverForAnother) {
     std::string notes;
     World world;
     world.start_all(1);
-    const auto inbox = NodeServices{world[0].daemon()}.messenger().inbox(0);
+    const auto inbox = NodeInternals{world[0].daemon()}.messenger().inbox(0);
     const auto make = [&](bool is_guarded) {
         return detail::mail::Mailbox::make<GuardWitness>(inbox, gate, is_guarded, notes);
     };

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /// After a leave, a watch ends behind the leaver's tells that wait in mailboxes.
+#include "node/node_internals.hpp"
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
-#include <muster/node/services.hpp>
 #include <muster/sim/world.hpp>
 
 namespace muster::test {
@@ -156,7 +156,7 @@ TEST_P(LastTellsInMailboxes, TellsThatAServicePassesOnCountForTheirOwnSenderAndN
     const auto put = [this](const SinkMailbox& mailbox, std::size_t at, std::size_t from) {
         const UniqueAddress sender = node(from).unique_address();
         const ReceivedTell result{.target_path = results, .from = &sender};
-        mailbox.put(NodeServices{node(at)}.delivery(result, results));
+        mailbox.put(NodeInternals{node(at)}.delivery(result, results));
     };
     put(own, 0, bystander);
     put(other, bystander, leaver);

@@ -2,10 +2,10 @@
 /// A leave delivers the tells that it has accepted, or says how many it has not.
 #include "lane_holds.hpp"
 #include "node/common/exit_deadline.hpp"
+#include "node/node_internals.hpp"
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
 #include <muster/node/responder.hpp>
-#include <muster/node/services.hpp>
 #include <muster/sharding/shard_group.hpp>
 #include <muster/sim/world.hpp>
 
@@ -75,7 +75,7 @@ protected:
     void send_own_message(const Address& to) {
         const Tell own{.target_path = "/temp/ask/service", .manifest = "muster.test"};
         world->after(1ms, [this, to, own] {
-            EXPECT_EQ(NodeServices{node(leaver)}.tell(to, own), TellResult::Queued);
+            EXPECT_EQ(NodeInternals{node(leaver)}.tell(to, own), TellResult::Queued);
         });
         world->run_for(10ms);
     }

@@ -2,10 +2,10 @@
 /// The two rounds of a leave: every accepted tell is handled, or the leave fails.
 #include "lane_holds.hpp"
 #include "node/common/exit_deadline.hpp"
+#include "node/node_internals.hpp"
 #include <boost/asio/io_context.hpp>
 #include <gmock/gmock.h>
 #include <muster/node/responder.hpp>
-#include <muster/node/services.hpp>
 #include <muster/sharding/topics.hpp>
 #include <muster/sim/world.hpp>
 
@@ -65,7 +65,7 @@ protected:
         node(0).async_leave([this](const result<void>& left) {
             outcome = left ? "left" : left.error().advice;
             took = world->now() - began;
-            has_failed = NodeServices{node(0)}.has_leave_failed();
+            has_failed = NodeInternals{node(0)}.has_leave_failed();
         });
     }
     void end_leave() {
@@ -305,7 +305,7 @@ TEST_P(LeaveRounds, EndInTimeForTheSumOfThePhasesAndLeaveLaterTasksTheirTime) {
     serve(1h);
     add_backlog(1, 1);
     node(0).add_shutdown_task(ShutdownPhase::ClusterShutdown, "hung", [](UniqueFunction<void()> /*done*/) {});
-    const Duration budget = NodeServices{node(0)}.config().shutdown_time_max();
+    const Duration budget = NodeInternals{node(0)}.config().shutdown_time_max();
     leave();
     EXPECT_EQ(outcome, "1 confirmed tell is unhandled");
     EXPECT_GT(took, budget - 10s);

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Mailboxes that are behind but make progress.
 #include "lane_holds.hpp"
+#include "node/node_internals.hpp"
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <gmock/gmock.h>
-#include <muster/node/services.hpp>
 #include <muster/sim/world.hpp>
 
 namespace muster::test {
@@ -93,7 +93,7 @@ protected:
     }
     void begin_leave() {
         node(0).async_leave(
-            [this, services = NodeServices{node(0)}, began = world->now()](const result<void>& left) {
+            [this, services = NodeInternals{node(0)}, began = world->now()](const result<void>& left) {
                 leave_error = left ? "" : left.error().advice;
                 leave_time = world->now() - began;
                 handled_at_leave = handled;

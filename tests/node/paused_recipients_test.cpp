@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A slow recipient holds back only its own messages.
 #include "lane_holds.hpp"
+#include "node/node_internals.hpp"
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <deque>
 #include <gmock/gmock.h>
 #include <malloc.h>
-#include <muster/node/services.hpp>
 #include <muster/sim/world.hpp>
 #include <set>
 
@@ -561,11 +561,11 @@ TEST_F(PausedRecipient, GetsTheLocalTellsOfAWorkerAfterTheCallbackOfOneHasThrown
     as_sender([&] {
         const std::string payload = slow.next();
         const Tell waiting{.target_path = slow.path, .payload = payload_of(payload)};
-        NodeServices{node(1)}.messenger().tell_when_room((*world)[1].address, waiting,
-                                                         [&](const result<void>&) {
-                                                             has_thrown = true;
-                                                             throw std::domain_error{"from the callback"};
-                                                         });
+        NodeInternals{node(1)}.messenger().tell_when_room((*world)[1].address, waiting,
+                                                          [&](const result<void>&) {
+                                                              has_thrown = true;
+                                                              throw std::domain_error{"from the callback"};
+                                                          });
     });
     ++slow.sent;
     ASSERT_FALSE(has_thrown);

@@ -2,11 +2,11 @@
 /// What a program that was ported from atomr-cluster passes to a daemon: strategy objects, and its mistakes.
 #include "node/common/dependent_settings.hpp"
 #include "node/common/downing.hpp"
+#include "node/node_internals.hpp"
 #include "world.hpp"
 #include <gmock/gmock.h>
 #include <muster/atomr_cluster.hpp>
 #include <muster/node/ownership_lease.hpp>
-#include <muster/node/services.hpp>
 
 namespace muster::test {
 namespace {
@@ -91,7 +91,7 @@ TEST(StrategyObjects, FormOneClusterWithSettingsAndKeepTheElectorateAndItsLeases
     world.start(2, with_resolver);
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
     for (SimNode* const node : world.all())
-        EXPECT_TRUE(keeps_electorate(NodeServices{node->daemon()}.config()));
+        EXPECT_TRUE(keeps_electorate(NodeInternals{node->daemon()}.config()));
 
     const OwnershipLease lease{world[1].daemon()};
     world.cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});

@@ -2,9 +2,9 @@
 // The successor of a downed node (protocol.md §5.11).
 #include "bootstrap_support.hpp"
 
+#include "node/node_internals.hpp"
 #include <array>
 #include <muster/node/discovery.hpp>
-#include <muster/node/services.hpp>
 
 namespace muster::test {
 namespace {
@@ -29,7 +29,7 @@ struct Rejoining : Bootstrap {
     }
     std::shared_ptr<const FormerCluster> await_stop(std::size_t host) {
         EXPECT_TRUE(world.run_until([&] { return at[host]->stopped.has_value(); }));
-        return NodeServices{*at[host]->node}.former_cluster();
+        return NodeInternals{*at[host]->node}.former_cluster();
     }
     /// As run_service() does.
     void restart_when_downed(const std::vector<std::size_t>& hosts) {
@@ -219,7 +219,7 @@ TEST_F(Rejoining, ANodeThatHasMissedItsDownCommandLeavesAgain) {
     restart_when_downed({2});
     world.heal();
     EXPECT_EQ(await_stop(2), nullptr);
-    EXPECT_TRUE(NodeServices{*at[2]->node}.is_downed_by_operator());
+    EXPECT_TRUE(NodeInternals{*at[2]->node}.is_downed_by_operator());
     EXPECT_TRUE(agree({at[0], at[1]}));
 }
 
@@ -241,7 +241,7 @@ TEST_F(Rejoining, ANodeThatAnOperatorHasDownedBeforeItsWelcomeLeavesAgain) {
     EXPECT_EQ(await_stop(3), nullptr);
     EXPECT_EQ(at[3]->log->count("cluster.join.removed"), 1U);
     EXPECT_EQ(at[3]->log->count("cluster.rejoin.refused"), 1U);
-    EXPECT_TRUE(NodeServices{*at[3]->node}.is_downed_by_operator());
+    EXPECT_TRUE(NodeInternals{*at[3]->node}.is_downed_by_operator());
     EXPECT_TRUE(agree({at[0], at[1], at[2]}));
 }
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Errors that reach an asker, and replies after the handler has returned.
 #include "node/messaging/ask_failure.hpp"
+#include "node/node_internals.hpp"
 #include "node_pair.hpp"
 #include <climits>
 #include <gmock/gmock.h>
-#include <muster/node/services.hpp>
 #include <random>
 
 namespace muster::test {
@@ -165,8 +165,8 @@ TEST_F(Responders, AreEmptyForATell) {
     ASSERT_TRUE(world.run_until([&] { return kept.size() == 1; }));
     EXPECT_FALSE(kept.at(0));
     EXPECT_TRUE(kept.at(0).release().is_nobody());
-    EXPECT_FALSE(NodeServices{node(1)}.responder(worker(0), path));
-    EXPECT_FALSE(NodeServices{node(1)}.responder({}, path));
+    EXPECT_FALSE(NodeInternals{node(1)}.responder(worker(0), path));
+    EXPECT_FALSE(NodeInternals{node(1)}.responder({}, path));
 }
 
 TEST_F(Responders, WaitForRoomInAFullQueue) {
@@ -201,7 +201,7 @@ TEST_F(Responders, AnswerAForwardedAsk) {
 }
 
 TEST_F(Responders, HandAnAskToAnotherMember) {
-    const NodeServices third{node(2)};
+    const NodeInternals third{node(2)};
     send();
     const ActorAddress asker = kept.at(0).release();
     kept.clear();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "entity_fixture.hpp"
-#include <muster/node/services.hpp>
+#include "node/node_internals.hpp"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -158,7 +158,7 @@ TEST_F(EntityNodes, LoseOnlyTheStateWhoseSaveThrows) {
     EXPECT_EQ(ask(1 - first, "bad", ""), "");
     EXPECT_EQ(origins["bad"].back(), StateOrigin::Lost);
     EXPECT_EQ(world[first].log->count("sharding.entity.threw"), 1U);
-    EXPECT_TRUE(NodeServices{world[first].daemon()}.has_leave_failed());
+    EXPECT_TRUE(NodeInternals{world[first].daemon()}.has_leave_failed());
 }
 
 TEST_F(EntityNodes, RefuseNewKeysAtTheLimit) {

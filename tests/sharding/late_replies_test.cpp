@@ -42,7 +42,7 @@ TEST_F(LateReplies, AnAskThatFollowsItsKeyOutlastsTheLeaveOfItsHost) {
     ASSERT_TRUE(leave(1));
     crash(1); // the process exits
     ASSERT_FALSE(ends_within(20s));
-    NodeServices{world[2].daemon()}.responder(asker, "/user/new").reply(text("moved"));
+    NodeInternals{world[2].daemon()}.responder(asker, "/user/new").reply(text("moved"));
     ASSERT_TRUE(ends_within(1s));
     EXPECT_EQ(answer->value().payload.text(), "moved");
     EXPECT_EQ(handled, 1U);

@@ -2,9 +2,9 @@
 // Leaves that pause, are cut off or get stuck (protocol.md §9.3, §15.6, §17).
 #include "group_fixture.hpp"
 
+#include "node/node_internals.hpp"
 #include <boost/asio/io_context.hpp>
 #include <gmock/gmock.h>
-#include <muster/node/services.hpp>
 
 namespace muster::test {
 namespace {
@@ -140,7 +140,7 @@ TEST_P(TroubledLeave, AStuckOneEndsWithinTheLongestShutdownAndLogsEveryLoss) {
     ASSERT_NO_FATAL_FAILURE(form_with_slow_leaver());
     const std::size_t own = shards_on(leaver).front();
     EXPECT_EQ(groups.at(0).tell(own, "", text("received")), TellResult::Queued);
-    const auto longest = NodeServices{world[leaver].daemon()}.config().shutdown_time_max();
+    const auto longest = NodeInternals{world[leaver].daemon()}.config().shutdown_time_max();
     for (std::size_t phase = 0; phase < shutdown_phase_count; ++phase)
         world[leaver].daemon().add_shutdown_task(static_cast<ShutdownPhase>(phase), "stuck",
                                                  [](UniqueFunction<void()>) {});
@@ -158,7 +158,7 @@ TEST_P(TroubledLeave, LogsItsLossIfTheProcessExitsFirst) {
     ASSERT_NO_FATAL_FAILURE(form_with_slow_leaver());
     start_leave(leaver);
     run_for(3s);
-    const NodeServices node{world[leaver].daemon()};
+    const NodeInternals node{world[leaver].daemon()};
     node.post([&node] { node.announce_exit(); });
     run_for(1ms);
     EXPECT_THAT(losses(), HasSubstr("states are lost"));

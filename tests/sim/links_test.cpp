@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /// How many connections the nodes of a settled cluster have (protocol.md §7).
+#include "node/node_internals.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
-#include <muster/node/services.hpp>
 #include <muster/sim/world.hpp>
 #include <vector>
 
@@ -62,7 +62,7 @@ TEST(Patience, RisesWhileANodeIsLateAndReturnsToOne) {
     World world{{.seed = 14, .nodes = 3}};
     world.start_all();
     ASSERT_TRUE(world.run_until_agreed(60s)) << world.disagreement();
-    const NodeServices node{world[2].daemon()};
+    const NodeInternals node{world[2].daemon()};
     EXPECT_EQ(node.patience(), 1U);
     for (int pauses = 0; pauses < 12; ++pauses) {
         world.pause(2, 400ms); // longer than a heartbeat interval, so that each makes a timer late

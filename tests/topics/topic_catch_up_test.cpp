@@ -169,7 +169,7 @@ TEST_F(TopicCatchUp, AnOlderMemberThatTheSeedDidNotKnowGetsTheOldMessages) {
 
 TEST_F(TopicCatchUp, LastsUntilTheNodeIsUpAndAwaitsTheMembersOfThatState) {
     form();
-    const NodeServices services{world[0].daemon()};
+    const NodeInternals services{world[0].daemon()};
     const UniqueAddress self = world[0].daemon().unique_address();
     const UniqueAddress older = world[1].daemon().unique_address();
     topics::Directory directory{self, topics::Instance{1}, 1};

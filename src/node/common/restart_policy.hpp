@@ -4,8 +4,8 @@
 /// run_service and the simulator both follow it.
 #include "base/back_off.hpp"
 #include "cluster/core/bootstrap_quorum.hpp"
+#include "node/node_internals.hpp"
 #include <algorithm>
-#include <muster/node/services.hpp>
 #include <optional>
 
 namespace muster {
@@ -31,7 +31,7 @@ public:
         : first_delay_(first_delay) {}
 
     /// `node` has stopped as downed, after it has run for `lifetime`. Without a restart the process exits.
-    std::optional<Restart> on_downed(const NodeServices& node, Duration lifetime) {
+    std::optional<Restart> on_downed(const NodeInternals& node, Duration lifetime) {
         auto former_cluster = node.former_cluster();
         if (!former_cluster) return std::nullopt;
         return Restart{std::move(former_cluster), next_delay(lifetime)};

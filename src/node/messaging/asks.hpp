@@ -79,7 +79,7 @@ public:
         Left,
         FailedUnlessLeft, ///< it is gone; that is a failure unless Left was reported before
     };
-    /// Lets a reply confirm a numbered message: as the fields of NodeServices::AskMode.
+    /// Lets a reply confirm a numbered message: as the fields of NodeInternals::AskMode.
     struct Receipt {
         std::shared_ptr<std::atomic<std::uint64_t>> last_replied;
         std::uint64_t sequence;

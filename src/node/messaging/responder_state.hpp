@@ -10,7 +10,7 @@ namespace muster {
 struct Responder::State {
     /// As Delivery::responder(). `tell` is an ask.
     static Responder of(const ReceivedTell& tell, std::string_view path, Delivery::Port& port);
-    /// As NodeServices::responder().
+    /// As NodeInternals::responder().
     static Responder of(const ActorAddress& asker, std::string_view path, Delivery::Port& port);
 
     const Address& node() const noexcept { return peer ? peer->address() : origin; }

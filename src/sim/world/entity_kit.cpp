@@ -63,7 +63,7 @@ WorldOptions EntityKit::with_program(WorldOptions options) {
         for (const auto& worker : node.workers()) program->watch(*worker);
         if (options_.passivates_after_every_turn)
             program->eager_passivation =
-                NodeServices{node}.shared<sharding::EagerPassivation>(sharding::EagerPassivation::name, [] {
+                NodeInternals{node}.shared<sharding::EagerPassivation>(sharding::EagerPassivation::name, [] {
                     return std::make_shared<sharding::EagerPassivation>();
                 });
         for (const Part& part : parts_) program->objects.push_back(part.make(index));
@@ -119,7 +119,7 @@ std::size_t EntityKit::host_of(std::size_t part, std::string_view key) {
 /// It is an operator's stop, which the host asks of itself.
 bool EntityKit::passivate(std::size_t part, std::string_view key) {
     const std::size_t host = host_of(part, key);
-    const NodeServices node{*world_[host].node};
+    const NodeInternals node{*world_[host].node};
     const std::string path = sharding::control_path_of(parts_[part].group(part_on(host, part)).status().name);
     const auto outcome = std::make_shared<std::optional<result<Answer>>>();
     node.ask(ActorAddress::of(node.snapshot().state->self.address(), path).value(),

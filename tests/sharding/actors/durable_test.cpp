@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /// DurableActor: turns as transactions, sends and idempotency keys.
+#include "node/node_internals.hpp"
 #include "probe_nodes.hpp"
 #include <memory_resource>
-#include <muster/node/services.hpp>
 #include <muster/sharding/memory_entity_store.hpp>
 #include <muster/sharding/topics.hpp>
 #include <muster/sim/random.hpp>
@@ -393,7 +393,7 @@ TEST_F(DurableNodes, APublicationThatIsDroppedAfterTheCommitGetsAWarning) {
     add_journals(1);
     auto topics = Topics::start(world[0].daemon()).value();
     const auto news = topics.subscribe("news", [](const Delivery&) {}).value();
-    const std::string large(NodeServices{world[0].daemon()}.messenger().tell_bytes_max() + 1, 'x');
+    const std::string large(NodeInternals{world[0].daemon()}.messenger().tell_bytes_max() + 1, 'x');
     play("!", [&](Journal& self) { self.entity_context().publish(topics, "news", text(large)); });
     EXPECT_TRUE(write("a", "!"));
     run_for(1s);
@@ -404,7 +404,7 @@ TEST_F(DurableNodes, AMessageThatCannotArriveFailsItsTurn) {
     play("large", [](Journal& self) { self.send("b", with<Add>(std::string(1 << 20, 'x'))); });
     play("tell", [](Journal& self) { self.actors().tell(std::string(1025, 'k'), Later{}).value(); });
     play("large tell", [this](Journal& self) {
-        const std::size_t bytes = NodeServices{world[0].daemon()}.messenger().tell_bytes_max();
+        const std::size_t bytes = NodeInternals{world[0].daemon()}.messenger().tell_bytes_max();
         self.actors().tell("b", with<Add>(std::string(bytes, 'x'))).value();
     });
     add_journals(2);

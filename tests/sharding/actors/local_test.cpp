@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Entities of one node that talk to each other on its workers.
+#include "node/node_internals.hpp"
 #include "probe_nodes.hpp"
-#include <muster/node/services.hpp>
 
 namespace muster::test {
 namespace {
@@ -59,7 +59,7 @@ TEST_F(LocalMessages, RepliesAndFailuresOfEveryKindBypassTheNodesLoop) {
     const std::string large(1'000'000, 'l');
     EXPECT_TRUE(reply_of(large).value() == large);
     EXPECT_EQ(
-        reply_of(std::string(NodeServices{world[0].daemon()}.messenger().tell_bytes_max(), 'l')).error(),
+        reply_of(std::string(NodeInternals{world[0].daemon()}.messenger().tell_bytes_max(), 'l')).error(),
         Errc::too_large);
     define("answer", [](Probe& self) { self.waiting.reply("late"); });
     EXPECT_EQ(ask_across(Later{}, [&] { send(key_in(1), with<Do>("answer")); }).value(), "late");

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Two pipelines in opposite directions, on entities and on mailboxes. On each of two nodes, a source feeds
 /// a mapper on the other node, which feeds a counter on the first. So each lane carries two stages.
+#include "node/node_internals.hpp"
 #include <array>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
-#include <muster/node/services.hpp>
 #include <muster/sim/world/entity_kit.hpp>
 
 namespace muster::test::pipelines {
@@ -75,7 +75,7 @@ public:
         for (const std::size_t node : both_nodes) kit.ask<Source>(key_on<Source>(node), Item{}).value();
         for (const std::size_t node : both_nodes) {
             Item item{key_on<Counter>(node), std::string(item_bytes, 'x')};
-            co_spawn(NodeServices{*kit.world()[node].node}.executor(),
+            co_spawn(NodeInternals{*kit.world()[node].node}.executor(),
                      feed(senders.at(node), key_on<Mapper>(1 - node), std::move(item)),
                      boost::asio::detached);
         }

@@ -50,7 +50,7 @@ TEST_F(Rollouts, AReleaseThatCannotReadTheStoredStatesTakesNoShardAndNamesTheFie
     EXPECT_THAT(swapped.group().status().running, IsEmpty());
     EXPECT_THAT(obstacle_of(swapped),
                 AllOf(HasSubstr("state.limit"), HasSubstr("allows_incompatible_states")));
-    EXPECT_THAT(sharding::activity_json(NodeServices{world[1].daemon()}),
+    EXPECT_THAT(sharding::activity_json(NodeInternals{world[1].daemon()}),
                 AllOf(HasSubstr("Incompatible release"), HasSubstr("state.limit")));
     EXPECT_EQ(world[1].log->count("sharding.host.incompatible"), 1U);
     EXPECT_EQ(set(swapped, "600").value(), "600"); // it still sends

@@ -289,7 +289,7 @@ TEST_F(StateShapes, EachWriteOfAnOversizedStateIsCountedAndFewAreLogged) {
     ASSERT_TRUE(set(type, std::string(52'000, 'x')));
     EXPECT_EQ(total("sharding.state.oversized"), 2);
     EXPECT_EQ(logged("sharding.state.oversized"), "name=probes key=a bytes=" + to_string(bytes) + ' ');
-    const NodeServices node{world[0].daemon()};
+    const NodeInternals node{world[0].daemon()};
     const auto notices = sharding::TypeMeter::of(node, "probes")->read(sharding::time_of(node)).notices;
     EXPECT_THAT(notices, ElementsAre(testing::Field(&sharding::TypeMeter::Notice::subject, "a")));
 }

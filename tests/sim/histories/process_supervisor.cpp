@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "process_supervisor.hpp"
 
+#include "node/node_internals.hpp"
 #include <algorithm>
-#include <muster/node/services.hpp>
 
 namespace muster::histories {
 namespace {
@@ -72,7 +72,7 @@ void ProcessSupervisor::on_stopped(std::size_t machine) {
     Service& service = services_[machine];
     if (service.state == State::Leaving) return begin_downtime(machine);
 
-    service.former_cluster = NodeServices{world_[machine].daemon()}.former_cluster();
+    service.former_cluster = NodeInternals{world_[machine].daemon()}.former_cluster();
     if (!service.former_cluster || world_.now() - service.started_at >= back_off_resets_after)
         service.rejoins_in_a_row = 0;
     if (!service.former_cluster) return enter(machine, State::Recovering, restart_delay);

@@ -22,7 +22,7 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
     };
 
     /// `shapes` is null if the state needs no check.
-    void start(const NodeServices& node, const Storage* storage, ShapeRegistry* shapes,
+    void start(const NodeInternals& node, const Storage* storage, ShapeRegistry* shapes,
                const std::string& key) {
         const auto store = storage ? storage->store() : nullptr;
         if (!store) return reply();

@@ -111,7 +111,7 @@ private:
         asker_.reply({.manifest = reply_manifest, .payload = payload_of(text)});
     }
 
-    const NodeServices node_;
+    const NodeInternals node_;
     const std::string name_;
     const std::span<const detail::ActorHandler> handlers_; ///< static
     const std::shared_ptr<ShapeRegistry> registry_;

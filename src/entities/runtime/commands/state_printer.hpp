@@ -25,7 +25,7 @@ public:
     void print(std::optional<std::string> state, bool is_checked, UniqueFunction<void(StateJson)> done) const;
 
 private:
-    NodeServices node_;
+    NodeInternals node_;
     std::shared_ptr<ActorLoop> loop_;
     const detail::ActorType* type_; ///< valid inside ActorLoop::call()
     decltype(detail::ActorType::state_as_json) as_json_;

@@ -98,7 +98,7 @@ struct ActorContext {
     void add_entities(std::int64_t keys) noexcept;
     void count_start() const;
 
-    const NodeServices node;
+    const NodeInternals node;
     const ActorOptions options; ///< without its store
     const detail::ActorType type;
     const MessageShapes message_shapes{type.handlers};
@@ -125,7 +125,7 @@ struct ActorContext {
     std::atomic<std::size_t> waiting_keys{0}; ///< those of `entities` that are in a StartQueue
 
 private:
-    // Valid inside NodeServices::with_runtime.
+    // Valid inside NodeInternals::with_runtime.
     Counter* started_ = nullptr;
     Gauge* held_ = nullptr;
 

@@ -20,7 +20,7 @@ void ActorLoop::call(UniqueFunction<void()> action) {
     post([loop = shared_from_this(), action = std::move(action)]() mutable { loop->calls_.pass(action); });
 }
 
-NodeServices::Asker ActorLoop::asker(UniqueFunction<void(result<Answer>)> done) {
+NodeInternals::Asker ActorLoop::asker(UniqueFunction<void(result<Answer>)> done) {
     return callback_asker([loop = shared_from_this(), done = std::move(done)](result<Answer> answer) mutable {
         loop->call(
             [done = std::move(done), answer = std::move(answer)]() mutable { done(std::move(answer)); });

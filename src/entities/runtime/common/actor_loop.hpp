@@ -4,11 +4,11 @@
 #include "net/runtime_gate.hpp"
 #include "net/time_budget.hpp"
 #include "net/timer_slot.hpp"
+#include "node/node_internals.hpp"
 #include <boost/asio/post.hpp>
 #include <boost/intrusive/set.hpp>
 #include <functional>
 #include <memory>
-#include <muster/node/services.hpp>
 
 namespace muster::sharding {
 
@@ -49,7 +49,7 @@ public:
     /// Runs `action` inside calls(), unless the loop has stopped by then.
     void call(UniqueFunction<void()> action);
     /// For an ask or a tell of the library's own; `done` goes through call().
-    NodeServices::Asker asker(UniqueFunction<void(result<Answer>)> done);
+    NodeInternals::Asker asker(UniqueFunction<void(result<Answer>)> done);
     /// Waits for a call on another thread.
     void stop() noexcept;
     void note_entities_destroyed() noexcept { has_entities_.store(false, std::memory_order_release); }

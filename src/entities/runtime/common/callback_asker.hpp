@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
+#include "node/node_internals.hpp"
 #include <atomic>
-#include <muster/node/services.hpp>
 
 namespace muster::sharding {
 
 /// An asker that calls `done` once, on the completing thread and possibly under its locks. So `done` only
 /// posts.
-inline NodeServices::Asker callback_asker(UniqueFunction<void(result<Answer>)> done) {
+inline NodeInternals::Asker callback_asker(UniqueFunction<void(result<Answer>)> done) {
     class Asker final : public detail::Completable<result<Answer>> {
     public:
         explicit Asker(UniqueFunction<void(result<Answer>)> call) noexcept : call_(std::move(call)) {}
@@ -25,7 +25,7 @@ inline NodeServices::Asker callback_asker(UniqueFunction<void(result<Answer>)> d
 
 /// The same for a member function's worth of work on the node's loop, unless `owner` is gone by then.
 template <class Owner, class Done>
-NodeServices::Asker node_loop_asker(const NodeServices& node, std::weak_ptr<Owner> owner, Done done) {
+NodeInternals::Asker node_loop_asker(const NodeInternals& node, std::weak_ptr<Owner> owner, Done done) {
     return callback_asker([node, owner = std::move(owner), done = std::move(done)](result<Answer> answer) {
         node.post([owner, done, answer = std::move(answer)] {
             if (const auto alive = owner.lock()) done(*alive, answer);

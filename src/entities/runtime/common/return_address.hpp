@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// ReturnAddress: where the reply to a waiting ask goes. It becomes a text only when the ask moves.
+#include "node/node_internals.hpp"
 #include "wire/ask_path_text.hpp"
-#include <muster/node/services.hpp>
 
 namespace muster::sharding {
 
@@ -18,7 +18,7 @@ struct ReturnAddress {
     std::size_t size() const noexcept { return text.size(); }
     /// Calls `use` with a Delivery to `path` that stands for the ask. Needs `peer`.
     template <class Use>
-    auto as_delivery(const NodeServices& node, std::string_view path, Use use) const {
+    auto as_delivery(const NodeInternals& node, std::string_view path, Use use) const {
         wire::AskPathText sender;
         const ReceivedTell ask{.sender_path = sender.write(wire::ask_path_front, number),
                                .from = &*peer,

@@ -59,7 +59,7 @@ void Census::start() {
 }
 
 void Census::ask(const UniqueAddress& host, unsigned failures) {
-    const NodeServices& node = group_->node();
+    const NodeInternals& node = group_->node();
     node.ask(
         ActorAddress::of(host.address(), control_path_).value(), {.manifest = census_manifest},
         census_timeout,

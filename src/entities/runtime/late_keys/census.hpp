@@ -19,7 +19,7 @@ public:
 private:
     void start();
 
-    const NodeServices node_;
+    const NodeInternals node_;
     const OwnershipLease lease_;
     // The node's loop.
     std::vector<UniqueFunction<void()>> current_;

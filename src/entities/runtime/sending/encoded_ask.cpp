@@ -35,7 +35,7 @@ std::unique_ptr<Error> EncodedAsk::take_refusal() {
     return std::move(error_);
 }
 
-void EncodedAsk::send(const NodeServices::Asker& asker) {
+void EncodedAsk::send(const NodeInternals::Asker& asker) {
     const auto bytes = std::as_bytes(std::span{bytes_.data(), bytes_.size()});
     const Slice large = std::move(large_); // not kept until the reply
     Tell ask{.manifest = manifest_,

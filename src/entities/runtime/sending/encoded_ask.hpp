@@ -20,7 +20,7 @@ public:
     /// Why it cannot be sent now, or null. Counts the failure. Call it once.
     std::unique_ptr<Error> take_refusal();
     /// Once, if there was no refusal.
-    void send(const NodeServices::Asker& asker);
+    void send(const NodeInternals::Asker& asker);
 
     std::string_view key() const noexcept { return {bytes_.data(), trace_at_}; }
     // Only if the type is started.

@@ -31,7 +31,7 @@ KeyClaim life_row_of(const StoreScope& scope) {
             {}};
 }
 
-WallTime wall_time_of(const NodeServices& node) {
+WallTime wall_time_of(const NodeInternals& node) {
     WallTime now;
     node.with_runtime([&now](net::Runtime& runtime) { now = runtime.wall_now(); });
     return now;
@@ -39,7 +39,7 @@ WallTime wall_time_of(const NodeServices& node) {
 
 } // namespace
 
-Generation::Generation(NodeServices node, std::shared_ptr<Storage> storage)
+Generation::Generation(NodeInternals node, std::shared_ptr<Storage> storage)
     : node_(std::move(node)), storage_(std::move(storage)), row_(life_row_of(*storage_->scope())) {}
 
 void Generation::get(EntityStore::Done<std::uint64_t> done) {

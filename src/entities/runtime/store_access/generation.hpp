@@ -18,7 +18,7 @@ class Hosting;
 
 class Generation : public std::enable_shared_from_this<Generation> {
 public:
-    Generation(NodeServices node, std::shared_ptr<Storage> storage);
+    Generation(NodeInternals node, std::shared_ptr<Storage> storage);
 
     // Any thread.
     /// 0 if get() has to ask the store.
@@ -82,7 +82,7 @@ private:
     bool has_lease() const;
     void finish(result<std::uint64_t> outcome);
 
-    const NodeServices node_;
+    const NodeInternals node_;
     const std::shared_ptr<Storage> storage_;
     const KeyClaim row_; ///< every cluster has this fence
     std::atomic<std::uint64_t> known_{0};

@@ -19,7 +19,7 @@ constexpr std::size_t pages_before_record_max = 10;
 
 } // namespace
 
-ShapeRegistry::ShapeRegistry(NodeServices node, const ActorOptions& options, const detail::ActorType& type,
+ShapeRegistry::ShapeRegistry(NodeInternals node, const ActorOptions& options, const detail::ActorType& type,
                              std::shared_ptr<Storage> storage, OnRefusal on_refusal)
     : node_(std::move(node)), name_(options.name), storage_(std::move(storage)),
       on_refusal_(std::move(on_refusal)), has_hook_(type.convert_state != nullptr),

@@ -26,7 +26,7 @@ public:
     using OnRefusal = std::function<void(const std::optional<Error>&)>;
 
     /// `storage` is null without a store.
-    ShapeRegistry(NodeServices node, const ActorOptions& options, const detail::ActorType& type,
+    ShapeRegistry(NodeInternals node, const ActorOptions& options, const detail::ActorType& type,
                   std::shared_ptr<Storage> storage, OnRefusal on_refusal);
 
     const wire::Shape& own_shape() const noexcept { return own_shape_; }
@@ -98,7 +98,7 @@ private:
     void end_round(const result<ShapeRecord>& outcome);
     void release_hand_overs();
 
-    const NodeServices node_;
+    const NodeInternals node_;
     const std::string name_;
     const std::shared_ptr<Storage> storage_;
     const ShapeTable table_{node_, storage_};

@@ -21,7 +21,7 @@ public:
     };
     static constexpr std::size_t all_pages = std::numeric_limits<std::size_t>::max();
 
-    ShapeTable(NodeServices node, std::shared_ptr<Storage> storage) noexcept
+    ShapeTable(NodeInternals node, std::shared_ptr<Storage> storage) noexcept
         : node_(std::move(node)), storage_(std::move(storage)) {}
 
     void read(EntityStore::Done<ShapeRecord> done) const;
@@ -40,7 +40,7 @@ private:
     void update(Edit edit, int writes, EntityStore::Done<ShapeRecord> done) const;
     void write(const ShapeRecord& record, std::uint64_t version, EntityStore::Done<void> done) const;
 
-    NodeServices node_;
+    NodeInternals node_;
     std::shared_ptr<Storage> storage_;
 };
 

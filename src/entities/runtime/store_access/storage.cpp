@@ -6,7 +6,7 @@
 namespace muster::sharding {
 namespace {
 
-std::shared_ptr<const StoreScope> scope_of(const NodeServices& node, std::string type) {
+std::shared_ptr<const StoreScope> scope_of(const NodeInternals& node, std::string type) {
     const auto state = node.snapshot().state;
     return std::make_shared<const StoreScope>(
         StoreScope{state->self.address().system, state->self_data_center, std::move(type)});
@@ -14,7 +14,7 @@ std::shared_ptr<const StoreScope> scope_of(const NodeServices& node, std::string
 
 } // namespace
 
-Storage::Storage(NodeServices node, std::string type, std::shared_ptr<EntityStore> store)
+Storage::Storage(NodeInternals node, std::string type, std::shared_ptr<EntityStore> store)
     : node_(std::move(node)), scope_(scope_of(node_, std::move(type))),
       reconnects_(store ? store->database_reconnects() : nullptr), store_(std::move(store)) {
     const auto* const own = dynamic_cast<const muster::store::Metered*>(store_.get());

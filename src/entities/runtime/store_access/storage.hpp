@@ -5,11 +5,11 @@
 #include "entities/store/store_meter.hpp"
 #include "expiry_clock.hpp"
 #include "majority_clock.hpp"
+#include "node/node_internals.hpp"
 #include "store_alarms.hpp"
 #include <atomic>
 #include <boost/asio/use_awaitable.hpp>
 #include <limits>
-#include <muster/node/services.hpp>
 #include <muster/sharding/entity_store.hpp>
 #include <mutex>
 
@@ -20,7 +20,7 @@ inline constexpr WallTime end_of_time{std::numeric_limits<std::int64_t>::max()};
 
 class Storage {
 public:
-    Storage(NodeServices node, std::string type, std::shared_ptr<EntityStore> store);
+    Storage(NodeInternals node, std::string type, std::shared_ptr<EntityStore> store);
 
     const std::shared_ptr<const StoreScope>& scope() const noexcept { return scope_; }
     /// Null after stop().
@@ -73,7 +73,7 @@ public:
     }
 
 private:
-    const NodeServices node_;
+    const NodeInternals node_;
     const std::shared_ptr<const StoreScope> scope_;
     const std::shared_ptr<StoreAlarms> alarms_ = StoreAlarms::of(node_);
     const std::shared_ptr<const std::atomic<std::uint32_t>> reconnects_;

@@ -14,7 +14,7 @@ constexpr std::chrono::seconds stranded_type_silent_for{50};
 
 } // namespace
 
-std::shared_ptr<StoreAlarms> StoreAlarms::of(const NodeServices& node) {
+std::shared_ptr<StoreAlarms> StoreAlarms::of(const NodeInternals& node) {
     return node.shared<StoreAlarms>("store alarms", [&node] { return std::make_shared<StoreAlarms>(node); });
 }
 

@@ -2,9 +2,9 @@
 #pragma once
 /// StoreAlarms: what the types of one node notice about their databases. It logs each finding once for all of
 /// them. Any thread.
+#include "node/node_internals.hpp"
 #include <atomic>
 #include <map>
-#include <muster/node/services.hpp>
 #include <muster/sharding/entity_store.hpp>
 #include <mutex>
 #include <set>
@@ -13,8 +13,8 @@ namespace muster::sharding {
 
 class StoreAlarms {
 public:
-    explicit StoreAlarms(NodeServices node) : node_(std::move(node)) {}
-    static std::shared_ptr<StoreAlarms> of(const NodeServices& node);
+    explicit StoreAlarms(NodeInternals node) : node_(std::move(node)) {}
+    static std::shared_ptr<StoreAlarms> of(const NodeInternals& node);
 
     /// The database has lost commits that were made under this generation.
     void note_rewound(const std::string& type, std::uint64_t generation);
@@ -27,7 +27,7 @@ public:
     void note_overdue(const std::string& type, const OverdueEntityType& overdue, Now now);
 
 private:
-    const NodeServices node_;
+    const NodeInternals node_;
     std::atomic<std::uint64_t> rewound_generation_{0};
     std::mutex mutex_;
     std::map<std::string, Instant> silent_until_; ///< by type

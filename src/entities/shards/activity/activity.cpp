@@ -56,7 +56,7 @@ struct TypeActivity : TypeMeter::Reading {
 
 /// Calls `report.add()` for each type, and once for each store.
 template <class Report>
-Report gather_activity(const NodeServices& node) {
+Report gather_activity(const NodeInternals& node) {
     Report report;
     const Instant now = time_of(node);
     std::set<std::shared_ptr<store::StoreMeter>> stores;
@@ -231,9 +231,9 @@ struct ActivityTables {
 
 } // namespace
 
-std::string activity_json(const NodeServices& node) {
+std::string activity_json(const NodeInternals& node) {
     auto tables = gather_activity<ActivityTables>(node);
-    const NodeServices::Messenger messenger = node.messenger();
+    const NodeInternals::Messenger messenger = node.messenger();
     const boost::json::value backlogs =
         boost::json::parse(messenger.backlogs().problems_json(messenger.failed_asks()));
     for (const boost::json::value& problem : backlogs.at("problems").as_array())
@@ -241,7 +241,7 @@ std::string activity_json(const NodeServices& node) {
     return boost::json::serialize(tables.all);
 }
 
-std::vector<LabelledMetric> activity_metrics(const NodeServices& node) {
+std::vector<LabelledMetric> activity_metrics(const NodeInternals& node) {
     return gather_activity<ActivityMetrics>(node).all;
 }
 

@@ -10,9 +10,9 @@ namespace muster::sharding {
 using muster::activity_path; ///< it is answered with activity_json()
 
 /// This node's part of /cluster/activity.
-std::string activity_json(const NodeServices& node);
+std::string activity_json(const NodeInternals& node);
 
 /// The series of /metrics for this node's types and stores.
-std::vector<LabelledMetric> activity_metrics(const NodeServices& node);
+std::vector<LabelledMetric> activity_metrics(const NodeInternals& node);
 
 } // namespace muster::sharding

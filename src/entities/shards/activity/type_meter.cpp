@@ -18,7 +18,7 @@ constexpr std::size_t notices_max = 16;
 
 } // namespace
 
-Instant time_of(const NodeServices& node) {
+Instant time_of(const NodeInternals& node) {
     Instant now{};
     node.with_runtime([&now](net::Runtime& runtime) { now = runtime.monotonic_now(); });
     return now;
@@ -35,7 +35,7 @@ KeySketch::Entry& LoopActivity::Period::add_sample(std::size_t hash, std::string
     return entry;
 }
 
-std::shared_ptr<TypeMeter> TypeMeter::of(const NodeServices& node, const std::string& type) {
+std::shared_ptr<TypeMeter> TypeMeter::of(const NodeInternals& node, const std::string& type) {
     return node.shared<TypeMeter>("meter of " + type, [&node] { return std::make_shared<TypeMeter>(node); });
 }
 

@@ -3,9 +3,9 @@
 /// TypeMeter: what one type does on one node, and what goes wrong with it. Any thread.
 #include "entities/store/store_meter.hpp"
 #include "key_sketch.hpp"
+#include "node/node_internals.hpp"
 #include <deque>
 #include <map>
-#include <muster/node/services.hpp>
 
 namespace muster::sharding {
 
@@ -74,8 +74,8 @@ public:
         std::vector<LoopActivity*> loops; ///< none for a type without turns
     };
 
-    explicit TypeMeter(NodeServices node) : node_(std::move(node)) {}
-    static std::shared_ptr<TypeMeter> of(const NodeServices& node, const std::string& type);
+    explicit TypeMeter(NodeInternals node) : node_(std::move(node)) {}
+    static std::shared_ptr<TypeMeter> of(const NodeInternals& node, const std::string& type);
 
     LoopActivity& loop(std::size_t index);
     void set_store(std::shared_ptr<store::StoreMeter> store);
@@ -99,7 +99,7 @@ private:
     void add_notice(Finding finding, std::string_view subject, std::uint64_t size);
     void expire_notices(Instant now);
 
-    const NodeServices node_;
+    const NodeInternals node_;
     std::mutex mutex_;
     std::deque<LoopActivity> loops_;
     Reading state_;
@@ -107,6 +107,6 @@ private:
 };
 
 /// Instant{} once the node has ended.
-Instant time_of(const NodeServices& node);
+Instant time_of(const NodeInternals& node);
 
 } // namespace muster::sharding

@@ -74,13 +74,13 @@ public:
         return group.impl_->hosting().may_have_message(key);
     }
     /// True for an empty role.
-    static bool has_role(const NodeServices& node, const std::string& role);
+    static bool has_role(const NodeInternals& node, const std::string& role);
 
     // Any thread.
     result<void> start(ClusterDaemonHandle& node, std::optional<ShardHost> host);
     void stop();
     ShardGroupStatus status() const;
-    const NodeServices& node() const noexcept { return node_; }
+    const NodeInternals& node() const noexcept { return node_; }
     const ShardGroupOptions& options() const noexcept { return options_; }
     sharding::TypeMeter& meter() const noexcept { return *meter_; }
     sharding::Router& router() noexcept { return *router_; }
@@ -205,7 +205,7 @@ private:
     /// The shard's queue, if `host` is this node and the router can feed it directly.
     sharding::HostQueue* local_queue(Shard shard, NodeId host);
 
-    const NodeServices node_;
+    const NodeInternals node_;
     const ShardGroupOptions options_;
     const std::shared_ptr<sharding::TypeMeter> meter_ = sharding::TypeMeter::of(node_, options_.name);
     const Extras extras_;

@@ -16,7 +16,7 @@ constexpr std::array group_shutdown_phases = {ShutdownPhase::ClusterShardingShut
                                               ShutdownPhase::BeforeActorSystemTerminate};
 constexpr std::chrono::milliseconds confirm_poll_interval{2};
 
-bool is_asked_to_leave(const NodeServices& node) {
+bool is_asked_to_leave(const NodeInternals& node) {
     const auto reason = node.snapshot().shutdown_reason;
     return reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
 }

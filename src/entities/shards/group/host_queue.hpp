@@ -6,12 +6,12 @@
 #include "envelope.hpp"
 #include "mailbox/mailbox.hpp"
 #include "net/time_budget.hpp"
+#include "node/node_internals.hpp"
 #include "run_table.hpp"
 #include "waiting_keys.hpp"
 #include <boost/asio/cancellation_signal.hpp>
 #include <deque>
 #include <muster/node/ownership_lease.hpp>
-#include <muster/node/services.hpp>
 #include <muster/sharding/shard_group.hpp>
 #include <set>
 
@@ -40,8 +40,8 @@ struct HostContext {
     /// The token of a running shard, or of the plain begin that this thread is in.
     std::optional<FencingToken> token(std::size_t shard) const noexcept;
 
-    const NodeServices node;
-    const NodeServices::Messenger messenger;
+    const NodeInternals node;
+    const NodeInternals::Messenger messenger;
     const std::string name;
     const std::string path;
     const Duration call_timeout;

@@ -7,9 +7,9 @@
 
 namespace muster::sharding {
 
-Hosting::Hosting(const NodeServices& node, const ShardGroupOptions& options, std::string path, ShardHost host,
-                 std::optional<OwnershipLease> lease, HostListener listener, bool watches_keys,
-                 EntitiesOf entities_of, UnloadSome unload_some)
+Hosting::Hosting(const NodeInternals& node, const ShardGroupOptions& options, std::string path,
+                 ShardHost host, std::optional<OwnershipLease> lease, HostListener listener,
+                 bool watches_keys, EntitiesOf entities_of, UnloadSome unload_some)
     : tenures_(lease ? options.count : 0) {
     const boost::asio::any_io_executor executor = std::exchange(host.executor, {});
     const std::size_t workers = host.on_workers ? std::min(node.workers().size(), options.count) : 0;

@@ -14,7 +14,7 @@ namespace muster::sharding {
 /// There is one queue, or with ShardHost::on_workers one for each worker. Shard s uses queue s % queues.
 class Hosting final : public mail::DirectRecipient {
 public:
-    Hosting(const NodeServices& node, const ShardGroupOptions& options, std::string path, ShardHost host,
+    Hosting(const NodeInternals& node, const ShardGroupOptions& options, std::string path, ShardHost host,
             std::optional<OwnershipLease> lease, HostListener listener, bool watches_keys,
             EntitiesOf entities_of, UnloadSome unload_some);
     virtual ~Hosting() = default;

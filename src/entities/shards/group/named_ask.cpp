@@ -12,7 +12,7 @@ void name_recipient(Error& error, std::string_view group, std::size_t shard, std
 }
 
 NamedAsk::NamedAsk(const std::shared_ptr<ShardGroup::Impl>& group, std::size_t shard, std::string_view key,
-                   NodeServices::Asker asker)
+                   NodeInternals::Asker asker)
     : group_(group), name_(group->options().name), key_(key.substr(0, key_bytes_shown + 1)), shard_(shard),
       asker_(std::move(asker)) {}
 

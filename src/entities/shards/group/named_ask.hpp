@@ -11,7 +11,7 @@ void name_recipient(Error& error, std::string_view group, std::size_t shard, std
 class NamedAsk final : public detail::Completable<result<Answer>> {
 public:
     NamedAsk(const std::shared_ptr<ShardGroup::Impl>& group, std::size_t shard, std::string_view key,
-             NodeServices::Asker asker);
+             NodeInternals::Asker asker);
 
     void complete(result<Answer> answer) override;
     void complete_at_once(result<Answer> answer) override;
@@ -25,7 +25,7 @@ private:
     const std::string name_;
     const std::string key_; ///< one byte more than is shown, if it is cut
     const std::size_t shard_;
-    const NodeServices::Asker asker_;
+    const NodeInternals::Asker asker_;
 };
 
 } // namespace muster::sharding

@@ -7,7 +7,7 @@
 
 namespace muster::sharding {
 
-ReceiptExchange::ReceiptExchange(NodeServices node, std::string control_path, std::uint32_t shards,
+ReceiptExchange::ReceiptExchange(NodeInternals node, std::string control_path, std::uint32_t shards,
                                  Router& router, Listener listener)
     : node_(std::move(node)), control_path_(std::move(control_path)), shards_(shards), router_(router),
       listener_(std::move(listener)) {}

@@ -21,7 +21,7 @@ public:
     };
 
     /// `router` outlives this object.
-    ReceiptExchange(NodeServices node, std::string control_path, std::uint32_t shards, Router& router,
+    ReceiptExchange(NodeInternals node, std::string control_path, std::uint32_t shards, Router& router,
                     Listener listener);
     virtual ~ReceiptExchange() = default;
     ReceiptExchange(const ReceiptExchange&) = delete;
@@ -43,7 +43,7 @@ private:
     template <class Act>
     bool visit(NodeId peer, Act act) const;
 
-    const NodeServices node_;
+    const NodeInternals node_;
     const std::string control_path_;
     const std::uint32_t shards_;
     Router& router_;

@@ -14,7 +14,7 @@ namespace {
 
 static_assert(command_key_bytes_max == ShardGroup::key_bytes_max);
 
-std::string report_of(const NodeServices& node) {
+std::string report_of(const NodeInternals& node) {
     std::vector<TypeReport> types;
     for (const ShardGroupStatus& status : GroupRegistry::statuses(node))
         types.push_back({.name = status.name,
@@ -27,7 +27,7 @@ std::string report_of(const NodeServices& node) {
     return encode_report(types);
 }
 
-std::string owner_reply(const NodeServices& node, std::string_view question) {
+std::string owner_reply(const NodeInternals& node, std::string_view question) {
     const auto [type, key] = decode_owner_question(question);
     for (const auto& group : GroupRegistry::groups(node)) {
         const GroupCore* const core = group->core();
@@ -41,7 +41,7 @@ std::string owner_reply(const NodeServices& node, std::string_view question) {
 
 } // namespace
 
-GroupRegistry::GroupRegistry(ClusterDaemonHandle& node) : node_(std::make_shared<NodeServices>(node)) {
+GroupRegistry::GroupRegistry(ClusterDaemonHandle& node) : node_(std::make_shared<NodeInternals>(node)) {
     auto handler = node.receive(std::string{report_path}, [weak = std::weak_ptr{node_}](const Delivery& ask) {
         if (const auto services = weak.lock()) static_cast<void>(ask.reply(text(report_of(*services))));
     });
@@ -60,11 +60,11 @@ GroupRegistry::GroupRegistry(ClusterDaemonHandle& node) : node_(std::make_shared
 }
 
 std::shared_ptr<GroupRegistry> GroupRegistry::of(ClusterDaemonHandle& node) {
-    return std::static_pointer_cast<GroupRegistry>(NodeServices{node}.shared<GroupReporter>(
+    return std::static_pointer_cast<GroupRegistry>(NodeInternals{node}.shared<GroupReporter>(
         service_name, [&node] { return std::make_shared<GroupRegistry>(node); }));
 }
 
-std::vector<std::shared_ptr<ShardGroup::Impl>> GroupRegistry::groups(const NodeServices& node) {
+std::vector<std::shared_ptr<ShardGroup::Impl>> GroupRegistry::groups(const NodeInternals& node) {
     std::vector<std::shared_ptr<ShardGroup::Impl>> all;
     const auto registry = std::static_pointer_cast<GroupRegistry>(find(node));
     if (!registry) return all;
@@ -74,7 +74,7 @@ std::vector<std::shared_ptr<ShardGroup::Impl>> GroupRegistry::groups(const NodeS
     return all;
 }
 
-std::vector<ShardGroupStatus> GroupRegistry::statuses(const NodeServices& node) {
+std::vector<ShardGroupStatus> GroupRegistry::statuses(const NodeInternals& node) {
     std::vector<ShardGroupStatus> all;
     std::ranges::transform(groups(node), std::back_inserter(all), &ShardGroup::Impl::status);
     return all;

@@ -2,8 +2,8 @@
 #pragma once
 /// GroupRegistry: the shard groups of one node. It lives while the node has a group.
 #include "node/group_reporter.hpp"
+#include "node/node_internals.hpp"
 #include <map>
-#include <muster/node/services.hpp>
 #include <muster/sharding/shard_group.hpp>
 #include <mutex>
 
@@ -16,8 +16,8 @@ public:
     explicit GroupRegistry(ClusterDaemonHandle& node);
     /// Creates it if the node has none.
     static std::shared_ptr<GroupRegistry> of(ClusterDaemonHandle& node);
-    static std::vector<std::shared_ptr<ShardGroup::Impl>> groups(const NodeServices& node);
-    static std::vector<ShardGroupStatus> statuses(const NodeServices& node);
+    static std::vector<std::shared_ptr<ShardGroup::Impl>> groups(const NodeInternals& node);
+    static std::vector<ShardGroupStatus> statuses(const NodeInternals& node);
 
     void add(const std::string& name, std::weak_ptr<ShardGroup::Impl> group);
     void remove(const std::string& name);
@@ -27,7 +27,7 @@ public:
     std::vector<LabelledMetric> metrics() const override;
 
 private:
-    const std::shared_ptr<const NodeServices> node_; ///< weak in the handler, which the node owns
+    const std::shared_ptr<const NodeInternals> node_; ///< weak in the handler, which the node owns
     Registration reports_;
     Registration owners_;
     Registration activity_;

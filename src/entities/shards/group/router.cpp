@@ -238,7 +238,7 @@ bool Router::has_room(const Path& path) const noexcept {
 }
 
 std::uint64_t Router::open_ask(Path& path, const Outgoing& out) {
-    NodeServices::AskMode mode{.is_movable = asks_follow_keys_, .is_local = path.local != nullptr};
+    NodeInternals::AskMode mode{.is_movable = asks_follow_keys_, .is_local = path.local != nullptr};
     if (!path.local) {
         Traffic& traffic = *path.traffic;
         if (!traffic.last_replied) traffic.last_replied = std::make_shared<std::atomic<std::uint64_t>>(0);

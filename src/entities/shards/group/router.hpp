@@ -36,7 +36,7 @@ namespace muster::sharding {
 
 class Router { // NOLINT(clang-analyzer-optin.performance.Padding): it keeps threads apart
 public:
-    using Asker = NodeServices::Asker;
+    using Asker = NodeInternals::Asker;
     using Caller = std::shared_ptr<detail::Completable<result<void>>>;
     /// Of the tells that wait for room, with their overhead. Beyond it async_tell fails.
     static constexpr std::size_t waiting_bytes_max = std::size_t{64} << 20;
@@ -347,8 +347,8 @@ private:
     /// Invariants (ENSURE) of the shard's line, at the end of an input.
     void check(Shard shard) const;
 
-    const NodeServices node_;
-    const NodeServices::Messenger messenger_ = node_.messenger();
+    const NodeInternals node_;
+    const NodeInternals::Messenger messenger_ = node_.messenger();
     const std::string name_;
     const std::string path_;
     const std::size_t buffer_bytes_max_;

@@ -27,7 +27,7 @@ TellResult Router::transmit(Shard shard, Path& path, const Tell& routed, std::si
     const std::size_t loop = used_by_worker_.empty() ? 0 : node_.current_loop();
     // A caller that waits elsewhere may block this worker, as with a future.
     const bool may_wait =
-        loop != 0 && (routed.ask.value == 0 || NodeServices::loop_of_ask(routed.ask.value) == loop);
+        loop != 0 && (routed.ask.value == 0 || NodeInternals::loop_of_ask(routed.ask.value) == loop);
     if (may_wait && may_defer(shard, loop) && bytes <= traffic.accepted_bytes &&
         traffic.deferred_bytes + bytes <= deferred_bytes_max && has_valid_texts(routed)) {
         traffic.deferred_bytes += bytes;

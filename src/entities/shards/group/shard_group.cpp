@@ -44,7 +44,7 @@ result<std::shared_ptr<ShardGroup::Impl>> start_group(ClusterDaemonHandle& node,
         return bad_group_option(options, "give either begin or async_begin, and either end or async_end");
     if (host && host->on_workers && host->executor)
         return bad_group_option(options, "set on_workers or an executor, not both");
-    if (auto ok = NodeServices{node}.require_tells("shard group " + options.name); !ok)
+    if (auto ok = NodeInternals{node}.require_tells("shard group " + options.name); !ok)
         return std::move(ok).error();
     if (node.snapshot().stopped)
         return Error{Errc::closed, "shard group " + options.name, "the node has ended"};
@@ -78,7 +78,7 @@ result<ShardGroup> ShardGroup::start_proxy(ClusterDaemonHandle& node, ShardGroup
 }
 
 std::vector<ShardGroupStatus> ShardGroup::statuses(const ClusterDaemonHandle& node) {
-    return sharding::GroupRegistry::statuses(NodeServices{node});
+    return sharding::GroupRegistry::statuses(NodeInternals{node});
 }
 
 ShardGroup& ShardGroup::operator=(ShardGroup&& other) noexcept {

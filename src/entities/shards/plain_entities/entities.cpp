@@ -77,7 +77,7 @@ public:
         if (hosted_) hosted_->discard_all();
     }
 
-    const NodeServices services;
+    const NodeInternals services;
     std::string name;
     /// Entities may send while stop() waits for them, and from their destructors after it. So they check
     /// `is_running`, and do not read the optional that stop() resets.

@@ -9,7 +9,7 @@
 
 namespace muster::sharding {
 
-HostedEntities::HostedEntities(NodeServices node, const Entities& entities, const ShardGroupOptions& options,
+HostedEntities::HostedEntities(NodeInternals node, const Entities& entities, const ShardGroupOptions& options,
                                const EntityHost& host)
     : node_(std::move(node)), entities_(entities), name_(options.name), create_(host.create),
       entities_max_(host.entities_max), shards_(options.count),

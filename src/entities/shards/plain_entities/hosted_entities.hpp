@@ -3,8 +3,8 @@
 /// The entities of one type on one node: their creation, passivation and hand-over.
 #include "entity_table.hpp"
 #include "net/time_budget.hpp"
+#include "node/node_internals.hpp"
 #include <atomic>
-#include <muster/node/services.hpp>
 
 namespace muster::sharding {
 
@@ -16,7 +16,7 @@ public:
     static constexpr std::uint32_t sweeps_per_timeout = 4;
 
     /// `entities` must outlive this object.
-    HostedEntities(NodeServices node, const Entities& entities, const ShardGroupOptions& options,
+    HostedEntities(NodeInternals node, const Entities& entities, const ShardGroupOptions& options,
                    const EntityHost& host);
 
     /// Throws ErrorException for a malformed state.
@@ -59,13 +59,13 @@ private:
     void add(Counter* counter) const;
     void add_to_size(std::int64_t keys) noexcept;
 
-    const NodeServices node_;
+    const NodeInternals node_;
     const Entities& entities_;
     const std::string name_;
     const decltype(EntityHost::create) create_;
     const std::size_t entities_max_;
     std::uint64_t seed_ = 0;
-    // Valid inside NodeServices::with_runtime.
+    // Valid inside NodeInternals::with_runtime.
     Counter* started_ = nullptr;
     Counter* passivated_ = nullptr;
     Gauge* held_ = nullptr;

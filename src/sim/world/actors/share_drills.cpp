@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "share_drills.hpp"
 
+#include "node/node_internals.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
-#include <muster/node/services.hpp>
 
 namespace muster::sim::drills {
 namespace {
@@ -91,7 +91,7 @@ void drill_full_queue(Ground& ground) {
     DrilledNode receiver{ground, 1};
     receiver.serve();
     if (ground.random.chance(1, 2)) freeze_briefly(ground, receiver);
-    const std::size_t limit = NodeServices{sender.node}.messenger().association_bytes_max();
+    const std::size_t limit = NodeInternals{sender.node}.messenger().association_bytes_max();
     const std::string chunk(std::min<std::size_t>(limit / 8, std::size_t{1} << ground.random.between(12, 16)),
                             'c');
     std::size_t sent = 0;

@@ -73,8 +73,8 @@ void Supervisor::start_incarnation(std::size_t node) {
 
 void Supervisor::on_downed(std::size_t node) {
     Process& process = processes_.at(node);
-    const auto restart =
-        process.policy.on_downed(NodeServices{world_[node].daemon()}, world_.now() - process.node_started_at);
+    const auto restart = process.policy.on_downed(NodeInternals{world_[node].daemon()},
+                                                  world_.now() - process.node_started_at);
     if (!restart) return;
 
     process.rejoins_at = world_.now() + restart->delay;
