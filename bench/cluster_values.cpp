@@ -5,12 +5,12 @@
 // compares the cost per member at 10 000 with that at 100: caches make it a few times higher, quadratic work
 // a hundred times. More than `growth_limit` times is a defect, and the exit code is 1. All options of Google
 // Benchmark apply (--benchmark_filter, ..).
+#include "cluster/core/core.hpp"
+#include "cluster/core/gossip_targets.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <map>
 #include <memory>
-#include <muster/cluster/core/core.hpp>
-#include <muster/cluster/core/gossip_targets.hpp>
 #include <muster/cluster/state/events.hpp>
 #include <muster/cluster/state/membership.hpp>
 #include <string>

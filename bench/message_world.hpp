@@ -4,15 +4,15 @@
 /// after 200 to 700 us: no sockets, no decoding, no nodes around the cores. Each message is encoded as it
 /// would be for a socket, to count its bytes.
 #include "base/split_mix64.hpp"
+#include "cluster/core/core.hpp"
+#include "net/timer_heap.hpp"
+#include "wire/envelope.hpp"
 #include <algorithm>
 #include <deque>
 #include <fmt/format.h>
 #include <map>
 #include <memory>
-#include <muster/cluster/core/core.hpp>
 #include <muster/cluster/sbr/runtime.hpp>
-#include <muster/net/timer_heap.hpp>
-#include <muster/wire/envelope.hpp>
 #include <muster/wire/frame.hpp>
 #include <optional>
 #include <span>

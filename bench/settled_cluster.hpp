@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The state of a cluster of any size in which all are Up and agree, and a core that holds it.
+#include "cluster/core/core.hpp"
 #include <algorithm>
 #include <memory>
-#include <muster/cluster/core/core.hpp>
 #include <string>
 #include <string_view>
 #include <variant>

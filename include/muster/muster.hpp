@@ -6,7 +6,6 @@
 #include <muster/language.hpp> // first
 
 #include <muster/cluster/compat/gossip_pdu.hpp>
-#include <muster/cluster/core/core.hpp>
 #include <muster/cluster/protocol/settings.hpp>
 #include <muster/node/as_error_code.hpp>
 #include <muster/node/daemon.hpp>

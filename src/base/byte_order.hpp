@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Integers of a fixed width in byte strings, with Boost.Endian. A call names the type, which sets the width.
+#include "ensure.hpp"
 #include <boost/endian/conversion.hpp>
 #include <concepts>
 #include <cstring>
 #include <iterator>
-#include <muster/ensure.hpp>
 #include <string>
 #include <type_traits>
 

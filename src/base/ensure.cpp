@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "ensure.hpp"
 #include "journal.hpp"
 #include "line_writer.hpp"
 #include <array>
 #include <cstdlib>
 #include <fmt/format.h>
-#include <muster/ensure.hpp>
 #include <unistd.h>
 
 namespace muster::detail {

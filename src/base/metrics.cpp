@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "ensure.hpp"
 #include <algorithm>
 #include <bit>
 #include <cmath>
 #include <limits>
-#include <muster/ensure.hpp>
 #include <muster/metrics.hpp>
 #include <unordered_map>
 

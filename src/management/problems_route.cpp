@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// GET /cluster/problems: what the status page and `muster status` report as problems.
+#include "base/ensure.hpp"
 #include "base/utf8.hpp"
 #include "problems.hpp"
 #include "routes.hpp"
@@ -7,7 +8,6 @@
 #include <array>
 #include <boost/json/parse.hpp>
 #include <memory>
-#include <muster/ensure.hpp>
 
 namespace muster::management {
 namespace {

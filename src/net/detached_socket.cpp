@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "detached_socket.hpp"
 
+#include "base/ensure.hpp"
 #include "owned_loop.hpp"
-#include <muster/ensure.hpp>
 #include <sys/socket.h>
 #include <unistd.h>
 

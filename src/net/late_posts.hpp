@@ -6,12 +6,12 @@
 /// The poster waits until its work is destroyed, so whoever joins that thread knows that the work is gone. It
 /// does not destroy the work itself, because it may hold a lock that a destructor needs. A thread of this
 /// object does, one task at a time, as the loop would.
+#include "loop_context.hpp"
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <muster/net/loop_context.hpp>
 #include <mutex>
 #include <thread>
 #include <vector>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// For assertions about state that only a node's loop may touch.
-#include <muster/ensure.hpp>
+#include "base/ensure.hpp"
 #include <muster/net/runtime.hpp>
 
 namespace muster {

@@ -2,9 +2,9 @@
 #pragma once
 /// LoopProbe: finds out whether another loop, a worker or an I/O loop, still runs the tasks that are posted
 /// to it.
+#include "base/ensure.hpp"
 #include <atomic>
 #include <memory>
-#include <muster/ensure.hpp>
 
 namespace muster::net {
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "loop_runtime.hpp"
 
+#include "loop_context.hpp"
 #include "send_budget.hpp"
 #include <boost/asio/query.hpp>
-#include <muster/net/loop_context.hpp>
 
 namespace muster::net {
 namespace {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "reads.hpp"
+#include "waiter.hpp"
 #include <boost/asio/this_coro.hpp>
 #include <muster/net/task_group.hpp>
-#include <muster/net/waiter.hpp>
 
 namespace muster::net {
 

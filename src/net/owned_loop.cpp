@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "owned_loop.hpp"
 
+#include "base/ensure.hpp"
 #include "base/own_thread.hpp"
 #include "base/what_of.hpp"
 #include "loop_runtime.hpp"
 #include "worker_loops.hpp"
-#include <muster/ensure.hpp>
 #include <new>
 #include <utility>
 

@@ -6,11 +6,11 @@
 /// in this order: launch(), request_stop(), join(), terminate(), destruction. A back end adds the sockets.
 #include "detached_socket.hpp"
 #include "io_loops.hpp"
+#include "loop_context.hpp"
+#include "resolver.hpp"
 #include "runtime_owner.hpp"
 #include <cstddef>
 #include <cstdint>
-#include <muster/net/loop_context.hpp>
-#include <muster/net/resolver.hpp>
 #include <optional>
 #include <string>
 #include <thread>

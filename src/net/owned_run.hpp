@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Runs a loop on a thread that muster owns, where no caller could catch a handler's exception.
+#include "base/ensure.hpp"
 #include "base/what_of.hpp"
-#include <muster/ensure.hpp>
-#include <muster/net/loop_context.hpp>
+#include "loop_context.hpp"
 #include <muster/net/runtime.hpp>
 #include <new>
 

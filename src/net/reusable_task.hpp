@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// A callback that a loop runs again and again, without an allocation for each run.
-#include <muster/net/loop_context.hpp>
+#include "loop_context.hpp"
 #include <muster/unique_function.hpp>
 
 namespace muster::net {

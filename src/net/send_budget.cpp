@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "send_budget.hpp"
 
+#include "loop_context.hpp"
 #include <bit>
-#include <muster/net/loop_context.hpp>
 #include <utility>
 
 namespace muster::net {

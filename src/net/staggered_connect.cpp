@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "staggered_connect.hpp"
 
+#include "base/ensure.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 #include <muster/net/task_group.hpp>
 #include <new>
 #include <span>

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/net/task_group.hpp>
 
+#include "base/ensure.hpp"
+#include "waiter.hpp"
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
@@ -8,8 +10,6 @@
 #include <boost/asio/this_coro.hpp>
 #include <exception>
 #include <list>
-#include <muster/ensure.hpp>
-#include <muster/net/waiter.hpp>
 
 namespace muster::net {
 

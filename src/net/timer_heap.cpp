@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/net/timer_heap.hpp>
+#include "timer_heap.hpp"
 
+#include "base/ensure.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster::net {
 namespace {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "unix_socket.hpp"
 
+#include "base/ensure.hpp"
 #include <cerrno>
-#include <muster/ensure.hpp>
 #include <poll.h>
 #include <sys/random.h>
 #include <sys/socket.h>

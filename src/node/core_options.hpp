@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What a node's configuration and transport mean for its protocol core.
-#include <muster/cluster/core/core.hpp>
+#include "cluster/core/core.hpp"
 #include <muster/node/daemon.hpp>
 #include <muster/transport/transport.hpp>
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// DaemonConfig: its ranges, and the time that a leave needs.
 #include "base/setting_limits.hpp"
+#include "cluster/failure/heartbeat_monitor.hpp"
 #include "daemon_impl.hpp"
 #include "metadata/pairs.hpp"
 #include "node/common/dependent_settings.hpp"
@@ -8,7 +9,6 @@
 #include "node/common/strategy_objects.hpp"
 #include <algorithm>
 #include <array>
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
 
 namespace muster {
 namespace {

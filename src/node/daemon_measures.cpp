@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a node tells of its state by metrics (metrics.md).
+#include "cluster/failure/heartbeat_monitor.hpp"
 #include "daemon_impl.hpp"
 #include <fmt/format.h>
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
 
 namespace muster {
 

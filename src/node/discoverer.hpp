@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Discoverer polls DaemonConfig::discovery, and passes its answers to the core (protocol.md §5.8).
+#include "cluster/core/core.hpp"
 #include <functional>
-#include <muster/cluster/core/core.hpp>
 #include <muster/net/task_group.hpp>
 #include <muster/node/daemon.hpp>
 #include <string>

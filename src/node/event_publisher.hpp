@@ -2,6 +2,7 @@
 #pragma once
 /// EventPublisher passes the states and events of the core to the node's event bus, in their order and
 /// outside the core's input. Callers of async_up learn that the node is Up after the subscribers.
+#include "cluster/core/core.hpp"
 #include "net/runtime_gate.hpp"
 #include "net/timer_slot.hpp"
 #include <cstddef>
@@ -9,7 +10,6 @@
 #include <functional>
 #include <list>
 #include <memory>
-#include <muster/cluster/core/core.hpp>
 #include <muster/net/task_group.hpp>
 #include <muster/node/completion.hpp>
 #include <muster/node/event_bus.hpp>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "loop_monitor.hpp"
 
+#include "base/ensure.hpp"
 #include <algorithm>
 #include <cmath>
-#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster {

@@ -4,9 +4,9 @@
 #include "process.hpp"
 #include "socket.hpp"
 
+#include "base/ensure.hpp"
 #include <algorithm>
 #include <fmt/format.h>
-#include <muster/ensure.hpp>
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 

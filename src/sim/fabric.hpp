@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The implementation of sim::Network: machines, the event queue, and the run queue of processes.
+#include "net/timer_heap.hpp"
 #include <cstdint>
 #include <deque>
 #include <map>
-#include <muster/net/timer_heap.hpp>
 #include <muster/sim/runtime.hpp>
 #include <muster/sync_function.hpp>
 #include <set>

@@ -3,12 +3,12 @@
 /// One simulated process: a loop that runs when the Fabric gives it a turn.
 #include "fabric.hpp"
 #include "leak_counter.hpp"
+#include "net/loop_context.hpp"
 #include "net/loop_loan.hpp"
 #include "net/loop_meter.hpp"
+#include "net/waiter.hpp"
 #include "net/worker_loops.hpp"
 #include "shared_cpu.hpp"
-#include <muster/net/loop_context.hpp>
-#include <muster/net/waiter.hpp>
 #include <optional>
 
 namespace muster::sim {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sim/runtime.hpp>
 
+#include "base/ensure.hpp"
 #include "firewall.hpp"
 #include "halt.hpp"
 #include "net/connection_transfer.hpp"
@@ -14,7 +15,6 @@
 #include <boost/asio/this_coro.hpp>
 #include <fmt/format.h>
 #include <map>
-#include <muster/ensure.hpp>
 #include <optional>
 #include <vector>
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "socket.hpp"
 
+#include "base/ensure.hpp"
 #include "net/reads.hpp"
 #include <algorithm>
 #include <boost/asio/this_coro.hpp>
 #include <cstring>
-#include <muster/ensure.hpp>
 
 namespace muster::sim {
 

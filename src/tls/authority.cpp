@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "authority.hpp"
 
+#include "base/ensure.hpp"
 #include "openssl.hpp"
 #include <fmt/format.h>
-#include <muster/ensure.hpp>
 #include <openssl/pem.h>
 #include <sys/mman.h>
 #include <sys/stat.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "incarnation_key.hpp"
 
-#include <muster/ensure.hpp>
+#include "base/ensure.hpp"
 #include <new>
 #include <openssl/crypto.h>
 #include <openssl/sha.h>

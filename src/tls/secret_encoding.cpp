@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "secret_encoding.hpp"
 
+#include "base/ensure.hpp"
 #include "secret_memory.hpp"
 #include <algorithm>
 #include <fmt/format.h>
-#include <muster/ensure.hpp>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <utility>

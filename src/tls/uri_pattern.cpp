@@ -2,13 +2,13 @@
 #include "uri_pattern.hpp"
 
 #include "base/byte_encoding.hpp"
+#include "base/ensure.hpp"
 #include "certificate_names.hpp"
 #include "credentials_impl.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
 #include <iterator>
-#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::tls {

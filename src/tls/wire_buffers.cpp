@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "wire_buffers.hpp"
 
+#include "base/ensure.hpp"
 #include <algorithm>
 #include <cstring>
 #include <iterator>
-#include <muster/ensure.hpp>
 #include <new>
 
 namespace muster::tls {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "holds.hpp"
 
+#include "base/ensure.hpp"
 #include "mailbox/letters.hpp"
-#include <muster/ensure.hpp>
 #include <muster/sharding/topics.hpp>
 #include <utility>
 

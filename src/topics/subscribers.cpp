@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "subscribers.hpp"
 
+#include "base/ensure.hpp"
 #include "base/what_of.hpp"
 #include "net/application_calls.hpp"
 #include "paths.hpp"
-#include <muster/ensure.hpp>
 #include <muster/sharding/topics.hpp>
 
 namespace muster::topics {

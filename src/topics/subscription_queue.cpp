@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "subscription_queue.hpp"
 
+#include "base/ensure.hpp"
 #include "mailbox/backlog_monitor.hpp"
 #include "net/reads.hpp"
-#include <muster/ensure.hpp>
 #include <muster/net/runtime.hpp>
 
 namespace muster::topics {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "waiting_copies.hpp"
 
+#include "base/ensure.hpp"
 #include "wire/tell_bytes.hpp"
-#include <muster/ensure.hpp>
 #include <queue>
 #include <utility>
 

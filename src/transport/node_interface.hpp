@@ -6,13 +6,13 @@
 /// side works without the other, because applications have their own transports and handlers. All calls are
 /// made on the node's loop.
 #include "base/dropped_asks.hpp"
+#include "cluster/failure/local_health.hpp"
 #include "cluster/protocol/own_side.hpp"
 #include "loop_receiver.hpp"
 #include "wire/pause_rules.hpp"
 #include "wire/service_frames.hpp"
 #include "wire/session_frames.hpp"
 #include <atomic>
-#include <muster/cluster/failure/local_health.hpp>
 
 namespace muster::wire {
 struct ExcessBudget;

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The event loop on one io_uring (architecture.md, The event loop).
+#include "make_runtime.hpp"
+#include "net/loop_context.hpp"
 #include "net/loop_loan.hpp"
 #include "net/loop_meter.hpp"
 #include "net/runtime_owner.hpp"
 #include "net/spinner.hpp"
+#include "net/waiter.hpp"
 #include "operation.hpp"
 #include "receive_buffers.hpp"
 #include "ring.hpp"
 #include <array>
 #include <boost/intrusive/list.hpp>
-#include <muster/net/loop_context.hpp>
-#include <muster/net/waiter.hpp>
-#include <muster/uring/runtime.hpp>
 #include <sys/types.h>
 #include <utility>
 

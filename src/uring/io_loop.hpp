@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// An I/O loop with a ring of its own.
+#include "make_runtime.hpp"
 #include "net/owned_loop.hpp"
-#include <muster/uring/runtime.hpp>
 
 namespace muster::uring {
 

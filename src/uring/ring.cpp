@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ring.hpp"
 
+#include "base/ensure.hpp"
 #include "base/parent_descriptors.hpp"
 #include <algorithm>
 #include <cerrno>
-#include <muster/ensure.hpp>
 #include <unistd.h>
 
 namespace muster::uring {

@@ -2,11 +2,11 @@
 #pragma once
 /// One io_uring instance: setting it up step by step, submitting, waiting, reading completions.
 #include "base/fork.hpp"
+#include "capabilities.hpp"
 #include <cstdint>
 #include <liburing.h>
 #include <memory>
 #include <muster/time.hpp>
-#include <muster/uring/probe.hpp>
 #include <optional>
 #include <span>
 

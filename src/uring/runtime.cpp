@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime.hpp"
 
+#include "base/ensure.hpp"
 #include "base/own_thread.hpp"
 #include "io_loop.hpp"
 #include "net/descriptor_table.hpp"
@@ -11,7 +12,6 @@
 #include <boost/algorithm/string/join.hpp>
 #include <cerrno>
 #include <chrono>
-#include <muster/ensure.hpp>
 #include <sys/random.h>
 
 namespace muster::uring {

@@ -4,7 +4,7 @@
 #include "context.hpp"
 #include "net/haltable.hpp"
 #include "net/owned_loops.hpp"
-#include <muster/net/resolver.hpp>
+#include "net/resolver.hpp"
 #include <muster/net/runtime.hpp>
 #include <new>
 #include <thread>

@@ -3,11 +3,11 @@
 /// Whether this kernel delivers what was sent, with the features that the loop would use. Kernels have had
 /// faults in the order of bytes with incremental buffers, bundles and multishot receives; and multishot
 /// receives have missed the end of a stream.
+#include "make_runtime.hpp"
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <muster/log.hpp>
-#include <muster/uring/runtime.hpp>
 #include <span>
 
 namespace muster::uring {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Moves a Stream between rings. A receive runs ahead of the reader, and may complete with more bytes until
 /// its cancellation does. So the socket leaves only after the last completion, together with the queue.
+#include "base/ensure.hpp"
 #include "stream.hpp"
 #include <boost/asio/this_coro.hpp>
 #include <fcntl.h>
-#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::uring {

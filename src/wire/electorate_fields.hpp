@@ -2,9 +2,9 @@
 #pragma once
 /// The fields of SbrElectorateInfo, which ends a VoteRequest or VoteReply (wire.md, The electorate).
 #include "cluster/protocol/electorate.hpp"
+#include "cluster/state/gossip_check.hpp"
 #include <algorithm>
 #include <functional>
-#include <muster/cluster/state/gossip_check.hpp>
 #include <muster/wire/frame_table.hpp>
 #include <utility>
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/wire/envelope.hpp>
+#include "envelope.hpp"
 
+#include "base/ensure.hpp"
+#include "cluster/state/gossip_check.hpp"
+#include "cluster/state/gossip_limits.hpp"
 #include "fields.hpp"
 #include <algorithm>
 #include <cstring>
 #include <fmt/format.h>
 #include <map>
-#include <muster/cluster/state/gossip_check.hpp>
-#include <muster/cluster/state/gossip_limits.hpp>
-#include <muster/ensure.hpp>
 #include <muster/wire/frame.hpp>
 #include <tuple>
 #include <utility>

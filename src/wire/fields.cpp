@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fields.hpp"
 
+#include "base/ensure.hpp"
+#include "cluster/state/gossip_limits.hpp"
 #include "cluster/state/seen_positions.hpp"
 #include <algorithm>
 #include <fmt/format.h>
-#include <muster/cluster/state/gossip_limits.hpp>
-#include <muster/ensure.hpp>
 #include <muster/wire/frame.hpp>
 
 namespace muster::wire::detail {

@@ -5,10 +5,10 @@
 /// src/wire.
 #include "bootstrap_fields.hpp"
 #include "electorate_fields.hpp"
+#include "envelope.hpp"
 #include <algorithm>
 #include <muster/cluster/protocol/messages.hpp>
 #include <muster/wire/archive.hpp>
-#include <muster/wire/envelope.hpp>
 #include <muster/wire/frame_table.hpp>
 #include <string_view>
 #include <type_traits>

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/wire/frame.hpp>
 
+#include "envelope.hpp"
 #include "frame_codec.hpp"
 #include <array>
 #include <fmt/format.h>
-#include <muster/wire/envelope.hpp>
 
 namespace muster::wire {
 namespace detail {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/ensure.hpp>
+#include "base/ensure.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/line_writer.hpp"
 
-#include <muster/ensure.hpp>
+#include "base/ensure.hpp"
 
 #include <array>
 #include <csignal>

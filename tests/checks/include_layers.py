@@ -270,9 +270,9 @@ def report(root):
 RING_HEADER = '<' + 'liburing'
 # File, content, the rule that must notice it (None: allowed).
 SELF_TEST = [
-    ('include/muster/cluster/core/core.hpp', '#include <muster/time.hpp>', None),
-    ('include/muster/cluster/core/core.hpp', '#include <muster/wire/frame.hpp>', 'layers'),
-    ('include/muster/cluster/core/core.hpp', '#include <boost/asio/awaitable.hpp>', 'asio'),
+    ('src/cluster/core/core.hpp', '#include <muster/time.hpp>', None),
+    ('src/cluster/core/core.hpp', '#include <muster/wire/frame.hpp>', 'layers'),
+    ('src/cluster/core/core.hpp', '#include <boost/asio/awaitable.hpp>', 'asio'),
     ('src/wire/frame.cpp', '#include <muster/net/runtime.hpp>', 'layers'),
     ('src/config/load.cpp', '#include <libpq-fe.h>', 'databases'),
     ('src/transport/tcp.cpp', '#include <muster/wire/frame.hpp>\n#include <muster/net/runtime.hpp>', None),
@@ -301,7 +301,7 @@ SELF_TEST = [
     ('src/sim/runtime.cpp', '#include <muster/wire/frame.hpp>', 'layers'),
     ('src/sim/network.cpp', '#include <muster/wire/frame.hpp>', 'layers'),
     ('src/sim/world.cpp', '#include <muster/wire/frame.hpp>', None),
-    ('src/sim/world_checker.cpp', '#include <muster/cluster/core/core.hpp>', None),
+    ('src/sim/world_checker.cpp', '#include "cluster/core/core.hpp"', None),
     ('src/net/asio_runtime.cpp', '#include "../uring/ring.hpp"', 'layers'),
     ('src/runtime/make.cpp', '#include "../uring/ring.hpp"', None),
     ('src/net/loop.cpp', f'#  include {RING_HEADER}.h>', 'liburing'),
@@ -316,9 +316,9 @@ SELF_TEST = [
     ('src/cluster/core/core.cpp', '// never steady_clock::now()', None),
     ('src/sim/world.cpp', 'std::normal_distribution<double> d;', 'pure'),
     ('include/muster/base2.hpp', 'int x();', 'once'),
-    ('src/cluster/state/gossip.cpp', '#include <muster/cluster/core/core.hpp>', 'layers'),
-    ('src/cluster/sbr/model.cpp', '#include <muster/cluster/core/core.hpp>', 'layers'),
-    ('src/cluster/compat/leader.cpp', '#include <muster/cluster/core/core.hpp>', None),
+    ('src/cluster/state/gossip.cpp', '#include "cluster/core/core.hpp"', 'layers'),
+    ('src/cluster/sbr/model.cpp', '#include "cluster/core/core.hpp"', 'layers'),
+    ('src/cluster/compat/leader.cpp', '#include "cluster/core/core.hpp"', None),
     ('src/cluster/new.cpp', 'int x();', 'room'),
     ('src/entities/runtime/late_keys/lender.cpp', '#include "entities/runtime/cell/cell.hpp"', None),
     ('src/entities/runtime/cell/cell.cpp', '#include "cell.hpp"', None),
@@ -333,7 +333,7 @@ SELF_TEST = [
     ('src/entities/runtime/unlisted/new.cpp', 'int x();', 'actors'),
     ('src/entities/runtime/cell/cell.cpp', '#include "node/messaging/asks.hpp"', 'layers'),
 ]
-SELF_TEST_TREE = ['include/muster/time.hpp', 'include/muster/management/server.hpp', 'include/muster/cluster/core/core.hpp', 'include/muster/runtime.hpp', 'include/muster/wire/frame.hpp',
+SELF_TEST_TREE = ['include/muster/time.hpp', 'include/muster/management/server.hpp', 'src/cluster/core/core.hpp', 'include/muster/runtime.hpp', 'include/muster/wire/frame.hpp',
                   'include/muster/net/runtime.hpp', 'src/uring/ring.hpp', 'src/net/secret.hpp', 'src/node/messaging/asks.hpp',
                   'include/muster/sharding/shard_group.hpp', 'src/entities/runtime/cell/cell.hpp', 'src/entities/runtime/actor_host.hpp',
                   'src/entities/store/call.hpp']

@@ -3,9 +3,9 @@
 /// One core, told one thing, and what its effects say: what the tests of ClusterCore share.
 #include "core_world.hpp"
 
+#include "base/ensure.hpp"
 #include <algorithm>
 #include <memory>
-#include <muster/ensure.hpp>
 #include <optional>
 #include <string>
 #include <string_view>

@@ -4,6 +4,7 @@
 /// and node. Same seed, same run. Every input is followed by the invariants of protocol.md §19 that one step
 /// can break.
 #include "base/split_mix64.hpp"
+#include "cluster/core/core.hpp"
 #include "cluster/removal/resolver.hpp"
 #include <array>
 #include <cstdint>
@@ -11,7 +12,6 @@
 #include <list>
 #include <map>
 #include <memory>
-#include <muster/cluster/core/core.hpp>
 #include <optional>
 #include <queue>
 #include <set>

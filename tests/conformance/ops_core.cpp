@@ -4,10 +4,10 @@
 #include "registry.hpp"
 
 #include "base/split_mix64.hpp"
+#include "cluster/core/core.hpp"
+#include "cluster/core/join_process.hpp"
 #include <algorithm>
 #include <muster/cluster/compat/multi_dc.hpp>
-#include <muster/cluster/core/core.hpp>
-#include <muster/cluster/core/join_process.hpp>
 #include <ranges>
 #include <set>
 

@@ -2,11 +2,11 @@
 // Operations on failure detection, heartbeats and the split-brain resolver.
 #include "registry.hpp"
 
+#include "cluster/failure/cross_dc_heartbeats.hpp"
 #include "cluster/sbr/lone_decider.hpp"
 #include <algorithm>
 #include <array>
 #include <map>
-#include <muster/cluster/failure/cross_dc_heartbeats.hpp>
 #include <set>
 
 namespace muster::conformance {

@@ -3,8 +3,8 @@
 // queries, gossip targets, events.
 #include "registry.hpp"
 
+#include "cluster/core/gossip_targets.hpp"
 #include <algorithm>
-#include <muster/cluster/core/gossip_targets.hpp>
 #include <muster/cluster/state/app_version.hpp>
 #include <muster/cluster/state/events.hpp>
 #include <set>

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "registry.hpp"
 
+#include "base/ensure.hpp"
 #include <algorithm>
 #include <array>
 #include <cmath>
 #include <map>
-#include <muster/ensure.hpp>
 
 namespace muster::conformance {
 namespace {

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "check.hpp"
 
+#include "base/ensure.hpp"
+#include "wire/envelope.hpp"
 #include "wire/extensions.hpp"
 #include <algorithm>
 #include <array>
 #include <boost/optional.hpp>
 #include <boost/variant.hpp>
-#include <muster/ensure.hpp>
 #include <muster/wire/archive.hpp>
-#include <muster/wire/envelope.hpp>
 #include <muster/wire/frame.hpp>
 #include <muster/wire/serializer.hpp>
 

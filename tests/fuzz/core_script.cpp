@@ -5,12 +5,12 @@
 #include "base/split_mix64.hpp"
 #include "script.hpp"
 
+#include "base/ensure.hpp"
+#include "cluster/core/core.hpp"
+#include "wire/envelope.hpp"
 #include <algorithm>
 #include <deque>
 #include <map>
-#include <muster/cluster/core/core.hpp>
-#include <muster/ensure.hpp>
-#include <muster/wire/envelope.hpp>
 #include <muster/wire/frame.hpp>
 
 namespace muster::wire::fuzz {

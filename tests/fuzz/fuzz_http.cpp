@@ -3,9 +3,9 @@
 /// limits, and the same requests however the bytes are cut.
 #include "management/codec.hpp"
 
+#include "base/ensure.hpp"
 #include "management/target.hpp"
 #include <cstdint>
-#include <muster/ensure.hpp>
 
 namespace {
 

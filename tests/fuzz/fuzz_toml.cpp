@@ -2,8 +2,8 @@
 /// Any text as muster-node's configuration: settings, or an error on one line.
 #include "config/config_file.hpp"
 
+#include "base/ensure.hpp"
 #include <cstdint>
-#include <muster/ensure.hpp>
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     static const auto known = [] {

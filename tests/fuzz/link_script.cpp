@@ -8,9 +8,9 @@
 #include "transport/link/peer_proof.hpp"
 #include "wire/extensions.hpp"
 
+#include "base/ensure.hpp"
+#include "wire/envelope.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
-#include <muster/wire/envelope.hpp>
 #include <muster/wire/frame.hpp>
 #include <optional>
 

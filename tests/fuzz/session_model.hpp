@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Feeds the session frames that a fuzzed link accepts to both ends of a session.
+#include "base/ensure.hpp"
 #include "script.hpp"
 #include "transport/link/tell_decoder.hpp"
 #include "transport/session/session_receiver.hpp"
 #include "transport/session/session_sender.hpp"
 #include "wire/shape_directory.hpp"
-#include <muster/ensure.hpp>
 
 namespace muster::transport::fuzz {
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tls_script.hpp"
 
+#include "base/ensure.hpp"
 #include "script.hpp"
 #include "tls/authority.hpp"
 #include "tls/session.hpp"
 #include <array>
-#include <muster/ensure.hpp>
 #include <openssl/err.h>
 #include <string>
 #include <string_view>

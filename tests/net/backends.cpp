@@ -2,10 +2,10 @@
 #include "../support/not_run.hpp"
 #include "suite.hpp"
 
+#include "uring/make_runtime.hpp"
 #include <boost/asio/io_context.hpp>
 #include <muster/net/asio_runtime.hpp>
 #include <muster/sim/runtime.hpp>
-#include <muster/uring/runtime.hpp>
 
 namespace muster::net::test {
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "suite.hpp"
 
+#include "net/resolver.hpp"
 #include <boost/asio/experimental/awaitable_operators.hpp>
 #include <condition_variable>
 #include <map>
-#include <muster/net/resolver.hpp>
 #include <mutex>
 #include <optional>
 #include <thread>

@@ -3,10 +3,10 @@
 #include "../support/not_run.hpp"
 #include "uring/self_test.hpp"
 
+#include "uring/capabilities.hpp"
 #include <gtest/gtest.h>
 #include <memory>
 #include <muster/log.hpp>
-#include <muster/uring/probe.hpp>
 #include <vector>
 
 namespace muster::uring {

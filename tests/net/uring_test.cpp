@@ -7,6 +7,7 @@
 #include "seccomp_filter.hpp"
 #include "suite.hpp"
 
+#include "uring/make_runtime.hpp"
 #include <algorithm>
 #include <atomic>
 #include <cstring>
@@ -15,7 +16,6 @@
 #include <linux/io_uring.h>
 #include <linux/seccomp.h>
 #include <muster/runtime.hpp>
-#include <muster/uring/runtime.hpp>
 #include <poll.h>
 #include <stddef.h>
 #include <sys/ioctl.h>

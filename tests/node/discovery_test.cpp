@@ -2,9 +2,9 @@
 // Discovery with whole nodes and a scripted source (protocol.md §5.8).
 #include "bootstrap_support.hpp"
 
+#include "cluster/core/core.hpp"
+#include "cluster/core/join_process.hpp"
 #include <map>
-#include <muster/cluster/core/core.hpp>
-#include <muster/cluster/core/join_process.hpp>
 #include <muster/node/discovery.hpp>
 #include <stdexcept>
 

@@ -5,12 +5,12 @@
 
 #include "node/lease/lease_worker.hpp"
 
+#include "base/ensure.hpp"
 #include <atomic>
 #include <cerrno>
 #include <fcntl.h>
 #include <fstream>
 #include <future>
-#include <muster/ensure.hpp>
 #include <muster/node/file_lease.hpp>
 #include <sstream>
 #include <sys/file.h>

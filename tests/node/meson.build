@@ -51,4 +51,5 @@ test('outages', executable('muster-outage-tests', files('failing_dials_test.cpp'
 # The callbacks that refuse a coroutine: one compilation.
 test('callbacks-refused', find_program('refused/coroutines.py'), suite: 'node', timeout: 300,
   args: [meson.project_source_root() / 'include', files('refused/callbacks.cpp'), cpp.cmd_array(), '-std=c++20',
+         '-I' + meson.project_source_root() / 'src',
          cpp.get_id() == 'clang' ? ['-ferror-limit=0'] : []])

@@ -5,11 +5,11 @@
 /// This is a sim::World, so running it throws sim::Violation when an invariant breaks. It differs in two
 /// ways. A test gives each process its configuration. And a process outlives the stop of its node, so that
 /// the test can inspect it, and can keep objects that belong to it.
+#include "base/ensure.hpp"
 #include <chrono>
 #include <functional>
 #include <gtest/gtest.h>
 #include <memory>
-#include <muster/ensure.hpp>
 #include <muster/node/remote_adapter.hpp>
 #include <muster/sim/world.hpp>
 #include <muster/transport/recording_sink.hpp>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// A DNS server on a loopback UDP port that replies with whatever bytes a test gives it.
+#include "base/ensure.hpp"
 #include <array>
 #include <functional>
-#include <muster/ensure.hpp>
 #include <netinet/in.h>
 #include <string>
 #include <sys/socket.h>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// An HTTP server on a loopback port that replies with whatever bytes a test gives it.
+#include "base/ensure.hpp"
 #include <array>
 #include <functional>
-#include <muster/ensure.hpp>
 #include <mutex>
 #include <netinet/in.h>
 #include <string>

@@ -2,7 +2,12 @@
 # Stages that check the source tree. Sourced by tests/run.
 # shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
 
+compare_installed_headers() {
+    diff <(grep -v '^#' "$checks/installed_headers.txt") <(cd include && find muster -type f | LC_ALL=C sort)
+}
+
 stage_checks() {
+    check "the installed headers are those of the list" "$logs/installed-headers" compare_installed_headers
     counted_beside include-layers-self-test "$checks/include_layers.py" --self-test
     counted_beside include-layers "$checks/include_layers.py" "$root"
     counted_beside tidy-self-test "$checks/tidy.py" --self-test

@@ -4,6 +4,7 @@
 #include "tls/connection.hpp"
 
 #include "pki.hpp"
+#include "uring/make_runtime.hpp"
 #include <boost/asio/experimental/awaitable_operators.hpp>
 #include <boost/asio/post.hpp>
 #include <functional>
@@ -13,7 +14,6 @@
 #include <muster/net/task_group.hpp>
 #include <muster/sim/runtime.hpp>
 #include <muster/tls/renewal.hpp>
-#include <muster/uring/runtime.hpp>
 
 namespace muster::test {
 namespace {

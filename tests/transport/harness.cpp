@@ -2,14 +2,14 @@
 #include "harness.hpp"
 #include "../support/not_run.hpp"
 
+#include "base/ensure.hpp"
 #include "net/io_loops.hpp"
 #include "net/sockaddr.hpp"
+#include "uring/make_runtime.hpp"
 #include <algorithm>
 #include <atomic>
 #include <future>
-#include <muster/ensure.hpp>
 #include <muster/net/asio_runtime.hpp>
-#include <muster/uring/runtime.hpp>
 #include <sys/socket.h>
 #include <unistd.h>
 

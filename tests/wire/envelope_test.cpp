@@ -3,11 +3,11 @@
 #include "cluster/core/gossip_size.hpp"
 #include "samples.hpp"
 
+#include "cluster/state/gossip_check.hpp"
+#include "cluster/state/gossip_limits.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <limits>
-#include <muster/cluster/state/gossip_check.hpp>
-#include <muster/cluster/state/gossip_limits.hpp>
 #include <muster/wire/archive.hpp>
 
 namespace muster::wire {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Messages and gossips with every field set, for round trips and mutations.
+#include "wire/envelope.hpp"
 #include <fmt/format.h>
-#include <muster/wire/envelope.hpp>
 #include <muster/wire/frame.hpp>
 
 namespace muster::wire::samples {

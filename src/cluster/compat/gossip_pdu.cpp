@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/compat/gossip_pdu.hpp>
 
-#include <muster/cluster/state/changes.hpp>
+#include "cluster/state/changes.hpp"
 
 namespace muster {
 namespace {

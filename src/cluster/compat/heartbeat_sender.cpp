@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/failure/heartbeat_sender.hpp>
 
+#include "base/ensure.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster {
 void HeartbeatSender::add_peer(const UniqueAddress& peer, Duration interval, Instant now) {

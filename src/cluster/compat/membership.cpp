@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/compat/membership.hpp>
 
+#include "cluster/state/changes.hpp"
 #include <memory>
-#include <muster/cluster/state/changes.hpp>
 #include <span>
 #include <utility>
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// How a member lets others in (protocol.md §5.4, §5.6): InitJoin, proofs of addresses, room, batches.
+#include "cluster/failure/local_health.hpp"
 #include "core_state.hpp"
 #include "gossip_sender.hpp"
 #include "gossip_size.hpp"
@@ -8,7 +9,6 @@
 #include "peer_links.hpp"
 #include <cstdint>
 #include <map>
-#include <muster/cluster/failure/local_health.hpp>
 #include <muster/cluster/protocol/config_compat.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <optional>

@@ -8,9 +8,9 @@
 /// like, and the record is withheld.
 ///
 /// A member whose heartbeats stop is never a suspect, so its record is never delayed.
+#include "cluster/failure/heartbeat_monitor.hpp"
 #include "core_state.hpp"
 #include "peer_links.hpp"
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <optional>
 #include <span>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "core_state.hpp"
 
+#include "base/ensure.hpp"
 #include "base/mutants.hpp"
-#include <muster/cluster/state/changes.hpp>
-#include <muster/ensure.hpp>
+#include "cluster/state/changes.hpp"
 
 namespace muster {
 namespace {

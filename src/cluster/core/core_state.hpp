@@ -2,11 +2,11 @@
 #pragma once
 /// What the subjects of the core share: who this node is, where it stands and what it holds
 /// (architecture.md, The protocol core).
+#include "cluster/protocol/random.hpp"
 #include "held_state.hpp"
 #include <cstdint>
 #include <memory>
 #include <muster/cluster/protocol/messages.hpp>
-#include <muster/cluster/protocol/random.hpp>
 #include <muster/cluster/protocol/settings.hpp>
 #include <muster/cluster/state/membership.hpp>
 #include <utility>

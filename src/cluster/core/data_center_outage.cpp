@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "data_center_outage.hpp"
 
+#include "cluster/failure/cross_dc_heartbeats.hpp"
 #include "emit.hpp"
 #include "listed.hpp"
 #include <algorithm>
 #include <map>
-#include <muster/cluster/failure/cross_dc_heartbeats.hpp>
 #include <set>
 
 namespace muster {

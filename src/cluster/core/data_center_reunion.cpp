@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "data_center_reunion.hpp"
 
+#include "cluster/protocol/random.hpp"
 #include "data_center_outage.hpp"
 #include "emit.hpp"
 #include <algorithm>
-#include <muster/cluster/protocol/random.hpp>
 
 namespace muster {
 namespace {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The connections that a node may open because something is slow (protocol.md §12.9, The dial budget).
-#include <muster/cluster/failure/local_health.hpp>
+#include "cluster/failure/local_health.hpp"
 #include <muster/cluster/protocol/effects.hpp>
 #include <muster/time.hpp>
 

@@ -3,6 +3,7 @@
 /// Eager gossip (protocol.md §6.6): a change reaches everybody, and the leader acts on it, within a few round
 /// trips. Everything here may be lost; the periodic round alone suffices for correctness.
 #include "broadcast_pace.hpp"
+#include "cluster/failure/local_health.hpp"
 #include "core_state.hpp"
 #include "dial_budget.hpp"
 #include "gossip_sender.hpp"
@@ -12,7 +13,6 @@
 #include "settling.hpp"
 #include <cstdint>
 #include <memory>
-#include <muster/cluster/failure/local_health.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <optional>
 #include <span>

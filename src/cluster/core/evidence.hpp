@@ -2,11 +2,11 @@
 #pragma once
 /// Evidence that an incarnation cannot be reached (protocol.md §12.7): silence is judged by the detectors,
 /// but a process that is gone often proves it.
+#include "cluster/failure/heartbeat_monitor.hpp"
 #include "core_state.hpp"
 #include "evidence_doubt.hpp"
 #include "peer_links.hpp"
 #include <map>
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <optional>
 #include <span>

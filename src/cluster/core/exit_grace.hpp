@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// How long the leader keeps an Exiting member that has not confirmed its exit (protocol.md §9.3).
+#include "cluster/failure/local_health.hpp"
 #include "core_state.hpp"
 #include "peer_links.hpp"
 #include <map>
-#include <muster/cluster/failure/local_health.hpp>
 #include <muster/cluster/state/events.hpp>
 #include <span>
 

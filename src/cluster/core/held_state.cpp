@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "held_state.hpp"
 
-#include <muster/ensure.hpp>
+#include "base/ensure.hpp"
 #include <utility>
 
 namespace muster {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// A joiner's proof that it can reach its monitors (protocol.md §5.10). Once given, the proof stands.
+#include "cluster/failure/heartbeat_monitor.hpp"
 #include "peer_links.hpp"
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
 #include <vector>
 
 namespace muster {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "leader_links.hpp"
 
+#include "gossip_targets.hpp"
 #include <algorithm>
-#include <muster/cluster/core/gossip_targets.hpp>
 
 namespace muster {
 namespace {

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "leadership.hpp"
 
+#include "base/ensure.hpp"
 #include "base/sorted_vector.hpp"
+#include "cluster/state/changes.hpp"
 #include "emit.hpp"
 #include <algorithm>
 #include <iterator>
-#include <muster/cluster/state/changes.hpp>
-#include <muster/ensure.hpp>
 #include <string>
 #include <utility>
 

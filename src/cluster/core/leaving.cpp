@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "leaving.hpp"
 
+#include "base/ensure.hpp"
 #include "base/mutants.hpp"
 #include "cluster/state/voters.hpp"
 #include "emit.hpp"
+#include "gossip_targets.hpp"
 #include <algorithm>
-#include <muster/cluster/core/gossip_targets.hpp>
-#include <muster/ensure.hpp>
 #include <string>
 #include <utility>
 

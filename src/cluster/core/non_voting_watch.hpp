@@ -4,10 +4,10 @@
 ///
 /// The resolver ignores non-voting members, so it would never end one that is dead or cut off. Instead the
 /// leader downs one that stays unreachable, and one that has lost the voting members stops itself.
+#include "cluster/failure/heartbeat_monitor.hpp"
+#include "cluster/failure/local_health.hpp"
 #include "core_state.hpp"
 #include <map>
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
-#include <muster/cluster/failure/local_health.hpp>
 #include <optional>
 #include <string>
 #include <vector>

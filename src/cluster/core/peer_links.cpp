@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "peer_links.hpp"
 
+#include "base/ensure.hpp"
 #include <algorithm>
 #include <limits>
-#include <muster/ensure.hpp>
 
 namespace muster {
 namespace {

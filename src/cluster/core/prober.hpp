@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Probes of unreachable members over new connections (protocol.md §12.10).
+#include "cluster/failure/heartbeat_monitor.hpp"
+#include "cluster/failure/local_health.hpp"
 #include "core_state.hpp"
 #include "dial_budget.hpp"
 #include "peer_links.hpp"
 #include <cstdint>
 #include <map>
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
-#include <muster/cluster/failure/local_health.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <muster/hash.hpp>
 #include <optional>

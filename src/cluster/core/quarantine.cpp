@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "quarantine.hpp"
 
+#include "base/ensure.hpp"
 #include "emit.hpp"
 #include <limits>
-#include <muster/ensure.hpp>
 
 namespace muster {
 

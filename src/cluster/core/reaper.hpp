@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What the failure detectors say becomes this node's rows (protocol.md §12.4).
+#include "cluster/failure/heartbeat_monitor.hpp"
 #include "core_state.hpp"
 #include <cstdint>
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <optional>
 #include <span>

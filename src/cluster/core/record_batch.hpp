@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Batches the accusations and withdrawals of one monitor, as Rapid batches its alerts (protocol.md §12.4).
+#include "cluster/failure/local_health.hpp"
 #include "core_state.hpp"
-#include <muster/cluster/failure/local_health.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 
 namespace muster {

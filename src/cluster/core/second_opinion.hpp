@@ -8,10 +8,10 @@
 ///
 /// No member believes a joiner's record (§4.6), so a dead member needs another. Its monitors write none if
 /// they are all joiners. Then other members test it.
+#include "cluster/failure/heartbeat_monitor.hpp"
 #include "core_state.hpp"
 #include "peer_links.hpp"
 #include <map>
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <vector>
 

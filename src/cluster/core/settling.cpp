@@ -2,7 +2,7 @@
 #include "settling.hpp"
 
 #include "emit.hpp"
-#include <muster/cluster/core/gossip_targets.hpp>
+#include "gossip_targets.hpp"
 
 namespace muster {
 

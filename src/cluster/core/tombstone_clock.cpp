@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tombstone_clock.hpp"
 
+#include "cluster/failure/cross_dc_heartbeats.hpp"
 #include <algorithm>
-#include <muster/cluster/failure/cross_dc_heartbeats.hpp>
 #include <utility>
 
 namespace muster {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tombstones.hpp"
 
+#include "base/ensure.hpp"
 #include "emit.hpp"
 #include <algorithm>
 #include <boost/algorithm/string/join.hpp>
-#include <muster/ensure.hpp>
 #include <string>
 
 namespace muster {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "unanimity.hpp"
 
+#include "base/ensure.hpp"
 #include "base/sorted_vector.hpp"
 #include "emit.hpp"
 #include <algorithm>
 #include <memory>
-#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster {

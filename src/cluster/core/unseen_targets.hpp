@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Queries about unseen_gossip_targets() that do not build the list. Defined in gossip_targets.cpp.
+#include "gossip_targets.hpp"
 #include <functional>
-#include <muster/cluster/core/gossip_targets.hpp>
 #include <muster/cluster/state/membership.hpp>
 
 namespace muster {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What operators, resolvers and the transport command (protocol.md §10).
+#include "base/ensure.hpp"
+#include "cluster/state/changes.hpp"
 #include "core_impl.hpp"
 #include <algorithm>
-#include <muster/cluster/state/changes.hpp>
-#include <muster/ensure.hpp>
 
 namespace muster {
 namespace {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/cluster/failure/cross_dc_heartbeats.hpp>
+#include "cross_dc_heartbeats.hpp"
 
+#include "base/ensure.hpp"
 #include "base/sorted_vector.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster {
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
+#include "heartbeat_monitor.hpp"
 
 #include "base/milliseconds.hpp"
 #include <algorithm>

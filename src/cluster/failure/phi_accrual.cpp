@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/failure/phi_accrual.hpp>
 
+#include "base/ensure.hpp"
 #include <algorithm>
 #include <cmath>
-#include <muster/ensure.hpp>
 
 namespace muster {
 

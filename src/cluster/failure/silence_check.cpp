@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/cluster/failure/silence_check.hpp>
+#include "silence_check.hpp"
 
 #include <algorithm>
 #include <iterator>

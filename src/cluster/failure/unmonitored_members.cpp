@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "unmonitored_members.hpp"
 
+#include "base/ensure.hpp"
 #include "cluster/state/credibility.hpp"
+#include "cross_dc_heartbeats.hpp"
 #include <algorithm>
-#include <muster/cluster/failure/cross_dc_heartbeats.hpp>
-#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/protocol/effects.hpp>
 
-#include <muster/ensure.hpp>
+#include "base/ensure.hpp"
 
 namespace muster {
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/cluster/protocol/random.hpp>
+#include "random.hpp"
 
+#include "base/ensure.hpp"
 #include <limits>
-#include <muster/ensure.hpp>
 
 namespace muster {
 

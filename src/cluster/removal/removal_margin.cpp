@@ -2,9 +2,9 @@
 #include "removal_margin.hpp"
 
 #include "base/crash_role.hpp"
+#include "base/ensure.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 #include <vector>
 
 namespace muster::removal {

@@ -2,9 +2,9 @@
 #include "bystander.hpp"
 
 #include "base/sorted_vector.hpp"
+#include "cluster/failure/monitor_graph.hpp"
 #include "electorate.hpp"
 #include <algorithm>
-#include <muster/cluster/failure/monitor_graph.hpp>
 #include <vector>
 
 namespace muster {

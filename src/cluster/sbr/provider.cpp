@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/sbr/provider.hpp>
 
+#include "base/ensure.hpp"
 #include "blame.hpp"
 #include <muster/cluster/sbr/model.hpp>
 #include <muster/cluster/sbr/settings.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
-#include <muster/ensure.hpp>
 
 namespace muster {
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "quorum_watch.hpp"
 
+#include "base/ensure.hpp"
 #include "base/sorted_vector.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster {
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "shortage_blame.hpp"
 
+#include "base/ensure.hpp"
 #include "base/sorted_vector.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include "cluster/state/voters.hpp"
 #include "electorate.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster {
 namespace {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "stable_view.hpp"
 
+#include "base/ensure.hpp"
 #include "base/mutants.hpp"
 #include "base/sorted_vector.hpp"
 #include "credible_model.hpp"
@@ -8,7 +9,6 @@
 #include "joiner_count.hpp"
 #include <algorithm>
 #include <muster/cluster/sbr/runtime.hpp>
-#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/sbr/strategy.hpp>
 
+#include "base/ensure.hpp"
 #include "base/mutants.hpp"
 #include <algorithm>
 #include <muster/cluster/sbr/model.hpp>
-#include <muster/ensure.hpp>
 
 namespace muster {
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/state/events.hpp>
 
+#include "base/ensure.hpp"
 #include "base/sorted_vector.hpp"
 #include "credibility.hpp"
 #include "differences.hpp"
@@ -8,7 +9,6 @@
 #include <array>
 #include <iterator>
 #include <muster/cluster/state/membership.hpp>
-#include <muster/ensure.hpp>
 #include <optional>
 #include <utility>
 

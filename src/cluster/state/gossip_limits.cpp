@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/cluster/state/gossip_limits.hpp>
+#include "gossip_limits.hpp"
 
 #include <string_view>
 #include <utility>

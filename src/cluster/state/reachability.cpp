@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/state/reachability.hpp>
 
+#include "base/ensure.hpp"
 #include "base/mutants.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 #include <optional>
 #include <tuple>
 #include <utility>

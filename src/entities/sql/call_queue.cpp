@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "call_queue.hpp"
 
+#include "base/ensure.hpp"
 #include "base/invariants.hpp"
 #include "batch_limit.hpp"
 #include <fmt/format.h>
-#include <muster/ensure.hpp>
 
 namespace muster::store {
 namespace {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fair_order.hpp"
 
+#include "base/ensure.hpp"
 #include "batch_limit.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster::store {
 namespace {

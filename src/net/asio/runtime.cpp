@@ -5,10 +5,10 @@
 #include "net/loop_runtime.hpp"
 #include "net/owned_loops.hpp"
 #include "net/owned_run.hpp"
+#include "net/resolver.hpp"
 #include "sockets.hpp"
 #include <cerrno>
 #include <muster/net/asio_runtime.hpp>
-#include <muster/net/resolver.hpp>
 #include <sys/random.h>
 #include <thread>
 #include <time.h>

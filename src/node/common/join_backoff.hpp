@@ -4,8 +4,8 @@
 ///
 /// A joiner knows neither the cluster's size nor how many others wait for the same seed. If hundreds of them
 /// kept their pace, their wake-ups, probes and abandoned handshakes would keep that seed late for good.
+#include "cluster/failure/local_health.hpp"
 #include <algorithm>
-#include <muster/cluster/failure/local_health.hpp>
 #include <muster/time.hpp>
 #include <optional>
 

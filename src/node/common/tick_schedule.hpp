@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// When a node's periodic tasks run. They share one timer, because a wake-up costs more than an idle task.
+#include "base/ensure.hpp"
 #include <algorithm>
 #include <functional>
-#include <muster/ensure.hpp>
 #include <muster/time.hpp>
 #include <muster/unique_function.hpp>
 #include <utility>

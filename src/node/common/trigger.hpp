@@ -4,8 +4,8 @@
 ///
 /// A Notifier resumes it behind the loop's ready work. That would delay a heartbeat on a busy loop, and cost
 /// an idle node a further task for each.
+#include "net/waiter.hpp"
 #include <memory>
-#include <muster/net/waiter.hpp>
 #include <utility>
 
 namespace muster {

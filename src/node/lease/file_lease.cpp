@@ -2,6 +2,7 @@
 /// FileLease: the only part of this layer that does I/O of its own, and only if the application asks for it.
 #include <muster/node/file_lease.hpp>
 
+#include "base/ensure.hpp"
 #include "base/setting_limits.hpp"
 #include "base/uninterrupted.hpp"
 #include "grant_watch.hpp"
@@ -16,7 +17,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <muster/cluster/sbr/lease.hpp>
-#include <muster/ensure.hpp>
 #include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/node/completion.hpp>
 
-#include <muster/net/loop_context.hpp>
+#include "net/loop_context.hpp"
 #include <typeinfo>
 
 namespace muster {

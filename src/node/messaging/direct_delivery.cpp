@@ -2,11 +2,11 @@
 #include "direct_delivery.hpp"
 
 #include "actor_watches.hpp"
+#include "base/ensure.hpp"
 #include "handler_lookup.hpp"
 #include "mailbox/direct_recipient.hpp"
 #include <algorithm>
 #include <array>
-#include <muster/ensure.hpp>
 #include <optional>
 #include <vector>
 

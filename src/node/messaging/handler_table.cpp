@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "handler_table.hpp"
 
+#include "base/ensure.hpp"
 #include "base/prefetch.hpp"
 #include "base/split_mix64.hpp"
 #include <algorithm>
 #include <chrono>
-#include <muster/ensure.hpp>
 #include <string>
 #include <thread>
 #include <utility>

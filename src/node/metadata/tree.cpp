@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tree.hpp"
 
+#include "base/ensure.hpp"
 #include "cluster/failure/monitor_order.hpp"
 #include <algorithm>
 #include <bit>
 #include <map>
-#include <muster/ensure.hpp>
 #include <numeric>
 #include <utility>
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// GracefulLeave: the membership's tasks in a coordinated shutdown, and their deadlines (protocol.md §11.1).
+#include "cluster/core/core.hpp"
 #include "net/timer_slot.hpp"
 #include "shutdown_runner.hpp"
 #include <functional>
 #include <memory>
-#include <muster/cluster/core/core.hpp>
 #include <optional>
 #include <vector>
 

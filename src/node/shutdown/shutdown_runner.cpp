@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "shutdown_runner.hpp"
 
+#include "base/ensure.hpp"
 #include "base/what_of.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster {
 

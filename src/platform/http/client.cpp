@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client.hpp"
 
+#include "base/ensure.hpp"
 #include <array>
 #include <fmt/format.h>
-#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::platform::http {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "strangers.hpp"
 
+#include "base/ensure.hpp"
 #include <fmt/format.h>
-#include <muster/ensure.hpp>
 #include <muster/transport/recording_sink.hpp>
 
 namespace muster::sim {

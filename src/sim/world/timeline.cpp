@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "base/ensure.hpp"
 #include "base/utf8.hpp"
 #include "sim/world/timeline/page.hpp"
 #include <algorithm>
 #include <boost/json.hpp>
 #include <map>
-#include <muster/ensure.hpp>
 #include <muster/sim/world/recorder.hpp>
 #include <ostream>
 

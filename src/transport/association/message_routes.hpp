@@ -5,13 +5,13 @@
 #include "transport/connecting/acceptor.hpp"
 #include "transport/link/answer_route.hpp"
 #include "transport/link/message_queue.hpp"
+#include "wire/envelope.hpp"
 #include "wire/service_frames.hpp"
 #include <chrono>
 #include <deque>
 #include <memory>
 #include <muster/cluster/protocol/messages.hpp>
 #include <muster/time.hpp>
-#include <muster/wire/envelope.hpp>
 #include <optional>
 #include <string_view>
 

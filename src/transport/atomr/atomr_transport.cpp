@@ -2,13 +2,13 @@
 #include <muster/transport/atomr.hpp>
 
 #include "inbound.hpp"
+#include "net/waiter.hpp"
 #include "outbound.hpp"
 #include "transport/open_port.hpp"
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <fmt/format.h>
 #include <map>
-#include <muster/net/waiter.hpp>
 
 namespace muster {
 namespace transport::atomr {

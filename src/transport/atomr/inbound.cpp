@@ -3,13 +3,13 @@
 
 #include "base/utf8.hpp"
 #include "base/what_of.hpp"
+#include "net/waiter.hpp"
 #include "path_rules.hpp"
 #include "transport/link/frame_reader.hpp"
 #include "transport/link/turn_budget.hpp"
 #include "wakeup.hpp"
 #include <atomic>
 #include <fmt/format.h>
-#include <muster/net/waiter.hpp>
 #include <muster/wire/frame.hpp>
 #include <new>
 

@@ -2,9 +2,9 @@
 #include "outbound.hpp"
 
 #include "net/staggered_connect.hpp"
+#include "net/waiter.hpp"
 #include <algorithm>
 #include <fmt/format.h>
-#include <muster/net/waiter.hpp>
 
 namespace muster::transport::atomr {
 namespace {

@@ -4,11 +4,11 @@
 #include "base/byte_encoding.hpp"
 #include "base/crash_role.hpp"
 #include "base/failover_role.hpp"
+#include "cluster/state/gossip_limits.hpp"
 #include "tls/uri_pattern.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
-#include <muster/cluster/state/gossip_limits.hpp>
 #include <muster/cluster/state/member.hpp>
 #include <muster/tls/renewal.hpp>
 #include <utility>

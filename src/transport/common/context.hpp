@@ -19,6 +19,7 @@
 #include "transport/link/memory_budget.hpp"
 #include "transport/link/quarantine_list.hpp"
 #include "transport/session/session_account.hpp"
+#include "wire/envelope.hpp"
 #include "wire/pause_rules.hpp"
 #include <cstdint>
 #include <map>
@@ -27,7 +28,6 @@
 #include <muster/net/task_group.hpp>
 #include <muster/transport/tcp.hpp>
 #include <muster/unique_function.hpp>
-#include <muster/wire/envelope.hpp>
 #include <optional>
 #include <span>
 #include <utility>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "counters.hpp"
 
-#include <muster/ensure.hpp>
+#include "base/ensure.hpp"
 
 namespace muster::transport {
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What the nodes of one event loop share of the gossips that they receive.
+#include "wire/envelope.hpp"
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/execution_context.hpp>
-#include <muster/wire/envelope.hpp>
 
 namespace muster::transport {
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The parts of one gathered send.
+#include "base/ensure.hpp"
 #include "wire/session_frames.hpp"
 #include <muster/buffer.hpp>
-#include <muster/ensure.hpp>
 #include <vector>
 
 namespace muster::transport {

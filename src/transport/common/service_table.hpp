@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The service frames that a node has added to its transport.
+#include "base/ensure.hpp"
 #include "transport/node_interface.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 #include <vector>
 
 namespace muster::transport {

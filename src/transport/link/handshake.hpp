@@ -2,9 +2,9 @@
 #pragma once
 /// The handshake's decisions, as values: what each side says and when it refuses (wire.md, Frames;
 /// protocol.md §16).
+#include "cluster/core/core.hpp"
 #include <chrono>
 #include <muster/address.hpp>
-#include <muster/cluster/core/core.hpp>
 #include <muster/error.hpp>
 #include <muster/wire/frame.hpp>
 #include <optional>

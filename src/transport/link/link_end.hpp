@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What the end of a link that nobody announced says about its peer (protocol.md §12.7). No sockets here.
-#include <muster/cluster/core/core.hpp>
+#include "cluster/core/core.hpp"
 #include <muster/error.hpp>
 #include <optional>
 

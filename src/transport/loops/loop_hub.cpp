@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "loop_hub.hpp"
 
+#include "base/ensure.hpp"
 #include "net/io_loops.hpp"
-#include <muster/ensure.hpp>
 
 namespace muster::transport {
 namespace {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "peer_placement.hpp"
 
+#include "base/ensure.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 #include <muster/hash.hpp>
 #include <utility>
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "report_queue.hpp"
 
+#include "base/ensure.hpp"
 #include "transport/link/turn_budget.hpp"
-#include <muster/ensure.hpp>
 
 namespace muster::transport {
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "receive_budget.hpp"
 
+#include "base/ensure.hpp"
 #include "base/invariants.hpp"
 #include "transport/link/assembly.hpp"
 #include "transport/session/undelivered_bytes.hpp"
-#include <muster/ensure.hpp>
 
 namespace muster::transport {
 namespace {

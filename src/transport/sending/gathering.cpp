@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "gathering.hpp"
 
-#include <muster/ensure.hpp>
+#include "base/ensure.hpp"
 #include <muster/wire/frame.hpp>
 #include <utility>
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "session_sender.hpp"
 
+#include "base/ensure.hpp"
 #include "base/invariants.hpp"
 #include "base/mutants.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster::transport {
 namespace {

@@ -3,11 +3,11 @@
 // and reads its effects.
 #include "../core_support.hpp"
 
+#include "base/ensure.hpp"
 #include <algorithm>
 #include <bit>
 #include <gtest/gtest.h>
 #include <muster/cluster/compat/multi_dc.hpp>
-#include <muster/ensure.hpp>
 
 namespace muster::testing {
 namespace {

@@ -2,10 +2,10 @@
 // Whose gossip is merged although it is no member, and who is sent the gossip (protocol.md §13).
 #include "cluster/core/data_center_reunion.hpp"
 
+#include "cluster/core/core.hpp"
+#include "cluster/state/changes.hpp"
 #include "subject_support.hpp"
 #include <gtest/gtest.h>
-#include <muster/cluster/core/core.hpp>
-#include <muster/cluster/state/changes.hpp>
 
 namespace muster::testing {
 namespace {

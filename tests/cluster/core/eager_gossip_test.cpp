@@ -2,9 +2,9 @@
 // Eager gossip apart from the core (protocol.md §6.6); with it: eager_test.cpp.
 #include "cluster/core/eager_gossip.hpp"
 
+#include "cluster/state/changes.hpp"
 #include "subject_support.hpp"
 #include <gtest/gtest.h>
-#include <muster/cluster/state/changes.hpp>
 
 namespace muster::testing {
 namespace {

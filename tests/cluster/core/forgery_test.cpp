@@ -3,8 +3,8 @@
 // cannot be).
 #include "../core_support.hpp"
 
+#include "cluster/state/gossip_check.hpp"
 #include <gtest/gtest.h>
-#include <muster/cluster/state/gossip_check.hpp>
 
 namespace muster::testing {
 namespace {

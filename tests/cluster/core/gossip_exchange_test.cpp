@@ -2,9 +2,9 @@
 // What a received gossip means, apart from the core (protocol.md §6.3, §6.4, §6.5).
 #include "cluster/core/gossip_exchange.hpp"
 
+#include "cluster/state/gossip_check.hpp"
 #include "subject_support.hpp"
 #include <gtest/gtest.h>
-#include <muster/cluster/state/gossip_check.hpp>
 #include <set>
 #include <string>
 

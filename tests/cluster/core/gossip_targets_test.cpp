@@ -2,10 +2,10 @@
 #include "../sample.hpp"
 
 #include "base/split_mix64.hpp"
+#include "cluster/core/gossip_targets.hpp"
 #include <cmath>
 #include <gtest/gtest.h>
 #include <muster/cluster/compat/gossip_pdu.hpp>
-#include <muster/cluster/core/gossip_targets.hpp>
 #include <set>
 
 namespace muster {

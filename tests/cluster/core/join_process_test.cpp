@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The seed processes and the configuration check as values (protocol.md §5.2, §5.3, §5.5).
+#include "cluster/core/join_process.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
-#include <muster/cluster/core/join_process.hpp>
 #include <muster/cluster/protocol/config_compat.hpp>
 #include <muster/cluster/sbr/settings.hpp>
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A joiner becomes a member when its address has answered (protocol.md §5.6).
+#include "cluster/core/core.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
-#include <muster/cluster/core/core.hpp>
 #include <string>
 
 #include "cluster/core/join_proof.hpp"

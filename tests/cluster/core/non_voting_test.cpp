@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// One core beside non-voting members (protocol.md §24). tests/sim/non_voting_test.cpp has whole clusters.
 #include "../core_support.hpp"
+#include "cluster/failure/monitor_graph.hpp"
+#include "cluster/state/gossip_limits.hpp"
 #include <gtest/gtest.h>
-#include <muster/cluster/failure/monitor_graph.hpp>
-#include <muster/cluster/state/gossip_limits.hpp>
 #include <muster/cluster/state/questions.hpp>
 
 namespace muster::testing {

@@ -2,9 +2,9 @@
 // Which version is settled, and who is told (protocol.md §6.6); with the core: eager_test.cpp.
 #include "cluster/core/settling.hpp"
 
+#include "cluster/state/changes.hpp"
 #include "subject_support.hpp"
 #include <gtest/gtest.h>
-#include <muster/cluster/state/changes.hpp>
 
 namespace muster::testing {
 namespace {

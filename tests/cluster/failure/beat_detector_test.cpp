@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The detector and the numbers of mutual monitoring (protocol.md §12.8).
 #include "../sbr_support.hpp"
+#include "cluster/failure/beat_detector.hpp"
+#include "cluster/failure/beat_numbers.hpp"
 #include <gtest/gtest.h>
-#include <muster/cluster/failure/beat_detector.hpp>
-#include <muster/cluster/failure/beat_numbers.hpp>
 
 namespace {
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "../sbr_support.hpp"
 #include "base/failover_role.hpp"
+#include "cluster/failure/heartbeat_monitor.hpp"
 #include <functional>
 #include <gtest/gtest.h>
-#include <muster/cluster/failure/heartbeat_monitor.hpp>
 
 namespace {
 

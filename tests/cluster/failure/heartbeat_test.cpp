@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <muster/cluster/failure/cross_dc_heartbeats.hpp>
+#include "cluster/failure/cross_dc_heartbeats.hpp"
 #include <muster/cluster/failure/heartbeat_sender.hpp>
 
 #include "../sbr_support.hpp"

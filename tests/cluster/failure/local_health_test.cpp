@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The local health score and what it stretches (protocol.md §12.9).
-#include <muster/cluster/failure/local_health.hpp>
+#include "cluster/failure/local_health.hpp"
 
+#include "cluster/failure/heartbeat_codes.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
-#include <muster/cluster/failure/heartbeat_codes.hpp>
 
 namespace muster {
 namespace {

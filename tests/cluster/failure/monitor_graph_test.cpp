@@ -3,10 +3,10 @@
 #include "../sbr_support.hpp"
 #include "base/split_mix64.hpp"
 
+#include "cluster/failure/monitor_graph.hpp"
 #include <cmath>
 #include <gtest/gtest.h>
 #include <map>
-#include <muster/cluster/failure/monitor_graph.hpp>
 #include <set>
 
 namespace {

@@ -2,8 +2,8 @@
 // Silence is confirmed before it is said (protocol.md §12.8, Confirmation).
 #include "../sbr_support.hpp"
 
+#include "cluster/failure/silence_check.hpp"
 #include <gtest/gtest.h>
-#include <muster/cluster/failure/silence_check.hpp>
 
 namespace {
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// When a monitor that keeps stalling takes itself to be with the majority (protocol.md §12.9).
 #include "../core_support.hpp"
+#include "cluster/failure/mutual_heartbeats.hpp"
 #include "cluster/protocol/electorate.hpp"
 #include <gtest/gtest.h>
-#include <muster/cluster/failure/mutual_heartbeats.hpp>
 #include <set>
 
 namespace muster::testing::starved_monitor_test {

@@ -2,9 +2,9 @@
 /// The order of app versions, against models of SemVer and of the wire format (protocol.md §1.7).
 #include <muster/cluster/state/app_version.hpp>
 
+#include "cluster/state/gossip_limits.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
-#include <muster/cluster/state/gossip_limits.hpp>
 #include <random>
 #include <regex>
 #include <variant>

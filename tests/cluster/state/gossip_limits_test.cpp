@@ -2,11 +2,11 @@
 // How much one member and one gossip may bring (protocol.md §2 Limits, §5.6 Room).
 #include "../core_support.hpp"
 
+#include "cluster/state/gossip_check.hpp"
+#include "cluster/state/gossip_limits.hpp"
 #include <gtest/gtest.h>
 #include <muster/cluster/compat/multi_dc.hpp>
 #include <muster/cluster/protocol/settings.hpp>
-#include <muster/cluster/state/gossip_check.hpp>
-#include <muster/cluster/state/gossip_limits.hpp>
 
 #include "cluster/core/gossip_size.hpp"
 

@@ -7,13 +7,13 @@
 #include "cluster/state/differences.hpp"
 #include "cluster/state/seen_positions.hpp"
 
+#include "cluster/core/gossip_targets.hpp"
+#include "cluster/state/gossip_check.hpp"
+#include "cluster/state/gossip_limits.hpp"
 #include <array>
 #include <gtest/gtest.h>
 #include <map>
-#include <muster/cluster/core/gossip_targets.hpp>
-#include <muster/cluster/state/gossip_check.hpp>
 #include <muster/cluster/state/gossip_delta.hpp>
-#include <muster/cluster/state/gossip_limits.hpp>
 #include <set>
 
 namespace muster::incremental_test {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "model.hpp"
 
+#include "cluster/failure/cross_dc_heartbeats.hpp"
+#include "cluster/failure/monitor_graph.hpp"
 #include <gtest/gtest.h>
-#include <muster/cluster/failure/cross_dc_heartbeats.hpp>
-#include <muster/cluster/failure/monitor_graph.hpp>
 
 namespace muster::test {
 

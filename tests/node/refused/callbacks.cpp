@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Gives a coroutine to the callbacks that refuse one. coroutines.py expects one error for each.
 // Without WITH_COROUTINES they are plain functions, and the file compiles.
+#include "net/loop_context.hpp"
 #include <boost/asio/bind_executor.hpp>
 #include <muster/cluster/sbr/lease.hpp>
 #include <muster/config/service.hpp>
-#include <muster/net/loop_context.hpp>
 #include <muster/net/spawn_blocking.hpp>
 #include <muster/node/as_error_code.hpp>
 #include <muster/node/services.hpp>

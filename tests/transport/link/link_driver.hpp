@@ -3,9 +3,9 @@
 /// A Link, or a Dialling, told what happens to it, in virtual time.
 #include "link/dialling.hpp"
 #include "link/link.hpp"
+#include "wire/envelope.hpp"
 #include <chrono>
 #include <gtest/gtest.h>
-#include <muster/wire/envelope.hpp>
 #include <set>
 #include <string>
 #include <utility>

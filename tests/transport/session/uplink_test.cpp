@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The sessions from one node to eleven peers, which share that node's uplink. `b` gets only heartbeats.
+#include "cluster/failure/beat_detector.hpp"
 #include "sessions.hpp"
 #include <deque>
-#include <muster/cluster/failure/beat_detector.hpp>
 #include <muster/cluster/protocol/settings.hpp>
 
 namespace muster::test {

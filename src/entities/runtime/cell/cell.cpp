@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cell.hpp"
 
+#include "base/ensure.hpp"
 #include "entities/runtime/turns/call_chain.hpp"
 #include "entities/runtime/turns/entity_timers.hpp"
 #include "net/application_calls.hpp"
-#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 namespace {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "send_queue.hpp"
 
+#include "base/ensure.hpp"
 #include "entities/store/row_names.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 namespace {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "host_queue.hpp"
 
+#include "base/ensure.hpp"
 #include "base/what_of.hpp"
 #include "entities/shards/plain_entities/entity_table.hpp"
 #include "mailbox/executor_runner.hpp"
@@ -8,7 +9,6 @@
 #include <algorithm>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/co_spawn.hpp>
-#include <muster/ensure.hpp>
 #include <muster/net/runtime.hpp>
 
 namespace muster::sharding {

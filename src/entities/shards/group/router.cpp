@@ -2,6 +2,7 @@
 /// The Router's part that any thread runs: a message is sent, buffered or refused.
 #include "router.hpp"
 
+#include "base/ensure.hpp"
 #include "base/invariants.hpp"
 #include "base/setting_limits.hpp"
 #include "entities/shards/limits.hpp"
@@ -10,7 +11,6 @@
 #include "wire/tell_bytes.hpp"
 #include <algorithm>
 #include <bit>
-#include <muster/ensure.hpp>
 #include <muster/net/runtime.hpp>
 #include <muster/wire/frame.hpp>
 #include <utility>

@@ -6,10 +6,10 @@
 /// A worker's Teller cannot batch these. It keeps tells where no other thread can send them, but an owner
 /// must get a shard's messages in the order of their numbers, whichever threads have sent them. Deferring has
 /// no queue of its own, and copies nothing.
+#include "base/ensure.hpp"
 #include "base/invariants.hpp"
 #include "router.hpp"
 #include <boost/container/static_vector.hpp>
-#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::sharding {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The Router's part for the shards of this node. Their window is their queue: the shard's loop takes each
 /// message out just before it handles it. So whatever is left after a move goes to the next owner.
+#include "base/ensure.hpp"
 #include "base/invariants.hpp"
 #include "router.hpp"
 #include <fmt/format.h>
-#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 

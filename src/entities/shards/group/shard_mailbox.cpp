@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "shard_mailbox.hpp"
 
+#include "base/ensure.hpp"
 #include "entities/shards/limits.hpp"
 #include <algorithm>
 #include <boost/container/static_vector.hpp>
-#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 namespace {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "unconfirmed.hpp"
 
+#include "base/ensure.hpp"
 #include "base/invariants.hpp"
 #include "base/prefetch.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "greeting_queue.hpp"
 
+#include "base/ensure.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 namespace {

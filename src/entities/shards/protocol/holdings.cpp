@@ -2,9 +2,9 @@
 #include "holdings.hpp"
 
 #include "base/back_off.hpp"
+#include "base/ensure.hpp"
 #include "base/invariants.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 namespace {

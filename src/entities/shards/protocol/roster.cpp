@@ -2,9 +2,9 @@
 #include "roster.hpp"
 
 #include "base/back_off.hpp"
+#include "base/ensure.hpp"
 #include "timer_grid.hpp"
 #include <algorithm>
-#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::sharding {

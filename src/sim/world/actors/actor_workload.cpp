@@ -3,13 +3,13 @@
 
 #include "../shards/cluster_trace.hpp"
 #include "actor_process.hpp"
+#include "base/ensure.hpp"
 #include "overload_drill.hpp"
 #include "share_drills.hpp"
 #include "slow_store.hpp"
 #include "state_drills.hpp"
 #include <algorithm>
 #include <fmt/format.h>
-#include <muster/ensure.hpp>
 #include <muster/sim/world/checker.hpp>
 
 namespace muster::sim {

@@ -2,9 +2,9 @@
 #include "host.hpp"
 
 #include "../worker_sink.hpp"
+#include "base/ensure.hpp"
 #include <cstring>
 #include <fmt/format.h>
-#include <muster/ensure.hpp>
 #include <muster/sim/world/checker.hpp>
 
 namespace muster::sim {

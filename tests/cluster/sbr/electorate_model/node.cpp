@@ -2,7 +2,7 @@
 #include "node.hpp"
 
 #include "cluster/core/mandate.hpp"
-#include <muster/cluster/state/changes.hpp>
+#include "cluster/state/changes.hpp"
 
 namespace muster::electorate_model {
 

@@ -3,10 +3,10 @@
 /// MUSTER_SCHEDULE_SEED the first seed.
 #include "base/split_mix64.hpp"
 #include "cluster.hpp"
+#include "cluster/state/changes.hpp"
 #include <algorithm>
 #include <cstdlib>
 #include <gtest/gtest.h>
-#include <muster/cluster/state/changes.hpp>
 
 namespace muster::electorate_model {
 namespace {

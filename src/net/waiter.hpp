@@ -5,6 +5,8 @@
 /// A suspended coroutine often owns, through its locals, the very object that would wake it. Kept there, the
 /// two would own each other and never be freed. So a parked handler belongs to the execution context
 /// (ParkingLot), and the object that wakes it (Waiter) only points at it.
+#include "base/ensure.hpp"
+#include "loop_context.hpp"
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/associated_executor.hpp>
@@ -16,8 +18,6 @@
 #include <boost/asio/recycling_allocator.hpp>
 #include <boost/intrusive/list.hpp>
 #include <memory>
-#include <muster/ensure.hpp>
-#include <muster/net/loop_context.hpp>
 #include <muster/net/runtime.hpp>
 #include <muster/sync_function.hpp>
 #include <optional>

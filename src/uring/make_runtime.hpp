@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The Runtime on io_uring (architecture.md, The event loop).
+#include "capabilities.hpp"
 #include <cstddef>
 #include <memory>
 #include <muster/net/runtime.hpp>
-#include <muster/uring/probe.hpp>
 
 namespace muster::uring {
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Whom to gossip to (protocol.md §7).
+#include "cluster/protocol/random.hpp"
 #include <cstddef>
-#include <muster/cluster/protocol/random.hpp>
 #include <muster/cluster/protocol/settings.hpp>
 #include <muster/cluster/state/membership.hpp>
 #include <optional>

@@ -2,12 +2,12 @@
 #pragma once
 /// The heartbeats of one node, sent and answered (protocol.md §12, §13): a value that takes events, replies
 /// and ticks.
+#include "cross_dc_heartbeats.hpp"
+#include "heartbeat_codes.hpp"
+#include "mutual_heartbeats.hpp"
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <muster/cluster/failure/cross_dc_heartbeats.hpp>
-#include <muster/cluster/failure/heartbeat_codes.hpp>
-#include <muster/cluster/failure/mutual_heartbeats.hpp>
 #include <muster/cluster/failure/peer_health.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <muster/cluster/state/membership.hpp>
