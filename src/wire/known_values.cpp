@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "known_values.hpp"
 
-#include <map>
-#include <numeric>
-
 namespace muster::wire {
 namespace {
 
@@ -60,41 +57,6 @@ std::optional<SplitValue> split_value(const Shape& shape, const Shape::Node& nod
 
 Hash128 known_digest(const Shape& shape, const Shape::Node& node, std::string_view bytes) {
     return known_digest_at(shape, node, bytes, 0);
-}
-
-PartMatches PartMatches::in_order(std::size_t parts) {
-    PartMatches matches{.sources = std::vector<std::size_t>(parts)};
-    std::iota(matches.sources.begin(), matches.sources.end(), std::size_t{0});
-    return matches;
-}
-
-PartMatches PartMatches::of(const Shape& shape, const Shape::Node& node, const SplitValue& before,
-                            const SplitValue& after) {
-    if (node.is_object() || node.kind == Shape::Kind::Tuple) return in_order(after.parts.size());
-
-    struct Equals {
-        std::vector<std::size_t> parts;
-        std::size_t taken = 0;
-    };
-    const auto identity = [&](const ValuePart& part) {
-        return std::pair{part.index, known_digest(shape, shape[node.parts[part.index]], part.bytes)};
-    };
-    const std::size_t stride = node.kind == Shape::Kind::Map ? 2 : 1;
-    std::map<std::pair<std::size_t, Hash128>, Equals> earlier;
-    for (std::size_t i = 0; i < before.parts.size(); i += stride)
-        earlier[identity(before.parts[i])].parts.push_back(i);
-
-    PartMatches matches{.sources = std::vector<std::size_t>(after.parts.size(), none)};
-    for (std::size_t i = 0; i < after.parts.size(); i += stride) {
-        const auto found = earlier.find(identity(after.parts[i]));
-        if (found == earlier.end() || found->second.taken == found->second.parts.size()) continue;
-        const std::size_t source = found->second.parts[found->second.taken++];
-        for (std::size_t part = 0; part < stride; ++part) matches.sources[i + part] = source + part;
-    }
-    for (auto& [key, equals] : earlier)
-        if (equals.taken != 0 && equals.taken < equals.parts.size())
-            matches.thinned.push_back(std::move(equals.parts));
-    return matches;
 }
 
 } // namespace muster::wire

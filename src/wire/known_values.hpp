@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Compares and pairs encoded values by what a reader's shape knows of them (internals/actors.md, Unknown
-/// fields).
+/// Compares encoded values by what a reader's shape knows of them (internals/actors.md, Unknown fields).
 #include "value_parts.hpp"
 #include <muster/hash.hpp>
 #include <vector>
@@ -25,21 +24,5 @@ std::optional<SplitValue> split_value(const Shape& shape, const Shape::Node& nod
 
 /// Leaves out the fields that a struct's shape lacks, and the order of sets and maps.
 Hash128 known_digest(const Shape& shape, const Shape::Node& node, std::string_view bytes);
-
-/// Which parts of two values of one node stand for each other.
-struct PartMatches {
-    static constexpr std::size_t none = SIZE_MAX;
-
-    /// Each part stands for the one in its place.
-    static PartMatches in_order(std::size_t parts);
-    /// Fields go by their place, the entries of a map by their key, and other elements by their
-    /// known_digest(). Equal elements are paired in their order. O(n log n).
-    static PartMatches of(const Shape& shape, const Shape::Node& node, const SplitValue& before,
-                          const SplitValue& after);
-
-    std::vector<std::size_t> sources{}; ///< for each later part, an earlier one or `none`
-    /// Groups of equal earlier elements of which only some remain. Nothing tells which ones those are.
-    std::vector<std::vector<std::size_t>> thinned{};
-};
 
 } // namespace muster::wire

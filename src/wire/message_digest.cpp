@@ -7,6 +7,7 @@
 
 #include "base/byte_order.hpp"
 #include "value_parts.hpp"
+#include <algorithm>
 #include <charconv>
 #include <map>
 #include <muster/hash.hpp>
@@ -17,6 +18,7 @@ namespace {
 
 /// Further columns are left out of a digest. They still count in the hash of the whole.
 constexpr std::size_t digest_columns_max = 24;
+constexpr auto enum_number_marker = static_cast<char>(detail::EnumCodec<Shape::Kind>::number_marker);
 
 struct MessageDigest {
     std::uint64_t paths = 0; ///< the sum of all
@@ -48,7 +50,7 @@ std::uint64_t hash_in_any_order(std::string_view bytes) noexcept {
 /// An enumerator may be written as its index by one build, and as its number by another.
 std::uint64_t number_of_enumerator(const Shape::Node& node, std::string_view bytes) {
     IArchive archive{detail::Evolving{}, std::as_bytes(std::span{bytes}), {}};
-    if (bytes.starts_with(static_cast<char>(detail::EnumCodec<Shape::Kind>::number_marker))) {
+    if (bytes.starts_with(enum_number_marker)) {
         archive.get_byte();
         Int128 number = 0;
         archive >> number;
@@ -73,14 +75,15 @@ public:
         MessageDigest digest{.whole = visit(shape_.root(), root, 0, 0)};
         for (const auto& [path, column] : columns_) {
             // Classes can be compared only if no field was appended to them, or to an object inside them.
-            const std::uint64_t name = digest_mix(digest_mix(path, column.class_version), column.class_bytes);
+            const std::uint64_t name = digest_mix(digest_mix(path, column.class_form()), column.class_bytes);
             digest.paths += name;
             if (column.has_values && digest.columns.size() < digest_columns_max)
                 digest.columns[static_cast<std::uint32_t>(name)] = static_cast<std::uint32_t>(column.sum);
         }
         if (with_length && shape_.root().kind == Shape::Kind::Class) {
             const Column& column = columns_.begin()->second;
-            digest.columns[column.class_version] = static_cast<std::uint32_t>(column.class_bytes);
+            digest.columns[static_cast<std::uint32_t>(digest_mix(0, column.class_form()))] =
+                static_cast<std::uint32_t>(column.class_bytes);
         }
         return digest;
     }
@@ -93,10 +96,14 @@ private:
             return hash;
         }
 
+        /// An enumerator that only one build writes as its number changes a class's length, but has a marker.
+        std::uint64_t class_form() const noexcept { return class_markers << 32U | class_version; }
+
         bool has_values = false;
         std::uint64_t sum = 0;
         std::uint32_t class_version = 0;
         std::uint64_t class_bytes = 0;
+        std::uint64_t class_markers = 0;
     };
 
     /// Returns the hash of the whole value.
@@ -113,6 +120,8 @@ private:
         if (node.kind == Class) {
             column.class_version = parts.version();
             column.class_bytes += parts.rest().size();
+            column.class_markers +=
+                static_cast<std::uint64_t>(std::ranges::count(parts.rest(), enum_number_marker));
             return column.add(hash_in_any_order(parts.rest())); // it may hold a hash table
         }
         if (node.kind == List && is_single_byte(shape_[node.parts.front()]))
@@ -156,8 +165,8 @@ std::optional<MessageDigest> make_digest(const Shape& shape, std::string_view me
 
 } // namespace
 
-std::string digest_of_message(const Shape& shape, std::string_view message) {
-    const auto digest = make_digest(shape, message, true);
+std::string digest_of_message(const Shape& shape, std::string_view message, bool is_flat) {
+    const auto digest = make_digest(shape, message, is_flat);
     if (!digest) return {};
     std::string bytes;
     append_big_endian<std::uint64_t>(bytes, digest->paths);

@@ -11,10 +11,10 @@
 namespace muster::wire {
 
 /// `shape` is the reader's. At most 208 bytes, and empty if the shape does not describe the message.
-std::string digest_of_message(const Shape& shape, std::string_view message);
+/// `is_flat`: the message has a serialize(), holds no other object, and has no field that the reader lacks.
+std::string digest_of_message(const Shape& shape, std::string_view message, bool is_flat);
 
 /// True only if `message` is certainly not the one that has `digest`. Either build may have made that.
-/// `is_flat`: the message has a serialize(), and holds no other object that could have gained a field.
 bool is_other_message(std::string_view digest, const Shape& shape, std::string_view message, bool is_flat);
 
 } // namespace muster::wire

@@ -3,6 +3,7 @@
 #include "unknown_fields.hpp"
 
 #include "known_values.hpp"
+#include "part_matches.hpp"
 #include <algorithm>
 #include <array>
 
@@ -103,6 +104,13 @@ private:
     const Shape& shape_;
 };
 
+bool lie_in_container(const Shape& shape, const Shape::Node& node, const UnknownFields::Place& place) {
+    if (place.is_whole || (!node.is_object() && node.kind != Shape::Kind::Tuple)) return true;
+    return std::ranges::any_of(place.inner, [&](const UnknownFields::Place& inner) {
+        return lie_in_container(shape, shape[node.parts[inner.part]], inner);
+    });
+}
+
 } // namespace
 
 std::optional<UnknownFields> UnknownFields::find(const Shape& reader, std::string_view stored,
@@ -111,6 +119,10 @@ std::optional<UnknownFields> UnknownFields::find(const Shape& reader, std::strin
     auto root = PlaceSearch{reader}.find(reader.root(), without_marker(reader, stored), own, 0);
     if (!root) return std::nullopt;
     return UnknownFields{*std::move(root), own};
+}
+
+bool UnknownFields::can_be_lost(const Shape& reader) const {
+    return lie_in_container(reader, reader.root(), root_);
 }
 
 } // namespace muster::wire

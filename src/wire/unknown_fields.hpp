@@ -27,6 +27,8 @@ public:
     };
     /// Adds them to `changed`, a later encoding of the state. `reader` is the shape that find() got.
     Merged merge(const Shape& reader, std::string_view changed) const;
+    /// False if they all belong to fields of structs, which every change keeps.
+    bool can_be_lost(const Shape& reader) const;
 
     /// A value with unknown fields in it.
     struct Place {

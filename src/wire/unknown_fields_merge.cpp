@@ -5,6 +5,7 @@
 /// those had unknown fields, a second pass walks all that has changed, and looks for them among the new
 /// values.
 #include "known_values.hpp"
+#include "part_matches.hpp"
 #include "removed_values.hpp"
 #include "unknown_fields.hpp"
 #include <algorithm>
@@ -28,7 +29,7 @@ public:
 
     UnknownFields::Merged run(const Place& root, std::string_view before) && {
         pass(root, before);
-        if (has_removed_fields_) {
+        if (removed_.has_fields()) {
             is_second_pass_ = true;
             pass(root, before);
             if (merged_.lost_in.empty()) merged_.lost_in = removed_.lost_in();
@@ -61,14 +62,14 @@ private:
                     return have_same_fields(inner_place(place, part), inner_place(place, equals.front()));
                 }))
                 note_loss();
-        // The offset tells one map from another, and is the same in both passes.
-        const std::size_t map =
-            node.kind == Shape::Kind::Map ? static_cast<std::size_t>(after.data() - changed_.data()) + 1 : 0;
-        if (!is_second_pass_) collect_removed(node, place, *earlier, matches, map);
+        // The offset tells one container from another, and is the same in both passes.
+        const auto container = static_cast<std::size_t>(after.data() - changed_.data());
+        if (!is_second_pass_ && before != after)
+            removed_.add({&node, before, container, false, place}, *earlier, matches, path());
 
         append_parts(node, *later, place, [&](const Shape::Node& inner, std::size_t part) {
             const std::size_t source = matches.sources[part];
-            if (source == PartMatches::none) return add({&inner, later->parts[part].bytes, map});
+            if (source == PartMatches::none) return add({&inner, later->parts[part].bytes, container});
             merge(inner, inner_place(place, source), earlier->parts[source].bytes, later->parts[part].bytes);
         });
     }
@@ -83,20 +84,6 @@ private:
         append(after);
     }
 
-    void collect_removed(const Shape::Node& node, const Place* place, const SplitValue& earlier,
-                         const PartMatches& matches, std::size_t map) {
-        std::vector<bool> remains(earlier.parts.size());
-        for (const std::size_t source : matches.sources)
-            if (source != PartMatches::none) remains[source] = true;
-        for (std::size_t i = 0; i < earlier.parts.size(); ++i) {
-            if (remains[i]) continue;
-            const ValuePart& part = earlier.parts[i];
-            const Place* const inner = inner_place(place, i);
-            removed_.add({&shape_[node.parts[part.index]], part.bytes, map, true, inner}, path());
-            has_removed_fields_ = has_removed_fields_ || inner != nullptr;
-        }
-    }
-
     /// Appends a value that its container did not have before.
     void add(const RemovedValues::Value& value) {
         const Shape::Node& node = *value.node;
@@ -106,7 +93,7 @@ private:
         const auto split = split_value(shape_, node, value.bytes, path_.size());
         if (!split) return append(value.bytes);
         append_parts(node, *split, nullptr, [&](const Shape::Node& inner, std::size_t part) {
-            add({&inner, split->parts[part].bytes, value.map, false});
+            add({&inner, split->parts[part].bytes, value.container, false});
         });
     }
 
@@ -151,7 +138,6 @@ private:
     UnknownFields::Merged merged_;
     std::vector<std::string_view> path_; ///< the name of each enclosing part; an element has an empty one
     RemovedValues removed_{shape_};
-    bool has_removed_fields_ = false;
     bool is_second_pass_ = false;
 };
 

@@ -174,6 +174,43 @@ TEST_F(BrokenLinkOfAHost, TheOlderEndWithdrawsIfItsLinkToAThirdMemberWasBroken) 
     EXPECT_THAT(lost, IsEmpty());
 }
 
+TEST_F(BrokenLinkOfAHost, BothEndsKeepServingAfterAPauseIfTheyAreTheOnlyHosts) {
+    roles[2].is_proxy = true;
+    form(3);
+    world->pause(0, 2s);
+    world->run_for(30s);
+    keep_asking(2);
+    expect_no_move_beside_a_broken_link();
+    expect_served(2, 1s);
+}
+
+TEST_F(BrokenLinkOfAHost, TheOnlyOtherHostGetsTheShardsOfAnOlderEndThatHasPaused) {
+    roles[1].is_proxy = true;
+    form(3);
+    world->pause(0, 2s);
+    world->run_for(30s);
+    keep_asking(2);
+    break_links(1, {0});
+    ASSERT_TRUE(world->run_until([&] { return world->running().size() == 2; }, 40s));
+    expect_served(2, 6s);
+}
+
+TEST_F(BrokenLinkOfAHost, BothWithdrawnEndsServeAgainIfTheThirdHostLeaves) {
+    roles[3].is_proxy = true;
+    form(4);
+    world->pause(0, 2s);
+    world->run_for(30s);
+    keep_asking(3);
+    break_links(1, {0});
+    world->run_for(8s);
+    ASSERT_THAT(withdrawn(), ElementsAre(0, 1));
+    world->heal();
+    world->run_for(2s);
+    leave(2);
+    EXPECT_EQ(wait_left(2), "ok");
+    expect_served(3, 6s);
+}
+
 TEST_F(BrokenLinkOfAHost, AnOldPauseIsForgotten) {
     form(3);
     world->pause(0, 2s);

@@ -22,8 +22,8 @@ wire::Shape host() {
 /// A host of the build First has run `first`, and one of the build Second gets `second`.
 template <class First, class Second = First>
 bool is_refused(const auto& first, const auto& second, bool is_flat = false) {
-    return wire::is_other_message(wire::digest_of_message(host<First>(), payload(first)), host<Second>(),
-                                  payload(second), is_flat);
+    return wire::is_other_message(wire::digest_of_message(host<First>(), payload(first), is_flat),
+                                  host<Second>(), payload(second), is_flat);
 }
 
 struct OldLeg {
@@ -97,6 +97,12 @@ TEST(MessageDigest, TheOrderOfAHashTableDoesNotCount) {
     EXPECT_TRUE(is_refused<Tables>(one, other));
 }
 
+template <class Member>
+struct Opaque {
+    Member member{};
+    void serialize(auto& archive, unsigned /*version*/) { archive& member; }
+};
+
 TEST(MessageDigest, AnEnumeratorThatHasGainedAnIndexIsTheSame) {
     enum class Before { Open, Paid = 2 };
     enum class After { Open, Reserved, Paid };
@@ -104,6 +110,10 @@ TEST(MessageDigest, AnEnumeratorThatHasGainedAnIndexIsTheSame) {
     EXPECT_FALSE((is_refused<Before, After>(Before::Paid, After::Paid)));
     EXPECT_FALSE((is_refused<After, Before>(After::Paid, Before::Paid)));
     EXPECT_TRUE((is_refused<Before, After>(Before::Paid, After::Open)));
+    const Opaque<Before> before{Before::Paid};
+    const Opaque<After> after{After::Paid};
+    EXPECT_FALSE((is_refused<Opaque<Before>, Opaque<After>>(before, after, true)));
+    EXPECT_FALSE((is_refused<Opaque<After>, Opaque<Before>>(after, before, true)));
 }
 
 TEST(MessageDigest, ARetiredFieldDoesNotCount) {
@@ -130,15 +140,15 @@ TEST(MessageDigest, AClassIsComparedUnlessItMayHaveGainedAField) {
 TEST(MessageDigest, NothingIsRefusedWithoutADigestOrAShape) {
     const std::string pay = payload(OldPay{{{"bob", 5}}});
     EXPECT_FALSE(wire::is_other_message("", host<OldPay>(), pay, false));
-    EXPECT_EQ(wire::digest_of_message(wire::Shape{}, pay), "");
-    EXPECT_FALSE(
-        wire::is_other_message(wire::digest_of_message(host<OldPay>(), pay), wire::Shape{}, "x", false));
+    EXPECT_EQ(wire::digest_of_message(wire::Shape{}, pay, false), "");
+    EXPECT_FALSE(wire::is_other_message(wire::digest_of_message(host<OldPay>(), pay, false), wire::Shape{},
+                                        "x", false));
 }
 
 TEST(MessageDigest, IsAStoredFormat) {
     std::string hex;
     for (const char byte :
-         wire::digest_of_message(host<OldPay>(), payload(OldPay{{{"a name of over 16 bytes", 5}}})))
+         wire::digest_of_message(host<OldPay>(), payload(OldPay{{{"a name of over 16 bytes", 5}}}), false))
         hex += {"0123456789abcdef"[static_cast<unsigned char>(byte) / 16],
                 "0123456789abcdef"[static_cast<unsigned char>(byte) % 16]};
     EXPECT_EQ(hex, "96629ace6a65cb87636dacf5f843b226bd171e408a582fcac43af70889025cc1d7ba9404ee941b65");
@@ -152,7 +162,8 @@ TEST(MessageDigest, DamagedBytesAreNoOtherMessageThanThemselves) {
         std::string damaged = original;
         const std::size_t at = random() % damaged.size();
         damaged[at] = static_cast<char>(random());
-        ASSERT_FALSE(wire::is_other_message(wire::digest_of_message(shape, damaged), shape, damaged, false));
+        ASSERT_FALSE(
+            wire::is_other_message(wire::digest_of_message(shape, damaged, false), shape, damaged, false));
     }
 }
 

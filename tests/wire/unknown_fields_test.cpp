@@ -206,7 +206,111 @@ TEST(UnknownFields, AChangedElementWithoutAKeyIsNamed) {
                   old.open.pop_back();
               }),
               "state.open");
-    EXPECT_EQ(lost_by([](Old& old) { old.by_key[4] = old.by_key.extract(3).mapped(); }), "state.by_key");
+}
+
+TEST(UnknownFields, OneTurnMayRemoveAnElementAndAddAnother) {
+    expect_kept([](auto& depot) {
+        depot.open.erase(depot.open.begin());
+        depot.open.emplace_back().count = 9;
+    });
+    expect_kept([](auto& depot) {
+        depot.open.pop_back();
+        depot.open.emplace(depot.open.begin())->count = 9;
+    });
+    expect_kept([](auto& depot) {
+        depot.open.erase(depot.open.begin() + 1);
+        depot.open.emplace_back().count = 9;
+        depot.done.emplace_back().count = 9;
+    });
+    expect_kept([](auto& depot) { depot.pair = {depot.pair[1], {}}; });
+}
+
+TEST(UnknownFields, AnEntryOfAMapTakesThemToItsNewKey) {
+    expect_kept([](auto& depot) { depot.by_key[4] = depot.by_key.extract(3).mapped(); });
+    expect_kept([](auto& depot) { depot.by_key[4] = depot.by_key.extract(2).mapped(); });
+    EXPECT_EQ(lost_by([](Depot<OldLine>& old) {
+                  for (const int key : {1, 2}) old.by_key[key + 10] = old.by_key.extract(key).mapped();
+              }),
+              "state.by_key");
+}
+
+/// `level` is the same in all of them.
+template <class Line>
+struct Score {
+    std::string name;
+    long points = 0;
+    Line level{};
+    bool operator==(const Score&) const = default;
+};
+
+TEST(UnknownFields, AnElementThatHasChangedAndMovedIsKnownByAFieldThatOnlyItHad) {
+    struct Old {
+        std::string name;
+        long points = 0;
+        long team = 0;
+    };
+    struct New {
+        std::string name;
+        long points = 0;
+        long team = 0;
+        long medals = 1;
+    };
+    const auto lost_by_newcomer = [](const Old& newcomer) {
+        return changed_by<std::vector<Old>>(std::vector<New>{{"ada", 3}, {"bob", 2}, {"eve", 1}},
+                                            [&](std::vector<Old>& board) {
+                                                board.pop_back();
+                                                board.insert(board.begin(), newcomer);
+                                            })
+            .lost_in;
+    };
+    EXPECT_EQ(lost_by_newcomer({"eve", 9}), "state");
+    EXPECT_EQ(lost_by_newcomer({"joe", 9}), "");
+}
+
+TEST(UnknownFields, AValueInsideAnElementKeepsThemOnlyIfThatElementHasChanged) {
+    const std::vector<Score<NewLine>> board{{"ada", 3, {1, "a"}}, {"bob", 2, {1, "b"}}};
+    for (const std::string name : {"bob", "joe"}) {
+        const auto merged = changed_by<std::vector<Score<OldLine>>>(board, [&](auto& old) {
+            old.pop_back();
+            old.insert(old.begin(), {name, 9, {1}});
+        });
+        EXPECT_EQ(merged.lost_in, "");
+        EXPECT_EQ(value_of<std::vector<Score<NewLine>>>(merged.bytes),
+                  (std::vector<Score<NewLine>>{{name, 9, {1, name == "bob" ? "b" : ""}}, board.front()}));
+    }
+}
+
+TEST(UnknownFields, EqualElementsAreToldApartByTheirNeighbours) {
+    Depot<NewLine> depot = new_depot();
+    depot.open = {{1, "a"}, {2, "b"}, {1, "c"}, {2, "d"}, {2, "e"}};
+    expect_kept([](auto& one) { one.open.erase(one.open.begin()); }, depot);
+    expect_kept([](auto& one) { one.open.erase(one.open.begin() + 1); }, depot);
+    expect_kept([](auto& one) { std::ranges::rotate(one.open, one.open.begin() + 1); }, depot);
+    expect_kept([](auto& one) { one.done = std::exchange(one.open, {}); }, depot);
+    EXPECT_EQ(lost_by([](Depot<OldLine>& old) { old.open.pop_back(); }, depot), "state.open");
+    EXPECT_EQ(lost_by([](Depot<OldLine>& old) { old.done = {std::exchange(old.open, {}).back()}; }, depot),
+              "state.open");
+}
+
+TEST(UnknownFields, RemovalsAmongEqualElementsKeepTheRightOnesOrAreNamed) {
+    std::mt19937 random{1};
+    int kept = 0;
+    for (int round = 0; round < 1000; ++round) {
+        std::vector<NewLine> lines(2 + random() % 10);
+        for (std::size_t i = 0; i < lines.size(); ++i)
+            lines[i] = {static_cast<long>(random() % 4), std::to_string(i)};
+        const std::uint64_t removed = random() & random();
+        const auto remove = [removed](auto& all) {
+            for (std::size_t i = all.size(); i-- > 0;)
+                if (((removed >> i) & 1U) != 0) all.erase(all.begin() + static_cast<std::ptrdiff_t>(i));
+        };
+        const auto merged = changed_by<std::vector<OldLine>>(lines, remove);
+        if (!merged.lost_in.empty()) continue;
+        ++kept;
+        remove(lines);
+        ASSERT_EQ(merged.bytes, bytes_of(lines)) << round;
+    }
+    EXPECT_GT(kept, 500);
 }
 
 TEST(UnknownFields, OneOfTwoEqualElementsCanBeRemovedOnlyIfTheirsAreEqualToo) {
@@ -250,6 +354,13 @@ TEST(UnknownFields, ElementsWithASerializeKeepThem) {
     EXPECT_EQ(
         changed_by<std::vector<Item<0>>>(items, [](std::vector<Item<0>>& old) { old[0].id = 3; }).lost_in,
         "state");
+    for (const int id : {1, 3}) {
+        const auto requeued = changed_by<std::vector<Item<1>>>(items, [id](std::vector<Item<1>>& old) {
+            old.erase(old.begin());
+            old.push_back({.id = id, .name = "new"});
+        });
+        EXPECT_EQ(requeued.lost_in, id == 1 ? "state" : "");
+    }
 }
 
 TEST(UnknownFields, AClassWithASerializeKeepsThemWithTheirVersion) {

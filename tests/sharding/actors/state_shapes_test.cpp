@@ -132,14 +132,94 @@ TEST_F(StateShapes, SaveFailsIfItWouldLoseThem) {
     EXPECT_EQ(get(start<Wallet<Appended>>()).value(), "500 ada ada");
 }
 
-TEST_F(StateShapes, AHandOverThatLosesThemIsCountedAndLogged) {
+/// The older build of a Wallet, with each way in which a plain Actor can change its state.
+struct Careless : Actor<Careless, Add, Do, DoBeside, Later> {
+    explicit Careless(bool /*has_store*/) {}
+    std::string on(const Add& add) { return state.set(add.text), state.text(); }
+    void on(const Do& change, ReplyTo<std::string> asker) {
+        state.set(change.text);
+        asker.reply(state.text());
+    }
+    awaitable<std::string> on(DoBeside change) {
+        state.set(change.text);
+        co_await sleep(10ms);
+        co_return state.text();
+    }
+    std::string on(Later /*message*/) { return is_stop_careless = true, state.text(); }
+    void on_stop(StopReason /*reason*/) {
+        if (is_stop_careless) state.set("count");
+    }
+    First state;
+    bool is_stop_careless = false;
+};
+
+TEST_F(StateShapes, ATurnOfAPlainActorThatWouldLoseThemFailsAndIsUndone) {
     options.store = nullptr;
-    const auto newer = deploy<Wallet<Appended>>();
-    ASSERT_TRUE(set(newer, "ada"));
-    const auto older = deploy<Wallet<First>>();
-    ASSERT_TRUE(set(older, "count"));
-    EXPECT_EQ(get(deploy<Wallet<Appended>>()).value(), "100 ada none");
-    EXPECT_EQ(world[1].log->count("sharding.state.fields_lost"), 1U);
+    ASSERT_TRUE(set(deploy<Wallet<Appended>>(), "ada"));
+    const auto older = deploy<Careless>();
+    ASSERT_TRUE(set(older, "500") && set(older, "line"));
+    const auto would_lose = FailsWith(Errc::mismatch, HasSubstr("state.lines"));
+    EXPECT_THAT(set(older, "count"), would_lose);
+    EXPECT_THAT(ask(older, "a", with<Do>("count")), would_lose);
+    EXPECT_THAT(ask(older, "a", with<DoBeside>("count")), would_lose);
+    older.tell("a", with<Add>("count")).value();
+    EXPECT_EQ(get(older).value(), "500");
+    EXPECT_EQ(get(deploy<Wallet<Appended>>()).value(), "500 ada ada");
+    EXPECT_EQ(world[1].log->count("sharding.state.fields_lost"), 0U);
+    EXPECT_GT(world[1].log->count("sharding.turn.failed"), 0U);
+}
+
+TEST_F(StateShapes, SaveIntervalStoresOnlyTheTurnsThatKeepThem) {
+    options.save_interval = 5s;
+    ASSERT_TRUE(set(deploy<Wallet<Appended>>(), "ada"));
+    const auto older = deploy<Careless>();
+    ASSERT_TRUE(set(older, "500"));
+    EXPECT_FALSE(set(older, "count"));
+    run_for(10s);
+    crash(1);
+    EXPECT_EQ(get(start<Wallet<Appended>>()).value(), "500 ada ada");
+}
+
+/// A payment whose `options` are an empty struct in the older build.
+template <class Options>
+struct Payment {
+    using Reply = std::string;
+    static constexpr auto manifest = "payment";
+    std::string to;
+    Options options{};
+    void serialize(auto& archive, unsigned /*version*/) { archive& to& options; }
+};
+struct NoOptions {};
+struct Urgency {
+    bool is_urgent = true;
+};
+template <class Options>
+struct Payer : DurableActor<Payer<Options>, Payment<Options>> {
+    std::string on(const Payment<Options>& /*payment*/) { return to_string(++state); }
+    long state = 0;
+};
+
+TEST_F(StateShapes, ARetryRunsOnceAlsoIfAnEmptyMemberHasGainedAField) {
+    const auto pay = [this]<class Options>(const Actors<Payer<Options>>& type, const char* request,
+                                           const char* to) {
+        const auto outcome = std::make_shared<Outcome::element_type>();
+        type.with_idempotency_key(request).async_ask(
+            "a", Payment<Options>{to}, 60s,
+            [outcome](result<std::string> reply) { *outcome = std::move(reply); });
+        return await(outcome);
+    };
+    EXPECT_EQ(pay(deploy<Payer<Urgency>>(), "first", "bob").value(), "1");
+    const auto older = deploy<Payer<NoOptions>>();
+    EXPECT_EQ(pay(older, "first", "bob").value(), "1");
+    EXPECT_EQ(pay(older, "second", "bob").value(), "2");
+    EXPECT_FALSE(pay(older, "second", "carol"));
+
+    const auto newer_proxy = Actors<Payer<Urgency>>::start_proxy(
+                                 world[add_node()].daemon(), {.name = options.name, .count = options.count})
+                                 .value();
+    EXPECT_EQ(pay(newer_proxy, "second", "bob").value(), "2");
+    EXPECT_EQ(pay(newer_proxy, "third", "bob").value(), "3");
+    EXPECT_EQ(pay(older, "third", "bob").value(), "3");
 }
 
 /// "share" makes both pointers name one object, which changes no byte.

@@ -300,6 +300,8 @@ void Cell::run_handler(const detail::ActorHandler& handler, Incoming& message, O
     const Instant began_at = is_timed ? loop().now() : Instant{};
     Call call{context(), key(), message};
     if (saving_) saving_->begin_turn(call);
+    if (state_.is_guarded()) [[unlikely]]
+        call.checker = this;
     std::exception_ptr thrown;
     const TurnTiming timing = host_.meter().begin(watched_turns, true);
     try {
@@ -313,6 +315,8 @@ void Cell::run_handler(const detail::ActorHandler& handler, Incoming& message, O
         Call again{context(), key(), message};
         (call.transaction ? call : again).report(Trouble::TurnFailed, error_of_thrown(thrown));
     }
+    if (call.checker) [[unlikely]]
+        keep_change(call, message);
     if (saving_) saving_->end_turn(call, handler.access, thrown != nullptr, origin == Origin::Sender);
     if (is_timed) host_.expiry().note_turn(context().index_of(handler), loop().now() - began_at);
     host_.meter().end(timing, watched_turns, call);
@@ -327,6 +331,7 @@ void Cell::run_coroutine(const detail::ActorHandler& handler, const Incoming& me
                         origin == Origin::Store || !handler.interleaves};
     Turn& turn = host_.turns().open(*this, plan, message);
     turn.access = handler.access;
+    if (state_.is_guarded()) turn.checker = this;
     turn.is_from_sender = origin == Origin::Sender;
     if (context().options.asks_expire) turn.timed = {context().index_of(handler), loop().now()};
     if (completion)
@@ -380,6 +385,8 @@ void Cell::finish_turn(Turn& turn) {
         outcome.failure = error_of_thrown(turn.thrown);
         if (turn.plan.logs_exception) turn.report(Trouble::TurnFailed, *outcome.failure);
     }
+    if (turn.checker) [[unlikely]]
+        keep_change(turn, {});
     if (turn.transaction)
         saving_->end_turn(turn, turn.access, outcome.failure.has_value(), turn.is_from_sender);
     if (turn.refusal()) outcome.refusal = *turn.refusal();
@@ -387,6 +394,14 @@ void Cell::finish_turn(Turn& turn) {
     const TurnCompletion completion = std::move(turn.completion);
     host_.turns().close(turn);
     if (completion) completion(outcome);
+}
+
+/// `message` has the asker, whom a ReplyTo may have taken from `call`.
+void Cell::keep_change(Call& call, const Incoming& message) {
+    const result<void> kept = state_.keep_change(*this);
+    if (kept || call.refusal()) return;
+    Call again{context(), key(), message};
+    (again.has_asker() ? again : call).report(Trouble::TurnFailed, kept.error());
 }
 
 void Cell::note_handled(Origin origin, bool has_thrown, bool has_refused) {
@@ -459,6 +474,7 @@ boost::asio::awaitable<void> Cell::activate() {
     net::note_application_call();
     auto hook = context().type.on_start(*actor(), start->reason);
     if (hook.valid()) co_await std::move(hook);
+    state_.keep_change(*this).value();
     auto rest = saving().after_start_hook();
     if (rest.valid()) co_await std::move(rest);
 }
@@ -555,6 +571,11 @@ void Cell::discard_entity() {
     }
     Inheritance next{.is_lost = true, .starts_at_once = true};
     if (life_.ending == LifeCycle::Ending::Reload && timers_) next.timers = timers_->records();
+    if (life_.ending == LifeCycle::Ending::Reload && state_.is_refused() && claim() != Claim::Lost) {
+        next.is_lost = false;
+        next.version = saving().version();
+        pass_state_to(next, state_.encode(context()));
+    }
     remove_entity(std::move(next));
     if (restarts_ > 0 && life_.shard == LifeCycle::ShardState::Stays)
         pending_->not_before = loop().now() + start_back_off.after(restarts_ - 1U);
@@ -578,12 +599,11 @@ boost::asio::awaitable<void> Cell::deactivate() {
     // This release has written no state, so the store has all of it. The next host would store what it
     // inherits, and the row would get the shape of a release that has only read it.
     if (context().type.is_durable && shapes.needs_record()) co_return;
+    if (const auto kept = state_.is_refused() ? result<void>{} : check_change(); !kept)
+        context().report(Trouble::TurnFailed, key(), "on_stop", kept.error());
     std::string state = state_.encode(context());
     Inheritance& next = pending().inheritance.emplace();
-    next.has_state = true;
-    state_.note_hand_over(*this, next);
-    next.is_unsaved = saves && saving().is_unsaved(state);
-    next.state = std::move(state);
+    pass_state_to(next, std::move(state));
     if (next.is_unsaved) {
         auto write = saving().save_at_stop(next.state);
         co_await std::move(write);
@@ -596,6 +616,13 @@ boost::asio::awaitable<void> Cell::deactivate() {
     });
     static_cast<void>(co_await std::move(recording));
     if (shapes.use_own_tag()) next.shape.clear();
+}
+
+void Cell::pass_state_to(Inheritance& next, std::string state) {
+    next.has_state = true;
+    state_.note_hand_over(*this, next);
+    next.is_unsaved = saving().saves_at_stop() && saving().is_unsaved(state);
+    next.state = std::move(state);
 }
 
 void Cell::on_deactivated(const TurnOutcome& outcome) {

@@ -63,6 +63,7 @@ public:
     bool is_lent() const noexcept override { return pending_ && pending_->loan != 0; }
     Claim claim() const noexcept override { return saving_ ? saving_->claim() : Claim::Valid; }
     void verify_claim() override { saving().verify_claim(); }
+    result<void> check_change() override { return state_.check_change(*this); }
 
     const ActorContext& context() const noexcept override { return host_.context(); }
     ActorLoop& loop() const noexcept override { return host_.loop(); }
@@ -106,6 +107,7 @@ private:
                        TurnCompletion completion);
     void start_turn(Turn& turn, boost::asio::awaitable<void> job);
     void finish_turn(Turn& turn);
+    void keep_change(Call& call, const Incoming& message);
     void note_handled(Origin origin, bool has_thrown, bool has_refused);
 
     bool activate_if_due();
@@ -119,6 +121,7 @@ private:
     void discard_entity();
     boost::asio::awaitable<void> call_stop_hook();
     boost::asio::awaitable<void> deactivate();
+    void pass_state_to(Inheritance& next, std::string state);
     void on_deactivated(const TurnOutcome& outcome);
     void remove_entity(std::optional<Inheritance> next);
     void destroy_entity() noexcept;

@@ -4,6 +4,7 @@
 #include "call_chain.hpp"
 #include "entities/runtime/common/encoded.hpp"
 #include "entities/shards/group/message_subject.hpp"
+#include "turn_owner.hpp"
 
 namespace muster {
 namespace sharding {
@@ -40,6 +41,9 @@ const Call* Call::current() noexcept { return current_call; }
 void Call::reply(detail::Encodable value) {
     if (!has_asker()) [[likely]]
         return;
+    if (checker) [[unlikely]]
+        if (const auto kept = checker->check_change(); !kept)
+            return report(Trouble::TurnFailed, kept.error());
     const Encoded encoded{value};
     if (const auto& error = encoded.error()) return report(Trouble::TurnFailed, unencodable_reply(*error));
     if (transaction) return transaction->set_outcome(encoded.text());
@@ -91,6 +95,9 @@ void Call::append_ask_trailer(fmt::memory_buffer& out, const Call* call, std::ch
 
 void detail::reply_later(Responder& responder, Encodable value) {
     if (!responder) return;
+    if (const sharding::Call* const call = sharding::Call::current(); call && call->checker) [[unlikely]]
+        if (const auto kept = call->checker->check_change(); !kept)
+            return fail_later(responder, kept.error());
     const sharding::Encoded encoded{value};
     if (const auto& error = encoded.error()) return responder.fail(sharding::unencodable_reply(*error));
     responder.reply(encoded.tell(sharding::reply_manifest));

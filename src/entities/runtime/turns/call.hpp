@@ -8,6 +8,8 @@
 
 namespace muster::sharding {
 
+class TurnOwner;
+
 /// A message that is about to be handled. It borrows from a Delivery or a EntityLetter.
 struct Incoming {
     static Incoming of(const EntityLetter& letter) noexcept {
@@ -94,6 +96,7 @@ public:
     std::string_view manifest() const noexcept { return message_.manifest; }
 
     Transaction* transaction = nullptr; ///< null unless it is one; its outcome waits there
+    TurnOwner* checker = nullptr;       ///< null unless a reply needs its check_change()
 
 private:
     friend class Turn;

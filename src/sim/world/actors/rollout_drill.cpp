@@ -10,7 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-enum class CartStep : std::uint8_t { Add, Remove, Reverse, Ship, Change };
+enum class CartStep : std::uint8_t { Add, Remove, Reverse, Ship, Change, Requeue };
 
 struct OldCartLine {
     std::uint64_t id = 0;
@@ -41,9 +41,16 @@ struct OldCart : DurableActor<OldCart, OldCartEdit> {
             state.open.push_back({edit.id});
         else if (edit.step == CartStep::Reverse)
             std::ranges::reverse(state.open);
+        else if (edit.step == CartStep::Requeue)
+            requeue(edit.id);
         else if (line != state.open.end())
             change(line, edit.step);
         return 0;
+    }
+    /// As a bounded queue does.
+    void requeue(std::uint64_t id) {
+        state.open.erase(state.open.begin());
+        state.open.push_back({id});
     }
     void change(std::vector<OldCartLine>::iterator line, CartStep step) {
         if (step == CartStep::Change) {
@@ -188,6 +195,9 @@ void drill_rollout(Ground& ground) {
                    "a reused idempotency key is not refused");
     ground.require_success(rollout.ask<OldCart>(OldCartEdit{CartStep::Add, 50}, "50"),
                            "an edit by an older build");
+    ground.require_success(rollout.ask<OldCart>(OldCartEdit{CartStep::Requeue, 51}),
+                           "an older build's turn that removes a line and adds another");
+    sum -= discounts.extract(1).mapped();
     sum -= edit_with_older_build(ground, rollout, discounts);
 
     rollout.deploy<NewCart>();
