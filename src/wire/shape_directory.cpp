@@ -123,6 +123,16 @@ result<void> ShapeDirectory::append_own(std::span<const Declaration> group, std:
     return {};
 }
 
+const detail::MessageType& ShapeDirectory::alias(const detail::MessageType& type, std::string_view key) {
+    const std::scoped_lock lock{mutex_};
+    const auto [entry, is_new] = aliases_.try_emplace({&type, std::string{key}});
+    if (is_new) {
+        entry->second.name = type.name;
+        entry->second.shape = type.shape;
+    }
+    return entry->second;
+}
+
 result<void> ShapeDirectory::declare(const detail::MessageUse& use) {
     std::pair known{id_of_use(use), std::string{use.key}};
     const std::scoped_lock lock{mutex_};

@@ -46,6 +46,7 @@ public:
     explicit ShapeDirectory(Address self, Observer observer = {})
         : self_(std::move(self)), observer_(std::move(observer)) {}
 
+    const detail::MessageType& alias(const detail::MessageType& type, std::string_view key) override;
     result<void> declare(const detail::MessageUse& use) override;
     result<void> check(const detail::MessageUse& use, detail::MessageSource source) override;
     /// Declares what `source` has declared for `key`, for a message that this node passes on. Returns the
@@ -121,6 +122,7 @@ private:
     Log own_;
     std::map<UniqueAddress, Log> peers_;
     Entries entries_;
+    std::map<std::pair<const detail::MessageType*, std::string>, detail::MessageType> aliases_;
     std::set<std::pair<UseId, std::string>> own_uses_; ///< that are declared, with their keys
     std::set<std::pair<UseId, std::string>> doubted_;  ///< the uses that some entry of their key does not fit
     std::size_t bytes_ = 0;

@@ -222,5 +222,15 @@ TEST_F(ShapeDirectories, ADamagedLogIsRefusedOrJudgedAndLeavesNoMemory) {
     EXPECT_GT(refused, 0);
 }
 
+TEST(ShapeDirectories, ATypeThatStartsAgainGetsTheSameAliasForEachKey) {
+    Party node{1};
+    const detail::MessageType& order = detail::message_type<Order>;
+    const detail::MessageType* const first = &node.shapes.alias(order, "a");
+    EXPECT_EQ(&node.shapes.alias(order, "a"), first);
+    EXPECT_NE(&node.shapes.alias(order, "b"), first);
+    EXPECT_NE(&node.shapes.alias(detail::message_type<LongerOrder>, "a"), first);
+    EXPECT_EQ(first->shape(), order.shape());
+}
+
 } // namespace
 } // namespace muster::wire::directory_test

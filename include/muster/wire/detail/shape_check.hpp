@@ -68,6 +68,9 @@ public:
         return fitting_.has(type, naming);
     }
 
+    /// For a type that has several keys under one naming, such as the reply to several messages. The result
+    /// stands for `type` under `key` alone, and lives as long as this object.
+    virtual const MessageType& alias(const MessageType& type, std::string_view key) = 0;
     /// Peers learn of `use` before any tell that is queued after this call. Error: limit_reached.
     virtual result<void> declare(const MessageUse& use) = 0;
     /// Succeeds also if `source` has declared nothing for the key. Error: mismatch, whose advice names the

@@ -26,11 +26,8 @@ DeclaredMessages::DeclaredMessages(wire::detail::ShapeCheck& shapes, std::string
 
 wire::detail::MessageUse DeclaredMessages::make_use(const wire::detail::MessageType& type, std::string key,
                                                     std::string_view root, bool is_reply) {
-    wire::detail::MessageType& own = types_.emplace_back();
-    own.name = type.name;
-    own.shape = type.shape;
-    return {
-        .type = &own, .key = keys_.emplace_back(std::move(key)), .root = root, .is_read_by_peer = is_reply};
+    const std::string& kept = keys_.emplace_back(std::move(key));
+    return {.type = &shapes_.alias(type, kept), .key = kept, .root = root, .is_read_by_peer = is_reply};
 }
 
 result<void> DeclaredMessages::declare() const {

@@ -46,8 +46,6 @@ private:
                                       std::string_view root, bool is_reply);
 
     wire::detail::ShapeCheck& shapes_;
-    /// One for each key, because several messages may have the same type of reply.
-    std::deque<wire::detail::MessageType> types_;
     std::deque<std::string> keys_;
     std::vector<Uses> uses_;
 };
