@@ -14,6 +14,7 @@
 // Each input line is "COMMAND [JSON object]", and is answered by a JSON line whose "event" is COMMAND.
 // Cluster events, "status" and "metrics" use the field names of muster-node.
 #include "entities.hpp"
+#include "orders.hpp"
 #include "recipients.hpp"
 #include "reset.hpp"
 #include "stream.hpp"
@@ -103,7 +104,7 @@ void print_event(const muster::ClusterEvent& event) {
 class Application {
 public:
     Application(muster::net::Runtime& runtime, muster::ClusterDaemonHandle& node)
-        : runtime_(runtime), node_(node), recipients_(runtime, node), entities_(node, print) {
+        : runtime_(runtime), node_(node), recipients_(runtime, node), orders_(node), entities_(node, print) {
         node.on_stopped([this](muster::ShutdownReason reason) {
             print_final_report(to_string(reason));
             muster::stderr_log_sink()->flush(std::chrono::seconds{5}); // the harness reads the log
@@ -136,6 +137,8 @@ private:
             recipients_.set_cost(std::chrono::microseconds(field(arguments, "us")));
         else if (command == "ask")
             ask(arguments);
+        else if (command == "order")
+            order(arguments);
         else if (command == "down")
             node_.down(address_of(arguments.at("address")));
         else if (command == "leave")
@@ -175,6 +178,20 @@ private:
             };
             node_.async_ask(to, {"/user/reply", manifest, muster::payload_of(request)}, timeout, record);
         }
+    }
+
+    /// Sends to the desk of "to", through the node "via" unless that is null. Prints "total" for the reply.
+    void order(const json::value& arguments) {
+        const auto desk = muster::ActorAddress::of(address_of(arguments.at("to")), "/user/desk").value();
+        const json::value& via = arguments.at("via");
+        const auto first =
+            via.is_null() ? desk : muster::ActorAddress::of(address_of(via), "/user/front").value();
+        orders_.send(first, {field<long>(arguments, "cents"), desk}, [](const muster::result<Total>& total) {
+            if (total)
+                print("total", {{"cents", total->cents}});
+            else
+                print("total", {{"error", total.error().message()}});
+        });
     }
 
     /// The loop runs no handler between the report and the signal, so without workers the report has every
@@ -222,6 +239,7 @@ private:
     muster::net::Runtime& runtime_;
     muster::ClusterDaemonHandle& node_;
     Recipients recipients_;
+    Orders orders_;
     EntityLoad entities_;
     std::map<std::uint64_t, StreamSender> senders_;
 };

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clusters with real nodes of the previous release, which run with its recommended defaults."""
 
+import itertools
 import time
 
 import actor_checker as rules
@@ -21,6 +22,22 @@ def resets_lose_no_tell_between_the_releases(c):
     for sender, receiver in (old, new), (new, old):
         c.check_exactly_once([reset_with_a_backlog(c, sender, receiver, resets=10)])
     c.agree()
+
+
+@scenario("plain", tls=False)
+def the_releases_exchange_typed_messages(c):
+    """Each release is the sender, the forwarder and the receiver of tells and asks."""
+    nodes = c.form(4, programs=[released.load_program(c.options)] * 2)
+    totals = dict.fromkeys(nodes, 0)
+    for cents, (sender, via, desk) in enumerate(itertools.product(nodes, [None, *nodes], nodes), start=1):
+        mark = sender.mark()
+        sender.call("order", to=desk.address, via=via and via.address, cents=cents)
+        totals[desk] += 2 * cents
+        reply = sender.wait_event("total", timeout=30, since=mark)
+        assert reply.get("cents") == totals[desk], f"{sender.name} to {desk.name} via {via and via.name}: {reply}"
+    for node in nodes:
+        for name in "transport.frames.malformed", "node.messages.dropped.misfit":
+            assert not node.query("metrics").get(name), f"{node.name} counts {name}"
 
 
 def load_everything(c):
