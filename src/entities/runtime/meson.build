@@ -8,6 +8,7 @@ muster_actors_sources = files(
     'cell/backlog.cpp',
     'cell/cell.cpp',
     'cell/cell_host.cpp',
+    'cell/moved_messages.cpp',
     'cell/pending_work.cpp',
     'common/actor_context.cpp',
     'common/actor_loop.cpp',

@@ -6,11 +6,17 @@
 #include "forwarding.hpp"
 #include <muster/node/dispatcher.hpp>
 #include <string>
+#include <string_view>
 
 namespace muster {
+namespace {
+
+constexpr std::string_view misfit_counter = "node.messages.dropped.misfit";
+
+} // namespace
 
 std::shared_ptr<wire::ShapeDirectory> make_shape_directory(const NodeAccess& node, Metrics& metrics) {
-    auto observer = [gate = node.gate, &misfits = metrics.counter("node.messages.dropped.misfit")](
+    auto observer = [gate = node.gate, &misfits = metrics.counter(misfit_counter)](
                         const UniqueAddress& peer, const Error& why, bool is_first) {
         gate->pass([&](net::Runtime& runtime) {
             misfits.add();
@@ -37,6 +43,15 @@ bool detail::DeliveryShapes::admit(const Delivery& delivery, const wire::detail:
     }
     show_dead_letter_later(delivery, *delivery.port_);
     return false;
+}
+
+void detail::DeliveryShapes::refuse(const Delivery& lost, Responder asker, const Error& why) {
+    const std::string failure = ask_refusal_payload(Errc::mismatch, why.advice);
+    static_cast<void>(asker.reply({.manifest = ask_failed_manifest, .payload = payload_of(failure)}));
+    if (!lost.port_) return;
+    lost.port_->node.gate->pass(
+        [](net::Runtime& runtime) { runtime.metrics().counter(misfit_counter).add(); });
+    show_dead_letter_later(lost, *lost.port_);
 }
 
 } // namespace muster

@@ -57,7 +57,11 @@ class EditedMessages : public ProbeNodes {
 protected:
     template <class Type>
     Actors<Type> host() {
-        auto type = Actors<Type>::start(world[add_node()].daemon(), options, std::ref(paid)).value();
+        ClusterDaemonHandle& node = world[add_node()].daemon();
+        node.dispatcher().on_dead_letter([this](const Delivery& lost) {
+            dead.push_back(std::string{lost.manifest()} + " from " + lost.from()->address().host_port());
+        });
+        auto type = Actors<Type>::start(node, options, std::ref(paid)).value();
         run_for(1s);
         return type;
     }
@@ -75,7 +79,13 @@ protected:
         return await(outcome);
     }
 
+    auto names_move(std::size_t first_host, std::size_t reader) {
+        return HasSubstr("> moved from " + world.address_of(first_host).host_port() + ", read on " +
+                         world.address_of(reader).host_port());
+    }
+
     std::vector<long> paid;
+    std::vector<std::string> dead;
 };
 
 TEST_F(EditedMessages, OnlyAMessageThatFitsReachesAnEntity) {
@@ -119,7 +129,9 @@ TEST_F(EditedMessages, ATimerThatMovesRunsOnlyWhereItFits) {
     ASSERT_TRUE(leave(1));
     run_for(40s);
     EXPECT_THAT(paid, ElementsAre(500));
-    EXPECT_THAT(logged("sharding.turn.rejected"), HasSubstr("pay.amount."));
+    EXPECT_THAT(logged("sharding.turn.rejected"), AllOf(HasSubstr("pay.amount."), names_move(1, 2)));
+    EXPECT_THAT(dead, ElementsAre("pay from " + world.address_of(1).host_port()));
+    EXPECT_EQ(total("node.messages.dropped.misfit"), 1);
 }
 
 /// The key stays on its old host until its turn ends, and the new owner relays its messages there.
@@ -133,8 +145,10 @@ TEST_F(EditedMessages, AMessageThatIsRelayedToAHostOfAnotherBuildIsChecked) {
     run_for(10ms);
     world[0].daemon().leave();
     ASSERT_TRUE(world.run_until([&] { return new_host.group().runs(0); }));
-    EXPECT_THAT(pay(new_host), FailsWith(Errc::mismatch, HasSubstr("has moved here")));
+    EXPECT_THAT(pay(new_host), FailsWith(Errc::mismatch, AllOf(HasSubstr("pay.amount."), names_move(1, 0),
+                                                               HasSubstr("the ask has not run"))));
     EXPECT_THAT(paid, IsEmpty());
+    EXPECT_THAT(dead, ElementsAre("pay from " + world.address_of(1).host_port()));
 }
 
 TEST_F(EditedMessages, ASubscriptionQueuesOnlyThePublicationsThatFit) {

@@ -9,8 +9,7 @@ namespace muster::sharding {
 std::size_t Backlog::bytes_of(const EntityLetter& letter) noexcept {
     constexpr std::size_t overhead = 512; // a first letter also has a cell
     return overhead + letter.manifest.size() + letter.payload.size() + letter.chain.size() +
-           letter.trace_context.size() + letter.asker.size() + letter.shape.size() +
-           letter.reply_shape.size();
+           letter.trace_context.size() + letter.asker.size() + letter.moved_from.size();
 }
 
 void Backlog::charge_to(LoopMemory* memory) {

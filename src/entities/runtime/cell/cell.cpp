@@ -4,6 +4,7 @@
 #include "base/ensure.hpp"
 #include "entities/runtime/turns/call_chain.hpp"
 #include "entities/runtime/turns/entity_timers.hpp"
+#include "moved_messages.hpp"
 #include "net/application_calls.hpp"
 
 namespace muster::sharding {
@@ -265,7 +266,7 @@ void Cell::run_letter(EntityLetter letter) {
         if (!timer) return;
         letter.manifest = std::move(timer->manifest);
         letter.payload = std::move(timer->payload);
-        letter.shape = std::move(timer->shape);
+        letter.moved_from = std::move(timer->moved_from);
         origin = timer->keeps_alive ? Origin::Timer : Origin::Background;
     }
     Incoming incoming = Incoming::of(letter);
@@ -273,10 +274,7 @@ void Cell::run_letter(EntityLetter letter) {
     const detail::ActorHandler* const handler = context().find(letter.manifest);
     if (!handler) return Call{context(), key(), incoming}.reject(ActorContext::unknown(letter.manifest));
     incoming.manifest = handler->manifest;
-    if (!letter.shape.empty() || !letter.reply_shape.empty()) [[unlikely]] {
-        const auto fit = context().message_shapes.check_moved(*handler, letter.shape, letter.reply_shape);
-        if (!fit) return Call{context(), key(), incoming}.reject(fit.error());
-    }
+    if (!letter.moved_from.empty() && !admits_moved(context(), key(), *handler, letter)) return;
     if (admission().has_expired(incoming, *handler, true)) return;
     if (context().options.asks_expire) pending_->pace.note_turn(loop().now(), pending_->backlog.size());
     net::note_application_call();

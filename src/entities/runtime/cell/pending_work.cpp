@@ -3,6 +3,7 @@
 
 #include "entities/runtime/sending/actor_sender.hpp"
 #include "entities/runtime/turns/call_chain.hpp"
+#include "moved_messages.hpp"
 
 namespace muster::sharding {
 namespace {
@@ -157,7 +158,7 @@ void PendingWork::drop_after_failed_start(const Error& why, bool keeps_tells) {
 // --- moves
 
 void PendingWork::pack(EntityLetter& letter) const {
-    host_.context().add_shapes(letter);
+    mark_as_moved(host_.context(), letter);
     if (const AskTime time = std::exchange(letter.time, {}))
         append_timeout(letter.chain,
                        std::chrono::floor<std::chrono::milliseconds>(time.deadline - host_.loop().now()));
@@ -168,7 +169,7 @@ KeyRecord PendingWork::take_record() {
                      backlog.take_all()};
     for (EntityLetter& letter : record.letters) pack(letter);
     if (record.inheritance)
-        for (TimerRecord& timer : record.inheritance->timers) host_.context().add_shapes(timer);
+        for (TimerRecord& timer : record.inheritance->timers) mark_as_moved(host_.context(), timer);
     return record;
 }
 

@@ -76,19 +76,6 @@ ActorContext::ActorContext(const ClusterDaemonHandle& daemon, ActorOptions setti
     });
 }
 
-void ActorContext::add_shapes(EntityLetter& letter) const {
-    const detail::ActorHandler* const handler = find(letter.manifest);
-    if (!handler || letter.source != EntityLetter::Source::Sender || !letter.shape.empty()) return;
-    letter.shape = message_shapes.of_message(*handler);
-    if (!letter.asker.empty() && letter.reply_shape.empty())
-        letter.reply_shape = message_shapes.of_reply(*handler);
-}
-
-void ActorContext::add_shapes(TimerRecord& timer) const {
-    const detail::ActorHandler* const handler = find(timer.manifest);
-    if (handler && timer.shape.empty()) timer.shape = message_shapes.of_message(*handler);
-}
-
 Error ActorContext::unknown(std::string_view manifest) {
     return {Errc::mismatch, "message " + quoted_key(manifest),
             "the entity does not handle it; upgrade every host before you send a new message"};

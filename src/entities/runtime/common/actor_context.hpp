@@ -69,10 +69,6 @@ struct ActorContext {
     std::uint16_t index_of(const detail::ActorHandler& handler) const noexcept {
         return static_cast<std::uint16_t>(&handler - type.handlers.data());
     }
-    /// Adds this build's shapes to a message that leaves for another host, unless it has those of an earlier
-    /// one.
-    void add_shapes(EntityLetter& letter) const;
-    void add_shapes(TimerRecord& timer) const;
     static Error unknown(std::string_view manifest);
     Error lacks_state() const;
 

@@ -28,7 +28,7 @@ MessageShapes::MessageShapes(std::span<const detail::ActorHandler> handlers) : h
 
 result<void> MessageShapes::check_message(const detail::ActorHandler& handler,
                                           const std::string& written) const {
-    const auto fit = check(shapes_of(handler).message, written, handler.manifest);
+    const auto fit = fit_of_message(handler, written);
     if (fit) return {};
     return Error{Errc::mismatch,
                  {},
@@ -38,7 +38,7 @@ result<void> MessageShapes::check_message(const detail::ActorHandler& handler,
 
 result<void> MessageShapes::check_reply(const detail::ActorHandler& handler,
                                         const std::string& written) const {
-    const auto fit = check(shapes_of(handler).reply, written, "reply");
+    const auto fit = fit_of_reply(handler, written);
     if (fit) return {};
     return Error{Errc::mismatch,
                  {},
@@ -46,15 +46,14 @@ result<void> MessageShapes::check_reply(const detail::ActorHandler& handler,
                      fit.error().subject + ": " + fit.error().advice};
 }
 
-result<void> MessageShapes::check_moved(const detail::ActorHandler& handler, const std::string& message,
-                                        const std::string& reply) const {
-    auto fit = check(shapes_of(handler).message, message, handler.manifest);
-    if (fit) fit = check(shapes_of(handler).reply, reply, "reply");
-    if (fit) return {};
-    return Error{Errc::mismatch,
-                 {},
-                 "the message has moved here from a host of another build, and does not fit this one: " +
-                     fit.error().subject + ": " + fit.error().advice};
+result<void> MessageShapes::fit_of_message(const detail::ActorHandler& handler,
+                                           const std::string& other) const {
+    return check(shapes_of(handler).message, other, handler.manifest);
+}
+
+result<void> MessageShapes::fit_of_reply(const detail::ActorHandler& handler,
+                                         const std::string& other) const {
+    return check(shapes_of(handler).reply, other, "reply");
 }
 
 result<void> MessageShapes::check(const Reader& reader, const std::string& written,

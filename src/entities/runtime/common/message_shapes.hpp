@@ -32,9 +32,9 @@ public:
     // `written` is the shape in a row; an empty one fits. Error: mismatch, with the field in its advice.
     result<void> check_message(const detail::ActorHandler& handler, const std::string& written) const;
     result<void> check_reply(const detail::ActorHandler& handler, const std::string& written) const;
-    /// For a message that another host has accepted, with that host's shapes.
-    result<void> check_moved(const detail::ActorHandler& handler, const std::string& message,
-                             const std::string& reply) const;
+    // The same with the error of wire::check_fit, whose subject is the field.
+    result<void> fit_of_message(const detail::ActorHandler& handler, const std::string& other) const;
+    result<void> fit_of_reply(const detail::ActorHandler& handler, const std::string& other) const;
 
 private:
     struct Reader {

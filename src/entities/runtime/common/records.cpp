@@ -25,6 +25,7 @@ result<Record> decode_record(std::string_view bytes) {
     template std::string encode_record(const Record&);                                                       \
     template result<Record> decode_record(std::string_view)
 // NOLINTEND(bugprone-macro-parentheses)
+MUSTER_ACTOR_RECORD(MovedFrom);
 MUSTER_ACTOR_RECORD(KeyRecord);
 MUSTER_ACTOR_RECORD(Relay);
 MUSTER_ACTOR_RECORD(RelayReply);

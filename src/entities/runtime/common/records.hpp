@@ -49,6 +49,15 @@ inline constexpr std::string_view reply_manifest = "reply";
 
 using muster::detail::AskTime;
 
+/// The host that has accepted a letter or set a timer, and its shapes of that message.
+struct MovedFrom {
+    std::string host{}; ///< the text of its Address
+    std::int64_t uid = 0;
+    std::string shape{};
+    std::string reply_shape{}; ///< empty unless it is an ask
+    MUSTER_RECORD_FIELDS(host, uid, shape, reply_shape)
+};
+
 /// A message that waits for its key.
 struct EntityLetter {
     bool is_ask_of_application() const noexcept { return !asker.empty() && !manifest.starts_with("muster."); }
@@ -58,9 +67,8 @@ struct EntityLetter {
     std::string chain{};
     std::string trace_context{};
     ReturnAddress asker{};
-    // A letter of 0.14.0 ends here. The host that has accepted a letter adds these when it passes it on.
-    std::string shape{};
-    std::string reply_shape{};
+    // A letter of 0.14.0 ends here.
+    std::string moved_from{}; ///< an encoded MovedFrom, once the letter has left its first host
 
     // These stay on one host.
     enum class Source : std::uint8_t { Sender, Timer };
@@ -75,7 +83,7 @@ struct EntityLetter {
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
         serialize_fields(archive, manifest, payload, chain, trace_context, asker);
-        if (format >= 1) serialize_fields(archive, shape, reply_shape);
+        if (format >= 1) serialize_fields(archive, moved_from);
     }
 };
 
@@ -87,12 +95,12 @@ struct TimerRecord {
     std::int64_t period_ns = 0; ///< 0: a single one
     bool keeps_alive = true;
     // A timer of 0.14.0 ends here.
-    std::string shape{}; ///< of `payload`, once the timer has left the host that has set it
+    std::string moved_from{}; ///< as in EntityLetter
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
         serialize_fields(archive, name, manifest, payload, left_ns, period_ns, keeps_alive);
-        if (format >= 1) serialize_fields(archive, shape);
+        if (format >= 1) serialize_fields(archive, moved_from);
     }
 };
 

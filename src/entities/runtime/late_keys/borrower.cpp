@@ -45,7 +45,7 @@ void Borrower::relay(Cell& cell) {
         if (relay.letters.size() == count_max || (!relay.letters.empty() && bytes > relay_bytes_max)) break;
         EntityLetter& relayed = relay.letters.emplace_back(letter);
         pending.pack(relayed);
-        bytes += relayed.shape.size() + relayed.reply_shape.size();
+        bytes += relayed.moved_from.size();
     }
     borrow.unconfirmed = std::max<std::uint64_t>(borrow.unconfirmed, relay.letters.size());
     pending.is_relaying = true;
