@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// blame() and verdict_of() with a choice of how joiners count. The installed functions count them against.
+/// blame() and verdict_of() with a choice of how joiners count. Those two count them against.
 #include "blame.hpp"
 #include <cstdint>
 

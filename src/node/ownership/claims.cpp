@@ -135,7 +135,6 @@ void Claims::start_round(const Call& call, std::uint64_t spread, const View& vie
 /// Such a call needs nobody's records, so it goes before a round that may wait for an unreachable member.
 void Claims::hasten_call_past_leases(const View& view, Ledger& ledger, const Now& now) {
     if (!view.electorate()->is_in_force || (round_ && round_->is_past_leases)) return;
-    if (view.is_margin_rule()) return; // it cannot tell whether a quorum has answered
     const auto call = std::ranges::find_if(calls_, [&](const Call& one) {
         if (!one.scope) return false;
         if (now.monotonic >= one.scope->leases_end) return true;

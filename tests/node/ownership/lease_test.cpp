@@ -240,6 +240,20 @@ TEST(OwnershipLease, IsRenewedOnlyOnTheSideThatTheStrategyKeeps) {
     }
 }
 
+TEST(OwnershipLease, IsNeitherHeldNorRelayedByADryRunInAMinority) {
+    LeaseCluster cluster{
+        5, [](std::size_t node, RemoteAdapterConfig& config) { config.daemon.sbr->dry_run = node == 0; }};
+    cluster.hold_all();
+    cluster.world.partition({0, 4}); // node 0 is a relay
+    EXPECT_TRUE(cluster.stay_valid({1, 2, 3}, 5100ms));
+    EXPECT_FALSE(cluster.are_valid({0}));
+    EXPECT_FALSE(cluster.are_valid({4}));
+
+    ASSERT_TRUE(cluster.run_until_removed(1, 0));
+    cluster.take_over(1);
+    cluster.run_for(1s);
+}
+
 TEST(OwnershipLease, IsGrantedByAllMembersWhereTheyAreNoQuorum) {
     LeaseCluster cluster{2, [](std::size_t, RemoteAdapterConfig& config) {
                              config.daemon.sbr->strategy = "static-quorum";
