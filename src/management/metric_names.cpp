@@ -39,11 +39,11 @@ struct Unit {
 };
 constexpr std::array units{Unit{"_ns", "_seconds", 1e-9}, Unit{"_us", "_seconds", 1e-6}};
 
-std::string_view meaning_of(std::string_view name) noexcept {
+std::string_view meaning_of(std::string_view name) {
     const auto documented = documented_metrics();
     const auto found = std::ranges::lower_bound(documented, name, {}, &DocumentedMetric::name);
     const bool is_known = found != documented.end() && found->name == name && !found->meaning.empty();
-    return is_known ? found->meaning : "application-defined metric";
+    return is_known ? std::string_view{found->meaning} : "application-defined metric";
 }
 
 /// Letters, digits and underscores stay.

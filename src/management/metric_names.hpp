@@ -8,14 +8,14 @@
 
 namespace muster::management {
 
-/// One metric as src/doc/metrics.md has it; the table is made of that page.
+/// One metric as its layer declares it in a telemetry.hpp.
 struct DocumentedMetric {
     std::string_view name;
     MetricValue::Kind kind{};
-    std::string_view meaning;
+    std::string meaning; ///< as plain text
 };
 /// In order of the names' bytes.
-std::span<const DocumentedMetric> documented_metrics() noexcept;
+std::span<const DocumentedMetric> documented_metrics();
 
 /// "transport.tells.dropped.closing" is muster_transport_tells_dropped with label reason="closing".
 struct ExposedName {

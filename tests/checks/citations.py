@@ -39,7 +39,7 @@ COMMENT = re.compile(r'//[^\n]*')
 TEST = re.compile(r'`([A-Z]\w+)\.([A-Z]\w+|\*)`')
 TEST_MADE = re.compile(r'\b(?:TEST|TEST_F|TEST_P|RC_GTEST_PROP|RC_GTEST_FIXTURE_PROP)\(\s*(\w+),\s*(\w+)')
 INDENTED = re.compile(r'^    .*$', re.MULTILINE)
-LINK = re.compile(r'\]\(([^)#\s]*)(?:#([^)\s]*))?\)')
+LINK = re.compile(r'(?:\]\(|(?m:^)\[[^]\n]+\]: )([^)#\s]*)(?:#([^)\s]*))?(?:\)|(?m:$))')
 SECTION = re.compile(r'§ ?(\d+(?:\.\d+)*)')
 ELSEWHERE = re.compile(r"(?:RFC \d+|[A-Z]{2,}'\d\d)[,)]{0,2} ?§ ?\d+(?:\.\d+)*(?:(?: to | and |, )§ ?\d+(?:\.\d+)*)*")
 PROPERTY = re.compile(r'§ ?19,? (?:items? )?(\d+(?:, \d+)*)')
@@ -237,6 +237,8 @@ SELF_TEST = [
     ('src/doc/CHANGELOG.md', '`b/c.hpp`', None),
     (SOME, '[w](wire.md#frames) [r](../../README.md)', None),
     (SOME, '[w](wire.md#parcels)', 'link'),
+    (SOME, '[w]: wire.md#frames\n', None),
+    (SOME, '[w]: wire.md#parcels\n', 'link'),
     (SOME, '[w](../wire)', 'link'),
     ('src/a.cpp', '// protocol.md §4 and src/doc/events.md', None),
     (SOME, 'src/doc/events.md', 'document'),

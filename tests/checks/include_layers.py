@@ -133,6 +133,8 @@ def layer_of(path):
                     'atomr_cluster.hpp': 'umbrella'}.get(rest[0], 'base')
     elif parts[0] == 'src':
         rest = parts[1:]
+        if rest[1:] == ('telemetry.hpp',):
+            return 'base'  # constants without code, which management joins for /metrics
         if rest[:2] == ('tools', 'muster_node'):
             return 'muster-node'
         if rest[0] in ('tools', 'examples', 'pch'):

@@ -53,6 +53,8 @@ TEST(MetricNames, HaveBaseUnitsAndReasonsAsLabels) {
     EXPECT_EQ(dropped.value, "closing");
     EXPECT_EQ(exposed_name("my app.requests").family, "muster_my_app_requests");
     EXPECT_EQ(exposed_name("cluster.join.welcomed").help, "times that this node became a member");
+    EXPECT_EQ(exposed_name("net.resolve.from_memory").help, "queries served from the cache") << "a link";
+    EXPECT_EQ(exposed_name("transport.accepts.over_limit").help, "connections over inbound_connections_max");
 }
 
 TEST(MetricNames, NoTwoMetricsBecomeOneSeries) {
