@@ -15,7 +15,17 @@ endforeach
 if toml.found()
   executable('embedded', files('programs/embedded.cpp'), cpp_args: layer_args, dependencies: [muster_config, threads])
   executable('greeter', files('programs/greeter.cpp'), cpp_args: layer_args, dependencies: [muster_config, threads])
+  # The programs that the manual quotes. The stages readme and manual build and run them with its commands.
+  foreach program : ['hello/hello.cpp', 'porting/carrier.cpp', 'porting/daemons.cpp', 'programs/echo.cpp', 'quota/quota.cpp']
+    executable(program.split('/')[1].split('.')[0], files(program), cpp_args: layer_args, dependencies: [muster_config, threads])
+  endforeach
+  if with_store
+    executable('teller', files('teller/teller.cpp'), cpp_args: layer_args,
+      dependencies: [muster_config, muster_sharding, muster_store, threads])
+  endif
 endif
+test('example-teller', executable('teller_test', files('teller/test.cpp'), cpp_args: layer_args,
+  dependencies: [muster_sharding, muster_sim_world, example_gtest, threads]), protocol: 'gtest', timeout: 120)
 test('example-programs', executable('programs_test', files('programs/partition_test.cpp', 'programs/programs_test.cpp'),
     cpp_args: layer_args, dependencies: [muster_sim_world, example_gtest, threads]),
   protocol: 'gtest', timeout: 120, depends: programs, is_parallel: false)

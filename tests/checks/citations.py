@@ -32,8 +32,6 @@ FORWARDING = 'Moved: this path keeps working in every release'
 
 DOCUMENT = re.compile(r'(?<![\w/.-])([\w./-]*\w\.md)\b')
 SOURCE = re.compile(r'(?<![\w/.<-])((?:[\w-]+/)*\w+\.(?:hpp|cpp|ipp|py))\b')
-# A file that a page tells its reader to save and compile is not in the tree.
-COMPILED = re.compile(r'^    c\+\+ .* (\w+\.cpp) ', re.MULTILINE)
 HEADER = re.compile(r'<(muster/[\w/]+\.hpp)>')
 COMMENT = re.compile(r'//[^\n]*')
 TEST = re.compile(r'`([A-Z]\w+)\.([A-Z]\w+|\*)`')
@@ -147,10 +145,7 @@ def scan(root):
             prose = re.sub(r'[^\n]', ' ', text)
             for comment in COMMENT.finditer(text):
                 prose = prose[:comment.start()] + comment[0] + prose[comment.end():]
-        readers_files = COMPILED.findall(text) if path.suffix == '.md' else []
         for match in SOURCE.finditer(prose):
-            if match[1] in readers_files:
-                continue
             if not any(source == match[1] or source.endswith('/' + match[1]) for source in sources):
                 found['file'].append(f'{at(match)}: cites {match[1]}')
         if path.suffix == '.md':
@@ -203,8 +198,6 @@ ABSENT = 'plan' + '.md'
 SOME = 'src/doc/some' + '.md'
 # File, content, the rule that must notice it (None: allowed).
 SELF_TEST = [
-    ('README.md', 'Save it as `hello.cpp`:\n\n    c++ -std=c++20 hello.cpp -o hello\n', None),
-    ('README.md', 'Save it as `other.cpp`:\n\n    c++ -std=c++20 hello.cpp -o hello\n', 'file'),
     ('src/a.cpp', '// protocol.md §2.1', None),
     ('src/a.cpp', '// (protocol.md\n    /// §2.1) and §2', None),
     ('src/a.cpp', '// protocol.md §2.2', 'section'),

@@ -11,8 +11,7 @@ import unittest
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / 'src'
 MANIFESTS = [SOURCE / 'deploy/kubernetes/deployment.yaml', SOURCE / 'examples/bank/deploy/kubernetes.yaml']
 FIXED_MACHINES = [SOURCE / 'deploy/debian/node.toml', SOURCE / 'examples/bank/deploy/bank.toml',
-                  SOURCE / 'examples/bank/README.md']
-MANUAL = SOURCE / 'doc/operations/deployment.md'
+                  SOURCE / 'examples/bank/README.md', SOURCE / 'examples/quota/quota.toml']
 UNITS = [SOURCE / 'deploy/debian/muster-tools.muster-node.service', SOURCE / 'examples/bank/deploy/bank.service']
 SHIPPED = ('.cpp', '.hpp', '.md', '.py', '.service', '.toml', '.yaml')
 
@@ -23,9 +22,8 @@ def without_comments(path):
 
 class Deployment(unittest.TestCase):
     def test_fixed_machines_bootstrap_only_all_together(self):
-        settings = {path: path.read_text() for path in FIXED_MACHINES}
-        settings[MANUAL] = re.search(r'(?s)```toml\n(.*?)```', MANUAL.read_text())[1]
-        for path, text in settings.items():
+        for path in FIXED_MACHINES:
+            text = path.read_text()
             seeds = re.search(r'(?:seed = |MUSTER_SEED=)(.*)', text)[1].split(',')
             self.assertEqual(re.findall(r'bootstrap-expect[ =]+(\d+)', text), [str(len(seeds))], path)
 

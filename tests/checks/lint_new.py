@@ -145,8 +145,9 @@ def with_installed_headers(root, build, files, check):
     peers = unbuilt_peers(root, build, files)
     for peer in peers:
         not_run.report(f'{check} {peer.relative_to(root)}', not_run.Cause.PEER, 'its library is missing')
-    # This test includes what protoc generates, so the stage protobuf compiles and lints it.
-    return [file for file in files if file not in (*peers, root / 'tests/protobuf/protobuf_test.cpp')]
+    # These need Protocol Buffers, so the stage protobuf compiles and lints them.
+    protobuf = root / 'tests/protobuf/protobuf_test.cpp', root / 'src/examples/protobuf/serializer.hpp'
+    return [file for file in files if file not in (*peers, *protobuf)]
 
 
 def clang_tidy(root, build, unit, flags, files):

@@ -6,9 +6,8 @@
     snippets.py --self-test
 
 A block that begins with #include, struct, class or template stands at file scope. Any other is the body of a coroutine that has a
-node, another node, its Runtime, a configuration, an address and a store. A block that includes a file of another page is left to the
-stage `manual`. A block of C++ or Python that begins with the comment "From PATH" is not compiled: it must quote consecutive lines
-of that file, apart from their common indentation.
+node, another node, its Runtime, a configuration, an address and a store. A quotation of a file is not compiled here: quotations.py
+checks it.
 
 Declarations may end with statements, which begin with an `auto` variable after an empty line. Such a block, one that defines an
 entity, and a coroutine's body get their page's namespace, unless they specialise a template.
@@ -16,7 +15,8 @@ entity, and a coroutine's body get their page's namespace, unless they specialis
 import pathlib
 import re
 import sys
-import textwrap
+
+from quotations import QUOTATION
 
 HEAD = '''\
 #include <array>
@@ -56,19 +56,6 @@ boost::asio::awaitable<void> {name}(muster::ClusterRemoteAdapter& node, muster::
 BLOCK = re.compile(r'^```cpp\n(.*?)^```$', re.MULTILINE | re.DOTALL)
 STATEMENTS = re.compile(r'(?<=\n\n)(?:const )?auto \w+ = ')
 INCLUDE = re.compile(r'^#include .*$', re.MULTILINE)
-QUOTATION = re.compile(r'^```(?:cpp|python)\n(?://|#) From (\S+)\n(.*?)^```$', re.MULTILINE | re.DOTALL)
-
-
-def is_quoted_from(source, quotation):
-    lines, count = source.splitlines(keepends=True), quotation.count('\n')
-    return any(textwrap.dedent(''.join(lines[first:first + count])) == quotation for first in range(len(lines)))
-
-
-def misquotations(pages, read):
-    """`read` returns the text of a path."""
-    return [f'{file}:{text.count(chr(10), 0, match.start()) + 1}: {match[1]} does not have these lines'
-            for file, text in pages.items() for match in QUOTATION.finditer(text)
-            if not is_quoted_from(read(match[1]), match[2])]
 
 
 def in_namespace(file, text):
@@ -94,7 +81,7 @@ def made_of(pages):
             count += 1
             line = text.count('\n', 0, match.start(1)) + 1
             body = match[1].replace('int main(', f'int main_{count}(')  # several pages show a whole program
-            if '#include "' in body or QUOTATION.match(match[0]):
+            if QUOTATION.match(match[0]):
                 continue
             declares = re.match(r'(?:#include|struct|class|template)\b', body)
             if declares and ('Actor<' in body or STATEMENTS.search(body)):
@@ -112,10 +99,8 @@ def self_test():
     good.append('block_1' not in made_of({'a': '```cpp\n#include <map>\nint main() {}\n```\n'})[0])
     text, _ = made_of({'a': '```cpp\n#include <map>\nstruct A : muster::Actor<A> {};\n\nauto a = start(node);\n```\n'})
     good += ['#include <map>\nnamespace a {\n#line 2 "a"\n\nstruct A' in text, '#line 5 "a"\nauto a = start(node);\n    co_return' in text]
-    quoting = {'a': 'x\n```cpp\n// From b\nif (c)\n    d();\n```\n'}
+    quoting = {'a': 'x\n```cpp\n// From src/b\nif (c)\n    d();\n```\n'}
     good.append('d();' not in made_of(quoting)[0])
-    good.append(not misquotations(quoting, {'b': '{\n    if (c)\n        d();\n}\n'}.get))
-    good.append(misquotations(quoting, {'b': 'if (c)\n    e();\n    d();\n'}.get) == ['a:2: b does not have these lines'])
     print(f'{sum(good)} passed, {len(good) - sum(good)} failed')
     return 0 if all(good) else 1
 
@@ -124,8 +109,6 @@ def main(root):
     manual = pathlib.Path(root) / 'src/doc'
     paths = [*manual.rglob('*.md'), *pathlib.Path(root, 'src/examples').rglob('*.md')]
     pages = {str(page.relative_to(root)): page.read_text('utf-8') for page in sorted(paths)}
-    if wrong := misquotations(pages, lambda path: pathlib.Path(root, path).read_text('utf-8')):
-        sys.exit('\n'.join(wrong))
     text, count = made_of(pages)
     if count == 0:
         sys.exit(f'{manual} shows no C++')

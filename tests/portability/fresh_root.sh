@@ -45,8 +45,7 @@ readme_commands() {
         echo "FAILED: the demo printed compiler warnings"
         return 1
     fi
-    # shellcheck disable=SC2016 # Markdown's backticks
-    sed -n '/^```cpp$/,/^```$/{/^```/!p}' README.md >"$target/muster/hello.cpp"
+    cp src/examples/hello/hello.cpp "$target/muster/"
     in_root bash -ec "$(sed -n '/^    ninja -C build-demo /,/^    c++ /p' README.md)"
     in_root tests/consumer/readme_nodes.sh
     rm "$target/muster/hello.cpp" "$target/muster/hello"

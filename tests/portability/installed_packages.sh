@@ -10,9 +10,8 @@ install_packages() {
 }
 
 run_readme_program() {
-    awk '/^```cpp$/ { copy = 1; next } copy && /^```$/ { exit } copy' README.md >/tmp/hello.cpp
     # shellcheck disable=SC2046 # flags are words
-    g++ -std=c++20 /tmp/hello.cpp $(pkg-config --cflags --libs muster-config) -o /tmp/hello
+    g++ -std=c++20 src/examples/hello/hello.cpp $(pkg-config --cflags --libs muster-config) -o /tmp/hello
     env -C /tmp "$PWD/tests/consumer/readme_nodes.sh"
 }
 

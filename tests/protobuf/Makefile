@@ -3,7 +3,7 @@
 #   make BUILD=DIR all lint
 BUILD ?= .
 CLANG_TIDY ?= $(shell command -v clang-tidy-22 || command -v clang-tidy-16 || echo clang-tidy)
-GUIDE = ../../src/doc/guide/persistence.md
+SERIALIZER = ../../src/examples/protobuf/serializer.hpp
 
 CXXFLAGS += -std=c++20 -Wall -Wextra -Werror -isystem $(BUILD) $(shell pkg-config --cflags muster protobuf gtest_main)
 LDLIBS += $(shell pkg-config --libs muster protobuf gtest_main)
@@ -13,7 +13,7 @@ all: $(BUILD)/protobuf_test
 $(BUILD)/protobuf_test: $(BUILD)/protobuf_test.o $(BUILD)/awards.pb.o
 	$(CXX) $(LDFLAGS) $^ $(LDLIBS) -o $@
 
-$(BUILD)/protobuf_test.o: protobuf_test.cpp $(BUILD)/awards.pb.cc $(BUILD)/from_the_guide.hpp
+$(BUILD)/protobuf_test.o: protobuf_test.cpp $(BUILD)/awards.pb.cc $(SERIALIZER)
 	$(CXX) $(CXXFLAGS) -c $< -o $@
 
 $(BUILD)/awards.pb.o: $(BUILD)/awards.pb.cc
@@ -22,11 +22,7 @@ $(BUILD)/awards.pb.o: $(BUILD)/awards.pb.cc
 $(BUILD)/awards.pb.cc: awards.proto
 	protoc --cpp_out=$(BUILD) $<
 
-# The manual's other blocks are marked cpp, and are compiled without Protocol Buffers.
-$(BUILD)/from_the_guide.hpp: $(GUIDE)
-	awk '/^```c\+\+$$/ { copy = 1; next } /^```/ { copy = 0 } copy' $< >$@
-
-lint: protobuf_test.cpp $(BUILD)/awards.pb.cc $(BUILD)/from_the_guide.hpp
-	$(CLANG_TIDY) --quiet '--checks=-clang-analyzer-*' '--warnings-as-errors=*' '--header-filter=^$$' $< -- $(CXXFLAGS)
+lint: protobuf_test.cpp $(BUILD)/awards.pb.cc $(SERIALIZER)
+	$(CLANG_TIDY) --quiet '--checks=-clang-analyzer-*' '--warnings-as-errors=*' '--header-filter=examples/protobuf/' $< -- $(CXXFLAGS)
 
 .PHONY: all lint

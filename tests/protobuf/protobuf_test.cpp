@@ -5,8 +5,7 @@
 #include <muster/muster.hpp>
 #include <muster/sharding/typed.hpp>
 
-// After the headers that it needs.
-#include <from_the_guide.hpp>
+#include "../../src/examples/protobuf/serializer.hpp"
 
 namespace {
 

@@ -26,9 +26,8 @@ check_core_configures() {
     local tree=$project/subprojects/muster
     rm -rf "$project" && copy_core "$tree"
     cp src/cmake/muster.wrap "$project/subprojects/"
-    { block_of meson <src/doc/guide/install.md | grep '^project'; block_of meson 2 <src/doc/guide/install.md; } \
-        >"$project/meson.build"
-    readme_program >"$project/hello.cpp"
+    cp src/examples/hello/without_additions.build "$project/meson.build"
+    cp src/examples/hello/hello.cpp "$project/"
     check "a subproject configures without the additions" "$log.configure" env CXX="$clangxx" \
         meson setup --force-fallback-for=muster -Dmuster:tools=enabled "$project/build" "$project" || return
     ninja -C "$project/build" -t targets all | cut -d: -f1 >"$log.targets"
@@ -56,12 +55,10 @@ check_core_prefix() { # PREFIX OUT
     check "the installed headers compile" "$log.headers" \
         c++ -std=c++20 -fsyntax-only "$2/headers.cpp" $(pkg-config --cflags muster-config)
 
-    readme_program >"$2/hello.cpp"
-    block_of cmake <src/doc/guide/install.md >"$2/CMakeLists.txt"
-    check "cmake finds muster" "$log.cmake" cmake -S "$2" -B "$2/cmake" -DCMAKE_PREFIX_PATH="$1"
+    check "cmake finds muster" "$log.cmake" cmake -S src/examples/hello -B "$2/cmake" -DCMAKE_PREFIX_PATH="$1"
     # shellcheck disable=SC2046 # flags are words
     check "the README's program compiles" "$log.hello" \
-        c++ -std=c++20 "$2/hello.cpp" -o "$2/hello" $(pkg-config --cflags --libs muster-config) &&
+        c++ -std=c++20 src/examples/hello/hello.cpp -o "$2/hello" $(pkg-config --cflags --libs muster-config) &&
         check_readme_nodes core-alone "$2"
 
     counted core-alone-tools tests/portability/three_nodes.sh epoll muster-node --backend epoll

@@ -51,8 +51,7 @@ stage_systemd() {
     local guide=$emulated/guide page=src/doc/operations/deployment.md installed=$root/build-test/prefix
     local -x PKG_CONFIG_PATH=$installed/lib/pkgconfig
     mkdir -p "$guide"
-    program_of src/doc/guide/cluster.md >"$guide/quota.cpp"
-    block_of toml <$page >"$guide/quota.toml"
+    cp src/examples/quota/* "$guide/"
     commands_of $page 'Install and start it' >"$guide/commands"
     # shellcheck disable=SC2046,SC2086 # flags are words
     check "the guide's service compiles" "$logs/systemd.build" $clangxx -std=c++20 "$guide/quota.cpp" -o "$guide/quota" \

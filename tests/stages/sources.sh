@@ -18,6 +18,8 @@ stage_checks() {
     fi
     counted_beside citations-self-test "$checks/citations.py" --self-test
     counted_beside citations "$checks/citations.py" "$root"
+    counted_beside quotations-self-test "$checks/quotations.py" --self-test
+    counted_beside quotations "$checks/quotations.py" "$root"
     counted_beside documented-names-self-test "$checks/documented_names.py" --self-test
     counted_beside documented-names "$checks/documented_names.py" "$root"
     counted_beside settings-self-test "$checks/settings.py" --self-test
