@@ -36,6 +36,9 @@ HEADER = re.compile(r'<(muster/[\w/]+\.hpp)>')
 COMMENT = re.compile(r'//[^\n]*')
 TEST = re.compile(r'`([A-Z]\w+)\.([A-Z]\w+|\*)`')
 TEST_MADE = re.compile(r'\b(?:TEST|TEST_F|TEST_P|RC_GTEST_PROP|RC_GTEST_FIXTURE_PROP)\(\s*(\w+),\s*(\w+)')
+# The last cell of each row in a table of guarantees names a test of the kinds that ci_coverage.py finds in CI.
+GUARANTEES = re.compile(r'^\| Guarantee .*\| Test \|\n.*\n((?:\|.*\n)+)', re.MULTILINE)
+TEST_FILE = re.compile(r'`(?:[\w/]+_test\.cpp|faults/scenarios/\w+\.py)`')
 INDENTED = re.compile(r'^    .*$', re.MULTILINE)
 LINK = re.compile(r'(?:\]\(|(?m:^)\[[^]\n]+\]: )([^)#\s]*)(?:#([^)\s]*))?(?:\)|(?m:$))')
 SECTION = re.compile(r'§ ?(\d+(?:\.\d+)*)')
@@ -55,6 +58,7 @@ RULES = {
     'document': 'a document that is cited is in the tree',
     'file': 'a source file that is cited is in the tree, by the path where it is now',
     'test': 'a test that a document names is there',
+    'guarantee': 'a guarantee names a GoogleTest case or a fault scenario',
     'link': 'a link in a document leads to a file and a heading',
     'section': 'a section that is cited is a heading of protocol.md',
     'property': 'a property that is cited is in the list of protocol.md §19',
@@ -152,6 +156,9 @@ def scan(root):
             for match in TEST.finditer(text):
                 if (match[1], match[2]) not in tests:
                     found['test'].append(f'{at(match)}: names {match[0]}')
+            for row in ''.join(GUARANTEES.findall(text)).splitlines():
+                if not any(kind.search(row.split('|')[-2]) for kind in (TEST, TEST_FILE)):
+                    found['guarantee'].append(f'{path}: {row[:80]}')
             for match in HEADER.finditer(prose):
                 if not (root / 'include' / match[1]).is_file():
                     found['file'].append(f'{at(match)}: cites {match[1]}')
@@ -230,6 +237,8 @@ SELF_TEST = [
     ('src/doc/CHANGELOG.md', '`b/c.hpp`', None),
     (SOME, '[w](wire.md#frames) [r](../../README.md)', None),
     (SOME, '[w](wire.md#parcels)', 'link'),
+    (SOME, '| Guarantee | Test |\n|---|---|\n| a | `Suite.*` |\n| b | `b_test.cpp` |\n', None),
+    (SOME, '| Guarantee | Test |\n|---|---|\n| a | `Suite.*` |\n| `Suite.*` | by hand |\n', 'guarantee'),
     (SOME, '[w]: wire.md#frames\n', None),
     (SOME, '[w]: wire.md#parcels\n', 'link'),
     (SOME, '[w](../wire)', 'link'),

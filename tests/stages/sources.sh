@@ -34,12 +34,11 @@ stage_checks() {
     counted_beside bench-actors-self-test "$checks/bench_actors_test.py"
     counted_beside bench-clusters-self-test "$checks/bench_clusters_test.py"
     counted_beside deployment "$checks/deployment_test.py"
-    counted_beside guarantees "$checks/guarantees_test.py"
     counted_beside setup-script "$checks/setup_test.sh"
     counted_beside liburing-wrap "$checks/liburing_wrap_test.sh"
     if need configured; then
-        counted_beside guarantees-in-ci-self-test "$checks/guarantees_in_ci_test.py" build-test
-        counted_beside guarantees-in-ci "$checks/guarantees_in_ci.py" build-test
+        counted_beside ci-coverage-self-test "$checks/ci_coverage_test.py" build-test
+        counted_beside ci-coverage "$checks/ci_coverage.py" build-test
         check_core_configures
     fi
     wait

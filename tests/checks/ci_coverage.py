@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that each row of all-guarantees.md cites a test that CI runs, or one that needs a server of SERVER_STAGES.
+"""Checks that CI runs every GoogleTest case and every file of fault scenarios.
 
-    guarantees_in_ci.py BUILD
+    ci_coverage.py BUILD
 
 To learn what CI runs, this runs a copy of its stages that only records their test commands. BUILD is a configured build
 directory with tests, which says what each program is made of. Nothing is compiled.
-A run with a GoogleTest filter does not count. citations.py checks that the cited tests exist.
+A run with a GoogleTest filter does not count.
+citations.py checks that each guarantee names such a test.
 """
 import argparse
-import fnmatch
 import functools
 import json
 import pathlib
@@ -23,8 +23,9 @@ import citations
 import run_tests
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-# Their servers are too large for CI.
-SERVER_STAGES = 'kubernetes'
+# CI does not install Protocol Buffers.
+ONLY_IN_FULL = {ROOT / 'tests/protobuf/protobuf_test.cpp'}
+PROGRAM = re.compile(r'build-[^/]*/(tests/.*-tests)')
 
 RECORDERS = r'''
 record_command() { local IFS=$'\t'; [[ -n ${GTEST_FILTER+set} || $* == *--gtest_filter* ]] || echo "$*" >>commands; }
@@ -66,6 +67,7 @@ def programs_of_suites(build, arguments):
     parser = argparse.ArgumentParser(allow_abbrev=False)
     for option in '--only', '--skip', '--layers':
         parser.add_argument(option, default='')
+    parser.add_argument('--quick', action='store_true')
     options = parser.parse_known_args(arguments)[0]
     tests = json.loads((build / 'meson-info/intro-tests.json').read_text('utf-8'))
     programs = [pathlib.Path(test['cmd'][0]).resolve() for test in tests if run_tests.is_selected(test, options)]
@@ -88,63 +90,32 @@ def fault_scenario_files(*arguments):
             if functions.intersection(re.findall(r'(?m)^def (\w+)', file.read_text('utf-8')))}
 
 
-def files_of_script(script, arguments):
-    if script == 'tests/faults/run.py':
-        return fault_scenario_files(*arguments)
-    if script == 'tests/processes/run':
-        modules = re.findall(r'(?m)^import (\w+)', (ROOT / script).read_text('utf-8'))
-        return {ROOT / script, *(ROOT / f'tests/processes/{module}.py' for module in modules)}
-    return {ROOT / script}
-
-
 @functools.cache
-def cases_in(source):
-    cases = citations.TEST_MADE.findall(source.read_text('utf-8'))
-    return {f'{suite}.{case}' for suite, case in cases if 'DISABLED_' not in suite + case}
+def files_with_tests():
+    sources = {file for file in ROOT.glob('tests/**/*.cpp') if citations.TEST_MADE.search(file.read_text('utf-8'))}
+    scenarios = {file for file in ROOT.glob('tests/faults/scenarios/*.py') if '@scenario' in file.read_text('utf-8')}
+    return (sources | scenarios) - ONLY_IN_FULL
 
 
-def tests_of(build, commands):
-    """What the commands run, in the forms of a citation: GoogleTest names, files in tests/, and simulated scenarios."""
-    names, files, programs = set(), set(), set()
-    for command in commands:
+def files_left_out(build, edit=lambda text: text):
+    files, programs = set(), set()
+    for command in recorded_commands('--ci', edit=edit):
         if command[0] == 'suites':
             programs |= programs_of_suites(build, command[1:])
-        names.update(re.findall(r'muster-sim --scenario \S+', ' '.join(command)))
-        for index, word in enumerate(command):
-            if program := re.fullmatch(r'build-[^/]*/(tests/.*-tests)', word):
-                programs.add(program[1])
-            elif word.startswith('tests/'):
-                files |= files_of_script(word, command[index + 1:])
-    for file in files | sources_of(build, programs):
-        if file.is_relative_to(ROOT / 'tests'):
-            names.add(str(file.relative_to(ROOT / 'tests')))
-            if file.suffix == '.cpp':
-                names |= cases_in(file)
-    return names
-
-
-def tests_that_count(build, edit=lambda text: text):
-    commands = recorded_commands('--ci', edit=edit) + recorded_commands('--full', '--only', SERVER_STAGES, edit=edit)
-    return tests_of(build, commands)
-
-
-def untested_rows(table, tests):
-    rows = re.findall(r'(?m)^\| ([^|]*) \|(?:[^|\n]*\|)? (`\w[^|]*`) \|$', table)
-    if not rows:
-        sys.exit('the table cites no test')
-    return [start for start, cited in rows
-            if not any(fnmatch.filter(tests, pattern) for pattern in re.findall(r'`([^`]+)`', cited))]
+        elif command[0] == 'tests/faults/run.py':
+            files |= fault_scenario_files(*command[1:])
+        programs.update(program[1] for word in command if (program := PROGRAM.fullmatch(word)))
+    return sorted(str(file.relative_to(ROOT)) for file in files_with_tests() - files - sources_of(build, programs))
 
 
 def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    tests = tests_that_count(pathlib.Path(sys.argv[1]).resolve())
-    untested = untested_rows((ROOT / 'src/doc/internals/all-guarantees.md').read_text('utf-8'), tests)
-    for start in untested:
-        print(f'FAILED: CI runs none of the tests that all-guarantees.md cites for "{start}"')
-    print(f'{0 if untested else 1} passed, {len(untested)} failed')
-    return 1 if untested else 0
+    left_out = files_left_out(pathlib.Path(sys.argv[1]).resolve())
+    for file in left_out:
+        print(f'FAILED: CI does not run {file}')
+    print(f'{0 if left_out else 1} passed, {len(left_out)} failed')
+    return 1 if left_out else 0
 
 
 if __name__ == '__main__':

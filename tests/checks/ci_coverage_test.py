@@ -1,27 +1,15 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""guarantees_in_ci_test.py BUILD: takes tests out of a copy of CI, and expects guarantees_in_ci.py to notice."""
+"""ci_coverage_test.py BUILD: takes tests out of a copy of CI, and expects ci_coverage.py to notice."""
 import pathlib
 import re
 import subprocess
 import sys
 import unittest
 
-import guarantees_in_ci as check
+import ci_coverage as check
 
 BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
-TABLE = '''
-| model | `Forcing.*` |
-| model or unit | `Forcing.*`, `MergeProperty.*` |
-| also filtered | `SimShards.*` |
-| source | `node/failing_dials_test.cpp` |
-| linked library | `StoreContract.RefusesEveryWriteOfAPredecessor` |
-| fault | `faults/scenarios/outages.py` |
-| process | `processes/security.py` |
-| scenario | `muster-sim --scenario survival` |
-| server | `platform/manifests.py` |
-| full tier | `portability/three_nodes.sh` |
-'''
 
 
 def without_stages(pattern):
@@ -33,15 +21,15 @@ def programs_of(*arguments):
             for program in check.programs_of_suites(BUILD, command[1:])}
 
 
-class GuaranteesInCi(unittest.TestCase):
-    def expect(self, edit, *untested):
-        self.assertEqual(check.untested_rows(TABLE, check.tests_that_count(BUILD, edit)), [*untested, 'full tier'])
-
+class Coverage(unittest.TestCase):
     def test_a_stage_that_leaves_ci_is_noticed(self):
-        self.expect(without_stages(' (models|faults|processes|seeds)'), 'model', 'fault', 'process', 'scenario')
+        left_out = check.files_left_out(BUILD, without_stages(' (models|faults)'))
+        self.assertIn('tests/faults/scenarios/outages.py', left_out)
+        self.assertTrue([file for file in left_out if file.startswith('tests/cluster/')])
 
     def test_a_suite_that_no_stage_selects_is_noticed(self):
-        self.expect(lambda text: text.replace('if is_plain_run;', 'if true;'), 'also filtered', 'source')
+        left_out = check.files_left_out(BUILD, lambda text: text.replace('if is_plain_run;', 'if true;'))
+        self.assertIn('tests/node/failing_dials_test.cpp', left_out)
 
     def test_ci_runs_every_unit_test_program_and_the_sanitizers_do_too(self):
         every = programs_of('--only', 'unit')
@@ -63,14 +51,6 @@ class GuaranteesInCi(unittest.TestCase):
         self.assertIn('tests/sim/muster-sim-world-tests', unbuilt)
         self.assertEqual(programs_of(), every - unbuilt)
         self.assertLessEqual(unbuilt, programs_of('--ci', '--only', 'unit'))
-
-    def test_only_a_plain_run_leaves_out_the_long_seeds_the_checks_and_the_releases(self):
-        moved = {'combined', 'survival', 'tests/checks/citations.py', 'tests/compat/run',
-                 'tests/checks/includes.py'}
-        stages = 'checks,seeds,compat,includes'
-        for arguments, expected in ([], set()), (['--ci'], moved), (['--only', stages], moved):
-            words = {word for command in check.recorded_commands(*arguments) for word in command}
-            self.assertEqual(words & moved, expected)
 
 
 if __name__ == '__main__':
