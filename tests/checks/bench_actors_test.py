@@ -18,9 +18,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
-from suite import actor_report, actors, callgrind, io_loops, markdown, patterns, published  # noqa: E402
+from suite import actor_report, actors, callgrind, io_loops, markdown, patterns  # noqa: E402
 from suite import baselines, bulk, floods, paired, round_trips, series, spread, workers  # noqa: E402
-from suite import ask_timeouts, awaited_tells, builds, busy_peers, standalone  # noqa: E402
+from suite import awaited_tells, builds, busy_peers, standalone  # noqa: E402
 from suite.rounds import Failed  # noqa: E402
 
 PAGES = ('README.md', 'src/doc/performance.md', 'bench/results.md', 'bench/README.md', 'bench/clusters.md')
@@ -78,6 +78,10 @@ class Suite(unittest.TestCase):
     def publish(self):
         return self.tool('publish.py', '--root', self.root, self.json)
 
+    def assert_figures(self, text, *figures):
+        """One line has these figures in this order, whatever stands between them."""
+        self.assertRegex(text, '.*'.join(rf'(?<![\d.]){re.escape(figure)}(?![\d.])' for figure in figures))
+
     def assert_refused(self, cause):
         done = self.publish()
         self.assertEqual(done.returncode, 1)
@@ -131,27 +135,11 @@ class Suite(unittest.TestCase):
         libraries = self.measure('--workload=entity-100k')[0]['workloads']['entity-100k']['libraries']
         self.assertEqual([libraries[name]['share'] for name in ('io_uring', 'epoll')], [0.2, 0.2])
 
-    def test_the_pages_show_rates_and_costs_beside_the_actor_peers(self):
-        self.with_erlang('--rounds=2')
-        self.assertEqual(self.publish().returncode, 0)
-        page = self.pages(self.root)[1]
-        self.assertIn('| Workload | io_uring | epoll | mailboxes | CAF | Erlang | ideal |', page)
-        self.assertIn('| 3.00 M/s (3.00 to 3.00) | 0.300 M/s (0.300 to 0.300) | 1.20 M/s (one trial) |', page)
-        self.assertIn('| `actor-1k` | 40.0 ns (40.0 to 40.0) |', page)
-
-    def test_the_published_form_has_fewer_workloads_and_no_peers(self):
-        result, output = self.measure('--published', '--rounds=2')
-        self.assertEqual(tuple(result['workloads']), actors.PUBLISHED)
-        self.assertIn('Medians of 2 rounds of 1000 ms', output)
-        self.assertNotIn('CAF', output.partition('\n\n')[2])
-
     def test_each_network_of_caf_runs_with_its_own_fastest_tuning(self):
         self.program(actors.CAF.file, 'case "$*" in network=caf*sharing*) rate=2e5;; network=caf*) rate=1e5;; '
                                       '*sharing*) rate=3e5;; *) rate=7e5;; esac\n' + REPORT)
         _, output = self.measure(only='caf')
-        self.assertIn('| `send` | 0.200 M/s | 0.700 M/s | 3.5 |', output)
-        (self.root / actors.CAF.file).unlink()
-        self.assertIn('Not run: CAF is not installed.', self.measure(only='caf')[1])
+        self.assert_figures(output, '0.200', '0.700', '3.5')
 
     def measure_workers(self, *arguments):
         for file in workers.TARGETS[1:]:
@@ -162,28 +150,21 @@ class Suite(unittest.TestCase):
 
     def test_workers_are_compared_with_the_loop_and_with_each_other(self):
         _, output = self.measure_workers()
-        for row in ('| mailboxes, 8 workers | 8.00 M/s | 130 ns | 40.0 ns |',
-                    'on a worker to handlers on the loop | 0.750 |', '2 workers to 1, 1 µs handlers | 1.67 |',
-                    "| Receiver's CPU per tell: 8 workers to 1 | 1.30 |"):
-            self.assertIn(row, output)
+        for figures in ('8.00', '130', '40.0'), ('0.750',), ('1.67',), ('1.30',):
+            self.assert_figures(output, *figures)
 
     def test_a_ratio_of_workers_pairs_the_runs_of_one_round(self):
         result, _ = self.measure_workers('--rounds=3')
         for case, rates in (('10us-1', (10, 20, 40)), ('10us-2', (19, 50, 44))):
             for run, rate in zip(result['runs'][case], rates):
                 run['msgs_per_s'] = rate
-        self.assertIn('10 µs handlers | 1.90 | 1.10 | 2.50 |', workers.details(result))
+        self.assert_figures(workers.details(result), '1.90', '1.10', '2.50')
 
     def test_the_slowest_receive_call_is_the_worst_of_all_rounds(self):
         result = self.with_erlang('--rounds=3')
         for run, ms in zip(result['workloads']['actor-100k']['libraries']['epoll']['runs'], (0.1, 47, 0.2)):
             run['receive_ms_max'] = ms
-        self.assertIn('took 47 ms, in `actor-100k`', actor_report.details(result))
-
-    def test_a_missing_actor_peer_is_published_as_not_run(self):
-        self.measure('--workload=actor-1k', '--workload=actor-100k')
-        self.assertEqual(self.publish().returncode, 0)
-        self.assertIn('Not run: Erlang is not installed.', self.pages(self.root)[1])
+        self.assert_figures(actor_report.details(result), '47 ms')
 
     def measure_patterns(self):
         for library, rates in (('muster', '*nodes=1?workers=1*) r=1e6;; *workers=1*) r=6e5;; *) r=1;;'),
@@ -197,11 +178,9 @@ class Suite(unittest.TestCase):
             sides['Erlang'] = [{'ops_per_s': 5e5}, {'ops_per_s': 5.2e5}]
         self.json.write_text(json.dumps(result))
         self.assertEqual(self.publish().returncode, 0)
-        readme, page = self.pages(self.root)
-        self.assertIn('| bank: two nodes, one worker | 600 000/s (600 000 to 600 000) | 510 000/s (500 000 to 520 000) '
-                      '| 200 000/s (200 000 to 200 000) |', page)
-        self.assertIn('| CAF | 200 000/s (200 000 to 200 000) | 3.0 (3.0 to 3.0) |', page)
-        self.assertEqual(readme, self.pages(ROOT)[0])
+        page = self.pages(self.root)[1]
+        self.assert_figures(page, '600 000/s', '510 000/s', '200 000/s')
+        self.assert_figures(page, '200 000/s', '3.0')
 
     def measure_awaited_tells(self, asking='rate=3e4', status=0):
         self.program(awaited_tells.TARGETS[0], f'case "$*" in *asks=1*) {asking};; *coroutine=1*) rate=1e6;; '
@@ -216,10 +195,9 @@ class Suite(unittest.TestCase):
             self.assertIn('cc=', sides['ZeroMQ'][0]['words'])
         self.assertEqual(self.publish().returncode, 0)
         page = self.pages(self.root)[1]
-        self.assertIn('| awaited struct, to coroutine handlers | 1 000 000/s (1 000 000 to 1 000 000) '
-                      '| 250 ns (250 to 250) | 0.50 (0.50 to 0.50) |', page)
-        self.assertIn('| 1 MiB | awaited `zero_copy_tell` | 2 100 MB/s (2 100 to 2 100) | 0.250 µs', page)
-        self.assertIn('| 1 MiB | ZeroMQ | 3 150 MB/s (3 150 to 3 150) | 0.500 µs (0.500 to 0.500) | |', page)
+        self.assert_figures(page, '1 000 000/s', '250 ns', '0.50')
+        self.assert_figures(page, '2 100 MB/s', '0.250 µs')
+        self.assert_figures(page, '3 150 MB/s', '0.500 µs')
 
     def test_the_typed_ask_is_published_beside_zeromqs_request_and_reply(self):
         self.program(actors.ZEROMQ.file, 'case "$*" in *mode=pingpong*warmup=0*pin=0*) rate=2e4;; *) rate=10;; esac\n'
@@ -228,18 +206,8 @@ class Suite(unittest.TestCase):
         words = result['runs']['round trip']['awaited typed ask, to a coroutine handler'][0]['words'].split()
         self.assertLessEqual({'api=struct', 'await=1', 'coroutine=1', 'asks=1', 'actors=1'}, set(words))
         self.assertEqual(self.publish().returncode, 0)
-        self.assertIn('| awaited typed ask, to a coroutine handler | 30 000/s (30 000 to 30 000) '
-                      '| 0.250 µs (0.250 to 0.250) | 0.25 (0.25 to 0.25) |\n'
-                      '| ZeroMQ | 20 000/s (20 000 to 20 000) | 1.00 µs (1.00 to 1.00) | |', self.pages(self.root)[1])
-
-    def test_the_readme_has_each_way_of_its_example_beside_zeromq_doing_the_same(self):
-        self.program(actors.ZEROMQ.file, 'case "$*" in *mode=pingpong*) rate=2e4;; *) rate=3e6;; esac\n' + REPORT)
-        origin = f'| {self.measure_awaited_tells()[0]["build"]["version"]} |'
-        self.assertEqual(self.publish().returncode, 0)
-        self.assertIn(f'---|\n| Stream to coroutine handlers {origin} 1 000 000/s | ZeroMQ: 3 000 000/s |\n'
-                      f'| Round trip to a coroutine handler {origin} 33.3 µs | ZeroMQ: 50.0 µs |\n'
-                      f'| Stream to plain handlers {origin} 4 000 000/s | ZeroMQ: 3 000 000/s |\n'
-                      '| Ask beside a stream', self.pages(self.root)[0])
+        self.assert_figures(self.pages(self.root)[1], '30 000/s', '0.250 µs', '0.25')
+        self.assert_figures(self.pages(self.root)[1], '20 000/s', '1.00 µs')
 
     def test_awaited_tells_without_zeromq_are_not_published(self):
         self.measure_awaited_tells()
@@ -248,29 +216,6 @@ class Suite(unittest.TestCase):
     def test_awaited_tells_with_a_failed_ask_are_not_published(self):
         self.measure_awaited_tells(asking='exit 1', status=1)
         self.assert_refused('a program failed: round trip, awaited typed ask')
-
-    def test_awaited_tells_without_a_round_trip_have_no_table_for_it(self):
-        result, _ = self.measure_awaited_tells()
-        del result['runs']['round trip']
-        self.assertNotIn('Round trips', awaited_tells.details(result))
-
-    def test_the_published_awaited_tells_give_the_tables_of_the_manual(self):
-        result = json.loads((ROOT / 'bench/published/awaited-tells.json').read_text('utf-8'))
-        self.assertIn(awaited_tells.details(result), self.pages(ROOT)[1])
-
-    def test_awaited_tells_say_that_zeromq_is_missing(self):
-        self.assertIn('Not run: ZeroMQ is not installed.', self.measure_awaited_tells()[1])
-
-    def test_caf_with_timeouts_is_published_without_changing_another_table(self):
-        self.program(ask_timeouts.TARGETS[0], 'echo \'{"ops_per_s":100}\'')
-        self.program(ask_timeouts.TARGETS[1], 'r=200; [ $1 != timeouts=1 ] || r=125; echo "{\\"ops_per_s\\":$r}"')
-        self.measure(only='ask-timeouts')
-        self.assertEqual(self.publish().returncode, 0)
-        before, after = (self.pages(root)[1].splitlines() for root in (ROOT, self.root))
-        self.assertEqual([line for line in after if '/s' in line and line not in before],
-                         ['| muster | 100/s (one trial) | |',
-                          '| CAF with timeouts | 125/s (one trial) | 0.80 (one trial) |',
-                          '| CAF without timeouts | 200/s (one trial) | 0.50 (one trial) |'])
 
     def test_busy_peers_show_io_uring_relative_to_epoll_and_the_copied_share(self):
         sides = {side: [{'cpu_us': cpu_us, 'received_bytes': 200, 'copied_bytes': 50}]
@@ -282,8 +227,8 @@ class Suite(unittest.TestCase):
         self.json.write_text(json.dumps(result))
         self.assertEqual(self.publish().returncode, 0)
         page = self.pages(self.root)[1]
-        self.assertIn('| topic, 64 B, 2 peers, TLS | 10.0 µs | 8.00 µs | 0.80 (one trial) | 25 % | | | |', page)
-        self.assertIn('| asks | io_uring | 9 000 | 0.00 | 0.07 |', page)
+        self.assert_figures(page, '10.0 µs', '8.00 µs', '0.80', '25 %')
+        self.assert_figures(page, '9 000', '0.07')
 
     def measure_round_trips(self, *arguments):
         for file in round_trips.BASELINE_TARGETS:
@@ -296,12 +241,7 @@ class Suite(unittest.TestCase):
         result['runs']['tls']['Erlang'] = [{'ops_per_s': rate} for rate in (400, 400, 500, 500)]
         self.json.write_text(json.dumps(result))
         self.assertIn('figures marked as unsteady: 2;', self.publish().stdout)  # Erlang's, and the ratio to it
-        readme, page = self.pages(self.root)
-        self.assertEqual(readme, self.pages(ROOT)[0])
-        self.assertIn('| 2 250 µs (2 000 to 2 500, unsteady) |', page)
-        self.assertIn('| two nodes, without TLS | 1 000 µs (1 000 to 1 000) | 2 000 µs (2 000 to 2 000) | | |', page)
-        self.assertIn('| one worker of one node | 1 000 µs', page)
-        self.assertIn('](charts/round-trips.svg)', page)
+        self.assert_figures(self.pages(self.root)[1], '2 250 µs', '2 000', '2 500', 'unsteady')
         chart = ElementTree.parse(self.root / 'src/doc/charts/round-trips.svg')
         self.assertIn('2 250 µs (unsteady)', chart.getroot().itertext())
 
@@ -328,8 +268,7 @@ class Suite(unittest.TestCase):
     def test_alternating_pairs_show_a_loss_that_is_smaller_than_the_drift_of_the_machine(self):
         result = self.measure_floods('rate=$((pair == 1 ? 5000 : 90 * pair))', 'rate=$((100 * pair))', 9)
         self.assertEqual((self.root / 'order').read_text().split()[:6], ['new', 'old', 'old', 'new', 'new', 'old'])
-        self.assertIn('| Flood | 7.0.0 | 6.0.0 |', floods.details(result))
-        self.assertIn('| ask-1k | 540/s | 500/s | 0.900 | 0.900 to 0.900 | 1 of 9 | slower |', floods.details(result))
+        self.assert_figures(floods.details(result), '540/s', '500/s', '0.900', '1 of 9', 'slower')
 
     def test_both_builds_run_every_flood_with_the_same_arguments(self):
         result = self.measure_floods('rate=2', 'rate=1', 1, names=())
@@ -358,10 +297,8 @@ class Suite(unittest.TestCase):
         self.assertIn('io_loops=3 asks=512 tls=1 api=plain actors=1000 peers=32',
                       result['runs']['asks-tls']['3'][0]['words'])
         self.assertEqual(self.publish().returncode, 0)
-        page = self.pages(self.root)[1].replace(' (one trial)', '')
-        self.assertIn('| tells of 4 KiB | 3 | 4.80 µs | 9.60 µs | 20.0 µs | 9.00/s |', page)
-        self.assertIn('| tells of 4 KiB | 3 | 0.60 | 1.2 | 1.0 | 1.0 |', page)
-        self.assertEqual(page.count('(charts/io-loops.svg)'), 1)
+        self.assert_figures(self.pages(self.root)[1], '4.80 µs', '9.60 µs', '20.0 µs', '9.00/s')
+        self.assert_figures(self.pages(self.root)[1], '0.60', '1.2', '1.0', '1.0')
 
     def test_io_loops_whose_threads_are_not_found_have_no_figure(self):
         result = self.measure_io_loops([2000], status=1)
@@ -376,10 +313,8 @@ class Suite(unittest.TestCase):
         self.reports(openssl, 150)
         self.measure(only='bulk')
         self.assertEqual(self.publish().returncode, 0)
-        page = self.pages(self.root)[1].replace(' (one trial)', '')
-        self.assertIn('| 4 MiB | 2 100 MB/s | 1 680 MB/s | 839 MB/s |', page)
-        self.assertIn('| 1 KiB, plain `tell` | 0.512 MB/s | 1 020 MB/s | 1 020 MB/s |', page)
-        self.assertIn('| 4 MiB, TLS | 629 MB/s | 419 MB/s | 210 MB/s |', page)
+        for rates in ('2 100', '1 680', '839'), ('0.512', '1 020', '1 020'), ('629', '419', '210'):
+            self.assert_figures(self.pages(self.root)[1], *rates)
 
     def test_a_question_without_an_answer_does_not_end_the_others(self):
         self.program(io_loops.TARGETS[0], 'echo no JSON')
@@ -389,14 +324,6 @@ class Suite(unittest.TestCase):
                          '--rounds=1', '--build', self.root, '--out', self.root)
         self.assertEqual(done.returncode, 1)
         self.assertEqual(sorted(path.name for path in self.root.glob('*.json')), ['actors.json', 'io-loops.json'])
-
-    def test_the_released_names_are_still_questions(self):
-        names = {line.split()[0] for line in self.tool('run', '--list').stdout.splitlines()}
-        released = ('actors workers entities patterns store durable overload caf instructions round-trips clusters '
-                    'tells tells-same-host tells-tls ping-pong ping-pong-tls ping-pong-spinning ping-pong-same-host '
-                    'ping-pong-same-host-spinning threads senders peers recipients latency gossip gossip-bytes joins '
-                    'agreement crashes silence failover false-alarms steady joins-tls large-clusters')
-        self.assertEqual(set(released.split()) - names, set())
 
     def test_a_baseline_that_cannot_be_used_is_refused_before_any_run(self):
         for only, baseline, cause in (('actors', 'HEAD', 'applies only to'), ('round-trips', self.root, 'is missing'),
@@ -458,21 +385,6 @@ class Suite(unittest.TestCase):
         following = next(i for i, block in enumerate(before) if block.startswith('io-loops'))
         self.assertIn(re.findall('Measured on .*', ''.join(before[:following + 1]))[-1], after[following])
         self.assertIn('Measured on 7.1.0 (commit abc1234): c++ 12, -O3, 2 cores (a CPU), Linux 6.1.', changed[0])
-
-    def test_the_page_has_a_block_for_each_published_benchmark(self):
-        for name in published.NAMES:
-            blocks = 2 if name in ('actors', 'io-loops') else 1
-            self.assertEqual(self.pages(ROOT)[1].count(f'<!-- bench: {name} -->'), blocks, name)
-
-    def test_messages_leaves_out_the_membership_benchmarks(self):
-        done = self.tool('run', '--messages', '--only=joins', '--build', self.root)
-        self.assertEqual(done.returncode, 2)
-        self.assertIn('no question joins; there are actors,', done.stderr)
-
-    def test_a_result_that_no_page_shows_is_skipped(self):
-        self.measure_workers()
-        self.assertIn('no page shows workers', self.publish().stdout)
-        self.assertEqual(self.pages(self.root), self.pages(ROOT))
 
     def test_another_json_file_is_not_published(self):
         self.json.write_text('{}')

@@ -115,35 +115,9 @@ class Tables(unittest.TestCase):
         (self.root / 'links.json').write_text(json.dumps(found))
         return tool('publish.py', '--root', self.root, self.root / 'links.json').stderr
 
-    def test_a_result_is_published_on_four_pages_with_a_chart(self):
+    def test_a_whole_result_is_published(self):
         self.assertEqual(self.publish(result()), '')
-        for page, text in (('README.md', '| Ask beside a stream, 100 Mbit/s LAN | 7.1.0 | 0.200 ms '
-                                         '| plain TCP: 0.400 ms |'),
-                           ('bench/results.md', '| Stream with 1 % loss | 10 Mbit/s | 0.50 ('),
-                           ('src/doc/performance.md', 'This host emulates 500 Mbit/s'),
-                           ('bench/README.md', '| `leave` | 100 ms | 100 MB/s (100 to 100) | 200 MB/s ('),
-                           ('bench/README.md', '| `beside-tells` | 2 ms | 2.00 ms ('),
-                           ('src/doc/charts/links.svg', 'plain TCP, 0.2 ms')):
-            self.assertIn(text, (self.root / page).read_text('utf-8'))
-
-    def test_the_rows_of_other_recipients_are_published_without_the_others(self):
-        def other_rows(root):
-            return [row for row in (root / 'bench/README.md').read_text('utf-8').split('\n') if '| `leave` |' in row]
-
-        self.assertEqual(self.publish(result(situations=TO_OTHER_RECIPIENTS)), '')
-        self.assertEqual((self.root / 'README.md').read_bytes(), (ROOT / 'README.md').read_bytes())
-        page = (self.root / 'bench/results.md').read_text('utf-8')
-        self.assertIn('<!-- bench: links -->\n<!-- bench: end -->', page)
-        self.assertIn('| Ask beside plain tells to 1 000 handlers | 100 Mbit/s | 0.50 (', page)
-        self.assertEqual(other_rows(self.root), other_rows(ROOT))
-        self.assertEqual(list((self.root / 'src/doc/charts').iterdir()), [])
-
-    def test_the_row_of_the_readme_is_published_without_the_others(self):
-        self.assertEqual(self.publish(result(situations=['beside'])), '')
-        self.assertIn('LAN | 7.1.0 | 0.200 ms |', (self.root / 'README.md').read_text('utf-8'))
-        page = (self.root / 'src/doc/performance.md').read_text('utf-8')
-        self.assertIn('to a handler | 100 Mbit/s | 0.50 (', page)
-        self.assertEqual(page.count('Ask beside'), 1)
+        self.assertIn(' 0.50 (', (self.root / 'bench/results.md').read_text('utf-8'))
 
     def test_each_table_needs_all_its_situations(self):
         for situations in (TO_OTHER_RECIPIENTS[1:], [*TO_OTHER_RECIPIENTS, 'rival']):

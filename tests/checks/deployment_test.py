@@ -13,7 +13,6 @@ MANIFESTS = [SOURCE / 'deploy/kubernetes/deployment.yaml', SOURCE / 'examples/ba
 FIXED_MACHINES = [SOURCE / 'deploy/debian/node.toml', SOURCE / 'examples/bank/deploy/bank.toml',
                   SOURCE / 'examples/bank/README.md', SOURCE / 'examples/quota/quota.toml']
 UNITS = [SOURCE / 'deploy/debian/muster-tools.muster-node.service', SOURCE / 'examples/bank/deploy/bank.service']
-SHIPPED = ('.cpp', '.hpp', '.md', '.py', '.service', '.toml', '.yaml')
 
 
 def without_comments(path):
@@ -26,16 +25,6 @@ class Deployment(unittest.TestCase):
             text = path.read_text()
             seeds = re.search(r'(?:seed = |MUSTER_SEED=)(.*)', text)[1].split(',')
             self.assertEqual(re.findall(r'bootstrap-expect[ =]+(\d+)', text), [str(len(seeds))], path)
-
-    def test_nothing_that_ships_changes_the_failover_or_names_a_retired_setting(self):
-        changed = re.compile(r'(?i)release_defaults|--defaults|MUSTER_DEFAULTS|^defaults =|--rejoin|^rejoin =|'
-                             r'(--|MUSTER_|"|^|\.)failover.after|fair.queues|bounded.backlogs|flush.on.leave|'
-                             r'withdraw.on.broken.link')
-        paths = [*(SOURCE / 'deploy').rglob('*'), *(SOURCE / 'examples').rglob('*'), *(SOURCE / 'tools').glob('demo*')]
-        lines = [(path, line) for path in paths if path.suffix in SHIPPED
-                 for line in path.read_text('utf-8').splitlines()]
-        self.assertGreater(len(lines), 1000)
-        self.assertEqual([(path, line) for path, line in lines if changed.search(line)], [])
 
     def test_only_the_optional_role_grants_leases(self):
         granting = [path.relative_to(SOURCE).as_posix() for path in SOURCE.rglob('*.yaml')

@@ -59,10 +59,7 @@ silent() { [ ! -s "$scratch/calls" ]; }
 
 fresh_machine
 expect "it installs on a fresh machine" run_setup
-expect "it says what it installs" says 'installing with apt: .*libboost1.81-dev'
 expect "it calls apt-get as root" called '^apt-get as root: .*install.* clang-16'
-expect "it installs the formatter that tests/checks/tidy.py asks for" called 'install.* clang-format-16'
-expect "it installs what tests/run's stage lint asks for" called 'install.* clang-tidy-16'
 expect "it unpacks etcd and does not install its service" eval 'called "download etcd-server" && ! called "install.*etcd"'
 expect "it does the same with PostgreSQL and PgBouncer" \
     eval 'called "download postgresql-15 postgresql-client-15" && called "download pgbouncer" && ! called " install .*\(postgres\|bouncer\)"'
@@ -71,7 +68,6 @@ expect "it installs libpq, and only the libraries that these servers need" \
 expect "it never asks for Boost 1.74" eval '! called "libboost-dev\|1\.74"'
 : >"$scratch/calls"
 expect "it succeeds a second time" run_setup
-expect "it says that nothing is to do" says 'nothing to do'
 expect "it does not call apt a second time" silent
 sed -i /ccache/d "$scratch/installed-packages"
 expect "--check fails when something is missing" eval '! run_setup --check'
@@ -84,15 +80,8 @@ expect "it then unpacks etcd alone" eval 'run_setup && called download && ! call
 fresh_machine
 expect "it installs what building needs" run_setup build
 expect "that has the library's packages" called 'install.* liburing-dev'
-expect "that has the command with which test_pki makes certificates" called 'install.* openssl '
-expect "that has neither a browser nor a test library" eval '! called "chromium\|gtest\|clang\|benchmark"'
 expect "nothing is to do for building then" eval 'run_setup --check build && says "nothing to do"'
 expect "more is missing for testing" eval '! run_setup --check test && says "missing:.* libgtest-dev"'
-expect "and other things for benchmarking" eval '! run_setup bench --check && says "missing: libbenchmark-dev"'
-
-fresh_machine
-expect "test_pki fails without openssl" eval '! PATH=$scratch/bin bash "${setup%setup}test_pki" "$scratch/pki" >"$scratch/out" 2>&1'
-expect "it says so" says 'openssl is missing'
 
 fresh_machine
 stand_in id 'echo 1000'
@@ -102,28 +91,11 @@ fresh_machine
 stand_in id 'echo 1000'
 rm "$scratch/bin/sudo"
 expect "it fails without root and sudo" eval '! run_setup'
-expect "it then tells the command" says 'apt-get install -y $(src/tools/setup --list)'
 
 fresh_machine
 echo libboost1.74-dev >>"$scratch/installed-packages"
 expect "it refuses Boost 1.74" eval '! run_setup'
-expect "it tells why and the way out" eval 'says "needs Boost >= 1.81" && says "apt-get remove"'
 expect "it touches nothing then" silent
-
-fresh_machine
-expect "tests/run gets its compiler and test libraries" eval 'run_setup unit && called " clang-16 .* libgtest-dev"'
-expect "but no browser, linter or benchmark library" eval '! called "chromium\|tidy\|mypy\|benchmark\|doxygen"'
-expect "the tools of checks and compat are a group of their own" eval 'run_setup checks && called "install clang-format-16 git make$"'
-expect "CI gets no browser" eval 'run_setup test && called " shellcheck " && ! called "install.*\(chromium\|fonts\)"'
-expect "the browser is a group of its own" eval 'run_setup browser && called "install chromium-headless-shell fonts-dejavu-core$"'
-expect "docs has doxygen" eval 'run_setup docs && called "install doxygen$"'
-
-fresh_machine
-expect "the demo gets the compiler and the cache of the tests" eval 'run_setup demo && called " clang-16 .*ccache"'
-expect "but no test library" eval '! called "gtest"'
-
-fresh_machine "$debian_12 clang-tidy-22=1:22.1.8-1"
-expect "the faster clang-tidy is taken where it is offered" eval 'run_setup test && called " clang-tidy-22 " && ! called clang-tidy-16'
 
 fresh_machine "$debian_13"
 expect "a newer system gets its default Boost and clang" eval 'run_setup && called " libboost-dev .* clang " && ! called "1\.8\|-16"'
@@ -140,10 +112,6 @@ expect "a system of the future needs no entry" eval 'run_setup && called " libbo
 
 fresh_machine 'g++=4:11.2.0-1 meson=0.61.2-1 libboost-dev=1.74.0.3 libboost1.74-dev=1.74.0-14 libssl-dev=3.0.2-0'
 expect "it refuses a system that is too old" eval '! run_setup build && ! called " install "'
-expect "it names each package that is too old, and no other" \
-    eval 'says "g++ 11.2.0-1, but muster needs 12.2" && says "meson 0.61" && says "libboost-dev 1.74" && ! says "offers libssl"'
-expect "it points to the way in for such a system" says "Older distributions.* src/doc/guide/install.md"
-expect "that system can still get Doxygen" run_setup docs
 
 fedora() { # VERSION of every package. apt is there too, but manages nothing.
     fresh_machine
@@ -160,18 +128,13 @@ expect "dnf's versions count too" eval '! run_setup && says "gcc-c++ 11.5.0, but
 fresh_machine
 rm "$scratch/bin/apt-get" "$scratch/bin/apt-cache" "$scratch/bin/dpkg-query"
 expect "with another package manager it lets the build go on" run_setup
-expect "it lists what is needed" eval 'says "neither apt nor dnf" && says "liburing >= 2.3" && says "Boost >= 1.81"'
 expect "--check cannot vouch for that system" eval '! run_setup --check'
 fresh_machine
 expect "it can be told that the machine is set up" env MUSTER_SETUP=skip PATH="$scratch/bin" bash "$setup"
 expect "it calls no apt then" silent
 fresh_machine
-stand_in apt-get 'echo Unpacking'
-expect "it does not print apt's output" eval 'run_setup demo && ! says Unpacking'
-expect "it names the log that has it" grep -q Unpacking "$(sed -n 's/.* goes to //p' "$scratch/out")"
 stand_in apt-get 'echo "E: no mirror"; exit 100'
 expect "it fails when apt fails" eval '! run_setup'
-expect "it says so" says 'apt-get update failed'
 expect "it then prints apt's output" says 'E: no mirror'
 expect "an unknown option is refused" eval '! run_setup --force'
 

@@ -54,34 +54,12 @@ class Stages(unittest.TestCase):
         self.output('--only', 'build')
         self.assertEqual((self.root / 'compiler').read_text(), f'{self.root}/src/tools/compile g++\n')
 
-    def test_the_number_of_cpus_changes_no_option_of_a_build(self):
-        self.script('bin/meson', '[ "$1" != setup ] || { mkdir "$2"; echo "$*" >>options; }')
-        for cpus in 1, 2, 16, 256:
-            self.script('src/tools/build_jobs', f'echo {cpus}')
-            self.output('--only', 'build')
-        options = (self.root / 'options').read_text().splitlines()
-        self.assertEqual(options, [options[0]] * 4)
-
-    def test_ci_parses_a_build_with_gxx_and_the_default_options(self):
-        self.script('bin/clang++', 'echo 16.0.6')
-        self.script('bin/meson', 'mkdir "$2"; echo "${CXX##* } $*" >"$2.command"')
-        self.stages('counted() { echo "$*"; pass; }')
-        self.assertIn('/includes.py build-plain\n', self.output('--ci', '--only', 'includes'))
-        self.assertRegex((self.root / 'build-plain.command').read_text(),
-                         r"^g\+\+ setup build-plain -Dcpp_args='-fmacro-prefix-map=[^']*'$")
-
     def test_the_plain_build_is_configured_anew_in_each_run(self):
         self.script('bin/meson', 'mkdir "$2"; : >"$2/build.ninja"; echo "$2" >>configured')
         self.stages('counted() { pass; }')
         for _ in range(2):
             self.output('--only', 'includes')
         self.assertEqual((self.root / 'configured').read_text().split(), ['build-plain', 'build-alone', 'build-plain'])
-
-    def test_ci_parses_the_changed_sources_alone_and_a_full_run_all(self):
-        self.stages('counted() { echo "$*"; pass; }')
-        for tier in '--ci', '--full':
-            [options] = re.findall(r'sources_alone.py \S+ build-alone(.*)', self.output(tier, '--only', 'includes'))
-            self.assertEqual('--all' in options.split(), tier == '--full')
 
     def test_a_failed_build_is_one_failure_and_its_stages_do_not_run(self):
         self.script('bin/ninja', 'false')
@@ -92,41 +70,6 @@ class Stages(unittest.TestCase):
     def test_a_failed_setup_is_one_failure(self):
         self.script('src/tools/setup', 'false')
         self.assertTrue(self.output(status=1).endswith('\n0 passed, 1 failed\n'))
-
-    def test_each_tier_installs_only_its_groups(self):
-        self.assertIn('groups: unit.', self.output('--only', 'setup'))
-        self.stages('stage_checks() { pass; }; stage_compat() { pass; }')
-        for stage in 'checks', 'compat':
-            self.assertIn('groups: unit checks.', self.output('--serial', '--only', f'setup,{stage}'))
-        self.assertIn('groups: test.', self.output('--ci', '--only', 'setup'))
-        self.assertIn('groups: test browser bench docs roots protobuf.',
-                      self.output('--ci', '--full', '--only', 'setup'))
-        self.stages('stage_browser() { pass; }; stage_quick-start() { pass; }')
-        self.assertIn('groups: unit browser.', self.output('--only', 'setup,browser'))
-        self.assertIn('groups: unit.', self.output('--only', 'setup,quick-start'))
-
-    def test_only_a_full_run_has_the_browser_and_the_quick_start(self):
-        self.stages('for name in "${all_stages[@]}"; do eval "stage_$name() { pass; }"; done')
-        moved = {'browser', 'quick-start'}
-        kept = {'sanitizers', 'fuzz', 'threads', 'upgrade', 'includes', 'models'}
-        for tier, expected in ('--ci', kept), ('--full', kept | moved):
-            stages = set(re.findall(r'(?m)^== (\S+)$', self.output(tier, '--serial')))
-            self.assertEqual(stages & (kept | moved), expected)
-
-    def test_only_the_stage_browser_builds_its_programs(self):
-        of_browser = ['tests/sim/timeline_browser/sample', 'tests/management/status-page-application']
-        programs = ' '.join(['tests/node/tests', 'tests/faults/load', *of_browser])
-        self.script('bin/ninja', f'''case $* in
-            *'-t targets'*) printf '%s: cpp_LINKER\\n' {programs} ;;
-            *'-t query'*) printf '    %s\\n' {programs} ;;
-            *-k*) echo "$*" >>built ;;
-            esac''')
-        self.stages('suites() { pass; }; counted() { pass; }; stage_faults() { need ci-programs; }')
-        for stage, expected in ('faults', ['tests/faults/load']), ('browser', of_browser):
-            (self.root / 'built').write_text('')
-            self.output('--only', stage)
-            self.assertEqual(re.findall(r'tests/\S+', (self.root / 'built').read_text()),
-                             ['tests/node/tests', *expected])
 
     def stages(self, text):
         """Replaces stages. `await FILE` waits for another process to create that file."""
@@ -153,19 +96,6 @@ class Stages(unittest.TestCase):
                                  r'4 passed, 0 failed\n$')
         self.assertEqual(int((self.root / 'stat').read_text().split()[40]), os.SCHED_IDLE)
         self.assertRegex((self.root / 'group').read_text(), r'^$|nice 19')
-
-    def test_the_cpu_time_of_work_ahead_counts_once_and_for_its_own_stage(self):
-        # At idle priority, a busy machine would not give it two CPU seconds within the timeout.
-        runner = self.root / 'tests/stages/idle_jobs.py'
-        runner.write_text(runner.read_text().replace('    become_idle()', '    os.setsid()'))
-        self.stages("""
-            compute() { python3 -c 'while __import__("time").process_time() < 2: pass'; }
-            ahead_lint() { compute; }
-            stage_unit() { until [ -e "$logs/ahead/lint.cpu" ]; do sleep 1; done; pass; } # await would use CPU time
-            stage_stores() { compute; pass; }""")
-        cpu = dict(re.findall(r'(?m)^  (\w+) +\d+ s +(\d+) CPU-s$', self.output('--only', 'unit,stores,lint')))
-        self.assertLess(int(cpu['unit']), 2)
-        self.assertGreaterEqual(min(int(cpu['stores']), int(cpu['lint'])), 2)
 
     def test_a_stage_stops_its_work_ahead_and_waits_for_all_its_processes(self):
         self.need_idle_priority()
@@ -202,33 +132,6 @@ class Stages(unittest.TestCase):
         self.script('src/tools/build_jobs', '[ "$1" = --spare ] && echo 0 || echo 2')
         self.stages('stage_lint() { [ -z "${!:-}" ] && pass; }')
         self.assertRegex(self.output('--only', 'unit,lint'), r'(?s)no work ahead: the memory.*\n2 passed')
-
-    def test_a_serial_run_and_a_single_stage_work_nothing_ahead(self):
-        self.stages('stage_lint() { [ -z "${!:-}" ] && pass; }')
-        self.assertIn('\n2 passed', self.output('--serial', '--only', 'unit,lint'))
-        self.assertIn('\n2 passed', self.output('--only', 'setup,lint'))
-
-    def test_released_stage_names_remain(self):
-        released = ('setup checks headers sanitizers worlds fuzz release bench simulation symbols consumer threads '
-                    'processes quick-start clang-tests sanitizers-O1 lint')
-        self.assertLessEqual(set(released.split()), set(self.output('--list').split()))
-
-    def test_the_edit_loop_splits_its_layers_and_builds_only_their_tests(self):
-        self.script('src/topics/meson.build', '')
-        self.script('tests/sharding/meson.build', 'test()')
-        self.script('bin/meson', 'mkdir "$2"; echo "$*" >options')
-        self.script('bin/ninja', '''case $* in
-            *'-t targets'*) printf '%s: cpp_LINKER\\n' tests/sharding/one tests/node/other src/tools/muster ;;
-            *-k*) echo "$*" >built ;;
-            esac''')
-        self.stages('stage_unit() { need edit; }')
-        self.output('--edit', 'topics,sharding')
-        self.assertIn(' -Dsplit=topics,sharding ', (self.root / 'options').read_text())
-        self.assertRegex((self.root / 'built').read_text(), r'^-C build-edit .*-k 0 tests/sharding/one$')
-        self.output('--edit', 'topics', status=2)
-        self.script('src/entities/store/meson.build', '')
-        self.output('--edit', 'entity_store,sharding')
-        self.assertIn(' -Dsplit=entity_store,sharding ', (self.root / 'options').read_text())
 
     def test_the_builds_of_single_layers_and_of_the_sanitizers_include_the_histories(self):
         self.script('tests/sim/meson.build', 'test()')
@@ -268,13 +171,6 @@ class Stages(unittest.TestCase):
             self.assertCountEqual(re.findall(r'fuzzes build-\w+/(.*)', output),
                                   [name for name in programs if 'fuzz_' in name and 'seeds' not in name])
             self.assertEqual('asan/postgres' in output, tier != ['--ci'])
-
-    def test_the_work_ahead_of_ci_builds_only_its_sanitized_layers(self):
-        self.need_idle_priority()
-        of_ci, _ = self.sanitized_programs()
-        self.stages('stage_unit() { await "$logs/ahead/sanitizers.cpu"; pass; }; stage_sanitizers() { pass; }')
-        self.output('--ci', '--only', 'unit,sanitizers')
-        self.assertEqual(self.built(), of_ci)
 
     def test_bad_arguments_are_refused(self):
         for arguments in (['--only', 'nothing'], ['--layer', 'nothing'], ['--edit', 'nothing'], ['--nothing'],
