@@ -35,7 +35,16 @@ ActorProcess::ActorProcess(ActorStage& stage, std::size_t node, const std::share
       site_{fmt::format("node {} (incarnation {})", node, stage.world[node].lives), std::move(cluster)},
       fronts_(start<Actors<actors::Front>>("front", ActorKey::Type::Front, store)),
       backs_(start<Actors<actors::Back>>("back", ActorKey::Type::Back, store)),
-      lone_(start<SingletonActor<actors::Lone>>("lone", ActorKey::Type::Singleton, store)) {}
+      lone_(start<SingletonActor<actors::Lone>>("lone", ActorKey::Type::Singleton, store)) {
+    if (!store) return;
+    using Accounts = Actors<bank::Account>;
+    static constexpr bool deposits_fail = true;
+    const DurableActorOptions options{.name = tills_name, .count = stage.scenario.shards, .store = store};
+    ClusterDaemonHandle& daemon = this->node().daemon();
+    tills_.emplace(is_proxy()
+                       ? Accounts::start_proxy(daemon, {.name = options.name, .count = options.count}).value()
+                       : Accounts::start(daemon, options, &deposits_fail).value());
+}
 
 template <class Message>
 result<void> ActorProcess::tell(ActorKey to, const Message& message) const {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The application of one simulated process in a scenario with Actors.
+#include "../service/account.hpp"
 #include "observed_actor.hpp"
 
 namespace muster::sim {
@@ -22,6 +23,10 @@ public:
     World::Node& node() const { return stage_.world[node_]; }
     bool is_proxy() const noexcept { return node_ >= 1 && node_ <= stage_.scenario.shard_proxies; }
 
+    /// Only with a store.
+    ActorsRef<bank::Account> tills() const { return tills_.value().ref(); }
+
+    static constexpr const char* tills_name = "tills";
     bool is_leaving = false;
 
 private:
@@ -37,6 +42,7 @@ private:
     Actors<actors::Front> fronts_;
     Actors<actors::Back> backs_;
     SingletonActor<actors::Lone> lone_;
+    std::optional<Actors<bank::Account>> tills_;
 };
 
 } // namespace muster::sim

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "actor_workload.hpp"
 
+#include "../service/tills.hpp"
 #include "../shards/cluster_trace.hpp"
 #include "actor_process.hpp"
 #include "base/ensure.hpp"
@@ -70,6 +71,7 @@ public:
         }
         for (std::string failure; !(failure = ask_everybody()).empty(); world_.run_for(1s))
             if (world_.now() >= deadline) throw Violation("shard-unavailable", failure, world_.now());
+        if (stage_.settings.has_store) audit_tills();
         stage_.is_finished = true;
     }
 
@@ -108,7 +110,32 @@ private:
     void tick() {
         if (!stage_.is_busy) return;
         send_round();
+        if (const Process front = stage_.settings.has_store ? draw_front() : nullptr)
+            tills_.use(front->tills());
         world_.after(100ms, [this] { tick(); });
+    }
+
+    /// Null if the drawn process takes no request.
+    Process draw_front() {
+        const std::vector<Process> all = running();
+        if (all.empty()) return nullptr;
+        const Process& drawn = all[stage_.random.below(all.size())];
+        return drawn->node().runtime->paused() || !drawn->node().snapshot().joined ? nullptr : drawn;
+    }
+
+    void audit_tills() {
+        std::string wrong = "no node takes a request";
+        for (const Instant deadline = world_.now() + recovery_max; world_.now() < deadline;
+             world_.run_for(1s)) {
+            const Process front = draw_front();
+            if (!front) continue;
+            const auto state = front->node().snapshot().state;
+            wrong = tills_.audit(
+                front->tills(), store_.database(),
+                {state->self.address().system, state->self_data_center, ActorProcess::tills_name});
+            if (wrong.empty()) return;
+        }
+        throw Violation("bank-tills", wrong, world_.now());
     }
 
     void continue_burst() {
@@ -175,6 +202,7 @@ private:
     World& world_;
     ActorStage stage_;
     SlowStore store_;
+    bank::Tills tills_{stage_.scenario.seed};
     std::optional<drills::Ground> ground_;
     ClusterTrace clusters_;
     std::map<std::size_t, std::weak_ptr<ActorProcess>> processes_; ///< the latest, by node
