@@ -30,7 +30,7 @@ std::vector<Row> scan_sqlite_table(const SqliteStatements& sql, const char* sele
 std::vector<Row> list_sqlite_unused(const SqliteStatements& sql) {
     constexpr const char* select = R"(
         SELECT key, type, data_center, cluster, NULL, version, fence, CASE
-            WHEN (cluster, data_center, type) = (?1, ?2, ?3) AND state IS NULL
+            WHEN (cluster, data_center, type) = (?1, ?2, ?3) AND length(state) IS NULL
             THEN NOT EXISTS (SELECT 1 FROM muster_reminders
                              WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, e.key))
                 AND NOT EXISTS (SELECT 1 FROM muster_replies

@@ -604,12 +604,18 @@ TEST_F(DurableNodes, ATellOutlastsAStartThatCannotReadWhatIsDue) {
 TEST_F(DurableNodes, ItReplacesAnActorNodeByNodeAndNeedsAStore) {
     options.store = store;
     durable.placement = options.placement;
+    scripts.by_name["save"] = [](Probe& self) -> awaitable<result<std::string>> {
+        co_await self.save();
+        co_return self.state;
+    };
     add_host();
     ASSERT_TRUE(settle() && add("a", "unsaved"));
+    ASSERT_TRUE(add("b", "saved") && run("b", "save") && add("b", " and more"));
     add_journals(1);
     ASSERT_TRUE(leave(0));
     EXPECT_EQ(read("a"), "unsaved");
-    EXPECT_EQ(commits, 1);
+    EXPECT_EQ(read("b"), "saved and more");
+    EXPECT_EQ(commits, 3);
     EXPECT_THAT(Actors<Journal>::start(world[1].daemon(), {.name = "other"}, std::ref(plays)),
                 FailsWith(Errc::not_supported, HasSubstr("store")));
 }

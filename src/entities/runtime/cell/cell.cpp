@@ -618,6 +618,8 @@ boost::asio::awaitable<void> Cell::deactivate() {
 
 void Cell::pass_state_to(Inheritance& next, std::string state) {
     next.has_state = true;
+    next.is_durable = context().type.is_durable;
+    next.is_stored = saving().has_committed_state();
     state_.note_hand_over(*this, next);
     next.is_unsaved = saving().saves_at_stop() && saving().is_unsaved(state);
     next.state = std::move(state);

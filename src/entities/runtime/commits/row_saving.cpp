@@ -18,6 +18,13 @@ boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context,
     });
 }
 
+/// Two lives of a key can reach one version, if a failover undoes the deletion of its row. The state of a
+/// plain Actor shows nothing, because it may have changed since the last save.
+bool differs_from_row(const Inheritance& inheritance, const StoredState& row) {
+    if (!inheritance.is_durable) return false;
+    return inheritance.is_stored ? row.state != inheritance.state : row.state.has_value();
+}
+
 /// Runs after an entity has failed to start, and postpones the key's due reminders and sends. Otherwise the
 /// store would offer those messages again without a growing pause.
 class PostponeCommand final : public KeyCommand {
@@ -61,9 +68,7 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
     if (!inheritance.has_state || stored.version > inheritance.version || has_lost_commits) {
         start.reason = stored.state ? StartReason::Loaded : without_state;
         start.source = stored.state ? StartingState::Source::Store : StartingState::Source::Constructor;
-    } else if (stored.version > 0 && !may_be_ahead_of_store(inheritance) &&
-               stored.state != inheritance.state) {
-        // Two lives of a key can reach one version, if a failover undoes the deletion of its row.
+    } else if (!may_be_ahead_of_store(inheritance) && differs_from_row(inheritance, stored)) {
         if (!stored.state) start.reason = without_state;
         start.source = stored.state ? StartingState::Source::Store : StartingState::Source::Constructor;
     }

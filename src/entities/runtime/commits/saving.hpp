@@ -108,6 +108,8 @@ public:
     virtual bool has_unsaved_state() const noexcept { return false; }
     virtual bool is_unsaved(std::string_view /*state*/) const { return false; }
     virtual boost::asio::awaitable<void> save_at_stop(std::string /*state*/) { co_return; }
+    /// Whether the entity's commits have left a state in its row. False without transactions.
+    virtual bool has_committed_state() const noexcept { return false; }
     /// Of the last write that was attempted.
     virtual std::uint64_t version() const noexcept = 0;
     /// The entity is passivated, and nothing waits for its key.

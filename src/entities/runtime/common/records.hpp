@@ -117,6 +117,8 @@ struct Inheritance {
     bool is_stateless = false;   ///< the program that left it has no `state`
     std::uint64_t shape_tag = 0; ///< of `state`; 0 if it has no tag
     std::string shape{};         ///< its text, for a type without a store
+    bool is_durable = false;     ///< a DurableActor has left it; 0.14.0 does not say so
+    bool is_stored = false;      ///< that entity's row had a state
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
@@ -124,6 +126,7 @@ struct Inheritance {
                          is_passivated);
         if (format >= 1) serialize_fields(archive, is_stateless);
         if (format >= 2) serialize_fields(archive, shape_tag, shape);
+        if (format >= 3) serialize_fields(archive, is_durable, is_stored);
     }
 };
 
@@ -383,7 +386,7 @@ result<Record> decode_record(std::string_view bytes);
 
 BOOST_CLASS_VERSION(muster::sharding::EntityLetter, 1)
 BOOST_CLASS_VERSION(muster::sharding::TimerRecord, 1)
-BOOST_CLASS_VERSION(muster::sharding::Inheritance, 2)
+BOOST_CLASS_VERSION(muster::sharding::Inheritance, 3)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 4)
 BOOST_CLASS_VERSION(muster::sharding::BeatRecord, 2)
 BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)

@@ -67,7 +67,7 @@ private:
     boost::asio::awaitable<result<Standing>> repeat_claim();
     /// Of a row that has this claim, and at least this version.
     Standing standing_at(std::uint64_t version) const noexcept;
-    boost::asio::awaitable<bool> is_below_floor();
+    boost::asio::awaitable<result<bool>> is_below_floor();
     /// Always throws.
     boost::asio::awaitable<void> fail_behind();
     /// Before the first write of a state on this host. Throws also if the stored states do not fit.

@@ -4,6 +4,7 @@
 #include "entities/runtime/common/callback_asker.hpp"
 #include "entities/runtime/common/sender_name.hpp"
 #include "entities/store/call.hpp"
+#include "row_pruner.hpp"
 #include <algorithm>
 
 namespace muster::sharding {
@@ -29,7 +30,8 @@ EntityStore::Done<Page> RowSweeper::then_take_page() {
             const auto self = weak.lock();
             if (!self) return;
             self->is_waiting_ = false;
-            // The poll reports a failing store.
+            if (!page)
+                report_failed_pruning(self->group_->node(), self->group_->options().name, page.error());
             if (!page || !self->note_progress(page->scan)) return self->abandon_round();
             self->take(*std::move(page));
         });

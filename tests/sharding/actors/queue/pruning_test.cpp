@@ -43,6 +43,24 @@ protected:
         kit.store().restore_database(*standby);
         kit.store().reconnect_clients();
     }
+    /// Another activation erases and prunes "a", which is in shard 0. Its entity does not learn of that.
+    void prune_with(KeyFence fence) {
+        const auto direct = kit.store().another_client();
+        const std::uint64_t version = row("a").stored.version + 1;
+        direct->load({scope, "a", fence}, [](const result<StoredState>& loaded) { EXPECT_TRUE(loaded); });
+        direct->erase({scope, "a", fence}, version, [](const result<void>& erased) { EXPECT_TRUE(erased); });
+        ++fence.activation;
+        direct->list_unused_rows(scope, {}, [&](const result<UnusedRowPage>& page) {
+            direct->prune_rows(scope, {0, page->rows, fence, page->scan.server},
+                               [](const result<PruneOutcome>&) {});
+        });
+        ASSERT_FALSE(has_row("a"));
+    }
+    void prune_as_later_owner() {
+        KeyFence later = row("a").fence;
+        ++later.token.counter;
+        prune_with(later);
+    }
     void expect_stored_append() {
         EXPECT_EQ(append("a", "new").value(), 3U);
         kit.passivate<Journal>("a");
@@ -153,19 +171,74 @@ TEST_F(Pruning, AFormerOwnerWhoseRowIsGoneRaisesNoAlarm) {
     options.count = 1;
     start();
     ASSERT_TRUE(append("a", "1"));
-    KeyFence later = row("a").fence;
-    ++later.token.counter;
-    const auto direct = kit.store().another_client();
-    direct->load({scope, "a", later}, [](const result<StoredState>& loaded) { EXPECT_TRUE(loaded); });
-    direct->erase({scope, "a", later}, 2, [](const result<void>& erased) { EXPECT_TRUE(erased); });
-    ++later.activation;
-    direct->list_unused_rows(scope, {}, [&](const result<UnusedRowPage>& page) {
-        direct->prune_rows(scope, {0, page->rows, later, page->scan.server},
-                           [](const result<PruneOutcome>&) {});
-    });
-    ASSERT_FALSE(has_row("a"));
+    prune_as_later_owner();
     EXPECT_EQ(append("a", "2").error().code, Errc::timed_out);
     EXPECT_THAT(logged("sharding.store.rewound"), testing::IsEmpty());
+}
+
+TEST_F(Pruning, TheOutcomeOfACommitWhoseRowIsGoneIsUnknownAlsoIfTheFloorCannotBeRead) {
+    options.count = 1;
+    start();
+    ASSERT_EQ(read("a"), "");
+    prune_as_later_owner();
+    kit.store().set_hooks({.fault = [](const Store::Call& call) {
+        return call.kind == Store::CallKind::Prune ? Store::Fault::Unreachable : Store::Fault::None;
+    }});
+    EXPECT_EQ(append("a", "1").error().code, Errc::timed_out);
+}
+
+TEST_F(PruningOnThreeNodes, NoFloorRisesWhileAKeyOfTheShardIsLent) {
+    options.count = 1;
+    options.turn_timeout = 60s;
+    start();
+    hold(Store::CallKind::Load, "slow");
+    ASSERT_TRUE(kit.actors<Journal>().tell("slow", Append{"told"}));
+    kit.advance(100ms);
+    kit.world().leave(kit.host_of<Journal>("slow"));
+    ASSERT_TRUE(kit.world().run_until([this] { return total("sharding.keys.lent") == 1; }, 5s));
+    erase_at("a", 1);
+    sweep();
+    EXPECT_TRUE(has_row("a"));
+    resume();
+    EXPECT_TRUE(kit.world().run_until([this] { return !has_row("a"); }, 15s));
+    EXPECT_EQ(read("slow"), "told");
+}
+
+TEST_F(PruningOnThreeNodes, AStateIsNotHandedOverToTheRowOfAnotherLifeWithItsVersion) {
+    options.count = 1;
+    start();
+    ASSERT_TRUE(append("a", "lost"));
+    KeyClaim other{scope, "a", row("a").fence};
+    prune_with(other.fence);
+    ++other.fence.activation;
+    const auto direct = kit.store().another_client();
+    direct->load(other, [](const result<StoredState>& loaded) { EXPECT_TRUE(loaded); });
+    direct->erase(other, 1, [](const result<void>& erased) { EXPECT_TRUE(erased); });
+    leave_host_of("a");
+    expect_stored_append();
+}
+
+/// It tells why it has started.
+struct Witness : DurableActor<Witness, Append, Read> {
+    void on_start(StartReason reason) { has_moved = reason == StartReason::Moved; }
+    std::uint64_t on(const Append& /*message*/) {
+        erase();
+        return 0;
+    }
+    std::string on(Read /*message*/) const { return has_moved ? "moved" : "new"; }
+    bool has_moved = false;
+    std::string state;
+};
+
+TEST_F(PruningOnThreeNodes, AnErasedKeyThatIsOnlyReadStillMoves) {
+    kit.start<Witness>({.name = scope->type});
+    ASSERT_TRUE(kit.ask<Witness>("a", Append{}));
+    ASSERT_EQ(kit.ask<Witness>("a", Read{}).value(), "new");
+    ASSERT_EQ(row("a").stored.version, 1U);
+    const std::size_t host = kit.host_of<Witness>("a");
+    kit.world().leave(host);
+    ASSERT_TRUE(kit.world().run_until([&] { return !kit.world()[host].running(); }, 30s));
+    EXPECT_EQ(kit.ask<Witness>("a", Read{}).value(), "moved");
 }
 
 /// The parameter is the version that the key's second life has reached: below, at or above that of its first.
