@@ -5,9 +5,9 @@ config_tests = executable('muster-config-tests',
         'derived_settings_test.cpp', 'beyond_loopback_test.cpp', 'own_secrets_test.cpp', 'systemd_test.cpp'),
   objects: muster_objects + muster_config_objects + [muster_management_objects, muster_platform_objects],
   cpp_args: test_args, override_options: test_units, dependencies: [muster_config, boost_json, openssl, source_path, gtest, gmock, threads])
-test('config', config_tests, protocol: 'gtest', timeout: 60)
+test('config', config_tests, protocol: 'gtest')
 # It counts the descriptors and threads of its process.
 test('run-service', executable('muster-run-service-tests', files('run_service_test.cpp', 'chosen_host_test.cpp', '../tls/pki.cpp'),
     objects: muster_objects + muster_config_objects + [muster_management_objects, muster_platform_objects],
     cpp_args: test_args, dependencies: [muster_config, boost_json, openssl, gtest, gmock, threads]),
-  protocol: 'gtest', suite: ['config', 'waits'], timeout: 600, priority: 40)
+  suite: ['config', 'waits'], priority: 40, is_parallel: false)

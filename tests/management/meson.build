@@ -9,6 +9,6 @@ management_tests = executable('muster-management-tests',
         '../tls/pki.cpp'),
   objects: world_objects + [muster_management_objects], cpp_args: test_args, override_options: test_units,
   dependencies: [muster_management, muster_runtime, node_world, boost_json, openssl, gtest, gmock, threads])
-test('management', management_tests, protocol: 'gtest', timeout: 300)
+test('management', management_tests, protocol: 'gtest')
 executable('status-page-application', files('status_page/application.cpp'), cpp_args: test_args + layer_sanitizers,
   dependencies: [pch['tools'], muster_config, muster_sharding, muster_store, threads])

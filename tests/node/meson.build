@@ -36,20 +36,20 @@ test('coroutines', executable('muster-coroutine-tests',
           'coroutines/parking_test.cpp', 'coroutines/subscribers_test.cpp'),
     objects: world_objects, cpp_args: test_args, override_options: test_units,
     dependencies: [node_world, muster_runtime, instrumented_gtest, gmock, threads]),
-  protocol: 'gtest', suite: 'node', timeout: 300)
+  protocol: 'gtest', suite: 'node')
 # Counts what operator new gives, for the whole program.
 ask_allocation_tests = executable('muster-ask-allocation-tests',
   files('../../bench/allocations.cpp', 'ask_allocations_test.cpp', 'tell_allocations_test.cpp', 'typed_allocations_test.cpp',
         'entity_ask_allocations_test.cpp', 'delta_allocations_test.cpp'),
   objects: muster_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_node, muster_runtime, gtest, threads])
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
-test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
+test('node', node_tests, protocol: 'gtest', priority: 10)
 # Apart from the others, because they do not run again with I/O loops.
 test('outages', executable('muster-outage-tests', files('failing_dials_test.cpp', 'rejoin_test.cpp', 'cold_start_test.cpp'), objects: world_objects,
     cpp_args: test_args, override_options: test_units, dependencies: [node_world, muster_runtime, gtest, gmock, threads]),
-  protocol: 'gtest', suite: 'node', timeout: 600)
+  protocol: 'gtest', suite: ['node', 'long'])
 # The callbacks that refuse a coroutine: one compilation.
-test('callbacks-refused', find_program('refused/coroutines.py'), suite: 'node', timeout: 300,
+test('callbacks-refused', find_program('refused/coroutines.py'), suite: ['node', 'long'],
   args: [meson.project_source_root() / 'include', files('refused/callbacks.cpp'), cpp.cmd_array(), '-std=c++20',
          '-I' + meson.project_source_root() / 'src',
          cpp.get_id() == 'clang' ? ['-ferror-limit=0'] : []])

@@ -5,4 +5,4 @@ platform_tests = executable('muster-platform-tests',
         'lease_protocol_test.cpp', 'pod_test.cpp', '../tls/pki.cpp'),
   objects: muster_objects + [muster_platform_objects], cpp_args: test_args, override_options: test_units,
   dependencies: [muster_platform, muster_runtime, openssl, gtest, gmock, threads])
-test('platform', platform_tests, protocol: 'gtest', suite: 'waits', timeout: 120)
+test('platform', platform_tests, suite: 'waits', is_parallel: false)

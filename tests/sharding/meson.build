@@ -11,14 +11,14 @@ test('sharding', executable('muster-sharding-tests',
           'direct_messages_test.cpp', 'large_asks_test.cpp', 'stale_members_test.cpp', 'handover_test.cpp', 'large_groups_test.cpp',
           'leave_backlog_test.cpp', 'link_withdrawal_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
-  protocol: 'gtest', suite: 'sharding', timeout: 300, priority: 10)
+  protocol: 'gtest', suite: 'sharding', priority: 10)
 test('actors', executable('muster-actor-tests',
     files('actors/turns_test.cpp', 'actors/life_test.cpp', 'actors/moves_test.cpp', 'actors/store_test.cpp',
           'actors/local_test.cpp', 'actors/overload_test.cpp', 'actors/degraded_hosts_test.cpp', 'actors/pipeline_test.cpp',
           'actors/records_test.cpp', 'actors/hosts_test.cpp', 'actors/states_test.cpp', 'actors/state_types_test.cpp',
           'actors/two_sides_test.cpp', 'actors/own_side_test.cpp', 'actors/async_ask_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, instrumented_gtest]),
-  protocol: 'gtest', suite: 'sharding', timeout: 300, priority: 10)
+  protocol: 'gtest', suite: 'sharding', priority: 10)
 test('durable', executable('muster-durable-tests',
     files('actors/durable_test.cpp', 'actors/life_cycle_test.cpp',
           'actors/state_shapes_test.cpp', 'actors/rollouts_test.cpp', 'actors/message_shapes_test.cpp',
@@ -30,11 +30,11 @@ test('durable', executable('muster-durable-tests',
           'actors/queue/pruning_test.cpp', 'actors/queue/store_alarms_test.cpp',
           'actors/queue/bank_scenario_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
-  protocol: 'gtest', suite: 'sharding', timeout: 300, priority: 10)
+  protocol: 'gtest', suite: 'sharding', priority: 10)
 test('time-budgets', executable('muster-time-budget-tests',
     files('large_moves_test.cpp', '../node/many_callbacks_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
-  protocol: 'gtest', suite: 'sharding', timeout: 300)
+  protocol: 'gtest', suite: 'sharding')
 if checks_layers
   test('invariants', executable('muster-invariant-tests', files('invariants_test.cpp'), cpp_args: test_args,
       dependencies: [muster_shard_groups, muster_store, plain_gtest, pch['tests'], threads]),
@@ -45,13 +45,12 @@ copy_counter = static_library('copy-counter', files('../support/copy_counter.cpp
   cpp_args: is_sanitized ? ['-DMUSTER_SANITIZED'] : [], dependencies: cpp.find_library('dl', required: false))
 test('large-payloads', executable('muster-large-payload-tests', files('copy_counts_test.cpp', 'large_payloads_test.cpp'),
     kwargs: sharding_test_kwargs, link_with: copy_counter, dependencies: [sharding_test_dependencies, gtest]),
-  protocol: 'gtest', suite: 'sharding', timeout: 300)
+  protocol: 'gtest', suite: 'sharding')
 refused = find_program('../wire/refused/run')
 refused_args = ['-std=c++20', '-I' + meson.project_source_root() / 'include']
-test('actors-refused', refused, args: [files('actors/refused.cpp'), cpp.cmd_array(), refused_args], timeout: 300)
-test('actors-misused', refused, args: [files('actors/misused.cpp'), cpp.cmd_array(), refused_args], timeout: 300)
+test('actors-refused', refused, args: [files('actors/refused.cpp'), cpp.cmd_array(), refused_args], suite: 'long')
+test('actors-misused', refused, args: [files('actors/misused.cpp'), cpp.cmd_array(), refused_args])
 gcc_12 = find_program('g++-12', required: false)
 if gcc_12.found()
-  test('actors-refused-by-gcc-12', refused, args: [files('actors/refused_by_gcc_12.cpp'), gcc_12.full_path(), refused_args],
-    timeout: 300)
+  test('actors-refused-by-gcc-12', refused, args: [files('actors/refused_by_gcc_12.cpp'), gcc_12.full_path(), refused_args], suite: 'long')
 endif

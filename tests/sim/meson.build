@@ -4,7 +4,7 @@ test('sim', executable('muster-sim-tests',
   files('busy_process_test.cpp', 'determinism_test.cpp', 'faults_test.cpp', 'network_test.cpp', 'process_test.cpp',
         'loop_loan_test.cpp', 'shared_cpu_test.cpp', 'stream_test.cpp'),
   objects: net_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_sim, muster_runtime, gtest, threads]),
-  protocol: 'gtest', timeout: 300)
+  protocol: 'gtest')
 
 # Tests of whole nodes in a simulated world: one executable.
 sim_world_test_sources = files(
@@ -52,19 +52,19 @@ test('sim-actors', executable('muster-sim-actor-tests',
           'activation/first_state_test.cpp', 'activation/generated_programs_test.cpp', 'activation/kit_passivation_test.cpp',
           'activation/stored_messages_test.cpp', 'activation/singleton_start_test.cpp'),
     cpp_args: test_args, kwargs: world_test_kwargs),
-  protocol: 'gtest', timeout: 900, priority: 10)
+  protocol: 'gtest', priority: 10, suite: 'long')
 test('sim-failures', executable('muster-sim-failure-tests', files('combined_test.cpp', 'electorate_test.cpp', 'no_descriptors_test.cpp', 'detection_test.cpp',
       'firewalled_joiner_test.cpp', 'lease_broken_links_test.cpp', 'shortage_scenario_test.cpp', 'scenario_defaults_test.cpp',
       'coroutine_scenario_test.cpp', 'leave_intake_test.cpp'),
     cpp_args: test_args, kwargs: world_test_kwargs),
-  protocol: 'gtest', timeout: 900, priority: 20)
+  protocol: 'gtest', priority: 20, suite: 'long')
 has_many_worlds = get_option('optimization') != '0' and not is_sanitized
 sim_world_tests = executable('muster-sim-world-tests', sim_world_test_sources,
   cpp_args: test_args + (has_many_worlds ? ['-DMUSTER_MANY_WORLDS'] : []), kwargs: world_test_kwargs)
 # In halves, and before all others: together they take longer than any other program.
 foreach half : ['0', '1']
-  test('sim-world-' + half, sim_world_tests, protocol: 'gtest', timeout: 900, priority: 20,
-    env: ['GTEST_TOTAL_SHARDS=2', 'GTEST_SHARD_INDEX=' + half])
+  test('sim-world-' + half, sim_world_tests, protocol: 'gtest', priority: 20,
+    env: ['GTEST_TOTAL_SHARDS=2', 'GTEST_SHARD_INDEX=' + half], suite: 'long')
 endforeach
 subdir('histories')
 subdir('timeline_browser')

@@ -10,7 +10,7 @@ test('store', executable('muster-store-tests',
           'location_test.cpp', 'memory_test.cpp', 'postgres_arrays_test.cpp', 'queue_test.cpp', 'sqlite_test.cpp'),
     objects: store_objects, link_whole: common_store_tests, cpp_args: test_args, override_options: test_units,
     dependencies: store_test_dependencies),
-  protocol: 'gtest', timeout: 120)
+  protocol: 'gtest')
 # postgres.py runs it.
 executable('muster-postgres-tests',
   files('postgres_burst_test.cpp', 'postgres_queue_test.cpp', 'postgres_test.cpp', 'postgres_upgrade_test.cpp'),

@@ -7,5 +7,4 @@ test('threads', executable('muster-threads-tests',
         'local_threads.cpp', 'pause_threads.cpp', 'shard_group_threads.cpp', 'transport_threads.cpp', 'worker_threads.cpp',
         'direct_send_threads.cpp', 'fork_threads.cpp', 'signal_threads.cpp', 'coroutine_threads.cpp',
         '../net/spawn_blocking_test.cpp'),
-  objects: muster_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_runtime, muster_sharding, gtest, gmock, threads]),
-  timeout: 300)
+  objects: muster_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_runtime, muster_sharding, gtest, gmock, threads]), suite: 'long')

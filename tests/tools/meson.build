@@ -12,4 +12,4 @@ tools_tests = executable('muster-tools-tests',
         '../../src/tools/muster/views.cpp', '../../src/tools/muster/waiting.cpp',
         '../../src/tools/muster_sim/options.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_config_text, muster_platform, boost_json, cli11, instrumented_gtest, gmock, threads])
-test('tools', tools_tests, protocol: 'gtest', timeout: 60)
+test('tools', tools_tests, protocol: 'gtest')

@@ -6,4 +6,4 @@ test('topics', executable('muster-topic-tests',
       'unreachable_member_test.cpp', 'site_cut_test.cpp', 'topic_warnings_test.cpp'),
     objects: world_objects, cpp_args: test_args, override_options: test_units,
     dependencies: [node_world, muster_runtime, gmock, threads, gtest]),
-  protocol: 'gtest', suite: 'topics', timeout: 240)
+  protocol: 'gtest', suite: 'topics')

@@ -15,7 +15,7 @@ transport_tests = executable('muster-transport-tests',
         'claim_check_test.cpp', 'credential_rights_test.cpp', 'renewal_test.cpp', 'same_host_test.cpp',
         'silent_handshake_test.cpp', 'tls_test.cpp', 'deadlines_test.cpp'),
   objects: transport_objects, link_with: transport_harness, kwargs: transport_test_kwargs)
-test('transport', transport_tests, protocol: 'gtest', suite: ['transport', 'waits'], timeout: 600, priority: 30)
+test('transport', transport_tests, suite: ['transport', 'waits'], priority: 30, is_parallel: false)
 # Counts what operator new gives, for the whole program.
 allocation_tests = executable('muster-allocation-tests',
   files('../../bench/allocations.cpp', 'allocations_test.cpp'), objects: transport_objects, link_with: transport_harness, kwargs: transport_test_kwargs)
@@ -24,7 +24,7 @@ transport_loop_tests = executable('muster-transport-loop-tests',
   files('loops/budgets_test.cpp', 'loops/connections_test.cpp', 'loops/delivery_test.cpp', 'loops/tls_test.cpp',
         'loops/values_test.cpp', 'loops/service_frames_test.cpp', '../tls/pki.cpp'),
   objects: transport_objects, link_with: transport_harness, kwargs: transport_test_kwargs)
-test('transport-loops', transport_loop_tests, protocol: 'gtest', suite: ['transport', 'waits'], timeout: 300)
+test('transport-loops', transport_loop_tests, suite: ['transport', 'waits'], is_parallel: false)
 # The room of values: no Runtime, no sockets, no real time.
 link_tests = executable('muster-link-tests',
   files('link/accepted_link_test.cpp', 'link/both_ways_test.cpp', 'link/claims_test.cpp', 'link/credit_test.cpp', 'link/dialled_link_test.cpp',

@@ -9,4 +9,4 @@ executable('muster-histories', files('batch.cpp', 'enumeration.cpp', 'main.cpp')
   objects: world_objects, dependencies: [history_player, plain_gtest, pch['tests']], kwargs: history_kwargs)
 test('sim-histories', executable('muster-history-tests', files('known_histories_test.cpp', 'second_cluster_test.cpp'),
     objects: world_objects, cpp_args: test_args, dependencies: [history_player, gtest]),
-  protocol: 'gtest', timeout: 300)
+  protocol: 'gtest', suite: 'long')
