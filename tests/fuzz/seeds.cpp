@@ -99,6 +99,8 @@ int main(int argc, char** argv) {
         // Each side of a connection: a handshake, and what a peer may say behind it.
         auto hello = samples::hello();
         hello.features = features_required;
+        const Hello of_side_channel = hello;
+        hello.lane = 0; // only the main link has sessions and proofs
         HelloReply reply;
         reply.answer = HelloAccepted{muster::wire_version_max, features_required};
         reply.cluster_name = hello.cluster_name;
@@ -107,6 +109,8 @@ int main(int argc, char** argv) {
         const Bytes goodbye = body_of(Goodbye{GoodbyeReason::Stopping, {}});
         const std::vector<Bytes> dialled{body_of(reply), goodbye};
         links.push_back(muster::transport::fuzz::link_script_of(true, dialled));
+        const std::vector<Bytes> aside{body_of(of_side_channel), messages.front(), goodbye};
+        links.push_back(muster::transport::fuzz::link_script_of(false, aside));
         for (const Bytes& message : messages) {
             const std::vector<Bytes> accepted{body_of(hello), message, goodbye};
             links.push_back(muster::transport::fuzz::link_script_of(false, accepted));
@@ -162,7 +166,7 @@ int main(int argc, char** argv) {
              std::vector<SessionFrame>{Resume{{}, 1, 1}, resumed, Ack{Lane::Reply, {6, 6, 1, 1000}},
                                        PauseRule{PauseRule::Effect::Paused, true, "/user/"}, ApplyRules{},
                                        IntakeClosing{}, TellsSent{}, Shapes{0, declared}, segment}) {
-            Bytes bytes(session_frame_bytes_max);
+            Bytes bytes(session_frame_bytes_max + declared.size());
             session.emplace_back(bytes.data() + frame_header_bytes, write_session_frame(bytes.data(), frame));
         }
         links.push_back(muster::transport::fuzz::link_script_of(false, session));
