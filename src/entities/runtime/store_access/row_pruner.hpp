@@ -10,7 +10,7 @@
 namespace muster::sharding {
 
 /// Logs why the store has refused a scan or a deletion. The poll reports a store that is only away or busy.
-void report_failed_pruning(const NodeServices& node, const std::string& type, const Error& why);
+void report_failed_pruning(const NodeInternals& node, const std::string& type, const Error& why);
 
 /// For the shards of one loop, on its thread.
 class RowPruner {
