@@ -155,7 +155,8 @@ struct Careless : Actor<Careless, Add, Do, DoBeside, Later> {
 
 TEST_F(StateShapes, ATurnOfAPlainActorThatWouldLoseThemFailsAndIsUndone) {
     options.store = nullptr;
-    ASSERT_TRUE(set(deploy<Wallet<Appended>>(), "ada"));
+    const auto newer = deploy<Wallet<Appended>>();
+    ASSERT_TRUE(set(newer, "ada"));
     const auto older = deploy<Careless>();
     ASSERT_TRUE(set(older, "500") && set(older, "line"));
     const auto would_lose = FailsWith(Errc::mismatch, HasSubstr("state.lines"));
@@ -171,7 +172,8 @@ TEST_F(StateShapes, ATurnOfAPlainActorThatWouldLoseThemFailsAndIsUndone) {
 
 TEST_F(StateShapes, SaveIntervalStoresOnlyTheTurnsThatKeepThem) {
     options.save_interval = 5s;
-    ASSERT_TRUE(set(deploy<Wallet<Appended>>(), "ada"));
+    const auto newer = deploy<Wallet<Appended>>();
+    ASSERT_TRUE(set(newer, "ada"));
     const auto older = deploy<Careless>();
     ASSERT_TRUE(set(older, "500"));
     EXPECT_FALSE(set(older, "count"));
