@@ -176,6 +176,7 @@ TEST(OwnershipLease, SurvivesTheDeathOfBothRelaysBeforeItIsDetected) {
     LeaseCluster cluster{5, [](std::size_t, RemoteAdapterConfig& config) {
                              config.daemon.cluster.failure_detector = FailureDetectorSettings::wan();
                              config.daemon.cluster.failure_detector.acceptable_heartbeat_pause = 10s;
+                             config.daemon.cluster.failure_detector.alone_after = 12s;
                          }};
     cluster.hold_all();
     cluster.world.power_off(0);
