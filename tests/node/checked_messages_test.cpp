@@ -203,6 +203,7 @@ TEST_F(CheckedMessages, ATellThatOutlastsItsSenderInAMailboxIsStillChecked) {
 
 /// The peer runs this code, so it would refuse the tell if it had got a declaration.
 TEST_F(CheckedMessages, ThePreviousReleaseGetsNoDeclarationsAndItsTellsArrive) {
+    options.check = false; // the world does not know the older peer
     start(2);
     OlderPeer older{*world, options.config, wire::feature_release_0_15};
     TypedNode there{older.node};

@@ -222,13 +222,12 @@ TEST_F(ShapeDirectories, ADamagedLogIsRefusedOrJudgedAndLeavesNoMemory) {
     EXPECT_GT(refused, 0);
 }
 
-TEST(ShapeDirectories, ATypeThatStartsAgainGetsTheSameAliasForEachKey) {
-    Party node{1};
+TEST_F(ShapeDirectories, ATypeThatStartsAgainGetsTheSameAliasForEachKey) {
     const detail::MessageType& order = detail::message_type<Order>;
-    const detail::MessageType* const first = &node.shapes.alias(order, "a");
-    EXPECT_EQ(&node.shapes.alias(order, "a"), first);
-    EXPECT_NE(&node.shapes.alias(order, "b"), first);
-    EXPECT_NE(&node.shapes.alias(detail::message_type<LongerOrder>, "a"), first);
+    const detail::MessageType* const first = &writer.shapes.alias(order, "a");
+    EXPECT_EQ(&writer.shapes.alias(order, "a"), first);
+    EXPECT_NE(&writer.shapes.alias(order, "b"), first);
+    EXPECT_NE(&writer.shapes.alias(detail::message_type<LongerOrder>, "a"), first);
     EXPECT_EQ(first->shape(), order.shape());
 }
 

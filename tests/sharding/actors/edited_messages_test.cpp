@@ -137,18 +137,17 @@ TEST_F(EditedMessages, ATimerThatMovesRunsOnlyWhereItFits) {
 /// The key stays on its old host until its turn ends, and the new owner relays its messages there.
 TEST_F(EditedMessages, AMessageThatIsRelayedToAHostOfAnotherBuildIsChecked) {
     options.count = 1;
-    const auto old_host = host<Cashier<Amount>>();
-    ASSERT_TRUE(world.run_until([&] { return old_host.group().runs(0); }));
-    const auto new_host = host<Cashier<EditedAmount>>();
-    ASSERT_TRUE(old_host.group().runs(0));
-    ASSERT_TRUE(old_host.tell("a", Linger{}));
+    const auto asked = host<Cashier<EditedAmount>>();
+    const auto holder = host<Cashier<Amount>>();
+    ASSERT_TRUE(world.run_until([&] { return holder.group().runs(0); }));
+    ASSERT_TRUE(holder.tell("a", Linger{}));
     run_for(10ms);
-    world[0].daemon().leave();
-    ASSERT_TRUE(world.run_until([&] { return new_host.group().runs(0); }));
-    EXPECT_THAT(pay(new_host), FailsWith(Errc::mismatch, AllOf(HasSubstr("pay.amount."), names_move(1, 0),
-                                                               HasSubstr("the ask has not run"))));
+    world[1].daemon().leave();
+    ASSERT_TRUE(world.run_until([&] { return asked.group().runs(0); }));
+    EXPECT_THAT(pay(asked), FailsWith(Errc::mismatch, AllOf(HasSubstr("pay.amount."), names_move(0, 1),
+                                                            HasSubstr("the ask has not run"))));
     EXPECT_THAT(paid, IsEmpty());
-    EXPECT_THAT(dead, ElementsAre("pay from " + world.address_of(1).host_port()));
+    EXPECT_THAT(dead, ElementsAre("pay from " + world.address_of(0).host_port()));
 }
 
 TEST_F(EditedMessages, ASubscriptionQueuesOnlyThePublicationsThatFit) {
