@@ -99,14 +99,12 @@ void ActorHost::receive(Shard shard, std::string_view key, const Delivery& messa
         activate(shard);
     if (message.manifest() == return_manifest) [[unlikely]]
         return borrower_.on_return(find_or_wake(hosted, key), message);
-    if (key.empty()) [[unlikely]] {
-        if (message.manifest() == prune_manifest) return prune(shard, message);
-        if (message.manifest() == detail::list_keys_manifest)
-            if (const auto parts = split_chain(message.text()))
-                return list_keys(context(), parts->payload, message.responder());
-    }
+    if (key.empty() && message.manifest() == detail::list_keys_manifest) [[unlikely]]
+        if (const auto parts = split_chain(message.text()))
+            return list_keys(context(), parts->payload, message.responder());
     EntityTable::Slot* const slot = hosted.table->find(key);
     if (!slot) [[unlikely]] {
+        if (message.manifest() == prune_manifest) return prune(shard, message);
         if (message.manifest() == room_manifest)
             return static_cast<void>(message.reply({.manifest = reply_manifest}));
         if (starts().evicts() ? message.is_question() && starts().is_stuck()

@@ -177,11 +177,15 @@ def roll_back_after_pruning(c, database):
         for host in hosts:
             replace_stored(lists, host)
 
-    lists.client.call("add", keys=keys, item=1)
-    lists.client.call("erase", keys=keys)
-    # The old host leaves the poll to a new one, because it restarts last.
+    def add_and_erase():
+        lists.client.call("add", keys=keys, item=1)
+        lists.client.call("erase", keys=keys)
+
+    add_and_erase()
+    # The old host leaves the poll to a new one, because it restarts last. A sweep may begin while it is away.
     replace(new, 2, 0, 3)
     replace(old, 1)
+    add_and_erase()
     time.sleep(7)  # more than the pause between two rounds, since nothing is to happen
     assert erased_rows() == len(keys), "rows were pruned beside a host of the previous release"
     replace(new, 1)

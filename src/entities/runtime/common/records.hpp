@@ -36,7 +36,7 @@ void serialize_fields(Archive& archive, Fields&... fields) {
 inline constexpr std::string_view room_manifest = "muster.room";
 inline constexpr std::string_view wake_manifest = "muster.wake";
 inline constexpr std::string_view return_manifest = "muster.return";
-// Routed to a shard, with an empty key.
+// Routed to a shard, with a made-up key.
 inline constexpr std::string_view prune_manifest = "muster.prune";
 // Sent to a node's control path.
 inline constexpr std::string_view busy_manifest = "busy";

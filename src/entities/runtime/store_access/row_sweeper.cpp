@@ -21,6 +21,15 @@ constexpr std::chrono::seconds pause_between_rounds{5};
 /// After a round that has deleted so many rows, the next one makes no pause.
 constexpr std::uint64_t backlog_rows_min = 1000;
 
+/// A key of the shard that no entity has. The shard may move to a host of 0.14.0 while an offer is under way.
+/// That host rejects the offer, but would crash if its key belonged to another shard.
+std::string key_of_offers(Shard shard, std::size_t shard_count) {
+    for (std::uint64_t number = 0;; ++number)
+        if (std::string key = std::string{prune_manifest} + ' ' + std::to_string(number);
+            shard_of_key(key, shard_count) == shard)
+            return key;
+}
+
 } // namespace
 
 template <class Page>
@@ -128,7 +137,7 @@ PruneRequest RowSweeper::take_request(std::vector<UnusedRow>& rows) {
 
 /// The rows of an offer that fails are found again in the next lap.
 void RowSweeper::offer_next() {
-    if (!may_sweep_ || !group_->core()) return abandon_round();
+    if (!may_sweep_ || !group_->core() || !do_all_hosts_prune()) return abandon_round();
     const auto on_reply = [](RowSweeper& self, const result<Answer>& answer) {
         self.is_waiting_ = false;
         if (answer)
@@ -145,7 +154,8 @@ void RowSweeper::offer_next() {
 
         is_waiting_ = true;
         const std::string payload = encode_record(request);
-        return group_->router().ask(shard, {}, {.manifest = prune_manifest, .payload = payload_of(payload)},
+        return group_->router().ask(shard, key_of_offers(shard, group_->options().count),
+                                    {.manifest = prune_manifest, .payload = payload_of(payload)},
                                     offer_timeout,
                                     node_loop_asker(group_->node(), weak_from_this(), on_reply));
     }
