@@ -573,7 +573,7 @@ TEST_F(DurableNodes, AnErasedEntityStartsForASendOrAReminderButNotForAReplyThatE
     add_journals(1);
     ASSERT_TRUE(write("a", "erase", "first") && write("b", "remind") && write("b", "erase"));
     run_for(61min + 30s);
-    EXPECT_THAT(store->row({"test", "default", "probes"}, "a").value().reminders, ElementsAre());
+    EXPECT_FALSE(store->row({"test", "default", "probes"}, "a")) << "a kept reply would keep the row";
     EXPECT_EQ(started, "ab");
     run_for(1min);
     EXPECT_EQ(started, "abba");

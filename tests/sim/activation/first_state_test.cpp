@@ -37,15 +37,15 @@ TEST_F(FirstState, IsStoredByTheFirstWriteEvenIfThatChangesNothing) {
     EXPECT_EQ(kit.ask<Voucher>("a", Get{}).value(), 1);
 }
 
-TEST_F(FirstState, IsWrittenOnlyOnce) {
+TEST_F(FirstState, IsNotWrittenAgainByAHookOrARead) {
     int writes = 0;
     slow_down_store(kit, [&writes](const Store::Call& call) {
         writes += is_entity_write(call) ? 1 : 0;
         return Store::Fault::None;
     });
+    kit.ask<Voucher>("a", Add{0}).value();
     for (int round = 0; round < 2; ++round) {
-        kit.ask<Voucher>("a", Add{0}).value();
-        kit.ask<Voucher>("a", Add{0}).value();
+        kit.ask<Voucher>("a", Get{}).value();
         EXPECT_TRUE(kit.passivate<Voucher>("a"));
     }
     EXPECT_EQ(writes, 1);

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <muster/sharding/entity_store.hpp>
+#include <optional>
 
 namespace muster::sharding {
 
@@ -27,6 +28,7 @@ public:
 
 private:
     const ActorContext& context_;
+    std::optional<Instant> first_offer_at_;
     std::map<Shard, KeyFence> floors_; ///< they outlast a move, since a lent key may still be loading
 };
 

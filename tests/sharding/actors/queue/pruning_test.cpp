@@ -101,6 +101,19 @@ TEST_F(PruningOnThreeNodes, AKeyThatWasOnlyReadKeepsItsRowUntilItsHostCrashes) {
     EXPECT_TRUE(kit.world().run_until([this] { return !has_row("a"); }, 90s));
 }
 
+TEST_F(Pruning, AnEarlierGenerationLosesItsErasedKeysAtOnceAndItsMereClaimsLater) {
+    const auto direct = kit.store().another_client();
+    for (const char* key : {"claimed", "erased"})
+        direct->load({scope, key, {}}, [](const result<StoredState>& loaded) { EXPECT_TRUE(loaded); });
+    direct->erase({scope, "erased", {}}, 1, [](const result<void>& erased) { EXPECT_TRUE(erased); });
+    start();
+    kit.advance(1min);
+    EXPECT_FALSE(has_row("erased"));
+    EXPECT_TRUE(has_row("claimed"));
+    kit.advance(5min);
+    EXPECT_FALSE(has_row("claimed"));
+}
+
 TEST_F(PruningOnThreeNodes, AKeyThatWasHandedOverKeepsItsRow) {
     start();
     ASSERT_EQ(read("a"), "");
@@ -221,8 +234,8 @@ TEST_F(PruningOnThreeNodes, AStateIsNotHandedOverToTheRowOfAnotherLifeWithItsVer
 /// It tells why it has started.
 struct Witness : DurableActor<Witness, Append, Read> {
     void on_start(StartReason reason) { has_moved = reason == StartReason::Moved; }
-    std::uint64_t on(const Append& /*message*/) {
-        erase();
+    std::uint64_t on(const Append& append) {
+        if (append.text == "!") erase();
         return 0;
     }
     std::string on(Read /*message*/) const { return has_moved ? "moved" : "new"; }
@@ -232,9 +245,10 @@ struct Witness : DurableActor<Witness, Append, Read> {
 
 TEST_F(PruningOnThreeNodes, AnErasedKeyThatIsOnlyReadStillMoves) {
     kit.start<Witness>({.name = scope->type});
-    ASSERT_TRUE(kit.ask<Witness>("a", Append{}));
+    // A host that has written no state hands none over.
+    for (const char* text : {"1", "!"}) ASSERT_TRUE(kit.ask<Witness>("a", Append{text}));
     ASSERT_EQ(kit.ask<Witness>("a", Read{}).value(), "new");
-    ASSERT_EQ(row("a").stored.version, 1U);
+    ASSERT_EQ(row("a").stored.version, 2U);
     const std::size_t host = kit.host_of<Witness>("a");
     kit.world().leave(host);
     ASSERT_TRUE(kit.world().run_until([&] { return !kit.world()[host].running(); }, 30s));
