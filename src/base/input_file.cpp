@@ -54,6 +54,13 @@ std::size_t InputFile::room_for(std::size_t bytes_max) const noexcept {
 }
 
 result<std::size_t> InputFile::read(std::span<std::byte> room, std::size_t bytes_max) const {
+    if (std::cmp_greater(status_.st_size, bytes_max))
+        return Error{
+            Errc::too_large,
+            subject_,
+            fmt::format("the file has {} bytes, but only {} are allowed", status_.st_size, bytes_max),
+            {}};
+
     std::size_t size = 0;
     while (size < room.size()) {
         const std::span<std::byte> rest = room.subspan(size);
@@ -62,7 +69,7 @@ result<std::size_t> InputFile::read(std::span<std::byte> room, std::size_t bytes
         if (count == 0) break;
         size += static_cast<std::size_t>(count);
     }
-    if (size > bytes_max)
+    if (size > bytes_max) // a pipe has no size beforehand
         return Error{
             Errc::too_large, subject_, fmt::format("the file may have at most {} bytes", bytes_max), {}};
     if (kind_ == FileKind::Any) return size;

@@ -149,7 +149,8 @@ TEST_F(CredentialFiles, SecretsNeedAnIdAndThirtyTwoBytes) {
     EXPECT_THAT(error_of_secrets("a " + good + "\na " + good),
                 testing::AllOf(HasSubstr("line 2"), HasSubstr("duplicate secret id")));
     EXPECT_THAT(error_of_secrets("a " + good + "x"), HasSubstr("hexadecimal"));
-    EXPECT_THAT(error_of_secrets(std::string(40, '\xff')), HasSubstr("printable"));
+    EXPECT_THAT(error_of_secrets(std::string(40, '\xff')), HasSubstr("not UTF-8"));
+    EXPECT_THAT(error_of_secrets(std::string(40, '\x01')), HasSubstr("printable"));
 }
 
 TEST_F(CredentialFiles, ErrorsShowNoSecret) {

@@ -60,7 +60,8 @@ TEST(ArchiveSafety, TextThatIsNotUtf8IsRefused) {
     expect_refused<std::string>("04f4908080", "UTF-8");
     expect_refused<std::string>("01c3", "UTF-8");
     expect_refused<char32_t>("c080", "UTF-8");
-    expect_refused<char32_t>("ff", "needed here");
+    expect_refused<char32_t>("ff", "UTF-8");
+    expect_refused<char32_t>("f09f", "needed here");
     expect_refused<char32_t>("eda080", "UTF-8");
 }
 
