@@ -300,7 +300,7 @@ constexpr LogRow entities_log_codes[] = {
      "the store did not list the due reminders, so they are late"},
     {{"sharding.rows.prune_failed"},
      "warning",
-     "the store has refused to delete the rows of erased keys of the type `name`; `error` says why"},
+     "the store has refused to list or delete the rows of erased keys of the type `name`; `error` says why"},
     {{"sharding.store.odd_location"},
      "warning",
      "the location given to `open_entity_store()` is probably a mistake; always on stderr"},
