@@ -150,7 +150,7 @@ TEST_F(CredentialFiles, SecretsNeedAnIdAndThirtyTwoBytes) {
                 testing::AllOf(HasSubstr("line 2"), HasSubstr("duplicate secret id")));
     EXPECT_THAT(error_of_secrets("a " + good + "x"), HasSubstr("hexadecimal"));
     EXPECT_THAT(error_of_secrets(std::string(40, '\xff')), HasSubstr("not UTF-8"));
-    EXPECT_THAT(error_of_secrets(std::string(40, '\x01')), HasSubstr("printable"));
+    EXPECT_THAT(error_of_secrets("\xc3\xa9 " + good), HasSubstr("printable"));
 }
 
 TEST_F(CredentialFiles, ErrorsShowNoSecret) {
