@@ -125,6 +125,16 @@ TEST_F(CheckedMessages, TheFirstTellIsCheckedOnEveryPath) {
     EXPECT_EQ((*world)[0].runtime->metrics().value("node.messages.dropped.misfit"), 4);
 }
 
+/// A reader parses all that has arrived before it delivers, so only small reads show the order of the frames.
+TEST_F(CheckedMessages, ADeclarationThatArrivesInPiecesPrecedesItsTell) {
+    options.network.window_bytes = 32;
+    start(2);
+    serve<EditedOrder>(0);
+    tell(1, at(0), OldOrder{});
+    EXPECT_THAT(handled, IsEmpty());
+    EXPECT_THAT(dead, ElementsAre("order"));
+}
+
 TEST_F(CheckedMessages, AnAskThatDoesNotFitCallsNoCoroutine) {
     start(2);
     const auto echo = [this](const EditedOrder& order) -> boost::asio::awaitable<EditedOrder> {
