@@ -116,11 +116,13 @@ std::string noise(std::size_t size, std::uint32_t seed);
 /// Returns once `condition` holds, and throws if it never does.
 void eventually(const std::function<bool()>& condition);
 
+// NOLINTBEGIN(readability-identifier-naming): matchers are named as those of GoogleTest
 MATCHER(Succeeds, "") { return arg.has_value(); }
 MATCHER(IsFenced, "") { return !arg && arg.error() == Errc::fenced; }
 MATCHER_P2(FailsWith, code, text, "") {
     return !arg && arg.error() == code && arg.error().message().find(text) != std::string::npos;
 }
+// NOLINTEND(readability-identifier-naming)
 
 /// A Database whose batches a test sees, delays or disturbs.
 class Intercepted final : public Database {

@@ -299,7 +299,8 @@ TEST(UnknownFields, RemovalsAmongEqualElementsKeepTheRightOnesOrAreNamed) {
         std::vector<NewLine> lines(2 + random() % 10);
         for (std::size_t i = 0; i < lines.size(); ++i)
             lines[i] = {static_cast<long>(random() % 4), std::to_string(i)};
-        const std::uint64_t removed = random() & random();
+        std::uint64_t removed = random();
+        removed &= random();
         const auto remove = [removed](auto& all) {
             for (std::size_t i = all.size(); i-- > 0;)
                 if (((removed >> i) & 1U) != 0) all.erase(all.begin() + static_cast<std::ptrdiff_t>(i));
