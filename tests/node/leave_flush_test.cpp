@@ -105,6 +105,17 @@ protected:
         for (int i = 0; i < 1200; ++i) ASSERT_EQ(proxy->tell(0, "", text("x")), TellResult::Queued);
         ASSERT_TRUE(world->run_until([this] { return handled > 0; }, 30s));
     }
+    /// The leaver keeps the receiver's asks.
+    void ask_leaver(int count, std::vector<Responder>& asks) {
+        node(leaver)
+            .receive("/user/files", [&asks](const Delivery& ask) { asks.push_back(ask.responder()); })
+            .value()
+            .detach();
+        for (int i = 0; i < count; ++i)
+            node(receiver).async_ask(node(leaver).actor("/user/files"), {}, 60s,
+                                     [this](const result<Answer>& answer) { handled += answer ? 1 : 0; });
+        world->run_for(1s);
+    }
     void leave() {
         const Instant began = world->now();
         node(leaver).add_shutdown_task(ShutdownPhase::ClusterExitingDone, "test",
@@ -197,14 +208,7 @@ TEST_P(FlushOnLeave, DeliversRepliesThatWaitedForRoom) {
     options.config.daemon.reply_timeout = 60s;
     start();
     std::vector<Responder> asks;
-    node(leaver)
-        .receive("/user/files", [&](const Delivery& ask) { asks.push_back(ask.responder()); })
-        .value()
-        .detach();
-    for (int i = 0; i < 80; ++i)
-        node(receiver).async_ask(node(leaver).actor("/user/files"), {}, 60s,
-                                 [this](const result<Answer>& answer) { handled += answer ? 1 : 0; });
-    world->run_for(1s);
+    ask_leaver(80, asks);
     const std::string file(20'000, 'x');
     for (Responder& ask : asks) static_cast<void>(ask.reply(text(file)));
     asks.clear();
@@ -381,6 +385,50 @@ TEST_P(FlushOnLeave, IgnoresTellsToAMemberThatHasLeftBefore) {
     leave();
     EXPECT_EQ(error, "");
     EXPECT_LT(stayed, 1s);
+}
+
+TEST_P(FlushOnLeave, IgnoresRepliesToAMemberThatHasLeftMeanwhile) {
+    start();
+    std::vector<Responder> asks;
+    ask_leaver(4, asks);
+    const auto reply_late = [&](UniqueFunction<void()> done) {
+        world->leave(receiver);
+        world->after(1s, [&, done = std::move(done)]() mutable {
+            EXPECT_FALSE((*world)[receiver].running());
+            for (Responder& ask : asks) static_cast<void>(ask.reply(text("late")));
+            done();
+        });
+    };
+    node(leaver).add_shutdown_task(ShutdownPhase::ClusterShardingShutdownRegion, "reply", reply_late);
+    leave();
+    EXPECT_EQ(error, "");
+    EXPECT_EQ(unconfirmed, 4U);
+    EXPECT_LT(stayed, 1500ms);
+}
+
+TEST_P(FlushOnLeave, SucceedsIfAnAskerLeavesDuringTheWaitForItsReplies) {
+    options.links.bytes_per_second = 200'000;
+    start();
+    std::vector<Responder> asks;
+    ask_leaver(80, asks);
+    const std::string file(20'000, 'x');
+    for (Responder& ask : asks) static_cast<void>(ask.reply(text(file)));
+    world->after(1s, [this] { world->leave(receiver); });
+    leave();
+    EXPECT_EQ(error, "");
+    EXPECT_GT(unconfirmed, 0U);
+}
+
+TEST_P(FlushOnLeave, CountsTheRepliesToAMemberThatStays) {
+    options.links.bytes_per_second = 200'000;
+    start();
+    std::vector<Responder> asks;
+    ask_leaver(80, asks);
+    const std::string file(20'000, 'x');
+    for (Responder& ask : asks) static_cast<void>(ask.reply(text(file)));
+    detail::set_exit_deadline(node(leaver), world->now() + 4s);
+    leave();
+    expect_number_of_unconfirmed(80);
 }
 
 TEST_P(FlushOnLeave, CountsTellsToANewMemberAtTheAddressOfARemovedOne) {
