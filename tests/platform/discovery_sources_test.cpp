@@ -99,7 +99,7 @@ TEST_F(DiscoverySource, AMissingMalformedHugeOrEndlessFileIsAShortError) {
              {"\xFF\xFE#", "not UTF-8"},
              {std::string(100'000, '\0') + ":1", "use HOST:PORT"},
              {many, "at most 4096 nodes"},
-             {std::string(2'000'000, '#'), "at most 1048576 bytes"}}) {
+             {std::string(2'000'000, '#'), "only 1048576 are allowed"}}) {
         write(text);
         const std::string message = look_up("file:" + file).error().message();
         EXPECT_THAT(message, AllOf(HasSubstr(file), HasSubstr(cause)));

@@ -141,7 +141,7 @@ TEST_F(BothKinds, HaveAChainThatPeersTakeOrSayWhyNot) {
     };
     EXPECT_EQ(with_names(1000), "it is good");
     EXPECT_THAT(with_names(1500), testing::AllOf(HasSubstr("many.pem"), HasSubstr("fewer names")));
-    EXPECT_THAT(with_names(10'000), testing::AllOf(HasSubstr("many.pem"), HasSubstr("at most 65536 bytes")));
+    EXPECT_THAT(with_names(10'000), testing::AllOf(HasSubstr("many.pem"), HasSubstr("65536 are allowed")));
 }
 
 } // namespace muster::test
