@@ -225,8 +225,9 @@ TEST_F(ExpectAll, AReplyWithoutAStandingConfirmsNothing) {
     launch(2, expecting_all());
     launch(1, not_voting());
     EXPECT_TRUE(stays_without_bootstrap());
-    EXPECT_EQ(nodes_of(wait_of(0).nodes), Model::addresses_of({2}));
-    EXPECT_FALSE(force(0, {}));
+    const ForcedBootstrap forced = force(0, {}).value();
+    EXPECT_FALSE(forced.is_formed);
+    EXPECT_EQ(nodes_of(forced.silent), Model::addresses_of({2}));
 
     model.filter = nullptr;
     EXPECT_TRUE(becomes_whole());
