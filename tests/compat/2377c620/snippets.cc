@@ -22,7 +22,6 @@
 extern std::shared_ptr<muster::EntityStore> store;
 using namespace std::chrono_literals;
 
-#line 95 "src/doc/guide/actor-systems.md"
 struct Resize {
     std::uint32_t width = 0;
 };
@@ -34,7 +33,6 @@ boost::asio::awaitable<void> block_6(muster::ClusterRemoteAdapter& node, muster:
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 103 "src/doc/guide/actor-systems.md"
 const auto codec = std::make_shared<muster::wire::Codec>();
 codec->add<Resize>("resize").value();
 
@@ -54,7 +52,6 @@ const auto receive = [codec](std::string_view manifest, std::span<const std::byt
 }
 }
 
-#line 128 "src/doc/guide/actor-systems.md"
 class Holds { // one for each actor
 public:
     using Gate = std::shared_ptr<muster::DeliveryGate>;
@@ -99,7 +96,6 @@ boost::asio::awaitable<void> block_10(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 219 "src/doc/guide/actor-systems.md"
 const muster::ActorAddress self = muster::ActorAddress::of_incarnation(node.unique_address(), "/user/17").value();
 node.tell(to, {.sender_path = self.text()}); // replies reach this process only
     co_return;
@@ -107,7 +103,6 @@ node.tell(to, {.sender_path = self.text()}); // replies reach this process only
 }
 }
 
-#line 20 "src/doc/guide/cluster.md"
 #include <boost/asio.hpp>
 #include <iostream>
 #include <map>
@@ -201,7 +196,6 @@ int main_11(int argc, char** argv) {
                                        [&](muster::config::Service& service) { return run_quota(service, client_port); });
 }
 
-#line 25 "src/doc/guide/configuration.md"
 #include <boost/asio/use_future.hpp>
 #include <set>
 #include <thread>
@@ -238,7 +232,6 @@ boost::asio::awaitable<void> block_14(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 93 "src/doc/guide/configuration.md"
 std::chrono::milliseconds batch_window = 50ms;
 muster::config::Program program{.defaults = {{"cluster", "shop"}}, .takes_arguments = true, .release_defaults = "0.14"};
 program.settings.add("batch-window", muster::config::duration(batch_window), "Time to collect a batch.").reloadable();
@@ -252,7 +245,6 @@ boost::asio::awaitable<void> block_15(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 106 "src/doc/guide/configuration.md"
 muster::Logger& log = runtime.log(); // service.runtime().log()
 log.warning("bank.request.failed", {}, {{"account", "alice"}}); // the code, an optional peer, and the fields
 
@@ -265,7 +257,6 @@ requests.add();
 
 #include <muster/sharding/actors.hpp>
 namespace src_doc_guide_durable_md {
-#line 21 "src/doc/guide/durable.md"
 
 
 struct Pay {
@@ -311,7 +302,6 @@ struct Account : muster::DurableActor<Account, Pay, Credit, Refund, GetBalance> 
 }
 
 namespace src_doc_guide_durable_md {
-#line 143 "src/doc/guide/durable.md"
 struct Interest {
     static constexpr auto manifest = "interest";
 };
@@ -332,7 +322,6 @@ struct Savings : muster::DurableActor<Savings, OpenSavings, Interest> {
 
 #include <muster/sharding/actors.hpp>
 namespace src_doc_guide_entities_md {
-#line 9 "src/doc/guide/entities.md"
 
 
 struct Score {
@@ -362,7 +351,6 @@ boost::asio::awaitable<void> block_19(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 34 "src/doc/guide/entities.md"
 auto players = muster::Actors<Player>::start(
     node, {.name = "players", .placement = muster::ShardPlacement::Balanced, .asks_expire = true}).value();
 players.tell("alice", Score{5}).value();
@@ -374,7 +362,6 @@ players.tell("alice", Score{5}).value();
 #include <boost/asio/thread_pool.hpp>
 #include <muster/net/spawn_blocking.hpp>
 namespace src_doc_guide_entities_md {
-#line 88 "src/doc/guide/entities.md"
 
 
 using boost::asio::awaitable;
@@ -405,7 +392,6 @@ boost::asio::awaitable<void> block_20(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 114 "src/doc/guide/entities.md"
 const auto pool = std::make_unique<boost::asio::thread_pool>(4); // must outlive `notes`
 const Note::Read read = [&](std::string path) {
     return muster::spawn_blocking(*pool, [path] { return first_line(path); }, boost::asio::use_awaitable);
@@ -421,7 +407,6 @@ boost::asio::awaitable<void> block_21(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 9 "src/doc/guide/membership.md"
 const muster::DaemonSnapshot now = node.snapshot(); // immutable and cheap; any thread
 for (const muster::Member& worker : now.available_members("worker")) std::cout << worker.address().to_string() << '\n'; // by age
 const std::optional<muster::Member> oldest = now.oldest("worker");
@@ -436,7 +421,6 @@ boost::asio::awaitable<void> block_22(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 32 "src/doc/guide/membership.md"
 const std::vector<muster::Member> members = node.snapshot().available_members("worker");
 if (const muster::Member* owner = muster::owner_of("account-4711", members)) // points into `members`; null if that is empty
     std::cout << owner->address().host_port() << '\n';
@@ -450,7 +434,6 @@ boost::asio::awaitable<void> block_23(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 47 "src/doc/guide/membership.md"
 const muster::SubscriptionHandle events = node.events().subscribe(muster::EventCategory::Member, [](const muster::ClusterEvent& event) {
     if (const auto* up = std::get_if<muster::MemberUp>(&event)) std::cout << up->member.address().to_string() << " is Up\n";
 });
@@ -464,7 +447,6 @@ boost::asio::awaitable<void> block_24(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 58 "src/doc/guide/membership.md"
 const auto events = node.events().read(muster::EventCategory::Member);
 while (const auto event = co_await events.next()) std::cout << name_of(*event) << '\n';
     co_return;
@@ -477,7 +459,6 @@ boost::asio::awaitable<void> block_25(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 67 "src/doc/guide/membership.md"
 const auto removals = node.events().subscribe(muster::EventCategory::Member | muster::EventCategory::Shutdown,
                                               [&node, is_stopping = false](const muster::ClusterEvent& event) mutable {
     if (std::holds_alternative<muster::ClusterShuttingDown>(event)) is_stopping = true;
@@ -495,7 +476,6 @@ boost::asio::awaitable<void> block_26(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 82 "src/doc/guide/membership.md"
 node.set_metadata({{"http-port", "8080"}, {"load", "0.4"}}).value(); // keeps other keys; an empty value removes its key
 const muster::MemberMetadata known = node.metadata_of(other.unique_address());
 const auto changes = node.on_metadata([](const muster::MetadataChanged& event) {
@@ -512,7 +492,6 @@ boost::asio::awaitable<void> block_27(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 107 "src/doc/guide/membership.md"
 node.add_shutdown_task(muster::ShutdownPhase::ClusterExiting, "hand-over", [](muster::UniqueFunction<void()> done) {
     done(); // the leave waits for this call, up to the phase's timeout
 });
@@ -523,7 +502,6 @@ co_await node.async_leave(boost::asio::use_awaitable);
 }
 
 namespace src_doc_guide_persistence_md {
-#line 62 "src/doc/guide/persistence.md"
 struct Pay {
     static constexpr auto manifest = "pay";
     using Reply = long;
@@ -551,7 +529,6 @@ struct Account : muster::DurableActor<Account, Pay, Freeze> { // and the other m
 };
 }
 
-#line 13 "src/doc/guide/tells.md"
 struct Greet {
     std::string name;
 };
@@ -563,7 +540,6 @@ boost::asio::awaitable<void> block_30(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 21 "src/doc/guide/tells.md"
 auto types = std::make_shared<muster::wire::Codec>();
 types->add<Greet>("greet").value();
 muster::TypedNode typed{node, types};
@@ -575,7 +551,6 @@ const muster::result<Greet> answer = co_await typed.async_ask<Greet>(to, ada, 2s
 }
 }
 
-#line 44 "src/doc/guide/tells.md"
 class Position {
     friend class boost::serialization::access;
     template <class Archive>
@@ -588,7 +563,6 @@ boost::asio::awaitable<void> block_32(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 58 "src/doc/guide/tells.md"
 const auto greeter = node.receive("/user/greeter", [](const muster::Delivery& request) {
     if (request.manifest() == "text") request.reply(muster::text("hello"));
 }).value();
@@ -602,7 +576,6 @@ boost::asio::awaitable<void> block_33(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 74 "src/doc/guide/tells.md"
 switch (node.tell(to, muster::text("hi"))) { // or {.manifest = "image", .payload = bytes}
 case muster::TellResult::Queued: break; // delivered once and in order, unless the session ends
 case muster::TellResult::Full: break;   // the receiver is behind: wait (async_tell), or drop
@@ -620,7 +593,6 @@ boost::asio::awaitable<void> block_34(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 114 "src/doc/guide/tells.md"
 std::vector<float> samples(1'000'000);
 node.tell(to, muster::zero_copy_tell("samples", std::move(samples))); // or a moved std::string
 
@@ -637,7 +609,6 @@ boost::asio::awaitable<void> block_35(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 131 "src/doc/guide/tells.md"
 node.async_ask(to, muster::text("how are you?"), 2s, [](const muster::result<muster::Answer>& answer) {
     if (answer) std::cout << answer->payload.text() << '\n';
 });
@@ -651,7 +622,6 @@ boost::asio::awaitable<void> block_36(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 147 "src/doc/guide/tells.md"
 const auto bank = node.receive("/user/bank", [](const muster::Delivery& request) {
     request.fail(muster::application_error(402, "the balance is too low"));
 }).value();
@@ -667,7 +637,6 @@ boost::asio::awaitable<void> block_37(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 161 "src/doc/guide/tells.md"
 node.async_ask(to, muster::text("job"), 30s, {.fail_fast = true}, [](const muster::result<muster::Answer>& answer) {
     if (!answer && answer.error() == muster::Errc::unreachable) std::cout << "it has not run, so ask elsewhere\n";
 });
@@ -681,7 +650,6 @@ boost::asio::awaitable<void> block_38(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 178 "src/doc/guide/tells.md"
 auto types = std::make_shared<muster::wire::Codec>();
 types->add<Greet>("greet").value();
 muster::TypedNode typed{node, types};
@@ -699,7 +667,6 @@ boost::asio::awaitable<void> block_39(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 214 "src/doc/guide/tells.md"
 const auto store = node.receive("/user/store", [&](const muster::Delivery& request) -> boost::asio::awaitable<void> {
     co_await runtime.sleep_for(1ms); // stands for a database
     request.reply(muster::text("stored"));
@@ -724,7 +691,6 @@ boost::asio::awaitable<void> block_40(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 235 "src/doc/guide/tells.md"
 boost::asio::thread_pool pool{4};
 const auto files = node.receive("/user/files", [&](const muster::Delivery& request) -> boost::asio::awaitable<void> {
     const auto read_first_line = [path = std::string{request.text()}] { // named: g++ 12 miscompiles a temporary in a co_await
@@ -745,7 +711,6 @@ boost::asio::awaitable<void> block_41(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 270 "src/doc/guide/tells.md"
 boost::asio::thread_pool pool{4};
 const muster::MailboxOptions mailbox{.executor = pool.get_executor(), .tells_max = 1000};
 const auto store = node.receive("/user/store", [](const muster::Delivery& request) {
@@ -761,7 +726,6 @@ boost::asio::awaitable<void> block_42(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 294 "src/doc/guide/tells.md"
 const auto watch = node.watch(to, [](muster::ActorFate fate) {
     if (fate == muster::ActorFate::Ended) std::cout << "it has stopped\n";
 });
@@ -770,7 +734,6 @@ const auto watch = node.watch(to, [](muster::ActorFate fate) {
 }
 }
 
-#line 8 "src/doc/guide/testing.md"
 struct Greeter { // your program on one node
     explicit Greeter(muster::Node& node)
         : inbox(node.receive("/user/greeter", [this](const muster::Delivery&) { ++greeted; }).value()) {}
@@ -783,7 +746,6 @@ boost::asio::awaitable<void> block_44(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 17 "src/doc/guide/testing.md"
 muster::sim::World world{{.seed = 7, .nodes = 5, .config = muster::release_defaults("0.14").value(),
                           .application = muster::sim::each_runs<Greeter>()}};
 world.start_all();
@@ -806,7 +768,6 @@ boost::asio::awaitable<void> block_46(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 9 "src/doc/guide/topics.md"
 auto topics = muster::Topics::start(node).value();
 const auto news = topics.subscribe("news", [](const muster::Delivery& message) {
     std::cout << message.text() << '\n';
@@ -819,7 +780,6 @@ co_await topics.async_publish("news", {}, boost::asio::use_awaitable); // waits 
 }
 
 namespace src_doc_guide_topics_md {
-#line 27 "src/doc/guide/topics.md"
 struct Price {
     static constexpr auto manifest = "price";
     long cents = 0;
@@ -829,7 +789,6 @@ boost::asio::awaitable<void> block_47(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 32 "src/doc/guide/topics.md"
 auto topics = muster::Topics::start(node).value();
 const auto prices = topics.subscribe<Price>("prices").value(); // ignores other manifests
 topics.publish_value("prices", Price{120}).value();
@@ -844,7 +803,6 @@ boost::asio::awaitable<void> block_48(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 54 "src/doc/guide/topics.md"
 auto topics = muster::Topics::start(node).value();
 const auto prices = topics.subscribe("prices", [](const muster::Delivery&) {}).value();
 const muster::result<void> known = co_await topics.async_subscribed("prices", 5s, boost::asio::use_awaitable);
@@ -859,7 +817,6 @@ boost::asio::awaitable<void> block_49(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 117 "src/doc/reference/alternatives.md"
 const muster::TellRoute route = node.route(to.node());
 std::vector<muster::Tell> unsent(100, muster::Tell{.target_path = to.path(), .manifest = "tick"});
 
@@ -878,7 +835,6 @@ boost::asio::awaitable<void> block_50(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 146 "src/doc/reference/alternatives.md"
 std::vector<std::shared_ptr<void>> holds; // clear it, on any thread, when the mailbox has room again
 const auto on_full_mailbox = [&holds](const muster::ReceivedTell& tell) {
     if (tell.gate) holds.push_back((*tell.gate)->hold());
@@ -893,7 +849,6 @@ boost::asio::awaitable<void> block_51(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 185 "src/doc/reference/alternatives.md"
 auto config = muster::release_defaults("0.14").value();
 config.transport.cluster_name = "shop";
 config.transport.listen_host = "0.0.0.0";
@@ -917,7 +872,6 @@ boost::asio::awaitable<void> block_52(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 205 "src/doc/reference/alternatives.md"
 auto ada = muster::start_node(runtime, "demo", "127.0.0.1:2551").value(); // forms the cluster
 auto bob = muster::start_node(runtime, "demo", "127.0.0.1:2552", {"127.0.0.1:2551"}).value(); // joins it
     co_return;
@@ -930,7 +884,6 @@ boost::asio::awaitable<void> block_53(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 216 "src/doc/reference/alternatives.md"
 boost::asio::io_context context;
 const auto hosted = muster::make_runtime(context); // the thread that runs your io_context (epoll)
 const auto own = muster::make_runtime(muster::Backend::Auto).value();
@@ -945,7 +898,6 @@ boost::asio::awaitable<void> block_54(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 229 "src/doc/reference/alternatives.md"
 const auto echo = [](std::unique_ptr<muster::net::Connection> client) -> boost::asio::awaitable<void> {
     for (;;) {
         const muster::result<muster::Slice> bytes = co_await client->receive(); // at least one byte
@@ -976,7 +928,6 @@ for (;;) {
 #include <muster/sharding/actors.hpp>
 #include <muster/store/open.hpp>
 namespace src_doc_reference_alternatives_md {
-#line 279 "src/doc/reference/alternatives.md"
 
 
 
@@ -999,7 +950,6 @@ boost::asio::awaitable<void> block_55(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 297 "src/doc/reference/alternatives.md"
 const auto store = muster::open_entity_store("sqlite:wallets.db").value();
 auto wallets = muster::Actors<Wallet>::start(node, {.name = "wallets", .placement = muster::ShardPlacement::Balanced,
     .idle_timeout = 2min, .store = store, .asks_expire = true}).value();
@@ -1013,7 +963,6 @@ boost::asio::awaitable<void> block_56(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 363 "src/doc/reference/alternatives.md"
 std::string journal;
 const auto writer = muster::Singleton::start(node, {.name = "journal"}, {
     .begin = [&](const muster::ShardStart& start) { journal = start.state; },
@@ -1026,7 +975,6 @@ writer.tell(muster::text("an entry")); // from any node
 }
 }
 
-#line 16 "src/doc/reference/atomr-cluster.md"
 #include <iostream>
 #include <muster/atomr_cluster.hpp>
 
@@ -1070,7 +1018,6 @@ boost::asio::awaitable<void> block_58(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 73 "src/doc/reference/atomr-cluster.md"
 muster::DaemonConfig config;
 config.sbr = muster::SbrSettings{}; // the split-brain resolver, with keep-majority
 config.sbr->failover_after = 3s;    // without it, the resolver waits for 20 s
@@ -1079,7 +1026,6 @@ config.sbr->failover_after = 3s;    // without it, the resolver waits for 20 s
 }
 }
 
-#line 86 "src/doc/reference/atomr-cluster.md"
 #include <iostream>
 #include <map>
 #include <muster/atomr_cluster.hpp>
@@ -1121,7 +1067,6 @@ boost::asio::awaitable<void> block_60(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 262 "src/doc/reference/atomr-cluster.md"
 const auto peer = muster::Address::parse("akka.tcp://Rust@10.0.0.7:2552").value();
 config.atomr.listen_host = "10.0.0.1";
 config.atomr.listen_port = 2552; // not the cluster port
@@ -1142,7 +1087,6 @@ boost::asio::awaitable<void> block_61(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 321 "src/doc/reference/behaviour.md"
 auto topics = muster::Topics::start(node).value();
 const auto bars = topics.make_mailbox("bars", muster::on_worker()).value(); // the name is for the log
 std::vector<muster::Registration> subscriptions;
@@ -1158,7 +1102,6 @@ boost::asio::awaitable<void> block_62(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 375 "src/doc/reference/behaviour.md"
 auto topics = muster::Topics::start(node).value();
 co_await topics.async_publish("prices", {}, {.skip_unreachable = true}, boost::asio::use_awaitable);
     co_return;
@@ -1169,7 +1112,6 @@ co_await topics.async_publish("prices", {}, {.skip_unreachable = true}, boost::a
 #include <boost/describe.hpp>
 #include <boost/json.hpp>
 namespace src_doc_reference_database_md {
-#line 139 "src/doc/reference/database.md"
 
 
 
@@ -1185,7 +1127,6 @@ struct Account : muster::DurableActor<Account> {
 }
 
 namespace src_doc_reference_database_md {
-#line 188 "src/doc/reference/database.md"
 struct Wallet : muster::DurableActor<Wallet> {
     Balance state;
     muster::result<Balance> on_unreadable_state(std::span<const std::byte> bytes) {
@@ -1196,7 +1137,6 @@ struct Wallet : muster::DurableActor<Wallet> {
 };
 }
 
-#line 54 "src/doc/reference/discovery.md"
 #include <muster/platform/discovery.hpp>
 
 void use_discovery(muster::RemoteAdapterConfig& config) { // before Node::start
@@ -1209,7 +1149,6 @@ boost::asio::awaitable<void> block_67(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 14 "src/doc/reference/downing.md"
 auto config = muster::release_defaults("0.14").value();
 config.daemon.sbr->stable_after = 10s;         // decide after this long without changes; default 20 s
 config.daemon.sbr->strategy = "static-quorum"; // optional: another strategy
@@ -1224,7 +1163,6 @@ boost::asio::awaitable<void> block_68(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 8 "src/doc/reference/management.md"
 muster::management::ManagementOptions options; // 127.0.0.1:8558, read-only
 auto server = muster::management::ManagementServer::start(runtime, node.daemon(), options).value();
     co_return;
@@ -1232,7 +1170,6 @@ auto server = muster::management::ManagementServer::start(runtime, node.daemon()
 }
 }
 
-#line 38 "src/doc/reference/serialization.md"
 struct Award {
     long points = 0;
     bool doubled = false; // since version 1
@@ -1244,7 +1181,6 @@ struct Award {
 };
 BOOST_CLASS_VERSION(Award, 1) // outside of any namespace
 
-#line 91 "src/doc/reference/serialization.md"
 #include <muster/sharding/entity_shapes.hpp>
 
 template <class Account>
@@ -1262,7 +1198,6 @@ boost::asio::awaitable<void> block_71(muster::ClusterRemoteAdapter& node, muster
     muster::RemoteAdapterConfig config, muster::ActorAddress to) {
     static_cast<void>(other), static_cast<void>(runtime);
     { // a block may declare its own `config`
-#line 32 "src/doc/reference/simulator.md"
 muster::sim::World world{{.seed = 7, .nodes = 5}};
 world.record(std::make_shared<muster::sim::Recorder>()); // from <muster/sim/world/recorder.hpp>
 world.start_all();
