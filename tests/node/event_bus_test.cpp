@@ -78,6 +78,22 @@ TEST(ClusterEventBus, DeliversInOrderUntilTheHandleIsGone) {
     EXPECT_EQ(bus.subscriber_count(), 0U);
 }
 
+TEST(ClusterEventBus, KeepsTheOrderOfTheSubscribersThatRemain) {
+    ClusterEventBus bus;
+    std::vector<int> called;
+    std::vector<SubscriptionHandle> handles;
+    const auto subscribe = [&](int number) {
+        handles.push_back(
+            bus.subscribe([&called, number](const ClusterEvent&) { called.push_back(number); }));
+    };
+    for (int number = 0; number < 6; ++number) subscribe(number);
+    for (const std::size_t ended : {2U, 0U, 5U, 2U}) handles[ended].unsubscribe();
+    subscribe(6);
+    bus.publish(ClusterEvent{ClusterShuttingDown{}});
+    EXPECT_EQ(called, (std::vector{1, 3, 4, 6}));
+    EXPECT_EQ(bus.subscriber_count(), 4U);
+}
+
 TEST(ClusterEventBus, AHandleMayOutliveTheBusAndMove) {
     Names seen;
     SubscriptionHandle handle;
