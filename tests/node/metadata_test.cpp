@@ -110,6 +110,26 @@ TEST_F(MetadataOfMembers, AnEventStaysValidWhileItsCallbackUpdatesSubscribesAndE
                   (MemberMetadata{{"zone", std::string(40, 'z')}}));
 }
 
+TEST_F(MetadataOfMembers, CallsObserversInOrderWhileOneEndsItselfAndTheNext) {
+    std::vector<std::size_t> called;
+    std::vector<Registration> observers(5);
+    for (std::size_t i = 0; i < observers.size(); ++i)
+        observers[i] = world[0].daemon().on_metadata([&, i](const MetadataChanged& event) {
+            if (event.metadata == zone_a) return;
+            called.push_back(i);
+            if (i != 1) return;
+            observers[1].end();
+            observers[2].end();
+        });
+    observers[4].end(); // before the loop has listed it
+    for (const char* const load : {"1", "2"}) {
+        world.network.run_for(100ms);
+        ASSERT_TRUE(world[0].daemon().set_metadata({{"load", load}}));
+    }
+    world.network.run_for(100ms);
+    EXPECT_THAT(called, ElementsAre(0U, 1U, 3U, 0U, 3U));
+}
+
 TEST_F(MetadataOfMembers, CostsNothingWhileNothingChanges) {
     world.network.run_for(15s); // until each pair has compared its tables
     const std::int64_t sent = metric(0, "node.metadata.messages.sent");
