@@ -7,10 +7,7 @@ namespace muster::topics {
 
 void QueueWaits::add(const UniqueAddress& node, const std::shared_ptr<Wait>& wait) {
     const std::scoped_lock lock{mutex_};
-    if (entries_.size() == entries_.capacity()) {
-        std::erase_if(entries_, [](const Entry& entry) { return entry.wait.expired(); });
-        entries_.reserve(2 * entries_.size());
-    }
+    sweep_.sweep_if_reached(entries_, [](const Entry& entry) { return entry.wait.expired(); });
     entries_.push_back({node, wait});
     fail_if_unreachable(entries_.back());
 }

@@ -4,6 +4,7 @@
 ///
 /// Other tells can fill that queue although the window has room. A tell that waits there cannot be
 /// withdrawn, so it stays, and only its publication goes on. The windows limit the number of such tells.
+#include "base/sweep_threshold.hpp"
 #include "publication.hpp"
 #include <atomic>
 #include <muster/cluster/state/reachability.hpp>
@@ -48,8 +49,9 @@ private:
     std::mutex mutex_;
     Reachability reachability_;
     std::vector<UniqueAddress> silent_;
-    UniqueAddress self_;         ///< counts as reachable, whoever accuses it
-    std::vector<Entry> entries_; ///< ended ones are removed before it grows
+    UniqueAddress self_; ///< counts as reachable, whoever accuses it
+    std::vector<Entry> entries_;
+    SweepThreshold sweep_;
 };
 
 } // namespace muster::topics

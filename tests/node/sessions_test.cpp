@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Sessions and the priority lane, as an application sees them.
+#include "node/messaging/session_observers.hpp"
 #include "node_pair.hpp"
 #include <boost/asio/deferred.hpp>
 #include <stdexcept>
@@ -51,6 +52,21 @@ TEST_F(NodeSessions, ReportATimeoutToEveryRegisteredCallback) {
     leave_five_tells_unconfirmed();
     expect_one_end(SessionEnd::Reason::TimedOut);
     EXPECT_EQ(metric(0, "node.subscribers.threw"), 1);
+}
+
+TEST(SessionEndObservers, KeepTheirOrderWhileEndedOnesAreForgotten) {
+    SessionObservers observers;
+    std::vector<int> called;
+    std::vector<Registration> kept;
+    const auto capture = std::make_shared<int>();
+    for (int number = 0; number < 3000; ++number) {
+        Registration added =
+            observers.add([&called, number, capture](const SessionEnd&) { called.push_back(number); });
+        if (number % 1000 == 7) kept.push_back(std::move(added));
+    }
+    observers.notify({});
+    EXPECT_EQ(called, (std::vector{7, 1007, 2007}));
+    EXPECT_LE(static_cast<std::size_t>(capture.use_count()), 1 + SweepThreshold::size_min);
 }
 
 TEST_F(NodeSessions, ReportTheRemovalOfThePeer) {

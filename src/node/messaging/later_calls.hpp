@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What ClusterDaemonHandle::call_after() has put off.
-#include <algorithm>
+#include "base/sweep_threshold.hpp"
 #include <atomic>
-#include <cstddef>
 #include <functional>
 #include <map>
 #include <memory>
@@ -26,10 +25,8 @@ struct LaterCall final : Registration::Entry {
 class LaterCalls {
 public:
     void add(Instant when, std::shared_ptr<LaterCall> call) {
-        if (calls_.size() >= look_at_) { // those taken back would stay until they are due
-            std::erase_if(calls_, [](const auto& one) { return one.second->is_over.load(); });
-            look_at_ = std::max<std::size_t>(64, 2 * calls_.size());
-        }
+        // Ended calls would otherwise stay until they are due.
+        sweep_.sweep_if_reached(calls_, [](const auto& one) { return one.second->is_over.load(); });
         calls_.emplace(when, std::move(call));
     }
     /// In the order of their times, and those of one time as they were added. Null if none is due.
@@ -44,7 +41,7 @@ public:
 
 private:
     std::multimap<Instant, std::shared_ptr<LaterCall>> calls_;
-    std::size_t look_at_ = 64;
+    SweepThreshold sweep_;
 };
 
 } // namespace muster

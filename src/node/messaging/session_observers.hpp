@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The callbacks of ClusterDaemonHandle::on_session_ended.
+#include "base/sweep_threshold.hpp"
 #include <atomic>
 #include <functional>
 #include <memory>
@@ -20,8 +21,8 @@ public:
         auto added = std::make_shared<Observer>(std::move(callback));
         Observers before;
         const std::scoped_lock lock{mutex_};
-        before = observers_;
-        std::erase_if(observers_, [](const auto& observer) { return observer->is_over.load(); });
+        if (sweep_.is_reached(observers_.size())) before = observers_; // destroyed after the lock
+        sweep_.sweep_if_reached(observers_, [](const auto& observer) { return observer->is_over.load(); });
         observers_.push_back(added);
         return Registration{std::move(added)};
     }
@@ -44,6 +45,7 @@ private:
 
     std::mutex mutex_;
     Observers observers_;
+    SweepThreshold sweep_;
 };
 
 } // namespace muster
