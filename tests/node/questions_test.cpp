@@ -388,6 +388,34 @@ TEST_F(WatchesOfAnotherDataCenter, TellNothingOfAMemberThatCameBack) {
     EXPECT_FALSE(watches.next());
 }
 
+TEST_F(WatchesOfAnotherDataCenter, TellThoseThatAreDueInTheOrderOfTheirStart) {
+    for (const Duration patience : {3s, 9s, 1s, 2s})
+        watches.add(std::make_shared<Watch>(sample::node("x"), nullptr, patience), silent, now, told);
+    EXPECT_EQ(watches.next(), now + 1s);
+    watches.on_time(now + 3s, told);
+    std::vector<Duration> patiences;
+    for (const auto& one : told) patiences.push_back(*one.watch->patience);
+    EXPECT_EQ(patiences, (std::vector<Duration>{3s, 1s, 2s}));
+    EXPECT_EQ(watches.next(), now + 9s);
+    EXPECT_EQ(watches.size(), 1U);
+}
+
+TEST_F(WatchesOfAnotherDataCenter, KeepNoDeadlineOfAForgottenWatchOrARemovedMember) {
+    watch(silent);
+    for (std::size_t i = 1; i < SweepThreshold::size_min; ++i) {
+        const auto ended = std::make_shared<Watch>(sample::node("x"), nullptr, 1s);
+        watches.add(ended, silent, now, told);
+        ended->end();
+    }
+    watch(silent);
+    EXPECT_EQ(watches.size(), 2U);
+    EXPECT_EQ(watches.next(), now + 2s);
+
+    publish(silent, sample::state("a", sample::gossip({sample::member("a"), sample::in_dc("y", "west")})));
+    EXPECT_EQ(told.size(), 2U);
+    EXPECT_FALSE(watches.next());
+}
+
 TEST_F(WatchingNodes, AreToldSoonOfANodeThatIsNoMember) {
     const auto nobody = world[0].node->watch_node(UniqueAddress{}, note());
     const UniqueAddress earlier{world[1].address(), Uid{1}};
