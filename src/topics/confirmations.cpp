@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "confirmations.hpp"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -39,7 +40,7 @@ void Confirmations::check(std::uint64_t id, bool is_last_time) {
     const std::shared_ptr<Calls> calls = calls_.lock();
     if (!calls || !calls->by_id.contains(id)) return;
     Call& call = calls->by_id.at(id);
-    calls->by_awaited.erase({call.awaited, id});
+    calls->by_awaited.erase({call.awaited, call.request.topic, id});
     const result<std::optional<UniqueAddress>> found = find_unaware_(call.request, call.confirmed);
     const std::optional<UniqueAddress> unaware = found ? *found : std::nullopt;
     if (!unaware) {
@@ -51,7 +52,7 @@ void Confirmations::check(std::uint64_t id, bool is_last_time) {
                                 : unaware->address().to_string() + " has not confirmed the subscription"});
     } else if (!call.complete.pending->is_over()) {
         call.awaited = *unaware;
-        calls->by_awaited.emplace(call.awaited, id);
+        calls->by_awaited.emplace(call.awaited, call.request.topic, id);
         return;
     }
     calls->by_id.erase(id);
@@ -61,9 +62,26 @@ void Confirmations::on_progress(const UniqueAddress& member) {
     const std::shared_ptr<Calls> calls = calls_.lock();
     if (!calls) return;
     std::vector<std::uint64_t> ids;
-    for (auto at = calls->by_awaited.lower_bound({member, 0});
-         at != calls->by_awaited.end() && at->first == member; ++at)
-        ids.push_back(at->second);
+    for (auto at = calls->by_awaited.lower_bound({member, std::string{}, 0});
+         at != calls->by_awaited.end() && std::get<UniqueAddress>(*at) == member; ++at)
+        ids.push_back(std::get<std::uint64_t>(*at));
+    check_each(std::move(ids));
+}
+
+void Confirmations::on_acknowledged(const UniqueAddress& member, std::span<const Change> changes) {
+    const std::shared_ptr<Calls> calls = calls_.lock();
+    if (!calls) return;
+    std::vector<std::uint64_t> ids;
+    for (const Change& change : changes) {
+        const auto end = calls->by_awaited.upper_bound({member, change.topic, last_id_});
+        for (auto at = calls->by_awaited.lower_bound({member, change.topic, 0}); at != end; ++at)
+            ids.push_back(std::get<std::uint64_t>(*at));
+    }
+    check_each(std::move(ids));
+}
+
+void Confirmations::check_each(std::vector<std::uint64_t> ids) {
+    std::ranges::sort(ids);
     for (const std::uint64_t id : ids) check(id, false);
 }
 

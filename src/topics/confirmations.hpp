@@ -2,12 +2,16 @@
 #pragma once
 /// Confirmations holds the waiting calls of Topics::async_subscribed, and completes a call once all members
 /// know of the subscription. Each call waits for one member at a time, so that a member's reply checks only
-/// the calls that wait for that member.
+/// the calls that wait for that member, and an acknowledgement only those of the topics in its update.
 #include "confirmed_prefix.hpp"
 #include "node/node_internals.hpp"
+#include "update.hpp"
 #include <map>
 #include <set>
+#include <span>
 #include <string>
+#include <tuple>
+#include <vector>
 
 namespace muster::topics {
 
@@ -31,6 +35,8 @@ public:
 
     /// Checks the calls that wait for `member`. The Runtime's thread.
     void on_progress(const UniqueAddress& member);
+    /// As on_progress(), but only for the topics of `changes`.
+    void on_acknowledged(const UniqueAddress& member, std::span<const Change> changes);
 
 private:
     /// Further calls fail with limit_reached.
@@ -46,11 +52,13 @@ private:
     };
     struct Calls {
         std::map<std::uint64_t, Call> by_id;
-        std::set<std::pair<UniqueAddress, std::uint64_t>> by_awaited;
+        std::set<std::tuple<UniqueAddress, std::string, std::uint64_t>> by_awaited; ///< member, topic, id
     };
 
     void begin(Call call, std::chrono::milliseconds timeout);
     void check(std::uint64_t id, bool is_last_time);
+    /// Checks the oldest call first.
+    void check_each(std::vector<std::uint64_t> ids);
     void check_all();
     void check_periodically(std::shared_ptr<Calls> calls);
 

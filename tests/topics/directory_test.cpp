@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The Directory and the confirmations skip idle peers, and still decide as a scan of all peers does.
 #include "topic_fixture.hpp"
+#include "topics/confirmations.hpp"
 #include "topics/confirmed_prefix.hpp"
 #include "topics/directory.hpp"
 #include <gmock/gmock.h>
@@ -275,6 +276,49 @@ TEST(TopicConfirmations, SearchANewMemberListFromItsFront) {
         const auto has_confirmed = [&](std::size_t member) { return member < confirmed; };
         EXPECT_EQ(prefix.skip<std::size_t>(*members, {members}, has_confirmed).size(), 3 - confirmed);
     }
+}
+
+TEST_F(TopicFlow, AnAcknowledgementChecksOnlyTheCallsForItsTopics) {
+    const NodeInternals services{world[0].daemon()};
+    const UniqueAddress member = world[1].unique_address();
+    std::optional<UniqueAddress> unaware = member;
+    std::vector<std::string> checked;
+    const auto confirmations = std::make_shared<topics::Confirmations>(
+        services, [&](const topics::Confirmations::Request& request, topics::ConfirmedPrefix&) {
+            checked.push_back(request.topic);
+            return result<std::optional<UniqueAddress>>{unaware};
+        });
+    const auto confirmed = std::make_shared<std::size_t>(0);
+    const auto count = [confirmed](const result<void>& done) { *confirmed += done ? 1U : 0U; };
+    for (int i = 0; i < 200; ++i)
+        confirmations->add({std::to_string(i % 100)}, 5s,
+                           detail::pending_completion<result<void>>(count, services.executor()));
+    world.network.run_for(10ms);
+    ASSERT_EQ(checked.size(), 200U);
+
+    checked.clear();
+    unaware.reset();
+    services.post([&] {
+        confirmations->on_acknowledged(member, std::vector<topics::Change>{{"10", true}, {"9", true}});
+    });
+    world.network.run_for(10ms);
+    EXPECT_THAT(checked, testing::ElementsAre("9", "10", "9", "10"));
+    EXPECT_EQ(*confirmed, 4U);
+
+    services.post([&] { confirmations->on_progress(member); });
+    world.network.run_for(10ms);
+    EXPECT_EQ(*confirmed, 200U);
+}
+
+TEST_F(TopicFlow, SubscriptionsOfSeveralUpdatesAreConfirmedWithoutThePeriodicCheck) {
+    world.network.run_for(1s);
+    std::vector<Outcome> outcomes;
+    for (std::size_t i = 0; i < 3 * topics::changes_per_update_max; ++i) {
+        keep(topics[1]->subscribe(std::to_string(i), in_order()));
+        outcomes.push_back(subscribed(1, std::to_string(i)));
+    }
+    const auto is_confirmed = [](const Outcome& outcome) { return outcome->has_value() && outcome->value(); };
+    EXPECT_TRUE(world.run_until([&] { return std::ranges::all_of(outcomes, is_confirmed); }, 500ms));
 }
 
 TEST_F(TopicFlow, ASubscriptionWaitsAgainForAMemberWhoseConfirmationHasEnded) {
