@@ -3,6 +3,7 @@
 /// Which topics of a node have a full mailbox.
 #include "window.hpp"
 #include <functional>
+#include <map>
 #include <memory>
 #include <muster/transport/transport.hpp>
 #include <mutex>

@@ -5,6 +5,7 @@
 #include "base/what_of.hpp"
 #include "net/application_calls.hpp"
 #include "paths.hpp"
+#include <algorithm>
 #include <muster/sharding/topics.hpp>
 
 namespace muster::topics {
@@ -199,15 +200,19 @@ void Subscribers::call_handlers(const Some& subscribers, CallGate& calls, const 
     }
 }
 
+Subscribers::Some Subscribers::subscribers_in(const TopicMap<Topic>& topics) {
+    Some all;
+    for (const auto& [name, topic] : topics) all.insert(all.end(), topic.list.begin(), topic.list.end());
+    std::ranges::stable_sort(all, {}, &Subscriber::topic);
+    return all;
+}
+
 void Subscribers::close_queues() noexcept {
-    std::vector<std::shared_ptr<SubscriptionQueue>> queues;
-    {
-        const std::scoped_lock lock{mutex_};
-        for (const auto& [name, topic] : topics_)
-            for (const auto& subscriber : topic.list)
-                if (subscriber->queue) queues.push_back(subscriber->queue);
-    }
-    for (const auto& queue : queues) queue->close();
+    std::unique_lock lock{mutex_};
+    const Some all = subscribers_in(topics_);
+    lock.unlock();
+    for (const auto& subscriber : all)
+        if (subscriber->queue) subscriber->queue->close();
 }
 
 void Subscribers::stop() noexcept {
@@ -218,11 +223,10 @@ void Subscribers::stop() noexcept {
         has_stopped_ = true;
         ended.swap(topics_);
     }
-    for (const auto& [name, topic] : ended)
-        for (const auto& subscriber : topic.list) {
-            subscriber->mailbox.end();
-            if (subscriber->consumer) subscriber->consumer->mailbox.end();
-        }
+    for (const auto& subscriber : subscribers_in(ended)) {
+        subscriber->mailbox.end();
+        if (subscriber->consumer) subscriber->consumer->mailbox.end();
+    }
 }
 
 } // namespace muster::topics

@@ -478,6 +478,19 @@ TEST(TopicWindow, FreesWithEachReceiptWhatPrecededItsMark) {
     EXPECT_FALSE(window.mark_delay());
 }
 
+TEST(TopicWindow, KeepsAHeldTopicWhenTenThousandOthersAreSettled) {
+    constexpr topics::TopicKey held{7};
+    topics::Window window{1'000'000};
+    for (std::uint32_t topic = 0; topic < 10'000; ++topic) window.charge(topics::TopicKey{topic}, 10);
+    window.on_mark_sent();
+    window.on_receipt({.held = {held}});
+    EXPECT_EQ(window.bytes_of(held), 10U);
+    EXPECT_EQ(window.bytes_of(topics::TopicKey{8}), 0U);
+    window.on_mark_sent();
+    window.on_receipt({});
+    EXPECT_EQ(window.bytes_of(held), 0U);
+}
+
 TEST(TopicWindow, StopsHeldTopicsAtFourWindowsAndLetsOthersGoOn) {
     for (const bool holds_all : {false, true}) {
         topics::Window window{100};
