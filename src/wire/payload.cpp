@@ -50,4 +50,12 @@ Tell zero_copy_tell(std::string_view manifest, std::string&& payload) {
     return detail::tell_sharing(manifest, owner, payload_of(*owner));
 }
 
+Tell zero_copy_tell(std::string_view manifest, const Slice& payload) {
+    if (payload.owner() == nullptr) return detail::tell_sharing(manifest, nullptr, payload.bytes());
+    Tell tell = detail::tell_sharing(manifest, std::make_shared<const Slice>(payload), payload.bytes());
+    // Queues share the Slice's own buffer, or each handler that passes it on would add a link to a chain.
+    tell.payload_owner = payload.owner();
+    return tell;
+}
+
 } // namespace muster

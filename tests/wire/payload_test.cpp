@@ -106,6 +106,27 @@ TEST(ZeroCopyTell, CopiesAPayloadWithoutAnOwner) {
     EXPECT_EQ(payload_text(tell), "unowned");
 }
 
+TEST(ZeroCopyTell, SharesTheBufferOfASlice) {
+    const Slice whole = Slice::copy_of("head and body");
+    {
+        const Tell tell = zero_copy_tell(std::string{"a manifest that is a temporary"}, whole.sub(9, 4));
+        EXPECT_EQ(tell.manifest, "a manifest that is a temporary");
+        EXPECT_EQ(payload_address(tell), whole.data() + 9);
+        EXPECT_EQ(payload_text(tell), "body");
+        EXPECT_EQ(tell.payload_owner, whole.owner());
+        EXPECT_EQ(whole.owner()->references(), 2U);
+    }
+    EXPECT_EQ(whole.owner()->references(), 1U);
+}
+
+TEST(ZeroCopyTell, CopiesABorrowedSlice) {
+    std::string line = "borrowed";
+    const Tell tell = zero_copy_tell("line", Slice{payload_of(line)});
+    std::ranges::fill(line, '!');
+    EXPECT_EQ(payload_text(tell), "borrowed");
+    EXPECT_TRUE(zero_copy_tell("empty", Slice{}).payload.empty());
+}
+
 TEST(ZeroCopyTell, IsNotReleasedByABitwiseDuplicate) {
     const auto block = std::make_shared<std::array<char, 100>>();
     const Tell tell = zero_copy_tell("block", block, std::span{*block});
