@@ -33,6 +33,10 @@ inline Slice referred_payload(const Tell& tell) noexcept {
     return owner != nullptr ? Slice{tell.payload, owner} : Slice{};
 }
 
+/// As parse_tell(), for a body in three pieces. False unless the second is exactly the payload.
+[[nodiscard]] bool parse_tell_around(std::span<const std::byte> head, std::span<const std::byte> payload,
+                                     std::span<const std::byte> tail, Tell& out) noexcept;
+
 /// For a tell that is sent many times: copies a large borrowed payload once, so that no queue has to. Keep
 /// the result for as long as `tell` is used.
 [[nodiscard]] inline Slice give_payload_an_owner(Tell& tell) {

@@ -29,16 +29,8 @@ std::size_t trace_bytes(const Tell& tell) noexcept {
     return size == 0 ? 0 : varint_bytes(size) + size;
 }
 
-} // namespace
-
-std::optional<std::uint32_t> frame_variant(std::span<const std::byte> body) noexcept {
-    std::uint32_t index = 0;
-    if (!FieldCursor{body}.u32(index)) return std::nullopt;
-    return index;
-}
-
-bool parse_tell(std::span<const std::byte> body, Tell& out) noexcept {
-    FieldCursor in{body};
+/// The fields before the length of the payload.
+bool read_tell_head(FieldCursor& in, Tell& out) noexcept {
     std::uint32_t kind = 0;
     if (!in.u32(kind)) return false;
     out.trace_context = {};
@@ -49,16 +41,42 @@ bool parse_tell(std::span<const std::byte> body, Tell& out) noexcept {
     } else if (kind != index_of(FrameKind::RemoteTell)) {
         return false;
     }
+    return in.text(out.target_path) && in.text(out.manifest);
+}
+
+/// The fields after the payload.
+bool read_tell_tail(FieldCursor& in, Tell& out) noexcept {
     bool has_sender = false;
-    if (!in.text(out.target_path) || !in.text(out.manifest) || !in.bytes(out.payload) ||
-        !in.option(has_sender))
-        return false;
+    if (!in.option(has_sender)) return false;
     if (has_sender) {
         if (!in.text(out.sender_path.emplace())) return false;
     } else {
         out.sender_path.reset();
     }
     return in.at_end();
+}
+
+} // namespace
+
+std::optional<std::uint32_t> frame_variant(std::span<const std::byte> body) noexcept {
+    std::uint32_t index = 0;
+    if (!FieldCursor{body}.u32(index)) return std::nullopt;
+    return index;
+}
+
+bool parse_tell(std::span<const std::byte> body, Tell& out) noexcept {
+    FieldCursor in{body};
+    return read_tell_head(in, out) && in.bytes(out.payload) && read_tell_tail(in, out);
+}
+
+bool parse_tell_around(std::span<const std::byte> head, std::span<const std::byte> payload,
+                       std::span<const std::byte> tail, Tell& out) noexcept {
+    FieldCursor before{head};
+    FieldCursor after{tail};
+    std::uint64_t payload_bytes = 0;
+    out.payload = payload;
+    return read_tell_head(before, out) && before.u64(payload_bytes) && before.at_end() &&
+           payload_bytes == payload.size() && read_tell_tail(after, out);
 }
 
 bool parse_tell(std::span<const std::byte> body, InternedTellView& out) noexcept {

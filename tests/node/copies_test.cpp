@@ -367,6 +367,70 @@ TEST_F(ZeroCopy, NoFormOfReplyIsCopiedEvenIfItWaitsForRoom) {
     EXPECT_GT(metric(1, "node.replies.waited"), 0);
 }
 
+TEST_F(ZeroCopy, ARetainedPayloadIsSentOnFromWhereItLies) {
+    start_readers();
+    std::vector<Slice> kept;
+    readers[1].end();
+    on_tell([&](const Delivery& tell) { kept.push_back(tell.retain()); });
+    for (const std::size_t bytes : sizes) node(0).tell(worker(1), moved(bytes));
+    ASSERT_TRUE(world.run_until([&] { return kept.size() == sizes.size(); }));
+
+    addresses.clear();
+    for (const Slice& payload : std::exchange(kept, {})) {
+        addresses.push_back(payload.data());
+        EXPECT_EQ(node(1).tell(worker(2), zero_copy_tell("text", payload)), TellResult::Queued);
+    }
+    expect_sent_uncopied_by(1);
+}
+
+TEST_F(ZeroCopy, AHandlerOnTheSameNodeReadsTheSendersBuffer) {
+    start_nodes(64 * mib, small_queues);
+    std::vector<std::string> senders;
+    on_tell([&](const Delivery& tell) {
+        if (tell.text() == "small") return payloads.pop_back();
+        arrived.emplace_back(tell.text());
+        if (tell.is_question())
+            tell.reply(text("read"));
+        else
+            senders.emplace_back(tell.raw().sender_path.value_or("none"));
+    });
+    const ActorAddress sender = ActorAddress::of(world.address_of(1), "/user/sender").value();
+    Outcomes queued; // most of them wait for room
+    for (const std::size_t bytes : sizes) {
+        Tell traced = moved(bytes);
+        traced.trace_context = payload_of("trace");
+        traced.sender_path = sender.text();
+        node(1).async_tell(worker(1), traced, queued.token());
+        node(1).async_tell(worker(1), text("small"), queued.token());
+        node(1).async_tell(worker(1), moved(bytes), queued.token());
+    }
+    ASSERT_TRUE(world.run_until([&] { return arrived.size() == contents.size(); }));
+    for (const std::size_t bytes : sizes) {
+        node(1).async_ask(worker(1), moved(bytes), 1h, asks.token());
+        ASSERT_TRUE(wait_for(asks, asks.ended + 1));
+    }
+    EXPECT_EQ(asks.succeeded, sizes.size());
+    EXPECT_TRUE(arrived == contents);
+    EXPECT_EQ(std::ranges::count(senders, sender.text()), std::ssize(sizes));
+    EXPECT_TRUE(std::ranges::equal(payloads, addresses, {},
+                                   [](auto payload) -> const void* { return payload.data(); }));
+}
+
+TEST_F(ZeroCopy, AnAskerOnTheSameNodeSharesTheReplysBufferUntilItDropsTheAnswer) {
+    start_nodes();
+    auto block = std::make_shared<std::string>(content(100 * kib));
+    on_tell(
+        [&](const Delivery& request) { request.reply(zero_copy_tell("text", block, std::span{*block})); });
+    std::optional<result<Answer>> answer;
+    node(1).async_ask(worker(1), text("?"), 1h, [&](result<Answer> got) { answer = std::move(got); });
+    ASSERT_TRUE(world.run_until([&] { return answer.has_value(); }));
+    world.network.run_for(1s);
+    EXPECT_EQ(answer.value().value().payload.data(), payload_of(*block).data());
+    EXPECT_EQ(block.use_count(), 2);
+    answer.reset();
+    EXPECT_EQ(block.use_count(), 1);
+}
+
 TEST_F(ZeroCopy, TellMembersSendsOneBufferToAll) {
     start_readers();
     for (const std::size_t bytes : sizes) {

@@ -24,9 +24,16 @@ private:
         LaneQueue::Taken taken; ///< `tells` counts down
         std::shared_ptr<ReceiveAccount> account;
     };
+    /// The texts of `tell` are valid until the lane reads on.
+    struct LocalTell {
+        Tell tell;
+        Slice payload;
+        Slice head; ///< keeps the texts before a payload that is not in its frame
+    };
     bool deliver_one(wire::Lane lane);
-    void hand_over(const FrameReader::Frame& frame, const muster::detail::AskTime& time,
-                   const std::shared_ptr<ReceiveAccount>& account);
+    static std::optional<LocalTell> read_tell(LaneState& lane);
+    static bool read_around_payload(LaneState& lane, LocalTell& out);
+    void hand_over(const std::optional<LocalTell>& local, const std::shared_ptr<ReceiveAccount>& account);
     bool is_paused(wire::Lane lane) const noexcept { return lanes_[lane].taken.tells != 0; }
 
     Context& context_;
