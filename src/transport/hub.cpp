@@ -177,7 +177,11 @@ void Hub::gate_opened(const Address& peer) {
 
 void Hub::state_pause_rules(const Address& peer) {
     if (peer != identity.address()) return sessions_.schedule_rules(peer);
-    if (const auto loopback = table_.find(peer)) loopback->tells().set_pause_rules(budget_.pause_rules(peer));
+    if (const auto loopback = table_.find(peer)) {
+        TellQueues& tells = loopback->tells();
+        const wire::RuleUpdate update = budget_.take_rule_update(peer, this, tells.needs_all_pause_rules());
+        tells.update_pause_rules(update.rules, update.changed);
+    }
     arm_sweep();
 }
 

@@ -15,7 +15,7 @@
 /// hold may have a BacklogBound, which also pauses the recipient. Without one, the burst of a recipient
 /// shrinks during its pauses, and has its full size again in the next hold.
 #include "backlog_bound.hpp"
-#include "pause_rules.hpp"
+#include "rule_changes.hpp"
 #include <cstdint>
 #include <list>
 #include <muster/wire/tell.hpp>
@@ -72,8 +72,9 @@ public:
     /// Null unless a sink holds `target` with a bound.
     std::shared_ptr<BacklogBound> sink_bound_of(std::string_view target) const noexcept;
     std::vector<Paused> paused(std::size_t count_max) const;
-    PauseRules rules() const;
-    /// Rises whenever rules() may have changed.
+    /// The rules that may have changed since the last call, or all of them.
+    RuleUpdate take_rule_update(bool wants_all);
+    /// Rises whenever the rules may have changed.
     std::uint64_t version() const noexcept { return version_; }
     /// Invariants (ENSURE).
     void check() const noexcept;
@@ -99,15 +100,19 @@ private:
         bool is_kept = false; ///< by ExcessLimits::keeps_pauses
         Shares shares{};      ///< one for each bound among its holds
     };
-    void count(Entry& entry, const ReceivedTell& tell, const ExcessLimits& limits,
+    using Row = PatternMap<Entry>::value_type;
+    void count(Row& row, const ReceivedTell& tell, const ExcessLimits& limits,
                std::size_t of_other_lanes) noexcept;
     /// `total` is the excess of all lanes.
     static bool is_burst(const Entry& entry, const ExcessLimits& limits, std::size_t total) noexcept;
     static bool may_resume(const Entry& entry, const ExcessLimits& limits, std::size_t total) noexcept;
-    void resume(Entry& entry) noexcept;
+    void resume(Row& row) noexcept;
+    void note_change(const PathPattern& pattern) noexcept;
+    bool is_below_paused_prefix(std::string_view path) const noexcept;
     void stop_using(const PathPattern& pattern) noexcept;
 
     PatternMap<Entry> entries_; ///< at most pause_rules_max
+    ChangedPatterns changed_;   ///< since take_rule_update()
     // Sums over the entries.
     std::size_t path_bytes_ = 0;
     std::size_t excess_ = 0;

@@ -18,7 +18,13 @@ struct PathPattern {
     bool operator==(const PathPattern&) const = default;
 };
 
-/// Puts a prefix right before the patterns that it covers. It also takes a view with the same two fields.
+/// For looking a PathPattern up.
+struct PatternView {
+    std::string_view path;
+    bool is_prefix = false;
+};
+
+/// Puts a prefix right before the patterns that it covers. It also takes a PatternView.
 struct PatternOrder {
     using is_transparent = void;
     bool operator()(const auto& left, const auto& right) const noexcept {
@@ -49,16 +55,12 @@ inline std::shared_ptr<const RecipientPaths> paths_of_target(std::string_view ta
 /// there is none, and for muster's reserved paths.
 template <class Map>
 auto* match_pattern(Map& patterns, std::string_view target) noexcept {
-    struct View {
-        std::string_view path;
-        bool is_prefix;
-    };
     const std::string_view path = handler_path_of(target);
     auto found = patterns.end();
     if (!path.starts_with(reserved_path_front)) {
-        found = patterns.find(View{path, false});
+        found = patterns.find(PatternView{path, false});
         for (std::size_t size = path.size(); size != 0 && found == patterns.end(); --size)
-            if (path[size - 1] == '/') found = patterns.find(View{path.substr(0, size), true});
+            if (path[size - 1] == '/') found = patterns.find(PatternView{path.substr(0, size), true});
     }
     return found == patterns.end() ? nullptr : &*found;
 }

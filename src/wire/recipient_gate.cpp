@@ -138,9 +138,10 @@ bool RecipientGate::is_paused_at(std::string_view target) const {
     return held_.is_paused(target);
 }
 
-PauseRules RecipientGate::rules() const {
+RuleUpdate RecipientGate::take_rule_update(const void* reader, bool wants_all) {
     const std::scoped_lock lock{mutex_};
-    return held_.rules();
+    const bool has_missed_changes = std::exchange(rule_reader_, reader) != reader;
+    return held_.take_rule_update(wants_all || has_missed_changes);
 }
 
 std::vector<HeldRecipients::Paused> RecipientGate::sweep(std::size_t count_max) {

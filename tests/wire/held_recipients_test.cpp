@@ -9,6 +9,14 @@
 namespace muster::wire {
 namespace {
 
+/// Brings `copy` up to date. Returns how many rules have changed.
+std::size_t follow_rules(HeldRecipients& held, PauseRules& copy) {
+    const RuleUpdate update = held.take_rule_update(false);
+    std::size_t changes = 0;
+    copy_changed_rules(update.rules, update.changed, copy, [&](const auto&...) { ++changes; });
+    return changes;
+}
+
 TEST(HeldRecipientsTable, StatesRulesThatPauseTheSamePathsAndEndsEmpty) {
     const std::vector<RecipientPaths> recipients{{{"/", true}, {{"/a/", true}, {"/a/b"}, {"/c"}}},
                                                  {{"/a/", true}, {{"/a/b"}, {"/a/"}}},
@@ -19,9 +27,9 @@ TEST(HeldRecipientsTable, StatesRulesThatPauseTheSamePathsAndEndsEmpty) {
     std::mt19937 random{1}; // NOLINT(bugprone-random-generator-seed)
     HeldRecipients held;
     std::vector<bool> is_held(recipients.size());
+    PauseRules rules;
+    std::uint64_t version = held.version();
     for (int step = 0; step < 5000; ++step) {
-        const PauseRules before = held.rules();
-        const std::uint64_t version = held.version();
         if (const std::size_t which = random() % 30; which >= recipients.size()) {
             const ReceivedTell tell{.target_path = targets.at(which % targets.size())};
             held.count({&tell, 1}, {.bytes_max = 2000, .burst_bytes = 20}, 0);
@@ -33,8 +41,10 @@ TEST(HeldRecipientsTable, StatesRulesThatPauseTheSamePathsAndEndsEmpty) {
             is_held[which].flip();
         }
         held.check();
-        const PauseRules rules = held.rules();
-        ASSERT_TRUE(rules == before || held.version() != version);
+        if (step > 2500 && step % 23 != 0) continue; // several changes in one update
+        ASSERT_TRUE(follow_rules(held, rules) == 0 || held.version() != version);
+        ASSERT_TRUE(rules == held.take_rule_update(true).rules);
+        version = held.version();
         for (const char* const target : targets) {
             const auto* const rule = match_pattern(rules, target);
             ASSERT_EQ(rule != nullptr && rule->second, held.is_paused(target)) << target;
@@ -44,6 +54,26 @@ TEST(HeldRecipientsTable, StatesRulesThatPauseTheSamePathsAndEndsEmpty) {
     for (std::size_t which = 0; which < recipients.size(); ++which)
         if (is_held[which]) held.release(recipients[which], nullptr, {}, 0);
     EXPECT_TRUE(held.empty() && held.excess() == 0 && !held.needs_lane());
+}
+
+TEST(HeldRecipientsTable, AnUpdateVisitsOnlyTheRulesThatHaveChanged) {
+    constexpr ExcessLimits no_burst{.bytes_max = 1 << 20};
+    HeldRecipients held;
+    for (int i = 0; i < 1000; ++i) {
+        const std::string path = "/user/" + std::to_string(i);
+        ASSERT_TRUE(held.hold({{path}}));
+        const ReceivedTell tell{.target_path = path};
+        held.count({&tell, 1}, no_burst, 0);
+    }
+    PauseRules rules;
+    ASSERT_EQ(follow_rules(held, rules), 1000U);
+
+    held.release({{"/user/1"}}, nullptr, no_burst, 0);
+    const RuleUpdate update = held.take_rule_update(false);
+    std::vector<std::string> visited;
+    update.changed.for_each_in(rules, [&](auto rule) { visited.push_back(rule->first.path); });
+    EXPECT_EQ(visited, std::vector<std::string>{"/user/1"});
+    EXPECT_TRUE(update.rules.empty());
 }
 
 struct LaneCountingGate final : RecipientGate {
@@ -61,6 +91,17 @@ protected:
     std::shared_ptr<LaneCountingGate> gate = std::make_shared<LaneCountingGate>();
     const std::array<ReceivedTell, 1> empty_tell{{{.target_path = "/abc"}}};
 };
+
+TEST_F(GateWithBudget, GivesAllRulesToAReaderThatHasMissedAnUpdate) {
+    gate->set_budget(budget);
+    const auto hold = gate->hold_recipient_at("/abc");
+    for (int i = 0; i < 200; ++i) gate->count_excess(empty_tell);
+    const std::array<int, 2> readers{};
+    EXPECT_EQ(gate->take_rule_update(&readers.front(), false).rules.size(), 1U);
+    EXPECT_EQ(gate->take_rule_update(&readers.back(), false).rules.size(), 1U);
+    EXPECT_EQ(gate->take_rule_update(&readers.back(), false).rules.size(), 0U);
+    EXPECT_EQ(gate->take_rule_update(&readers.back(), true).rules.size(), 1U);
+}
 
 TEST_F(GateWithBudget, CountsEmptyTellsAndGivesANonMemberAnEighth) {
     for (const bool is_of_member : {false, true}) {

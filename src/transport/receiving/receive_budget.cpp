@@ -49,10 +49,10 @@ std::shared_ptr<ReceiveAccount> ReceiveBudget::account(const Address& peer, wire
     return made;
 }
 
-wire::PauseRules ReceiveBudget::pause_rules(const Address& peer) const {
+wire::RuleUpdate ReceiveBudget::take_rule_update(const Address& peer, const void* reader, bool wants_all) {
     const auto found = accounts_.find({peer, wire::Lane::Ordinary});
     const auto account = found == accounts_.end() ? nullptr : found->second.lock();
-    return account ? account->rules() : wire::PauseRules{};
+    return account ? account->take_rule_update(reader, wants_all) : wire::RuleUpdate{};
 }
 
 std::size_t ReceiveBudget::window_max(std::size_t window, bool acquainted) const noexcept {

@@ -23,7 +23,7 @@ class Assembly;
 class ReceiveAccount final : public wire::RecipientGate {
 public:
     /// `total` counts the copies of all lanes, and `buffers` their receive buffers. `released` is called on
-    /// the thread that ends the last hold, or the last pause, or that changes the rules().
+    /// the thread that ends the last hold, or the last pause, or that changes the rules.
     ReceiveAccount(const std::shared_ptr<RetainedBytes>& total, std::shared_ptr<const RetainedBytes> buffers,
                    wire::Lane lane, std::function<void()> released)
         : kept_(0, total), total_(*total), buffers_(std::move(buffers)), lane_(lane),
@@ -83,8 +83,8 @@ public:
     ReceiveBudget(Context& context, UniqueFunction<void(const Address&)> released);
 
     std::shared_ptr<ReceiveAccount> account(const Address& peer, wire::Lane lane);
-    /// Those of the ordinary lane of `peer`.
-    wire::PauseRules pause_rules(const Address& peer) const;
+    /// As RecipientGate::take_rule_update(), for the ordinary lane of `peer`.
+    wire::RuleUpdate take_rule_update(const Address& peer, const void* reader, bool wants_all);
     /// Whether sinks may get more tells of this account, as far as memory goes.
     bool has_room(const ReceiveAccount& account, bool acquainted) const noexcept {
         return kept_->has_room(acquainted) || (acquainted && account.kept_bytes() < share());

@@ -2,6 +2,7 @@
 #include "paused_recipients.hpp"
 
 #include "base/first_attempt.hpp"
+#include <algorithm>
 
 namespace muster::transport {
 
@@ -90,9 +91,9 @@ PausedRecipients::Refusals PausedRecipients::take_refusals() {
 
 std::optional<std::string> PausedRecipients::longest_awaited() const {
     const std::scoped_lock lock{mutex_};
-    const std::list<Waiting>& oldest = sent_.empty() ? unsent_ : sent_;
+    const Calls& oldest = sent_.empty() ? unsent_ : sent_;
     const wire::PathPattern* const pause =
-        oldest.empty() ? nullptr : pause_of(oldest.front().tell.view().target_path);
+        oldest.empty() ? nullptr : pause_of(oldest.begin()->second.tell.view().target_path);
     return pause != nullptr ? std::optional{pause->path} : std::nullopt;
 }
 
@@ -107,8 +108,8 @@ void PausedRecipients::count_refusal(std::string_view path) {
 void PausedRecipients::tell_when_room(const Tell& tell, Outbox::Done done) {
     if (!contains(tell.target_path) || !wire::tell_is_sendable(tell, lane_.large().tell_bytes_max()))
         return lane_.tell_when_room(tell, std::move(done), wait_limit_of(tell));
-    std::list<Waiting> one; // the payload is copied without the lock
-    Waiting& waiting = one.emplace_back(KeptTell{tell}, nullptr);
+    Calls one; // the payload is copied without the lock
+    Waiting& waiting = one.try_emplace(0, KeptTell{tell}, nullptr).first->second;
 
     const std::scoped_lock lock{mutex_};
     const wire::PathPattern* const pause = pause_of(tell.target_path);
@@ -121,7 +122,14 @@ void PausedRecipients::tell_when_room(const Tell& tell, Outbox::Done done) {
         return lifeline_.post_callback([refuse = std::move(done)]() mutable { refuse(TellResult::Full); });
     }
     waiting.call = std::make_shared<Call>(shares_, recipient, bytes, std::move(done));
-    unsent_.splice(unsent_.end(), one);
+    Calls::node_type call = one.extract(one.begin());
+    call.key() = add_ticket(tell.target_path);
+    unsent_.insert(unsent_.end(), std::move(call));
+}
+
+PausedRecipients::Ticket PausedRecipients::add_ticket(std::string_view target) {
+    tickets_.emplace(wire::PathPattern{std::string{wire::handler_path_of(target)}}, next_ticket_);
+    return next_ticket_++;
 }
 
 result<void> PausedRecipients::when_room(RoomWaiter waiter) {
@@ -129,7 +137,7 @@ result<void> PausedRecipients::when_room(RoomWaiter waiter) {
     if (pause_of(waiter.recipient) == nullptr) return lane_.when_room(std::move(waiter));
     if (room_waiters_.size() >= TellRoute::room_waiters_max)
         return too_many_room_waiters(TellRoute::room_waiters_max);
-    room_waiters_.push_back(std::move(waiter));
+    room_waiters_.emplace(add_ticket(waiter.recipient), std::move(waiter.callback));
     return {};
 }
 
@@ -143,40 +151,61 @@ void PausedRecipients::release(const Waiting& waiting) {
     lifeline_.post_callback([call = waiting.call] { call->release(); });
 }
 
-void PausedRecipients::set_rules(wire::PauseRules rules) {
-    std::list<Waiting> resumed; // destroyed without the lock
-    const std::scoped_lock lock{mutex_};
-    rules_ = std::move(rules);
-    for (std::list<Waiting>* const list : {&sent_, &unsent_})
-        for (auto at = list->begin(); at != list->end();) {
-            const auto waiting = at++;
-            if (pause_of(waiting->tell.view().target_path) != nullptr) continue;
-            resumed.splice(resumed.end(), *list, waiting);
-            release(*waiting);
-            if (list == &unsent_) send(*waiting);
-        }
-    filter_.assign(rules_);
+std::vector<PausedRecipients::Ticket> PausedRecipients::take_resumed(const wire::ChangedPatterns& changed) {
+    std::vector<Ticket> resumed;
+    changed.for_each_in(tickets_, [&](auto ticket) {
+        if (pause_of(ticket->first.path) != nullptr) return;
+        resumed.push_back(ticket->second);
+        tickets_.erase(ticket);
+    });
+    std::ranges::sort(resumed); // several paths may lead to one mailbox
+    return resumed;
+}
 
-    const auto is_resumed = [this](const RoomWaiter& waiter) {
-        return pause_of(waiter.recipient) == nullptr;
-    };
-    for (auto& callback : take_ready(room_waiters_, is_resumed)) lifeline_.post_callback(std::move(callback));
+bool PausedRecipients::update_rules(const wire::PauseRules& rules, const wire::ChangedPatterns& changed) {
+    Calls resumed; // destroyed without the lock
+    const std::scoped_lock lock{mutex_};
+    std::size_t ended = 0;
+    wire::copy_changed_rules(rules, changed, rules_,
+                             [&](const wire::PathPattern& pattern, std::optional<bool> pauses) {
+                                 if (pauses.value_or(false))
+                                     filter_.add(pattern);
+                                 else
+                                     ++ended;
+                             });
+
+    const std::vector<Ticket> tickets = take_resumed(changed);
+    for (const Ticket ticket : tickets)
+        for (Calls* const calls : {&sent_, &unsent_}) {
+            Calls::node_type call = calls->extract(ticket);
+            if (!call) continue;
+            const Waiting& waiting = resumed.insert(resumed.end(), std::move(call))->second;
+            release(waiting);
+            if (calls == &unsent_) send(waiting);
+        }
+    filter_.remove(ended, rules_);
+
+    for (const Ticket ticket : tickets)
+        if (auto waiter = room_waiters_.extract(ticket)) lifeline_.post_callback(std::move(waiter.mapped()));
+    return !rules_.empty();
 }
 
 void PausedRecipients::send_waiting() {
     const std::scoped_lock lock{mutex_};
-    for (; !unsent_.empty(); sent_.splice(sent_.end(), unsent_, unsent_.begin())) send(unsent_.front());
+    for (; !unsent_.empty(); sent_.insert(sent_.end(), unsent_.extract(unsent_.begin())))
+        send(unsent_.begin()->second);
 }
 
 std::size_t PausedRecipients::drop_waiting(TellResult result) {
-    std::list<Waiting> dropped; // destroyed without the lock
+    Calls dropped; // destroyed without the lock
     const std::scoped_lock lock{mutex_};
     const std::size_t unsent = unsent_.size();
-    for (const Waiting& waiting : unsent_)
+    for (const auto& [ticket, waiting] : unsent_)
         lifeline_.post_callback([call = waiting.call, result] { call->set_result(result); });
-    dropped.splice(dropped.end(), sent_);
-    dropped.splice(dropped.end(), unsent_);
-    for (const Waiting& waiting : dropped) release(waiting);
+    dropped.merge(sent_);
+    dropped.merge(unsent_);
+    std::erase_if(tickets_, [&](const auto& ticket) { return dropped.contains(ticket.second); });
+    for (const auto& [ticket, waiting] : dropped) release(waiting);
     return unsent;
 }
 

@@ -8,7 +8,7 @@
 /// its call completes, so the lane accepts the tell beyond the lane's own limits.
 #include "lane_queue.hpp"
 #include "pause_filter.hpp"
-#include <list>
+#include "wire/rule_changes.hpp"
 #include <map>
 
 namespace muster::transport {
@@ -34,7 +34,8 @@ public:
     void tell_when_room(const Tell& tell, Outbox::Done done);
     result<void> when_room(RoomWaiter waiter);
 
-    void set_rules(wire::PauseRules rules);
+    /// Takes over those of `rules` that `changed` covers. Returns whether any rule is left.
+    bool update_rules(const wire::PauseRules& rules, const wire::ChangedPatterns& changed);
     /// Passes the waiting tells to the lane. Their calls go on waiting, so their senders stay stopped.
     void send_waiting();
     /// Completes the waiting calls, with `result` if their tells were not sent. Returns how many those were.
@@ -50,7 +51,14 @@ private:
         std::shared_ptr<Call> call;
     };
 
+    /// Numbers the calls and the room waiters in the order in which they began to wait.
+    using Ticket = std::uint64_t;
+    using Calls = std::map<Ticket, Waiting>;
+
     // Under mutex_:
+    Ticket add_ticket(std::string_view target);
+    /// Removes the tickets that `changed` covers and whose paths are not paused. Returns them in order.
+    std::vector<Ticket> take_resumed(const wire::ChangedPatterns& changed);
     void count_refusal(std::string_view path);
     /// Null if `target` is not paused.
     const wire::PathPattern* pause_of(std::string_view target) const noexcept;
@@ -65,9 +73,12 @@ private:
     mutable std::mutex mutex_; ///< of everything below
     wire::PauseRules rules_;
     Refusals refusals_;
-    std::list<Waiting> sent_; ///< by send_waiting()
-    std::list<Waiting> unsent_;
-    std::vector<RoomWaiter> room_waiters_; ///< at most TellRoute::room_waiters_max
+    Calls sent_; ///< by send_waiting()
+    Calls unsent_;
+    std::map<Ticket, UniqueFunction<void()>> room_waiters_; ///< at most TellRoute::room_waiters_max
+    /// Of those three, by the path of the handler.
+    std::multimap<wire::PathPattern, Ticket, wire::PatternOrder> tickets_;
+    Ticket next_ticket_ = 0;
 };
 
 } // namespace muster::transport

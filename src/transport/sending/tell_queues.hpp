@@ -67,8 +67,12 @@ public:
     PausedRecipients::Refusals take_paused_refusals() {
         return paused_ ? paused_->take_refusals() : PausedRecipients::Refusals{};
     }
-    /// Closed queues take no rules, and neither do those to a peer that leaves.
-    void set_pause_rules(wire::PauseRules rules);
+    /// As PausedRecipients::update_rules(). Closed queues take no rules, and neither do those to a peer that
+    /// leaves.
+    void update_pause_rules(const wire::PauseRules& rules, const wire::ChangedPatterns& changed);
+    void clear_pause_rules();
+    /// Whether the next update has to cover all rules, because the queues have not kept the earlier ones.
+    bool needs_all_pause_rules() const noexcept { return needs_all_pause_rules_; }
     /// As PausedRecipients::longest_awaited().
     std::optional<std::string> longest_awaited_pause() const {
         return has_pauses() ? paused_->longest_awaited() : std::nullopt;
@@ -158,6 +162,7 @@ private:
     // These come first, because they fill the last word of the base class.
     std::atomic<std::uint8_t> restrictions_{0}; ///< only the Runtime's thread writes it
     bool is_fair_ = true; ///< all lanes but the priority lane, unless the queues lead to this node
+    bool needs_all_pause_rules_ = true; ///< the Runtime's thread
 
     QueueOwner& owner_;
     const std::shared_ptr<Lifeline> lifeline_;
