@@ -411,6 +411,25 @@ TEST(Daemon, WhoeverWaitsForARunningNodeIsToldClosedWhenTheRuntimeDies) {
     EXPECT_EQ(answer->error(), Errc::closed);
 }
 
+TEST(Daemon, GivesItsOwnRuntimeAlsoOnAWorkerAndAfterItsEnd) {
+    World world;
+    world.add_host();
+    RemoteAdapterConfig config = world.config(0);
+    config.daemon.workers = 1;
+    ClusterDaemonHandle& daemon = world.start(0, std::move(config)).daemon();
+    EXPECT_EQ(&daemon.runtime(), world[0].runtime);
+
+    const net::Runtime* seen_on_worker = nullptr;
+    daemon.workers()[0]->post([&] { seen_on_worker = &daemon.runtime(); });
+    ASSERT_TRUE(world.run_until([&] { return seen_on_worker != nullptr; }));
+    EXPECT_EQ(seen_on_worker, world[0].runtime);
+
+    daemon.shutdown();
+    ASSERT_TRUE(world.run_until([&] { return world[0].stopped.has_value(); }));
+    world.network.run_for(1s);
+    EXPECT_EQ(&daemon.runtime(), world[0].runtime);
+}
+
 TEST(Daemon, AskingAfterTheEndIsAnsweredAtOnce) {
     World world;
     world.start_all(1);
