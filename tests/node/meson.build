@@ -21,7 +21,7 @@ node_tests = executable('muster-node-tests',
         'world_test.cpp', 'graceful_end_test.cpp', 'core_timers_test.cpp', 'failing_asks_test.cpp', 'paused_recipients_test.cpp',
         'overloaded_mailbox_test.cpp', 'passing_asks_test.cpp', 'prepared_tells_test.cpp', 'paths_test.cpp',
         'stalled_mailbox_test.cpp', 'kept_payloads_test.cpp', 'waiting_asks_test.cpp', 'true_reports_test.cpp',
-        'loopback_asks_test.cpp', 'outgrown_bootstrap_test.cpp',
+        'loopback_asks_test.cpp', 'ask_members_test.cpp', 'outgrown_bootstrap_test.cpp',
         'ask_diagnosis_test.cpp', 'bounded_backlog_test.cpp', 'vote_pacer_test.cpp', 'life_test.cpp', 'defaults_test.cpp'),
   objects: world_objects, cpp_args: test_args, override_options: test_units,
   dependencies: [node_world, muster_runtime, boost_json, source_path, gtest, gmock, threads])

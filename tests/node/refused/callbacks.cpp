@@ -89,6 +89,7 @@ void completions(Node& node, const ActorAddress& to, const boost::asio::any_io_e
     node.async_ask(to, {}, patience, COROUTINE(result<Answer>));
     node.async_ask(to, {}, patience, boost::asio::bind_executor(executor, COROUTINE(result<Answer>)));
     node.async_ask(to, {}, patience, as_error_code(COROUTINE(boost::system::error_code, Answer)));
+    node.async_ask_members("/a", {}, patience, COROUTINE(result<MemberReplies<Answer>>));
     node.async_up(as_error_code(COROUTINE(boost::system::error_code)));
 }
 
