@@ -3,8 +3,8 @@
 /// The texts that the sender's side of a lane has given numbers (wire.md, Interned tells).
 #include "address_shortcuts.hpp"
 #include "base/prefetch.hpp"
+#include "base/small_memory.hpp"
 #include "reuse_filter.hpp"
-#include "small_memory.hpp"
 #include "small_text.hpp"
 #include "wire/compact_tell.hpp"
 #include <array>

@@ -2,7 +2,7 @@
 #include "addressed_tells.hpp"
 
 #include "base/actor_access.hpp"
-#include "transport/link/small_memory.hpp"
+#include "base/small_memory.hpp"
 #include "wire/ask_path.hpp"
 #include <muster/wire/frame.hpp>
 #include <utility>

@@ -8,7 +8,7 @@
 #include <span>
 #include <string_view>
 
-namespace muster::transport {
+namespace muster {
 namespace detail {
 
 /// Whether two pieces of `size` bytes are the same, sizeof(Block) <= size <= 2 * sizeof(Block).
@@ -59,4 +59,4 @@ bool same_ends(const char* a, const char* b, std::size_t size) noexcept {
     return out + size;
 }
 
-} // namespace muster::transport
+} // namespace muster
