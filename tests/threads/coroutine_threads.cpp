@@ -4,6 +4,7 @@
 #include <array>
 #include <atomic>
 #include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/bind_executor.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/redirect_error.hpp>
@@ -90,6 +91,62 @@ TEST(CoroutineThreads, EndAndWaitOutlastsACallThatAwaitsAnotherThreadWhileItsAsk
         }};
         registration.end_and_wait();
         EXPECT_TRUE(has_returned);
+    }
+}
+
+TEST(CoroutineThreads, AnEndFindsACallThatHasNotSuspendedYet) {
+    boost::asio::thread_pool pool{1};
+    RunningNode server{nullptr, 1};
+    RunningNode client{&server};
+    for (const MailboxOptions& place : {MailboxOptions{}, on_worker(0)}) {
+        std::latch begun{1};
+        std::latch released{1};
+        bool was_cancelled = false;
+        const auto handle = [&](const Delivery& message) -> boost::asio::awaitable<void> {
+            if (message.text() == "warm") co_return;
+            begun.count_down();
+            released.wait();
+            const auto executor = co_await boost::asio::this_coro::executor;
+            boost::asio::steady_timer timer{executor, 60s};
+            boost::system::error_code error;
+            auto waited = timer.async_wait(redirect_error(boost::asio::use_awaitable, error));
+            co_await std::move(waited);
+            was_cancelled = error == boost::asio::error::operation_aborted;
+        };
+        Registration registration = server.node->receive("/store", handle, place).value();
+        for (const char* const word : {"warm", "runs"})
+            ASSERT_EQ(client.node->tell(server.node->actor("/store"), text(word)), TellResult::Queued);
+        begun.wait();
+        auto ended = co_spawn(pool, registration.co_end_and_wait(), boost::asio::use_future);
+        post(pool, [&released] { released.count_down(); }); // once that coroutine waits
+        ended.get().value();
+        EXPECT_TRUE(was_cancelled);
+    }
+}
+
+TEST(CoroutineThreads, ACallMayMoveToAnotherThreadAndEndThereAtOnce) {
+    constexpr int count = 2000;
+    boost::asio::thread_pool pool{1};
+    RunningNode server{nullptr, 1};
+    RunningNode client{&server};
+    for (MailboxOptions place : {MailboxOptions{}, on_worker(0)}) {
+        std::latch handled{count};
+        const auto handle = [&](const Delivery& message) -> boost::asio::awaitable<void> {
+            const std::string_view number = message.text();
+            auto moved = boost::asio::post(boost::asio::bind_executor(pool, boost::asio::use_awaitable));
+            if (number.back() % 2 != 0) co_await std::move(moved);
+            EXPECT_TRUE(message.path().ends_with(number));
+            handled.count_down();
+        };
+        place.calls_max = 8;
+        Registration registration = server.node->co_receive_prefix("/store/", handle, place).value();
+        for (int i = 0; i < count; ++i) {
+            const std::string number = std::to_string(i);
+            ASSERT_EQ(client.node->tell(server.node->actor("/store/" + number), text(number)),
+                      TellResult::Queued);
+        }
+        handled.wait();
+        registration.end_and_wait();
     }
 }
 
