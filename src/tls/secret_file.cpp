@@ -26,11 +26,13 @@ std::string at_line(const std::string& subject, std::size_t number) {
 
 result<std::vector<SecretLine>> secret_lines(const std::string& subject, std::string_view text) {
     if (auto ok = check_utf8(subject, text); !ok) return ok.error();
+    // Beside LFs, a CR ends no line, because that would turn the rest of a comment into a secret.
+    const char line_end = text.find('\n') == std::string_view::npos ? '\r' : '\n';
     std::vector<SecretLine> lines;
     for (std::size_t number = 1; !text.empty(); ++number) {
         // On any line, because files are concatenated to rotate a secret.
         text = without_byte_order_mark(text);
-        const std::size_t end = std::min(text.find('\n'), text.size());
+        const std::size_t end = std::min(text.find(line_end), text.size());
         const std::string_view line = without_blanks(text.substr(0, end));
         text.remove_prefix(std::min(end + 1, text.size()));
         if (line.empty() || line.front() == '#') continue;

@@ -14,8 +14,9 @@ struct SecretLine {
     std::string_view text;  ///< not empty; its only control characters are inner tabs
 };
 
-/// The lines of `text` without a UTF-8 byte order mark, line ends (LF or CRLF), surrounding blanks, empty
-/// lines and # comments. Errors: malformed, with `subject` and the line number but never the line's text.
+/// The lines of `text` without a UTF-8 byte order mark, line ends (LF, CRLF, or CR in a text without LF),
+/// surrounding blanks, empty lines and # comments. Errors: malformed, with `subject` and the line number but
+/// never the line's text.
 result<std::vector<SecretLine>> secret_lines(const std::string& subject, std::string_view text);
 
 /// One token per line of secret_lines(), at least one. Tokens are visible ASCII, so they are safe in an HTTP

@@ -60,6 +60,11 @@ TEST(SecretFile, DecorationChangesNoToken) {
     }
 }
 
+TEST(SecretFile, ACarriageReturnEndsALineOnlyInAFileWithoutLineFeeds) {
+    EXPECT_THAT(tls::tokens_of("file", "# comment\rone\r\rtwo\r").value(), ElementsAre("one", "two"));
+    EXPECT_THAT(tls::tokens_of("file", "# comment\rone\ntwo\n").value(), ElementsAre("two"));
+}
+
 TEST(SecretFile, DecorationChangesNoSecret) {
     for (unsigned seed = 0; seed < 300; ++seed) {
         Editor editor{seed};
