@@ -64,5 +64,7 @@ result<LeaseMaker> lease_maker(const Draft& draft);
 result<void> apply_discovery(Draft& draft);
 /// Derives what follows from several settings.
 result<void> resolve_node(Draft& draft, const GivenSettings& given);
+/// Derives the exit deadline from the timeouts of a leave, or warns of one that is too short for them.
+void apply_exit_deadline(Config& config);
 
 } // namespace muster::config

@@ -4,6 +4,7 @@
 #include "value_parts.hpp"
 #include <array>
 #include <fmt/format.h>
+#include <utility>
 
 namespace muster::config {
 namespace {
@@ -52,6 +53,12 @@ constexpr std::array retired_table{
     Retired{"asks-expire", nullptr, "auto", {}},
 };
 
+std::string ignored_value_text(std::string_view name, const GivenSetting& setting, std::string_view value,
+                               std::string_view behaviour) {
+    return fmt::format("{}--{}: '{}' is ignored, because {}",
+                       setting.from == "flag" ? "" : setting.from + ": ", name, value, behaviour);
+}
+
 } // namespace
 
 Settings with_retired_keys(Settings settings) {
@@ -69,9 +76,7 @@ result<void> skip_retired(GivenSettings& given, const Settings& own, std::vector
         const GivenSetting& setting = entry->second;
         if (setting.values.size() > 1) return refusal(retired.name, "it takes one value, not a list");
         const auto warn_of = [&](std::string_view value) {
-            warnings.push_back(fmt::format("{}--{}: '{}' is ignored, because {}",
-                                           setting.from == "flag" ? "" : setting.from + ": ", retired.name,
-                                           value, retired.behaviour));
+            warnings.push_back(ignored_value_text(retired.name, setting, value, retired.behaviour));
         };
         if (retired.syntax == nullptr) {
             if (!is_keyword(setting.values.front(), retired.value)) continue;
@@ -87,6 +92,42 @@ result<void> skip_retired(GivenSettings& given, const Settings& own, std::vector
         given.erase(entry);
     }
     return {};
+}
+
+bool asks_for_impatient_leave(const GivenSettings& given, const Settings& own) {
+    const auto is_given_as = [&](std::string_view name, std::string_view value) {
+        const auto entry = given.find(name);
+        if (entry == given.end() || own.find(name) != nullptr) return false;
+        const result<Parsed> parsed = retired_switch().parse({entry->second.values.front()});
+        return parsed && parsed->text.front() == value;
+    };
+    return is_given_as("patient-leave", "false") || is_given_as("classic", "true");
+}
+
+void skip_impatient_timeouts(GivenSettings& given, Config& config) {
+    const auto skip = [&](std::string_view name, std::string_view prefix) {
+        const auto entry = given.find(name);
+        if (entry == given.end()) return;
+        Items kept;
+        for (const std::string& item : entry->second.values) {
+            if (item.starts_with(prefix))
+                config.warnings.push_back(ignored_value_text(
+                    name, entry->second, item, "a leave always has the time to wait for a crashed member"));
+            else
+                kept.push_back(item);
+        }
+        entry->second.values = std::move(kept);
+        if (entry->second.values.empty()) given.erase(entry);
+    };
+    DaemonConfig& daemon = config.node.daemon;
+    if (daemon.leave_timeout && *daemon.leave_timeout < daemon.leave_timeout_min()) {
+        daemon.leave_timeout.reset();
+        skip("leave-timeout", "");
+    }
+    const auto usual =
+        default_shutdown_phases()[static_cast<std::size_t>(ShutdownPhase::ClusterLeave)].timeout;
+    if (std::exchange(daemon.shutdown_phase(ShutdownPhase::ClusterLeave).timeout, usual) != usual)
+        skip("phase-timeout", "cluster-leave=");
 }
 
 } // namespace muster::config

@@ -157,6 +157,27 @@ TEST_F(RetiredSettings, IncludeTwoValuesOfTheClassicPresetWithAWarning) {
                                                                     value + "' is ignored, because ")));
 }
 
+TEST_F(RetiredSettings, IncludeTheTimeoutsThatOnlyAnImpatientLeaveAllows) {
+    const std::string timeouts = "leave-timeout = \"5s\"\nphase-timeout = [\"cluster-leave=7s\"]\n";
+    for (const char* const impatient : {"classic = true\n", "patient-leave = false\n"}) {
+        file.write(impatient + timeouts);
+        EXPECT_THAT(warnings_of({.place = "", .arguments = {"--config", file.path()}}),
+                    ElementsAre(HasSubstr(":1: --"), HasSubstr(":2: --leave-timeout"),
+                                HasSubstr(":3: --phase-timeout")));
+    }
+    file.write("classic = false\npatient-leave = true\n" + timeouts);
+    EXPECT_EQ(exit_from({}, {"--config", file.path()}).code, ExitCode::Usage);
+}
+
+TEST_F(RetiredSettings, KeepTheOtherTimeoutsOfAnImpatientLeave) {
+    DaemonConfig daemon =
+        config_from({}, {"--classic", "--leave-timeout=10m", "--phase-timeout=cluster-leave=7s",
+                         "--phase-timeout=service-stop=9s"})
+            .node.daemon;
+    EXPECT_EQ(daemon.leave_timeout, std::chrono::minutes{10});
+    EXPECT_EQ(daemon.shutdown_phase(ShutdownPhase::ServiceStop).timeout, std::chrono::seconds{9});
+}
+
 TEST_F(RetiredSettings, LeaveAProgramItsOwnSettingOfThatName) {
     for (const RetiredKey& key : retired_keys) {
         std::string own;
