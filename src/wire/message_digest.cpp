@@ -2,9 +2,13 @@
 /// A *path* leads from a message's root to a field or element, and its *column* sums the hashes of all values
 /// there. A field that only one build has is a column that only one digest has, so the common columns must
 /// agree. If both messages have the same paths, a hash of the whole must agree too. That one also shows which
-/// values belong together in an element.
+/// values belong together in an element. The hash of a value includes its *place* in the lists around it.
+///
+/// A shape does not show what a serialize() writes, so the bytes of a class are one value. Its *form* is part
+/// of the column's name, and differs whenever two builds write other bytes for the same value.
 #include "message_digest.hpp"
 
+#include "archive_losses.hpp"
 #include "base/byte_order.hpp"
 #include "value_parts.hpp"
 #include <algorithm>
@@ -12,6 +16,7 @@
 #include <map>
 #include <muster/hash.hpp>
 #include <utility>
+#include <vector>
 
 namespace muster::wire {
 namespace {
@@ -66,84 +71,168 @@ std::uint64_t number_of_enumerator(const Shape::Node& node, std::string_view byt
     return static_cast<std::uint64_t>(number);
 }
 
+/// What only the reader's own type can tell about the bytes of a message. Each argument is a part of those.
+class MessageTrace final : public detail::LoadObserver {
+public:
+    MessageTrace(MessageReader reader, std::string_view root) : root_(root) {
+        if (reader.load == nullptr) return;
+        const auto bytes = std::as_bytes(std::span{root});
+        ArchiveLosses losses; // NOLINT(misc-const-correctness): it keeps this decoding from being reported
+        try {
+            IArchive archive{detail::Evolving{}, bytes, {}, this};
+            reader.load(archive);
+            is_complete_ = true;
+        } catch (...) { // a serialize() may throw anything; the turn reports that
+            is_complete_ = false;
+        }
+    }
+
+    /// Sums the versions of the objects in a class, which every appended field raises, and counts the
+    /// enumerators that are written as numbers. Nothing if the reader does not understand all of the bytes.
+    std::optional<std::uint64_t> form_of(std::string_view object) const {
+        if (!is_complete_) return std::nullopt;
+        const std::size_t begin = offset_of(object);
+        std::uint64_t form = 0;
+        for (auto mark = std::ranges::lower_bound(marks_, begin, {}, &Mark::offset);
+             mark != marks_.end() && mark->offset < begin + object.size(); ++mark) {
+            if (!mark->weight) return std::nullopt;
+            form += *mark->weight;
+        }
+        return form;
+    }
+
+    bool begins_with_hashed_element(std::string_view bytes) const {
+        return element_ends_.contains(offset_of(bytes));
+    }
+
+    /// The order of the bytes counts, but not that of the elements of a hash table among them.
+    std::uint64_t hash_of(std::string_view value) const {
+        return hash_between(offset_of(value), offset_of(value) + value.size());
+    }
+
+private:
+    struct Mark {
+        std::size_t offset = 0;
+        std::optional<std::uint64_t> weight{}; ///< nothing at skipped fields
+    };
+
+    void on_object(std::size_t offset, std::uint32_t written_version) override {
+        if (written_version != 0) marks_.push_back({offset, written_version});
+    }
+    void on_skipped_fields(std::size_t offset) override { marks_.push_back({offset, std::nullopt}); }
+    void on_enum_number(std::size_t offset) override { marks_.push_back({offset, std::uint64_t{1} << 32U}); }
+    void on_hash_table_element(std::size_t begin, std::size_t end) override {
+        if (begin != end) element_ends_.emplace(begin, end);
+    }
+
+    std::size_t offset_of(std::string_view part) const noexcept {
+        return static_cast<std::size_t>(part.data() - root_.data());
+    }
+
+    /// A table begins with its count. So its elements begin after `begin`, and none follows another table's.
+    std::uint64_t hash_between(std::size_t begin, std::size_t end) const {
+        std::uint64_t hash = 0;
+        auto element = element_ends_.upper_bound(begin);
+        const auto is_inside = [&] { return element != element_ends_.end() && element->first < end; };
+        while (is_inside()) {
+            hash = digest_mix(hash, hash_in_order(root_.substr(begin, element->first - begin)));
+            std::uint64_t table = 0;
+            for (begin = element->first; is_inside() && element->first == begin;
+                 element = element_ends_.lower_bound(begin)) {
+                table += hash_between(element->first, element->second);
+                begin = element->second;
+            }
+            hash = digest_mix(hash, table);
+        }
+        return digest_mix(hash, hash_in_order(root_.substr(begin, end - begin)));
+    }
+
+    std::string_view root_;
+    std::vector<Mark> marks_;                         ///< by offset; at most two for each byte
+    std::map<std::size_t, std::size_t> element_ends_; ///< of hash tables, by their first byte
+    bool is_complete_ = false;
+};
+
 class DigestWalk {
 public:
-    explicit DigestWalk(const Shape& shape) noexcept : shape_(shape) {}
+    DigestWalk(MessageReader reader, std::string_view message) noexcept
+        : reader_(reader), shape_(*reader.shape), root_(without_marker(shape_, message)) {}
 
-    /// `with_length`: the length of a root with a serialize() is a column too. Throws Failure.
-    MessageDigest run(std::string_view root, bool with_length) && {
-        MessageDigest digest{.whole = visit(shape_.root(), root, 0, 0)};
+    /// Throws Failure.
+    MessageDigest run() && {
+        MessageDigest digest{.whole = visit(shape_.root(), root_, {})};
         for (const auto& [path, column] : columns_) {
-            // Classes can be compared only if no field was appended to them, or to an object inside them.
-            const std::uint64_t name = digest_mix(digest_mix(path, column.class_form()), column.class_bytes);
+            const std::uint64_t name = digest_mix(path, column.class_form);
             digest.paths += name;
             if (column.has_values && digest.columns.size() < digest_columns_max)
                 digest.columns[static_cast<std::uint32_t>(name)] = static_cast<std::uint32_t>(column.sum);
-        }
-        if (with_length && shape_.root().kind == Shape::Kind::Class) {
-            const Column& column = columns_.begin()->second;
-            digest.columns[static_cast<std::uint32_t>(digest_mix(0, column.class_form()))] =
-                static_cast<std::uint32_t>(column.class_bytes);
         }
         return digest;
     }
 
 private:
     struct Column {
-        std::uint64_t add(std::uint64_t hash) noexcept {
-            has_values = true;
-            sum += hash;
-            return hash;
-        }
-
-        /// An enumerator that only one build writes as its number changes a class's length, but has a marker.
-        std::uint64_t class_form() const noexcept { return class_markers << 32U | class_version; }
-
         bool has_values = false;
         std::uint64_t sum = 0;
-        std::uint32_t class_version = 0;
-        std::uint64_t class_bytes = 0;
-        std::uint64_t class_markers = 0;
+        std::uint64_t class_form = 0;
+    };
+    struct Position {
+        std::uint64_t path = 0;
+        std::uint64_t place = 0;
+        std::size_t depth = 0;
     };
 
     /// Returns the hash of the whole value.
-    std::uint64_t visit(const Shape::Node& node, std::string_view bytes, std::uint64_t path,
-                        std::size_t depth) {
+    std::uint64_t visit(const Shape::Node& node, std::string_view bytes, Position at) {
         using enum Shape::Kind;
-        if (node.kind == Unknown || depth == Shape::depth_max) detail::refuse(0, "this value has no digest");
-        path = digest_mix(path, node.kind == Class ? 1 : 0);
-        Column& column = columns_[path];
-        if (node.kind == Enum) return column.add(digest_mix(0, number_of_enumerator(node, bytes)));
-        if (!ValueParts::is_compound(node)) return column.add(hash_in_order(bytes));
+        if (node.kind == Unknown || at.depth == Shape::depth_max)
+            detail::refuse(0, "this value has no digest");
+        at.path = digest_mix(at.path, node.kind == Class ? 1 : 0);
+        Column& column = columns_[at.path];
+        const auto add = [&column, place = at.place](std::uint64_t value) {
+            const std::uint64_t hash = digest_mix(place, value);
+            column.has_values = true;
+            column.sum += hash;
+            return hash;
+        };
+        if (node.kind == Enum) return add(number_of_enumerator(node, bytes));
+        if (!ValueParts::is_compound(node)) return add(hash_in_order(bytes));
+        if (node.kind == Class) return add(visit_class(bytes, column));
+        if (node.kind == List && is_single_byte(shape_[node.parts.front()]))
+            return add(trace().hash_of(bytes));
 
         ValueParts parts{shape_, node, bytes};
-        if (node.kind == Class) {
-            column.class_version = parts.version();
-            column.class_bytes += parts.rest().size();
-            column.class_markers +=
-                static_cast<std::uint64_t>(std::ranges::count(parts.rest(), enum_number_marker));
-            return column.add(hash_in_any_order(parts.rest())); // it may hold a hash table
-        }
-        if (node.kind == List && is_single_byte(shape_[node.parts.front()]))
-            return column.add(hash_in_any_order(parts.rest()));
-        const std::uint64_t head = parts.head().empty() ? 0 : column.add(hash_in_order(parts.head()));
-        return digest_mix(head, visit_parts(node, parts, path, depth));
+        const std::uint64_t head = parts.head().empty() ? 0 : add(hash_in_order(parts.head()));
+        return digest_mix(head, visit_parts(node, parts, at));
     }
 
-    /// A list may be a hash table with equal keys, or have been filled from one, so its order does not count.
-    std::uint64_t visit_parts(const Shape::Node& node, ValueParts& parts, std::uint64_t path,
-                              std::size_t depth) {
+    std::uint64_t visit_class(std::string_view bytes, Column& column) {
+        if (const auto form = trace().form_of(bytes)) {
+            column.class_form += *form;
+            return trace().hash_of(bytes);
+        }
+        // The bytes of a newer release may hold anything: further fields, enumerators or a hash table.
+        const auto markers = static_cast<std::uint64_t>(std::ranges::count(bytes, enum_number_marker));
+        column.class_form += digest_mix(bytes.size(), markers);
+        return hash_in_any_order(bytes);
+    }
+
+    std::uint64_t visit_parts(const Shape::Node& node, ValueParts& parts, Position at) {
+        // A hash table with equal keys has the shape of a list.
+        const bool is_sequence =
+            node.kind == Shape::Kind::Array ||
+            (node.kind == Shape::Kind::List && !trace().begins_with_hashed_element(parts.rest()));
         std::uint64_t sum = 0;
         std::uint64_t element = 0;
-        while (const auto part = parts.next()) {
+        for (std::uint64_t count = 0; const auto part = parts.next(); ++count) {
             // With its name in the path, a field that was retired under another name is not compared.
             const Shape::Part& declared = node.parts[part->index];
             const std::uint64_t step = digest_mix(part->index, hash_in_order(declared.name));
+            const Position inner{digest_mix(at.path, step),
+                                 is_sequence ? digest_mix(at.place, count) : at.place, at.depth + 1};
             if (!part->bytes.empty())
-                element = digest_mix(element,
-                                     visit(shape_[declared], part->bytes, digest_mix(path, step), depth + 1));
-            if (node.kind != Shape::Kind::Array && part->index + 1 == node.parts.size())
-                sum += std::exchange(element, 0);
+                element = digest_mix(element, visit(shape_[declared], part->bytes, inner));
+            if (part->index + 1 == node.parts.size()) sum += std::exchange(element, 0);
         }
         return sum + element;
     }
@@ -152,21 +241,27 @@ private:
         return node.size == 1 && !ValueParts::is_compound(node);
     }
 
+    /// A message without lists and classes is not decoded.
+    const MessageTrace& trace() { return trace_ ? *trace_ : trace_.emplace(reader_, root_); }
+
+    MessageReader reader_;
     const Shape& shape_;
+    std::string_view root_;
+    std::optional<MessageTrace> trace_;
     std::map<std::uint64_t, Column> columns_; ///< by path
 };
 
-std::optional<MessageDigest> make_digest(const Shape& shape, std::string_view message, bool with_length) try {
-    if (shape.root().kind == Shape::Kind::Unknown) return std::nullopt;
-    return DigestWalk{shape}.run(without_marker(shape, message), with_length);
+std::optional<MessageDigest> make_digest(MessageReader reader, std::string_view message) try {
+    if (reader.shape->root().kind == Shape::Kind::Unknown) return std::nullopt;
+    return DigestWalk{reader, message}.run();
 } catch (const Failure&) {
     return std::nullopt;
 }
 
 } // namespace
 
-std::string digest_of_message(const Shape& shape, std::string_view message, bool is_flat) {
-    const auto digest = make_digest(shape, message, is_flat);
+std::string digest_of_message(MessageReader reader, std::string_view message) {
+    const auto digest = make_digest(reader, message);
     if (!digest) return {};
     std::string bytes;
     append_big_endian<std::uint64_t>(bytes, digest->paths);
@@ -176,10 +271,10 @@ std::string digest_of_message(const Shape& shape, std::string_view message, bool
     return bytes;
 }
 
-bool is_other_message(std::string_view digest, const Shape& shape, std::string_view message, bool is_flat) {
+bool is_other_message(std::string_view digest, MessageReader reader, std::string_view message) {
     constexpr std::size_t word_bytes = sizeof(std::uint64_t);
     const std::size_t words = digest.size() / word_bytes;
-    const auto own = words < 2 ? std::nullopt : make_digest(shape, message, is_flat);
+    const auto own = words < 2 ? std::nullopt : make_digest(reader, message);
     if (!own) return false;
 
     const auto word = [digest](std::size_t i) {

@@ -16,14 +16,15 @@ std::string payload(const T& value) {
     return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 template <class T>
-wire::Shape host() {
-    return wire::Shape::parse(wire::detail::shape_of<T>()).value();
+wire::MessageReader host() {
+    static const wire::Shape shape = wire::Shape::parse(wire::detail::shape_of<T>()).value();
+    return {&shape, &wire::detail::load_and_discard<T>};
 }
 /// A host of the build First has run `first`, and one of the build Second gets `second`.
 template <class First, class Second = First>
-bool is_refused(const auto& first, const auto& second, bool is_flat = false) {
-    return wire::is_other_message(wire::digest_of_message(host<First>(), payload(first), is_flat),
-                                  host<Second>(), payload(second), is_flat);
+bool is_refused(const auto& first, const auto& second) {
+    return wire::is_other_message(wire::digest_of_message(host<First>(), payload(first)), host<Second>(),
+                                  payload(second));
 }
 
 struct OldLeg {
@@ -92,9 +93,10 @@ TEST(MessageDigest, TheOrderOfAHashTableDoesNotCount) {
     }
     ASSERT_NE(payload(one), payload(other));
     EXPECT_FALSE(is_refused<Tables>(one, other));
-    EXPECT_FALSE(is_refused<OpaqueTables>(OpaqueTables{one}, OpaqueTables{other}, true));
+    EXPECT_FALSE(is_refused<OpaqueTables>(OpaqueTables{one}, OpaqueTables{other}));
     std::swap(other.map[1], other.map[2]);
     EXPECT_TRUE(is_refused<Tables>(one, other));
+    EXPECT_TRUE(is_refused<OpaqueTables>(OpaqueTables{one}, OpaqueTables{other}));
 }
 
 template <class Member>
@@ -102,6 +104,50 @@ struct Opaque {
     Member member{};
     void serialize(auto& archive, unsigned /*version*/) { archive& member; }
 };
+
+template <class Member>
+struct Plain {
+    Member member{};
+};
+
+/// Compares the values as a field of a plain struct, and as one of a class inside such a struct.
+template <class Member>
+void expect_refusal(bool is_expected, const Member& one, const Member& other) {
+    using Nested = Plain<Opaque<Member>>;
+    ASSERT_NE(payload(one), payload(other));
+    EXPECT_EQ(is_refused<Plain<Member>>(Plain<Member>{one}, Plain<Member>{other}), is_expected);
+    EXPECT_EQ(is_refused<Nested>(Nested{{one}}, Nested{{other}}), is_expected);
+}
+
+TEST(MessageDigest, TheOrderOfASequenceCounts) {
+    expect_refusal<std::vector<std::string>>(true, {"alice", "bob"}, {"bob", "alice"});
+    expect_refusal<std::vector<std::uint8_t>>(true, {1, 2}, {2, 1});
+    expect_refusal<std::array<int, 2>>(true, {1, 2}, {2, 1});
+    expect_refusal<std::vector<std::vector<int>>>(true, {{1, 2}, {3, 4}}, {{1, 3}, {2, 4}});
+    expect_refusal<std::unordered_map<int, std::vector<int>>>(true, {{0, {1, 2}}}, {{0, {2, 1}}});
+    const OldPay old_pay{{{"bob", 5}, {"carol", 50}}};
+    EXPECT_TRUE((is_refused<OldPay, NewPay>(old_pay, NewPay{{{"carol", 50, ""}, {"bob", 5, ""}}})));
+    EXPECT_FALSE((is_refused<OldPay, NewPay>(old_pay, NewPay{{{"bob", 5, ""}, {"carol", 50, ""}}})));
+}
+
+TEST(MessageDigest, TheOrderOfNestedHashTablesDoesNotCount) {
+    using Letters = std::unordered_multiset<char>;
+    using Index = std::unordered_multimap<int, Letters>;
+    const Letters forwards{'a', 'b', 'c'};
+    const Letters backwards{'c', 'b', 'a'};
+    const Index index{{1, forwards}, {2, {}}, {3, forwards}};
+    expect_refusal(false, index, Index{{3, backwards}, {2, {}}, {1, backwards}});
+    expect_refusal(true, index, Index{{1, forwards}, {2, forwards}, {3, {}}});
+}
+
+TEST(MessageDigest, EveryByteOfAClassCounts) {
+    expect_refusal<long>(true, 5, 500);
+    expect_refusal<std::string>(true, "bob", "carol");
+    expect_refusal<std::pair<int, int>>(true, {1, 2}, {2, 1});
+    expect_refusal<std::uint8_t>(true, 1, 254); // the marker of an enumerator's number
+    expect_refusal<OldLeg>(true, {"bob", 5}, {"bob", 500});
+    expect_refusal<std::vector<Item<0>>>(true, std::vector<Item<0>>(1), std::vector<Item<0>>(2));
+}
 
 TEST(MessageDigest, AnEnumeratorThatHasGainedAnIndexIsTheSame) {
     enum class Before { Open, Paid = 2 };
@@ -112,8 +158,8 @@ TEST(MessageDigest, AnEnumeratorThatHasGainedAnIndexIsTheSame) {
     EXPECT_TRUE((is_refused<Before, After>(Before::Paid, After::Open)));
     const Opaque<Before> before{Before::Paid};
     const Opaque<After> after{After::Paid};
-    EXPECT_FALSE((is_refused<Opaque<Before>, Opaque<After>>(before, after, true)));
-    EXPECT_FALSE((is_refused<Opaque<After>, Opaque<Before>>(after, before, true)));
+    EXPECT_FALSE((is_refused<Opaque<Before>, Opaque<After>>(before, after)));
+    EXPECT_FALSE((is_refused<Opaque<After>, Opaque<Before>>(after, before)));
 }
 
 TEST(MessageDigest, ARetiredFieldDoesNotCount) {
@@ -129,9 +175,13 @@ TEST(MessageDigest, ARetiredFieldDoesNotCount) {
 
 TEST(MessageDigest, AClassIsComparedUnlessItMayHaveGainedAField) {
     EXPECT_TRUE(is_refused<Item<1>>(Item<1>{.id = 1}, Item<1>{.id = 2}));
-    EXPECT_TRUE(is_refused<Item<1>>(Item<1>{.name = "bob"}, Item<1>{.name = "carol"}, true));
-    EXPECT_FALSE((is_refused<Item<1>, Item<2>>(Item<1>{}, Item<2>{}, true)));
-    EXPECT_FALSE((is_refused<Item<2>, Item<1>>(Item<2>{}, Item<1>{}, true)));
+    EXPECT_TRUE(is_refused<Item<1>>(Item<1>{.name = "bob"}, Item<1>{.name = "carol"}));
+    EXPECT_FALSE((is_refused<Item<1>, Item<2>>(Item<1>{}, Item<2>{})));
+    EXPECT_FALSE((is_refused<Item<2>, Item<1>>(Item<2>{}, Item<1>{})));
+    // The host lacks a field of these.
+    EXPECT_FALSE(is_refused<Item<1>>(Item<1>{}, Item<2>{}));
+    EXPECT_FALSE((is_refused<Item<1>, Item<2>>(Item<2>{}, Item<2>{})));
+    EXPECT_TRUE(is_refused<Item<1>>(Item<2>{.id = 1}, Item<2>{.id = 2}));
     // These have the same version, and differ in the objects inside.
     EXPECT_FALSE(is_refused<Bag<0>>(Bag<0>{}, Bag<1>{}));
     EXPECT_FALSE(is_refused<Bag<1>>(Bag<1>{}, Bag<0>{}));
@@ -139,31 +189,30 @@ TEST(MessageDigest, AClassIsComparedUnlessItMayHaveGainedAField) {
 
 TEST(MessageDigest, NothingIsRefusedWithoutADigestOrAShape) {
     const std::string pay = payload(OldPay{{{"bob", 5}}});
-    EXPECT_FALSE(wire::is_other_message("", host<OldPay>(), pay, false));
-    EXPECT_EQ(wire::digest_of_message(wire::Shape{}, pay, false), "");
-    EXPECT_FALSE(wire::is_other_message(wire::digest_of_message(host<OldPay>(), pay, false), wire::Shape{},
-                                        "x", false));
+    EXPECT_FALSE(wire::is_other_message("", host<OldPay>(), pay));
+    const wire::Shape unknown;
+    EXPECT_EQ(wire::digest_of_message({&unknown}, pay), "");
+    EXPECT_FALSE(wire::is_other_message(wire::digest_of_message(host<OldPay>(), pay), {&unknown}, "x"));
 }
 
 TEST(MessageDigest, IsAStoredFormat) {
     std::string hex;
     for (const char byte :
-         wire::digest_of_message(host<OldPay>(), payload(OldPay{{{"a name of over 16 bytes", 5}}}), false))
+         wire::digest_of_message(host<OldPay>(), payload(OldPay{{{"a name of over 16 bytes", 5}}})))
         hex += {"0123456789abcdef"[static_cast<unsigned char>(byte) / 16],
                 "0123456789abcdef"[static_cast<unsigned char>(byte) % 16]};
-    EXPECT_EQ(hex, "96629ace6a65cb87636dacf5f843b226bd171e408a582fcac43af70889025cc1d7ba9404ee941b65");
+    EXPECT_EQ(hex, "e110cd8a12fd6c31edc18f9622806d8f277009ba7439611e4391b1cd3a0ee93a9d5c93f7b21a60b8");
 }
 
 TEST(MessageDigest, DamagedBytesAreNoOtherMessageThanThemselves) {
-    const wire::Shape shape = host<NewPay>();
+    const wire::MessageReader reader = host<NewPay>();
     const std::string original = payload(NewPay{{{"bob", 5, "rent"}, {"carol", 50, ""}}, 1});
     std::mt19937 random{1};
     for (int round = 0; round < 1000; ++round) {
         std::string damaged = original;
         const std::size_t at = random() % damaged.size();
         damaged[at] = static_cast<char>(random());
-        ASSERT_FALSE(
-            wire::is_other_message(wire::digest_of_message(shape, damaged, false), shape, damaged, false));
+        ASSERT_FALSE(wire::is_other_message(wire::digest_of_message(reader, damaged), reader, damaged));
     }
 }
 
