@@ -51,6 +51,18 @@ public:
     Hasher& add(Hash128 value) { return add(value.high).add(value.low); }
     Hash128 finish() const;
 
+    /// A place between two fields.
+    enum class Mark : std::size_t {};
+    Mark mark() const noexcept { return Mark{long_.empty() ? short_size_ : long_.size()}; }
+    /// Forgets the fields after `to`, so that hashes with the same first fields add those only once. `to` is
+    /// a mark of this Hasher that no earlier call has forgotten.
+    void rewind(Mark to) {
+        if (long_.empty())
+            short_size_ = static_cast<std::size_t>(to);
+        else
+            long_.resize(static_cast<std::size_t>(to));
+    }
+
 private:
     void append(const void* bytes, std::size_t size);
     void append_number(char tag, std::uint64_t value);

@@ -35,6 +35,19 @@ TEST(Hash128, TextIsTheHighHalfFirst) {
     EXPECT_EQ((Hash128{0x0123456789abcdef, 0xf}.to_string()), "0123456789abcdef000000000000000f");
 }
 
+TEST(Hasher, ForgetsTheFieldsAfterAMarkAtEveryLength) {
+    for (std::size_t front_bytes = 0; front_bytes < 300; ++front_bytes) {
+        const std::string front(front_bytes, 'f');
+        Hasher hasher{"test"};
+        const Hasher::Mark mark = hasher.add(front).mark();
+        for (const std::size_t back_bytes : {5U, 0U, 300U, 5U}) {
+            const std::string back(back_bytes, 'b');
+            hasher.rewind(mark);
+            ASSERT_EQ(hasher.add(back).finish(), Hasher{"test"}.add(front).add(back).finish()) << front_bytes;
+        }
+    }
+}
+
 TEST(Hasher, FieldsDoNotRunIntoEachOther) {
     EXPECT_NE(Hasher{"test"}.add("ab").add("c").finish(), Hasher{"test"}.add("a").add("bc").finish());
     EXPECT_NE(Hasher{"test"}.add("").finish(), Hasher{"test"}.finish());
