@@ -63,6 +63,23 @@ protected:
     World world;
 };
 
+TEST(SnapshotOwners, AreChosenAmongTheUpMembersOfARole) {
+    DaemonSnapshot snapshot;
+    snapshot.state = std::make_shared<const MembershipState>(
+        sample::state("a", sample::gossip({sample::member("a", MemberStatus::Up, 1),
+                                           sample::member("b", MemberStatus::Up, 2, {"cache"}),
+                                           sample::member("c", MemberStatus::Up, 3, {"cache"}),
+                                           sample::member("d", MemberStatus::Leaving, 4, {"cache"})})));
+    for (const char* key : {"one", "two", "three", "four"}) {
+        EXPECT_EQ(snapshot.owners_of(key, 2).size(), 2U);
+        EXPECT_EQ(snapshot.owners_of(key, 2).at(0), snapshot.owner_of(key));
+        const std::vector<Member> caches = snapshot.owners_of(key, 9, "cache");
+        EXPECT_TRUE(std::ranges::is_permutation(sample::hosts(caches), sample::Names{"b", "c"}));
+        EXPECT_EQ(caches.at(0), snapshot.owner_of(key, "cache"));
+    }
+    EXPECT_TRUE(snapshot.owners_of("one", 2, "nobody").empty());
+}
+
 TEST_F(AskingNodes, GetAnAnswerFromTheOtherNodeAndFromThemselves) {
     const auto one = echo(1), own = echo(0);
     for (const std::size_t node : {1U, 0U}) {

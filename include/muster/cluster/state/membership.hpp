@@ -3,9 +3,11 @@
 /// MembershipState: the gossip as one node sees it, with the queries on it (protocol.md §4.5, §8, §9).
 #include <chrono>
 #include <map>
+#include <memory>
 #include <muster/cluster/state/events.hpp>
 #include <muster/cluster/state/gossip.hpp>
 #include <muster/shared_span.hpp>
+#include <mutex>
 #include <optional>
 #include <span>
 #include <string>
@@ -33,6 +35,31 @@ struct LeaderActions {
     std::vector<UniqueAddress> removed; ///< these leave tombstones
     bool empty() const noexcept { return changed.empty() && removed.empty(); }
 };
+
+struct MembershipState;
+
+namespace detail {
+struct MembersByAge;
+
+/// Keeps the lists behind up_by_age() and available_by_age(), which a program may ask for with every request.
+/// They are sorted at the first query, so a state that is never asked costs nothing. Thread-safe.
+class MembersByAgeCache {
+public:
+    MembersByAgeCache() = default;
+    /// A copy starts empty, because a state is copied to be changed.
+    MembersByAgeCache(const MembersByAgeCache&) noexcept {}
+    /// Keeps its own lists, until of() finds them outdated.
+    // NOLINTNEXTLINE(bugprone-unhandled-self-assignment): it changes nothing
+    MembersByAgeCache& operator=(const MembersByAgeCache&) noexcept { return *this; }
+
+    /// The lists of `state`. They are sorted again if one of its fields has been assigned to.
+    static std::shared_ptr<const MembersByAge> of(const MembershipState& state);
+
+private:
+    std::mutex mutex_; ///< held only to copy or replace the pointer
+    std::shared_ptr<const MembersByAge> lists_;
+};
+} // namespace detail
 
 /// A value over a shared gossip: cheap to copy, safe to read from any thread once published. Every function
 /// is a pure query; compat/membership.hpp changes a copy.
@@ -114,6 +141,10 @@ struct MembershipState {
     /// Members that are the subject of a negative row, in member order.
     std::vector<UniqueAddress> unreachable_addresses() const;
     std::size_t member_count() const noexcept { return gossip->members().size(); }
+
+private:
+    friend class detail::MembersByAgeCache;
+    mutable detail::MembersByAgeCache by_age_;
 };
 
 } // namespace muster

@@ -30,4 +30,11 @@ std::optional<Member> member_at(const MembershipState& state, const Address& add
 /// restarted gets the same keys. Null: there are no members.
 const Member* owner_of(std::string_view key, std::span<const Member> members);
 
+/// The first `count` owners of a key, such as the holders of its copies. The first is that of owner_of(), and
+/// each further one would be it without those before. So a member that goes changes only the lists that it
+/// was in: the others keep their order, and one new owner follows at the end. Each address appears once, and
+/// the list is shorter if `members` has fewer than `count` addresses. The order of `members` does not matter,
+/// except that the first of several incarnations stands for their address.
+std::vector<Member> owners_of(std::string_view key, std::size_t count, std::span<const Member> members);
+
 } // namespace muster
