@@ -220,5 +220,52 @@ TEST(AskMembersOnThreads, AnyThreadMayWaitForAFuture) {
     EXPECT_EQ(replies[0].reply.value().payload.text(), "a");
 }
 
+TEST_F(AskMembers, DecodesEachReplyByItself) {
+    handlers.clear();
+    const auto echo = [](const TextValue& value) { return TextValue{value.text + '!'}; };
+    handlers.push_back(typed(0).receive<TextValue>(path, echo).value());
+    const auto count = [](const TextValue& value) { return static_cast<int>(value.text.size()); };
+    const auto codec = std::make_shared<wire::Codec>();
+    codec->add<TextValue>("text-value").value();
+    codec->add<int>("number").value();
+    handlers.push_back(TypedNode{node(1), codec}.receive<TextValue>(path, count).value());
+    TypedNode{node(0), codec}.async_ask_members<TextValue>(path, TextValue{"a"}, 30s, token());
+    wait();
+    EXPECT_EQ(got, (ByNode{{0, "a!"}, {1, error(Errc::mismatch)}, {2, error(Errc::not_found)}}));
+}
+
+TEST_F(AskMembers, ACoroutineAsksTheMembersOfARoleWithAValue) {
+    handlers.clear();
+    const auto echo = [](const TextValue& value) { return TextValue{value.text + '!'}; };
+    for (std::size_t i = 0; i < 3; ++i) handlers.push_back(typed(i).receive<TextValue>(path, echo).value());
+    const auto ask_all = [&]() -> boost::asio::awaitable<void> {
+        TypedNode client = typed(0);
+        const TextValue question{"a"};
+        const auto outcome = co_await client.async_ask_members<TextValue>(path, question, 30s, "store",
+                                                                          boost::asio::use_awaitable);
+        note(outcome);
+    };
+    boost::asio::co_spawn(node(0).runtime().executor(), ask_all, log_uncaught);
+    wait();
+    EXPECT_EQ(got, (ByNode{{1, "a!"}, {2, "a!"}}));
+}
+
+TEST_F(AskMembers, AValueThatCannotBeEncodedFailsTheWholeOperation) {
+    typed(0).async_ask_members<TextValue>(path, 0.5, 30s, token());
+    wait();
+    EXPECT_EQ(failure, Errc::not_found);
+    EXPECT_EQ(metric(0, "node.asks"), 0);
+}
+
+TEST_F(AskMembers, AnAskWithAValueCanBeCancelled) {
+    never_reply(1);
+    boost::asio::cancellation_signal signal;
+    typed(0).async_ask_members<TextValue>(path, TextValue{"a"}, 30s,
+                                          boost::asio::bind_cancellation_slot(signal.slot(), token()));
+    signal.emit(boost::asio::cancellation_type::terminal);
+    EXPECT_LT(wait(), 1s);
+    EXPECT_EQ(failure, Errc::cancelled);
+}
+
 } // namespace
 } // namespace muster::test
