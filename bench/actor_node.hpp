@@ -3,6 +3,7 @@
 /// What the programs that send actor traffic through muster share: their options, nodes and send loop.
 #include <muster/muster.hpp>
 #include <muster/tls/credentials.hpp>
+#include <muster/version.hpp>
 
 #include "actor_meter.hpp"
 
@@ -57,7 +58,8 @@ struct NodeSetup {
 
     /// A node that joins `seed`, or, without one, waits for join().
     static RemoteAdapterConfig config(const std::optional<Address>& seed = {}, Wiring wires = {}) {
-        RemoteAdapterConfig config;
+        // bench/run --baseline also compiles this against 0.14.0, whose manual starts from these values.
+        auto config = version_minor == 14 ? release_defaults("0.14").value() : RemoteAdapterConfig{};
         config.transport.cluster_name = "bank";
         if (!wires.has_unix_sockets) config.transport.same_host = SameHost::Off;
         if (wires.has_tls) {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The traffic of `bench/run --only actors`, which is the same for every library.
-/// peers/erlang_actors.erl follows the same rules.
 #include <cmath>
 #include <cstddef>
 #include <cstdint>

@@ -3,8 +3,6 @@
 // JSON line with each case's rate in each round.
 //
 //     durable_asks keys=10000 rounds=3 warmup_ms=100 window_ms=300
-//
-// all=0 leaves out the cases with save() and those with idempotency keys.
 #include <fmt/ranges.h>
 #include <muster/store/open.hpp>
 
@@ -20,24 +18,12 @@ using Number = std::uint64_t;
 constexpr std::string_view program = "durable_asks";
 constexpr Number spread_clients = 1000, hot_clients = 250;
 constexpr int plain_connections = 8;
-/// The shortest that a type can set. A reply expires within twice this time.
-constexpr std::chrono::seconds replies_kept_for{1};
 
 Countdown countdown;
 
 struct Deposit {
     static constexpr auto manifest = "deposit";
     using Reply = long;
-};
-
-struct Saver : muster::Actor<Saver, Deposit> {
-    long state = 0;
-
-    boost::asio::awaitable<long> on(Deposit) {
-        ++state;
-        co_await save();
-        co_return state;
-    }
 };
 
 struct Credit {
@@ -98,15 +84,6 @@ auto payments(const muster::Actors<Account>& accounts, Number keys) {
     };
 }
 
-auto idempotent_deposits(const muster::Actors<Account>& accounts, Number keys) {
-    return [&accounts, keys](Number& random, auto done) {
-        static std::atomic<Number> requests{0};
-        const std::string request = std::to_string(++requests);
-        accounts.with_idempotency_key(request).async_ask(NumberKey{draw_below(keys, random)}, Deposit{},
-                                                         patience, done);
-    };
-}
-
 /// What an application without entities would run for each case.
 class PlainBank {
 public:
@@ -114,7 +91,6 @@ public:
         : keys_(static_cast<long>(keys)), window_(window) {
         PlainConnection{program, url}.execute(
             fmt::format("CREATE TABLE plain (key bigint PRIMARY KEY, cents bigint) WITH (fillfactor = 70);"
-                        "CREATE TABLE plain_replies (request bigint PRIMARY KEY, cents bigint);"
                         "INSERT INTO plain SELECT n, 0 FROM generate_series(0, {} * 2) n",
                         keys + plain_connections));
         for (int i = 0; i < plain_connections; ++i) {
@@ -123,11 +99,6 @@ public:
             connection.prepare("payment",
                                "UPDATE plain SET cents = cents + CASE key WHEN $1 THEN -1 ELSE 1 END "
                                "WHERE key IN ($1, $2)");
-            connection.prepare(
-                "idempotent",
-                "WITH expired AS (DELETE FROM plain_replies WHERE request = $2::bigint - 1000), "
-                "updated AS (UPDATE plain SET cents = cents + 1 WHERE key = $1 RETURNING cents) "
-                "INSERT INTO plain_replies SELECT $2, cents FROM updated");
         }
     }
 
@@ -146,23 +117,11 @@ public:
             connection.run("payment", std::to_string(key), std::to_string(key + keys_ + plain_connections));
         });
     }
-    double idempotent_updates() {
-        return plain_rate(connections_, keys_, window_, [this](PlainConnection& connection, long key) {
-            connection.run("idempotent", std::to_string(key), std::to_string(++requests_));
-        });
-    }
-    /// So that the next case does not pay for this one.
-    void wait_until_replies_have_expired() {
-        while (connections_.front().finds(
-            "SELECT FROM muster_reminders UNION ALL SELECT FROM muster_replies LIMIT 1"))
-            std::this_thread::sleep_for(std::chrono::milliseconds{100});
-    }
 
 private:
     long keys_;
     std::chrono::milliseconds window_;
     std::vector<PlainConnection> connections_;
-    std::atomic<long> requests_{0};
 };
 
 /// Gives every key an entity and a row.
@@ -185,13 +144,8 @@ int main(int argc, char** argv) {
         fail(program, "set MUSTER_ENTITY_STORE to the URL of an empty database");
     const auto store = muster::open_entity_store(url).value();
     RunningNode running{1};
-    const auto savers =
-        muster::Actors<Saver>::start(running.node, {.name = "savers", .store = store}).value();
     const auto accounts =
-        muster::Actors<Account>::start(
-            running.node, {.name = "accounts", .store = store, .replies_kept_for = replies_kept_for})
-            .value();
-    open_accounts(savers, keys);
+        muster::Actors<Account>::start(running.node, {.name = "accounts", .store = store}).value();
     open_accounts(accounts, keys);
 
     PlainBank plain{url, keys, std::chrono::milliseconds{options.number("window_ms", 300)}};
@@ -210,16 +164,6 @@ int main(int argc, char** argv) {
         rates["plain-payment"].push_back(plain.payments());
         run("single", 1, deposits(accounts, keys));
         rates["plain-single"].push_back(plain.updates(1));
-        if (number("all", 1, 0, 1) == 0) continue;
-        run("save-hot", hot_clients, deposits(savers, 1));
-        run("save", spread_clients, deposits(savers, keys));
-        // Replies expire during the measurement only once they have been made for long enough.
-        for (const auto end = std::chrono::steady_clock::now() + 2 * replies_kept_for;
-             std::chrono::steady_clock::now() < end;)
-            run_clients(spread_clients, 4, idempotent_deposits(accounts, keys));
-        run("idempotent", spread_clients, idempotent_deposits(accounts, keys));
-        plain.wait_until_replies_have_expired();
-        rates["plain-idempotent"].push_back(plain.idempotent_updates());
     }
     fmt::print("{{\"keys\":{}", keys);
     for (const auto& [name, values] : rates) fmt::print(",\"{}\":[{:.1f}]", name, fmt::join(values, ","));

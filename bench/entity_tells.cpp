@@ -106,7 +106,6 @@ private:
 };
 
 ClusterRemoteAdapter start(const Setup& setup, net::Runtime& runtime, RemoteAdapterConfig config) {
-    config.daemon.sbr.emplace(); // so that every delivery checks a lease
     return setup.checked(ClusterRemoteAdapter::start(runtime, std::move(config)));
 }
 

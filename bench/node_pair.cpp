@@ -5,11 +5,10 @@
 //
 // mode=tells    a thread of the sender floods 1 000 recipients with `count` tells
 // mode=asks     the sender's worker asks one recipient `count` times, one ask at a time
-// mode=idle     the CPU of both processes during window_ms without messages
 //
 // to=handler or to=actor: the recipients are handlers with mailboxes on the receiver's worker, or Actors.
 // to=coroutine: for asks, those handlers are coroutines that do not suspend.
-// Under `valgrind --tool=callgrind --instr-atstart=no`, the first two modes count only what follows `warmup`.
+// Under `valgrind --tool=callgrind --instr-atstart=no`, it counts only what follows `warmup`.
 #include <future>
 
 #include "backend.hpp"
@@ -45,14 +44,13 @@ struct Meeting {
     }
 
     std::atomic<std::uint16_t> port;
-    std::atomic<pid_t> receiver_pid;
-    std::atomic<bool> is_receiver_waiting, has_result;
+    std::atomic<bool> is_receiver_waiting;
     Countdown released, handled;
 };
 
 struct Setup {
     explicit Setup(const Options& given) : options(given) {
-        if (!is_counted && mode != "idle") fail(program, "mode: use tells, asks or idle");
+        if (mode != "tells" && mode != "asks") fail(program, "mode: use tells or asks");
         if (!to_actors && !to_coroutines && options.text("to", "handler") != "handler")
             fail(program, "to: use handler or actor, or coroutine with mode=asks");
     }
@@ -60,7 +58,6 @@ struct Setup {
     const Options& options;
     const BoundedNumber number{program, options};
     const std::string mode = options.text("mode", "");
-    const bool is_counted = mode == "tells" || mode == "asks";
     const bool to_actors = options.text("to", "handler") == "actor";
     const bool to_coroutines = options.text("to", "handler") == "coroutine" && mode == "asks";
     const Number count = number("count", 1000, 1, 100'000'000),
@@ -154,19 +151,9 @@ boost::asio::awaitable<void> reply_in_coroutine(const muster::Delivery& ask) {
     co_return;
 }
 
-/// It is a template because the program is also built against baselines that refuse a coroutine.
-template <class Mailbox = muster::MailboxOptions>
-muster::result<muster::Registration> receive_in_coroutine(muster::Node& node, const std::string& path) {
-    if constexpr (requires(Mailbox options) { options.calls_max; })
-        return node.receive(path, &reply_in_coroutine, Mailbox{muster::on_worker(0)});
-    else
-        fail(program, "to: this library has no coroutine handlers");
-}
-
 [[noreturn]] void run_receiver(const Setup& setup) {
     Meeting& meeting = setup.meeting;
     RunningNode running{1, 0, make_runtime(program, setup.options)};
-    meeting.receiver_pid = getpid();
     meeting.port = *running.node.address().port;
     std::optional<muster::Actors<Talker>> talkers;
     if (setup.to_actors) talkers.emplace(start_talkers(setup, running.node));
@@ -176,8 +163,9 @@ muster::result<muster::Registration> receive_in_coroutine(muster::Node& node, co
     NumberedPath account{account_prefix};
     for (std::size_t i = 0; !setup.to_actors && i < recipients; ++i) {
         const std::string path{account.of(i)};
-        auto received = setup.to_coroutines ? receive_in_coroutine(running.node, path)
-                                            : running.node.receive(path, handler, muster::on_worker(0));
+        auto received = setup.to_coroutines
+                            ? running.node.receive(path, &reply_in_coroutine, muster::on_worker(0))
+                            : running.node.receive(path, handler, muster::on_worker(0));
         received.value().detach();
     }
     meeting.wait_for_sender();
@@ -208,15 +196,6 @@ public:
     }
 
     [[noreturn]] void run() {
-        if (setup_.is_counted) count();
-        print_idle_cpu();
-        std::fflush(nullptr);
-        meeting_.has_result = true;
-        for (;;) pause();
-    }
-
-private:
-    [[noreturn]] void count() {
         const auto step = setup_.mode == "tells" ? &Sender::flood : &Sender::ask_in_turn;
         (this->*step)(setup_.warmup);
         meeting_.release_receiver();
@@ -230,18 +209,7 @@ private:
         finish();
     }
 
-    void print_idle_cpu() {
-        const auto cpu = [this] {
-            return Reading::cpu_seconds_of(program, getpid()) +
-                   Reading::cpu_seconds_of(program, meeting_.receiver_pid);
-        };
-        ask_in_turn(100); // so that every thread has had work, and has to come to rest
-        std::this_thread::sleep_for(std::chrono::milliseconds(setup_.number("warmup_ms", 1000, 0, 30'000)));
-        const double start = seconds_now(), cpu_before = cpu();
-        std::this_thread::sleep_for(std::chrono::milliseconds(setup_.number("window_ms", 2000, 1, 30'000)));
-        fmt::print("{{\"cpu_ms_per_s\":{:.3f}}}\n", (cpu() - cpu_before) * 1e3 / (seconds_now() - start));
-    }
-
+private:
     /// It addresses every recipient once, and then random ones.
     void flood(Number tells) {
         meeting_.handled.run(tells, [this](Number) {
@@ -308,8 +276,5 @@ int main(int argc, char** argv) {
     start([&] { run_receiver(setup); });
     processes.wait_for([&] { return setup.meeting.port != 0; });
     start([&] { Sender{setup}.run(); });
-    if (setup.is_counted)
-        processes.join();
-    else
-        processes.wait_for([&] { return setup.meeting.has_result.load(); });
+    processes.join();
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The patterns in which numbered actors talk to each other, for any library (bench/README.md, Patterns).
+/// The patterns in which numbered actors talk to each other.
 ///
 ///     pattern=pairs   flight=N           client i < N asks actor N + i
 ///     pattern=bank    flight=N           client i < N asks one of the next N, which asks one of the last N

@@ -16,10 +16,6 @@ public:
         : program_(program), connection_(PQconnectdb(url), PQfinish) {}
 
     void execute(const std::string& sql) { checked(PQexec(connection_.get(), sql.c_str())); }
-    /// Whether the query returns a row.
-    bool finds(const std::string& sql) {
-        return PQntuples(checked(PQexec(connection_.get(), sql.c_str())).get()) > 0;
-    }
     void prepare(const char* name, const char* sql) {
         checked(PQprepare(connection_.get(), name, sql, 0, nullptr));
     }

@@ -23,7 +23,6 @@ struct RunningNode {
     }
     static RemoteAdapterConfig config(std::size_t workers, Wiring wiring = {}) {
         RemoteAdapterConfig config = NodeSetup::config({}, wiring);
-        config.daemon.sbr.emplace(); // the default, which a baseline may lack
         config.daemon.workers = workers;
         return config;
     }

@@ -12,6 +12,7 @@
 #include <iostream>
 #include <muster/config/service.hpp>
 #include <muster/sharding/topics.hpp>
+#include <muster/version.hpp>
 #include <thread>
 
 #include "recipients.hpp"
@@ -231,5 +232,8 @@ int serve(config::Service& service) {
 } // namespace muster::bench::links
 
 int main(int argc, char** argv) {
-    return muster::config::run_service(muster::config::load_or_exit(argc, argv), muster::bench::links::serve);
+    namespace config = muster::config;
+    // bench/run --baseline also compiles this against 0.14.0, whose manual starts from these values.
+    const config::Program program{.release_defaults = muster::version_minor == 14 ? "0.14" : ""};
+    return config::run_service(config::load_or_exit(argc, argv, program), muster::bench::links::serve);
 }

@@ -66,11 +66,9 @@ func (n *node) spread(version int) {
 	}
 }
 
-// receiveUpdate returns false if the message is no update.
-func (n *node) receiveUpdate(message []byte) bool {
-	if n.broadcasts == nil || len(message) != updateBytes {
-		return false
+// NotifyMsg receives a user broadcast.
+func (n *node) NotifyMsg(message []byte) {
+	if n.broadcasts != nil && len(message) == updateBytes {
+		n.spread(int(binary.BigEndian.Uint64(message)))
 	}
-	n.spread(int(binary.BigEndian.Uint64(message)))
-	return true
 }

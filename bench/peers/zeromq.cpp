@@ -77,7 +77,7 @@ int main(int argc, char** argv) {
     auto& shared = shared_by_all<Shared>(program);
     const bool is_zero_copy = options.number("zero_copy", 0) != 0;
     // The sender listens, because ZeroMQ accepts a socket with our congestion control only as a listener.
-    const BlockingListener listener{program, false};
+    const BlockingListener listener{program};
     const int listening = listener.duplicate(options);
     const std::string endpoint = fmt::format("tcp://127.0.0.1:{}", listener.tcp_port());
     Processes processes{program};

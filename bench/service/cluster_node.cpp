@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// One node of the benchmark `clusters`: an ordinary service, which takes muster-node's flags.
 /// It obeys commands on stdin and reports events on stdout. bench/suite/clusters/systems.py defines both.
-#include <algorithm>
 #include <charconv>
 #include <chrono>
 #include <cstdint>
@@ -9,43 +8,21 @@
 #include <fmt/format.h>
 #include <iostream>
 #include <muster/config/service.hpp>
-#include <muster/metrics.hpp>
 #include <muster/net/runtime.hpp>
-#include <muster/sharding/actors.hpp>
 #include <sstream>
 #include <string>
 #include <thread>
 #include <unistd.h>
 #include <utility>
 #include <variant>
-#include <vector>
 
 #include "update_series.hpp"
 
 namespace {
 
-using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
 
-constexpr std::string_view echo_path = "/user/echo";
-constexpr std::size_t request_bytes = 64;
-constexpr auto request_work = 100us;
 constexpr int further_keys = 8;
-
-struct Count {
-    static constexpr auto manifest = "count";
-    using Reply = long;
-};
-struct Counter : muster::Actor<Counter, Count> {
-    long state = 0;
-    long on(Count /*message*/) { return ++state; }
-};
-
-struct Arguments {
-    unsigned id = 0;
-    unsigned types = 0;
-    unsigned shards = 100;
-};
 
 std::string event_line(Clock::time_point time, unsigned id, std::string_view kind, std::uint64_t subject,
                        std::string_view value = "0") {
@@ -68,53 +45,6 @@ void report(unsigned id, std::string_view kind, std::uint64_t subject = 0, std::
 }
 
 unsigned id_of(const muster::Address& address) { return address.port.value_or(0); }
-
-/// Sends requests at a fixed rate to a few members, and answers theirs.
-class Load {
-public:
-    explicit Load(muster::Node& node)
-        : node_(node), echo_(node.receive(std::string{echo_path}, answer).value()) {}
-
-    /// Returns the number of replies since the previous call. A rate of 0 stops the requests.
-    std::uint64_t set(double per_second, std::vector<muster::ActorAddress> targets) {
-        per_second_ = per_second;
-        targets_ = std::move(targets);
-        began_ = Clock::now();
-        sent_ = 0;
-        timer_ = {};
-        if (per_second_ > 0 && !targets_.empty()) send_due();
-        return std::exchange(replies_, 0);
-    }
-
-private:
-    static void answer(const muster::Delivery& request) {
-        for (const auto end = Clock::now() + request_work; Clock::now() < end;) {
-        }
-        request.reply(muster::text("done"));
-    }
-
-    void send_due() {
-        const double due = std::chrono::duration<double>{Clock::now() - began_}.count() * per_second_;
-        for (; static_cast<double>(sent_ + 1) <= due; ++sent_)
-            node_.async_ask(
-                targets_[sent_ % targets_.size()], muster::text(request_), 1s,
-                [this](const muster::result<muster::Answer>& reply) { replies_ += reply ? 1 : 0; });
-
-        const std::chrono::duration<double> period{1 / per_second_};
-        timer_ =
-            node_.call_after(std::chrono::ceil<std::chrono::milliseconds>(period), [this] { send_due(); });
-    }
-
-    muster::Node& node_;
-    muster::Registration echo_;
-    muster::Registration timer_;
-    std::string request_ = std::string(request_bytes, 'x');
-    std::vector<muster::ActorAddress> targets_;
-    Clock::time_point began_;
-    double per_second_ = 0;
-    std::uint64_t sent_ = 0;
-    std::uint64_t replies_ = 0;
-};
 
 /// Makes this node's metadata updates of a series, and counts those of all members.
 class Updates {
@@ -181,15 +111,7 @@ private:
 /// Runs on the Runtime's thread.
 class Application {
 public:
-    Application(muster::Node& node, muster::net::Runtime& runtime, const Arguments& arguments)
-        : node_(node), runtime_(runtime), id_(arguments.id), load_(node), updates_(node, id_) {
-        for (unsigned i = 0; i < arguments.types; ++i)
-            types_.push_back(muster::Actors<Counter>::start(
-                                 node, {.name = fmt::format("type{}", i), .count = arguments.shards})
-                                 .value());
-        node.on_member_up([this] { ask_type(0); });
-        if (!types_.empty()) watch_shards(0);
-    }
+    Application(muster::Node& node, unsigned id) : node_(node), id_(id), updates_(node, id) {}
 
     void obey(const std::string& line) {
         std::istringstream words{line};
@@ -206,11 +128,6 @@ public:
             node_.leave();
         } else if (command == "down" && words >> argument) {
             node_.down(address_of(argument));
-        } else if (command == "load" && words >> argument) {
-            std::vector<muster::ActorAddress> targets;
-            for (std::string target; words >> target;)
-                targets.push_back(muster::ActorAddress::of(address_of(target), echo_path).value());
-            report(id_, "replies", 0, std::to_string(load_.set(std::stod(argument), std::move(targets))));
         } else {
             refuse(line);
         }
@@ -220,22 +137,6 @@ private:
     muster::Address address_of(std::string_view host_port) const {
         const muster::Address& own = node_.address();
         return muster::Address::parse(fmt::format("{}://{}@{}", own.protocol, own.system, host_port)).value();
-    }
-
-    /// The node serves once an entity of each type has replied to it.
-    void ask_type(std::size_t index) {
-        if (index == types_.size()) return report(id_, "serving");
-        types_[index].async_ask(std::to_string(id_), Count{}, 5s,
-                                [this, index](const muster::result<long>& reply) {
-                                    if (reply) return ask_type(index + 1);
-                                    retry_ = node_.call_after(100ms, [this, index] { ask_type(index); });
-                                });
-    }
-
-    void watch_shards(std::int64_t before) {
-        const std::int64_t running = runtime_.metrics().value("sharding.shards.running");
-        if (running != before) report(id_, "shards", 0, std::to_string(running));
-        shard_watch_ = node_.call_after(500ms, [this, running] { watch_shards(running); });
     }
 
     void on_event(const muster::ClusterEvent& event) const {
@@ -248,13 +149,8 @@ private:
     }
 
     muster::Node& node_;
-    muster::net::Runtime& runtime_;
     unsigned id_;
-    Load load_;
     Updates updates_;
-    std::vector<muster::Actors<Counter>> types_;
-    muster::Registration retry_;
-    muster::Registration shard_watch_;
     muster::SubscriptionHandle events_ =
         node_.events().subscribe(muster::EventCategory::Member | muster::EventCategory::Reachability,
                                  [this](const muster::ClusterEvent& event) { on_event(event); });
@@ -264,18 +160,16 @@ private:
 
 int main(int argc, char** argv) {
     namespace config = muster::config;
-    Arguments arguments;
+    unsigned id = 0;
     config::Program program{.defaults = {{"cluster", "bench"}}};
-    program.settings.add("id", config::integer(arguments.id), "Port of this node, which names it in events.");
-    program.settings.add("types", config::integer(arguments.types), "Entity types that this node hosts.");
-    program.settings.add("shards", config::integer(arguments.shards), "Shards of each entity type.");
+    program.settings.add("id", config::integer(id), "Port of this node, which names it in events.");
     config::Config loaded = config::load_or_exit(argc, argv, program);
 
-    report(arguments.id, "loaded");
+    report(id, "loaded");
     if (std::string start; !std::getline(std::cin, start)) return EXIT_FAILURE;
 
-    return config::run_service(std::move(loaded), [&arguments](config::Service& service) -> int {
-        Application application{service.node(), service.runtime(), arguments};
+    return config::run_service(std::move(loaded), [id](config::Service& service) -> int {
+        Application application{service.node(), id};
         std::thread{[&runtime = service.runtime(), &application] {
             for (std::string line; std::getline(std::cin, line);)
                 runtime.post([&application, line] { application.obey(line); });

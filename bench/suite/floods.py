@@ -7,11 +7,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Callable, Sequence
 
-from . import actors, awaited_tells, baselines, paired, patterns, series, spread
-from .actor_report import method_sentence
-from .actors import Method
+from . import baselines, messages, paired, series, spread
 from .baselines import BASELINE, OWN, Baseline
 from .markdown import figure, table
+from .method import Method, method_sentence
 from .programs import machine, told_by
 from .series import Result, Run
 
@@ -21,7 +20,7 @@ TITLE = "The rates of floods, relative to those of --baseline"
 PAIRS = 36
 WINDOW_MS = 300
 
-_WORKLOADS, _ENTITIES, _PATTERNS = "bench/actor_workloads", "bench/entity_tells", patterns.PROGRAMS["muster"]
+_WORKLOADS, _ENTITIES, _PATTERNS = messages.PROGRAM, "bench/entity_tells", "bench/patterns"
 
 
 @dataclass(frozen=True)
@@ -32,24 +31,20 @@ class Flood:
     backend: str = "uring"
 
 
-def _workload(name: str, backend: str = "uring") -> Flood:
-    workload = next(one for one in actors.WORKLOADS if one.name == name)
-    return Flood((f"actors={workload.actors}", *workload.traffic, *workload.words), backend=backend)
-
-
-def _pattern(name: str) -> Flood:
-    return Flood((*patterns.PATTERNS[name].words(2, False), "nodes=2", "workers=1"), _PATTERNS, "ops_per_s")
-
-
+_PATTERN = functools.partial(Flood, file=_PATTERNS, rate_key="ops_per_s")
+_TWO_NODES = ("nodes=2", "workers=1")
 FLOODS = {
-    **{name: _workload(name) for name in ("actor-1k", "threads-1k", "ask-1k", "peers-ask-1k")},
-    "peers-ask-1k-epoll": _workload("peers-ask-1k", "epoll"),
-    "awaited-struct-1k": Flood((*awaited_tells.AWAITED_STRUCT, "actors=1000")),
-    "zero-copy-1-mib": Flood((*awaited_tells.ZERO_COPY, f"payload={1 << 20}")),
+    "actor-1k": Flood(("actors=1000",)),
+    "threads-1k": Flood(("actors=1000", "threads=4")),
+    "ask-1k": Flood(("actors=1000", "asks=1000")),
+    "peers-ask-1k": Flood(("actors=1024", *messages.ASKS_TO_PEERS)),
+    "peers-ask-1k-epoll": Flood(("actors=1024", *messages.ASKS_TO_PEERS), backend="epoll"),
+    "awaited-struct-1k": Flood((*messages.AWAITED_STRUCT, "actors=1000")),
+    "zero-copy-1-mib": Flood((*messages.ZERO_COPY, f"payload={1 << 20}")),
     "entity-1k": Flood(("actors=1000",), _ENTITIES),
-    "ring-1": _pattern("ring, 1 token"),
-    "ring-1k": _pattern("ring, 1 000 tokens"),
-    "pairs-1k": _pattern("1 000 pairs"),
+    "ring-1": _PATTERN(("pattern=ring", "flight=1", "actors=1000", *_TWO_NODES)),
+    "ring-1k": _PATTERN(("pattern=ring", "flight=1000", "actors=1000", *_TWO_NODES)),
+    "pairs-1k": _PATTERN(("pattern=pairs", "flight=1000", "actors=1", *_TWO_NODES)),
     **{f"worker-{label}": Flood(("workers=1", f"payload={size}"))
        for label, size in (("4-kib", 4 << 10), ("64-kib", 64 << 10), ("1-mib", 1 << 20))},
 }
@@ -77,7 +72,7 @@ def measure(build: Path, method: Method, say: Callable[[str], None], baseline: B
 
 def _row(result: Result, name: str) -> list[str]:
     own, other = (series.values(result, name, side, FLOODS[name].rate_key) for side in (OWN, BASELINE))
-    rates = [f"{figure(statistics.median(values))}/s" if values else "" for values in (own, other)]
+    rates = [f"{figure(statistics.median(values), 3)}/s" if values else "" for values in (own, other)]
     ratios = spread.ratios(own, other)
     if not ratios:
         return [name, *rates, "", "", "", "failed"]

@@ -1,57 +1,91 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The README's tables. They show muster beside a peer, without ranges or signs, and name the release of each figure.
-
-One run of `bench/run --headline` fills the first table. Two other benchmarks share the table of messages."""
+"""The README's table: the main figures of several benchmarks, each beside its peer and without a range."""
 
 import statistics
-from typing import Any, Sequence
+from typing import Any, Iterator, Mapping, Sequence
 
-from . import awaited_tells, links, series
-from .actors import ZEROMQ
-from .clusters import overview
+from . import clusters, durable, links, messages, series
+from .clusters import changes, freezes, report, updates
+from .clusters.systems import BROADCASTS, DEFAULTS, EQUAL_PACKETS, MEMBERLIST, MUSTER, Setup
 from .links import report as link_report
 from .links.situations import TIME
-from .markdown import figure, replace_block, replace_rows
+from .markdown import figure, table
 
 Result = dict[str, Any]
 Row = list[str]
 
+_DETECTION_NODES, _GOSSIP_NODES = 10, 100
 _LAN_ROUND_TRIP_MS = 0.2
 
 
-def _median(values: Sequence[float], unit: str) -> str:
-    return figure(statistics.median(values)) + unit
+def _row(title: str, own: Sequence[float], peer_name: str, peer: Sequence[float], unit: str) -> Row:
+    if not peer:
+        raise ValueError(f"the README needs {peer_name}; run src/tools/setup bench")
+    return [title, figure(statistics.median(own)) + unit, f"{peer_name}: {figure(statistics.median(peer))}{unit}"]
 
 
-def _of_awaited_tells(result: Result) -> dict[str, Row]:
-    rows = {}
-    for workload, (case, way) in awaited_tells.OF_README.items():
-        own, peer = (series.values(result, case, side, "msgs_per_s") for side in (way, ZEROMQ.name))
-        if not peer:
-            raise ValueError(f"the README needs {ZEROMQ.name}; run src/tools/setup peers")
-        cells = [_median([1e6 / rate for rate in rates], " µs") if case == awaited_tells.ROUND_TRIP
-                 else _median(rates, "/s") for rates in (own, peer)]
-        rows[workload] = [cells[0], f"{ZEROMQ.name}: {cells[1]}"]
-    return rows
+def _of_clusters(result: Result) -> Iterator[Row]:
+    def row(title: str, measurement: str, key: str, tuning: str = EQUAL_PACKETS, peer_name: str = MEMBERLIST,
+            nodes: int = _DETECTION_NODES) -> Row:
+        own, peer = (report.outcome_of(result, setup, nodes, measurement)
+                     for setup in (Setup(MUSTER, DEFAULTS), Setup(MEMBERLIST, tuning)))
+        if not own or not peer:
+            raise ValueError(f"the README needs clusters of {nodes} nodes")
+        return [title, report.cell(own, key), f"{peer_name}: {report.cell(peer, key)}"]
+
+    yield row(f"A join reaches {_DETECTION_NODES} nodes", changes.JOINS, "p50_ms")
+    yield row("A frozen node is suspected", freezes.SUSPICION, "p50_ms")
+    yield row("All have removed it", freezes.REMOVAL, "p50_ms")
+    yield row("CPU time of an idle node", "idle", "cpu_ms_per_s")
+    yield row("Packets of an idle node", "idle", "packets_per_s", DEFAULTS, f"{MEMBERLIST}'s defaults")
+    yield row(f"Updates that reach {_GOSSIP_NODES} nodes", updates.NAME, "per_s", BROADCASTS,
+              f"{MEMBERLIST}'s broadcasts", _GOSSIP_NODES)
 
 
-def _of_links(result: Result) -> dict[str, Row]:
-    own, plain = (_median(link_report.values(result, "beside", _LAN_ROUND_TRIP_MS, side), TIME)
-                  for side in (links.MUSTER, links.TCP))
-    return {"Ask beside a stream, 100 Mbit/s LAN": [own, f"plain TCP: {plain}"]}
+def _of_messages(result: Result) -> Iterator[Row]:
+    def rates(case: str, side: str) -> list[float]:
+        return series.values(result, case, side, "msgs_per_s")
+
+    peer = rates(messages.STREAM, messages.ZEROMQ)
+    for title, way in (("plain handlers", messages.PLAIN), ("coroutines", messages.COROUTINE),
+                       ("coroutines that suspend", messages.SUSPENDING)):
+        yield _row(f"Tells to {title}", rates(messages.STREAM, way), messages.ZEROMQ, peer, "/s")
+    own, peer = ([1e6 / rate for rate in rates(messages.ROUND_TRIP, side)]
+                 for side in (messages.COROUTINE, messages.ZEROMQ))
+    yield _row("Round trip of an ask", own, messages.ZEROMQ, peer, " µs")
 
 
-# Each gives the cells of muster and of the peer, by workload.
-_MESSAGES = {awaited_tells.NAME: _of_awaited_tells, link_report.BESIDE_PART: _of_links}
-QUESTIONS = (overview.NAME, *_MESSAGES)
+def _of_links(result: Result) -> Iterator[Row]:
+    own, plain = (link_report.values(result, "beside", _LAN_ROUND_TRIP_MS, side) for side in (links.MUSTER, links.TCP))
+    yield _row("Ask on a full 100 Mbit/s link", own, links.TCP, plain, TIME)
 
 
-def updated(readme: str, result: Result) -> str:
-    """Replaces the block or the rows of `result`, whose question is one of QUESTIONS."""
-    question = result["question"]
-    if question == overview.NAME:
-        return replace_block(readme, "by-size", overview.by_size(result))
-    workloads = _MESSAGES[question](result)
-    version = result["build"]["version"]
-    return replace_rows(readme, "messages", list(workloads),
-                        ([workload, version, *cells] for workload, cells in workloads.items()))
+def _of_durable(result: Result) -> Iterator[Row]:
+    for title, case in (("1 000 clients", durable.MANY_CLIENTS), ("one client", durable.ONE_CLIENT)):
+        own, plain = durable.rates(result, case)
+        yield _row(f"Durable turns, {title}", own, durable.PLAIN_SQL, plain, "/s")
+
+
+_ROWS = {clusters.NAME: _of_clusters, messages.NAME: _of_messages, links.NAME: _of_links, durable.NAME: _of_durable}
+
+
+def _trials(result: Result) -> int:
+    if result["question"] != clusters.NAME:
+        return int(result["method"]["rounds"])
+    return min((int(outcome["figures"]["samples"]) for run in result["runs"] if run["nodes"] == _DETECTION_NODES
+                for name, outcome in run["measurements"].items()
+                if name in (*freezes.NAMES, changes.JOINS) and "figures" in outcome), default=0)
+
+
+def figures(results: Mapping[str, Result]) -> str:
+    """The rows of those benchmarks that `results` has, by name. Raises ValueError if a peer is missing."""
+    shown = [results[name] for name in _ROWS if name in results]
+    if not shown:
+        return ""
+    rows = [row for result in shown for row in _ROWS[result["question"]](result)]
+    least, most = (end(map(_trials, shown)) for end in (min, max))
+    text = f"Medians of {least if least == most else f'{least} to {most}'} trials"
+    if clusters.NAME in results:
+        text += "; the updates are from one search. "
+        text += f"The comparison is with {report.memberlist_release(results[clusters.NAME])}"
+    return f"{table(['', MUSTER, 'Peer'], rows)}\n\n{text}."

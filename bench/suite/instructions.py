@@ -7,12 +7,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Callable, Optional
 
-from . import baselines, callgrind, spread
-from .actors import Method
+from . import baselines, callgrind
 from .baselines import OWN, Baseline
 from .markdown import figure, table
-from .programs import RUN_SECONDS_MAX, machine, told_by
-from .rounds import Failed
+from .method import Method
+from .programs import RUN_SECONDS_MAX, Failed, machine, told_by
 
 NAME = "instructions"
 TITLE = "Instructions, allocations, system calls and sends per remote tell and ask"
@@ -21,7 +20,7 @@ Result = dict[str, Any]
 Counts = dict[str, dict[str, float]]  # per operation, by thread and figure
 
 _PROGRAM = "bench/node_pair"
-TARGETS = BASELINE_TARGETS = (_PROGRAM,)
+TARGETS = (_PROGRAM,)
 _QUICK_SHORTER = 10
 
 
@@ -85,26 +84,29 @@ def _count(build: Path, case: Case, shorter: int, profiles: Path) -> Counts:
 
 def measure(build: Path, method: Method, say: Callable[[str], None], baseline: Optional[Baseline],
             profiles: Path) -> Result:
-    """Returns the content of instructions.json. Raises rounds.Failed.
-
-    Each case runs once for each library. The published form runs it twice, and keeps the totals of both runs."""
+    """Returns the content of instructions.json. Each case runs once for each library. Raises Failed."""
     if not shutil.which("valgrind"):
         raise Failed("valgrind is not installed; run src/tools/setup bench")
     hardware = machine()
     counts: dict[str, dict[str, Counts]] = {name: {} for name in CASES}
-    totals: dict[str, list[float]] = {name: [] for name in CASES}
-    for name, case in [*CASES.items()] * (2 if method.published else 1):
+    for name, case in CASES.items():
         for library, folder in baselines.folders(build, baseline).items():
             say(f"{name}, {library}")
             counts[name][library] = _count(folder, case, _QUICK_SHORTER if method.quick else 1,
                                            profiles / library / name)
-        totals[name].append(sum(thread["instructions"] for thread in counts[name][OWN].values()))
     say(f"the files for callgrind_annotate are in {profiles}")
     return {"question": NAME, "title": TITLE, "machine": hardware, "method": {"quick": method.quick},
-            "baseline": baseline.described if baseline else None, "counts": counts, "totals": totals}
+            "baseline": baseline.described if baseline else None, "counts": counts}
+
+
+def sums(result: Result) -> str:
+    rows = ([CASES[name].label, *(figure(sum(thread[key] for thread in case[OWN].values())) for key in FIGURES)]
+            for name, case in result["counts"].items())
+    return f"{table(['Per operation', *FIGURES.values()], rows)}\n\nEach row is from one run."
 
 
 def details(result: Result) -> str:
+    """By thread, and with a third digit, for comparing two libraries."""
     libraries = baselines.headings(result)
 
     def total(counts: Counts, threads: list[str], name: str) -> float:
@@ -112,12 +114,12 @@ def details(result: Result) -> str:
 
     def cells(case: dict[str, Counts], threads: list[str]) -> list[str]:
         values = ((name, total(case[library], threads, name)) for name in FIGURES for library in libraries)
-        return [figure(value) if name == "instructions" else f"{value:.2f}" for name, value in values]
+        return [figure(value, 3) if name == "instructions" else f"{value:.2f}" for name, value in values]
 
     labels = {**THREADS, _OTHER: "other threads"}
     rows = []
     for name, case in result["counts"].items():
-        rows.append([CASES[name].label, "**all**", spread.cell(result["totals"][name]), *cells(case, list(labels))[1:]])
+        rows.append([CASES[name].label, "**all**", *cells(case, list(labels))])
         least = _SHOWN_SHARE_MIN * total(case[OWN], list(labels), "instructions")
         rows += [["", label, *cells(case, [thread])] for thread, label in labels.items()
                  if any(total(counts, [thread], "instructions") >= least for counts in case.values())]

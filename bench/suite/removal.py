@@ -2,67 +2,40 @@
 """The benchmark `removal`: how soon a failed node is removed, against the pause that the same settings tolerate.
 
 Each setting of muster is paired with a memberlist that sends as many packets and tolerates about the same pause.
-bench/clusters.md has the method, and removal_report.py the table and the chart."""
+bench/clusters.md has the method."""
 
 import math
-import random
 import time
 from pathlib import Path
-from typing import Any, Callable, NamedTuple
+from typing import Any, Callable
 
-from .actors import Method
-from .clusters import delays, launcher, plans, start, systems
-from .clusters.cluster import SEEDS, Broken, Cluster, Step
-from .clusters.outcomes import Outcome
-from .clusters.systems import MEMBERLIST, MUSTER, RECOMMENDED, Memberlist, Muster, System
+from . import builds
+from .clusters import delays, freezes, launcher, plans, report, start, systems
+from .clusters.cluster import Broken, Cluster
+from .clusters.freezes import FREEZE, Trial
+from .clusters.outcomes import Outcome, was_saturated
+from .clusters.systems import MEMBERLIST, MUSTER, Memberlist, Muster, System
 from .clusters.testbed import Testbed, open_testbed
-from .programs import machine
-from .removal_report import FAULTS, FREEZE, Point, Result, details
-from .rounds import Failed
+from .markdown import figure, table
+from .programs import Failed, machine
 
-__all__ = ["NAME", "TARGETS", "TITLE", "details", "measure"]  # what bench/run uses
+Result = dict[str, Any]
+Point = dict[str, Any]  # of one system with one setting
 
 NAME = "removal"
 TITLE = "Removal of a failed node against the tolerated pause, at equal packets"
 TARGETS = (Muster.PROGRAM, Memberlist.PROGRAM)
 
 NODES = 10
-# The trials of each fault, by muster's flag.
-_TRIALS = {"--failover-after=120ms": 20, "--failover-after=200ms": 20, "--failover-after=800ms": 20, RECOMMENDED: 20,
-           "--failover-after=3s": 10}  # the last is the default
-_QUICK_TRIALS = {"--failover-after=800ms": 1}
-_PHASE_SECONDS = 0.2  # a fault begins at a random time within this, to meet every phase of the heartbeats
-_REMOVAL_SECONDS_MAX = 60
+FAULTS = {FREEZE: "Frozen", "SIGKILL": "Killed"}
+_DEFAULT = "3s"
+_FAILOVER_AFTER = ("200ms", "1500ms", _DEFAULT)
+_QUICK_FAILOVER_AFTER = ("800ms",)
 _CLUSTERS_MAX = 4  # for one point; one that loses a healthy node is replaced
 
 
-class Trial(NamedTuple):
-    """Seconds from the fault."""
-
-    suspected: float
-    first_removed: float
-    all_removed: float
-
-
-def _trial(cluster: Cluster, fault: str) -> Trial:
-    cluster.sleep(cluster.system.WARM_UP_SECONDS)
-    victim = random.choice(cluster.members[SEEDS:])
-    cluster.seen.forget("removed", victim)
-    began, = cluster.retire([Step(random.uniform(0, _PHASE_SECONDS), victim, fault)])
-    cluster.wait(lambda: cluster.all_reported("removed", [victim], cluster.members), _REMOVAL_SECONDS_MAX)
-
-    removals = cluster.seen.times("removed", victim, cluster.members)
-    trial = Trial(cluster.seen.first_reaction("suspected", victim, began) - began, min(removals) - began,
-                  max(removals) - began)
-    cluster.replace([victim])
-    return trial
-
-
 def figures_of(trials: dict[str, list[Trial]]) -> dict[str, Any]:
-    """The earliest removal of a frozen node bounds the tolerated pause.
-
-    Trying real pauses would flatter muster, whose local health makes it more patient after each."""
-    return {"pause_ms": delays.summary([trial.first_removed for trial in trials[FREEZE]])["min_ms"],
+    return {"pause_ms": freezes.pause_ms(trials[FREEZE]),
             "suspected": {fault: delays.summary([one.suspected for one in trials[fault]]) for fault in FAULTS},
             "removed": {fault: delays.summary([one.all_removed for one in trials[fault]]) for fault in FAULTS}}
 
@@ -76,10 +49,13 @@ def _measure_point(testbed: Testbed, build: Path, system: System, count: int) ->
     while any(len(done) < count for done in trials.values()):
         cluster = Cluster(testbed, system, build, NODES, plans.QUICK, math.inf)
         try:
-            start.measure(cluster, outcomes, cluster.agreement_seconds_max)
+            start.measure(cluster, outcomes)
             for fault, done in trials.items():
                 while len(done) < count:
-                    done.append(_trial(cluster, fault))
+                    cluster.sleep(system.WARM_UP_SECONDS)
+                    victim, trial = freezes.fail_one(cluster, fault)
+                    cluster.replace([victim])
+                    done.append(trial)
         except Broken:
             broken += 1
         falsely_suspected += len(cluster.seen.falsely_suspected(cluster.began, math.inf))
@@ -95,18 +71,21 @@ def matching_memberlist(own: Point) -> Memberlist:
     return systems.matching_memberlist(NODES, own["idle"]["packets_per_s"], own["pause_ms"])
 
 
-def measure(build: Path, method: Method, say: Callable[[str], None], hosts: list[launcher.Host]) -> Result:
+def measure(build: Path, is_quick: bool, say: Callable[[str], None], hosts: list[launcher.Host]) -> Result:
+    """Returns the content of removal.json. Raises Failed."""
     build = build.resolve()
     pairs: dict[str, dict[str, Point]] = {}
     failed = []
+    count = (plans.QUICK if is_quick else plans.PUBLISHED).trials
     with open_testbed(hosts, [str(build / program) for program in TARGETS]) as testbed:
         if host := testbed.host_without(str(build / Muster.PROGRAM)):
             raise Failed(f"{host} lacks {build / Muster.PROGRAM}")
         described = testbed.describe()
-        for flag, count in (_QUICK_TRIALS if method.quick else _TRIALS).items():
+        for value in _QUICK_FAILOVER_AFTER if is_quick else _FAILOVER_AFTER:
+            flag = f"--failover-after={value}"
             try:
                 say(f"{MUSTER} {flag}")
-                own = _measure_point(testbed, build, Muster((*systems.BASELINE_FLAGS, flag)), count)
+                own = _measure_point(testbed, build, Muster(() if value == _DEFAULT else (flag,)), count)
                 if own["pause_ms"] is None:
                     raise Broken("no frozen node was removed")
                 pairs[flag] = {MUSTER: own}
@@ -117,5 +96,28 @@ def measure(build: Path, method: Method, say: Callable[[str], None], hosts: list
             except Broken as error:
                 failed.append(f"{MEMBERLIST + ' beside' if flag in pairs else MUSTER} {flag}: {error}")
                 say(failed[-1])
-    return {"question": NAME, "title": TITLE, "machine": machine(),
+    return {"question": NAME, "title": TITLE, "machine": machine(), "method": {"quick": is_quick},
+            "memberlist_version": builds.memberlist_version(),
             "hosts": described, "nodes": NODES, "pairs": pairs, "failed": failed}
+
+
+def details(result: Result) -> str:
+    def row(library: str, point: Point) -> list[str]:
+        return [library + (f" {report.SATURATION_SIGN}" if was_saturated(point) else ""),
+                f"`{' '.join(point['flags'])}`" if point["flags"] else "defaults", report.seconds(point, "pause_ms"),
+                *(report.median_and_range(point[reaction][fault])
+                  for fault in FAULTS for reaction in ("suspected", "removed")),
+                str(point["removed"][FREEZE]["samples"]), f"{figure(point['idle']['packets_per_s'])}/s",
+                f"{figure(point['idle']['cpu_ms_per_s'])} ms/s"]
+
+    points = [one for pair in result["pairs"].values() for one in pair.items()]
+    figures = table(["System", "Settings", "Tolerated pause",
+                     *(f"{fault}: {reaction}" for fault in FAULTS.values() for reaction in ("suspected", "removed")),
+                     "Trials", "Idle packets", "Idle CPU"], (row(*one) for one in points))
+    troubles = [f"{library} `{' '.join(point['flags']) or 'defaults'}` suspected {point['falsely_suspected']} healthy "
+                f"nodes, and {point['broken']} of its clusters broke."
+                for library, point in points if point["falsely_suspected"] or point["broken"]]
+    return "\n\n".join(filter(None, [
+        figures, report.SATURATION_NOTE if report.SATURATION_SIGN in figures else "",
+        " ".join(troubles) or "No healthy node was suspected or lost.", report.remote_hosts(result),
+        *(f"Failed: {line}" for line in result["failed"])]))

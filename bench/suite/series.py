@@ -7,7 +7,7 @@ one the cell has no figure, and the others go on."""
 
 from typing import Any, Callable, Mapping, Optional, Sequence
 
-from .rounds import Failed
+from .programs import Failed
 
 Run = dict[str, Any]  # the line that a program prints
 Result = dict[str, Any]
@@ -23,16 +23,13 @@ class Fastest:
 
     def __call__(self) -> Run:
         runs = ({**self._run(tuning), "tuning": tuning} for tuning in self._tunings)
-        fastest = max(runs, key=lambda run: float(run["ops_per_s"]))
+        fastest = max(runs, key=lambda run: float(run["msgs_per_s"]))
         self._tunings = [fastest["tuning"]]
         return fastest
 
 
-def measure(cells: Cells, rounds: int, say: Callable[[str], None],
-            rounds_max: Optional[Mapping[str, int]] = None) -> Result:
-    """Returns "runs" by case and side, and a line for each run that was "repeated" and each cell that "failed".
-
-    The cases in `rounds_max` run only in so many of the first rounds."""
+def measure(cells: Cells, rounds: int, say: Callable[[str], None]) -> Result:
+    """Returns "runs" by case and side, and a line for each run that was "repeated" and each cell that "failed"."""
     runs: dict[str, dict[str, list[Run]]] = {case: {side: [] for side in sides} for case, sides in cells.items()}
     repeated: dict[str, str] = {}
     failed: list[str] = []
@@ -52,7 +49,7 @@ def measure(cells: Cells, rounds: int, say: Callable[[str], None],
 
     for number in range(rounds):
         say(f"round {number + 1} of {rounds}")
-        for case in (case for case in cells if number < (rounds_max or {}).get(case, rounds)):
+        for case in cells:
             for side in list(runs[case])[::-1 if number % 2 else 1]:
                 if (run := attempt(case, side)) is None:
                     del runs[case][side]

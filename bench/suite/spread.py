@@ -4,7 +4,7 @@
 The earlier and the later half of the rounds stand for two runs. A figure is *unsteady* if their medians disagree."""
 
 import statistics
-from typing import Mapping, Optional, Sequence
+from typing import Optional, Sequence
 
 from .markdown import figure
 
@@ -19,8 +19,8 @@ def is_steady(values: Sequence[float]) -> bool:
     return abs(earlier - later) <= DISAGREEMENT_MAX * max(abs(earlier), abs(later))
 
 
-def cell(values: Optional[Sequence[float]], unit: str = "", digits: int = 3) -> str:
-    """The median, and the lowest and highest round: 52.1 µs (50.3 to 55.0). Empty without values."""
+def cell(values: Optional[Sequence[float]], unit: str = "", digits: int = 2) -> str:
+    """The median, and the lowest and highest round: 52 µs (50 to 55). Empty without values."""
     if not values:
         return ""
     median = figure(statistics.median(values), digits) + unit
@@ -33,12 +33,3 @@ def cell(values: Optional[Sequence[float]], unit: str = "", digits: int = 3) -> 
 def ratios(above: Sequence[float], below: Sequence[float]) -> list[float]:
     """Within each round."""
     return [one / other for one, other in zip(above, below) if other]
-
-
-def ratio_to_best(own: Sequence[float], peers: Mapping[str, Sequence[float]], is_rate: bool) -> str:
-    """To the peer with the best median, within each round: 0.63 (0.44 to 0.75) of Erlang. Empty without figures."""
-    medians = {peer: statistics.median(values) for peer, values in peers.items() if values}
-    if not own or not medians:
-        return ""
-    best = (max if is_rate else min)(medians, key=medians.__getitem__)
-    return f"{cell(ratios(own, peers[best]), digits=2)} of {best}"

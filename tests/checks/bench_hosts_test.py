@@ -44,13 +44,10 @@ class TwoHosts(unittest.TestCase):
             bench = [sys.executable, ROOT / 'bench/run', '--quick', '--only=clusters', '--build', BUILD, '--out', out,
                      '--hosts', 'near=192.0.2.1', 'far=192.0.2.2',
                      '--launch', f"ip netns exec {{host}} sh -c '{shifted}exec \"$@\"' {{host}}"]
-            # Whatever is left in the firewall afterwards goes to stdout.
-            script = f'{NETWORK}"$@" >&2\nfor host in near far; do ip netns exec $host nft list tables || true; done'
-            cls.rules = subprocess.run([*ISOLATED, 'sh', '-ec', script, 'sh', *bench], check=True, text=True,
-                                       stdout=subprocess.PIPE).stdout
+            subprocess.run([*ISOLATED, 'sh', '-ec', f'{NETWORK}"$@" >&2', 'sh', *bench], check=True)
             cls.result = json.loads(pathlib.Path(out, 'clusters.json').read_text())
-        cls.runs = {run['tuning']: run for run in cls.result['runs'] if run['library'] == 'muster'}
-        cls.measured = cls.runs['defaults']['measurements']
+        cls.own, = (run for run in cls.result['runs'] if run['library'] == 'muster')
+        cls.measured = cls.own['measurements']
 
     def test_the_offset_of_each_clock_is_found_within_its_error_bound(self):
         if not self.ahead:
@@ -63,44 +60,22 @@ class TwoHosts(unittest.TestCase):
         for host in self.result['hosts']:
             self.assertTrue(0 < host['round_trip_ms'] < DELAY_MS_MAX, host)
 
-    def test_all_clusters_start_and_their_idle_traffic_is_counted(self):
-        self.assertEqual(len(self.runs), 4)
-        for run in self.runs.values():
-            self.assertEqual(run['nodes_lost'], 0)
-            self.assertTrue(0 < run['measurements']['start']['figures']['serving_ms'] < DELAY_MS_MAX)
-            idle = run['measurements']['idle']['figures']
-            self.assertTrue(all(idle[key] > 0 for key in ('cpu_ms_per_s', 'packets_per_s', 'descriptors')), idle)
+    def test_the_cluster_keeps_its_nodes_and_its_idle_traffic_is_counted(self):
+        self.assertEqual(self.own['lost_in'], [])
+        idle = self.measured['idle']['figures']
+        self.assertTrue(all(idle[key] > 0 for key in ('cpu_ms_per_s', 'packets_per_s')), idle)
 
-    def test_every_fault_is_suspected(self):
-        faults = ('SIGKILL', 'SIGSTOP', 'partition')
-        for name in (f'{fault}, {load}' for fault in faults for load in ('idle', 'loaded')):
-            if self.measured[name].get('mark') == 'skipped':
-                not_run.report(name, not_run.Cause.IPTABLES, self.measured[name]['reason'])
-                continue
-            found = self.measured[name]['figures']
-            self.assertEqual((found['samples'] >= 1, found['missed']), (True, 0), name)
-            self.assertLess(found['p99_ms'], DELAY_MS_MAX, name)
-
-    def test_every_member_removes_a_frozen_node_and_a_shorter_pause_is_tolerated(self):
-        measured = self.runs['tuned for detection']['measurements']
-        removal = measured['removal']['figures']
+    def test_a_frozen_node_is_suspected_and_then_removed_by_every_member(self):
+        suspicion, removal = (self.measured[name]['figures'] for name in ('suspicion', 'removal'))
         self.assertEqual((removal['samples'], removal['missed']), (1, 0))
-        self.assertTrue(0 < measured['pause without removal']['figures']['tolerated_ms'] < removal['p50_ms'])
-        self.assertLess(measured['pause without suspicion']['figures']['tolerated_ms'], removal['p50_ms'])
-
-    def test_requests_are_answered_only_under_load(self):
-        self.assertEqual(self.measured['suspicions, idle']['figures']['replies_per_s'], 0)
-        self.assertGreater(self.measured['suspicions, loaded']['figures']['replies_per_s'], 0)
+        self.assertTrue(0 < suspicion['p50_ms'] < removal['pause_ms'] <= removal['p50_ms'] < DELAY_MS_MAX)
 
     def test_every_change_reaches_every_member(self):
-        for name in ('joins', 'leaves', 'metadata', 'churn'):
+        for name in ('joins', 'leaves', 'updates'):
             found = self.measured[name]['figures']
-            self.assertEqual((found['seen_by_all'] > 0, found['missed']), (True, 0), name)
+            self.assertEqual((found['samples'] > 0, found['missed']), (True, 0), name)
             self.assertEqual(found.get('seen_share', 1), 1, name)
             self.assertTrue(0 < found['p99_ms'] < DELAY_MS_MAX, name)
-
-    def test_no_firewall_rule_is_left(self):
-        self.assertEqual(self.rules, '')
 
 
 if __name__ == '__main__':

@@ -24,8 +24,8 @@ from suite import links  # noqa: E402
 from suite.links import MUSTER, TCP, driver, emulation, report, workloads  # noqa: E402
 from suite.links.ends import Ends, Libraries  # noqa: E402
 from suite.links.network import NEAR, Link, open_network  # noqa: E402
-from suite.links.situations import SITUATIONS, TO_OTHER_RECIPIENTS  # noqa: E402
-from suite.rounds import Failed  # noqa: E402
+from suite.links.situations import PUBLISHED, SITUATIONS  # noqa: E402
+from suite.programs import Failed  # noqa: E402
 
 BUILD = None
 
@@ -44,7 +44,7 @@ def half_of_tcp(job, _number):
     return {'value': job.round_trip_ms * (2 if job.side == TCP else 1), 'line': {'late_ms': 0}}
 
 
-def result(run=half_of_tcp, situations=tuple(SITUATIONS), round_trips=links.ROUND_TRIPS_MS):
+def result(run=half_of_tcp, situations=PUBLISHED, round_trips=links.ROUND_TRIPS_MS):
     plan = driver.Plan(situations, round_trips, [500], rounds=3)
     with mock.patch('time.sleep'):
         measured = driver.measure_rounds(plan, [MUSTER, TCP], run, lambda _: None)
@@ -72,7 +72,7 @@ class Rounds(unittest.TestCase):
 
         found = result(run, ['leave'], [2, 30])
         self.assertEqual(found['failed'], ['leave, 2 ms, muster: it broke'])
-        self.assertIn('| 500 Mbit/s | failed | 0.50 (0.50 to 0.50) |', report.details(found))
+        self.assertIn('| 500 Mbit/s | 2 ms | failed | 4.0 MB/s (4.0 to 4.0) |', report.details(found))
 
     def test_the_rate_is_the_highest_that_plain_tcp_reaches(self):
         with mock.patch.object(emulation, '_on_sockets', lambda _, link, __: min(link.mbit, 400) / 8):
@@ -80,7 +80,7 @@ class Rounds(unittest.TestCase):
             self.assertEqual(emulation.calibrate(ROOT, [1000], [])['share'], 0.4)
 
     def test_bad_options_are_refused_before_any_build(self):
-        for cause, *arguments in (('apply only to links', '--only=bulk', '--situation=first'),
+        for cause, *arguments in (('apply only to links', '--only=messages', '--situation=first'),
                                   ('use 0.05 to 500', '--only=links', '--round-trips=nan'),
                                   ('use 10 to', '--only=links', '--mbit=0'),
                                   ('excludes --build', '--only=links', '--library=.'),
@@ -95,36 +95,29 @@ class Tables(unittest.TestCase):
         found = result(situations=['beside'], round_trips=[30])
         for run, is_marked in zip(found['runs']['beside, 30 ms'][TCP], (False, True)):
             run['line']['late_ms'] = 1.6
-            self.assertEqual('0.50) † |' in report.relative(found), is_marked)
+            self.assertEqual('60) † |' in report.details(found), is_marked)
 
     def test_trouble_is_listed_with_its_case(self):
         found = result(situations=['leave'], round_trips=[30])
-        self.assertIn('no state was lost', report.relative(found))
+        self.assertIn('no state was lost', report.details(found))
         found['runs']['leave, 30 ms'][MUSTER][2]['lost_states'] = 7
-        self.assertIn('in a leave | 30 ms | muster | 0 | 7 | 0 |', report.relative(found))
+        self.assertIn('in a leave | 30 ms | muster | 0 | 7 | 0 |', report.details(found))
 
     def publish(self, found):
         self.root = temporary_folder(self)
-        for folder in ('src/doc/charts', 'bench'):
-            (self.root / folder).mkdir(parents=True)
-        shutil.copy(ROOT / 'bench/README.md', self.root / 'bench')
-        shutil.copy(ROOT / 'README.md', self.root)
-        (self.root / 'src/doc/performance.md').write_text('<!-- bench: beside-links -->\n<!-- bench: end -->')
-        (self.root / 'bench/results.md').write_text('<!-- bench: links -->\n<!-- bench: end -->\n'
-                                                    '<!-- bench: recipient-links -->\n<!-- bench: end -->')
+        (self.root / 'src/doc').mkdir(parents=True)
+        for page in ('README.md', 'src/doc/performance.md'):
+            shutil.copy(ROOT / page, self.root / page)
         (self.root / 'links.json').write_text(json.dumps(found))
         return tool('publish.py', '--root', self.root, self.root / 'links.json').stderr
 
     def test_a_whole_result_is_published(self):
         self.assertEqual(self.publish(result()), '')
-        self.assertIn(' 0.50 (', (self.root / 'bench/results.md').read_text('utf-8'))
-
-    def test_each_table_needs_all_its_situations(self):
-        for situations in (TO_OTHER_RECIPIENTS[1:], [*TO_OTHER_RECIPIENTS, 'rival']):
-            self.assertIn('all situations and round trips', self.publish(result(situations=situations)))
+        self.assertIn('| 0.20 ms | plain TCP: 0.40 ms |', (self.root / 'README.md').read_text('utf-8'))
 
     def test_a_part_of_the_table_is_not_published(self):
-        self.assertIn('all situations and round trips', self.publish(result(round_trips=[30])))
+        for part in (result(round_trips=[30]), result(situations=PUBLISHED[1:])):
+            self.assertIn('the page shows other cases', self.publish(part))
 
     def test_a_rate_that_the_host_missed_is_not_published(self):
         found = result()

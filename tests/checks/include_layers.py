@@ -109,7 +109,7 @@ IMPURE = re.compile(r'\b(?:steady_clock|system_clock|high_resolution_clock)::now
 
 RULES = {
     'layers': 'a layer includes only what is below it',
-    'liburing': 'liburing.h appears only under src/uring, and in the benchmark of a raw ring',
+    'liburing': 'liburing.h appears only under src/uring',
     'openssl': 'OpenSSL appears only under src/tls and src/platform',
     'databases': 'SQLite and libpq appear in no layer but store',
     'asio': 'base, cluster, wire and transport/link include no Asio',
@@ -216,7 +216,7 @@ def breaches_of(root, path):
             yield 'pure', f'{at(match)}: {match[0]}'
     for match in INCLUDE.finditer(text):
         kind, name = match.groups()
-        if name.startswith('liburing') and path.parts[:2] not in (('src', 'uring'), ('bench', 'busy_peers')):
+        if name.startswith('liburing') and path.parts[:2] != ('src', 'uring'):
             yield 'liburing', f'{at(match)}: includes {name}'
         if name.startswith('openssl/') and path.parts[:2] != ('src', 'tls') and layer not in ('user', 'platform'):
             yield 'openssl', f'{at(match)}: includes {name}'

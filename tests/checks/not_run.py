@@ -24,7 +24,7 @@ class Cause(enum.Enum):
     IPV6 = 'enable IPv6 on the loopback interface'
     MICROMAMBA = 'install micromamba'
     NETNS = 'run as root, outside a container or in a privileged one'
-    PEER = 'run src/tools/setup peers'
+    PEER = 'run src/tools/setup bench'
     PIDFD = 'use Linux 6.5 or later'
     PROMTOOL = 'install promtool, or set MUSTER_PROMTOOL to its path'
     SCHEDULING = 'run where SCHED_BATCH and CPU affinity are allowed'

@@ -31,7 +31,7 @@ stage_checks() {
     counted_beside run-tests-self-test "$checks/run_tests_test.py"
     counted_beside stages-self-test "$checks/stages_test.py"
     counted_beside build-jobs "$checks/build_jobs_test.py"
-    counted_beside bench-actors-self-test "$checks/bench_actors_test.py"
+    counted_beside bench-suite-self-test "$checks/bench_suite_test.py"
     counted_beside bench-clusters-self-test "$checks/bench_clusters_test.py"
     counted_beside deployment "$checks/deployment_test.py"
     counted_beside setup-script "$checks/setup_test.sh"

@@ -9,13 +9,12 @@
     launcher.py       reaches a host, where the package `host` runs the nodes; clocks.py converts its times
     testbed.py        all hosts together; saturation.py judges their CPUs
     cluster.py        one running cluster; observations.py keeps what its nodes report
-    start.py, detection.py, freezes.py, batches.py, churn.py, updates.py
+    start.py, freezes.py, changes.py, updates.py
                       the measurements, with rates.py, costs.py, delays.py and outcomes.py
-    simulated.py      counts in virtual time
     results.py        the JSON file, and what a resumed run keeps of it
-    report.py, overview.py, charts.py, google_benchmark.py
-                      the tables, the charts and a second format, from the JSON
+    report.py, google_benchmark.py
+                      the tables and a second format, from the JSON
 """
 
 NAME = "clusters"
-TITLE = "Start, idle cost, failure detection and gossip throughput, with one process per node"
+TITLE = "Gossip throughput and failure detection by node count, beside memberlist"

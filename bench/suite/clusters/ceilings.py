@@ -8,7 +8,7 @@ from typing import Any, Callable
 
 from . import rates, updates
 from .outcomes import ABORTED, LIMITED, SATURATED, Outcome, marked, was_saturated
-from .systems import SlowedMemberlist, System, TunedMemberlist
+from .systems import BroadcastingMemberlist, System
 
 Run = dict[str, Any]
 
@@ -32,7 +32,7 @@ def _has_limit(run: Run) -> bool:
 
 
 def _may_be_limited(system: System, run: Run) -> bool:
-    if not isinstance(system, (SlowedMemberlist, TunedMemberlist)) or not _has_limit(run):
+    if not isinstance(system, BroadcastingMemberlist) or not _has_limit(run):
         return False
     search = _search_of(run)
     failed_rate = search["figures"]["limit"]["offered_per_s"]
@@ -50,9 +50,9 @@ def withheld(system: System, run: Run) -> Run:
 
 
 def best_run(system: System, attempt: Callable[[System], Run]) -> Run:
-    """`attempt` makes all measurements of one system. Any but a TunedMemberlist has a single attempt."""
+    """`attempt` makes all measurements of one system. Any but a BroadcastingMemberlist has a single attempt."""
     best = attempt(system)
-    while isinstance(system, TunedMemberlist) and _may_be_limited(system, best):
+    while isinstance(system, BroadcastingMemberlist) and _may_be_limited(system, best):
         if system.gossip_ms / 2 < _INTERVAL_MS_MIN:
             break
         faster = system.with_gossip_ms(system.gossip_ms / 2)

@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """One running cluster: starts its nodes, acts on them, and collects what they report."""
 
-import contextlib
 import itertools
 import time
 from pathlib import Path
-from typing import Callable, Iterable, Iterator, NamedTuple, Union
+from typing import Callable, Iterable, NamedTuple, Union
 
 from .delays import NEVER
 from .launcher import Connection
@@ -20,6 +19,7 @@ SEEDS = 3
 POLL_SECONDS = 0.05
 # Full CPUs this long before a failure may be its cause: a resolver decides after 20 s and more.
 _CAUSE_SECONDS = 40
+_LARGE_TRIALS_MAX = 3
 
 
 class Broken(Exception):
@@ -27,7 +27,7 @@ class Broken(Exception):
 
 
 class OutOfTime(Exception):
-    """The cluster has used up its share of the plan's time."""
+    """The plan's time is used up."""
 
 
 class Step(NamedTuple):
@@ -48,12 +48,10 @@ class Cluster:
         self.clock_error = 0.0  # the largest of any time that was converted, in seconds
         self.began = time.monotonic()
         self.calm_at = self.began  # the end of a steady window with CPU time to spare; earlier load caused no failure
-        self.earliest_reactions: dict[str, float] = {}  # the shortest time from a freeze until each kind of event
         self._build = build
         self._deadline = deadline
         self._ports = itertools.count(FIRST_PORT)
         self._expected_to_run: set[int] = set()
-        self._exited: set[int] = set()
 
     @property
     def agreement_seconds_max(self) -> float:
@@ -67,6 +65,10 @@ class Cluster:
     def time_factor(self) -> float:
         """Lengthens the waits for gossip in a large cluster."""
         return max(1, self.size / 500)
+
+    @property
+    def trials(self) -> int:
+        return self.plan.trials if self.time_factor == 1 else min(self.plan.trials, _LARGE_TRIALS_MAX)
 
     def address_of(self, node: int) -> str:
         return f"{self._connection_of(node).host.address}:{node}"
@@ -99,29 +101,12 @@ class Cluster:
             self._expected_to_run.discard(step.node)
         times = self.act(steps)
         for step, began in zip(steps, times):
-            self.give_up(step.node, began)
+            self.seen.retire(step.node, began - 2 * self.clock_error)
         return times
-
-    def give_up(self, node: int, since: float) -> None:
-        """From this time on the node may exit, and is no healthy observer."""
-        self._expected_to_run.discard(node)
-        self.seen.retire(node, since - 2 * self.clock_error)
-
-    @contextlib.contextmanager
-    def risking(self, node: int) -> Iterator[None]:
-        """Meanwhile this member may exit. The caller then retires it."""
-        self._expected_to_run.discard(node)
-        yield
-        if node in self.members:
-            self._expected_to_run.add(node)
-
-    def has_exited(self, node: int) -> bool:
-        return node in self._exited
 
     def dispose(self, nodes: list[int]) -> None:
         """Ends nodes that are no healthy members, and waits until the cluster has removed them."""
         self.command(nodes, "SIGKILL")
-        self.testbed.call_all("heal")
         if self.system.NEEDS_DOWN:
             self.act([Step(0, self.members[0], f"down {self.address_of(node)}") for node in nodes])
         self.wait(lambda: all(self.seen.views[member].isdisjoint(nodes) for member in self.members),
@@ -131,9 +116,6 @@ class Cluster:
         self.dispose(retired)
         self.join(self.load_processes(len(retired)))
         self.await_agreement()
-
-    def note_reaction(self, kind: str, seconds: float) -> None:
-        self.earliest_reactions[kind] = min(seconds, self.earliest_reactions.get(kind, NEVER))
 
     def command(self, nodes: Iterable[int], action: str) -> list[float]:
         return self.act([Step(0, node, action) for node in nodes])
@@ -154,7 +136,6 @@ class Cluster:
                 nanoseconds, observer, kind, subject, value = line.split()
                 self.seen.add(self._to_driver(connection, int(nanoseconds) / 1e9), int(observer), kind, int(subject),
                               int(value, 0))
-            self._exited.update(node for node, _ in reply["exits"])
             self.lost += [why for node, why in reply["exits"] if node in self._expected_to_run]
         if self.lost:
             raise Broken(f"a node exited with {self.lost[0]}")
@@ -198,7 +179,7 @@ class Cluster:
     def outcome_of(self, error: Union[Broken, OutOfTime]) -> Outcome:
         """The mark of a measurement that has just ended with this error."""
         if isinstance(error, OutOfTime):
-            return marked(OUT_OF_TIME, f"the {self.plan.name} form had no more time for this cluster")
+            return marked(OUT_OF_TIME, "the benchmark had no more time for this cluster")
         now = time.monotonic()
         return failed(str(error), self.testbed.busiest(max(self.calm_at, now - _CAUSE_SECONDS), now))
 

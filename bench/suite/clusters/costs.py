@@ -21,9 +21,7 @@ class Cost:
     def add(self, cluster: Cluster, before: Usage, idle: Usage) -> None:
         """Adds what the cluster has used since `before`."""
         cluster.sleep(_TAIL_SECONDS)
-        self.add_between(cluster, before, cluster.testbed.usage(), idle)
-
-    def add_between(self, cluster: Cluster, before: Usage, after: Usage, idle: Usage) -> None:
+        after = cluster.testbed.usage()
         used = (after - before).beyond(idle)
         self.cpu_seconds += used.cpu_seconds
         self.bytes += used.bytes

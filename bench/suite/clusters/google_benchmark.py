@@ -14,7 +14,7 @@ import re
 from pathlib import Path
 from typing import Any, Iterator
 
-from . import batches, freezes, racks, updates
+from . import changes, freezes, updates
 from .outcomes import Outcome, was_saturated
 
 SUFFIX = ".benchmark.json"
@@ -28,8 +28,7 @@ Result = dict[str, Any]
 Entry = dict[str, Any]
 
 _FAMILIES = {updates.NAME: "gossip_update", freezes.SUSPICION: "first_suspicion", freezes.REMOVAL: "removal",
-             "idle": "idle_cpu_per_second", racks.NAME: "rack_removal", batches.JOINS: "join",
-             batches.LEAVES: "leave"}
+             "idle": "idle_cpu_per_second", changes.JOINS: "join", changes.LEAVES: "leave"}
 _COUNTERS = {updates.NAME: ("items_per_second",), freezes.REMOVAL: ("tolerated_pause_ms",),
              "idle": ("packets_per_second",)}
 
@@ -47,8 +46,7 @@ def _times(measurement: str, figures: dict[str, Any]) -> Entry:
     if figures["p50_ms"] is None:
         return {}
     pause = {"tolerated_pause_ms": figures["pause_ms"]} if figures.get("pause_ms") else {}
-    cpu_ms = figures["cpu_us"] / 1000 if "cpu_us" in figures else figures["p50_ms"]
-    return {"iterations": figures["samples"], "real_time": figures["p50_ms"], "cpu_time": cpu_ms,
+    return {"iterations": figures["samples"], "real_time": figures["p50_ms"], "cpu_time": figures["p50_ms"],
             "time_unit": "ms", **pause}
 
 

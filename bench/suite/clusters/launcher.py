@@ -14,12 +14,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from ..rounds import Failed
+from ..programs import Failed
 from .clocks import HostClock, SharedClock
 
 REPLY_SECONDS_MAX = 120
 
-_AGENT_MODULES = ("__init__", "counters", "firewall", "processes", "agent")  # each after those that it imports
+_AGENT_MODULES = ("__init__", "counters", "processes", "agent")  # each after those that it imports
 # Loads the agent from stdin. Its first line of output says that the shell has stopped reading.
 _LOADER = """
 import json, sys, types

@@ -11,35 +11,25 @@ class Observations:
     def __init__(self) -> None:
         self._first: defaultdict[tuple[str, int], dict[int, float]] = defaultdict(dict)  # by kind and subject
         self._tallies: dict[tuple[int, int], int] = {}  # by series and observer
-        # Every suspicion and removal, by kind and subject: its time and its observer.
-        self._reactions: defaultdict[tuple[str, int], list[tuple[float, int]]] = defaultdict(list)
+        self._suspicions: defaultdict[int, list[tuple[float, int]]] = defaultdict(list)  # time and observer, by subject
         self._healthy_until: dict[int, float] = {}
         self.views: defaultdict[int, set[int]] = defaultdict(set)  # the members that each node knows
-        self.replies = 0
-        self.shards_changed_at = -NEVER
 
     def add(self, time: float, observer: int, kind: str, subject: int, value: int) -> None:
         self._first[kind, subject].setdefault(observer, time)
-        if kind in ("suspected", "removed"):
-            self._reactions[kind, subject].append((time, observer))
-        if kind == "up":
+        if kind == "suspected":
+            self._suspicions[subject].append((time, observer))
+        elif kind == "up":
             self.views[observer].add(subject)
         elif kind == "removed":
             self.views[observer].discard(subject)
         elif kind == "tally":
             self._tallies[subject, observer] = value
-        elif kind == "shards":
-            self.shards_changed_at = max(self.shards_changed_at, time)
-        elif kind == "replies":
-            self.replies += value
 
     def times(self, kind: str, subject: int, observers: Iterable[int]) -> list[float]:
         """When each observer first reported this event, or NEVER."""
         first = self._first[kind, subject]
         return [first.get(observer, NEVER) for observer in observers]
-
-    def forget(self, kind: str, subject: int) -> None:
-        self._first.pop((kind, subject), None)
 
     def tallies(self, series: int, observers: Iterable[int]) -> list[int]:
         return [self._tallies[series, observer] for observer in observers]
@@ -48,14 +38,13 @@ class Observations:
         """From this time on the node is faulty or leaving. Suspicions of it and by it are then not false."""
         self._healthy_until.setdefault(node, time)
 
-    def first_reaction(self, kind: str, subject: int, since: float) -> float:
-        """When the first healthy member suspected or removed the subject from this time on, or NEVER."""
-        return min((time for time, observer in self._reactions[kind, subject]
+    def first_suspicion(self, subject: int, since: float) -> float:
+        """When the first healthy member suspected the subject from this time on, or NEVER."""
+        return min((time for time, observer in self._suspicions[subject]
                     if time >= since and observer != subject and self._is_healthy(observer, time)), default=NEVER)
 
     def falsely_suspected(self, begin: float, end: float) -> set[int]:
-        return {subject for (kind, subject), reactions in self._reactions.items() if kind == "suspected"
-                for time, observer in reactions
+        return {subject for subject, suspicions in self._suspicions.items() for time, observer in suspicions
                 if begin <= time <= end and self._is_healthy(observer, time) and self._is_healthy(subject, time)}
 
     def _is_healthy(self, node: int, time: float) -> bool:

@@ -27,19 +27,8 @@ def measured(figures: Figures, busy: float) -> Outcome:
     return {"figures": figures, "busy": busy}
 
 
-def all_of(measurements: dict[str, Outcome]) -> list[Outcome]:
-    """With each of the repeated searches in place of their median, which could hide a mark."""
-    return [one for outcome in measurements.values() for one in outcome.get("searches", [outcome])]
-
-
 def was_saturated(outcome: Outcome) -> bool:
     return is_saturated(outcome.get("busy", 0))
-
-
-def is_one_trial_on_full_cores(outcome: Outcome) -> bool:
-    """Such a time says little about a system. A search for a rate has several steps, and is meant to fill the cores."""
-    figures = outcome.get("figures", {})
-    return figures.get("samples") == 1 and "per_s" not in figures and was_saturated(outcome)
 
 
 def failed(reason: str, busy: float) -> Outcome:

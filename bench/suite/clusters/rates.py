@@ -90,14 +90,6 @@ def conclusion(steps: list[Outcome]) -> Outcome:
     return {**shown, "figures": figures, "steps": steps}
 
 
-def with_earlier(earlier: Optional[Outcome], latest: Outcome) -> Outcome:
-    """The median of all searches so far, with their "searches". A search that ended with a mark has the rate 0."""
-    if not earlier:
-        return latest
-    searches = [*earlier.get("searches", [earlier]), latest]
-    return {**sorted(searches, key=rate_of)[(len(searches) - 1) // 2], "searches": searches}
-
-
 def rate_of(search: Outcome) -> int:
     return int(search.get("figures", {}).get("per_s", 0))
 

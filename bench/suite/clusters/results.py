@@ -1,22 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """The file of results, which is rewritten after each measurement, and the cases that a resumed run keeps of it.
 
-A case is one system at one node count, or one node count in virtual time."""
+A case is one system at one node count."""
 
 import json
 from pathlib import Path
 from typing import Any, Sequence
 
-from ..rounds import Failed
-from .outcomes import ABORTED, all_of
+from ..programs import Failed
+from .outcomes import ABORTED, OUT_OF_TIME
 
 Result = dict[str, Any]
-Case = dict[str, Any]  # an entry of "runs" or "simulated"
+Case = dict[str, Any]  # an entry of "runs"
 
 
 def name_of(case: Case) -> str:
     """As the progress shows it."""
-    return f"{case['nodes']} nodes, {case.get('system', 'virtual time')}"
+    return f"{case['nodes']} nodes, {case['system']}"
 
 
 def save(result: Result, path: Path) -> None:
@@ -31,16 +31,16 @@ def back_up(path: Path) -> None:
         path.with_suffix(".previous").write_bytes(path.read_bytes())
 
 
-def _was_aborted(case: Case) -> bool:
-    return any(outcome.get("mark") == ABORTED for outcome in (case, *all_of(case.get("measurements", {}))))
+def _is_unfinished(case: Case) -> bool:
+    return any(outcome.get("mark") in (ABORTED, OUT_OF_TIME) for outcome in case["measurements"].values())
 
 
 def without(path: Path, form: str, names: Sequence[str]) -> Result:
-    """The saved result without the named cases, or if none is named, without the aborted ones. Raises Failed."""
+    """The saved result without the named cases, or if none is named, without the unfinished ones. Raises Failed."""
     try:
         result: Result = json.loads(path.read_text(encoding="utf-8"))
         saved_form = result["method"]["form"]
-        known = [name_of(case) for case in (*result["simulated"], *result["runs"])]
+        known = [name_of(case) for case in result["runs"]]
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise Failed(f"cannot resume from {path}: {error}") from None
     if saved_form != form:
@@ -49,8 +49,8 @@ def without(path: Path, form: str, names: Sequence[str]) -> Result:
         raise Failed(f"{path} has no case '{unknown[0]}'; it has: {'; '.join(known)}")
 
     def is_kept(case: Case) -> bool:
-        return name_of(case) not in names if names else not _was_aborted(case)
+        return name_of(case) not in names if names else not _is_unfinished(case)
 
-    dropped = [name_of(case) for case in (*result["simulated"], *result["runs"]) if not is_kept(case)]
+    dropped = [name_of(case) for case in result["runs"] if not is_kept(case)]
     method = {**result["method"], "resumed": list(dict.fromkeys([*result["method"].get("resumed", []), *dropped]))}
-    return {**result, "method": method, **{key: list(filter(is_kept, result[key])) for key in ("simulated", "runs")}}
+    return {**result, "method": method, "runs": list(filter(is_kept, result["runs"]))}

@@ -52,10 +52,6 @@ class Testbed:
                           "clock_error_s": one.clock.error(host_time)})
         return hosts
 
-    def partition_obstacle(self) -> Optional[str]:
-        return next((f"{description['partition_obstacle']} (on {one.host.name})"
-                     for one, description in self._described() if description["partition_obstacle"]), None)
-
     def host_without(self, program: str) -> Optional[str]:
         return next((one.host.name for one, description in self._described()
                      if program in description["missing"]), None)
@@ -85,13 +81,6 @@ class Testbed:
     def usage(self) -> Usage:
         cpu_seconds, sent_bytes, packets = map(sum, zip(*self.call_all("usage")))
         return Usage(time.monotonic(), cpu_seconds, sent_bytes, packets)
-
-    def footprints(self) -> list[tuple[int, int]]:
-        """The open descriptors and the resident bytes of each node."""
-        return [one for host in self.call_all("footprints") for one in host]
-
-    def descriptors(self) -> int:
-        return sum(descriptors for descriptors, _ in self.footprints())
 
     def _described(self) -> Iterator[tuple[Connection, Any]]:
         return zip(self.connections, self._descriptions)

@@ -19,8 +19,7 @@ from .observations import Observations
 from .outcomes import Figures, Outcome, measured
 from .testbed import Usage
 
-NAME = "metadata"
-FIRST = "first updates"  # one step at RATES.first, before which no member has sent any metadata
+NAME = "updates"
 RATES = rates.Range(lowest=1, first=20, highest=math.inf, factor=8)
 _KEYED_MEMBERS_PER_SECOND = 200
 _TIMED_UPDATES = 100  # per step, at least
@@ -62,7 +61,6 @@ class _Steps:
     def offer(self, rate: int) -> Outcome:
         cluster = self._cluster
         members = cluster.members
-        descriptors = cluster.testbed.descriptors()
         before = cluster.testbed.usage()
         series = self._begin(rate, max(1, round(rate * cluster.plan.step_seconds * cluster.time_factor)))
         end = series.begin + series.length / rate + cluster.plan.late_seconds * cluster.time_factor
@@ -76,8 +74,7 @@ class _Steps:
             raise Broken("a node did not report its updates")
         figures = figures_of(series, cluster.seen)
         return measured({**figures, **cost.figures(figures["seen_by_all"], len(members)),
-                         "falsely_suspected": len(cluster.seen.falsely_suspected(series.begin, time.monotonic())),
-                         "new_descriptors": max(0, cluster.testbed.descriptors() - descriptors) / len(members)},
+                         "falsely_suspected": len(cluster.seen.falsely_suspected(series.begin, time.monotonic()))},
                         cost.busy)
 
     def search(self) -> Outcome:
@@ -109,10 +106,5 @@ class _Steps:
         return series
 
 
-def measure_rate(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
-    return {NAME: _Steps(cluster, idle).search()}
-
-
 def measure(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
-    steps = _Steps(cluster, idle)
-    return {FIRST: steps.offer(RATES.first), NAME: steps.search()}
+    return {NAME: _Steps(cluster, idle).search()}

@@ -9,8 +9,7 @@ from pathlib import Path
 from typing import Callable, NamedTuple, Optional, Sequence
 
 from ..baselines import Baseline
-from ..programs import machine
-from ..rounds import Failed
+from ..programs import Failed, machine
 from ..series import Result, Run
 from . import BASELINE_RECEIVES, BASELINE_SENDS, MUSTER, NAME, TCP, TITLE, emulation
 from .ends import Ends, Libraries

@@ -4,7 +4,7 @@
 from pathlib import Path
 from typing import Callable, Optional, Sequence
 
-from ..rounds import Failed
+from ..programs import Failed
 from ..series import Result, Run
 from . import LINE, workloads
 from .ends import Ends

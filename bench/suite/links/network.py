@@ -14,7 +14,7 @@ import time
 from pathlib import Path
 from typing import Any, Callable, Iterator, NamedTuple, Sequence
 
-from ..rounds import Failed
+from ..programs import Failed
 from . import LINE
 
 Reply = dict[str, Any]

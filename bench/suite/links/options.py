@@ -8,7 +8,7 @@ from typing import Sequence
 from . import NAME, ROUND_TRIPS_MS
 from .driver import ROUNDS, Plan
 from .emulation import RATES_MBIT
-from .situations import SITUATIONS
+from .situations import PUBLISHED, SITUATIONS
 
 _QUICK_ROUND_TRIPS_MS = (2.0,)
 
@@ -16,7 +16,7 @@ _QUICK_ROUND_TRIPS_MS = (2.0,)
 def add_to(parser: argparse.ArgumentParser) -> None:
     group = parser.add_argument_group(f"options of {NAME}")
     group.add_argument("--situation", action="append", default=[], choices=SITUATIONS, metavar="NAME",
-                       help="only this one; may be repeated: %(choices)s")
+                       help="this one, in place of the published ones; may be repeated: %(choices)s")
     group.add_argument("--round-trips", type=float, nargs="+", default=[], metavar="MS",
                        help=f"these round trips ({' '.join(f'{time:g}' for time in ROUND_TRIPS_MS)})")
     group.add_argument("--mbit", type=int, metavar="N",
@@ -38,7 +38,8 @@ def check(parser: argparse.ArgumentParser, words: argparse.Namespace, names: Seq
 
 def plan_of(words: argparse.Namespace) -> Plan:
     round_trips, rates = (_QUICK_ROUND_TRIPS_MS, RATES_MBIT[-1:]) if words.quick else (ROUND_TRIPS_MS, RATES_MBIT)
-    return Plan(situations=[name for name in SITUATIONS if name in (words.situation or SITUATIONS)],
+    wanted = words.situation or (SITUATIONS if words.quick else PUBLISHED)
+    return Plan(situations=[name for name in SITUATIONS if name in wanted],
                 round_trips_ms=sorted(set(words.round_trips or round_trips)),
                 rates_mbit=[words.mbit] if words.mbit else rates,
-                rounds=1 if words.quick else words.trials or ROUNDS, quick=words.quick)
+                rounds=1 if words.quick else words.rounds or ROUNDS, quick=words.quick)

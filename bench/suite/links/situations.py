@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Callable, Optional
 
-from ..questions import KIB, MIB
+from ..programs import KIB, MIB
 from ..series import Run
 from . import workloads
 from .ends import Ends
@@ -58,9 +58,7 @@ SITUATIONS = {
                             workload=partial(workloads.asks_beside_stream, to="topic")),
     "tells": replace(_STREAM, title="Plain tells to 1 000 handlers", workload=partial(workloads.stream, to="handlers")),
 }
-# The pages show these in tables of their own, so they can be measured and published without the others.
-TO_OTHER_RECIPIENTS = ["beside-tells", "beside-entities", "beside-topic", "tells"]
-OF_MAIN_TABLES = [name for name in SITUATIONS if name not in TO_OTHER_RECIPIENTS]
+PUBLISHED = ("stream", "lossy", "leave", "beside", "rival", "first")  # the others run only when they are named
 
 
 def case_of(name: str, round_trip_ms: float) -> str:

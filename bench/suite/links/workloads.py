@@ -4,8 +4,7 @@
 import statistics
 import time
 
-from ..questions import KIB
-from ..rounds import Failed
+from ..programs import KIB, Failed
 from ..series import Run
 from .ends import Ends, Pair
 from .network import FAR, NEAR, Program, Reply

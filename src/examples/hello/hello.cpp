@@ -8,12 +8,12 @@ namespace asio = boost::asio;
 using namespace std::chrono_literals;
 
 struct Greeting {
-    static constexpr auto manifest = "greeting"; // the name under which it travels
+    static constexpr auto manifest = "greeting"; // its name on the wire
     std::string text;
 };
 
-// The caller awaits each change of the membership, and then the reply of a new member.
 asio::awaitable<void> greet_members(muster::Node& node, muster::TypedNode& typed) {
+    const Greeting greeting{node.address().host_port()};
     const auto events = node.events().read(muster::EventCategory::Member);
     while (const auto event = co_await events.next()) {
         const muster::Address address = muster::member_of(*event)->address();
@@ -21,8 +21,6 @@ asio::awaitable<void> greet_members(muster::Node& node, muster::TypedNode& typed
         if (!std::holds_alternative<muster::MemberUp>(*event)) continue;
 
         const auto to = muster::ActorAddress::of(address, "/user/hello").value();
-        // The message has a name, because g++ 12 miscompiles a temporary in a co_await.
-        const Greeting greeting{node.address().host_port()};
         const auto reply = co_await typed.async_ask<Greeting>(to, greeting, 2s, asio::use_awaitable);
         std::cout << (reply ? reply->text : reply.error().message()) << std::endl;
     }
@@ -31,22 +29,14 @@ asio::awaitable<void> greet_members(muster::Node& node, muster::TypedNode& typed
 int hello(muster::config::Service& service) {
     muster::Node& node = service.node();
     muster::TypedNode typed{node};
-
-    const auto welcome = [&](const Greeting& from) -> asio::awaitable<Greeting> {
-        // The timer stands for a database or another service.
-        asio::steady_timer work{service.runtime().executor(), 10ms};
-        co_await work.async_wait(asio::use_awaitable);
-        co_return Greeting{node.address().host_port() + " welcomes " + from.text}; // the reply
+    const auto welcome = [&](const Greeting& from) {
+        return Greeting{node.address().host_port() + " welcomes " + from.text}; // the reply
     };
-    // The handler stays registered while `handler` lives. value() throws on an error.
     const auto handler = typed.receive<Greeting>("/user/hello", welcome).value();
-
     co_spawn(service.runtime().executor(), greet_members(node, typed), muster::log_uncaught);
     return service.run(); // until SIGTERM or SIGINT
 }
 
 int main(int argc, char** argv) {
-    // Reads the node's settings from the command line.
-    const auto settings = muster::config::load_or_exit(argc, argv);
-    return muster::config::run_service(settings, hello);
+    return muster::config::run_service(muster::config::load_or_exit(argc, argv), hello);
 }

@@ -13,11 +13,9 @@ import time
 from typing import Any, Optional
 
 from . import counters
-from .firewall import Firewall
 from .processes import Processes
 
-PARTITION = "partition"
-_SIGNALS = {"SIGKILL": signal.SIGKILL, "SIGSTOP": signal.SIGSTOP, "SIGCONT": signal.SIGCONT}
+_SIGNALS = {"SIGKILL": signal.SIGKILL, "SIGSTOP": signal.SIGSTOP}
 _SAMPLE_SECONDS = 0.1
 _ROUND_TRIPS = 9
 
@@ -31,15 +29,12 @@ class Agent:
 
     def __init__(self, address: str) -> None:
         self._interfaces = counters.interfaces_of(address)
-        self._firewall = Firewall(address)
-        self._partition_obstacle = self._firewall.obstacle()
-        self._nodes = Processes(own_groups=self._partition_obstacle is None)
+        self._nodes = Processes()
         self._cpu_samples: list[tuple[float, float, float]] = []  # taken in act(), until the next poll()
 
     def describe(self, programs: list[str]) -> dict[str, Any]:
-        return {"cores": counters.cores(), "partition_obstacle": self._partition_obstacle,
-                "available_bytes": counters.available_bytes(), "cpu": counters.cpu_model(),
-                "kernel": os.uname().release,
+        return {"cores": counters.cores(), "available_bytes": counters.available_bytes(),
+                "cpu": counters.cpu_model(), "kernel": os.uname().release,
                 "missing": [program for program in programs if not os.access(program, os.X_OK)]}
 
     def round_trip_ms(self, address: str, port: int) -> Optional[float]:
@@ -71,16 +66,11 @@ class Agent:
             if (wait := began + delay - time.monotonic()) > 0:
                 time.sleep(wait)
             times.append(time.monotonic())
-            if action == PARTITION:
-                self._firewall.cut_off(port)
-            elif action in _SIGNALS:
+            if action in _SIGNALS:
                 self._nodes.signal(port, _SIGNALS[action])
             else:
                 self._nodes.write(port, action)
         return times
-
-    def heal(self) -> None:
-        self._firewall.heal()
 
     def poll(self) -> dict[str, Any]:
         samples, self._cpu_samples = self._cpu_samples, []
@@ -92,16 +82,12 @@ class Agent:
     def uring_nodes(self) -> int:
         return self._nodes.count_with_ring()
 
-    def footprints(self) -> list[tuple[int, int]]:
-        return self._nodes.footprints()
-
     def reset(self) -> None:
         self.close()
-        self._nodes = Processes(own_groups=self._partition_obstacle is None)
+        self._nodes = Processes()
 
     def close(self) -> None:
         self._nodes.close()
-        self._firewall.heal()
 
 
 def _reply(**fields: Any) -> None:
@@ -113,7 +99,6 @@ def serve(address: str) -> None:
         signal.signal(number, lambda *_: sys.exit(1))
     descriptors_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors_max, descriptors_max))
-    os.environ["PATH"] = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"  # for nft
     try:
         agent = Agent(address)
     except OSError as error:

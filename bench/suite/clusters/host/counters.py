@@ -86,10 +86,3 @@ def has_ring(pid: int) -> bool:
             if os.readlink(descriptor) == "anon_inode:[io_uring]":
                 return True
     return False
-
-
-def footprint(pid: int) -> tuple[int, int]:
-    """A process's open descriptors, and its resident bytes without mapped files."""
-    lines = Path(f"/proc/{pid}/status").read_text().splitlines()
-    kib = sum(int(line.split()[1]) for line in lines if line.startswith(("RssAnon:", "RssShmem:")))
-    return len(os.listdir(f"/proc/{pid}/fd")), 1024 * kib

@@ -20,8 +20,7 @@ def _prepare_node() -> None:
 class Processes:
     """Nodes append their events to one file, so that an event wakes no other process."""
 
-    def __init__(self, own_groups: bool) -> None:
-        self._own_groups = own_groups
+    def __init__(self) -> None:
         self._folder = tempfile.TemporaryDirectory(prefix="muster-bench-")
         self._event_writer = Path(self._folder.name, "events").open("ab")
         self._event_reader = Path(self._folder.name, "events").open("rb")
@@ -35,7 +34,7 @@ class Processes:
         with self._log_of(port).open("wb") as log:
             self._running[port] = subprocess.Popen(
                 command, bufsize=0, stdin=subprocess.PIPE, stdout=self._event_writer, stderr=log,
-                group=port if self._own_groups else None, preexec_fn=_prepare_node)
+                preexec_fn=_prepare_node)
 
     def signal(self, port: int, number: int) -> None:
         if port in self._running:
@@ -74,9 +73,6 @@ class Processes:
 
     def count_with_ring(self) -> int:
         return sum(counters.has_ring(process.pid) for process in self._running.values())
-
-    def footprints(self) -> list[tuple[int, int]]:
-        return [counters.footprint(process.pid) for process in self._running.values()]
 
     def close(self) -> None:
         # Stopped first, the survivors do not compete for the CPUs by reacting to each death.
